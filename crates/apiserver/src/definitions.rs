@@ -31,10 +31,19 @@ const OWN_WRITES: usize = 1000;
 #[derive(Debug)]
 pub struct Definitions {
     cached: CachedResource,
-    /// Revision of each definition that the served resources include; `None` until all are loaded.
-    followed: watch::Sender<Option<HashMap<Str, Revision>>>,
+    /// The definitions that the served resources include; `None` until all are loaded.
+    followed: watch::Sender<Option<HashMap<Str, Followed>>>,
     /// Revisions of definitions that this server wrote. It accepts their names; other servers wait.
     own_writes: Mutex<VecDeque<Revision>>,
+}
+
+/// State of a definition that the served resources include.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Followed {
+    /// Revision of the definition.
+    pub(crate) revision: Revision,
+    /// Generation of its resource; `None` while the names are not accepted.
+    pub(crate) generation: Option<u64>,
 }
 
 impl Definitions {
@@ -82,10 +91,10 @@ impl Definitions {
             let found = self.cached.view().get(&key, Freshness::Latest).await.map_err(cache_status)?;
             let Some(entry) = found.entry else { return Ok(false) };
             let definition = self.read(&entry)?;
-            let revision = followed.borrow_and_update().as_ref().and_then(|all| all.get(&name).copied());
+            let state = followed.borrow_and_update().as_ref().and_then(|all| all.get(&name).copied());
             // Without this condition, the names are still being compared.
             let is_reviewed = has_condition(&definition, "NamesAccepted");
-            if is_reviewed && revision.is_some_and(|revision| revision >= entry.mod_revision()) {
+            if is_reviewed && state.is_some_and(|state| state.revision >= entry.mod_revision()) {
                 return Ok(is_true(&definition, "NamesAccepted") || is_true(&definition, "Established"));
             }
             if timeout_at(deadline, followed.changed()).await.is_err() {
@@ -94,20 +103,24 @@ impl Definitions {
         }
     }
 
-    /// Condition of a transaction: the definition of a custom resource is the one that the served resources include.
-    /// `None` for built-in resources.
+    /// Condition of a transaction: the definition still makes this resource. `None` for built-in resources.
     pub fn unchanged(&self, resource: &Resource) -> Option<Compare> {
         if !resource.is_custom() {
             return None;
         }
         let name = Str::from(format!("{}.{}", resource.names.plural, resource.group));
-        let revision = self.followed.borrow().as_ref().and_then(|all| all.get(&name).copied());
-        Some(Compare::unchanged(self.cached.key("", &name), revision.unwrap_or(Revision::ZERO)))
+        let followed = self.followed.borrow().as_ref().and_then(|all| all.get(&name).copied());
+        // The served resources may have changed since the request began, and the definition may be deleted. The
+        // generation is the revision that first made this resource.
+        let revision = followed
+            .filter(|state| state.generation == Some(resource.generation))
+            .map_or(Revision::new(resource.generation), |state| state.revision);
+        Some(Compare::unchanged(self.cached.key("", &name), revision))
     }
 
     /// Sets the definitions that the served resources include.
-    pub(crate) fn follow(&self, revisions: HashMap<Str, Revision>) {
-        self.followed.send_replace(Some(revisions));
+    pub(crate) fn follow(&self, definitions: HashMap<Str, Followed>) {
+        self.followed.send_replace(Some(definitions));
     }
 
     /// Notes that this server has written an object of `resource`.

@@ -3,6 +3,7 @@
 //!
 //! Upstream: clusterroleaggregation.ClusterRoleAggregationController
 
+use super::{changed, watch};
 use crate::authorization::PolicyRule;
 use crate::authorization::rbac::GROUP;
 use crate::cached_resource::CachedResource;
@@ -11,7 +12,7 @@ use crate::request::write;
 use crate::server::Server;
 use pintle_meta::selector::LabelSelector;
 use pintle_meta::{Object, Status, Value};
-use pintle_watchcache::{Delivery, Freshness, Start, WatchRequest};
+use pintle_watchcache::Freshness;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -34,18 +35,11 @@ pub(super) async fn run(server: Arc<Server>) {
 
 /// Runs until the watch ends or a write fails.
 async fn follow(server: &Arc<Server>, roles: &CachedResource, queue: &WorkQueue) -> Result<(), Status> {
-    let request = WatchRequest::new(Start::Live(Freshness::Any));
-    let watch = roles.view().watch(request).await;
-    let mut changes = watch.map_err(|error| Status::internal(error.to_string()))?;
+    let mut changes = watch(roles).await?;
     loop {
         queue.run(aggregate(server, roles)).await?;
-        if let Delivery::Ended(_) = changes.next().await {
+        if !changed(&mut changes).await {
             return Ok(());
-        }
-        while let Some(delivery) = changes.try_next() {
-            if let Delivery::Ended(_) = delivery {
-                return Ok(());
-            }
         }
     }
 }

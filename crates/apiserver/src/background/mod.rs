@@ -1,7 +1,7 @@
 //! Background loops of the API server: bootstrap objects, repair of ClusterIPs and node ports, storage health checks and
-//! metrics, compaction, endpoints and identity of the server, the index of roles, custom resources, configuration files, labels of used
-//! legacy tokens, and controllers for clusters without a controller manager. All loops end on shutdown. They write objects
-//! only through the pipeline that requests use.
+//! metrics, compaction, endpoints and identity of the server, the index of roles, custom resources, configuration files,
+//! labels of used legacy tokens, and controllers for clusters without a controller manager. All loops end on shutdown.
+//! They write objects only through the pipeline that requests use.
 
 pub(crate) mod authentication_config;
 mod authentication_trust;
@@ -23,7 +23,10 @@ mod storage_metrics;
 #[cfg(test)]
 pub(crate) use bootstrap::tests::server as server_in_test;
 
+use crate::cached_resource::CachedResource;
 use crate::server::Server;
+use pintle_meta::Status;
+use pintle_watchcache::{Delivery, Freshness, Start, WatchRequest, Watcher};
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -56,4 +59,22 @@ pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &Cancellati
         let (of, until) = (Arc::clone(server), stop.clone());
         tasks.spawn(async move { until.run_until_cancelled(service_accounts::run(of)).await });
     }
+}
+
+/// Starts a watch of all objects of a resource, for [`changed`].
+async fn watch(resource: &CachedResource) -> Result<Watcher, Status> {
+    let watch = resource.view().watch(WatchRequest::new(Start::Live(Freshness::Any))).await;
+    watch.map_err(|error| Status::internal(error.to_string()))
+}
+
+/// Waits for the next changes. False if the watch has ended.
+async fn changed(changes: &mut Watcher) -> bool {
+    let mut delivery = Some(changes.next().await);
+    while let Some(next) = delivery {
+        if let Delivery::Ended(_) = next {
+            return false;
+        }
+        delivery = changes.try_next();
+    }
+    true
 }

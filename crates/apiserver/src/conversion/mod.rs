@@ -7,6 +7,7 @@
 mod client;
 mod review;
 
+use crate::sources::Sources;
 use bytes::Bytes;
 use client::WebhookClients;
 use pintle_meta::value::{parse, to_json};
@@ -17,8 +18,6 @@ use pintle_watchcache::{EncodingKey, Entry, WatchCache};
 use review::Review;
 use std::sync::Arc;
 use std::time::Duration;
-
-use crate::sources::Sources;
 
 /// Time that a webhook has for an answer.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -50,10 +49,7 @@ impl<'a> Conversion<'a> {
     /// The stored object as the webhook gets it; `None` if it is in the right version already, or in an unknown one, which
     /// is an error that reading reports.
     fn original(&self, stored: &[u8]) -> Option<Value> {
-        let document = parse(stored).ok()?;
-        let stored_in = document.api_version();
-        let versions = &mut self.resource.versions.iter();
-        let from = versions.find(|version| version.group_version().to_string() == stored_in)?;
+        let from = self.resource.version_of(parse(stored).ok()?.api_version())?;
         if from.kind == self.to.kind {
             return None;
         }
@@ -78,7 +74,7 @@ impl Conversions {
     ) -> Result<Bytes, Status> {
         let Some(conversion) = Conversion::new(resource, version) else { return Ok(bytes) };
         let Some(original) = conversion.original(&bytes) else { return Ok(bytes) };
-        let converted = self.call(&conversion, &[original]).await?;
+        let converted = Box::pin(self.call(&conversion, &[original])).await?;
         Ok(converted.first().map_or(bytes, form::converted_bytes))
     }
 
@@ -92,6 +88,9 @@ impl Conversions {
         version: &Version,
         entry: Arc<Entry>,
     ) -> Result<Arc<Entry>, Status> {
+        if resource.strategy.conversion_webhook().is_none() {
+            return Ok(entry);
+        }
         let mut converted = self.entries(resource, version, vec![entry]).await?;
         converted.pop().ok_or_else(|| Status::internal("a conversion returned no object"))
     }
@@ -121,7 +120,7 @@ impl Conversions {
         if originals.is_empty() {
             return Ok(entries);
         }
-        let converted = self.call(&conversion, &originals).await?;
+        let converted = Box::pin(self.call(&conversion, &originals)).await?;
         for (at, object) in places.into_iter().zip(&converted) {
             let bytes = form::converted_bytes(object);
             if let Some(key) = key(&entries[at]) {
@@ -148,13 +147,15 @@ impl Conversions {
         };
         let Some(conversion) = Conversion::new(resource, stored) else { return Ok((from, object)) };
         form::set_revision(&from.schema, &mut object, 0);
-        let converted = self.call(&conversion, &[object]).await?.into_iter().next().unwrap_or_default();
+        let converted = Box::pin(self.call(&conversion, &[object])).await?;
+        let converted = converted.into_iter().next().unwrap_or_default();
         let decoded = decode::value(converted, &stored.schema);
         let decoded = decoded.map_err(|error| Status::unclassified(error.to_string()))?;
         Ok((stored, decoded.value))
     }
 
-    /// Asks the webhook. Returns as many objects as it gets.
+    /// Asks the webhook. Returns as many objects as it gets. Callers box the large future, because theirs are parts of all
+    /// reads and writes.
     async fn call(&self, conversion: &Conversion<'_>, originals: &[Value]) -> Result<Vec<Value>, Status> {
         let kind = originals.first().and_then(Object::group_version_kind);
         let failed = |text: String| {

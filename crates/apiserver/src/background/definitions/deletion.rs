@@ -10,6 +10,7 @@ use crate::storage_errors::cache_status;
 use pintle_catalog::custom::{CLEANUP, is_true, set_condition};
 use pintle_meta::{Object, ObjectMut, Status};
 use pintle_schema::Resource;
+use pintle_storage::Revision;
 use pintle_watchcache::{Freshness, ListRequest, Start, WatchRequest};
 use std::sync::Arc;
 use std::time::Duration;
@@ -86,6 +87,7 @@ async fn delete_objects(server: &Arc<Server>, resource: &Arc<Resource>) -> Resul
     let stored = resource.versions.iter().position(|version| version.kind == storage.kind);
     let target = ResourceEndpoint::new(Arc::clone(resource), stored.unwrap_or_default());
     let view = server.cache.resource(&storage.prefix);
+    let mut seen = Revision::ZERO;
     loop {
         // Before the list, so that no change is missed.
         let watch = view.watch(WatchRequest::new(Start::Live(Freshness::Any))).await;
@@ -96,8 +98,12 @@ async fn delete_objects(server: &Arc<Server>, resource: &Arc<Resource>) -> Resul
             return Ok(());
         }
         for entry in left.iter() {
-            loopback::delete_named(server, &target, entry.namespace(), entry.name()).await?;
+            // All others were deleted in the last round, and wait for their finalizers.
+            if entry.mod_revision() > seen {
+                loopback::delete_named(server, &target, entry.namespace(), entry.name()).await?;
+            }
         }
+        seen = left.revision();
         // Also if nothing changes: the watch may have ended.
         let _ = timeout(LOOK, changes.next()).await;
     }

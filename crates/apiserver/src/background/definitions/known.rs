@@ -1,6 +1,6 @@
 //! What the server keeps of each definition: its names, and the resource that is made of it.
 
-use crate::definitions;
+use crate::definitions::{self, Followed};
 use crate::server::Server;
 use pintle_catalog::custom::{self, CLEANUP, DefinitionSource};
 use pintle_meta::{Object, ResourceVersion, Status, Str, Value};
@@ -85,6 +85,12 @@ impl Known {
             source,
             is_provisional,
         }
+    }
+
+    /// What writes compare with the stored definition.
+    pub(super) fn followed(&self) -> Followed {
+        let generation = self.resource.as_ref().map(|resource| resource.generation);
+        Followed { revision: self.revision, generation }
     }
 
     /// Drops compiled schemas if no request has used them since the last call. Returns whether it did.

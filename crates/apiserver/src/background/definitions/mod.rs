@@ -13,6 +13,7 @@ mod deletion;
 mod known;
 mod names;
 
+use super::{changed, watch};
 use crate::definitions::{GROUP, PLURAL};
 use crate::metrics::WorkQueue;
 use crate::request::write;
@@ -22,8 +23,8 @@ use api_services::ApiServices;
 use known::Known;
 use pintle_meta::{Object, Status, Str, Value};
 use pintle_schema::Resource;
-use pintle_watchcache::{Delivery, Freshness, Start, WatchRequest, Watcher};
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use pintle_watchcache::Freshness;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -77,9 +78,7 @@ struct Changed {
 impl Follower {
     /// Runs until the watch ends or a step fails.
     async fn follow(&mut self, server: &Arc<Server>, queue: &WorkQueue) -> Result<(), Status> {
-        let request = WatchRequest::new(Start::Live(Freshness::Any));
-        let watch = server.definitions.cached().view().watch(request).await;
-        let mut changes = watch.map_err(|error| Status::internal(error.to_string()))?;
+        let mut changes = watch(server.definitions.cached()).await?;
         let mut looked = Instant::now();
         loop {
             if looked.elapsed() >= IDLE {
@@ -116,6 +115,8 @@ impl Follower {
                 // Its objects stay as they are, and all others are served.
                 Err(status) => tracing::error!(definition = entry.name(), %status, "definition not readable"),
             }
+            // Requests share this thread, and at the start all definitions are read.
+            tokio::task::yield_now().await;
         }
         for name in gone {
             if let Some(old) = self.known.remove(&name) {
@@ -161,15 +162,14 @@ impl Follower {
         if !changed.groups.is_empty() {
             let mut groups: Vec<&Arc<Group>> = self.groups.values().collect();
             // Discovery has the order of the APIServices, whose names begin with the version.
-            groups.sort_by_key(|group| {
+            groups.sort_by_cached_key(|group| {
                 group.versions.iter().map(|version| format!("{}.{}", version.version, group.name)).min()
             });
             let served = server.served().with_custom_groups(groups.into_iter(), server.sources.now());
             server.set_served(served);
         }
-        let revisions: HashMap<Str, _> =
-            self.known.iter().map(|(name, known)| (name.clone(), known.revision)).collect();
-        server.definitions.follow(revisions);
+        let followed = self.known.iter().map(|(name, known)| (name.clone(), known.followed()));
+        server.definitions.follow(followed.collect());
         let prefix = |resource: &Resource| resource.storage.as_ref().map(|storage| storage.prefix.clone());
         for prefix in changed.outdated.iter().filter_map(|resource| prefix(resource)) {
             server.cache.end_watches(&prefix);
@@ -181,7 +181,8 @@ impl Follower {
 
     /// Accepts the names of new and changed definitions, as long as no other definition of the group uses them.
     async fn accept_names(&mut self, server: &Arc<Server>) -> Result<bool, Status> {
-        let names: Vec<Str> = self.known.iter().filter(|(_, known)| known.needs_names()).map(first).collect();
+        let unnamed = self.known.iter().filter(|(_, known)| known.needs_names());
+        let names: Vec<Str> = unnamed.map(|(name, _)| name.clone()).collect();
         let mut is_waiting = false;
         for name in names {
             let known = &self.known[&name];
@@ -232,25 +233,9 @@ impl Follower {
     }
 }
 
-fn first((name, _): (&Str, &Known)) -> Str {
-    name.clone()
-}
-
 /// Endpoint of definitions.
 fn endpoint(server: &Server) -> Option<ResourceEndpoint> {
     server.served().preferred(GROUP, PLURAL)
-}
-
-/// Waits for the next changes. False if the watch has ended.
-async fn changed(changes: &mut Watcher) -> bool {
-    let mut delivery = Some(changes.next().await);
-    while let Some(next) = delivery {
-        if let Delivery::Ended(_) = next {
-            return false;
-        }
-        delivery = changes.try_next();
-    }
-    true
 }
 
 /// Name of an object, for a request to read it.

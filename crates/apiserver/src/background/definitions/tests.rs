@@ -106,6 +106,27 @@ async fn definition_waits_for_the_finalizers_of_its_objects() {
 }
 
 #[tokio::test]
+async fn object_of_a_deleted_definition_is_never_stored() {
+    let cluster = Cluster::start(Arc::new(Memory::new())).await;
+    cluster.define("tabs", "Tab").await;
+    // As a request that began before the deletion.
+    let tabs = cluster.served("tabs").await.unwrap();
+    cluster.delete_definition("tabs").await;
+    cluster.until_deleted("tabs").await;
+    while cluster.server.served().preferred("example.com", "tabs").is_some() {
+        sleep(Duration::from_millis(1)).await;
+    }
+    let object = parse(br#"{"metadata":{"name":"a"}}"#).unwrap();
+    let refused = loopback::create(&cluster.server, &tabs, object.clone()).await.unwrap_err();
+    assert_eq!(refused.code, 404, "{refused}");
+    cluster.define("tabs", "Other").await;
+    assert!(cluster.served("tabs").await.is_some());
+    let refused = loopback::create(&cluster.server, &tabs, object.clone()).await.unwrap_err();
+    assert_eq!(refused.code, 503, "{refused}");
+    assert!(loopback::get_stored(&cluster.server, &tabs, &object).await.unwrap().is_none());
+}
+
+#[tokio::test]
 async fn freed_names_are_accepted() {
     let cluster = Cluster::start(Arc::new(Memory::new())).await;
     cluster.define("tabs", "Tab").await;

@@ -89,17 +89,21 @@ async fn put(
     ctx: &WriteContext,
     expected: Option<Revision>,
     name: &str,
-    stored: Stored,
+    mut stored: Stored,
     options: CommitOptions,
 ) -> Result<CommitOutcome<Value>, Status> {
     loop {
-        let outcome = try_put(ctx, expected, name, stored.clone(), options).await?;
+        // Only custom resources may be written again. For all others a clone would cost time: the response edits the
+        // object, and would have to copy what both share.
+        let again = ctx.target.resource.is_custom().then(|| stored.clone());
+        let outcome = try_put(ctx, expected, name, stored, options).await?;
         let is_as_expected = match &outcome {
             CommitOutcome::Done(_) => return Ok(outcome),
             CommitOutcome::Conflict(now) => now.as_ref().map(|now| now.revision) == expected,
         };
-        if !is_as_expected || !ctx.target.resource.is_custom() {
-            return Ok(outcome);
+        match again {
+            Some(same) if is_as_expected => stored = same,
+            _ => return Ok(outcome),
         }
         follow_definition(ctx).await?;
     }
@@ -108,10 +112,13 @@ async fn put(
 /// Waits until this server knows the latest definition of the resource. The object was prepared by an older one.
 ///
 /// # Errors
-/// 503 if the new definition makes another object of the request: the client sends it again.
+/// 404 if the definition was deleted, and 503 if the new one makes another object of the request: the client sends it
+/// again.
 async fn follow_definition(ctx: &WriteContext) -> Result<(), Status> {
     let (resource, version) = (&ctx.target.resource, ctx.target.version());
-    ctx.server.definitions.wait_for(&resource.group, &resource.names.plural).await?;
+    if !ctx.server.definitions.wait_for(&resource.group, &resource.names.plural).await? {
+        return Err(Status::no_such_path());
+    }
     let served = ctx.server.served();
     match served.resource(&resource.group, &version.name, &resource.names.plural) {
         Some((now, _)) if now.generation == resource.generation => Ok(()),
