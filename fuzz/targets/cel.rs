@@ -2,10 +2,10 @@
 //! the rest: the text of an expression, or choices that make one.
 #![no_main]
 
-#[path = "../custom.rs"]
-mod custom;
+#[path = "../chance.rs"]
+mod chance;
 
-use custom::{Choices, expressions};
+use chance::{Choices, expressions};
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {

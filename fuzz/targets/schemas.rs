@@ -2,10 +2,10 @@
 //! defaults, and is validated. The input is a JSON document with both, or choices that make them.
 #![no_main]
 
-#[path = "../custom.rs"]
-mod custom;
+#[path = "../chance.rs"]
+mod chance;
 
-use custom::{Choices, schemas};
+use chance::{Choices, schemas};
 use libfuzzer_sys::fuzz_target;
 use pintle_meta::value::parse;
 

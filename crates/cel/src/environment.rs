@@ -62,9 +62,14 @@ impl Environment {
         for declaration in libraries.iter().flat_map(|library| library()) {
             add(&mut functions, declaration);
         }
-        let types = ["bool", "bytes", "double", "int", "string", "uint"];
         let variable = || Type::variable("T");
-        let types = types.map(|name| (name, named_type(name))).into_iter().chain([
+        let types = [
+            ("bool", Type::Bool),
+            ("bytes", Type::Bytes),
+            ("double", Type::Double),
+            ("int", Type::Int),
+            ("string", Type::String),
+            ("uint", Type::Uint),
             ("google.protobuf.Duration", Type::Duration),
             ("google.protobuf.Timestamp", Type::Timestamp),
             ("list", Type::list(variable())),
@@ -74,8 +79,8 @@ impl Environment {
             ("optional_type", Type::optional(variable())),
             ("net.IP", Type::Abstract("net.IP".into(), [].into())),
             ("net.CIDR", Type::Abstract("net.CIDR".into(), [].into())),
-        ]);
-        let types = types.map(|(name, ty)| (name.into(), ty)).collect();
+        ];
+        let types = types.into_iter().map(|(name, ty)| (name.into(), ty)).collect();
         Environment {
             functions: Arc::new(functions),
             variables: HashMap::new(),
@@ -123,17 +128,6 @@ impl Environment {
                 prefix.rsplit_once('.').map(|(outer, _)| outer)
             });
         prefixes.map(move |prefix| Str::from(format!("{prefix}.{name}"))).chain([Str::from(name)])
-    }
-}
-
-fn named_type(name: &str) -> Type {
-    match name {
-        "bool" => Type::Bool,
-        "bytes" => Type::Bytes,
-        "double" => Type::Double,
-        "int" => Type::Int,
-        "uint" => Type::Uint,
-        _ => Type::String,
     }
 }
 

@@ -6,10 +6,6 @@ use crate::cost::estimate::{self, CostEstimate, SizeOf};
 use crate::eval::{EvalError, Evaluation, Variables};
 use crate::types::Type;
 use crate::value::Val;
-use pintle_meta::{Str, regexp};
-use regex::Regex;
-use std::collections::HashMap;
-use std::sync::Arc;
 
 /// Highest cost of one evaluation.
 ///
@@ -21,29 +17,11 @@ pub const CALL_COST_MAX: u64 = 1_000_000;
 pub struct Program {
     text: Box<str>,
     pub(crate) checked: Checked,
-    pub(crate) patterns: Patterns,
 }
-
-/// Regular expressions that are literals, compiled once.
-#[derive(Debug, Default)]
-pub(crate) struct Patterns(HashMap<Str, Arc<Regex>>);
 
 impl Program {
     pub(crate) fn new(text: &str, checked: Checked) -> Program {
-        let mut patterns = Patterns::default();
-        for id in checked.ast.ids() {
-            let ExprKind::Call(call) = checked.ast.kind(id) else { continue };
-            let is_pattern = matches!(call.function.as_str(), "matches" | "find" | "findAll");
-            for argument in call.arguments.iter().filter(|_| is_pattern) {
-                // Errors are reported when the expression is evaluated.
-                if let ExprKind::Literal(Literal::String(text)) = checked.ast.kind(*argument)
-                    && let Ok(pattern) = regexp::compile(text)
-                {
-                    patterns.0.insert(text.clone(), Arc::new(pattern));
-                }
-            }
-        }
-        Program { text: text.into(), checked, patterns }
+        Program { text: text.into(), checked }
     }
 
     /// Text of the expression.
@@ -107,10 +85,3 @@ impl PartialEq for Program {
 }
 
 impl Eq for Program {}
-
-impl Patterns {
-    /// Compiled regular expression, if it is a literal.
-    pub(crate) fn get(&self, text: &str) -> Option<&Arc<Regex>> {
-        self.0.get(text)
-    }
-}

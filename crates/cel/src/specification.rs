@@ -1,13 +1,13 @@
 //! Tests of the CEL specification, and expressions that cel-go's parser and checker accept or reject. The data is
 //! beside the repository, in `../shared/cel-spec`; without it these tests pass.
 
-use crate::check::Reference;
+use crate::check::{Patterns, Reference};
 use crate::declarations::{Function, Overload};
 use crate::environment::{Environment, Options};
 use crate::eval::{Context, EvalError, Run};
 use crate::library;
 use crate::parse::{self, Limits, Macros, ParseOptions};
-use crate::program::{Patterns, Program};
+use crate::program::Program;
 use crate::types::Type;
 use crate::value::{Key, Map, Timestamp, Val};
 use pintle_meta::time::Duration;
@@ -274,7 +274,7 @@ fn errors(text: &str) -> Vec<(String, String)> {
 }
 
 #[test]
-fn the_parser_rejects_what_the_reference_rejects() {
+fn the_parser_rejects_what_cel_go_rejects() {
     let Some(folder) = folder() else { return };
     let cases = read(&folder.join("parser-cases.json"));
     let mut wrong = Vec::new();
@@ -359,7 +359,7 @@ fn read_go_type(text: &str) -> Option<Type> {
 }
 
 #[test]
-fn the_checker_rejects_what_the_reference_rejects() {
+fn the_checker_rejects_what_cel_go_rejects() {
     let Some(folder) = folder() else { return };
     let cases = read(&folder.join("checker-cases.json"));
     let (mut run, mut wrong) = (0, Vec::new());

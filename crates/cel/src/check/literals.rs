@@ -1,16 +1,47 @@
-//! Checks of literals that would fail in each evaluation: durations, times, regular expressions, and lists and maps with
-//! mixed types.
+//! Compiles regular expressions that are literals, and finds literals that would fail in each evaluation: durations,
+//! times, regular expressions, and lists and maps with mixed types.
 //!
 //! Upstream: cel.ValidateDurationLiterals, ValidateTimestampLiterals, ValidateRegexLiterals,
 //! ValidateHomogeneousAggregateLiterals
 
 use super::Checked;
-use crate::ast::{ExprId, ExprKind, Literal};
+use crate::ast::{Ast, ExprId, ExprKind, Literal};
 use crate::source::Problem;
 use crate::types::Type;
 use crate::value::Timestamp;
-use pintle_meta::regexp;
 use pintle_meta::time::Duration;
+use pintle_meta::{Str, regexp};
+use regex::Regex;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+/// Regular expressions that are literals, compiled once.
+#[derive(Debug, Default)]
+pub(crate) struct Patterns(HashMap<Str, Arc<Regex>>);
+
+impl Patterns {
+    /// Compiles those in a syntax tree. Malformed ones are left out: [`check`] or the evaluation reports them.
+    pub(super) fn new(ast: &Ast) -> Patterns {
+        let mut patterns = HashMap::new();
+        for id in ast.ids() {
+            let ExprKind::Call(call) = ast.kind(id) else { continue };
+            let is_pattern = matches!(call.function.as_str(), "matches" | "find" | "findAll");
+            for argument in call.arguments.iter().filter(|_| is_pattern) {
+                if let ExprKind::Literal(Literal::String(text)) = ast.kind(*argument)
+                    && let Ok(pattern) = regexp::compile(text)
+                {
+                    patterns.insert(text.clone(), Arc::new(pattern));
+                }
+            }
+        }
+        Patterns(patterns)
+    }
+
+    /// Compiled regular expression, if it is a literal.
+    pub(crate) fn get(&self, text: &str) -> Option<&Arc<Regex>> {
+        self.0.get(text)
+    }
+}
 
 pub(super) fn check(checked: &Checked) -> Vec<Problem> {
     let mut problems = Vec::new();
@@ -25,7 +56,7 @@ pub(super) fn check(checked: &Checked) -> Vec<Problem> {
         let is_valid = match call.function.as_str() {
             "duration" => Duration::parse(text).is_ok(),
             "timestamp" => Timestamp::parse(text).is_some(),
-            "matches" => regexp::compile(text).is_ok(),
+            "matches" => checked.patterns.get(text).is_some(),
             _ => continue,
         };
         if !is_valid {

@@ -3,13 +3,14 @@
 mod literals;
 mod unify;
 
+pub(crate) use literals::Patterns;
+
 use crate::ast::{Ast, Call, Comprehension, Element, Entry, ExprId, ExprKind, Field, Literal, operator};
 use crate::declarations::{Function, Overload};
 use crate::environment::{Environment, is_mixed_comparison};
 use crate::source::{CompileError, Problem};
 use crate::types::{ObjectType, Type};
 use pintle_meta::Str;
-use std::collections::HashMap;
 use std::sync::Arc;
 use unify::{Substitutions, most_general};
 
@@ -18,7 +19,8 @@ use unify::{Substitutions, most_general};
 pub(crate) struct Checked {
     pub(crate) ast: Ast,
     types: Vec<Type>,
-    references: HashMap<ExprId, Reference>,
+    references: Vec<Option<Reference>>,
+    pub(crate) patterns: Patterns,
 }
 
 /// What a name stands for.
@@ -44,12 +46,12 @@ impl Checked {
     }
 
     pub(crate) fn reference(&self, id: ExprId) -> Option<&Reference> {
-        self.references.get(&id)
+        self.references[id.index()].as_ref()
     }
 
     /// Names of the variables that the expression reads. Some occur several times.
     pub(crate) fn variables(&self) -> impl Iterator<Item = &Str> {
-        self.references.values().filter_map(|reference| match reference {
+        self.references.iter().flatten().filter_map(|reference| match reference {
             Reference::Variable(name) => Some(name),
             _ => None,
         })
@@ -73,7 +75,7 @@ pub(crate) fn check(text: &str, ast: Ast, environment: &Environment) -> Result<C
     let mut checker = Checker {
         environment,
         types: vec![None; ast.len()],
-        references: HashMap::new(),
+        references: vec![None; ast.len()],
         substitutions: Substitutions::default(),
         locals: Vec::new(),
         variables: 0,
@@ -82,19 +84,21 @@ pub(crate) fn check(text: &str, ast: Ast, environment: &Environment) -> Result<C
     };
     let root = ast.root;
     checker.expression(root);
-    let Checker { types, references, substitutions, mut problems, .. } = checker;
+    let Checker { types, references, substitutions, problems, .. } = checker;
     let types =
         types.into_iter().map(|ty| ty.map_or(Type::Dyn, |ty| substitutions.apply(&ty, true))).collect();
     if substitutions.is_exhausted() {
         let message = "the types of the expression are too large".to_owned();
         return Err(CompileError::new(text, vec![Problem { position: None, message }]));
     }
-    let checked = Checked { ast, types, references };
-    if environment.options.unchecked {
-        problems.clear();
-    } else if problems.is_empty() && environment.options.checks_literals {
-        problems = literals::check(&checked);
+    let options = environment.options;
+    if !problems.is_empty() && !options.unchecked {
+        return Err(CompileError::new(text, problems));
     }
+    let patterns = Patterns::new(&ast);
+    let checked = Checked { ast, types, references, patterns };
+    let checks_literals = options.checks_literals && !options.unchecked;
+    let problems = if checks_literals { literals::check(&checked) } else { Vec::new() };
     if problems.is_empty() { Ok(checked) } else { Err(CompileError::new(text, problems)) }
 }
 
@@ -102,7 +106,7 @@ struct Checker<'a> {
     ast: &'a Ast,
     environment: &'a Environment,
     types: Vec<Option<Type>>,
-    references: HashMap<ExprId, Reference>,
+    references: Vec<Option<Reference>>,
     substitutions: Substitutions,
     /// Variables of loops, innermost last.
     locals: Vec<(Str, Type)>,
@@ -181,7 +185,7 @@ impl<'a> Checker<'a> {
     fn ident(&mut self, id: ExprId, name: &str) -> Type {
         match self.lookup(name) {
             Some((reference, ty)) => {
-                self.references.insert(id, reference);
+                self.references[id.index()] = Some(reference);
                 ty
             }
             None => self.undeclared(id, name),
@@ -195,7 +199,7 @@ impl<'a> Checker<'a> {
             && !self.locals.iter().any(|(local, _)| name.split('.').next() == Some(local.as_str()))
             && let Some((reference, ty)) = self.lookup(&name)
         {
-            self.references.insert(id, reference);
+            self.references[id.index()] = Some(reference);
             return ty;
         }
         let ty = self.field(id, operand, field, false);
@@ -285,7 +289,7 @@ impl<'a> Checker<'a> {
                     result = Type::Error;
                 }
             }
-            self.references.insert(id, reference(function.overloads.clone()));
+            self.references[id.index()] = Some(reference(function.overloads.clone()));
             return result;
         }
         let mut result: Option<Type> = None;
@@ -312,13 +316,14 @@ impl<'a> Checker<'a> {
             fitting.push(Arc::clone(overload));
         }
         if let Some(result) = result {
-            self.references.insert(id, reference(fitting));
+            self.references[id.index()] = Some(reference(fitting));
             return result;
         }
         if self.environment.options.unchecked {
             // The values decide.
             let same = |overload: &&Arc<Overload>| overload.is_member == is_member;
-            self.references.insert(id, reference(function.overloads.iter().filter(same).cloned().collect()));
+            let overloads = function.overloads.iter().filter(same).cloned().collect();
+            self.references[id.index()] = Some(reference(overloads));
             return Type::Dyn;
         }
         let mut types: Vec<String> =
@@ -390,7 +395,7 @@ impl<'a> Checker<'a> {
             self.problem(id, format!("'{}' is not a message type", ty.name()));
             return Type::Error;
         };
-        self.references.insert(id, Reference::Type(ty.clone()));
+        self.references[id.index()] = Some(Reference::Type(ty.clone()));
         for field in fields {
             let value = self.expression(field.value);
             let value = if field.optional { self.optional_value(field.value, value) } else { value };

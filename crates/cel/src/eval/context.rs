@@ -1,7 +1,7 @@
 //! What functions share during an evaluation: compiled regular expressions, and a limit of their work.
 
 use super::EvalError;
-use crate::program::Patterns;
+use crate::check::Patterns;
 use crate::value::Val;
 use pintle_meta::Str;
 use regex::Regex;

@@ -18,7 +18,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Code of a function.
-pub(crate) type Run = for<'a> fn(&Context<'_>, &[Val<'a>]) -> Result<Val<'a>, EvalError>;
+pub(crate) type Run = for<'a> fn(&Context<'_>, &[Val<'a>]) -> Evaluated<'a>;
+
+/// Value of an expression.
+pub(crate) type Evaluated<'a> = Result<Val<'a>, EvalError>;
 
 /// Variables of an evaluation.
 pub trait Variables<'a> {
@@ -44,8 +47,6 @@ pub(crate) struct Evaluation<'v, 'a> {
     context: Context<'a>,
 }
 
-type Evaluated<'a> = Result<Val<'a>, EvalError>;
-
 impl<'v, 'a> Evaluation<'v, 'a> {
     /// Evaluates a program. Returns the cost, too.
     pub(crate) fn run(
@@ -53,7 +54,7 @@ impl<'v, 'a> Evaluation<'v, 'a> {
         variables: &'v dyn Variables<'a>,
         limit: u64,
     ) -> (Evaluated<'a>, u64) {
-        let context = Context::new(&program.patterns);
+        let context = Context::new(&program.checked.patterns);
         let mut evaluation = Evaluation { program, variables, locals: Vec::new(), cost: 0, limit, context };
         let result = evaluation.expression(program.checked.ast.root);
         (result, evaluation.cost)
@@ -171,9 +172,7 @@ impl<'v, 'a> Evaluation<'v, 'a> {
                     return Err(EvalError::NoOverload);
                 };
                 self.charge(runtime::SELECT)?;
-                return optional(&operand, |value| {
-                    if has_field(value, field)? { select(value, field).map(Some) } else { Ok(None) }
-                });
+                return optional(&operand, |value| field_if_set(value, field));
             }
             ("or" | "orValue", [other]) if let Some(target) = call.target => {
                 // The other value is only computed if it is needed.
@@ -285,11 +284,14 @@ fn insert<'a>(entries: &mut BTreeMap<Key, Val<'a>>, key: &Val<'a>, value: Val<'a
 fn select<'a>(operand: &Val<'a>, field: &Str) -> Evaluated<'a> {
     match operand {
         Val::Map(map) => map.get_str(field)?.ok_or_else(|| EvalError::new(format!("no such key: {field}"))),
-        Val::Optional(_) => optional(operand, |value| {
-            if has_field(value, field)? { select(value, field).map(Some) } else { Ok(None) }
-        }),
+        Val::Optional(_) => optional(operand, |value| field_if_set(value, field)),
         _ => Err(EvalError::NoOverload),
     }
+}
+
+/// Value of a field, if it is set.
+fn field_if_set<'a>(operand: &Val<'a>, field: &Str) -> Result<Option<Val<'a>>, EvalError> {
+    if has_field(operand, field)? { select(operand, field).map(Some) } else { Ok(None) }
 }
 
 fn has_field(operand: &Val<'_>, field: &Str) -> Result<bool, EvalError> {

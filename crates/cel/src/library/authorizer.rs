@@ -3,12 +3,10 @@
 //! Upstream: library.Authz, library.AuthzSelectors
 
 use crate::declarations::Declaration;
-use crate::eval::{Context, EvalError};
+use crate::eval::{Context, EvalError, Evaluated};
 use crate::value::{Attributes, Decision, Extension, ResourceAttributes, Val};
 use pintle_meta::names;
 use std::sync::Arc;
-
-type Result<'a> = std::result::Result<Val<'a>, EvalError>;
 
 pub(super) fn declarations() -> Vec<Declaration> {
     vec![
@@ -80,16 +78,14 @@ pub(super) fn declarations() -> Vec<Declaration> {
     ]
 }
 
-fn extension<'v, 'a>(
-    values: &'v [Val<'a>],
-) -> std::result::Result<(&'v Extension, &'v [Val<'a>]), EvalError> {
+fn extension<'v, 'a>(values: &'v [Val<'a>]) -> Result<(&'v Extension, &'v [Val<'a>]), EvalError> {
     match values {
         [Val::Extension(value), rest @ ..] => Ok((value, rest)),
         _ => Err(EvalError::NoOverload),
     }
 }
 
-fn service_account<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn service_account<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let (Extension::Authorizer(authorizer), [Val::String(namespace), Val::String(name)]) = extension(values)?
     else {
         return Err(EvalError::NoOverload);
@@ -105,7 +101,7 @@ fn service_account<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
     Ok(Val::extension(Extension::Authorizer(authorizer)))
 }
 
-fn with<'a>(values: &[Val<'a>], set: fn(&mut ResourceAttributes, String)) -> Result<'a> {
+fn with<'a>(values: &[Val<'a>], set: fn(&mut ResourceAttributes, String)) -> Evaluated<'a> {
     let (Extension::ResourceCheck(authorizer, attributes), [Val::String(value)]) = extension(values)? else {
         return Err(EvalError::NoOverload);
     };
@@ -114,7 +110,7 @@ fn with<'a>(values: &[Val<'a>], set: fn(&mut ResourceAttributes, String)) -> Res
     Ok(Val::extension(Extension::ResourceCheck(authorizer.clone(), attributes)))
 }
 
-fn check<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn check<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let (target, [Val::String(verb)]) = extension(values)? else { return Err(EvalError::NoOverload) };
     let (authorizer, attributes) = match target {
         Extension::PathCheck(authorizer, path) => (authorizer, Attributes::Path(path, verb)),
@@ -127,7 +123,7 @@ fn check<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
     Ok(Val::Extension(Arc::new(Extension::Decision(decision))))
 }
 
-fn decision<'a>(values: &[Val<'a>], read: fn(&Decision) -> Val<'a>) -> Result<'a> {
+fn decision<'a>(values: &[Val<'a>], read: fn(&Decision) -> Val<'a>) -> Evaluated<'a> {
     match extension(values)? {
         (Extension::Decision(decision), []) => Ok(read(decision)),
         _ => Err(EvalError::NoOverload),

@@ -1,11 +1,10 @@
 //! Conversions between types, and functions of texts that every environment has.
 
+use super::numbers::{overflow, time_overflow, unsigned_overflow};
 use crate::declarations::Declaration;
-use crate::eval::{Context, EvalError};
+use crate::eval::{Context, EvalError, Evaluated};
 use crate::value::{Timestamp, Val, duration_text, float_text};
 use pintle_meta::time::Duration;
-
-type Result<'a> = std::result::Result<Val<'a>, EvalError>;
 
 pub(super) fn declarations() -> Vec<Declaration> {
     vec![
@@ -58,18 +57,18 @@ pub(super) fn declarations() -> Vec<Declaration> {
     ]
 }
 
-fn same<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn same<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     values.first().cloned().ok_or(EvalError::NoOverload)
 }
 
-fn texts<'a>(values: &[Val<'a>], test: fn(&str, &str) -> bool) -> Result<'a> {
+fn texts<'a>(values: &[Val<'a>], test: fn(&str, &str) -> bool) -> Evaluated<'a> {
     match values {
         [Val::String(first), Val::String(second)] => Ok(Val::Bool(test(first, second))),
         _ => Err(EvalError::NoOverload),
     }
 }
 
-fn matches<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn matches<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     match values {
         [Val::String(text), Val::String(pattern)] => Ok(Val::Bool(context.pattern(pattern)?.is_match(text))),
         _ => Err(EvalError::NoOverload),
@@ -80,7 +79,7 @@ fn failed(value: &Val<'_>, ty: &str) -> EvalError {
     EvalError::new(format!("type conversion error from '{}' to '{ty}'", value.ty().name()))
 }
 
-fn to_bool<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn to_bool<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     match values {
         [Val::String(text)] => match text.as_str() {
             "1" | "t" | "T" | "TRUE" | "true" | "True" => Ok(Val::Bool(true)),
@@ -91,14 +90,14 @@ fn to_bool<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
     }
 }
 
-fn to_bytes<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn to_bytes<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     match values {
         [Val::String(text)] => Ok(Val::Bytes(text.as_bytes().into())),
         _ => Err(EvalError::NoOverload),
     }
 }
 
-fn to_double<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn to_double<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     Ok(Val::Double(match values {
         [Val::Int(number)] => *number as f64,
         [Val::Uint(number)] => *number as f64,
@@ -114,7 +113,7 @@ fn to_double<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
     }))
 }
 
-fn to_duration<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn to_duration<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     match values {
         [Val::Int(nanos)] => Ok(Val::Duration(*nanos)),
         [Val::String(text)] => Duration::parse(text)
@@ -124,8 +123,7 @@ fn to_duration<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
     }
 }
 
-fn to_int<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
-    let overflow = || EvalError::new("integer overflow");
+fn to_int<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     Ok(Val::Int(match values {
         [Val::Double(number)] if number.abs() < 9_223_372_036_854_775_808.0 => *number as i64,
         [Val::Double(_)] => return Err(overflow()),
@@ -137,12 +135,11 @@ fn to_int<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
     }))
 }
 
-fn to_uint<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
-    let overflow = || EvalError::new("unsigned integer overflow");
+fn to_uint<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     Ok(Val::Uint(match values {
         [Val::Double(number)] if (0.0..18_446_744_073_709_551_616.0).contains(number) => *number as u64,
-        [Val::Double(_)] => return Err(overflow()),
-        [Val::Int(number)] => u64::try_from(*number).map_err(|_| overflow())?,
+        [Val::Double(_)] => return Err(unsigned_overflow()),
+        [Val::Int(number)] => u64::try_from(*number).map_err(|_| unsigned_overflow())?,
         [Val::String(text)] if !text.starts_with('+') => {
             text.parse().map_err(|_| failed(&values[0], "uint"))?
         }
@@ -151,7 +148,7 @@ fn to_uint<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
     }))
 }
 
-fn to_string<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn to_string<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let text = match values {
         [Val::Bytes(bytes)] => std::str::from_utf8(bytes)
             .map(str::to_owned)
@@ -164,11 +161,11 @@ fn to_string<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
     Ok(Val::string(text))
 }
 
-fn to_timestamp<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn to_timestamp<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     match values {
-        [Val::Int(seconds)] => Timestamp::from_unix(*seconds, 0)
-            .map(Val::Timestamp)
-            .ok_or_else(|| EvalError::new("timestamp overflow")),
+        [Val::Int(seconds)] => {
+            Timestamp::from_unix(*seconds, 0).map(Val::Timestamp).ok_or_else(time_overflow)
+        }
         [Val::String(text)] => Timestamp::parse(text)
             .map(Val::Timestamp)
             .ok_or_else(|| failed(&values[0], "google.protobuf.Timestamp")),

@@ -3,12 +3,10 @@
 //! Upstream: library.Format
 
 use crate::declarations::Declaration;
-use crate::eval::EvalError;
+use crate::eval::{EvalError, Evaluated};
 use crate::value::{Extension, NamedFormat, Timestamp, Val};
 use pintle_meta::url::Url;
 use pintle_meta::{base64, names};
-
-type Result<'a> = std::result::Result<Val<'a>, EvalError>;
 
 const fn named(name: &'static str, pattern_length: u64, validate: fn(&str) -> Vec<String>) -> NamedFormat {
     NamedFormat { name, pattern_length, validate }
@@ -61,42 +59,42 @@ fn is_uuid(text: &str) -> bool {
 
 /// Function that returns a format.
 macro_rules! constant {
-    ($at:literal, $name:literal) => {
+    ($name:literal) => {
         (concat!("format.", $name), concat!("format.", $name, "(): NamedFormat"), |_, _| {
-            Ok(Val::extension(Extension::Format(&FORMATS[$at].1)))
+            find($name).ok_or(EvalError::NoOverload)
         })
     };
 }
 
 pub(super) fn declarations() -> Vec<Declaration> {
     vec![
-        constant!(0, "dns1123Label"),
-        constant!(1, "dns1123Subdomain"),
-        constant!(2, "dns1035Label"),
-        constant!(3, "qualifiedName"),
-        constant!(4, "dns1123LabelPrefix"),
-        constant!(5, "dns1123SubdomainPrefix"),
-        constant!(6, "dns1035LabelPrefix"),
-        constant!(7, "labelValue"),
-        constant!(8, "uri"),
-        constant!(9, "uuid"),
-        constant!(10, "byte"),
-        constant!(11, "date"),
-        constant!(12, "datetime"),
+        constant!("dns1123Label"),
+        constant!("dns1123Subdomain"),
+        constant!("dns1035Label"),
+        constant!("qualifiedName"),
+        constant!("dns1123LabelPrefix"),
+        constant!("dns1123SubdomainPrefix"),
+        constant!("dns1035LabelPrefix"),
+        constant!("labelValue"),
+        constant!("uri"),
+        constant!("uuid"),
+        constant!("byte"),
+        constant!("date"),
+        constant!("datetime"),
         ("format-named", "format.named(string): optional(NamedFormat)", |_, values| match values {
-            [Val::String(wanted)] => {
-                let found = FORMATS.iter().find(|(name, _)| wanted == name);
-                Ok(found.map_or(Val::Optional(None), |(_, format)| {
-                    Val::some(Val::extension(Extension::Format(format)))
-                }))
-            }
+            [Val::String(name)] => Ok(find(name).map_or(Val::Optional(None), Val::some)),
             _ => Err(EvalError::NoOverload),
         }),
         ("format-validate", "NamedFormat.validate(string): optional(list(string))", validate),
     ]
 }
 
-fn validate<'a>(_: &crate::eval::Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn find<'a>(name: &str) -> Option<Val<'a>> {
+    let found = FORMATS.iter().find(|(known, _)| *known == name);
+    found.map(|(_, format)| Val::extension(Extension::Format(format)))
+}
+
+fn validate<'a>(_: &crate::eval::Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let [Val::Extension(value), Val::String(text)] = values else { return Err(EvalError::NoOverload) };
     let Extension::Format(format) = &**value else { return Err(EvalError::NoOverload) };
     let errors = (format.validate)(text);

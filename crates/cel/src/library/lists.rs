@@ -2,11 +2,9 @@
 
 use super::numbers;
 use crate::declarations::Declaration;
-use crate::eval::{Context, EvalError, Run};
+use crate::eval::{Context, EvalError, Evaluated, Run};
 use crate::value::{List, Val};
 use std::cmp::Ordering;
-
-type Result<'a> = std::result::Result<Val<'a>, EvalError>;
 
 /// Longest list that `lists.range` makes.
 const RANGE_MAX: i64 = 1_000_000;
@@ -112,11 +110,11 @@ pub(super) fn declarations() -> Vec<Declaration> {
     all
 }
 
-fn items<'a>(list: &List<'a>) -> std::result::Result<Vec<Val<'a>>, EvalError> {
+fn items<'a>(list: &List<'a>) -> Result<Vec<Val<'a>>, EvalError> {
     list.iter().collect()
 }
 
-fn find<'a>(context: &Context<'_>, values: &[Val<'a>], last: bool) -> Result<'a> {
+fn find<'a>(context: &Context<'_>, values: &[Val<'a>], last: bool) -> Evaluated<'a> {
     let [Val::List(list), value] = values else { return Err(EvalError::NoOverload) };
     let mut found = -1;
     for (at, item) in list.iter().enumerate() {
@@ -130,11 +128,11 @@ fn find<'a>(context: &Context<'_>, values: &[Val<'a>], last: bool) -> Result<'a>
     Ok(Val::Int(found))
 }
 
-fn compare(first: &Val<'_>, second: &Val<'_>) -> std::result::Result<Ordering, EvalError> {
+fn compare(first: &Val<'_>, second: &Val<'_>) -> Result<Ordering, EvalError> {
     first.compare(second).ok_or(EvalError::NoOverload)
 }
 
-fn is_sorted<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn is_sorted<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let [Val::List(list)] = values else { return Err(EvalError::NoOverload) };
     let items = items(list)?;
     for pair in items.windows(2) {
@@ -145,7 +143,7 @@ fn is_sorted<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
     Ok(Val::Bool(true))
 }
 
-fn sum<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn sum<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let [Val::List(list)] = values else { return Err(EvalError::NoOverload) };
     let mut total: Option<Val<'a>> = None;
     for item in list.iter() {
@@ -159,7 +157,7 @@ fn sum<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
     Ok(total.unwrap_or(Val::Int(0)))
 }
 
-fn extreme<'a>(values: &[Val<'a>], name: &str, wanted: Ordering) -> Result<'a> {
+fn extreme<'a>(values: &[Val<'a>], name: &str, wanted: Ordering) -> Evaluated<'a> {
     let [Val::List(list)] = values else { return Err(EvalError::NoOverload) };
     let mut found: Option<Val<'a>> = None;
     for item in list.iter() {
@@ -174,7 +172,7 @@ fn extreme<'a>(values: &[Val<'a>], name: &str, wanted: Ordering) -> Result<'a> {
     found.ok_or_else(|| EvalError::new(format!("{name} called on empty list")))
 }
 
-fn slice<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn slice<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let [Val::List(list), Val::Int(start), Val::Int(end)] = values else { return Err(EvalError::NoOverload) };
     let failed = |reason: &str| Err(EvalError::new(format!("cannot slice({start}, {end}), {reason}")));
     if *start < 0 || *end < 0 {
@@ -187,13 +185,11 @@ fn slice<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
         return failed(&format!("list is length {}", list.len()));
     }
     let range = *start as usize..*end as usize;
-    let items = range
-        .map(|at| Ok(list.get(at)?.unwrap_or(Val::Null)))
-        .collect::<std::result::Result<_, EvalError>>()?;
+    let items = range.map(|at| Ok(list.get(at)?.unwrap_or(Val::Null))).collect::<Result<_, EvalError>>()?;
     Ok(Val::list(items))
 }
 
-fn flatten<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn flatten<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let (list, depth) = match values {
         [Val::List(list)] => (list, 1),
         [Val::List(list), Val::Int(depth)] => (list, *depth),
@@ -217,7 +213,7 @@ fn flatten<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
     Ok(Val::list(flat))
 }
 
-fn distinct<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn distinct<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let [Val::List(list)] = values else { return Err(EvalError::NoOverload) };
     let mut kept: Vec<Val<'a>> = Vec::new();
     'items: for item in list.iter() {
@@ -233,7 +229,7 @@ fn distinct<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
 }
 
 /// Sorts a list by its items, or by the keys in a second list.
-fn sort<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn sort<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let (list, keys) = match values {
         [Val::List(list)] => (list, list),
         [Val::List(list), Val::List(keys)] => (list, keys),
@@ -256,5 +252,5 @@ fn sort<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
         return Err(EvalError::new(error));
     }
     let items = order.into_iter().map(|at| Ok(list.get(at)?.unwrap_or(Val::Null)));
-    Ok(Val::list(items.collect::<std::result::Result<_, EvalError>>()?))
+    Ok(Val::list(items.collect::<Result<_, EvalError>>()?))
 }

@@ -21,7 +21,8 @@ mod urls;
 mod tests;
 
 use crate::declarations::Declaration;
-use crate::eval::EvalError;
+use crate::eval::{Context, EvalError, Evaluated};
+use crate::value::Val;
 
 /// Declarations of the functions of a library.
 pub(crate) type Library = fn() -> Vec<Declaration>;
@@ -58,6 +59,11 @@ pub(crate) const KUBERNETES: &[Library] = &[
     // 1.34
     lists::declarations,
 ];
+
+/// Code of functions that the evaluator itself handles. They are only declared for the checker.
+fn by_evaluator<'a>(_: &Context<'_>, _: &[Val<'a>]) -> Evaluated<'a> {
+    Err(EvalError::NoOverload)
+}
 
 /// Fails if a text is too long to be made.
 fn check_length(length: usize) -> Result<(), EvalError> {

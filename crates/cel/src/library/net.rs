@@ -3,12 +3,10 @@
 //! Upstream: library.IP, library.CIDR
 
 use crate::declarations::Declaration;
-use crate::eval::EvalError;
+use crate::eval::{EvalError, Evaluated};
 use crate::value::{Extension, Val};
-use pintle_meta::net::{Cidr, parse_exact_ip};
+use pintle_meta::net::{Cidr, is_global_unicast, is_link_local, is_link_local_multicast, parse_exact_ip};
 use std::net::IpAddr;
-
-type Result<'a> = std::result::Result<Val<'a>, EvalError>;
 
 pub(super) fn declarations() -> Vec<Declaration> {
     vec![
@@ -37,7 +35,7 @@ pub(super) fn declarations() -> Vec<Declaration> {
             of_ip(values, |ip| Val::Bool(is_link_local_multicast(ip)))
         }),
         ("ip_is_link_local_unicast", "IP.isLinkLocalUnicast(): bool", |_, values| {
-            of_ip(values, |ip| Val::Bool(is_link_local_unicast(ip)))
+            of_ip(values, |ip| Val::Bool(is_link_local(ip)))
         }),
         ("ip_is_global_unicast", "IP.isGlobalUnicast(): bool", |_, values| {
             of_ip(values, |ip| Val::Bool(is_global_unicast(ip)))
@@ -65,12 +63,12 @@ pub(super) fn declarations() -> Vec<Declaration> {
             of_cidr(values, |cidr| Val::extension(Extension::Cidr(cidr.network())))
         }),
         ("cidr_to_string", "string(CIDR): string", |_, values| {
-            of_cidr(values, |cidr| Val::string(format!("{}/{}", cidr.address, cidr.prefix)))
+            of_cidr(values, |cidr| Val::string(cidr.to_string()))
         }),
     ]
 }
 
-fn parse_ip(text: &str) -> std::result::Result<IpAddr, EvalError> {
+fn parse_ip(text: &str) -> Result<IpAddr, EvalError> {
     if text.contains('%') {
         return Err(EvalError::new(format!("IP address {text:?} with zone value is not allowed")));
     }
@@ -89,7 +87,7 @@ fn is_mapped(address: IpAddr) -> bool {
     matches!(address, IpAddr::V6(address) if address.to_ipv4_mapped().is_some())
 }
 
-fn parse_cidr(text: &str) -> std::result::Result<Cidr, EvalError> {
+fn parse_cidr(text: &str) -> Result<Cidr, EvalError> {
     let failed = |reason: String| {
         EvalError::new(format!("network address parse error during conversion from string: {reason}"))
     };
@@ -105,14 +103,14 @@ fn parse_cidr(text: &str) -> std::result::Result<Cidr, EvalError> {
     Ok(cidr)
 }
 
-fn of_ip<'a>(values: &[Val<'a>], read: fn(IpAddr) -> Val<'a>) -> Result<'a> {
+fn of_ip<'a>(values: &[Val<'a>], read: fn(IpAddr) -> Val<'a>) -> Evaluated<'a> {
     match values {
         [Val::Extension(value)] if let Extension::Ip(address) = &**value => Ok(read(*address)),
         _ => Err(EvalError::NoOverload),
     }
 }
 
-fn of_cidr<'a>(values: &[Val<'a>], read: fn(Cidr) -> Val<'a>) -> Result<'a> {
+fn of_cidr<'a>(values: &[Val<'a>], read: fn(Cidr) -> Val<'a>) -> Evaluated<'a> {
     match values {
         [Val::Extension(value)] if let Extension::Cidr(cidr) = &**value => Ok(read(*cidr)),
         _ => Err(EvalError::NoOverload),
@@ -124,7 +122,7 @@ fn covers(cidr: Cidr, address: IpAddr) -> bool {
         && Cidr { address, prefix: cidr.prefix }.network() == cidr.network()
 }
 
-fn contains<'a>(_: &crate::eval::Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn contains<'a>(_: &crate::eval::Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let [Val::Extension(value), other] = values else { return Err(EvalError::NoOverload) };
     let Extension::Cidr(cidr) = &**value else { return Err(EvalError::NoOverload) };
     let address = match other {
@@ -135,7 +133,7 @@ fn contains<'a>(_: &crate::eval::Context<'_>, values: &[Val<'a>]) -> Result<'a> 
     Ok(Val::Bool(covers(*cidr, address)))
 }
 
-fn contains_cidr<'a>(_: &crate::eval::Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn contains_cidr<'a>(_: &crate::eval::Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let [Val::Extension(value), other] = values else { return Err(EvalError::NoOverload) };
     let Extension::Cidr(cidr) = &**value else { return Err(EvalError::NoOverload) };
     let other = match other {
@@ -144,28 +142,4 @@ fn contains_cidr<'a>(_: &crate::eval::Context<'_>, values: &[Val<'a>]) -> Result
         _ => return Err(EvalError::NoOverload),
     };
     Ok(Val::Bool(cidr.prefix <= other.prefix && covers(*cidr, other.address)))
-}
-
-fn is_link_local_multicast(address: IpAddr) -> bool {
-    match address {
-        IpAddr::V4(address) => address.octets()[..3] == [224, 0, 0],
-        IpAddr::V6(address) => address.octets()[0] == 0xff && address.octets()[1] & 0x0f == 2,
-    }
-}
-
-fn is_link_local_unicast(address: IpAddr) -> bool {
-    match address {
-        IpAddr::V4(address) => address.is_link_local(),
-        IpAddr::V6(address) => address.is_unicast_link_local(),
-    }
-}
-
-/// As in Go, private addresses are global.
-fn is_global_unicast(address: IpAddr) -> bool {
-    let is_broadcast = matches!(address, IpAddr::V4(address) if address.is_broadcast());
-    !address.is_unspecified()
-        && !address.is_loopback()
-        && !address.is_multicast()
-        && !is_broadcast
-        && !is_link_local_unicast(address)
 }

@@ -2,11 +2,9 @@
 
 use super::check_length;
 use crate::declarations::Declaration;
-use crate::eval::{Context, EvalError};
+use crate::eval::{Context, EvalError, Evaluated};
 use crate::value::{List, ListKind, Val, same_keys};
 use pintle_meta::Str;
-
-type Result<'a> = std::result::Result<Val<'a>, EvalError>;
 
 pub(super) fn declarations() -> Vec<Declaration> {
     vec![
@@ -38,20 +36,20 @@ pub(super) fn declarations() -> Vec<Declaration> {
     ]
 }
 
-fn overflow() -> EvalError {
+pub(super) fn overflow() -> EvalError {
     EvalError::new("integer overflow")
 }
 
-fn unsigned_overflow() -> EvalError {
+pub(super) fn unsigned_overflow() -> EvalError {
     EvalError::new("unsigned integer overflow")
 }
 
-fn time_overflow() -> EvalError {
+pub(super) fn time_overflow() -> EvalError {
     EvalError::new("timestamp overflow")
 }
 
-/// Sum of two values. Lists of the library for lists use it, too.
-pub(super) fn sum<'a>(first: &Val<'a>, second: &Val<'a>) -> Result<'a> {
+/// Sum of two values other than lists. The sum of a list's items uses it, too.
+pub(super) fn sum<'a>(first: &Val<'a>, second: &Val<'a>) -> Evaluated<'a> {
     Ok(match (first, second) {
         (Val::Int(first), Val::Int(second)) => Val::Int(first.checked_add(*second).ok_or_else(overflow)?),
         (Val::Uint(first), Val::Uint(second)) => {
@@ -79,7 +77,7 @@ pub(super) fn sum<'a>(first: &Val<'a>, second: &Val<'a>) -> Result<'a> {
     })
 }
 
-fn add<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn add<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let [first, second] = values else { return Err(EvalError::NoOverload) };
     match (first, second) {
         (Val::List(first), Val::List(second)) => join(context, first, second).map(Val::List),
@@ -90,13 +88,9 @@ fn add<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
 /// Items of both lists. Sets keep each item once, and in lists with keys the items of `second` replace those of `first`.
 ///
 /// Upstream: common.unstructuredMapList.Add, unstructuredSetList.Add
-fn join<'a>(
-    context: &Context<'_>,
-    first: &List<'a>,
-    second: &List<'a>,
-) -> std::result::Result<List<'a>, EvalError> {
+fn join<'a>(context: &Context<'_>, first: &List<'a>, second: &List<'a>) -> Result<List<'a>, EvalError> {
     context.copy(first.len() + second.len())?;
-    let mut items = first.iter().collect::<std::result::Result<Vec<_>, _>>()?;
+    let mut items = first.iter().collect::<Result<Vec<_>, _>>()?;
     let kind = first.kind();
     for item in second.iter() {
         let item = item?;
@@ -121,7 +115,7 @@ fn join<'a>(
     Ok(List::new(items, kind))
 }
 
-fn subtract<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn subtract<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     Ok(match values {
         [Val::Int(first), Val::Int(second)] => Val::Int(first.checked_sub(*second).ok_or_else(overflow)?),
         [Val::Uint(first), Val::Uint(second)] => {
@@ -142,7 +136,7 @@ fn subtract<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
     })
 }
 
-fn multiply<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn multiply<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     Ok(match values {
         [Val::Int(first), Val::Int(second)] => Val::Int(first.checked_mul(*second).ok_or_else(overflow)?),
         [Val::Uint(first), Val::Uint(second)] => {
@@ -153,7 +147,7 @@ fn multiply<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
     })
 }
 
-fn divide<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn divide<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     Ok(match values {
         [Val::Int(_), Val::Int(0)] | [Val::Uint(_), Val::Uint(0)] => {
             return Err(EvalError::new("division by zero"));
@@ -165,7 +159,7 @@ fn divide<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
     })
 }
 
-fn modulo<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn modulo<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     Ok(match values {
         [Val::Int(_), Val::Int(0)] | [Val::Uint(_), Val::Uint(0)] => {
             return Err(EvalError::new("modulus by zero"));
@@ -176,7 +170,7 @@ fn modulo<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
     })
 }
 
-fn negate<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn negate<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     match values {
         [Val::Int(number)] => number.checked_neg().map(Val::Int).ok_or_else(overflow),
         [Val::Double(number)] => Ok(Val::Double(-number)),

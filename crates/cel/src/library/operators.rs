@@ -1,12 +1,11 @@
 //! Comparisons, and operators on collections. The evaluator itself handles logic, equality and indexes; they are declared
 //! here for the checker.
 
+use super::by_evaluator;
 use crate::declarations::Declaration;
-use crate::eval::{Context, EvalError, Run};
+use crate::eval::{Context, EvalError, Evaluated, Run};
 use crate::value::{Key, Val};
 use std::cmp::Ordering;
-
-type Result<'a> = std::result::Result<Val<'a>, EvalError>;
 
 /// All overloads of a comparison.
 macro_rules! comparison {
@@ -65,26 +64,15 @@ pub(super) fn declarations() -> Vec<Declaration> {
     all
 }
 
-fn by_evaluator<'a>(_: &Context<'_>, _: &[Val<'a>]) -> Result<'a> {
-    Err(EvalError::NoOverload)
-}
-
-fn compare<'a>(values: &[Val<'a>], matches: fn(Ordering) -> bool) -> Result<'a> {
+fn compare<'a>(values: &[Val<'a>], matches: fn(Ordering) -> bool) -> Evaluated<'a> {
     let [first, second] = values else { return Err(EvalError::NoOverload) };
     let order = first.compare(second).ok_or_else(|| EvalError::new("NaN values cannot be ordered"))?;
     Ok(Val::Bool(matches(order)))
 }
 
-fn contains<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn contains<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     match values {
-        [value, Val::List(list)] => {
-            for item in list.iter() {
-                if item?.equals(value, context)? {
-                    return Ok(Val::Bool(true));
-                }
-            }
-            Ok(Val::Bool(false))
-        }
+        [value, Val::List(list)] => list.contains(value, context).map(Val::Bool),
         [key, Val::Map(map)] => {
             let found = Key::of(key).map(|key| map.get(&key)).transpose()?.flatten();
             Ok(Val::Bool(found.is_some()))
@@ -93,7 +81,7 @@ fn contains<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
     }
 }
 
-fn size<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn size<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let [value] = values else { return Err(EvalError::NoOverload) };
     Ok(Val::Int(value.size() as i64))
 }

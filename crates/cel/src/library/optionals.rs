@@ -2,12 +2,11 @@
 //!
 //! Upstream: cel.OptionalTypes
 
+use super::by_evaluator;
 use crate::declarations::Declaration;
-use crate::eval::{Context, EvalError};
+use crate::eval::{Context, EvalError, Evaluated};
 use crate::value::Val;
 use std::sync::Arc;
-
-type Result<'a> = std::result::Result<Val<'a>, EvalError>;
 
 pub(super) fn declarations() -> Vec<Declaration> {
     vec![
@@ -55,11 +54,7 @@ pub(super) fn declarations() -> Vec<Declaration> {
     ]
 }
 
-fn by_evaluator<'a>(_: &Context<'_>, _: &[Val<'a>]) -> Result<'a> {
-    Err(EvalError::NoOverload)
-}
-
-fn unwrap<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn unwrap<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let [Val::List(list)] = values else { return Err(EvalError::NoOverload) };
     context.copy(list.len())?;
     let mut items = Vec::new();

@@ -3,13 +3,11 @@
 //! Upstream: library.Quantity
 
 use crate::declarations::Declaration;
-use crate::eval::EvalError;
+use crate::eval::{EvalError, Evaluated};
 use crate::value::{Extension, Val};
 use pintle_meta::Quantity;
 use pintle_meta::quantity::Format;
 use std::cmp::Ordering;
-
-type Result<'a> = std::result::Result<Val<'a>, EvalError>;
 
 pub(super) fn declarations() -> Vec<Declaration> {
     vec![
@@ -53,24 +51,24 @@ pub(super) fn declarations() -> Vec<Declaration> {
     ]
 }
 
-fn quantity<'v>(value: &'v Val<'_>) -> std::result::Result<&'v Quantity, EvalError> {
+fn quantity<'v>(value: &'v Val<'_>) -> Result<&'v Quantity, EvalError> {
     match value {
         Val::Extension(value) if let Extension::Quantity(quantity) = &**value => Ok(quantity),
         _ => Err(EvalError::NoOverload),
     }
 }
 
-fn read<'a>(values: &[Val<'a>], read: fn(&Quantity) -> Result<'a>) -> Result<'a> {
+fn read<'a>(values: &[Val<'a>], read: fn(&Quantity) -> Evaluated<'a>) -> Evaluated<'a> {
     let [value] = values else { return Err(EvalError::NoOverload) };
     read(quantity(value)?)
 }
 
-fn compare<'a>(values: &[Val<'a>], result: fn(Ordering) -> Val<'a>) -> Result<'a> {
+fn compare<'a>(values: &[Val<'a>], result: fn(Ordering) -> Val<'a>) -> Evaluated<'a> {
     let [first, second] = values else { return Err(EvalError::NoOverload) };
     Ok(result(quantity(first)?.cmp(quantity(second)?)))
 }
 
-fn change<'a>(values: &[Val<'a>], change: fn(&mut Quantity, &Quantity)) -> Result<'a> {
+fn change<'a>(values: &[Val<'a>], change: fn(&mut Quantity, &Quantity)) -> Evaluated<'a> {
     let [first, second] = values else { return Err(EvalError::NoOverload) };
     let mut result = quantity(first)?.clone();
     match second {

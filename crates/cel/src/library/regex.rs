@@ -3,10 +3,8 @@
 //! Upstream: library.Regex
 
 use crate::declarations::Declaration;
-use crate::eval::{Context, EvalError};
+use crate::eval::{Context, EvalError, Evaluated};
 use crate::value::Val;
-
-type Result<'a> = std::result::Result<Val<'a>, EvalError>;
 
 pub(super) fn declarations() -> Vec<Declaration> {
     vec![
@@ -22,7 +20,7 @@ pub(super) fn declarations() -> Vec<Declaration> {
     ]
 }
 
-fn find_all<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn find_all<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let (text, pattern, most) = match values {
         [Val::String(text), Val::String(pattern)] => (text, pattern, -1),
         [Val::String(text), Val::String(pattern), Val::Int(most)] => (text, pattern, *most),

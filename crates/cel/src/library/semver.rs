@@ -3,12 +3,10 @@
 //! Upstream: library.SemverLib
 
 use crate::declarations::Declaration;
-use crate::eval::{Context, EvalError};
+use crate::eval::{Context, EvalError, Evaluated};
 use crate::value::{Extension, Val};
 use semver::Version;
 use std::cmp::Ordering;
-
-type Result<'a> = std::result::Result<Val<'a>, EvalError>;
 
 pub(super) fn declarations() -> Vec<Declaration> {
     vec![
@@ -35,11 +33,11 @@ pub(super) fn declarations() -> Vec<Declaration> {
     ]
 }
 
-fn parse<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn parse<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     version_of(values)?.map(|version| Val::extension(Extension::Semver(version))).map_err(EvalError::new)
 }
 
-fn version_of(values: &[Val<'_>]) -> std::result::Result<std::result::Result<Version, String>, EvalError> {
+fn version_of(values: &[Val<'_>]) -> Result<Result<Version, String>, EvalError> {
     let (text, normalize) = match values {
         [Val::String(text)] => (text, false),
         [Val::String(text), Val::Bool(normalize)] => (text, *normalize),
@@ -54,7 +52,7 @@ fn version_of(values: &[Val<'_>]) -> std::result::Result<std::result::Result<Ver
 /// Removes a `v` and leading zeros, and adds missing parts.
 ///
 /// Upstream: library.normalizeAndParse
-fn normalized(text: &str) -> std::result::Result<String, String> {
+fn normalized(text: &str) -> Result<String, String> {
     let text = text.strip_prefix('v').unwrap_or(text);
     let without_zeros = |part: &str| {
         let digits = part.trim_start_matches('0');
@@ -71,19 +69,19 @@ fn normalized(text: &str) -> std::result::Result<String, String> {
     Ok(parts.join("."))
 }
 
-fn version<'v>(value: &'v Val<'_>) -> std::result::Result<&'v Version, EvalError> {
+fn version<'v>(value: &'v Val<'_>) -> Result<&'v Version, EvalError> {
     match value {
         Val::Extension(value) if let Extension::Semver(version) = &**value => Ok(version),
         _ => Err(EvalError::NoOverload),
     }
 }
 
-fn compare<'a>(values: &[Val<'a>], result: fn(Ordering) -> Val<'a>) -> Result<'a> {
+fn compare<'a>(values: &[Val<'a>], result: fn(Ordering) -> Val<'a>) -> Evaluated<'a> {
     let [first, second] = values else { return Err(EvalError::NoOverload) };
     Ok(result(version(first)?.cmp_precedence(version(second)?)))
 }
 
-fn part<'a>(values: &[Val<'a>], read: fn(&Version) -> u64) -> Result<'a> {
+fn part<'a>(values: &[Val<'a>], read: fn(&Version) -> u64) -> Evaluated<'a> {
     let [value] = values else { return Err(EvalError::NoOverload) };
     Ok(Val::Int(read(version(value)?) as i64))
 }

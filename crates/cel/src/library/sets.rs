@@ -3,10 +3,8 @@
 //! Upstream: ext.Sets
 
 use crate::declarations::Declaration;
-use crate::eval::{Context, EvalError};
+use crate::eval::{Context, EvalError, Evaluated};
 use crate::value::{List, Val};
-
-type Result<T> = std::result::Result<T, EvalError>;
 
 pub(super) fn declarations() -> Vec<Declaration> {
     vec![
@@ -21,7 +19,7 @@ pub(super) fn declarations() -> Vec<Declaration> {
         ("list_sets_intersects_list", "sets.intersects(list(T), list(T)): bool", |context, values| {
             test(context, values, |context, first, second| {
                 for item in first.iter() {
-                    if contains(context, second, &item?)? {
+                    if second.contains(&item?, context)? {
                         return Ok(true);
                     }
                 }
@@ -34,28 +32,19 @@ pub(super) fn declarations() -> Vec<Declaration> {
 fn test<'a>(
     context: &Context<'_>,
     values: &[Val<'a>],
-    test: fn(&Context<'_>, &List<'_>, &List<'_>) -> Result<bool>,
-) -> Result<Val<'a>> {
+    test: fn(&Context<'_>, &List<'_>, &List<'_>) -> Result<bool, EvalError>,
+) -> Evaluated<'a> {
     match values {
         [Val::List(first), Val::List(second)] => test(context, first, second).map(Val::Bool),
         _ => Err(EvalError::NoOverload),
     }
 }
 
-fn contains_all(context: &Context<'_>, list: &List<'_>, part: &List<'_>) -> Result<bool> {
+fn contains_all(context: &Context<'_>, list: &List<'_>, part: &List<'_>) -> Result<bool, EvalError> {
     for item in part.iter() {
-        if !contains(context, list, &item?)? {
+        if !list.contains(&item?, context)? {
             return Ok(false);
         }
     }
     Ok(true)
-}
-
-fn contains(context: &Context<'_>, list: &List<'_>, value: &Val<'_>) -> Result<bool> {
-    for item in list.iter() {
-        if item?.equals(value, context)? {
-            return Ok(true);
-        }
-    }
-    Ok(false)
 }

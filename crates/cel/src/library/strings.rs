@@ -4,10 +4,8 @@
 
 use super::{check_length, format};
 use crate::declarations::Declaration;
-use crate::eval::{Context, EvalError};
+use crate::eval::{Context, EvalError, Evaluated};
 use crate::value::Val;
-
-type Result<'a> = std::result::Result<Val<'a>, EvalError>;
 
 pub(super) fn declarations() -> Vec<Declaration> {
     vec![
@@ -68,14 +66,14 @@ fn position(text: &str, at: i64) -> Option<usize> {
     text.char_indices().map(|(index, _)| index).chain([text.len()]).nth(at)
 }
 
-fn convert<'a>(values: &[Val<'a>], with: fn(&str) -> String) -> Result<'a> {
+fn convert<'a>(values: &[Val<'a>], with: fn(&str) -> String) -> Evaluated<'a> {
     match values {
         [Val::String(text)] => Ok(Val::string(with(text))),
         _ => Err(EvalError::NoOverload),
     }
 }
 
-fn index_of<'a>(values: &[Val<'a>]) -> Result<'a> {
+fn index_of<'a>(values: &[Val<'a>]) -> Evaluated<'a> {
     let (text, part, from) = match values {
         [Val::String(text), Val::String(part)] => (text, part, 0),
         [Val::String(text), Val::String(part), Val::Int(from)] => (text, part, *from),
@@ -92,7 +90,7 @@ fn index_of<'a>(values: &[Val<'a>]) -> Result<'a> {
     Ok(Val::Int(found.map_or(-1, |at| from + text[start..start + at].chars().count() as i64)))
 }
 
-fn last_index_of<'a>(values: &[Val<'a>]) -> Result<'a> {
+fn last_index_of<'a>(values: &[Val<'a>]) -> Evaluated<'a> {
     let (text, part, from) = match values {
         [Val::String(text), Val::String(part)] => (text, part, None),
         [Val::String(text), Val::String(part), Val::Int(from)] => (text, part, Some(*from)),
@@ -121,7 +119,7 @@ fn last_index_of<'a>(values: &[Val<'a>]) -> Result<'a> {
     Ok(Val::Int(found.map_or(-1, |at| text[..at].chars().count() as i64)))
 }
 
-fn replace<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn replace<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let (text, old, new, most) = match values {
         [Val::String(text), Val::String(old), Val::String(new)] => (text, old, new, -1),
         [Val::String(text), Val::String(old), Val::String(new), Val::Int(most)] => (text, old, new, *most),
@@ -135,7 +133,7 @@ fn replace<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Result<'a> {
     Ok(Val::string(text.replacen(old.as_str(), new, most)))
 }
 
-fn split<'a>(values: &[Val<'a>]) -> Result<'a> {
+fn split<'a>(values: &[Val<'a>]) -> Evaluated<'a> {
     let (text, separator, most) = match values {
         [Val::String(text), Val::String(separator)] => (text, separator, -1),
         [Val::String(text), Val::String(separator), Val::Int(most)] => (text, separator, *most),
@@ -160,7 +158,7 @@ fn split<'a>(values: &[Val<'a>]) -> Result<'a> {
     Ok(Val::list(parts.into_iter().map(Val::string).collect()))
 }
 
-fn substring<'a>(values: &[Val<'a>]) -> Result<'a> {
+fn substring<'a>(values: &[Val<'a>]) -> Evaluated<'a> {
     let (text, start, end) = match values {
         [Val::String(text), Val::Int(start)] => (text, *start, None),
         [Val::String(text), Val::Int(start), Val::Int(end)] => (text, *start, Some(*end)),
@@ -175,7 +173,7 @@ fn substring<'a>(values: &[Val<'a>]) -> Result<'a> {
     Ok(Val::string(&text[from..to]))
 }
 
-fn join<'a>(values: &[Val<'a>]) -> Result<'a> {
+fn join<'a>(values: &[Val<'a>]) -> Evaluated<'a> {
     let (list, separator) = match values {
         [Val::List(list)] => (list, ""),
         [Val::List(list), Val::String(separator)] => (list, separator.as_str()),

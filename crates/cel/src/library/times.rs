@@ -1,11 +1,9 @@
 //! Parts of times and durations.
 
 use crate::declarations::Declaration;
-use crate::eval::EvalError;
+use crate::eval::{EvalError, Evaluated};
 use crate::value::Val;
 use jiff::civil::DateTime;
-
-type Result<'a> = std::result::Result<Val<'a>, EvalError>;
 
 /// Part of a time in UTC, and in a time zone.
 macro_rules! part {
@@ -55,7 +53,7 @@ pub(super) fn declarations() -> Vec<Declaration> {
     parts.into_iter().flatten().chain(durations).collect()
 }
 
-fn part<'a>(values: &[Val<'a>], read: fn(DateTime) -> i64) -> Result<'a> {
+fn part<'a>(values: &[Val<'a>], read: fn(DateTime) -> i64) -> Evaluated<'a> {
     let (time, zone) = match values {
         [Val::Timestamp(time)] => (time, None),
         [Val::Timestamp(time), Val::String(zone)] => (time, Some(zone.as_str())),
@@ -64,7 +62,7 @@ fn part<'a>(values: &[Val<'a>], read: fn(DateTime) -> i64) -> Result<'a> {
     Ok(Val::Int(read(time.in_zone(zone)?)))
 }
 
-fn whole<'a>(values: &[Val<'a>], unit: i64) -> Result<'a> {
+fn whole<'a>(values: &[Val<'a>], unit: i64) -> Evaluated<'a> {
     match values {
         [Val::Duration(nanos)] => Ok(Val::Int(nanos / unit)),
         _ => Err(EvalError::NoOverload),

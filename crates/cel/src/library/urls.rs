@@ -3,12 +3,10 @@
 //! Upstream: library.URLs
 
 use crate::declarations::Declaration;
-use crate::eval::EvalError;
+use crate::eval::{EvalError, Evaluated};
 use crate::value::{Extension, Key, Map, Val};
 use pintle_meta::url::Url;
 use std::collections::BTreeMap;
-
-type Result<'a> = std::result::Result<Val<'a>, EvalError>;
 
 pub(super) fn declarations() -> Vec<Declaration> {
     vec![
@@ -39,7 +37,7 @@ pub(super) fn declarations() -> Vec<Declaration> {
     ]
 }
 
-fn part<'a>(values: &[Val<'a>], read: fn(&Url) -> String) -> Result<'a> {
+fn part<'a>(values: &[Val<'a>], read: fn(&Url) -> String) -> Evaluated<'a> {
     match values {
         [Val::Extension(value)] if let Extension::Url(url) = &**value => Ok(Val::string(read(url))),
         _ => Err(EvalError::NoOverload),
@@ -74,7 +72,7 @@ fn split_host(host: &str) -> (&str, &str) {
     }
 }
 
-fn query<'a>(context: &crate::eval::Context<'_>, values: &[Val<'a>]) -> Result<'a> {
+fn query<'a>(context: &crate::eval::Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let url = match values {
         [Val::Extension(value)] if let Extension::Url(url) = &**value => url,
         _ => return Err(EvalError::NoOverload),

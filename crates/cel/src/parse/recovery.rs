@@ -197,7 +197,7 @@ impl Tokens {
         Stop::Mismatch(Problem { position: Some(Position(last.start)), message })
     }
 
-    /// Parses a rule, after which `follow` can come. After an error in it, the result is the default.
+    /// Begins a rule, after which `follow` can come. Returns the place in the grammar for [`Tokens::leave`].
     pub(super) fn enter(&mut self, rule: Rule, follow: TokenSet) -> Result<u8, Stop> {
         self.follow.push(follow);
         self.nesting[rule as usize] += 1;
@@ -209,7 +209,7 @@ impl Tokens {
         Ok(self.place)
     }
 
-    /// Ends a rule that [`Tokens::enter`] began, and recovers from its error.
+    /// Ends a rule that [`Tokens::enter`] began, and recovers from its error. The result is then the default.
     pub(super) fn leave<T: Default>(
         &mut self,
         rule: Rule,

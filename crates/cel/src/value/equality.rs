@@ -52,6 +52,21 @@ impl Val<'_> {
     }
 }
 
+impl List<'_> {
+    /// Whether an item is equal to a value.
+    ///
+    /// # Errors
+    /// Those of [`Val::equals`].
+    pub(crate) fn contains(&self, value: &Val<'_>, context: &Context<'_>) -> Result<bool, EvalError> {
+        for item in self.iter() {
+            if item?.equals(value, context)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}
+
 /// Order of two numbers of any types. `None` for other values and NaN.
 fn compare_numbers(first: &Val<'_>, second: &Val<'_>) -> Option<Ordering> {
     let whole = |value: &Val<'_>| match value {

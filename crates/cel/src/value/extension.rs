@@ -168,7 +168,7 @@ impl fmt::Display for Extension {
         match self {
             Extension::Quantity(quantity) => write!(f, "{quantity}"),
             Extension::Ip(address) => write!(f, "{address}"),
-            Extension::Cidr(cidr) => write!(f, "{}/{}", cidr.address, cidr.prefix),
+            Extension::Cidr(cidr) => write!(f, "{cidr}"),
             Extension::Semver(version) => write!(f, "{version}"),
             Extension::Format(format) => f.write_str(format.name),
             other => f.write_str(other.ty().name()),
