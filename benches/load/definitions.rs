@@ -92,10 +92,6 @@ fn is_established(definition: &[u8]) -> Result<bool, Failure> {
     Ok(established.any(|condition| condition.text_at(&["status"]) == "True"))
 }
 
-fn map(entries: Vec<(&str, Value)>) -> Value {
-    Value::Map(entries.into_iter().map(|(name, value)| (name.into(), value)).collect())
-}
-
 /// Definition of about this size in JSON, with the fields and descriptions that generated ones usually have.
 fn definition(number: usize, size: usize) -> Value {
     let (plural, kind) = (format!("things{number}"), format!("Thing{number}"));
@@ -106,26 +102,27 @@ fn definition(number: usize, size: usize) -> Value {
         length += to_json(&section).len() + 15;
         properties.insert(format!("section{}", properties.len()), section);
     }
-    let spec = map(vec![("type", "object".into()), ("properties", Value::Map(properties))]);
-    let status = map(vec![("type", "object".into()), ("x-kubernetes-preserve-unknown-fields", true.into())]);
-    let members = map(vec![("spec", spec), ("status", status)]);
-    let schema = map(vec![("type", "object".into()), ("properties", members)]);
-    let version = map(vec![
+    let spec = Value::from([("type", "object".into()), ("properties", Value::Map(properties))]);
+    let status =
+        Value::from([("type", "object".into()), ("x-kubernetes-preserve-unknown-fields", true.into())]);
+    let members = Value::from([("spec", spec), ("status", status)]);
+    let schema = Value::from([("type", "object".into()), ("properties", members)]);
+    let version = Value::from([
         ("name", "v1".into()),
         ("served", true.into()),
         ("storage", true.into()),
-        ("schema", map(vec![("openAPIV3Schema", schema)])),
-        ("subresources", map(vec![("status", Value::map())])),
+        ("schema", Value::from([("openAPIV3Schema", schema)])),
+        ("subresources", Value::from([("status", Value::map())])),
     ]);
-    let names = map(vec![("plural", plural.as_str().into()), ("kind", kind.as_str().into())]);
-    let spec = map(vec![
+    let names = Value::from([("plural", plural.as_str().into()), ("kind", kind.as_str().into())]);
+    let spec = Value::from([
         ("group", GROUP.into()),
         ("scope", "Namespaced".into()),
         ("names", names),
         ("versions", [version].into_iter().collect()),
     ]);
-    let metadata = map(vec![("name", format!("{plural}.{GROUP}").into())]);
-    map(vec![
+    let metadata = Value::from([("name", format!("{plural}.{GROUP}").into())]);
+    Value::from([
         ("apiVersion", "apiextensions.k8s.io/v1".into()),
         ("kind", "CustomResourceDefinition".into()),
         ("metadata", metadata),
@@ -135,44 +132,52 @@ fn definition(number: usize, size: usize) -> Value {
 
 /// Schema of a part of the specification.
 fn section(number: usize) -> Value {
-    let described = |mut schema: Vec<(&str, Value)>, text: &str| {
+    let described = |mut schema: Value, text: &str| {
         let text = format!(
             "{text} of section {number}. It can be changed at any time, and has no effect on running workloads."
         );
-        schema.push(("description", text.into()));
-        map(schema)
+        if let Value::Map(members) = &mut schema {
+            members.insert("description", text);
+        }
+        schema
     };
-    let text = || described(vec![("type", "string".into()), ("maxLength", 253.into())], "Name");
+    let text = || described(Value::from([("type", "string".into()), ("maxLength", 253.into())]), "Name");
     let count = described(
-        vec![
+        Value::from([
             ("type", "integer".into()),
             ("format", "int32".into()),
             ("minimum", 0.into()),
             ("default", 1.into()),
-        ],
+        ]),
         "Number of replicas",
     );
-    let port = described(vec![("x-kubernetes-int-or-string", true.into())], "Name or number of the port");
+    let port =
+        described(Value::from([("x-kubernetes-int-or-string", true.into())]), "Name or number of the port");
     let selector = described(
-        vec![("type", "object".into()), ("additionalProperties", map(vec![("type", "string".into())]))],
+        Value::from([
+            ("type", "object".into()),
+            ("additionalProperties", Value::from([("type", "string".into())])),
+        ]),
         "Labels",
     );
-    let item = map(vec![("name", text()), ("port", port)]);
-    let rule = map(vec![
+    let item = Value::from([("name", text()), ("port", port)]);
+    let rule = Value::from([
         ("rule", "!has(self.port) || self.name != ''".into()),
         ("message", "name is required".into()),
     ]);
-    let item = map(vec![
+    let item = Value::from([
         ("type", "object".into()),
         ("required", [Value::from("name")].into_iter().collect()),
         ("properties", item),
         ("x-kubernetes-validations", [rule].into_iter().collect()),
     ]);
-    let items =
-        described(vec![("type", "array".into()), ("maxItems", 20.into()), ("items", item)], "Endpoints");
+    let items = described(
+        Value::from([("type", "array".into()), ("maxItems", 20.into()), ("items", item)]),
+        "Endpoints",
+    );
     let members =
-        map(vec![("name", text()), ("replicas", count), ("selector", selector), ("endpoints", items)]);
-    described(vec![("type", "object".into()), ("properties", members)], "Settings")
+        Value::from([("name", text()), ("replicas", count), ("selector", selector), ("endpoints", items)]);
+    described(Value::from([("type", "object".into()), ("properties", members)]), "Settings")
 }
 
 /// Deletes all definitions of this program.

@@ -12,10 +12,7 @@ use pintle_apiserver::authentication::jwt::{KeySet, SigningKey};
 use pintle_apiserver::sources::Sources;
 use pintle_meta::Value;
 use pintle_meta::value::{parse, to_json};
-use pintle_tests::{Folder, issue};
-use rustls::ServerConfig;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use pintle_tests::{Folder, acceptor, issue};
 use std::convert::Infallible;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -53,7 +50,7 @@ impl Provider {
         let state = State { url: url.clone(), keys: keys.map(key_set), groups: String::new() };
         let state = Arc::new(Mutex::new(state));
         let mut work = JoinSet::new();
-        work.spawn(accept(listener, tls(&folder), Arc::clone(&state)));
+        work.spawn(accept(listener, acceptor(folder.path(), "server"), Arc::clone(&state)));
         Provider { url, folder, state, _work: work }
     }
 
@@ -109,15 +106,6 @@ impl State {
             _ => (404, String::new()),
         }
     }
-}
-
-fn tls(folder: &Folder) -> TlsAcceptor {
-    let chain = vec![CertificateDer::from_pem_file(folder.path().join("server.crt")).unwrap()];
-    let key = PrivateKeyDer::from_pem_file(folder.path().join("server.key")).unwrap();
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let config = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
-    let config = config.unwrap().with_no_client_auth().with_single_cert(chain, key).unwrap();
-    TlsAcceptor::from(Arc::new(config))
 }
 
 async fn accept(listener: TcpListener, tls: TlsAcceptor, state: Arc<Mutex<State>>) {

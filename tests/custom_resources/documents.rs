@@ -11,8 +11,7 @@ async fn openapi_documents_follow_the_definitions() {
             r#"{{"type":"object","properties":{{"spec":{{"type":"object","properties":{{"{field}":{{"type":"string"}}}}}}}}}}"#
         )
     };
-    let created =
-        cluster.ok("POST", DEFINITIONS, &definition("foos", "Namespaced", &schema("color"), "")).await;
+    cluster.ok("POST", DEFINITIONS, &definition("foos", "Namespaced", &schema("color"), "")).await;
     assert_eq!(cluster.status("GET", "/apis/example.com/v1/foos", "").await, 200);
     let address = |index: &pintle_meta::Value| {
         index["paths"]["apis/example.com/v1"].text_at(&["serverRelativeURL"]).to_owned()
@@ -26,13 +25,9 @@ async fn openapi_documents_follow_the_definitions() {
     let v2 = cluster.ok("GET", "/openapi/v2", "").await;
     assert!(v2["definitions"].get("com.example.v1.Foos").is_some());
     assert!(v2["definitions"].get("io.k8s.api.core.v1.Pod").is_some());
-    let changed = text(&created).replace("color", "size");
-    let stored = cluster.ok("GET", &format!("{DEFINITIONS}/foos.example.com"), "").await;
-    let version = stored.text_at(&["metadata", "resourceVersion"]);
-    let old = created.text_at(&["metadata", "resourceVersion"]);
-    let changed = changed
-        .replace(&format!(r#""resourceVersion":"{old}""#), &format!(r#""resourceVersion":"{version}""#));
-    cluster.ok("PUT", &format!("{DEFINITIONS}/foos.example.com"), &changed).await;
+    let path = format!("{DEFINITIONS}/foos.example.com");
+    let stored = cluster.ok("GET", &path, "").await;
+    cluster.ok("PUT", &path, &text(&stored).replace("color", "size")).await;
     let mut second = first.clone();
     while second == first {
         sleep(POLL_INTERVAL).await;

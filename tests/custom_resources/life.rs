@@ -1,6 +1,6 @@
 //! Life of definitions and their objects.
 
-use crate::{Cluster, DEFINITIONS, definition, text};
+use crate::{Cluster, DEFINITIONS, definition, kind, text};
 use http_body_util::BodyExt;
 use pintle_tests::{Protocol, TOKEN, request};
 
@@ -17,11 +17,9 @@ fn object(kind: &str, name: &str, more: &str) -> String {
 async fn resource_is_served_as_soon_as_its_definition_exists() {
     let mut cluster = Cluster::start().await;
     for plural in ["foos", "foosbars", "bars"] {
-        let kind = definition(plural, "Namespaced", OPEN, "");
-        cluster.ok("POST", DEFINITIONS, &kind).await;
-        let kind = format!("{}{}", plural[..1].to_uppercase(), &plural[1..]);
+        cluster.ok("POST", DEFINITIONS, &definition(plural, "Namespaced", OPEN, "")).await;
         // Without a wait: there is never a wrong 404.
-        cluster.ok("POST", &format!("{OBJECTS}/{plural}"), &object(&kind, plural, "")).await;
+        cluster.ok("POST", &format!("{OBJECTS}/{plural}"), &object(&kind(plural), plural, "")).await;
     }
     assert_eq!(cluster.names(&format!("{OBJECTS}/foos")).await, ["foos"]);
     assert_eq!(cluster.names("/apis/example.com/v1/foosbars").await, ["foosbars"]);
@@ -94,7 +92,7 @@ async fn deletion_of_a_definition_waits_for_the_finalizers_of_its_objects() {
 async fn names_in_use_are_not_accepted() {
     let mut cluster = Cluster::start().await;
     let short = |plural: &str| {
-        let names = format!(r#""kind":"{}{}""#, plural[..1].to_uppercase(), &plural[1..]);
+        let names = format!(r#""kind":"{}""#, kind(plural));
         definition(plural, "Namespaced", OPEN, "").replace(&names, &format!(r#"{names},"shortNames":["x"]"#))
     };
     cluster.ok("POST", DEFINITIONS, &short("foos")).await;

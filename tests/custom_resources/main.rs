@@ -73,10 +73,14 @@ impl Cluster {
 
 /// Definition of `PLURAL.example.com` with the version v1. `more` are further members of the specification.
 fn definition(plural: &str, scope: &str, schema: &str, more: &str) -> String {
-    let kind = format!("{}{}", plural[..1].to_uppercase(), &plural[1..]);
     let version =
         format!(r#"{{"name":"v1","served":true,"storage":true,"schema":{{"openAPIV3Schema":{schema}}}}}"#);
-    defined(plural, scope, &kind, &version, more)
+    defined(plural, scope, &kind(plural), &version, more)
+}
+
+/// Kind that [`definition`] gives to a resource: `Foos` for `foos`.
+fn kind(plural: &str) -> String {
+    format!("{}{}", plural[..1].to_uppercase(), &plural[1..])
 }
 
 /// Definition of `PLURAL.example.com` with these versions.

@@ -76,7 +76,7 @@ async fn create_and_read(mut connection: Connection, prefix: String, stop: Arc<A
         if stop.load(Ordering::Relaxed) {
             break;
         }
-        let name = format!("{}-{number}", prefix.to_lowercase());
+        let name = format!("{prefix}-{number}");
         let created =
             connection.send(request("POST", CONFIG_MAPS, &headers, config_map(&name))).await.unwrap();
         let was_created = created.status == 201;

@@ -1,10 +1,15 @@
-//! Issues certificates for members and clients.
+//! Issues certificates for members and clients, and serves TLS with them.
 
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DistinguishedName, DnType, ExtendedKeyUsagePurpose,
     IsCa, KeyPair,
 };
+use rustls::ServerConfig;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use std::path::Path;
+use std::sync::Arc;
+use tokio_rustls::TlsAcceptor;
 
 /// Writes a new CA certificate (`ca.crt`) and, signed by it, a certificate with its key for each of these hosts.
 pub fn issue(folder: &Path, hosts: &[&str]) {
@@ -15,6 +20,16 @@ pub fn issue(folder: &Path, hosts: &[&str]) {
             vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         write(folder, host, &params, &authority);
     }
+}
+
+/// Server side of TLS, with the certificate that [`issue`] has written for this host.
+pub fn acceptor(folder: &Path, host: &str) -> TlsAcceptor {
+    let certificate = CertificateDer::from_pem_file(folder.join(format!("{host}.crt"))).unwrap();
+    let key = PrivateKeyDer::from_pem_file(folder.join(format!("{host}.key"))).unwrap();
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+    let builder = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
+    let config = builder.unwrap().with_no_client_auth().with_single_cert(vec![certificate], key).unwrap();
+    TlsAcceptor::from(Arc::new(config))
 }
 
 /// Writes a new CA certificate (`ca.crt`) and, signed by it, client certificates with their keys: file name, user and

@@ -39,7 +39,7 @@ pub use crate::balancer::Balancer;
 pub use crate::etcd::Etcd;
 pub use crate::http::{Connection, Protocol, Reply, request, was_not_processed};
 pub use binary::{pintle, xtask};
-pub use certificates::{issue, issue_clients};
+pub use certificates::{acceptor, issue, issue_clients};
 pub use folder::Folder;
 pub use kubectl::{Kubectl, Said};
 pub use released::released;

@@ -1,6 +1,6 @@
 //! HTTP server that stands for a webhook: it records what it gets, and answers as the test plans.
 
-use crate::certificates::issue;
+use crate::certificates::{acceptor, issue};
 use bytes::Bytes;
 use http::{Request, Response, StatusCode};
 use http_body_util::{BodyExt, Full};
@@ -9,9 +9,6 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
-use rustls::ServerConfig;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::future::pending;
@@ -58,12 +55,7 @@ impl WebhookServer {
     /// Like `start`, with TLS. `ca.crt` in this folder verifies the certificate.
     pub async fn start_with_tls(first: Planned, folder: &Path) -> WebhookServer {
         issue(folder, &["webhook"]);
-        let certificate = CertificateDer::from_pem_file(folder.join("webhook.crt")).unwrap();
-        let key = PrivateKeyDer::from_pem_file(folder.join("webhook.key")).unwrap();
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let builder = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
-        let config = builder.unwrap().with_no_client_auth().with_single_cert(vec![certificate], key).unwrap();
-        WebhookServer::start_by(first, Some(TlsAcceptor::from(Arc::new(config)))).await
+        WebhookServer::start_by(first, Some(acceptor(folder, "webhook"))).await
     }
 
     async fn start_by(first: Planned, tls: Option<TlsAcceptor>) -> WebhookServer {

@@ -12,25 +12,19 @@ mod status;
 mod story;
 mod versions;
 
-use pintle_meta::value::parse;
 use pintle_tests::{Protocol, Server, Who};
 use story::Story;
 
 #[tokio::test]
 async fn every_resource_tracks_managed_fields() {
     let Some(facts) = shared::facts() else { return };
-    let table = parse(&std::fs::read(facts.join("storage-keys.json")).unwrap()).unwrap();
     let server = Server::start();
     let mut connection = server.connect(Who::Admin, Protocol::H2).await;
     let namespace = r#"{"metadata":{"name":"ns1"}}"#;
     assert_eq!(connection.post("/api/v1/namespaces", namespace).await.status, 201);
     let mut problems = Vec::new();
     let mut count = 0;
-    for entry in table.as_list().unwrap().iter() {
-        // The server itself writes the names and conditions of definitions, at any time.
-        if entry.text_at(&["resource"]).ends_with("/customresourcedefinitions") {
-            continue;
-        }
+    for entry in &shared::entries_without_definitions(&facts) {
         let mut story = Story::begin(&mut connection, entry);
         story.tell().await;
         problems.append(&mut story.problems);

@@ -23,10 +23,6 @@ const RULES: [&str; 8] = [
     "self.",
 ];
 
-fn map(entries: impl IntoIterator<Item = (&'static str, Value)>) -> Value {
-    Value::Map(entries.into_iter().map(|(name, value)| (name.into(), value)).collect())
-}
-
 /// Generates an `openAPIV3Schema`. Many are structural.
 pub(crate) fn schema(choices: &mut Choices<'_>) -> Value {
     let mut schema = schema_at(choices, 0);
@@ -102,7 +98,7 @@ fn keyword(choices: &mut Choices<'_>, depth: usize) -> (&'static str, Value) {
         17 => ("x-kubernetes-map-type", choices.one_of(&["atomic", "granular"]).into()),
         _ => {
             let rule = [("rule", Value::from(choices.one_of(&RULES))), ("message", Value::from("no"))];
-            ("x-kubernetes-validations", [map(rule)].into_iter().collect())
+            ("x-kubernetes-validations", [Value::from(rule)].into_iter().collect())
         }
     }
 }
@@ -111,7 +107,7 @@ fn keyword(choices: &mut Choices<'_>, depth: usize) -> (&'static str, Value) {
 pub(crate) fn object(choices: &mut Choices<'_>) -> Value {
     let mut object = object_at(choices, 0);
     if !matches!(object, Value::Map(_)) {
-        object = map([("a", object)]);
+        object = Value::from([("a", object)]);
     }
     object
 }
@@ -125,7 +121,11 @@ fn object_at(choices: &mut Choices<'_>, depth: usize) -> Value {
         4 => Value::Null,
         5 => Value::Bool(choices.below(2) == 0),
         6 => (0..choices.below(4)).map(|_| object_at(choices, depth + 1)).collect(),
-        _ => map((0..choices.below(5)).map(|_| (choices.one_of(&NAMES), object_at(choices, depth + 1)))),
+        _ => {
+            let members =
+                (0..choices.below(5)).map(|_| (choices.one_of(&NAMES).into(), object_at(choices, depth + 1)));
+            Value::Map(members.collect())
+        }
     }
 }
 
@@ -167,28 +167,28 @@ pub(crate) fn check(schema: &Value, object: &Value) {
 /// Whether a CustomResourceDefinition with this schema is valid.
 fn is_accepted(schema: &Value) -> bool {
     let kind = Kind::named("customresourcedefinitions");
-    let names = map([
+    let names = Value::from([
         ("plural", "foos".into()),
         ("singular", "foo".into()),
         ("kind", "Foo".into()),
         ("listKind", "FooList".into()),
     ]);
-    let version = map([
+    let version = Value::from([
         ("name", "v1".into()),
         ("served", Value::Bool(true)),
         ("storage", Value::Bool(true)),
-        ("schema", map([("openAPIV3Schema", schema.clone())])),
+        ("schema", Value::from([("openAPIV3Schema", schema.clone())])),
     ]);
-    let spec = map([
+    let spec = Value::from([
         ("group", "example.com".into()),
         ("scope", "Namespaced".into()),
         ("names", names),
         ("versions", [version].into_iter().collect()),
     ]);
-    let definition = map([
+    let definition = Value::from([
         ("apiVersion", "apiextensions.k8s.io/v1".into()),
         ("kind", "CustomResourceDefinition".into()),
-        ("metadata", map([("name", "foos.example.com".into())])),
+        ("metadata", Value::from([("name", "foos.example.com".into())])),
         ("spec", spec),
     ]);
     let Ok(decoded) = decode::value(definition, kind.schema()) else { return false };

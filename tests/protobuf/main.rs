@@ -12,24 +12,18 @@ mod watched;
 
 use client::Client;
 use life::Life;
-use pintle_meta::value::parse;
 use pintle_tests::Server;
 use tokio::task::JoinSet;
 
 #[tokio::test]
 async fn every_resource_supports_all_verbs_in_protobuf() {
     let Some(facts) = shared::facts() else { return };
-    let table = parse(&std::fs::read(facts.join("storage-keys.json")).unwrap()).unwrap();
     let server = Server::start();
     let mut client = Client::connect(&server).await;
     client.create_namespace("ns1").await;
     let mut watches = JoinSet::new();
     let mut count = 0;
-    for entry in table.as_list().unwrap().iter() {
-        // The server itself writes the names and conditions of definitions, at any time.
-        if entry.text_at(&["resource"]).ends_with("/customresourcedefinitions") {
-            continue;
-        }
+    for entry in &shared::entries_without_definitions(&facts) {
         let mut life = Life::new(&mut client, entry);
         let seen = life.live().await;
         let watcher = Client::connect(&server).await;

@@ -42,6 +42,11 @@ pub(crate) fn count_at(object: &Value, path: &[&str]) -> i64 {
     object.at(path).and_then(Value::as_int).unwrap_or_default()
 }
 
+/// Boolean at `path`; false if there is none.
+pub(crate) fn flag_at(object: &Value, path: &[&str]) -> bool {
+    object.at(path).and_then(Value::as_bool).unwrap_or_default()
+}
+
 /// Whether the value at `path` exists and is not null.
 pub(crate) fn is_set(object: &Value, path: &[&str]) -> bool {
     object.at(path).is_some_and(|value| !value.is_null())

@@ -87,7 +87,7 @@ pub struct FieldError {
 }
 
 /// Number as Go's `%v` prints a float: with an exponent below 1e-4 and from 1e6 on.
-pub fn go_float(number: f64) -> String {
+pub fn go_float(number: impl fmt::Display + fmt::LowerExp) -> String {
     let text = format!("{number:e}");
     let Some((digits, exponent)) = text.split_once('e') else { return text };
     match exponent.parse::<i32>() {

@@ -1,6 +1,7 @@
-//! Parses IP addresses and ranges in all forms that Kubernetes accepts in older fields.
+//! Parses IP addresses and ranges in all forms that Kubernetes accepts in older fields, and tells which addresses are
+//! special.
 //!
-//! This module only parses. Whether a field may contain a text is checked in `names`.
+//! Whether a field may contain a text is checked in `names`.
 
 use std::borrow::Cow;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -21,6 +22,32 @@ pub fn parse_exact_ip(text: &str) -> Option<IpAddr> {
 /// Whether `text` is an IPv6 address that is not IPv4-mapped.
 pub fn is_ipv6(text: &str) -> bool {
     parse_ip(text).is_some_and(|address| address.to_canonical().is_ipv6())
+}
+
+/// Whether an address is in 169.254.0.0/16 or fe80::/10.
+pub fn is_link_local(address: IpAddr) -> bool {
+    match address {
+        IpAddr::V4(address) => address.is_link_local(),
+        IpAddr::V6(address) => address.is_unicast_link_local(),
+    }
+}
+
+/// Whether an address is in 224.0.0.0/24, or in ff02::/16 with any flags.
+pub fn is_link_local_multicast(address: IpAddr) -> bool {
+    match address {
+        IpAddr::V4(address) => address.octets()[..3] == [224, 0, 0],
+        IpAddr::V6(address) => address.segments()[0] & 0xff0f == 0xff02,
+    }
+}
+
+/// Whether an address is a global unicast address by Go's definition, which includes private ones.
+pub fn is_global_unicast(address: IpAddr) -> bool {
+    let is_broadcast = matches!(address, IpAddr::V4(address) if address.is_broadcast());
+    !address.is_unspecified()
+        && !address.is_loopback()
+        && !address.is_multicast()
+        && !is_broadcast
+        && !is_link_local(address)
 }
 
 /// An address with the prefix length of its network: `10.1.2.3/24`.

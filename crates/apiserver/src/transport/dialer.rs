@@ -6,6 +6,7 @@ use futures_util::future::BoxFuture;
 use http::Uri;
 use hyper_util::client::legacy::connect::{Connected, Connection};
 use hyper_util::rt::TokioIo;
+use pintle_meta::net::is_global_unicast;
 use pintle_tls::ClientTls;
 use std::error::Error;
 use std::io;
@@ -124,12 +125,7 @@ impl AllowedAddresses {
 ///
 /// Upstream: proxy.isProxyableIP
 pub(crate) fn is_proxyable(address: IpAddr) -> bool {
-    let address = address.to_canonical();
-    let link_local = match address {
-        IpAddr::V4(address) => address.is_link_local() || address.is_broadcast(),
-        IpAddr::V6(address) => address.is_unicast_link_local(),
-    };
-    !(link_local || address.is_unspecified() || address.is_loopback() || address.is_multicast())
+    is_global_unicast(address.to_canonical())
 }
 
 fn dial_error(address: SocketAddr, error: &io::Error) -> io::Error {

@@ -16,14 +16,14 @@ pub use conditions::{has_condition, has_current_approval, is_true, set_approval,
 pub use openapi::{WithCustom, published};
 pub use version_order::compare_versions;
 
-use crate::cells::items;
+use crate::cells::{flag_at, items};
 use crate::{catalog, fields};
 use pintle_meta::{GroupVersionKind, Object, Str, Value};
 use pintle_schema::resource::{
     Generation, NameRule, Names, Propagation, Scope, SelectableField, Storage, StrategyFlags, Verb, Verbs,
     Version,
 };
-use pintle_schema::types::{Field, MapMarker, Omit, OpenSchema, Patch};
+use pintle_schema::types::{Field, OpenSchema};
 use pintle_schema::{Resource, Struct, Type, decode};
 use std::sync::{Arc, LazyLock};
 use strategy::CustomStrategy;
@@ -53,8 +53,7 @@ pub fn resource(definition: &Value, generation: u64, source: &DefinitionSource) 
         _ => Scope::Namespaced,
     };
     let declared = items(definition, &["spec", "versions"]);
-    let keeps_unknown =
-        definition.at(&["spec", "preserveUnknownFields"]).and_then(Value::as_bool) == Some(true);
+    let keeps_unknown = flag_at(definition, &["spec", "preserveUnknownFields"]);
     let mut versions: Vec<Version> = Vec::with_capacity(declared.len());
     for (at, version) in declared.iter().enumerate() {
         let schema = object_type(&names.kind, &group, version.text_at(&["name"]), at, keeps_unknown, source);
@@ -64,8 +63,7 @@ pub fn resource(definition: &Value, generation: u64, source: &DefinitionSource) 
         });
     }
     versions.sort_by(|a, b| compare_versions(&b.name, &a.name));
-    let is_stored = |version: &&Value| version.get("storage").and_then(Value::as_bool) == Some(true);
-    let stored = declared.iter().find(is_stored)?.text_at(&["name"]);
+    let stored = declared.iter().find(|version| flag_at(version, &["storage"]))?.text_at(&["name"]);
     let stored = versions.iter().find(|version| version.name == stored)?;
     let storage = Storage {
         prefix: format!("{group}/{}", names.plural).into(),
@@ -134,7 +132,7 @@ fn version(version: &Value, group: &Str, names: &Names, scope: Scope, schema: Ar
     selectable_fields
         .extend(declared.map(|field| label(field.text_at(&["jsonPath"]).trim_start_matches('.'))));
     Version {
-        served: version.get("served").and_then(Value::as_bool) == Some(true),
+        served: flag_at(version, &["served"]),
         verbs: Verbs::of(Verb::ALL),
         columns: columns::of(version),
         selectable_fields,
@@ -166,25 +164,11 @@ fn object_type(
     let openapi_name = format!("{}.{version}.{kind}", reversed.join("."));
     let made = Struct::new(kind, "unstructured.Unstructured", openapi_name, false);
     let made = made.with_open_members(Arc::new(schema));
-    let member = |name: &str, ty: Type| Field {
-        name: name.into(),
-        ty,
-        go_type: Str::new(),
-        go_name: Str::new(),
-        omit: Omit::Empty,
-        pointer: false,
-        required: false,
-        default: None,
-        implied: None,
-        thousandths: false,
-        allowed: Vec::new(),
-        map_marker: MapMarker::Unset,
-        patch: Patch::default(),
-        number: 0,
-    };
-    let metadata = Type::Struct(Arc::clone(&METADATA));
-    let fields =
-        vec![member("apiVersion", Type::String), member("kind", Type::String), member("metadata", metadata)];
+    let fields = vec![
+        Field::new("apiVersion", Type::String),
+        Field::new("kind", Type::String),
+        Field::new("metadata", Type::Struct(Arc::clone(&METADATA))),
+    ];
     made.lay_out(fields, Vec::new());
     Arc::new(made)
 }
@@ -208,8 +192,7 @@ fn built_in(kind: &GroupVersionKind) -> Option<Arc<Struct>> {
 ///
 /// Upstream: apiserver.defaultDeprecationWarning
 fn deprecation(definition: &Value, version: &Value, group: &str) -> Option<String> {
-    let is_set = |version: &Value, key: &str| version.get(key).and_then(Value::as_bool) == Some(true);
-    if !is_set(version, "deprecated") {
+    if !flag_at(version, &["deprecated"]) {
         return None;
     }
     if let Some(text) = version.get("deprecationWarning").and_then(Value::as_str) {
@@ -218,8 +201,8 @@ fn deprecation(definition: &Value, version: &Value, group: &str) -> Option<Strin
     let (name, kind) = (version.text_at(&["name"]), definition.text_at(&["spec", "names", "kind"]));
     let text = format!("{group}/{name} {kind} is deprecated");
     let usable = items(definition, &["spec", "versions"]).iter().filter(|other| {
-        is_set(other, "served")
-            && !is_set(other, "deprecated")
+        flag_at(other, &["served"])
+            && !flag_at(other, &["deprecated"])
             && compare_versions(name, other.text_at(&["name"])).is_lt()
     });
     let best = usable.map(|other| other.text_at(&["name"])).max_by(|a, b| compare_versions(a, b));

@@ -25,6 +25,7 @@ pub(super) fn of(version: &Value, kind: &GroupVersionKind, schema: &Arc<Struct>)
 fn scale(declared: &Value) -> Subresource {
     let kind = GroupVersionKind::new("autoscaling", "v1", "Scale");
     let text = |key: &str| declared.text_at(&[key]);
+    let names = |key: &str| path(text(key)).map(Str::from).collect();
     Subresource {
         name: "scale".into(),
         schema: built_in(&kind),
@@ -33,9 +34,9 @@ fn scale(declared: &Value) -> Subresource {
         resets: Vec::new(),
         access: Access::Documents,
         view: View::Scale(ScalePaths {
-            spec_replicas: path(text("specReplicasPath")),
-            status_replicas: path(text("statusReplicasPath")),
-            selector: path(text("labelSelectorPath")),
+            spec_replicas: names("specReplicasPath"),
+            status_replicas: names("statusReplicasPath"),
+            selector: names("labelSelectorPath"),
         }),
         columns: columns::of_scale(text("specReplicasPath"), text("statusReplicasPath")),
     }
@@ -46,6 +47,6 @@ fn verbs() -> Verbs {
 }
 
 /// Names in a path such as `.spec.replicas`.
-pub(super) fn path(text: &str) -> Vec<Str> {
-    text.trim_start_matches('.').split('.').filter(|name| !name.is_empty()).map(Str::from).collect()
+pub(super) fn path(text: &str) -> impl Iterator<Item = &str> {
+    text.split('.').filter(|name| !name.is_empty())
 }

@@ -204,9 +204,9 @@ fn replicas_error(field: &Str, object: &Value) -> Option<FieldError> {
 
 /// Value at a path such as `.spec.replicas`; `None` if the path is empty or the value is missing.
 fn follow<'a>(object: &'a Value, field: &str) -> Option<&'a Value> {
-    let path = path(field);
-    let found = path.iter().try_fold(object, |value, name| value.get(name))?;
-    (!path.is_empty()).then_some(found)
+    let mut names = path(field);
+    let first = object.get(names.next()?)?;
+    names.try_fold(first, |value, name| value.get(name))
 }
 
 /// Error of apimachinery's accessors of unstructured objects.

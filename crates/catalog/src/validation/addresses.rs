@@ -2,7 +2,7 @@
 
 use super::lookup::Lookup;
 use pintle_meta::names;
-use pintle_meta::net::parse_ip;
+use pintle_meta::net::{is_link_local, is_link_local_multicast, parse_ip};
 use pintle_schema::validation::{ErrorList, FieldValue};
 use std::net::IpAddr;
 
@@ -82,19 +82,4 @@ fn special_ranges(ip: IpAddr) -> [(bool, &'static str); 3] {
         (is_link_local(ip), "link-local range (169.254.0.0/16, fe80::/10)"),
         (is_link_local_multicast(ip), "link-local multicast range (224.0.0.0/24, ff02::/10)"),
     ]
-}
-
-fn is_link_local(ip: IpAddr) -> bool {
-    match ip {
-        IpAddr::V4(ip) => ip.is_link_local(),
-        IpAddr::V6(ip) => ip.is_unicast_link_local(),
-    }
-}
-
-fn is_link_local_multicast(ip: IpAddr) -> bool {
-    match ip {
-        IpAddr::V4(ip) => ip.octets()[..3] == [224, 0, 0],
-        // Any flags.
-        IpAddr::V6(ip) => ip.segments()[0] & 0xff0f == 0xff02,
-    }
 }

@@ -17,7 +17,6 @@ mod core;
 mod discovery;
 mod events;
 mod flowcontrol;
-mod json_path;
 mod lookup;
 mod networking;
 mod node;

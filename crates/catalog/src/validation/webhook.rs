@@ -1,8 +1,34 @@
-//! WebhookClientConfig: a URL or a reference to a Service.
+//! What admission and conversion webhooks have in common: WebhookClientConfig, which is a URL or a reference to a Service,
+//! and the versions of the reviews that they accept.
 
+use super::lookup::Lookup;
 use pintle_meta::url::Url;
 use pintle_meta::{Value, names};
 use pintle_schema::validation::{ErrorList, FieldValue};
+
+/// Versions of AdmissionReview and ConversionReview that the server sends.
+pub(super) const REVIEW_VERSIONS: [&str; 2] = ["v1", "v1beta1"];
+
+/// Versions of reviews that a webhook accepts.
+pub(super) fn review_versions(versions: &FieldValue<'_>, requires_known: bool, errors: &mut ErrorList) {
+    let mut seen = Lookup::new();
+    for (version, value) in versions.items().zip(versions.list()) {
+        if seen.add(value.as_str().unwrap_or_default()) {
+            errors.extend(version.each_invalid(names::dns1035_label(version.text())));
+        } else {
+            errors.push(version.invalid("duplicate version"));
+        }
+    }
+    if requires_known && !has_known_review(versions.value()) {
+        errors.push(versions.invalid(format!("must include at least one of {}", REVIEW_VERSIONS.join(", "))));
+    }
+}
+
+/// Whether the server sends one of these versions.
+pub(super) fn has_known_review(versions: &Value) -> bool {
+    let is_known = |version: &Value| REVIEW_VERSIONS.contains(&version.as_str().unwrap_or_default());
+    versions.as_list().is_some_and(|versions| versions.iter().any(is_known))
+}
 
 /// Client configuration: exactly one of `url` and `service`.
 pub(super) fn client_config(config: &FieldValue<'_>, errors: &mut ErrorList) {

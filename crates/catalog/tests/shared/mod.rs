@@ -2,8 +2,8 @@
 #![allow(clippy::print_stderr, reason = "shows what is skipped")]
 
 use pintle_meta::Value;
-use pintle_meta::value::to_json;
-use std::path::PathBuf;
+use pintle_meta::value::{parse, to_json};
+use std::path::{Path, PathBuf};
 
 /// Directory of the published data. `None`, with a notice, if it does not exist; the test is skipped then.
 pub(crate) fn facts() -> Option<PathBuf> {
@@ -17,6 +17,17 @@ pub(crate) fn facts() -> Option<PathBuf> {
         eprintln!("SKIPPED: no published facts beside the repository (set PINTLE_SHARED)");
     }
     folder
+}
+
+/// Entries of the table of storage keys, without CustomResourceDefinitions: the server itself writes their names and
+/// conditions, at any time.
+#[allow(dead_code, reason = "only some tests of servers need it")]
+pub(crate) fn entries_without_definitions(facts: &Path) -> Vec<Value> {
+    let table = std::fs::read(facts.join("storage-keys.json")).expect("the table can be read");
+    let table = parse(&table).expect("the table is JSON");
+    let entries = table.as_list().expect("the table is a list").iter();
+    let is_other = |entry: &&Value| !entry.text_at(&["resource"]).ends_with("/customresourcedefinitions");
+    entries.filter(is_other).cloned().collect()
 }
 
 /// Differences between two documents, as `.spec.replicas: made ..., wanted ...`.

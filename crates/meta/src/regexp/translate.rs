@@ -225,7 +225,7 @@ impl<'a> Parser<'a> {
             if name.is_empty() || !name.bytes().all(is_word) {
                 return Err(error("invalid named capture", between(whole, behind)));
             }
-            // Nobody asks for names, and those of the other syntax cannot begin with a digit.
+            // Names of groups are never used, and those of the `regex` crate cannot begin with a digit.
             self.open("(");
             self.rest = behind;
             return Ok(());

@@ -77,10 +77,13 @@ pub(super) async fn watch(
                 }
             });
         }
-        if let Some(header) = response.header.as_ref().filter(|_| !response.events.is_empty()) {
+        if response.events.is_empty() {
+            continue;
+        }
+        if let Some(header) = &response.header {
             next = header.revision + 1;
         }
-        if !response.events.is_empty() && !print(&response, format, hex)? {
+        if !print(&response, format, hex)? {
             return Ok(());
         }
     }

@@ -16,8 +16,8 @@ mod walk;
 pub(crate) use normal::zero_of;
 pub(crate) use normal::{Slots, assemble, assemble_set, printed};
 pub use normal::{set_field, zero};
-pub(crate) use open::sorted;
 pub use open::{in_name_order, stored};
+pub(crate) use open::{remove_malformed, sorted};
 
 use crate::types::{Special, Struct};
 use errors::{DecodeErrors, ErrorStyle};

@@ -68,9 +68,7 @@ fn follow_schema(
     if !open.keeps_unknown() {
         prune(schema, value, unknown.as_deref_mut());
     }
-    let Some(Type::Struct(metadata)) = ty.field("metadata").map(|(_, field)| &field.ty) else {
-        return Ok(());
-    };
+    let Some(metadata) = metadata_type(ty) else { return Ok(()) };
     coerce_embedded_metadata(schema, value, metadata, malformed, unknown)
         .map_err(|error| DecodeError::Type(error.to_string()))
 }
@@ -94,13 +92,21 @@ pub fn stored(document: Value, ty: &Struct) -> Result<Value, DecodeError> {
 
 /// Object without its malformed metadata fields.
 fn readable(mut document: Value, ty: &Struct) -> Result<Value, DecodeError> {
-    if let Some(Value::Map(metadata)) = document.as_map_mut().and_then(|map| map.get_mut("metadata")) {
-        metadata.retain(|name, value| {
-            let single = Value::from([("metadata", Value::from([(name, value.clone())]))]);
-            object(single, ty, Nulls::Nil).is_ok()
-        });
+    let fields = document.as_map_mut().and_then(|map| map.get_mut("metadata")?.as_map_mut());
+    if let (Some(fields), Some(metadata)) = (fields, metadata_type(ty)) {
+        remove_malformed(fields, metadata);
     }
     object(document, ty, Nulls::Nil).map(|decoded| decoded.value)
+}
+
+/// Removes the fields of metadata that cannot be decoded.
+pub(crate) fn remove_malformed(fields: &mut Map, metadata: &Struct) {
+    let decode = |field: Value| walk_value(field, metadata, ErrorStyle::Json, Nulls::Nil);
+    fields.retain(|name, value| decode(Value::from([(name, value.clone())])).is_ok());
+}
+
+fn metadata_type(ty: &Struct) -> Option<&Arc<Struct>> {
+    ty.field("metadata")?.1.ty.as_struct()
 }
 
 /// Document whose members follow the schema already.
@@ -113,7 +119,7 @@ pub(super) fn object(document: Value, ty: &Struct, nulls: Nulls) -> Result<Decod
     type_meta_of(&document)?;
     let mut members = document.as_map().cloned().unwrap_or_default();
     let mut strict = Vec::new();
-    if let Some(Type::Struct(metadata)) = ty.field("metadata").map(|(_, field)| &field.ty) {
+    if let Some(metadata) = metadata_type(ty) {
         let decoded = match members.get("metadata").cloned() {
             Some(given) => walk_value(given, metadata, ErrorStyle::Json, nulls)?,
             None => Decoded { value: zero(metadata), strict: Vec::new() },

@@ -14,8 +14,7 @@ impl JsonPath {
     /// # Errors
     /// client-go's text.
     pub fn parse(path: &str) -> Result<JsonPath, String> {
-        let first = template(&format!("{{{path}}}"))?.into_iter().next();
-        Ok(JsonPath(first.unwrap_or_default()))
+        action(path).map(JsonPath)
     }
 }
 

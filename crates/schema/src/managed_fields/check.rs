@@ -79,7 +79,7 @@ impl Mistakes {
             | (Scalar::Untyped, Value::Int(_) | Value::Float(_) | Value::String(_) | Value::Bool(_))
             | (Scalar::Anything, _) => return,
             (Scalar::Number, other) => {
-                format!("expected numeric (int or float), got {}", go_text::type_of(other))
+                format!("expected numeric (int or float), got {}", other.go_type())
             }
             (Scalar::Text, other) => format!("expected string, got {}", go_text::syntax(other)),
             (Scalar::Flag, other) => format!("expected boolean, got {}", go_text::printed(other)),

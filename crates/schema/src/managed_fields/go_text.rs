@@ -16,19 +16,6 @@ pub(super) fn syntax(value: &Value) -> String {
     format!("&value.valueUnstructured{{Value:{}}}", go_syntax(value))
 }
 
-/// `%T` of the wrapped value.
-pub(super) fn type_of(value: &Value) -> &'static str {
-    match value {
-        Value::Null => "<nil>",
-        Value::Bool(_) => "bool",
-        Value::Int(_) => "int64",
-        Value::Float(_) | Value::Number(_) => "float64",
-        Value::String(_) => "string",
-        Value::List(_) => "[]interface {}",
-        Value::Map(_) => "map[string]interface {}",
-    }
-}
-
 fn go_syntax(value: &Value) -> String {
     match value {
         Value::Null => "interface {}(nil)".to_owned(),
@@ -39,7 +26,7 @@ fn go_syntax(value: &Value) -> String {
         Value::String(text) => go_quote(text),
         Value::List(list) => {
             let items: Vec<String> = list.iter().map(go_syntax).collect();
-            format!("{}{{{}}}", type_of(value), items.join(", "))
+            format!("{}{{{}}}", value.go_type(), items.join(", "))
         }
         Value::Map(map) => {
             let mut members: Vec<_> = map.iter().collect();
@@ -48,7 +35,7 @@ fn go_syntax(value: &Value) -> String {
                 .into_iter()
                 .map(|(key, value)| format!("{}:{}", go_quote(key), go_syntax(value)))
                 .collect();
-            format!("{}{{{}}}", type_of(value), members.join(", "))
+            format!("{}{{{}}}", value.go_type(), members.join(", "))
         }
     }
 }

@@ -45,7 +45,7 @@ impl Versions for Resource {
 
 impl Resource {
     /// Version with this group and version.
-    pub(crate) fn version_of(&self, api_version: &str) -> Option<&crate::resource::Version> {
+    pub fn version_of(&self, api_version: &str) -> Option<&crate::resource::Version> {
         let group_version = GroupVersion::parse(api_version).ok()?;
         self.versions.iter().find(|version| version.group_version() == group_version)
     }

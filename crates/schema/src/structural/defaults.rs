@@ -1,6 +1,5 @@
 //! Defaults of structural schemas.
 
-use super::edit::{self, Edit};
 use super::schema::Structural;
 use pintle_meta::value::to_json;
 use pintle_meta::{Str, Value};
@@ -62,10 +61,7 @@ fn with_defaults(schema: &Structural, value: &Value, left: &mut usize) -> Option
     }
     match value {
         Value::Map(map) => {
-            let mut changed = edit::members(map, |key, value| match schema.member(key) {
-                Some(schema) => replaced(schema, value, left).into(),
-                None => Edit::Keep,
-            });
+            let mut changed = map.replaced(|key, value| replaced(schema.member(key)?, value, left));
             let is_missing = |(name, schema): &&(Str, _)| {
                 let schema: &std::sync::Arc<Structural> = schema;
                 !schema.default.is_null() && !map.contains_key(name)

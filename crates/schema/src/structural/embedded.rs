@@ -1,12 +1,13 @@
 //! Type and metadata of embedded objects (`x-kubernetes-embedded-resource`).
 
 use super::edit::{self, Edit};
+use super::push_member;
 use super::schema::Structural;
 use crate::decode;
 use crate::types::Struct;
 use crate::validation::{ErrorList, object_meta};
 use pintle_meta::names;
-use pintle_meta::{FieldError, GroupVersion, Map, Str, Value};
+use pintle_meta::{FieldError, GroupVersion, Map, Value};
 
 /// What happens to metadata of the wrong type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,8 +65,7 @@ impl Coercer<'_> {
         match value {
             Value::Map(map) => {
                 let changed = edit::members(map, |key, value| {
-                    self.path.push_str(if length == 0 { "" } else { "." });
-                    self.path.push_str(key);
+                    push_member(&mut self.path, key);
                     let mut edit = Edit::Keep;
                     if schema.embedded_resource {
                         edit = self.of_resource(key, value);
@@ -135,12 +135,8 @@ impl Coercer<'_> {
 
     /// Metadata without the fields that cannot be decoded.
     fn valid_fields(&mut self, fields: &Map) -> Value {
-        let is_valid = |(key, value): &(&Str, &Value)| {
-            let alone = Value::Map([((*key).clone(), (*value).clone())].into_iter().collect());
-            decode::value(alone, self.metadata_type).is_ok()
-        };
-        let kept: Map =
-            fields.iter().filter(is_valid).map(|(key, value)| (key.clone(), value.clone())).collect();
+        let mut kept = fields.clone();
+        decode::remove_malformed(&mut kept, self.metadata_type);
         match decode::value(Value::Map(kept), self.metadata_type) {
             Ok(decoded) => {
                 self.note_unknown(&decoded.strict);
@@ -191,8 +187,7 @@ fn validate(schema: &Structural, value: &Value, path: &mut String, errors: &mut 
             for (key, value) in map.iter() {
                 let below = match schema.property(key) {
                     Some(property) => {
-                        path.push_str(if length == 0 { "" } else { "." });
-                        path.push_str(key);
+                        push_member(path, key);
                         Some(property)
                     }
                     None => {

@@ -1,8 +1,10 @@
 //! Uniqueness of the items of sets, and of the keys of lists of type `map`.
 
+use super::push_member;
 use super::schema::{AdditionalProperties, ListType, Structural};
+use crate::decode::sorted;
 use crate::validation::ErrorList;
-use pintle_meta::value::{write_json, write_json_string};
+use pintle_meta::value::write_json;
 use pintle_meta::{FieldError, Str, Value};
 use std::collections::HashMap;
 
@@ -40,8 +42,7 @@ fn walk(schema: &Structural, value: &Value, path: &mut String, errors: &mut Erro
             }
             for (key, value) in map.iter() {
                 if let Some(schema) = schema.property(key) {
-                    path.push_str(if length == 0 { "" } else { "." });
-                    path.push_str(key);
+                    push_member(path, key);
                     walk(schema, value, path, errors);
                     path.truncate(length);
                 }
@@ -112,33 +113,9 @@ fn duplicates<'a>(values: impl ExactSizeIterator<Item = Option<&'a Value>>) -> V
 /// Text that only equal values have: JSON with sorted members. An integer is no float, except inside of lists and maps.
 fn identity(value: &Value) -> Vec<u8> {
     let mut text = Vec::new();
-    write_sorted(value, &mut text);
+    write_json(sorted(value).as_ref().unwrap_or(value), &mut text);
     if matches!(value, Value::Float(_)) {
         text.push(b'f');
     }
     text
-}
-
-fn write_sorted(value: &Value, out: &mut Vec<u8>) {
-    match value {
-        Value::Map(map) => {
-            let mut members = map.clone();
-            members.sort();
-            out.push(b'{');
-            for (key, value) in members.iter() {
-                write_json_string(key, out);
-                write_sorted(value, out);
-            }
-            out.push(b'}');
-        }
-        Value::List(list) => {
-            out.push(b'[');
-            for item in list.iter() {
-                write_sorted(item, out);
-                out.push(b',');
-            }
-            out.push(b']');
-        }
-        other => write_json(other, out),
-    }
 }

@@ -62,5 +62,13 @@ pub fn validate(
     validate_lists(schema, object.value(), old, errors);
 }
 
+/// Appends a member to the path of an object, which is "" for the root.
+fn push_member(path: &mut String, name: &str) {
+    if !path.is_empty() {
+        path.push('.');
+    }
+    path.push_str(name);
+}
+
 #[cfg(test)]
 mod tests;

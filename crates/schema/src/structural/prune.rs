@@ -1,6 +1,7 @@
 //! Pruning: removal of members that the schema does not have, and of nulls that are no values.
 
 use super::edit::{self, Edit};
+use super::push_member;
 use super::schema::{AdditionalProperties, Structural};
 use pintle_meta::Value;
 use std::fmt::Write;
@@ -90,11 +91,11 @@ impl Pruner {
         let schema = schema?;
         match value {
             Value::Map(map) => {
-                let pruned = edit::members(map, |key, value| {
+                let pruned = map.replaced(|key, value| {
                     if is_resource && META.contains(&key) {
-                        return Edit::Keep;
+                        return None;
                     }
-                    declared(Some(schema), key).and_then(|schema| self.below(key, schema, value)).into()
+                    self.below(key, declared(Some(schema), key)?, value)
                 });
                 pruned.map(Value::Map)
             }
@@ -114,7 +115,7 @@ impl Pruner {
     fn below(&mut self, key: &str, schema: Option<&Structural>, value: &Value) -> Option<Value> {
         let length = self.path.len();
         if self.paths.is_some() {
-            self.push_key(key);
+            push_member(&mut self.path, key);
         }
         let pruned = self.value(schema, value);
         self.path.truncate(length);
@@ -132,19 +133,12 @@ impl Pruner {
         pruned
     }
 
-    fn push_key(&mut self, key: &str) {
-        if !self.path.is_empty() {
-            self.path.push('.');
-        }
-        self.path.push_str(key);
-    }
-
     fn found_unknown(&mut self, key: &str) {
         if self.size > PATHS_MAX || self.paths.is_none() || self.path.is_empty() && META.contains(&key) {
             return;
         }
         let length = self.path.len();
-        self.push_key(key);
+        push_member(&mut self.path, key);
         self.size += self.path.len();
         let path = self.path.clone();
         self.path.truncate(length);

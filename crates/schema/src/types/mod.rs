@@ -346,6 +346,26 @@ impl fmt::Debug for Struct {
 }
 
 impl Field {
+    /// Field that is omitted if it is empty. It has no Go names, defaults, markers or protobuf number.
+    pub fn new(name: impl Into<Str>, ty: Type) -> Field {
+        Field {
+            name: name.into(),
+            ty,
+            go_type: Str::new(),
+            go_name: Str::new(),
+            omit: Omit::Empty,
+            pointer: false,
+            required: false,
+            default: None,
+            implied: None,
+            thousandths: false,
+            allowed: Vec::new(),
+            map_marker: MapMarker::Unset,
+            patch: Patch::default(),
+            number: 0,
+        }
+    }
+
     fn is_defaulted(&self) -> bool {
         self.set_when_unset().is_some() || self.thousandths
     }

@@ -51,12 +51,11 @@ impl OpenSchema {
     /// The compiled schema; `None` if the definition has none, or one that only old servers accepted.
     pub fn structural(&self) -> Option<&Arc<Structural>> {
         self.is_used.store(true, Ordering::Relaxed);
-        let compile = || {
-            Some(self.document())
-                .filter(|schema| !schema.is_null())
-                .map(|schema| Structural::compile(&schema))
+        let compile = || match self.document() {
+            Value::Null => None,
+            schema => Structural::compile(&schema).ok(),
         };
-        self.structural.get_or_init(|| compile()?.ok()).as_ref()
+        self.structural.get_or_init(compile).as_ref()
     }
 
     /// Compiled validation rules; `None` if the schema has none.

@@ -1,6 +1,6 @@
 //! Types of an OpenAPI schema for server-side apply. Like kube-openapi's schemaconv.
 
-use super::{Field, IntType, ListMarker, ListType, MapMarker, MapType, Omit, Patch, Special, Struct, Type};
+use super::{Field, IntType, ListMarker, ListType, MapMarker, MapType, Special, Struct, Type};
 use pintle_meta::{Map, Str, Value};
 use std::sync::Arc;
 
@@ -50,21 +50,11 @@ fn field(name: &Str, ty: Type, property: &Value) -> Field {
         _ => MapMarker::Unset,
     };
     Field {
-        name: name.clone(),
-        ty,
-        go_type: Str::new(),
-        go_name: Str::new(),
-        omit: Omit::Empty,
         // Only a default of the schema replaces a missing key of a list item.
         pointer: true,
-        required: false,
         default: property.get("default").cloned(),
-        implied: None,
-        thousandths: false,
-        allowed: Vec::new(),
         map_marker,
-        patch: Patch::default(),
-        number: 0,
+        ..Field::new(name.clone(), ty)
     }
 }
 

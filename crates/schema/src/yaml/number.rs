@@ -1,5 +1,7 @@
 //! Numbers as Go reads and prints them.
 
+use pintle_meta::field::go_float;
+
 /// An integer within i64 or u64.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Integer {
@@ -63,7 +65,7 @@ pub(super) fn decimal(text: &str) -> Option<f64> {
 pub(crate) fn general(number: f64) -> String {
     match named(number) {
         Some(name) => name.to_owned(),
-        None => shortest(&format!("{number:e}"), number),
+        None => go_float(number),
     }
 }
 
@@ -73,7 +75,7 @@ pub(super) fn general_single(number: f64) -> String {
     let single = number as f32;
     match named(f64::from(single)) {
         Some(name) => name.to_owned(),
-        None => shortest(&format!("{single:e}"), single),
+        None => go_float(single),
     }
 }
 
@@ -84,14 +86,4 @@ fn named(number: f64) -> Option<&'static str> {
         f64::NEG_INFINITY => Some("-.inf"),
         _ => number.is_nan().then_some(".nan"),
     }
-}
-
-fn shortest(scientific: &str, plain: impl std::fmt::Display) -> String {
-    let (mantissa, exponent) = scientific.split_once('e').expect("scientific notation has an exponent");
-    let exponent: i32 = exponent.parse().expect("the exponent is a small integer");
-    if (-4..6).contains(&exponent) {
-        return plain.to_string();
-    }
-    let sign = if exponent < 0 { '-' } else { '+' };
-    format!("{mantissa}e{sign}{:02}", exponent.abs())
 }

@@ -9,9 +9,9 @@
 //!
 //! **Retries.** A request that had no effect ([`NotApplied`](crate::Error::NotApplied)) is sent to the next connected
 //! member. If no member has a leader or can be reached, all are tried again until the timeout, so that callers do not
-//! notice an election or a restart. This includes reads whose connection failed, and the opening of watches. A write that may have been applied is never repeated, and fails with
-//! [`Unknown`](crate::Error::Unknown). That includes etcd's "database space exceeded", because etcd applies the write
-//! that exceeds the quota.
+//! notice an election or a restart. This includes reads whose connection failed, and the opening of watches. A write
+//! that may have been applied is never repeated, and fails with [`Unknown`](crate::Error::Unknown). That includes etcd's
+//! "database space exceeded", because etcd applies the write that exceeds the quota.
 //!
 //! **Limits.** See [`Options`].
 //!

@@ -11,7 +11,7 @@ use pintle_meta::Str;
 pub struct DefinitionId {
     /// API group.
     pub group: Str,
-    /// Version in which the fields are read; "" if it is the storage version.
+    /// Version in which the fields are read.
     pub version: Str,
     /// Incremented with every change of the definition.
     pub generation: u64,

@@ -2,7 +2,7 @@
 //!
 //! Upstream: k8s.io/apiserver/pkg/apis/audit/v1
 
-use pintle_schema::types::{ListMarker, ListType, MapMarker, Omit, Patch};
+use pintle_schema::types::{ListMarker, ListType, Omit};
 use pintle_schema::{Field, Struct, Type};
 use std::sync::{Arc, LazyLock};
 
@@ -72,20 +72,5 @@ fn list(item: Type) -> Type {
 }
 
 fn field(name: &str, go_name: &str, ty: Type, go_type: &str) -> Field {
-    Field {
-        name: name.into(),
-        ty,
-        go_type: go_type.into(),
-        go_name: go_name.into(),
-        omit: Omit::Empty,
-        pointer: false,
-        required: false,
-        default: None,
-        implied: None,
-        thousandths: false,
-        allowed: Vec::new(),
-        map_marker: MapMarker::Unset,
-        patch: Patch::default(),
-        number: 0,
-    }
+    Field { go_type: go_type.into(), go_name: go_name.into(), ..Field::new(name, ty) }
 }

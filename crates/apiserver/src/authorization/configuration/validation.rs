@@ -57,18 +57,17 @@ pub(super) fn validate(authorizers: &[Value]) -> Result<Vec<Vec<Arc<Program>>>, 
         let settings = entry.get("webhook").filter(|webhook| !webhook.is_null());
         conditions.push(match (mode, settings) {
             (AuthorizationMode::Webhook, Some(settings)) => webhook(settings, &path, &mut errors),
-            _ => Vec::new(),
-        });
-        match (mode, settings) {
             (AuthorizationMode::Webhook, None) => {
                 errors.push(FieldError::required(path("webhook"), "required when type=Webhook"));
+                Vec::new()
             }
-            (AuthorizationMode::Webhook, Some(_)) | (_, None) => {}
             (_, Some(_)) => {
                 let detail = "may only be specified when type=Webhook";
                 errors.push(FieldError::invalid(path("webhook"), &"non-null".into(), detail));
+                Vec::new()
             }
-        }
+            (_, None) => Vec::new(),
+        });
     }
     if errors.is_empty() { Ok(conditions) } else { Err(errors) }
 }

@@ -175,17 +175,15 @@ fn version_error(text: &str, error: &str) -> String {
 fn check_field_labels(fields: &FieldSelector, target: &ResourceEndpoint) -> Result<(), Status> {
     let selectable = &target.version().selectable_fields;
     let usual = |name: &str| matches!(name, "metadata.name" | "metadata.namespace");
-    let only_usual = selectable.iter().all(|field| usual(&field.label)) && selectable.len() != 1;
+    let only_usual = !target.resource.is_custom()
+        && selectable.len() != 1
+        && selectable.iter().all(|field| usual(&field.label));
     let known = |name: &str| {
-        if only_usual && !target.resource.is_custom() {
-            usual(name)
-        } else {
-            selectable.iter().any(|field| field.label == name)
-        }
+        if only_usual { usual(name) } else { selectable.iter().any(|field| field.label == name) }
     };
     match fields.requirements().iter().find(|requirement| !known(&requirement.field)) {
         None => Ok(()),
-        Some(unknown) if only_usual && !target.resource.is_custom() => {
+        Some(unknown) if only_usual => {
             let name = pintle_meta::field::go_quote(&unknown.field);
             let text = format!(
                 "{name} is not a known field selector: only \"metadata.name\", \"metadata.namespace\""

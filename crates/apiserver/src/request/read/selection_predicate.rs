@@ -6,6 +6,7 @@ use crate::served::ResourceEndpoint;
 use pintle_meta::selector::{FieldSelector, LabelSelector};
 use pintle_meta::{Str, Value};
 use pintle_schema::form;
+use pintle_schema::resource::Version;
 use pintle_watchcache::{DefinitionId, Entry, Filter, IndexedField, ResourceView, WatchScope};
 use std::sync::Arc;
 
@@ -24,7 +25,7 @@ impl SelectionPredicate {
     pub fn new(target: &ResourceEndpoint, view: &ResourceView, options: &ListOptions) -> SelectionPredicate {
         let (labels, fields) = (options.labels.clone(), options.fields.clone());
         let resource = &target.resource;
-        let version = if resource.is_custom() { target.version().name.clone() } else { Str::new() };
+        let version = field_version(target).name.clone();
         let definition =
             DefinitionId { group: resource.group.clone(), version, generation: resource.generation };
         SelectionPredicate { target: target.clone(), labels, fields, indexed: view.fields(), definition }
@@ -92,14 +93,11 @@ impl SelectionPredicate {
         versions.flat_map(|version| &version.selectable_fields).map(|selectable| &selectable.field)
     }
 
-    /// Decodes the object in its storage version, so that requests for all versions share the extracted fields. Those of
-    /// custom objects are read in the requested version.
+    /// Decodes the object in the version in which its fields are read.
     fn decode(&self, entry: &Entry) -> Option<Value> {
         let resource = &self.target.resource;
         let storage = resource.storage.as_ref()?;
-        let stored = resource.version(&storage.kind.version).filter(|_| !resource.is_custom());
-        let version = stored.unwrap_or(self.target.version());
-        let bytes = entry.value().ok()?;
+        let (version, bytes) = (field_version(&self.target), entry.value().ok()?);
         form::from_stored(resource, storage, version, bytes, entry.mod_revision().get()).ok()
     }
 
@@ -116,6 +114,15 @@ impl SelectionPredicate {
             _ => Str::new(),
         }
     }
+}
+
+/// Version in which fields are read: the storage version, so that requests for all versions share the extracted fields.
+/// Those of custom objects are read in the requested version.
+fn field_version(target: &ResourceEndpoint) -> &Version {
+    let resource = &target.resource;
+    let storage = resource.storage.as_ref().filter(|_| !resource.is_custom());
+    let stored = storage.and_then(|storage| resource.version(&storage.kind.version));
+    stored.unwrap_or(target.version())
 }
 
 impl Filter for SelectionPredicate {

@@ -1,7 +1,7 @@
 //! CustomResourceDefinition.
 
 use super::convert;
-use crate::cells::items;
+use crate::cells::{flag_at, items};
 use crate::custom::{CLEANUP, set_condition};
 use crate::fields;
 use pintle_meta::{Object, ObjectMut, Value};
@@ -122,8 +122,8 @@ fn default_names(names: &mut Value, ty: &pintle_schema::Struct) {
 
 /// Storage version of the definition.
 fn storage_version(object: &Value) -> Option<Value> {
-    let stored = |version: &&Value| version.get("storage").and_then(Value::as_bool) == Some(true);
-    items(object, &["spec", "versions"]).iter().find(stored)?.get("name").cloned()
+    let versions = items(object, &["spec", "versions"]);
+    versions.iter().find(|version| flag_at(version, &["storage"]))?.get("name").cloned()
 }
 
 #[cfg(test)]

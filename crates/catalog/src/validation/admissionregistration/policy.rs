@@ -2,9 +2,9 @@
 
 use super::conditions::{match_conditions, required_expression, variable};
 use super::{FAILURE_POLICIES, REINVOCATION_POLICIES, matching, required_enum, required_enum_pointer};
-use crate::validation::json_path;
 use crate::validation::lookup::Lookup;
 use pintle_meta::{GroupVersion, Object, Value, names};
+use pintle_schema::JsonPath;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, conditions as of_status,
     metadata_with_any_finalizer,
@@ -195,7 +195,7 @@ fn status(status: &FieldValue<'_>, errors: &mut ErrorList) {
         match field.text().trim() {
             "" => errors.push(field.required("")),
             path => {
-                let error = json_path::syntax_error(path).map(|error| format!("invalid JSONPath: {error}"));
+                let error = JsonPath::parse(path).err().map(|error| format!("invalid JSONPath: {error}"));
                 errors.extend(error.map(|error| field.with_value(&Value::from(path)).invalid(error)));
             }
         }

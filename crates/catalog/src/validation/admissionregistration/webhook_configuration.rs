@@ -9,8 +9,6 @@ use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, label_selector, metadata_with_any_finalizer,
 };
 
-/// Versions of AdmissionReview that the server sends.
-const REVIEW_VERSIONS: [&str; 2] = ["v1", "v1beta1"];
 const WITHOUT_SIDE_EFFECTS: [&str; 2] = ["None", "NoneOnDryRun"];
 const SIDE_EFFECTS: [&str; 4] = ["None", "NoneOnDryRun", "Some", "Unknown"];
 /// Timeout of a webhook call in seconds.
@@ -58,7 +56,8 @@ impl ValidationOptions {
         for (hook, value) in hooks.items().zip(hooks.list()) {
             found.allow_side_effects |= !WITHOUT_SIDE_EFFECTS.contains(&hook.get("sideEffects").text());
             let reviews = hook.get("admissionReviewVersions");
-            found.allow_unknown_review_versions |= !reviews.is_empty() && !has_known(&reviews);
+            found.allow_unknown_review_versions |=
+                !reviews.is_empty() && !webhook::has_known_review(reviews.value());
             found.allow_duplicate_names |= !seen.add(value.text_at(&["name"]));
             let mut odd = ErrorList::new();
             selectors(&hook, false, &mut odd);
@@ -122,23 +121,10 @@ fn side_effects(field: &FieldValue<'_>, strictness: &ValidationOptions, errors: 
 /// Upstream: admissionregistration.validateAdmissionReviewVersions
 fn review_versions(versions: &FieldValue<'_>, strictness: &ValidationOptions, errors: &mut ErrorList) {
     if versions.is_empty() {
-        return errors.push(versions.required(format!("must specify one of {}", REVIEW_VERSIONS.join(", "))));
+        let known = webhook::REVIEW_VERSIONS.join(", ");
+        return errors.push(versions.required(format!("must specify one of {known}")));
     }
-    let mut seen = Lookup::new();
-    for (version, value) in versions.items().zip(versions.list()) {
-        if seen.add(value.as_str().unwrap_or_default()) {
-            errors.extend(version.each_invalid(names::dns1035_label(version.text())));
-        } else {
-            errors.push(version.invalid("duplicate version"));
-        }
-    }
-    if !strictness.allow_unknown_review_versions && !has_known(versions) {
-        errors.push(versions.invalid(format!("must include at least one of {}", REVIEW_VERSIONS.join(", "))));
-    }
-}
-
-fn has_known(versions: &FieldValue<'_>) -> bool {
-    versions.list().iter().any(|version| REVIEW_VERSIONS.contains(&version.as_str().unwrap_or_default()))
+    webhook::review_versions(versions, !strictness.allow_unknown_review_versions, errors);
 }
 
 #[cfg(test)]

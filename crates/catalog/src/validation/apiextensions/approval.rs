@@ -6,7 +6,10 @@ use pintle_meta::{FieldError, Object, Value};
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 const ANNOTATION: &str = "api-approved.kubernetes.io";
-const WHERE: &str = "see https://github.com/kubernetes/enhancements/pull/1111";
+/// What is wrong without the annotation.
+const MISSING: &str = r#"protected groups must have approval annotation "api-approved.kubernetes.io", see https://github.com/kubernetes/enhancements/pull/1111"#;
+/// What is wrong with an annotation that is invalid.
+const INVALID: &str = r#"protected groups must have approval annotation "api-approved.kubernetes.io" with either a URL or a reason starting with "unapproved", see https://github.com/kubernetes/enhancements/pull/1111"#;
 
 /// What the annotation says.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -51,17 +54,12 @@ pub(crate) fn approval_condition(definition: &Value) -> Option<(&'static str, &'
     if !is_protected(definition.text_at(&["spec", "group"])) {
         return None;
     }
-    let must = format!(r#"protected groups must have approval annotation "{ANNOTATION}""#);
     let text = annotation(definition);
     Some(match state(definition) {
-        Approval::Missing => ("False", "MissingAnnotation", format!("{must}, {WHERE}")),
+        Approval::Missing => ("False", "MissingAnnotation", MISSING.to_owned()),
         Approval::Bypassed => ("False", "UnapprovedAnnotation", format!("not approved: {}", go_quote(text))),
         Approval::Approved => ("True", "ApprovedAnnotation", format!("approved in {text}")),
-        Approval::Invalid => {
-            let message =
-                format!(r#"{must} with either a URL or a reason starting with "unapproved", {WHERE}"#);
-            ("False", "InvalidAnnotation", message)
-        }
+        Approval::Invalid => ("False", "InvalidAnnotation", INVALID.to_owned()),
     })
 }
 
@@ -76,14 +74,11 @@ pub(super) fn approval(object: &FieldValue<'_>, old: Option<&FieldValue<'_>>, er
         return;
     }
     let path = format!("metadata.annotations[{ANNOTATION}]");
-    let must = format!(r#"protected groups must have approval annotation "{ANNOTATION}""#);
     match found {
         Approval::Approved | Approval::Bypassed => {}
-        Approval::Missing => errors.push(FieldError::required(path, format!("{must}, {WHERE}"))),
+        Approval::Missing => errors.push(FieldError::required(path, MISSING)),
         Approval::Invalid => {
-            let detail =
-                format!(r#"{must} with either a URL or a reason starting with "unapproved", {WHERE}"#);
-            errors.push(FieldError::invalid(path, &annotation(object).into(), detail));
+            errors.push(FieldError::invalid(path, &annotation(object).into(), INVALID));
         }
     }
 }

@@ -2,15 +2,11 @@
 
 use super::options::Options;
 use crate::validation::certificates::pem;
-use crate::validation::lookup::Lookup;
 use crate::validation::webhook;
-use pintle_meta::{Value, base64, names};
+use pintle_meta::{Value, base64};
 use pintle_schema::validation::{ErrorList, FieldValue};
 use x509_parser::certificate::X509Certificate;
 use x509_parser::prelude::FromDer;
-
-/// Versions of ConversionReview that the server sends.
-const REVIEW_VERSIONS: [&str; 2] = ["v1", "v1beta1"];
 
 /// Upstream: apiextensions-apiserver/apis/apiextensions.validateCustomResourceConversion
 pub(super) fn conversion(conversion: &FieldValue<'_>, options: &Options<'_>, errors: &mut ErrorList) {
@@ -52,22 +48,7 @@ fn review_versions(versions: &FieldValue<'_>, requires_known: bool, errors: &mut
     if versions.is_empty() {
         return errors.push(versions.required(""));
     }
-    let mut seen = Lookup::new();
-    for (version, value) in versions.items().zip(versions.list()) {
-        if seen.add(value.as_str().unwrap_or_default()) {
-            errors.extend(version.each_invalid(names::dns1035_label(version.text())));
-        } else {
-            errors.push(version.invalid("duplicate version"));
-        }
-    }
-    if requires_known && !has_known(versions.value()) {
-        errors.push(versions.invalid(format!("must include at least one of {}", REVIEW_VERSIONS.join(", "))));
-    }
-}
-
-fn has_known(versions: &Value) -> bool {
-    let mut versions = versions.as_list().into_iter().flat_map(|versions| versions.iter());
-    versions.any(|version| version.as_str().is_some_and(|version| REVIEW_VERSIONS.contains(&version)))
+    webhook::review_versions(versions, requires_known, errors);
 }
 
 /// Whether a stored conversion has a known version of ConversionReview, or none at all.
@@ -75,7 +56,7 @@ fn has_known(versions: &Value) -> bool {
 /// See upstream: apiextensions.hasValidConversionReviewVersionOrEmpty
 pub(super) fn has_known_review_or_none(conversion: Option<&Value>) -> bool {
     let versions = conversion.and_then(|conversion| conversion.get("conversionReviewVersions"));
-    versions.is_none_or(|versions| versions.is_empty() || has_known(versions))
+    versions.is_none_or(|versions| versions.is_empty() || webhook::has_known_review(versions))
 }
 
 /// Whether the CA bundle of a stored conversion is malformed.

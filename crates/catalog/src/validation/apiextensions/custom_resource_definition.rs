@@ -2,7 +2,9 @@
 
 use super::options::Options;
 use super::{approval, formats, names, spec};
-use pintle_meta::{FieldError, Value};
+use crate::cells::{flag_at, items};
+use crate::validation::lookup::Lookup;
+use pintle_meta::FieldError;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata_update_with_any_finalizer,
     object_meta,
@@ -73,8 +75,7 @@ impl Validation for CustomResourceDefinition {
 
 /// Whether the definition has been served.
 pub(super) fn is_established(definition: &FieldValue<'_>) -> bool {
-    let conditions = definition.value().at(&["status", "conditions"]).and_then(Value::as_list);
-    conditions.into_iter().flat_map(|conditions| conditions.iter()).any(|condition| {
+    items(definition.value(), &["status", "conditions"]).iter().any(|condition| {
         condition.text_at(&["type"]) == "Established" && condition.text_at(&["status"]) == "True"
     })
 }
@@ -110,29 +111,22 @@ fn stored_versions(object: &FieldValue<'_>, errors: &mut ErrorList) {
     if stored.is_empty() {
         return errors.push(stored.invalid("must have at least one stored version"));
     }
-    let (spec, texts) = (object.get("spec"), || stored.list().iter().filter_map(Value::as_str));
-    let versions = spec.get("versions");
-    let mut rest: Vec<(usize, &str)> = Vec::new();
-    for (index, name) in texts().enumerate() {
-        rest.retain(|(_, other)| *other != name);
-        rest.push((index, name));
-    }
-    for version in versions.list() {
+    let names = || stored.list().iter().map(|name| name.as_str().unwrap_or_default());
+    let (last, mut declared) = (Lookup::last(names()), Lookup::new());
+    for version in items(object.value(), &["spec", "versions"]) {
         let name = version.text_at(&["name"]);
-        let position = rest.iter().position(|(_, other)| *other == name);
-        let is_storage = version.get("storage").and_then(Value::as_bool).unwrap_or_default();
-        match position {
-            Some(position) => drop(rest.remove(position)),
-            None if is_storage => {
-                errors.push(stored.invalid(format!("must have the storage version {name}")));
-            }
-            None => {}
+        // A second version of the same name does not count as stored.
+        let is_stored = declared.add(name) && last.has(name);
+        if flag_at(version, &["storage"]) && !is_stored {
+            errors.push(stored.invalid(format!("must have the storage version {name}")));
         }
     }
-    for (index, name) in rest {
-        errors.push(stored.item(index).invalid(format!(
-            "missing from spec.versions; {name} was previously a storage version, and must remain in spec.versions until a storage migration ensures no data remains persisted in {name} and removes {name} from status.storedVersions"
-        )));
+    for (index, name) in names().enumerate() {
+        if last.get(name) == Some(index) && !declared.has(name) {
+            errors.push(stored.item(index).invalid(format!(
+                "missing from spec.versions; {name} was previously a storage version, and must remain in spec.versions until a storage migration ensures no data remains persisted in {name} and removes {name} from status.storedVersions"
+            )));
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! Warnings about formats that the server does not check.
 
 use super::schema::{of_spec, walk};
+use crate::validation::lookup::Lookup;
 use pintle_meta::Value;
 use pintle_schema::structural::{Format, SchemaType};
 use pintle_schema::validation::FieldValue;
@@ -9,20 +10,20 @@ use pintle_schema::validation::FieldValue;
 ///
 /// See upstream: customresourcedefinition.strategy.WarningsOnCreate, customresourcedefinition.strategy.WarningsOnUpdate
 pub(super) fn warnings(object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {
-    let known = old.map(unrecognized).unwrap_or_default();
-    let found = unrecognized(object).into_iter().filter(|format| !known.contains(format));
+    let known = Lookup::of(old.map(unrecognized).unwrap_or_default().into_iter());
+    let found = unrecognized(object).into_iter().filter(|format| !known.has(*format));
     found.map(|format| format!("unrecognized format {}", pintle_meta::field::go_quote(format))).collect()
 }
 
 /// Formats that are not checked, each once.
 fn unrecognized<'a>(definition: &FieldValue<'a>) -> Vec<&'a str> {
-    let mut found = Vec::new();
+    let (mut found, mut seen) = (Vec::new(), Lookup::new());
     for schema in definition.value().get("spec").into_iter().flat_map(of_spec) {
         walk::each(schema, &mut |schema: &'a Value| {
             let (ty, format) = (schema.text_at(&["type"]), schema.text_at(&["format"]));
             let is_checked = (ty.is_empty() || SchemaType::parse(ty).is_some())
                 && Format::of(format, SchemaType::parse(ty)).is_some();
-            if !format.is_empty() && !is_checked && !found.contains(&format) {
+            if !format.is_empty() && !is_checked && seen.add(format) {
                 found.push(format);
             }
         });

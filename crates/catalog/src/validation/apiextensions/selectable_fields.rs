@@ -2,6 +2,7 @@
 
 use super::options::Options;
 use super::versions::Place;
+use crate::cells::items;
 use pintle_meta::{FieldError, Value};
 use pintle_schema::structural::{SchemaType, Structural};
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -83,8 +84,7 @@ fn had_too_many(holder: &FieldValue<'_>, place: Place, options: &Options<'_>) ->
         Place::Spec => Some(old),
         Place::Version => {
             let name = holder.value().text_at(&["name"]);
-            let versions = old.get("versions").and_then(Value::as_list)?;
-            versions.iter().find(|version| version.text_at(&["name"]) == name)
+            items(old, &["versions"]).iter().find(|version| version.text_at(&["name"]) == name)
         }
     });
     let fields = |holder: &Value| holder.get("selectableFields").cloned().unwrap_or_default();

@@ -4,6 +4,7 @@ use super::names::{label, names};
 use super::options::Options;
 use super::versions::{Place, columns, subresources, version};
 use super::{conversion, schema, selectable_fields};
+use crate::cells::is_set;
 use crate::validation::lookup::Lookup;
 use pintle_meta::{FieldError, Value, names as rules};
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -34,12 +35,15 @@ pub(super) fn spec(spec: &FieldValue<'_>, options: &Options<'_>, errors: &mut Er
     }
 
     let versions = spec.get("versions");
+    // Without any in a version, the subresources in the spec are those of all versions.
+    let have_own = versions.list().iter().any(|version| is_set(version, &["subresources"]));
     let (mut seen, mut is_unique, mut stored) = (Lookup::new(), true, 0);
     for (field, value) in versions.items().zip(versions.list()) {
         stored += usize::from(field.get("storage").flag());
         is_unique &= seen.add(value.text_at(&["name"]));
         label(&field.get("name"), value.text_at(&["name"]), "", errors);
-        version(&field, has_status(spec.value(), value), &options, errors);
+        let has_status = declares_status(if have_own { value } else { spec.value() });
+        version(&field, has_status, &options, errors);
     }
     if !is_unique {
         errors.push(versions.invalid("must contain unique version names"));
@@ -60,7 +64,7 @@ pub(super) fn spec(spec: &FieldValue<'_>, options: &Options<'_>, errors: &mut Er
         }
     }
     names(&own_names, errors);
-    let has_status = has_any_status(spec.value());
+    let has_status = versions.list().iter().chain([spec.value()]).any(declares_status);
     let compiled = schema::validation(&spec.get("validation"), first.text(), has_status, &options, errors);
     subresources(&spec.get("subresources"), errors);
     columns(&spec.get("additionalPrinterColumns"), errors);
@@ -104,21 +108,9 @@ fn missing_schemas(spec: &FieldValue<'_>, is_pruned: bool, options: &Options<'_>
     }
 }
 
-/// Whether a version has the status subresource.
+/// Whether a version, or a spec for all versions, declares the status subresource.
 ///
-/// See upstream: apiextensions.getSubresourcesForVersion
-fn has_status(spec: &Value, version: &Value) -> bool {
-    let is_set =
-        |holder: &Value| holder.at(&["subresources", "status"]).is_some_and(|status| !status.is_null());
-    let versions = spec.get("versions").and_then(Value::as_list);
-    let mut versions = versions.into_iter().flat_map(|versions| versions.iter());
-    let have_own = versions.any(|version| version.get("subresources").is_some_and(|own| !own.is_null()));
-    is_set(if have_own { version } else { spec })
-}
-
-/// See upstream: apiextensions.hasAnyStatusEnabled
-fn has_any_status(spec: &Value) -> bool {
-    let versions = spec.get("versions").and_then(Value::as_list);
-    let mut holders = versions.into_iter().flat_map(|versions| versions.iter()).chain([spec]);
-    holders.any(|holder| holder.at(&["subresources", "status"]).is_some_and(|status| !status.is_null()))
+/// See upstream: apiextensions.getSubresourcesForVersion, apiextensions.hasAnyStatusEnabled
+fn declares_status(holder: &Value) -> bool {
+    is_set(holder, &["subresources", "status"])
 }

@@ -5,6 +5,7 @@ use super::scalars::is_integer;
 use super::{FieldErrorKind, Path, SchemaType, Structural, Validator};
 use pintle_meta::Value;
 use pintle_meta::field::go_float;
+use std::cmp::Ordering;
 
 /// Type and format whose range limits a number and its bounds.
 #[derive(Clone, Copy)]
@@ -76,18 +77,15 @@ impl Validator<'_> {
             let words =
                 if constraints.exclusive_minimum { "greater than" } else { "greater than or equal to" };
             let found = Bound { value, number, bound: least, exact };
-            let fits = |number, least| number > least || !constraints.exclusive_minimum && number == least;
-            let fits_int =
-                |number, least| number > least || !constraints.exclusive_minimum && number == least;
-            self.bound(&found, fits, fits_int, words, path, outcome);
+            let fits = |order: Ordering| order.is_gt() || !constraints.exclusive_minimum && order.is_eq();
+            self.bound(&found, fits, words, path, outcome);
         }
         if let Some(most) = constraints.maximum {
             let exact = self.in_range(range, range.has(most), "Maximum boundary", path, outcome);
             let words = if constraints.exclusive_maximum { "less than" } else { "less than or equal to" };
             let found = Bound { value, number, bound: most, exact };
-            let fits = |number, most| number < most || !constraints.exclusive_maximum && number == most;
-            let fits_int = |number, most| number < most || !constraints.exclusive_maximum && number == most;
-            self.bound(&found, fits, fits_int, words, path, outcome);
+            let fits = |order: Ordering| order.is_lt() || !constraints.exclusive_maximum && order.is_eq();
+            self.bound(&found, fits, words, path, outcome);
         }
     }
 
@@ -142,23 +140,25 @@ impl Validator<'_> {
         }
     }
 
+    /// Adds an error unless `fits` accepts the order of the number and its bound.
+    ///
     /// Upstream: validation/validate.MaximumNativeType, validation/validate.MinimumNativeType
     fn bound(
         &mut self,
         found: &Bound<'_>,
-        fits: impl Fn(f64, f64) -> bool,
-        fits_int: impl Fn(i64, i64) -> bool,
+        fits: impl FnOnce(Ordering) -> bool,
         words: &str,
         path: &Path<'_>,
         outcome: &mut Outcome,
     ) {
-        let (fits, shown, bound) = match found.value {
+        let (order, shown, bound) = match found.value {
             Value::Int(value) if found.exact => {
                 let bound = to_int(found.bound);
-                (fits_int(*value, bound), value.to_string(), bound.to_string())
+                (Some(value.cmp(&bound)), value.to_string(), bound.to_string())
             }
-            _ => (fits(found.number, found.bound), go_float(found.number), go_float(found.bound)),
+            _ => (found.number.partial_cmp(&found.bound), go_float(found.number), go_float(found.bound)),
         };
+        let fits = order.is_some_and(fits);
         if !fits {
             let detail = format!("{path} in body should be {words} {bound}");
             self.error(outcome, FieldErrorKind::Invalid, path, Some(shown), detail);
@@ -175,7 +175,7 @@ struct Bound<'a> {
     exact: bool,
 }
 
-/// Conversion of a float to an integer on the processors that run kube-apiserver: the smallest one if it does not fit.
+/// Go's conversion of a float to an integer on amd64: the smallest integer if the float does not fit.
 fn to_int(number: f64) -> i64 {
     let fits = (-9_223_372_036_854_775_808.0..9_223_372_036_854_775_808.0).contains(&number);
     if fits { number as i64 } else { i64::MIN }

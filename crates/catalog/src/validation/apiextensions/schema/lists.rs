@@ -1,9 +1,9 @@
 //! Topology of lists and maps: `x-kubernetes-list-type`, `x-kubernetes-list-map-keys`, `x-kubernetes-map-type`.
 
 use super::{as_schema, has, text};
+use crate::validation::lookup::Lookup;
 use pintle_meta::{FieldError, Value};
 use pintle_schema::validation::{ErrorList, FieldValue};
-use std::collections::HashSet;
 
 const LIST_TYPE: &str = "x-kubernetes-list-type";
 const LIST_KEYS: &str = "x-kubernetes-list-map-keys";
@@ -89,7 +89,7 @@ fn map_items(items: &FieldValue<'_>, keys: &FieldValue<'_>, errors: &mut ErrorLi
         let words = "must be object if parent array's x-kubernetes-list-type is map";
         return errors.push(items.get("type").invalid(words));
     }
-    let (properties, mut seen) = (items.get("properties"), HashSet::new());
+    let (properties, mut seen) = (items.get("properties"), Lookup::new());
     for key in keys.list().iter().filter_map(Value::as_str) {
         let property = properties.key(key);
         if !property.is_set() {
@@ -99,7 +99,7 @@ fn map_items(items: &FieldValue<'_>, keys: &FieldValue<'_>, errors: &mut ErrorLi
             let detail = "must be a scalar type if parent array's x-kubernetes-list-type is map";
             errors.push(FieldError::invalid(property.get("type").path(), &"object".into(), detail));
         }
-        if !seen.insert(key) {
+        if !seen.add(key) {
             errors.push(keys.invalid("must not contain duplicate entries"));
         }
     }
@@ -122,14 +122,14 @@ pub(super) fn keys(schema: &FieldValue<'_>, errors: &mut ErrorList) {
             return;
         }
         let (properties, required) = (items.get("properties"), items.get("required"));
+        let required = Lookup::of(required.list().iter().filter_map(Value::as_str));
         let keys = schema.get(LIST_KEYS);
         for key in keys.list().iter().filter_map(Value::as_str) {
             let property = properties.key(key);
             if !property.is_set() {
                 continue;
             }
-            let is_required = required.list().iter().any(|name| name.as_str() == Some(key));
-            if !is_required && !has(&property, "default") {
+            if !required.has(key) && !has(&property, "default") {
                 errors.push(property.get("default").required("this property is in x-kubernetes-list-map-keys, so it must have a default or be a required property"));
             }
             if property.get("nullable").flag() {

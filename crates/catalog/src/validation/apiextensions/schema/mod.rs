@@ -11,6 +11,7 @@ mod structural;
 pub(super) mod walk;
 
 use super::options::Options;
+use crate::cells::{is_set, items};
 use crate::fields;
 use expressions::Expressions;
 use pintle_meta::{FieldError, Value};
@@ -94,7 +95,7 @@ fn has(schema: &FieldValue<'_>, member: &str) -> bool {
 
 /// Schemas of a spec: the common one, or those of its versions.
 pub(super) fn of_spec(spec: &Value) -> impl Iterator<Item = &Value> {
-    let versions = spec.get("versions").and_then(Value::as_list).map_or(&[][..], |versions| versions);
+    let versions = items(spec, &["versions"]);
     let of_versions = versions.iter().map(|version| version.at(&["schema", "openAPIV3Schema"]));
     let all = std::iter::once(spec.at(&["validation", "openAPIV3Schema"])).chain(of_versions);
     all.flatten().filter(|schema| !schema.is_null())
@@ -102,15 +103,13 @@ pub(super) fn of_spec(spec: &Value) -> impl Iterator<Item = &Value> {
 
 /// See upstream: apiextensions.allVersionsSpecifyOpenAPISchema
 pub(super) fn all_versions_have_one(spec: &Value) -> bool {
-    let is_set = |value: Option<&Value>| value.is_some_and(|value| !value.is_null());
-    let versions = spec.get("versions").and_then(Value::as_list).map_or(&[][..], |versions| versions);
-    is_set(spec.at(&["validation", "openAPIV3Schema"]))
-        || versions.iter().all(|version| is_set(version.at(&["schema", "openAPIV3Schema"])))
+    is_set(spec, &["validation", "openAPIV3Schema"])
+        || items(spec, &["versions"]).iter().all(|version| is_set(version, &["schema", "openAPIV3Schema"]))
 }
 
 /// Whether a schema has defaults.
 pub(super) fn has_defaults(schema: &Value) -> bool {
-    walk::any(schema, &|schema| schema.get("default").is_some_and(|default| !default.is_null()))
+    walk::any(schema, &|schema| is_set(schema, &["default"]))
 }
 
 /// Whether a schema uses extensions that need a structural schema.

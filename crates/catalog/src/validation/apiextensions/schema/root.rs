@@ -47,10 +47,8 @@ pub(super) fn root(schema: &FieldValue<'_>, has_status: bool, errors: &mut Error
 /// Only the first error is reported.
 fn beside_status(schema: &FieldValue<'_>, errors: &mut ErrorList) {
     let is_set = |name: &&str| match schema.value().get(name) {
-        None | Some(Value::Null | Value::Bool(false)) => matches!(
-            (*name, schema.value().get(name)),
-            ("default" | "additionalProperties" | "additionalItems", Some(Value::Bool(false)))
-        ),
+        None | Some(Value::Null) => false,
+        Some(Value::Bool(false)) => matches!(*name, "default" | "additionalProperties" | "additionalItems"),
         Some(Value::String(text)) => !text.is_empty() || *name == "default",
         Some(_) => true,
     };

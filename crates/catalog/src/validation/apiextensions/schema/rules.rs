@@ -5,6 +5,7 @@ use pintle_meta::Value;
 use pintle_schema::structural::Structural;
 use pintle_schema::validation::{ErrorList, FieldValue};
 use pintle_schema::validation_rules::normalize_field_path;
+use std::cell::LazyCell;
 
 /// Values of `reason`, sorted.
 const REASONS: [&str; 4] =
@@ -59,6 +60,8 @@ impl<'a> SchemaNode<'a> {
 /// Upstream: apiextensions-apiserver/apis/apiextensions.ValidateCustomResourceDefinitionOpenAPISchema
 pub(super) fn rules(node: &SchemaNode<'_>, errors: &mut ErrorList) {
     let rules = node.field.get("x-kubernetes-validations");
+    // Only for schemas that are not compiled yet. Those that do not compile have other errors.
+    let compiled = LazyCell::new(|| Structural::compile(node.field.value()).ok());
     for rule in rules.items() {
         let (expression, message) = (rule.get("rule"), rule.get("message"));
         let (has_expression, has_message) = (!is_blank(&expression), !is_blank(&message));
@@ -79,11 +82,16 @@ pub(super) fn rules(node: &SchemaNode<'_>, errors: &mut ErrorList) {
         if reason.is_set() && !REASONS.contains(&reason.text()) {
             errors.push(reason.not_supported(&REASONS));
         }
-        field_path(node, &rule.get("fieldPath"), errors);
+        field_path(&rule.get("fieldPath"), || node.compiled.or_else(|| compiled.as_deref()), errors);
     }
 }
 
-fn field_path(node: &SchemaNode<'_>, path: &FieldValue<'_>, errors: &mut ErrorList) {
+/// `schema` returns the schema of the rule; `None` if it does not compile.
+fn field_path<'a>(
+    path: &FieldValue<'_>,
+    schema: impl FnOnce() -> Option<&'a Structural>,
+    errors: &mut ErrorList,
+) {
     if path.is_empty() {
         return;
     }
@@ -93,13 +101,7 @@ fn field_path(node: &SchemaNode<'_>, path: &FieldValue<'_>, errors: &mut ErrorLi
     if has_line_break(path.text()) {
         errors.push(path.invalid("must not contain line breaks"));
     }
-    let is_valid = |schema: &Structural| normalize_field_path(path.text(), schema).is_ok();
-    let is_valid = match node.compiled {
-        Some(schema) => is_valid(schema),
-        // Schemas that do not compile have other errors.
-        None => Structural::compile(node.field.value()).map_or(true, |schema| is_valid(&schema)),
-    };
-    if !is_valid {
+    if schema().is_some_and(|schema| normalize_field_path(path.text(), schema).is_err()) {
         errors.push(path.invalid("must be a valid path"));
     }
 }
