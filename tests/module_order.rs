@@ -150,6 +150,7 @@ const MODULE_ORDERS: [ModuleOrder; 7] = [
             &["authorization"],
             &["authentication"],
             &["conversion", "definitions"],
+            &["cluster_services"],
             &["served", "cached_resource", "audit"],
             &["context"],
             &["kubelet", "spdy", "webhook_client"],

@@ -185,7 +185,7 @@ fn txn(key: u32, request: KeyRequest) -> Txn {
                 Some(value) => Target::Value(text(value)),
                 None => Target::Version(0),
             };
-            (vec![Compare { key: name(key), target, relation: Relation::Equal }], put(to))
+            (vec![Compare::new(name(key), Relation::Equal, target)], put(to))
         }
         KeyRequest::Delete | KeyRequest::Get => (Vec::new(), Op::Delete { range: KeyRange::key(name(key)) }),
     };

@@ -11,6 +11,7 @@ pub mod authentication;
 pub mod authorization;
 pub mod background;
 pub mod cached_resource;
+pub mod cluster_services;
 pub mod config;
 pub mod context;
 mod conversion;

@@ -5,6 +5,7 @@ use crate::audit::Audit;
 use crate::authentication::Authentication;
 use crate::authorization::impersonation::LastModes;
 use crate::authorization::{Authorization, Rbac};
+use crate::cluster_services::ClusterServices;
 use crate::config::Config;
 use crate::conversion::Conversions;
 use crate::definitions::Definitions;
@@ -139,7 +140,11 @@ pub struct ServerParts {
     /// Accepted credentials.
     pub authentication: Authentication,
     /// Authorizers, in order.
-    pub authorization: Authorization,
+    pub authorization: Arc<Authorization>,
+    /// Admission control.
+    pub admission: Admission,
+    /// Addresses of Services.
+    pub services: Arc<ClusterServices>,
     /// Roles and bindings, also if no authorizer uses them: writes of them are checked.
     pub rbac: Rbac,
     /// Audit logging.
@@ -167,18 +172,17 @@ pub struct ServerParts {
 impl Server {
     /// Builds a server.
     pub fn new(parts: ServerParts) -> Server {
-        let authorization = Arc::new(parts.authorization);
         let watches =
             WatchTermination::new(parts.config.shutdown_watch_grace_period, parts.stopping.begun.clone());
         Server {
-            admission: Admission::new(&parts.config.admission, &parts.cache, &authorization),
+            admission: parts.admission,
             shared_leases: SharedLeases::new(parts.config.expiry),
             definitions: Definitions::new(&parts.cache),
-            conversions: Conversions::new(&parts.cache),
+            conversions: Conversions::new(&parts.cache, &parts.services),
             config: parts.config,
             sources: Sources,
             authentication: parts.authentication,
-            authorization,
+            authorization: parts.authorization,
             impersonation_modes: LastModes::default(),
             rbac: parts.rbac,
             audit: parts.audit,

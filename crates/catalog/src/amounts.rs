@@ -9,12 +9,17 @@ pub type Amounts = BTreeMap<Str, Quantity>;
 /// Effective requests or limits (`list`) of a pod spec: the sum of its containers and sidecars, or the maximum that an
 /// init container needs together with the sidecars before it, whichever is higher.
 pub fn effective(spec: &Value, list: &str) -> Amounts {
+    total(spec, |container| quantities(&container["resources"][list]))
+}
+
+/// Like [`effective`], with the amounts of each container from `amounts`.
+pub(crate) fn total(spec: &Value, amounts: impl Fn(&Value) -> Amounts) -> Amounts {
     let (mut running, mut kept, mut starting) = (Amounts::new(), Amounts::new(), Amounts::new());
-    for container in containers(spec, "containers") {
-        plus(&mut running, &amounts(container, list));
+    for container in spec.items_at(&["containers"]) {
+        plus(&mut running, &amounts(container));
     }
-    for container in containers(spec, "initContainers") {
-        let mut own = amounts(container, list);
+    for container in spec.items_at(&["initContainers"]) {
+        let mut own = amounts(container);
         if container.text_at(&["restartPolicy"]) == "Always" {
             plus(&mut running, &own);
             plus(&mut kept, &own);
@@ -28,17 +33,15 @@ pub fn effective(spec: &Value, list: &str) -> Amounts {
     running
 }
 
-fn containers<'a>(spec: &'a Value, list: &str) -> &'a [Value] {
-    spec.get(list).and_then(Value::as_list).map_or(&[], |list| list)
-}
-
-fn amounts(container: &Value, list: &str) -> Amounts {
-    let members = container.at(&["resources", list]).and_then(Value::as_map);
+/// Quantities of a list of resources, such as `requests`.
+pub fn quantities(list: &Value) -> Amounts {
+    let members = list.as_map();
     let read = |(name, value): (&Str, &Value)| Some((name.clone(), Quantity::from_value(value).ok()?));
     members.into_iter().flat_map(Map::iter).filter_map(read).collect()
 }
 
-fn plus(sum: &mut Amounts, more: &Amounts) {
+/// Adds `more` to `sum`.
+pub(crate) fn plus(sum: &mut Amounts, more: &Amounts) {
     for (name, quantity) in more {
         match sum.get_mut(name) {
             Some(had) => had.add(quantity),
@@ -47,7 +50,8 @@ fn plus(sum: &mut Amounts, more: &Amounts) {
     }
 }
 
-fn most(sum: &mut Amounts, other: &Amounts) {
+/// Raises `sum` to `other` where that is higher.
+pub(crate) fn most(sum: &mut Amounts, other: &Amounts) {
     for (name, quantity) in other {
         if sum.get(name).is_none_or(|had| quantity > had) {
             sum.insert(name.clone(), quantity.clone());

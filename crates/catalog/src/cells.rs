@@ -19,11 +19,6 @@ fn since(time: Option<i64>, now: i64) -> String {
     time.map_or_else(|| "<unknown>".to_owned(), |time| human_duration(Duration::between(time, now)))
 }
 
-/// Items of the list at `path`; none if there is no list.
-pub(crate) fn items<'a>(object: &'a Value, path: &[&str]) -> &'a [Value] {
-    object.at(path).and_then(Value::as_list).map_or(&[], |list| list)
-}
-
 /// Text at `path`, or `otherwise` if there is none.
 pub(crate) fn text_or<'a>(object: &'a Value, path: &[&str], otherwise: &'a str) -> &'a str {
     object.at(path).and_then(Value::as_str).unwrap_or(otherwise)
@@ -72,12 +67,12 @@ pub(crate) fn annotated(object: &Value, annotation: &str, value: &str) -> bool {
 
 /// Condition of this type; the first one if there are several.
 pub(crate) fn condition<'a>(object: &'a Value, kind: &str) -> Option<&'a Value> {
-    items(object, &["status", "conditions"]).iter().find(|condition| condition.text_at(&["type"]) == kind)
+    object.items_at(&["status", "conditions"]).iter().find(|condition| condition.text_at(&["type"]) == kind)
 }
 
 /// [`condition`] for kinds whose last condition of a type counts in kube-apiserver.
 pub(crate) fn last_condition<'a>(object: &'a Value, kind: &str) -> Option<&'a Value> {
-    items(object, &["status", "conditions"]).iter().rfind(|condition| condition.text_at(&["type"]) == kind)
+    object.items_at(&["status", "conditions"]).iter().rfind(|condition| condition.text_at(&["type"]) == kind)
 }
 
 #[cfg(test)]

@@ -14,6 +14,7 @@
 //! data/openapi.facts, descriptions --> OpenAPI data that is not in the types
 //! ```
 
+pub mod admission_expressions;
 pub mod amounts;
 mod bootstrap;
 mod cells;
@@ -23,7 +24,9 @@ mod document_type;
 pub mod fields;
 mod load;
 mod openapi;
+pub mod pod_security;
 mod quality_of_service;
+pub mod quota;
 pub mod references;
 pub mod strategy;
 pub mod validation;
@@ -32,6 +35,7 @@ pub use bootstrap::{BootstrapObject, bootstrap};
 pub use configuration::configuration;
 pub use document_type::document_type;
 pub use openapi::{Described, Descriptions, described, descriptions};
+pub use quality_of_service::quality_of_service;
 
 use aws_lc_rs::digest;
 use load::types::Definitions;

@@ -1,6 +1,6 @@
 //! Quality of service class of a pod.
 
-use crate::cells::{is_set, items};
+use crate::cells::is_set;
 use pintle_meta::{Map, Quantity, Value};
 
 /// Resources that decide the class.
@@ -10,7 +10,7 @@ const NAMES: [&str; 2] = ["cpu", "memory"];
 type Sums = [Option<Quantity>; 2];
 
 /// `Guaranteed` if all requests equal their limits, `BestEffort` if there are none, `Burstable` otherwise.
-pub(crate) fn quality_of_service(pod: &Value) -> &'static str {
+pub fn quality_of_service(pod: &Value) -> &'static str {
     let (mut requests, mut limits) = (Sums::default(), Sums::default());
     let mut all_limited = true;
     if is_set(pod, &["spec", "resources"]) {
@@ -20,7 +20,7 @@ pub(crate) fn quality_of_service(pod: &Value) -> &'static str {
         all_limited = whole["limits"].is_empty() || found == [true; 2];
     } else {
         for list in ["containers", "initContainers"] {
-            for container in items(pod, &["spec", list]) {
+            for container in pod.items_at(&["spec", list]) {
                 add(&mut requests, container.at(&["resources", "requests"]));
                 all_limited &= add(&mut limits, container.at(&["resources", "limits"])) == [true; 2];
             }

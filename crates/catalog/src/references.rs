@@ -1,6 +1,6 @@
 //! Secrets and config maps that pods and volumes reference. Kubelets may read those of their pods.
 
-use crate::cells::{is_set, items, non_empty_or};
+use crate::cells::{is_set, non_empty_or};
 use pintle_meta::Value;
 
 /// Lists of containers in a pod.
@@ -40,8 +40,8 @@ const PERSISTENT_VOLUME_SECRETS: [(&[&str], bool); 10] = [
 /// Upstream: pod.VisitPodSecretNames
 pub fn pod_secrets(pod: &Value) -> impl Iterator<Item = &str> {
     let pull_secrets =
-        items(pod, &["spec", "imagePullSecrets"]).iter().map(|secret| secret.text_at(&["name"]));
-    let volumes = items(pod, &["spec", "volumes"]).iter().flat_map(|volume| {
+        pod.items_at(&["spec", "imagePullSecrets"]).iter().map(|secret| secret.text_at(&["name"]));
+    let volumes = pod.items_at(&["spec", "volumes"]).iter().flat_map(|volume| {
         VOLUME_SECRETS.iter().map(|path| volume.text_at(path)).chain(projected(volume, "secret"))
     });
     let names = pull_secrets.chain(environment(pod, "secretKeyRef", "secretRef")).chain(volumes);
@@ -52,7 +52,7 @@ pub fn pod_secrets(pod: &Value) -> impl Iterator<Item = &str> {
 ///
 /// Upstream: pod.VisitPodConfigmapNames
 pub fn pod_config_maps(pod: &Value) -> impl Iterator<Item = &str> {
-    let volumes = items(pod, &["spec", "volumes"]).iter().flat_map(|volume| {
+    let volumes = pod.items_at(&["spec", "volumes"]).iter().flat_map(|volume| {
         std::iter::once(volume.text_at(&["configMap", "name"])).chain(projected(volume, "configMap"))
     });
     environment(pod, "configMapKeyRef", "configMapRef").chain(volumes).filter(|name| !name.is_empty())
@@ -60,15 +60,16 @@ pub fn pod_config_maps(pod: &Value) -> impl Iterator<Item = &str> {
 
 /// Names in the environment variables of all containers: references to one key, and to a whole object.
 fn environment<'a>(pod: &'a Value, key: &'static str, whole: &'static str) -> impl Iterator<Item = &'a str> {
-    let containers = CONTAINERS.iter().flat_map(|list| items(pod, &["spec", list]));
+    let containers = CONTAINERS.iter().flat_map(|list| pod.items_at(&["spec", list]));
     containers.flat_map(move |container| {
-        let keys = items(container, &["env"]).iter().map(move |env| env.text_at(&["valueFrom", key, "name"]));
-        keys.chain(items(container, &["envFrom"]).iter().map(move |from| from.text_at(&[whole, "name"])))
+        let keys =
+            container.items_at(&["env"]).iter().map(move |env| env.text_at(&["valueFrom", key, "name"]));
+        keys.chain(container.items_at(&["envFrom"]).iter().map(move |from| from.text_at(&[whole, "name"])))
     })
 }
 
 fn projected<'a>(volume: &'a Value, source: &'static str) -> impl Iterator<Item = &'a str> {
-    items(volume, &["projected", "sources"]).iter().map(move |from| from.text_at(&[source, "name"]))
+    volume.items_at(&["projected", "sources"]).iter().map(move |from| from.text_at(&[source, "name"]))
 }
 
 /// Namespaces and names of the secrets in a PersistentVolume that kubelets read.

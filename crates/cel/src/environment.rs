@@ -22,6 +22,8 @@ pub struct Environment {
     /// Name that is put before others when they are looked up.
     pub(crate) container: Str,
     pub(crate) options: Options,
+    /// Whether `Object` and `JSONPatch` are types.
+    has_patch_types: bool,
 }
 
 /// Language features.
@@ -87,14 +89,20 @@ impl Environment {
             types: Arc::new(types),
             container: Str::new(),
             options,
+            has_patch_types: false,
         }
     }
 
     /// Adds a variable.
     #[must_use]
     pub fn with_variable(mut self, name: &str, ty: Type) -> Environment {
-        self.variables.insert(name.into(), ty);
+        self.declare(name, ty);
         self
+    }
+
+    /// Adds a variable in place.
+    pub fn declare(&mut self, name: &str, ty: Type) {
+        self.variables.insert(name.into(), ty);
     }
 
     /// Adds the macro `cel.bind`.
@@ -102,6 +110,20 @@ impl Environment {
     pub fn with_bindings(mut self) -> Environment {
         self.options.parse.macros.bindings = true;
         self
+    }
+
+    /// Adds the types and functions with which mutating admission policies describe their changes.
+    #[must_use]
+    pub fn with_patch_types(mut self) -> Environment {
+        let functions = Arc::make_mut(&mut self.functions);
+        library::json_patch::declarations().into_iter().for_each(|declaration| add(functions, declaration));
+        Environment { has_patch_types: true, ..self }
+    }
+
+    /// Type that expressions name so.
+    pub(crate) fn named_type(&self, name: &str) -> Option<Type> {
+        let for_patches = || self.has_patch_types.then(|| library::json_patch::patch_type(name)).flatten();
+        self.types.get(name).cloned().or_else(for_patches)
     }
 
     /// Compiles an expression.

@@ -12,6 +12,11 @@ use crate::value::Val;
 /// Upstream: celconfig.PerCallLimit
 pub const CALL_COST_MAX: u64 = 1_000_000;
 
+/// Beginning of the text of [`Program::constant_error`].
+pub const INSTANTIATION_FAILED: &str = "program instantiation failed";
+const CONVERSIONS: [&str; 9] =
+    ["bool", "bytes", "double", "duration", "dyn", "int", "string", "timestamp", "uint"];
+
 /// Compiled expression. It can be evaluated by several threads at once.
 #[derive(Debug)]
 pub struct Program {
@@ -50,6 +55,45 @@ impl Program {
             }
             _ => false,
         })
+    }
+
+    /// Error of a conversion of a constant, such as `int('x')`, or of a constant regular expression. Kubernetes computes
+    /// these when it compiles an expression, and so rejects it.
+    ///
+    /// Upstream: interpreter.maybeOptimizeConstUnary, interpreter.CompileRegexConstants
+    pub fn constant_error(&self) -> Option<String> {
+        let ast = &self.checked.ast;
+        let converted = |id| match ast.kind(id) {
+            ExprKind::Call(Call { function, target: None, arguments })
+                if CONVERSIONS.contains(&function.as_str()) =>
+            {
+                arguments.first().copied()
+            }
+            _ => None,
+        };
+        let is_constant = |id| {
+            let innermost = std::iter::successors(Some(id), |id| converted(*id)).last().unwrap_or(id);
+            matches!(ast.kind(innermost), ExprKind::Literal(_))
+        };
+        let error = ast.ids().find_map(|id| match ast.kind(id) {
+            _ if converted(id).is_some_and(is_constant) => {
+                let variables: [(&str, Val<'_>); 0] = [];
+                Evaluation::run_part(self, id, &variables, CALL_COST_MAX)
+                    .0
+                    .err()
+                    .map(|error| error.to_string())
+            }
+            ExprKind::Call(call) if matches!(call.function.as_str(), "matches" | "find" | "findAll") => {
+                match ast.kind(*call.arguments.get(usize::from(call.target.is_none()))?) {
+                    ExprKind::Literal(Literal::String(text)) if self.checked.patterns.get(text).is_none() => {
+                        pintle_meta::regexp::compile(text).err().map(|error| error.to_string())
+                    }
+                    _ => None,
+                }
+            }
+            _ => None,
+        });
+        error.map(|error| format!("{INSTANTIATION_FAILED}: {error}"))
     }
 
     /// Type of the result.

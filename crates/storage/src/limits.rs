@@ -42,7 +42,7 @@ impl Txn {
         if most > limits.txn_ops {
             return Err(Error::TooManyOps);
         }
-        let compared = self.compares.iter().map(|compare| &compare.key);
+        let compared = self.compares.iter().map(|compare| compare.range.start());
         let named = self.success.iter().chain(&self.failure).map(op_key);
         if compared.chain(named).any(|key| key.is_empty()) {
             return Err(Error::EmptyKey);
@@ -71,7 +71,7 @@ fn compare_size(compare: &Compare) -> usize {
         Target::Value(value) => value.len(),
         _ => 0,
     };
-    OP_BYTES + compare.key.len() + given
+    OP_BYTES + range_size(&compare.range) + given
 }
 
 fn op_size(op: &Op) -> usize {

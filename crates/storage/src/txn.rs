@@ -48,8 +48,8 @@ impl Txn {
 /// value fails.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Compare {
-    /// Key to compare.
-    pub key: Bytes,
+    /// Keys to compare; the relation must hold for all that exist. If none does, it must hold for an absent key.
+    pub range: KeyRange,
     /// Required relation of the stored property to the given one.
     pub relation: Relation,
     /// Property to compare, with the given value.
@@ -59,7 +59,19 @@ pub struct Compare {
 impl Compare {
     /// Succeeds if the stored property is in this relation to `target`.
     pub fn new(key: impl Into<Bytes>, relation: Relation, target: Target) -> Compare {
-        Compare { key: key.into(), relation, target }
+        Compare { range: KeyRange::key(key), relation, target }
+    }
+
+    /// Succeeds if no key of `range` was written after `revision`. Deletions are not noticed.
+    pub fn not_written_after(range: KeyRange, revision: Revision) -> Compare {
+        let next = Revision::new(revision.get().saturating_add(1));
+        Compare { range, relation: Relation::Less, target: Target::ModRevision(next) }
+    }
+
+    /// Succeeds if no key of `range` was created after `revision`.
+    pub fn not_created_after(range: KeyRange, revision: Revision) -> Compare {
+        let next = Revision::new(revision.get().saturating_add(1));
+        Compare { range, relation: Relation::Less, target: Target::CreateRevision(next) }
     }
 
     /// Succeeds if `key` does not exist.

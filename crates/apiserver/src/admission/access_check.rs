@@ -4,7 +4,7 @@
 use super::Rejection;
 use crate::authorization::{Attributes, Authorization, Evaluation};
 use crate::identity::User;
-use pintle_meta::Status;
+use pintle_meta::{Status, Str};
 use std::cell::RefCell;
 
 /// Action that the user of the request must be authorized for, besides the request itself.
@@ -13,11 +13,13 @@ pub struct AccessCheck {
     /// Verb.
     pub verb: &'static str,
     /// API group, "" for core.
-    pub group: &'static str,
+    pub group: Str,
     /// API version; `*` if none is meant.
-    pub version: &'static str,
+    pub version: Str,
     /// Resource, which may exist in rules only.
     pub resource: String,
+    /// Subresource, or "".
+    pub subresource: Str,
     /// Namespace, or "".
     pub namespace: String,
     /// Object name, or "".
@@ -52,10 +54,11 @@ impl<'a> AccessChecks<'a> {
     pub(super) async fn evaluate_pending(&mut self) -> bool {
         let Some(check) = self.pending.get_mut().take() else { return false };
         let attributes = Attributes {
-            version: check.version,
+            version: &check.version,
+            subresource: &check.subresource,
             namespace: &check.namespace,
             name: &check.name,
-            ..Attributes::of_resource(self.user, check.verb, check.group, &check.resource)
+            ..Attributes::of_resource(self.user, check.verb, &check.group, &check.resource)
         };
         let evaluation = self.authorization.evaluate(&attributes).await;
         self.evaluated.push((check, evaluation));

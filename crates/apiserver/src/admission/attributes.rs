@@ -25,6 +25,11 @@ pub enum Operation<'a> {
 }
 
 impl Operation<'_> {
+    /// Name in rules and reviews.
+    pub(super) fn name(&self) -> &'static str {
+        crate::metrics::ADMISSION_OPERATIONS[self.position()]
+    }
+
     /// Position in the list CREATE, UPDATE, DELETE, CONNECT, for metrics.
     pub(super) fn position(&self) -> usize {
         match self {
@@ -43,6 +48,8 @@ pub struct Attributes<'a> {
     pub operation: Operation<'a>,
     /// Resource.
     pub resource: GroupResource,
+    /// API version of the request, without the group.
+    pub version: &'a str,
     /// Subresource; "" for the object itself.
     pub subresource: &'a str,
     /// Schema of the object that plugins get: that of the request's version.
@@ -55,6 +62,8 @@ pub struct Attributes<'a> {
     pub user: &'a User,
     /// Whether the request is a dry run: nothing is stored.
     pub is_dry_run: bool,
+    /// Whether the server itself writes, for its own records.
+    pub is_own: bool,
 }
 
 impl Attributes<'_> {
@@ -66,6 +75,11 @@ impl Attributes<'_> {
     /// Whether the operation is a create.
     pub fn is_create(&self) -> bool {
         matches!(self.operation, Operation::Create)
+    }
+
+    /// Whether the request creates or updates the object itself, and not a subresource.
+    pub fn writes_object(&self) -> bool {
+        self.subresource.is_empty() && matches!(self.operation, Operation::Create | Operation::Update { .. })
     }
 
     /// Object before the operation; `None` for creates and connections.

@@ -1,15 +1,16 @@
 //! Lister for the admission of one request. It first reads the watch cache without waiting. If a plugin rejects the
 //! request, all resources that were read are listed again consistently, and the plugins run again. So no request is
 //! rejected because of stale objects, and accepted requests don't pay for consistent reads. The plugins also run again
-//! after an authorization check that one of them asked for.
+//! after an authorization check or a call that one of them asked for.
 
 use super::access_check::AccessChecks;
 use super::watched_resources::WatchedResources;
-use super::{AccessCheck, Attributes, Lister, Rejection, WatchedResource};
+use super::{AccessCheck, AdmissionRequest, Call, Finding, Lister, Rejection, Retry, WatchedResource};
 use crate::authorization::{Authorization, Evaluation};
+use crate::served::ResourceEndpoint;
 use crate::storage_errors::cache_status;
 use futures_util::FutureExt;
-use pintle_meta::{Status, Value};
+use pintle_meta::{GroupVersionKind, Status, Value};
 use pintle_watchcache::{Error as CacheError, Freshness, Snapshot};
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -19,8 +20,8 @@ use std::time::Duration;
 const RETRIES: (u32, Duration) = (9, Duration::from_millis(150));
 
 /// Lister for one request.
-#[derive(Debug)]
 pub(super) struct ListerSnapshot<'a> {
+    request: &'a AdmissionRequest<'a>,
     watched: &'a WatchedResources,
     namespace: &'a str,
     /// Resources that were read from the cache, which may be stale.
@@ -28,18 +29,31 @@ pub(super) struct ListerSnapshot<'a> {
     /// Consistent lists, read after a rejection.
     refreshed: Vec<(WatchedResource, Snapshot)>,
     access: AccessChecks<'a>,
+    /// The call that interrupted the plugins, with its question.
+    pending: RefCell<Option<(Value, Call)>>,
+    answers: Vec<(Value, Result<Value, String>)>,
+    findings: RefCell<Vec<Finding>>,
     waits: u32,
 }
 
 impl<'a> ListerSnapshot<'a> {
     pub(super) fn new(
         watched: &'a WatchedResources,
-        attributes: &Attributes<'a>,
+        request: &'a AdmissionRequest<'a>,
         authorization: &'a Authorization,
     ) -> ListerSnapshot<'a> {
+        let attributes = &request.attributes;
         ListerSnapshot {
+            request,
             watched,
-            namespace: attributes.namespace,
+            namespace: if attributes.is_about("", "namespaces") {
+                attributes.name
+            } else {
+                attributes.namespace
+            },
+            pending: RefCell::default(),
+            answers: Vec::new(),
+            findings: RefCell::default(),
             from_cache: RefCell::default(),
             refreshed: Vec::new(),
             access: AccessChecks::new(authorization, attributes.user),
@@ -52,12 +66,18 @@ impl<'a> ListerSnapshot<'a> {
     /// # Errors
     /// The rejection, if it is final.
     pub(super) async fn again(&mut self, rejection: Rejection) -> Result<(), Status> {
+        let findings = std::mem::take(self.findings.get_mut());
         if self.access.evaluate_pending().await {
             return Ok(());
         }
+        if let Some((question, call)) = self.pending.get_mut().take() {
+            self.answers.push((question, call.await));
+            return Ok(());
+        }
         let mut watched = std::mem::take(self.from_cache.get_mut());
-        if watched.is_empty() {
-            if !rejection.is_early || self.waits == RETRIES.0 {
+        if watched.is_empty() || rejection.retry == Retry::Never {
+            if rejection.retry != Retry::AfterWaiting || self.waits == RETRIES.0 {
+                publish(self.request, findings);
                 return Err(rejection.status);
             }
             self.waits += 1;
@@ -69,6 +89,11 @@ impl<'a> ListerSnapshot<'a> {
                 .push((kind, self.watched.resource(kind).list(self.namespace, Freshness::Latest).await?));
         }
         Ok(())
+    }
+
+    /// Publishes the findings of plugins that have accepted the request.
+    pub(super) fn accepted(self) {
+        publish(self.request, self.findings.into_inner());
     }
 
     fn refreshed(&self, kind: WatchedResource) -> Option<&Snapshot> {
@@ -90,6 +115,16 @@ impl<'a> ListerSnapshot<'a> {
     }
 }
 
+fn publish(request: &AdmissionRequest<'_>, findings: Vec<Finding>) {
+    for finding in findings {
+        match finding {
+            Finding::Warning(text) => request.warnings.add(text),
+            Finding::Annotation(key, value) => request.annotations.add(&key, || value),
+            Finding::Count(counter) => counter.increment(1),
+        }
+    }
+}
+
 impl Lister for ListerSnapshot<'_> {
     fn get(&self, kind: WatchedResource, name: &str) -> Result<Option<Arc<Value>>, Rejection> {
         let resource = self.watched.resource(kind);
@@ -101,14 +136,36 @@ impl Lister for ListerSnapshot<'_> {
         Ok(entry.map(|entry| resource.object(&entry)).transpose()?)
     }
 
-    fn all(&self, kind: WatchedResource) -> Result<Vec<Arc<Value>>, Rejection> {
+    fn first(&self, kind: WatchedResource, limit: usize) -> Result<(Vec<Arc<Value>>, usize), Rejection> {
         let resource = self.watched.resource(kind);
+        let read = |snapshot: &Snapshot| {
+            let objects: Result<Vec<_>, Status> =
+                snapshot.iter().take(limit).map(|entry| resource.object(entry)).collect();
+            Ok((objects?, snapshot.iter().count()))
+        };
         if let Some(snapshot) = self.refreshed(kind) {
-            return snapshot.iter().map(|entry| Ok(resource.object(entry)?)).collect();
+            return read(snapshot);
         }
-        let listed = resource.view().list(resource.list_request(self.namespace, Freshness::Any));
-        let snapshot = self.cached(kind, listed)?;
-        snapshot.iter().map(|entry| Ok(resource.object(entry)?)).collect()
+        read(
+            &self
+                .cached(kind, resource.view().list(resource.list_request(self.namespace, Freshness::Any)))?,
+        )
+    }
+
+    fn resource_of(&self, kind: &GroupVersionKind) -> Option<ResourceEndpoint> {
+        self.request.served.of_kind(kind)
+    }
+
+    fn call(&self, question: &Value, start: &dyn Fn() -> Call) -> Result<Result<Value, String>, Rejection> {
+        if let Some((_, answer)) = self.answers.iter().find(|(asked, _)| asked == question) {
+            return Ok(answer.clone());
+        }
+        *self.pending.borrow_mut() = Some((question.clone(), start()));
+        Err(Status::internal("a call has no result yet").into())
+    }
+
+    fn report(&self, finding: Finding) {
+        self.findings.borrow_mut().push(finding);
     }
 
     fn evaluate(&self, check: &AccessCheck) -> Result<Evaluation, Rejection> {

@@ -66,20 +66,31 @@ impl PluginPhases {
 pub struct Rejection {
     /// Response for the client.
     pub status: Status,
-    /// Whether the cause is a missing object that a controller is about to create, so that a retry may succeed.
-    pub is_early: bool,
+    /// Whether the plugins run again before the rejection is returned.
+    pub retry: Retry,
+}
+
+/// When a rejection is final.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Retry {
+    /// Once it is based on a consistent read of all objects that the plugins have read.
+    WithCurrentObjects,
+    /// After some waiting, because a controller is about to create the missing object.
+    AfterWaiting,
+    /// At once: it does not depend on other objects, and the plugin must not run twice.
+    Never,
 }
 
 impl Rejection {
     /// Marks the rejection as caused by a missing object that a controller is about to create.
     #[must_use]
     pub fn early(self) -> Rejection {
-        Rejection { is_early: true, ..self }
+        Rejection { retry: Retry::AfterWaiting, ..self }
     }
 }
 
 impl From<Status> for Rejection {
     fn from(status: Status) -> Rejection {
-        Rejection { status, is_early: false }
+        Rejection { status, retry: Retry::WithCurrentObjects }
     }
 }

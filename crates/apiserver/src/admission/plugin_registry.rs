@@ -2,14 +2,21 @@
 //! or off), their resources, and their implementation, if there is one. Register a new plugin here.
 
 use super::PluginPhases;
+use super::configuration_file::{AdmissionConfigError, ConfigurationFile, PluginSettings};
 use super::plugins::{
-    CertificateApproval, CertificateSigning, CertificateSubjectRestriction, ClusterTrustBundleAttest,
-    DefaultIngressClass, DefaultStorageClass, DefaultTolerationSeconds, DeviceAdminAccess, LimitRanger,
-    NamespaceLifecycle, NodeRestriction, PersistentVolumeClaimResize, PodResizeValidator, PodTopologyLabels,
-    Priority, RuntimeClass, ServiceAccount, StorageObjectInUseProtection, TaintNodesByCondition,
+    AlwaysDeny, AlwaysPullImages, CertificateApproval, CertificateSigning, CertificateSubjectRestriction,
+    ClusterTrustBundleAttest, DefaultIngressClass, DefaultStorageClass, DefaultTolerationSeconds,
+    DenyServiceExternalIps, DeviceAdminAccess, EventRateLimit, ExtendedResourceToleration,
+    ImagePolicyWebhook, LimitPodHardAntiAffinityTopology, LimitRanger, NamespaceExists, NamespaceLifecycle,
+    NodeDeclaredFeatureValidator, NodeRestriction, OwnerReferencesPermissionEnforcement,
+    PersistentVolumeClaimResize, PodNodeSelector, PodResizeValidator, PodSecurity, PodTolerationRestriction,
+    PodTopologyLabels, Priority, RuntimeClass, ServiceAccount, StorageObjectInUseProtection,
+    TaintNodesByCondition,
 };
-use crate::config::AdmissionConfig;
 use pintle_meta::GroupResource;
+
+/// Makes a plugin from its settings, or says what is wrong with them.
+type Start = fn(&PluginSettings<'_>) -> Result<PluginPhases, String>;
 
 /// Registered plugin.
 #[derive(Clone, Copy, Debug)]
@@ -19,12 +26,24 @@ pub struct PluginEntry {
     /// Whether it is enabled by default.
     pub is_default: bool,
     about: About,
-    start: Option<fn(&AdmissionConfig) -> PluginPhases>,
+    /// `None` for plugins that are no part of the chains.
+    start: Option<Start>,
+}
+
+/// Resources that share a chain of plugins.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Audience<'a> {
+    /// A resource that a plugin names.
+    Named(&'a GroupResource),
+    OtherNamespaced,
+    OtherClusterScoped,
 }
 
 /// Resources that a plugin handles.
 #[derive(Clone, Copy, Debug)]
 enum About {
+    /// All resources.
+    All,
     /// All namespaced resources, and these, by group and plural.
     InNamespacesAnd(&'static [(&'static str, &'static str)]),
     /// These, by group and plural.
@@ -47,72 +66,105 @@ const NODE_OBJECTS: [(&str, &str); 9] = [
     ("storage.k8s.io", "csinodes"),
 ];
 
+/// Resources with pods or their templates, and Namespaces, whose labels choose the standard.
+const POD_SOURCES: [(&str, &str); 10] = [
+    PODS,
+    ("", "namespaces"),
+    ("", "podtemplates"),
+    ("", "replicationcontrollers"),
+    ("apps", "daemonsets"),
+    ("apps", "deployments"),
+    ("apps", "replicasets"),
+    ("apps", "statefulsets"),
+    ("batch", "cronjobs"),
+    ("batch", "jobs"),
+];
+
 /// All plugins, in the order in which they run.
 pub static PLUGINS: [PluginEntry; 41] = [
     off("AlwaysAdmit"),
+    // It writes, so the stage `mutating_admission` runs it.
     off("NamespaceAutoProvision"),
-    on("NamespaceLifecycle")
-        .is(About::InNamespacesAnd(&[("", "namespaces")]), |_| PluginPhases::mutating(NamespaceLifecycle)),
-    off("NamespaceExists"),
-    off("LimitPodHardAntiAffinityTopology"),
-    on("LimitRanger").is(About::Only(&[PODS, CLAIMS]), |_| PluginPhases::both(LimitRanger)),
-    on("ServiceAccount").is(About::Only(&[PODS]), |_| PluginPhases::both(ServiceAccount::new())),
-    off("NodeRestriction").is(About::Only(&NODE_OBJECTS), |_| PluginPhases::mutating(NodeRestriction)),
+    on("NamespaceLifecycle").is(About::InNamespacesAnd(&[("", "namespaces")]), |_| {
+        Ok(PluginPhases::mutating(NamespaceLifecycle))
+    }),
+    off("NamespaceExists").is(About::InNamespacesAnd(&[]), |_| Ok(PluginPhases::validating(NamespaceExists))),
+    off("LimitPodHardAntiAffinityTopology")
+        .is(About::Only(&[PODS]), |_| Ok(PluginPhases::validating(LimitPodHardAntiAffinityTopology))),
+    on("LimitRanger").is(About::Only(&[PODS, CLAIMS]), |_| Ok(PluginPhases::both(LimitRanger))),
+    on("ServiceAccount").is(About::Only(&[PODS]), |_| Ok(PluginPhases::both(ServiceAccount::new()))),
+    off("NodeRestriction").is(About::Only(&NODE_OBJECTS), |_| Ok(PluginPhases::mutating(NodeRestriction))),
     on("TaintNodesByCondition")
-        .is(About::Only(&[("", "nodes")]), |_| PluginPhases::mutating(TaintNodesByCondition::new())),
-    off("AlwaysPullImages"),
-    off("ImagePolicyWebhook"),
-    on("PodSecurity"),
-    off("PodNodeSelector"),
-    on("Priority")
-        .is(About::Only(&[PODS, ("scheduling.k8s.io", "priorityclasses")]), |_| PluginPhases::both(Priority)),
-    on("DefaultTolerationSeconds")
-        .is(About::Only(&[PODS]), |config| PluginPhases::mutating(DefaultTolerationSeconds::new(config))),
-    off("PodTolerationRestriction"),
-    off("EventRateLimit"),
-    off("ExtendedResourceToleration"),
-    on("DefaultStorageClass").is(About::Only(&[CLAIMS]), |_| PluginPhases::mutating(DefaultStorageClass)),
+        .is(About::Only(&[("", "nodes")]), |_| Ok(PluginPhases::mutating(TaintNodesByCondition::new()))),
+    off("AlwaysPullImages").is(About::Only(&[PODS]), |_| Ok(PluginPhases::both(AlwaysPullImages))),
+    off("ImagePolicyWebhook").is(About::Only(&[PODS]), |settings| {
+        Ok(PluginPhases::validating(ImagePolicyWebhook::new(settings)?))
+    }),
+    on("PodSecurity")
+        .is(About::Only(&POD_SOURCES), |settings| Ok(PluginPhases::validating(PodSecurity::new(settings)?))),
+    off("PodNodeSelector")
+        .is(About::Only(&[PODS]), |settings| Ok(PluginPhases::both(PodNodeSelector::new(settings)?))),
+    on("Priority").is(About::Only(&[PODS, ("scheduling.k8s.io", "priorityclasses")]), |_| {
+        Ok(PluginPhases::both(Priority))
+    }),
+    on("DefaultTolerationSeconds").is(About::Only(&[PODS]), |settings| {
+        Ok(PluginPhases::mutating(DefaultTolerationSeconds::new(settings.flags)))
+    }),
+    off("PodTolerationRestriction").is(About::Only(&[PODS]), |settings| {
+        Ok(PluginPhases::both(PodTolerationRestriction::new(settings)?))
+    }),
+    off("EventRateLimit").is(About::Only(&[("", "events")]), |settings| {
+        Ok(PluginPhases::validating(EventRateLimit::new(settings)?))
+    }),
+    off("ExtendedResourceToleration")
+        .is(About::Only(&[PODS]), |_| Ok(PluginPhases::mutating(ExtendedResourceToleration))),
+    on("DefaultStorageClass").is(About::Only(&[CLAIMS]), |_| Ok(PluginPhases::mutating(DefaultStorageClass))),
     on("StorageObjectInUseProtection").is(
         About::Only(&[("", "persistentvolumes"), CLAIMS, ("storage.k8s.io", "volumeattributesclasses")]),
-        |_| PluginPhases::mutating(StorageObjectInUseProtection),
+        |_| Ok(PluginPhases::mutating(StorageObjectInUseProtection)),
     ),
+    // This one, PodGroupWorkloadExists and JobValidation only act with the feature gate GenericWorkload, which is off.
     on("PodGroupProtection"),
-    off("OwnerReferencesPermissionEnforcement"),
+    off("OwnerReferencesPermissionEnforcement")
+        .is(About::All, |_| Ok(PluginPhases::validating(OwnerReferencesPermissionEnforcement))),
     on("PersistentVolumeClaimResize")
-        .is(About::Only(&[CLAIMS]), |_| PluginPhases::validating(PersistentVolumeClaimResize)),
-    on("RuntimeClass").is(About::Only(&[PODS]), |_| PluginPhases::both(RuntimeClass)),
+        .is(About::Only(&[CLAIMS]), |_| Ok(PluginPhases::validating(PersistentVolumeClaimResize))),
+    on("RuntimeClass").is(About::Only(&[PODS]), |_| Ok(PluginPhases::both(RuntimeClass))),
     on("CertificateApproval")
-        .is(About::Only(&[CERTIFICATE_REQUESTS]), |_| PluginPhases::validating(CertificateApproval)),
+        .is(About::Only(&[CERTIFICATE_REQUESTS]), |_| Ok(PluginPhases::validating(CertificateApproval))),
     on("CertificateSigning")
-        .is(About::Only(&[CERTIFICATE_REQUESTS]), |_| PluginPhases::validating(CertificateSigning)),
+        .is(About::Only(&[CERTIFICATE_REQUESTS]), |_| Ok(PluginPhases::validating(CertificateSigning))),
     on("ClusterTrustBundleAttest").is(About::Only(&[("certificates.k8s.io", "clustertrustbundles")]), |_| {
-        PluginPhases::validating(ClusterTrustBundleAttest)
+        Ok(PluginPhases::validating(ClusterTrustBundleAttest))
     }),
     on("CertificateSubjectRestriction").is(About::Only(&[CERTIFICATE_REQUESTS]), |_| {
-        PluginPhases::validating(CertificateSubjectRestriction)
+        Ok(PluginPhases::validating(CertificateSubjectRestriction))
     }),
     on("DefaultIngressClass").is(About::Only(&[("networking.k8s.io", "ingresses")]), |_| {
-        PluginPhases::mutating(DefaultIngressClass)
+        Ok(PluginPhases::mutating(DefaultIngressClass))
     }),
-    off("DenyServiceExternalIPs"),
-    on("PodTopologyLabels").is(About::Only(&[PODS]), |_| PluginPhases::mutating(PodTopologyLabels)),
+    off("DenyServiceExternalIPs")
+        .is(About::Only(&[("", "services")]), |_| Ok(PluginPhases::validating(DenyServiceExternalIps))),
+    on("PodTopologyLabels").is(About::Only(&[PODS]), |_| Ok(PluginPhases::mutating(PodTopologyLabels))),
     on("PodGroupWorkloadExists"),
-    on("NodeDeclaredFeatureValidator"),
+    on("NodeDeclaredFeatureValidator")
+        .is(About::Only(&[PODS]), |_| Ok(PluginPhases::validating(NodeDeclaredFeatureValidator))),
     on("JobValidation"),
-    on("PodResizeValidator").is(About::Only(&[PODS]), |_| PluginPhases::validating(PodResizeValidator)),
+    on("PodResizeValidator").is(About::Only(&[PODS]), |_| Ok(PluginPhases::validating(PodResizeValidator))),
+    // These five run after the chains: see `dynamic/` and `quota.rs`.
     on("MutatingAdmissionPolicy"),
     on("MutatingAdmissionWebhook"),
     on("ValidatingAdmissionPolicy"),
     on("ValidatingAdmissionWebhook"),
     on("ResourceQuota"),
-    off("AlwaysDeny"),
+    off("AlwaysDeny").is(About::All, |_| Ok(PluginPhases::mutating(AlwaysDeny))),
 ];
 
 /// Checks that kube-apiserver makes in the strategies of resources, before the validating plugins run, and that need
 /// other objects, as plugins do. They have no name, so no flag disables them.
 pub(super) static STRATEGIES: [PluginEntry; 1] = [on("").is(
     About::Only(&[("resource.k8s.io", "resourceclaims"), ("resource.k8s.io", "resourceclaimtemplates")]),
-    |_| PluginPhases::validating(DeviceAdminAccess),
+    |_| Ok(PluginPhases::validating(DeviceAdminAccess)),
 )];
 
 const fn on(name: &'static str) -> PluginEntry {
@@ -124,54 +176,59 @@ const fn off(name: &'static str) -> PluginEntry {
 }
 
 impl PluginEntry {
-    const fn is(self, about: About, start: fn(&AdmissionConfig) -> PluginPhases) -> PluginEntry {
+    const fn is(self, about: About, start: Start) -> PluginEntry {
         PluginEntry { about, start: Some(start), ..self }
     }
 
-    /// Whether the plugin is implemented. If not, flags may still name it.
-    pub fn is_built(&self) -> bool {
-        self.start.is_some()
-    }
-
-    /// The plugin, if it is implemented and enabled.
-    pub(super) fn start(&self, config: &AdmissionConfig) -> Option<PluginPhases> {
-        let has_name = |names: &[String]| names.iter().any(|name| name == self.name);
-        let is_on = has_name(&config.enabled) || (self.is_default && !has_name(&config.disabled));
-        self.start.filter(|_| is_on).map(|start| start(config))
+    /// The plugin, if it is enabled and a part of the chains.
+    pub(super) fn start(
+        &self,
+        file: &ConfigurationFile<'_>,
+    ) -> Result<Option<PluginPhases>, AdmissionConfigError> {
+        self.start.map_or(Ok(None), |start| file.start(self.name, start))
     }
 
     /// Resources that the plugin names.
     pub(super) fn named(&self) -> impl Iterator<Item = GroupResource> + use<> {
-        let (About::InNamespacesAnd(named) | About::Only(named)) = self.about;
+        let named = match self.about {
+            About::InNamespacesAnd(named) | About::Only(named) => named,
+            About::All => &[],
+        };
         named.iter().map(|(group, plural)| GroupResource::new(*group, *plural))
     }
 
-    /// Whether the plugin handles this resource. `None` stands for namespaced resources that no plugin names.
-    pub(super) fn is_about(&self, resource: Option<&GroupResource>) -> bool {
-        let names = |resource: &GroupResource| self.named().any(|named| named == *resource);
-        matches!(self.about, About::InNamespacesAnd(_)) || resource.is_some_and(names)
+    /// Whether the plugin belongs to the chain of these resources.
+    pub(super) fn is_for(&self, audience: Audience<'_>) -> bool {
+        match (self.about, audience) {
+            (About::All, _) | (About::InNamespacesAnd(_), Audience::Named(_) | Audience::OtherNamespaced) => {
+                true
+            }
+            (About::Only(_), Audience::Named(resource)) => self.named().any(|named| named == *resource),
+            _ => false,
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::AdmissionConfig;
 
     #[test]
     fn flags_enable_and_disable_plugins() {
-        let listed = |name: &str| *PLUGINS.iter().find(|listed| listed.name == name).unwrap();
         let flags = |enabled: &[&str], disabled: &[&str]| AdmissionConfig {
             enabled: enabled.iter().map(|name| (*name).to_owned()).collect(),
             disabled: disabled.iter().map(|name| (*name).to_owned()).collect(),
             ..AdmissionConfig::default()
         };
-        let is_on = |name: &str, config: &AdmissionConfig| listed(name).start(config).is_some();
+        let is_on =
+            |name: &str, config: &AdmissionConfig| ConfigurationFile::read(config).unwrap().is_enabled(name);
         assert!(is_on("Priority", &flags(&[], &[])));
         assert!(is_on("Priority", &flags(&["Priority"], &[])));
         assert!(!is_on("Priority", &flags(&[], &["Priority"])));
         assert!(!is_on("NodeRestriction", &flags(&[], &[])));
         assert!(is_on("NodeRestriction", &flags(&["NodeRestriction"], &[])));
-        assert!(!is_on("AlwaysPullImages", &flags(&["AlwaysPullImages"], &[])), "not implemented yet");
+        assert!(is_on("", &flags(&[], &[])), "the checks of strategies");
     }
 
     #[test]

@@ -1,9 +1,15 @@
 //! Helpers for tests of admission plugins: requests from JSON, and a lister without a watch cache.
 
-use super::{AccessCheck, Attributes, Lister, Mutates, Operation, Rejection, Validates, WatchedResource};
+use super::configuration_file::PluginSettings;
+use super::{
+    AccessCheck, Attributes, Call, Finding, Lister, Mutates, Operation, Rejection, Validates, WatchedResource,
+};
 use crate::authorization::Evaluation;
+use crate::config::AdmissionConfig;
 use crate::identity::User;
+use crate::served::ResourceEndpoint;
 use pintle_catalog::catalog;
+use pintle_meta::GroupVersionKind;
 use pintle_meta::value::parse;
 use pintle_meta::{GroupVersion, Object, Status, Value};
 use pintle_schema::resource::Scope;
@@ -38,15 +44,33 @@ impl Lister for FakeLister {
         Ok(self.all(kind)?.into_iter().find(|object| object.name() == name))
     }
 
-    fn all(&self, kind: WatchedResource) -> Result<Vec<Arc<Value>>, Rejection> {
+    fn first(&self, kind: WatchedResource, limit: usize) -> Result<(Vec<Arc<Value>>, usize), Rejection> {
         let of_kind = self.objects.iter().filter(|(of, _)| *of == kind);
-        Ok(of_kind.map(|(_, object)| Arc::clone(object)).collect())
+        Ok((of_kind.clone().take(limit).map(|(_, object)| Arc::clone(object)).collect(), of_kind.count()))
     }
+
+    fn resource_of(&self, _: &GroupVersionKind) -> Option<ResourceEndpoint> {
+        None
+    }
+
+    fn call(&self, _: &Value, _: &dyn Fn() -> Call) -> Result<Result<Value, String>, Rejection> {
+        Ok(Err("there are no servers".to_owned()))
+    }
+
+    fn report(&self, _: Finding) {}
 
     fn evaluate(&self, check: &AccessCheck) -> Result<Evaluation, Rejection> {
         let action = format!("{} {} {}", check.verb, check.resource, check.name);
         Ok(if self.allowed.contains(&action) { Evaluation::allow("") } else { Evaluation::no_opinion("") })
     }
+}
+
+/// The plugin that `start` makes of this configuration.
+pub(super) fn started<T>(
+    text: &str,
+    start: fn(&PluginSettings<'_>) -> Result<T, String>,
+) -> Result<T, String> {
+    start(&PluginSettings { flags: &AdmissionConfig::default(), text: Some(text.into()) })
 }
 
 /// CertificateSigningRequest `c` with this subject.
@@ -158,6 +182,8 @@ impl TestRequest {
             name: self.name.unwrap_or(self.old.as_ref().unwrap_or(&self.object).name()),
             user: &self.user,
             is_dry_run: false,
+            is_own: false,
+            version: "v1",
         }
     }
 

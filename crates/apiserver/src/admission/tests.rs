@@ -2,7 +2,9 @@
 //! only when a test awaits something.
 
 use super::*;
+use crate::conversion::Conversions;
 use crate::identity::User;
+use crate::served::{Documents, ResourceEndpoint, ServedResources};
 use pintle_catalog::catalog;
 use pintle_meta::value::parse;
 use pintle_storage::memory::Memory;
@@ -16,6 +18,7 @@ use tokio_util::task::TaskTracker;
 struct Cluster {
     storage: Arc<Memory>,
     admission: Arc<Admission>,
+    conversions: Arc<Conversions>,
 }
 
 impl Cluster {
@@ -24,8 +27,11 @@ impl Cluster {
         let (tasks, stop) = (TaskTracker::new(), CancellationToken::new());
         let cache = WatchCache::start(Arc::<Memory>::clone(&storage), Config::default(), &tasks, stop);
         cache.wait_ready().await;
-        let admission = Arc::new(Admission::new(&AdmissionConfig::default(), &cache, &Arc::default()));
-        Cluster { storage, admission }
+        let services = ClusterServices::new(&cache, false);
+        let admission = Arc::new(
+            Admission::new(&AdmissionConfig::default(), &cache, &Arc::default(), &services).unwrap(),
+        );
+        Cluster { storage, admission, conversions: Arc::new(Conversions::new(&cache, &services)) }
     }
 
     /// Writes directly to storage, as another API server would.
@@ -46,9 +52,22 @@ impl Cluster {
             name: "p",
             user: &User::default(),
             is_dry_run: false,
+            is_own: false,
+            version: "v1",
+        };
+        let request = AdmissionRequest {
+            attributes,
+            endpoint: &ResourceEndpoint::new(Arc::clone(resource), 0),
+            options: &(),
+            deadline: None,
+            warnings: &Default::default(),
+            annotations: &Default::default(),
+            audits_objects: false,
+            served: Arc::new(ServedResources::new(&[], &[], Documents::new(std::time::UNIX_EPOCH))),
+            conversions: &self.conversions,
         };
         let mut pod = parse(br#"{"metadata":{"name":"p"},"spec":{"containers":[]}}"#).unwrap();
-        self.admission.mutate(&attributes, &mut pod).await.map_err(|status| status.message)
+        self.admission.mutate(&request, &mut pod).await.map_err(|status| status.message)
     }
 }
 

@@ -1,6 +1,6 @@
 //! Resources that admission plugins look up, and their objects in the watch cache.
 
-use super::Attributes;
+use super::AdmissionRequest;
 use super::lister_snapshot::ListerSnapshot;
 use crate::authorization::Authorization;
 use crate::cached_resource::CachedResource;
@@ -97,7 +97,7 @@ impl WatchedResources {
     /// 429 while the cache loads.
     pub(super) async fn look<'a>(
         &'a self,
-        attributes: &Attributes<'a>,
+        request: &'a AdmissionRequest<'a>,
         authorization: &'a Authorization,
     ) -> Result<ListerSnapshot<'a>, Status> {
         let written = Revision::new(self.written.load(Ordering::Relaxed));
@@ -105,7 +105,7 @@ impl WatchedResources {
         match view.get(view.prefix(), Freshness::NotOlderThan(written)).await {
             // A stale cache can still be used: before a rejection is returned, plugins run again with current objects.
             Ok(_) | Err(CacheError::TooLargeRevision { .. }) => {
-                Ok(ListerSnapshot::new(self, attributes, authorization))
+                Ok(ListerSnapshot::new(self, request, authorization))
             }
             Err(error) => Err(cache_status(error)),
         }

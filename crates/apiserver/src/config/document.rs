@@ -23,6 +23,14 @@ impl ConfigurationKind {
     /// # Errors
     /// The text of kube-apiserver.
     pub fn decode(&self, text: &[u8]) -> Result<Value, String> {
+        self.decode_as(text, self.kind)
+    }
+
+    /// Like [`decode`](Self::decode), for a kind whose type has another name in the catalog.
+    ///
+    /// # Errors
+    /// The text of kube-apiserver.
+    pub fn decode_as(&self, text: &[u8], type_name: &str) -> Result<Value, String> {
         let parsed = yaml::parse(text).map_err(|error| error.to_string())?;
         let found = decode::type_meta_of(&parsed.value).map_err(|error| error.to_string())?;
         if found.kind.is_empty() {
@@ -34,7 +42,7 @@ impl ConfigurationKind {
         let version = found.api_version.strip_prefix(self.group).and_then(|rest| rest.strip_prefix('/'));
         let is_known = version.is_some_and(|version| self.versions.contains(&version));
         let Some(ty) =
-            pintle_catalog::configuration(self.kind).filter(|_| is_known && found.kind == self.kind)
+            pintle_catalog::configuration(type_name).filter(|_| is_known && found.kind == self.kind)
         else {
             let (kind, version) = (&found.kind, &found.api_version);
             return Err(format!("no kind {kind:?} is registered for version {version:?}"));

@@ -50,6 +50,8 @@ pub struct Config {
     pub aggregated_cluster_roles: bool,
     /// Whether this server creates the ServiceAccount `default` in every namespace, as a controller manager does.
     pub default_service_accounts: bool,
+    /// Whether connections to Services go to one of their endpoints instead of their ClusterIP.
+    pub route_to_endpoints: bool,
     /// CIDRs of ClusterIPs, primary first.
     pub service_cidrs: Vec<Cidr>,
     /// Range of node ports, both ends included.
@@ -123,6 +125,10 @@ pub struct AdmissionConfig {
     pub enabled: Vec<String>,
     /// Plugins to disable, of those that are enabled by default. A plugin in both lists is enabled.
     pub disabled: Vec<String>,
+    /// AdmissionConfiguration file, with the settings of single plugins.
+    pub file: Option<PathBuf>,
+    /// Whether requests stop waiting for a webhook that keeps failing.
+    pub circuit_breaker: bool,
     /// Default toleration of the taint `not-ready:NoExecute`, in seconds.
     pub not_ready_toleration_seconds: i64,
     /// Default toleration of the taint `unreachable:NoExecute`, in seconds.
@@ -135,6 +141,8 @@ impl Default for AdmissionConfig {
         AdmissionConfig {
             enabled: Vec::new(),
             disabled: Vec::new(),
+            file: None,
+            circuit_breaker: true,
             not_ready_toleration_seconds: 300,
             unreachable_toleration_seconds: 300,
         }

@@ -51,6 +51,11 @@ pub struct Impersonated {
 }
 
 impl AuditContext {
+    /// Whether the level is Request or higher, so that events may contain parts of objects.
+    pub fn records_objects(&self) -> bool {
+        self.records_objects
+    }
+
     /// Context of a request. `records_objects`: the audit level includes objects.
     pub fn new(records_objects: bool, omits_managed_fields: bool) -> AuditContext {
         AuditContext { records_objects, omits_managed_fields, content: Mutex::default() }

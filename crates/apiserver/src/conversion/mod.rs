@@ -7,11 +7,12 @@
 mod client;
 mod review;
 
+use crate::cluster_services::ClusterServices;
 use crate::sources::Sources;
 use bytes::Bytes;
 use client::WebhookClients;
 use pintle_meta::value::{parse, to_json};
-use pintle_meta::{Object, Status, Str, Value};
+use pintle_meta::{Object, ObjectMut, Status, Str, Value};
 use pintle_schema::resource::{Storage, Version};
 use pintle_schema::{ConversionWebhook, Resource, decode, form, yaml};
 use pintle_watchcache::{EncodingKey, Entry, WatchCache};
@@ -58,8 +59,8 @@ impl<'a> Conversion<'a> {
 }
 
 impl Conversions {
-    pub(crate) fn new(cache: &Arc<WatchCache>) -> Conversions {
-        Conversions { cache: Arc::clone(cache), clients: WebhookClients::new(cache) }
+    pub(crate) fn new(cache: &Arc<WatchCache>, services: &Arc<ClusterServices>) -> Conversions {
+        Conversions { cache: Arc::clone(cache), clients: WebhookClients::new(services) }
     }
 
     /// Stored bytes that can be read in `version` without the webhook.
@@ -139,19 +140,37 @@ impl Conversions {
         &self,
         resource: &'a Resource,
         from: &'a Version,
-        mut object: Value,
+        object: Value,
     ) -> Result<(&'a Version, Value), Status> {
         let stored = resource.storage.as_ref().and_then(|storage| resource.version(&storage.kind.version));
         let Some(stored) = stored.filter(|stored| stored.kind != from.kind) else {
             return Ok((from, object));
         };
-        let Some(conversion) = Conversion::new(resource, stored) else { return Ok((from, object)) };
-        form::set_revision(&from.schema, &mut object, 0);
-        let converted = Box::pin(self.call(&conversion, &[object])).await?;
-        let converted = converted.into_iter().next().unwrap_or_default();
-        let decoded = decode::value(converted, &stored.schema);
-        let decoded = decoded.map_err(|error| Status::unclassified(error.to_string()))?;
-        Ok((stored, decoded.value))
+        if resource.strategy.conversion_webhook().is_none() {
+            return Ok((from, object));
+        }
+        Ok((stored, Box::pin(self.convert(resource, from, stored, object)).await?))
+    }
+
+    /// Converts an object to another version of its resource, without setting defaults.
+    ///
+    /// # Errors
+    /// 500 if the webhook fails.
+    pub async fn convert(
+        &self,
+        resource: &Resource,
+        from: &Version,
+        to: &Version,
+        object: Value,
+    ) -> Result<Value, Status> {
+        let Some(conversion) = Conversion::new(resource, to) else {
+            let mut converted = form::convert(resource, from, to, object);
+            converted.set_group_version_kind(&to.kind);
+            return Ok(converted);
+        };
+        let converted = self.call(&conversion, &[object]).await?.into_iter().next().unwrap_or_default();
+        let decoded = decode::value(converted, &to.schema);
+        Ok(decoded.map_err(|error| Status::unclassified(error.to_string()))?.value)
     }
 
     /// Asks the webhook. Returns as many objects as it gets. Callers box the large future, because theirs are parts of all
@@ -167,7 +186,7 @@ impl Conversions {
         let review = Review::new(accepted, &uid, (&to, &conversion.to.schema), originals);
         let review = review.map_err(Status::unclassified)?;
         let config = &conversion.webhook.client_config;
-        let client = self.clients.get(&conversion.storage.prefix, config).await;
+        let client = self.clients.get(&conversion.storage.prefix, config);
         let client = client.map_err(|error| failed(format!("failed: {error}")))?;
         let document = Bytes::from(to_json(&review.document()));
         let response = client.read_response(document, TIMEOUT).await;

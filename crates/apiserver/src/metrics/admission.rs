@@ -7,7 +7,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 /// Label `operation`.
-const OPERATIONS: [&str; 4] = ["CREATE", "UPDATE", "DELETE", "CONNECT"];
+pub(crate) const ADMISSION_OPERATIONS: [&str; 4] = ["CREATE", "UPDATE", "DELETE", "CONNECT"];
 
 /// Phase of admission: the label `type`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub(crate) struct AdmissionDurations {
     plugin: Option<&'static str>,
     phase: AdmissionPhase,
     /// By operation, first those of accepted requests. Created when they are used.
-    handles: [OnceLock<Histogram>; 2 * OPERATIONS.len()],
+    handles: [OnceLock<Histogram>; 2 * ADMISSION_OPERATIONS.len()],
 }
 
 impl AdmissionDurations {
@@ -40,13 +40,13 @@ impl AdmissionDurations {
 
     /// Records a duration. `operation` is a position in the list CREATE, UPDATE, DELETE, CONNECT.
     pub(crate) fn record(&self, operation: usize, is_rejected: bool, duration: Duration) {
-        let handle = &self.handles[operation + usize::from(is_rejected) * OPERATIONS.len()];
+        let handle = &self.handles[operation + usize::from(is_rejected) * ADMISSION_OPERATIONS.len()];
         handle.get_or_init(|| self.handle(operation, is_rejected)).record(duration);
     }
 
     fn handle(&self, operation: usize, is_rejected: bool) -> Histogram {
         let mut labels = vec![
-            Label::from_static_parts("operation", OPERATIONS[operation]),
+            Label::from_static_parts("operation", ADMISSION_OPERATIONS[operation]),
             Label::from_static_parts("rejected", if is_rejected { "true" } else { "false" }),
             Label::from_static_parts(
                 "type",

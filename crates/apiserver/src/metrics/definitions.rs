@@ -55,6 +55,8 @@ const WATCH_LIST_SECONDS: &[f64] =
 const RESPONSE_BYTES: &[f64] = &[1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9];
 const WATCH_EVENT_BYTES: &[f64] = &[1024.0, 2048.0, 4096.0, 8192.0, 16384.0, 32768.0, 65536.0, 131_072.0];
 const ADMISSION_SECONDS: &[f64] = &[0.005, 0.025, 0.1, 0.5, 1.0, 2.5];
+const WEBHOOK_SECONDS: &[f64] = &[0.005, 0.025, 0.1, 0.5, 1.0, 2.5, 10.0, 25.0];
+const POLICY_SECONDS: &[f64] = &[5e-7, 0.001, 0.01, 0.1, 1.0];
 const MATCH_CONDITION_SECONDS: &[f64] = &[0.001, 0.005, 0.01, 0.025, 0.1, 0.2, 0.25];
 /// Powers of two from a millisecond.
 const ACCESS_SECONDS: &[f64] = &[
@@ -95,10 +97,52 @@ pub const DEFINITIONS: &[Definition] = &[
         "Duration of an admission plugin, by plugin, operation and phase.",
     ),
     new(
+        "apiserver_admission_match_condition_evaluation_errors_total",
+        Counter,
+        Alpha,
+        "Requests for which a match condition of a webhook or policy failed.",
+    ),
+    new(
+        "apiserver_admission_match_condition_evaluation_seconds",
+        Histogram(MATCH_CONDITION_SECONDS),
+        Alpha,
+        "Duration of match conditions of a webhook or policy that were false or failed.",
+    ),
+    new(
+        "apiserver_admission_match_condition_exclusions_total",
+        Counter,
+        Alpha,
+        "Requests that a match condition of a webhook or policy excluded.",
+    ),
+    new(
         "apiserver_admission_step_admission_duration_seconds",
         Histogram(ADMISSION_SECONDS),
         Stable,
         "Duration of a phase of admission, by operation.",
+    ),
+    new(
+        "apiserver_admission_webhook_admission_duration_seconds",
+        Histogram(WEBHOOK_SECONDS),
+        Stable,
+        "Duration of a call of an admission webhook.",
+    ),
+    new(
+        "apiserver_admission_webhook_fail_open_count",
+        Counter,
+        Alpha,
+        "Failed calls of an admission webhook whose failure policy is Ignore.",
+    ),
+    new(
+        "apiserver_admission_webhook_rejection_count",
+        Counter,
+        Alpha,
+        "Requests that an admission webhook rejected, or that failed because of it.",
+    ),
+    new(
+        "apiserver_admission_webhook_request_total",
+        Counter,
+        Alpha,
+        "Calls of an admission webhook, by HTTP status code.",
     ),
     new("apiserver_audit_error_total", Counter, Alpha, "Audit events that a backend did not store."),
     new("apiserver_audit_event_total", CounterFromStart, Alpha, "Audit events."),
@@ -165,6 +209,13 @@ pub const DEFINITIONS: &[Definition] = &[
     ),
     new("apiserver_longrunning_requests", Gauge, Stable, "Open long-running requests, such as watches."),
     new(
+        "apiserver_mutating_admission_policy_check_duration_seconds",
+        Histogram(POLICY_SECONDS),
+        Alpha,
+        "Duration of a mutation of a policy.",
+    ),
+    new("apiserver_mutating_admission_policy_check_total", Counter, Alpha, "Mutations of a policy."),
+    new(
         "apiserver_request_duration_seconds",
         Histogram(REQUEST_SECONDS),
         Stable,
@@ -223,6 +274,18 @@ pub const DEFINITIONS: &[Definition] = &[
         "Connections whose TLS handshake failed.",
     ),
     new(
+        "apiserver_validating_admission_policy_check_duration_seconds",
+        Histogram(POLICY_SECONDS),
+        Beta,
+        "Duration of a policy with a validation that was false or failed.",
+    ),
+    new(
+        "apiserver_validating_admission_policy_check_total",
+        Counter,
+        Beta,
+        "Validations of a policy that were false or failed, by the action taken.",
+    ),
+    new(
         "apiserver_watch_cache_events_received_total",
         Counter,
         Alpha,
@@ -266,11 +329,24 @@ pub const DEFINITIONS: &[Definition] = &[
     new("kubernetes_healthcheck", Gauge, Stable, "Result of the last run of a health check."),
     new("kubernetes_healthchecks_total", Counter, Stable, "Results of all runs of a health check."),
     ours(
+        "pintle_admission_webhook_circuit_breaker_open",
+        Gauge,
+        "Whether requests have stopped waiting for an admission webhook that does not answer.",
+    ),
+    ours(
         "pintle_watch_latency_seconds",
         Histogram(WATCH_LATENCY_SECONDS),
         "Time until a change is written to the connection of a watch: since this server committed it \
          (from=\"commit\"), or since the watch cache received it (from=\"cache\").",
     ),
+    new(
+        "pod_security_errors_total",
+        Counter,
+        Alpha,
+        "Evaluations of pods in namespaces with invalid Pod Security labels.",
+    ),
+    new("pod_security_evaluations_total", Counter, Alpha, "Evaluations of a Pod Security Standard."),
+    new("pod_security_exemptions_total", Counter, Alpha, "Requests that are exempt from Pod Security."),
     new(
         "rest_client_request_duration_seconds",
         Histogram(REST_CLIENT_SECONDS),

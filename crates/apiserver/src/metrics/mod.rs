@@ -21,10 +21,12 @@ mod admission;
 mod commits;
 mod config_reload;
 mod definitions;
+pub(crate) mod dynamic_admission;
 mod endpoint;
 mod health;
 mod in_flight;
 pub(crate) mod match_conditions;
+pub(crate) mod pod_security;
 mod server_metrics;
 mod unsent_changes;
 mod work_queue;
@@ -32,7 +34,7 @@ mod work_queue;
 pub(crate) use access::{
     AuthenticationResult, AuthorizationResult, authenticated, authorized, client_certificate_expires,
 };
-pub(crate) use admission::{AdmissionDurations, AdmissionPhase};
+pub(crate) use admission::{ADMISSION_OPERATIONS, AdmissionDurations, AdmissionPhase};
 pub(crate) use commits::{ChangeOrigin, CommitTimes};
 pub(crate) use config_reload::ConfigReloads;
 pub(crate) use definitions::describe;

@@ -6,11 +6,13 @@ mod scrape;
 mod service_accounts;
 mod shutdown_sequence;
 
+use crate::admission::{Admission, AdmissionConfigError};
 use crate::audit::{Audit, AuditError};
 use crate::authentication::service_account::KeyFileError;
 use crate::authentication::{AuthenticationFileError, TokenFileError};
 use crate::authorization::{AuthorizationFileError, AuthorizerError, PolicyFileError, Rbac};
 use crate::background;
+use crate::cluster_services::ClusterServices;
 use crate::config::Config;
 use crate::kubelet::Kubelets;
 use crate::metrics::{self, ConfigReloads, ServerMetrics};
@@ -88,6 +90,9 @@ pub enum StartError {
     /// An authorizer can't be created.
     #[error("{0}")]
     Authorizer(#[from] AuthorizerError),
+    /// The settings of an admission plugin are invalid.
+    #[error("{0}")]
+    Admission(#[from] AdmissionConfigError),
     /// The audit policy or a backend is invalid.
     #[error("{0}")]
     Audit(#[from] AuditError),
@@ -129,9 +134,13 @@ pub async fn run(
     let service_accounts = service_accounts::service_accounts(&config, &cache, advertised)?;
     let authenticators =
         authentication::authentication(&config.authentication, tls.clone(), service_accounts)?;
+    let (authorization, services) =
+        (Arc::new(authorizers.authorization), ClusterServices::new(&cache, config.route_to_endpoints));
     let server = Arc::new(Server::new(ServerParts {
+        admission: Admission::new(&config.admission, &cache, &authorization, &services)?,
+        services,
         authentication: authenticators.authentication,
-        authorization: authorizers.authorization,
+        authorization,
         rbac,
         audit,
         kubelets,

@@ -3,7 +3,7 @@
 use crate::metrics::{self, DryRun, EndpointLabels, Scope, VerbLabel};
 use crate::request::route::build_info;
 use crate::server::Server;
-use ::metrics::{Label, counter, gauge};
+use ::metrics::{Gauge, Label, counter, gauge};
 use pintle_telemetry::ScrapeHook;
 use std::sync::Arc;
 
@@ -13,11 +13,13 @@ pub(super) fn observe(server: &Arc<Server>) -> ScrapeHook {
     gauge!("kubernetes_build_info", build.collect::<Vec<_>>()).set(1);
     create_series(server);
     let observed = Arc::downgrade(server);
+    let open_breakers = parking_lot::Mutex::default();
     server.metrics.exporter.before_scrape(move || {
         if let Some(server) = observed.upgrade() {
             requests(&server);
             objects(&server);
             api_services(&server);
+            webhooks(&server, &mut open_breakers.lock());
         }
         metrics::observe_work_queues();
     })
@@ -75,6 +77,21 @@ fn objects(server: &Server) {
         counter!("apiserver_storage_events_received_total", labels()).absolute(stats.events_received);
         counter!("apiserver_watch_cache_events_received_total", labels()).absolute(stats.events_received);
         gauge!("apiserver_watch_cache_resource_version", labels()).set(stats.revision.get() as f64);
+    }
+}
+
+/// Circuit breakers of admission webhooks. `open` has those that were open at the last scrape: their webhooks may be gone.
+fn webhooks(server: &Server, open: &mut Vec<Gauge>) {
+    open.drain(..).for_each(|gauge| gauge.set(0));
+    for state in server.admission.webhook_states() {
+        let labels = [
+            ("configuration", state.configuration.to_string()),
+            ("name", state.name.to_string()),
+            ("type", metrics::dynamic_admission::webhook_type(state.is_mutating).to_owned()),
+        ];
+        let gauge = gauge!("pintle_admission_webhook_circuit_breaker_open", &labels);
+        gauge.set(u8::from(state.open.is_some()));
+        open.extend(state.open.map(|_| gauge));
     }
 }
 

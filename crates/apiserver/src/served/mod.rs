@@ -9,7 +9,7 @@ pub use documents::{CustomDocument, Document, Documents};
 pub use group::{Group, ServedVersion};
 pub use resource_endpoint::{Encodings, ResourceEndpoint};
 
-use pintle_meta::Str;
+use pintle_meta::{GroupVersionKind, Str};
 use pintle_schema::Resource;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -87,6 +87,13 @@ impl ServedResources {
     pub fn preferred(&self, group: &str, plural: &str) -> Option<ResourceEndpoint> {
         let mut found = self.group(group)?.versions.iter().filter_map(|version| version.resource(plural));
         found.next().map(|(resource, at)| ResourceEndpoint::new(Arc::clone(resource), at))
+    }
+
+    /// Resource whose objects have this kind, in the version of the kind.
+    pub fn of_kind(&self, kind: &GroupVersionKind) -> Option<ResourceEndpoint> {
+        let resources = &self.group(&kind.group)?.version(&kind.version)?.resources;
+        let (resource, at) = resources.iter().find(|(resource, _)| resource.names.kind == kind.kind)?;
+        Some(ResourceEndpoint::new(Arc::clone(resource), *at))
     }
 
     /// Group with this name.

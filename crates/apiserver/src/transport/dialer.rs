@@ -12,6 +12,7 @@ use std::error::Error;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -29,6 +30,13 @@ pub(crate) struct Dialer {
     server_name: Option<String>,
     limit: Duration,
     reach: AllowedAddresses,
+    resolver: Option<Arc<dyn Resolver>>,
+}
+
+/// Chooses the server for each new connection, in place of the host and port of the URL.
+pub(crate) trait Resolver: std::fmt::Debug + Send + Sync {
+    /// Host and port to connect to, or why there is none.
+    fn resolve(&self) -> BoxFuture<'_, Result<(String, u16), String>>;
 }
 
 /// Text of the innermost error of a request: the outer ones say only that it failed.
@@ -67,7 +75,12 @@ pub(crate) enum Stream {
 
 impl Dialer {
     pub(crate) fn new(tls: ClientTls, limit: Duration, reach: AllowedAddresses) -> Dialer {
-        Dialer { tls, server_name: None, limit, reach }
+        Dialer { tls, server_name: None, limit, reach, resolver: None }
+    }
+
+    /// Connects to the servers that `resolver` chooses. Their certificates must still have the host of the URL.
+    pub(crate) fn with_resolver(self, resolver: Option<Arc<dyn Resolver>>) -> Dialer {
+        Dialer { resolver, ..self }
     }
 
     /// Expects this name in the server's certificate, instead of the host of the URL.
@@ -75,7 +88,8 @@ impl Dialer {
         Dialer { server_name, ..self }
     }
 
-    async fn dial(self, to: Uri) -> io::Result<TokioIo<Stream>> {
+    /// Opens a connection to the server of a URL.
+    pub(crate) async fn dial(self, to: Uri) -> io::Result<TokioIo<Stream>> {
         let encrypted = to.scheme_str() == Some("https");
         let host = to.host().unwrap_or_default().trim_matches(['[', ']']).to_owned();
         let port = to.port_u16().unwrap_or(if encrypted { 443 } else { 80 });
@@ -85,7 +99,13 @@ impl Dialer {
     }
 
     async fn open(&self, host: String, port: u16, encrypted: bool) -> io::Result<TokioIo<Stream>> {
-        let tcp = self.reach.connect(&host, port).await?;
+        let tcp = match &self.resolver {
+            Some(resolver) => {
+                let (host, port) = resolver.resolve().await.map_err(io::Error::other)?;
+                self.reach.connect(&host, port).await?
+            }
+            None => self.reach.connect(&host, port).await?,
+        };
         tcp.set_nodelay(true)?;
         // A followed log may send nothing for days, and ends when its node fails.
         tcp_keepalive::ask_after(KEEPALIVE_TIME, &tcp);

@@ -28,7 +28,7 @@ mod write_coalescer;
 
 pub use connection::ClientConnection;
 pub(crate) use connection::Handler;
-pub(crate) use dialer::{AllowedAddresses, Dialer, authority, innermost_error, is_proxyable};
+pub(crate) use dialer::{AllowedAddresses, Dialer, Resolver, authority, innermost_error, is_proxyable};
 pub(crate) use in_flight::LongRunning;
 pub(crate) use listener::{Listener, ServeOptions, serve};
 pub(crate) use observed_body::{BodyObserver, observed};

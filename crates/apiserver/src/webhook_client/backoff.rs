@@ -85,6 +85,7 @@ mod tests {
                         code,
                         text: String::new(),
                         asks_for_retry: false,
+                        reported: String::new(),
                     }))
                 })
                 .await;

@@ -1,5 +1,6 @@
 //! Kubeconfig files of webhooks.
 
+use crate::transport::{AllowedAddresses, Dialer, Resolver};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use http::uri::PathAndQuery;
@@ -11,6 +12,8 @@ use pintle_tls::{ClientFiles, ClientTls, DefaultTrust, Pem, TlsError};
 use serde::Deserialize;
 use std::fmt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
 
 /// Server of the current context of a kubeconfig file, and how to connect to it.
 #[derive(Debug)]
@@ -18,10 +21,20 @@ pub struct Kubeconfig {
     /// URL of the server.
     pub(super) server: Uri,
     /// Name in the server's certificate, if it is not the host of the URL.
-    pub(super) server_name: Option<String>,
+    server_name: Option<String>,
+    resolver: Option<Arc<dyn Resolver>>,
     pub(super) credentials: Credentials,
     files: ClientFiles,
     trust: DefaultTrust,
+}
+
+/// Users of a kubeconfig file, whose names say for which servers their credentials are.
+///
+/// Upstream: webhook.defaultAuthenticationInfoResolver
+#[derive(Debug, Default)]
+pub struct KubeconfigUsers {
+    file: File,
+    folder: PathBuf,
 }
 
 /// Value of the `Authorization` header.
@@ -118,16 +131,36 @@ impl Kubeconfig {
         Kubeconfig {
             server,
             server_name: None,
+            resolver: None,
             credentials: Credentials::None,
             files: ClientFiles::default(),
             trust: DefaultTrust::SystemRoots,
         }
     }
 
-    /// Expects this name in the server's certificate, if it is not the host of the URL.
+    /// Connects to the servers that `resolver` chooses.
     #[must_use]
-    pub fn with_server_name(self, server_name: Option<String>) -> Kubeconfig {
-        Kubeconfig { server_name, ..self }
+    pub(crate) fn with_resolver(self, resolver: Arc<dyn Resolver>) -> Kubeconfig {
+        Kubeconfig { resolver: Some(resolver), ..self }
+    }
+
+    /// Authenticates as the one of `users` that is for this server, if there is one.
+    ///
+    /// # Errors
+    /// If the credentials of the user are invalid.
+    pub fn with_user_of(self, users: &KubeconfigUsers) -> Result<Kubeconfig, String> {
+        let (host, port) = (self.server.host().unwrap_or_default(), self.server.port_u16().unwrap_or(443));
+        match users.find(host, port) {
+            Some(user) => self.with_user(&users.folder, user),
+            None => Ok(self),
+        }
+    }
+
+    fn with_user(mut self, folder: &Path, user: &User) -> Result<Kubeconfig, String> {
+        self.files.certificate =
+            pem(folder, "client-certificate", &user.client_certificate, &user.client_certificate_data)?;
+        self.files.key = pem(folder, "client-key", &user.client_key, &user.client_key_data)?;
+        Ok(Kubeconfig { credentials: credentials(folder, user)?, ..self })
     }
 
     /// Verifies the server with these certificates in PEM.
@@ -147,10 +180,7 @@ impl Kubeconfig {
     }
 
     fn parse(text: &[u8], folder: &Path) -> Result<Kubeconfig, String> {
-        let mut document = yaml::parse(text).map_err(|error| error.to_string())?.value;
-        remove_nulls(&mut document);
-        check_users(&document)?;
-        let file: File = serde_json::from_slice(&to_json(&document)).map_err(|error| error.to_string())?;
+        let file = File::parse(text)?;
         let find = |list: &[Named], name: &str| list.iter().position(|named| named.name == name);
         let missing = |what: &str, name: &str| format!("{what} {name:?} does not exist");
         let context =
@@ -182,29 +212,60 @@ impl Kubeconfig {
         if !cluster.proxy_url.is_empty() {
             return Err("proxy-url is not supported for webhooks".to_owned());
         }
-        Ok(Kubeconfig {
-            server: server(&cluster.server)?,
+        let config = Kubeconfig {
             server_name: Some(cluster.tls_server_name).filter(|name| !name.is_empty()),
-            files: ClientFiles {
-                ca,
-                certificate: pem(
-                    folder,
-                    "client-certificate",
-                    &user.client_certificate,
-                    &user.client_certificate_data,
-                )?,
-                key: pem(folder, "client-key", &user.client_key, &user.client_key_data)?,
-            },
-            credentials: credentials(folder, &user)?,
+            files: ClientFiles { ca, ..ClientFiles::default() },
             trust,
-        })
+            ..Kubeconfig::for_server(server(&cluster.server)?)
+        };
+        config.with_user(folder, &user)
     }
 
-    pub(super) fn tls(&self) -> Result<ClientTls, TlsError> {
+    /// Opens connections to the server, each within `timeout`.
+    pub(super) fn dialer(&self, timeout: Duration) -> Result<Dialer, TlsError> {
+        let dialer = Dialer::new(self.tls()?, timeout, AllowedAddresses::Anywhere);
+        Ok(dialer.with_server_name(self.server_name.clone()).with_resolver(self.resolver.clone()))
+    }
+
+    fn tls(&self) -> Result<ClientTls, TlsError> {
         let is_https = self.server.scheme_str() == Some("https");
         // A URL without TLS needs no certificates, which the system may lack.
         let trust = if is_https { self.trust } else { DefaultTrust::SkipVerify };
         ClientTls::load(self.files.clone(), trust, "http/1.1")
+    }
+}
+
+impl File {
+    fn parse(text: &[u8]) -> Result<File, String> {
+        let mut document = yaml::parse(text).map_err(|error| error.to_string())?.value;
+        remove_nulls(&mut document);
+        check_users(&document)?;
+        serde_json::from_slice(&to_json(&document)).map_err(|error| error.to_string())
+    }
+}
+
+impl KubeconfigUsers {
+    /// Reads the users of a kubeconfig file. Relative paths in it are relative to its folder.
+    ///
+    /// # Errors
+    /// [`KubeconfigError`] if the file can't be read or parsed.
+    pub fn read(path: &Path) -> Result<KubeconfigUsers, KubeconfigError> {
+        let file = std::fs::read(path).map_err(|error| error.to_string()).and_then(|text| File::parse(&text));
+        let file = file.map_err(|reason| KubeconfigError::File { path: path.to_owned(), reason })?;
+        Ok(KubeconfigUsers { file, folder: path.parent().unwrap_or(Path::new("")).to_owned() })
+    }
+
+    /// The user named `host:port`, else after a wildcard such as `*.svc:port`; for port 443 also without the port; else
+    /// `*`, or that of the current context.
+    fn find(&self, host: &str, port: u16) -> Option<&User> {
+        let wildcards = host.match_indices('.').map(|(at, _)| format!("*{}", &host[at..]));
+        let hosts: Vec<String> = std::iter::once(host.to_owned()).chain(wildcards).collect();
+        let with_port = hosts.iter().map(|host| format!("{host}:{port}"));
+        let without_port = hosts.iter().filter(|_| port == 443).cloned();
+        let current = self.file.contexts.iter().find(|named| named.name == self.file.current_context);
+        let current = current.and_then(|named| Some(named.context.as_ref()?.user.clone()));
+        let mut names = with_port.chain(without_port).chain(["*".to_owned()]).chain(current);
+        names.find_map(|name| self.file.users.iter().find(|named| named.name == name)?.user.as_ref())
     }
 }
 

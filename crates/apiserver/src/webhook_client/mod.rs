@@ -1,5 +1,5 @@
-//! HTTP client of webhooks: servers that decide about tokens and requests, or store audit events. A kubeconfig file
-//! names the server and the credentials.
+//! HTTP client of webhooks: servers that decide about tokens, requests and objects, convert objects, or store audit
+//! events. A kubeconfig file or an object of the cluster names the server and the credentials.
 //!
 //! Upstream: webhook.GenericWebhook
 
@@ -7,9 +7,9 @@ mod backoff;
 mod kubeconfig;
 
 pub use backoff::Backoff;
-pub use kubeconfig::{Kubeconfig, KubeconfigError};
+pub use kubeconfig::{Kubeconfig, KubeconfigError, KubeconfigUsers};
 
-use crate::transport::{AllowedAddresses, Dialer, innermost_error};
+use crate::transport::{Dialer, innermost_error};
 use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, RETRY_AFTER, USER_AGENT};
 use http::{HeaderValue, Method, Request, StatusCode, Uri};
@@ -18,8 +18,9 @@ use hyper_util::client::legacy::Client;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use kubeconfig::Credentials;
 use metrics::{counter, histogram};
-use pintle_meta::Value;
+use parking_lot::RwLock;
 use pintle_meta::value::{parse, to_json};
+use pintle_meta::{Status, Value};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -37,7 +38,8 @@ const TEXT_MAX: usize = 1024;
 pub struct WebhookClient {
     url: Uri,
     credentials: Credentials,
-    client: Client<Dialer, Full<Bytes>>,
+    dialer: Dialer,
+    client: RwLock<Client<Dialer, Full<Bytes>>>,
 }
 
 /// Failed request to a webhook.
@@ -66,6 +68,8 @@ pub enum WebhookError {
         text: String,
         /// Whether the server asks for a retry, with a `Retry-After` header.
         asks_for_retry: bool,
+        /// What client-go reports for the response.
+        reported: String,
     },
     /// The response is too large or not JSON.
     #[error("invalid response: {0}")]
@@ -93,13 +97,42 @@ impl WebhookClient {
     /// # Errors
     /// [`KubeconfigError`] for invalid certificates or keys.
     pub fn new(config: Kubeconfig) -> Result<WebhookClient, KubeconfigError> {
-        let tls = config.tls()?;
-        let dialer = Dialer::new(tls, CONNECT_TIMEOUT, AllowedAddresses::Anywhere);
-        let client = Client::builder(TokioExecutor::new())
-            .pool_idle_timeout(IDLE_MAX)
-            .pool_timer(TokioTimer::new())
-            .build(dialer.with_server_name(config.server_name));
-        Ok(WebhookClient { url: config.server, credentials: config.credentials, client })
+        let dialer = config.dialer(CONNECT_TIMEOUT)?;
+        let client = RwLock::new(connection_pool(dialer.clone()));
+        Ok(WebhookClient { url: config.server, credentials: config.credentials, dialer, client })
+    }
+
+    /// URL of the webhook.
+    pub fn url(&self) -> &Uri {
+        &self.url
+    }
+
+    /// Opens a connection, with its TLS handshake, and closes it again.
+    ///
+    /// # Errors
+    /// Why there is none within `timeout`.
+    pub async fn test_connection(&self, timeout: Duration) -> Result<(), String> {
+        match tokio::time::timeout(timeout, self.dialer.clone().dial(self.url.clone())).await {
+            Ok(opened) => opened.map(drop).map_err(|error| innermost_error(&error)),
+            Err(_late) => Err(format!("no connection within {timeout:?}")),
+        }
+    }
+
+    /// Makes later requests use new connections. Requests in progress continue.
+    pub fn close_idle_connections(&self) {
+        *self.client.write() = connection_pool(self.dialer.clone());
+    }
+
+    /// Like [`read_response`](Self::read_response), and tells the server the timeout in the query, in whole seconds.
+    ///
+    /// # Errors
+    /// [`WebhookError`].
+    pub async fn call(&self, body: Bytes, timeout: Duration) -> Result<Bytes, WebhookError> {
+        let seconds = timeout.as_secs() + u64::from(timeout.subsec_nanos() > 0);
+        let url = format!("{}?timeout={seconds}s", self.url);
+        let parsed =
+            url.parse().map_err(|error| WebhookError::Unreachable { url, reason: format!("{error}") })?;
+        self.send(&parsed, body, timeout).await
     }
 
     /// Posts a document, and returns that of the response; null for an empty response.
@@ -127,10 +160,14 @@ impl WebhookClient {
     /// # Errors
     /// [`WebhookError`].
     pub async fn read_response(&self, body: Bytes, timeout: Duration) -> Result<Bytes, WebhookError> {
+        self.send(&self.url, body, timeout).await
+    }
+
+    async fn send(&self, url: &Uri, body: Bytes, timeout: Duration) -> Result<Bytes, WebhookError> {
         let begun = Instant::now();
-        let answer = match tokio::time::timeout(timeout, self.exchange(body)).await {
+        let answer = match tokio::time::timeout(timeout, self.exchange(url, body)).await {
             Ok(answer) => answer,
-            Err(_late) => Err(WebhookError::TimedOut { url: self.url.to_string() }),
+            Err(_late) => Err(WebhookError::TimedOut { url: url.to_string() }),
         };
         self.record(&answer, begun.elapsed());
         answer
@@ -160,11 +197,11 @@ impl WebhookClient {
         histogram!("rest_client_request_duration_seconds", "verb" => "POST", "host" => host).record(duration);
     }
 
-    async fn exchange(&self, body: Bytes) -> Result<Bytes, WebhookError> {
-        let unreachable = |reason| WebhookError::Unreachable { url: self.url.to_string(), reason };
+    async fn exchange(&self, url: &Uri, body: Bytes) -> Result<Bytes, WebhookError> {
+        let unreachable = |reason| WebhookError::Unreachable { url: url.to_string(), reason };
         let mut request = Request::new(Full::new(body));
         *request.method_mut() = Method::POST;
-        *request.uri_mut() = self.url.clone();
+        *request.uri_mut() = url.clone();
         let json = HeaderValue::from_static("application/json");
         request.headers_mut().insert(CONTENT_TYPE, json.clone());
         request.headers_mut().insert(ACCEPT, json);
@@ -172,17 +209,37 @@ impl WebhookClient {
         if let Some(value) = self.credentials.header().await.map_err(unreachable)? {
             request.headers_mut().insert(AUTHORIZATION, value);
         }
-        let response =
-            self.client.request(request).await.map_err(|error| unreachable(innermost_error(&error)))?;
+        let response = self.client.read().request(request);
+        let response = response.await.map_err(|error| unreachable(innermost_error(&error)))?;
         let (head, body) = response.into_parts();
         let body = Limited::new(body, RESPONSE_MAX).collect().await.map(Collected::to_bytes);
         if !head.status.is_success() {
             let asks_for_retry = head.headers.contains_key(RETRY_AFTER);
-            let text = text_of(&body.unwrap_or_default());
-            return Err(WebhookError::Rejected { code: head.status, text, asks_for_retry });
+            let body = body.unwrap_or_default();
+            let (text, reported) = (text_of(&body), reported(&head, &body));
+            return Err(WebhookError::Rejected { code: head.status, text, asks_for_retry, reported });
         }
         body.map_err(|error| WebhookError::Invalid(innermost_error(&*error)))
     }
+}
+
+fn connection_pool(dialer: Dialer) -> Client<Dialer, Full<Bytes>> {
+    Client::builder(TokioExecutor::new())
+        .pool_idle_timeout(IDLE_MAX)
+        .pool_timer(TokioTimer::new())
+        .build(dialer)
+}
+
+/// Upstream: rest.Request.newUnstructuredResponseError, rest.Result.Error
+fn reported(head: &http::response::Parts, body: &[u8]) -> String {
+    let is_failure =
+        |status: &Value| status.text_at(&["kind"]) == "Status" && status.text_at(&["status"]) == "Failure";
+    if parse(body).is_ok_and(|status| is_failure(&status)) {
+        return text_of(body);
+    }
+    let is_text = head.headers.get(CONTENT_TYPE).is_none_or(|ty| ty.as_bytes().starts_with(b"text/"));
+    let text: String = String::from_utf8_lossy(body).trim().chars().take(TEXT_MAX).collect();
+    Status::of_response(head.status.as_u16(), if is_text { &text } else { "unknown" }).message
 }
 
 /// Message of a Status, or the beginning of another text.

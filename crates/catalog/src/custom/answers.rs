@@ -1,6 +1,5 @@
 //! What the answers of a custom resource depend on. If it changes, clients have to list the objects again.
 
-use crate::cells::items;
 use pintle_meta::value::to_json;
 use pintle_meta::{Map, Object, Value};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -30,7 +29,7 @@ pub fn answers_hash(definition: &Value) -> u64 {
     for condition in ["NamesAccepted", "Established"] {
         add(Some(&super::is_true(definition, condition).into()));
     }
-    for version in items(definition, &["spec", "versions"]) {
+    for version in definition.items_at(&["spec", "versions"]) {
         let mut version = version.clone();
         let schema = version.take_at(&["schema"]).unwrap_or_default();
         add(Some(&version));

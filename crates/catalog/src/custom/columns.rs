@@ -1,6 +1,5 @@
 //! Table columns of custom resources: the name, and those that the definition declares.
 
-use crate::cells::items;
 use pintle_meta::{Str, Value};
 use pintle_schema::JsonPath;
 use pintle_schema::resource::{Cell, Column};
@@ -9,7 +8,7 @@ use pintle_schema::resource::{Cell, Column};
 ///
 /// Upstream: tableconvertor.New
 pub(super) fn of(version: &Value) -> Vec<Column> {
-    let declared = items(version, &["additionalPrinterColumns"]);
+    let declared = version.items_at(&["additionalPrinterColumns"]);
     let mut columns = vec![name()];
     if declared.is_empty() {
         columns.extend(column("Age", "date", ".metadata.creationTimestamp"));

@@ -16,7 +16,7 @@ pub use conditions::{has_condition, has_current_approval, is_true, set_approval,
 pub use openapi::{WithCustom, published};
 pub use version_order::compare_versions;
 
-use crate::cells::{flag_at, items};
+use crate::cells::flag_at;
 use crate::{catalog, fields};
 use pintle_meta::{GroupVersionKind, Object, Str, Value};
 use pintle_schema::resource::{
@@ -52,7 +52,7 @@ pub fn resource(definition: &Value, generation: u64, source: &DefinitionSource) 
         "Cluster" => Scope::Cluster,
         _ => Scope::Namespaced,
     };
-    let declared = items(definition, &["spec", "versions"]);
+    let declared = definition.items_at(&["spec", "versions"]);
     let keeps_unknown = flag_at(definition, &["spec", "preserveUnknownFields"]);
     let mut versions: Vec<Version> = Vec::with_capacity(declared.len());
     for (at, version) in declared.iter().enumerate() {
@@ -109,7 +109,7 @@ pub fn resource(definition: &Value, generation: u64, source: &DefinitionSource) 
 fn accepted_names(definition: &Value) -> Option<Names> {
     let names = definition.at(&["status", "acceptedNames"])?;
     let text = |key: &str| Some(Str::from(names.text_at(&[key]))).filter(|text| !text.is_empty());
-    let texts = |key: &str| items(names, &[key]).iter().filter_map(Value::as_str).map(Str::from).collect();
+    let texts = |key: &str| names.items_at(&[key]).iter().filter_map(Value::as_str).map(Str::from).collect();
     Some(Names {
         plural: text("plural")?,
         singular: text("singular")?,
@@ -128,7 +128,7 @@ fn version(version: &Value, group: &Str, names: &Names, scope: Scope, schema: Ar
     if scope == Scope::Namespaced {
         selectable_fields.push(label("metadata.namespace"));
     }
-    let declared = items(version, &["selectableFields"]).iter();
+    let declared = version.items_at(&["selectableFields"]).iter();
     selectable_fields
         .extend(declared.map(|field| label(field.text_at(&["jsonPath"]).trim_start_matches('.'))));
     Version {
@@ -156,7 +156,7 @@ fn object_type(
     let source = Arc::clone(source);
     let schema = OpenSchema::new(keeps_unknown, move || {
         let definition = source();
-        let versions = items(&definition, &["spec", "versions"]);
+        let versions = definition.items_at(&["spec", "versions"]);
         let schema = versions.get(at).and_then(|version| version.at(&["schema", "openAPIV3Schema"]));
         schema.cloned().unwrap_or_default()
     });
@@ -200,7 +200,7 @@ fn deprecation(definition: &Value, version: &Value, group: &str) -> Option<Strin
     }
     let (name, kind) = (version.text_at(&["name"]), definition.text_at(&["spec", "names", "kind"]));
     let text = format!("{group}/{name} {kind} is deprecated");
-    let usable = items(definition, &["spec", "versions"]).iter().filter(|other| {
+    let usable = definition.items_at(&["spec", "versions"]).iter().filter(|other| {
         flag_at(other, &["served"])
             && !flag_at(other, &["deprecated"])
             && compare_versions(name, other.text_at(&["name"])).is_lt()

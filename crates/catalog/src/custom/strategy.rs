@@ -1,7 +1,6 @@
 //! Strategy of custom resources.
 
 use super::{Schemas, schema_of};
-use crate::cells::items;
 use pintle_meta::{GroupVersionKind, Str, Value};
 use pintle_schema::types::OpenSchema;
 use pintle_schema::{ConversionWebhook, Strategy, structural};
@@ -20,7 +19,7 @@ pub(super) struct CustomStrategy {
 pub(super) fn webhook(definition: &Value) -> Option<ConversionWebhook> {
     let conversion = definition.at(&["spec", "conversion"])?;
     let webhook = conversion.get("webhook").filter(|_| conversion.text_at(&["strategy"]) == "Webhook")?;
-    let versions = items(webhook, &["conversionReviewVersions"]).iter().filter_map(Value::as_str);
+    let versions = webhook.items_at(&["conversionReviewVersions"]).iter().filter_map(Value::as_str);
     Some(ConversionWebhook {
         client_config: webhook.get("clientConfig").cloned().unwrap_or_default(),
         review_versions: versions.map(Str::from).collect(),

@@ -1,6 +1,6 @@
 //! Fields of pod specs whose feature gates are off: they are dropped, unless the old object has them.
 
-use crate::cells::{is_set, items};
+use crate::cells::is_set;
 use crate::fields::{at_mut, items_mut};
 use pintle_meta::Value;
 
@@ -50,7 +50,7 @@ fn drop_stop_signal(container: &mut Value) {
 
 fn uses_stop_signal(spec: &Value) -> bool {
     let uses = |container: &Value| is_set(container, &["lifecycle", "stopSignal"]);
-    CONTAINERS.iter().any(|list| items(spec, &[list]).iter().any(uses))
+    CONTAINERS.iter().any(|list| spec.items_at(&[list]).iter().any(uses))
 }
 
 fn uses_scheduling_group(spec: &Value) -> bool {
@@ -59,7 +59,7 @@ fn uses_scheduling_group(spec: &Value) -> bool {
 
 fn uses_source(spec: &Value, source: &str) -> bool {
     let mut sources =
-        items(spec, &["volumes"]).iter().flat_map(|volume| items(volume, &["projected", "sources"]));
+        spec.items_at(&["volumes"]).iter().flat_map(|volume| volume.items_at(&["projected", "sources"]));
     sources.any(|item| is_set(item, &[source]))
 }
 

@@ -1,7 +1,6 @@
 //! Defaults that pods and pod templates have in common.
 
 use super::image::pull_policy;
-use crate::cells::items;
 use crate::fields::{at_mut, definition, items_mut, set};
 use pintle_meta::Value;
 use pintle_schema::FieldMask;
@@ -47,7 +46,7 @@ pub(super) fn default_template(object: &mut Value, path: &[&str]) {
 pub(super) fn default_spec(object: &mut Value, path: &[&str]) {
     let Some(spec) = object.at(path) else { return };
     let (volumes, account) = (has_incomplete_volume(spec), account_to_set(spec));
-    let containers = CONTAINERS.map(|list| items(spec, &[list]).iter().any(lacks_policy));
+    let containers = CONTAINERS.map(|list| spec.items_at(&[list]).iter().any(lacks_policy));
     if !volumes && account.is_none() && containers == [false; 3] {
         return;
     }
@@ -82,7 +81,7 @@ pub(super) fn drop_outdated(object: &mut Value, path: &[&str]) {
 
 /// Table cells with the names and images of the containers of a pod spec.
 pub(super) fn names_and_images(spec: Option<&Value>) -> [Value; 2] {
-    let containers = spec.map_or(&[][..], |spec| items(spec, &["containers"]));
+    let containers = spec.map_or(&[][..], |spec| spec.items_at(&["containers"]));
     ["name", "image"].map(|member| {
         let texts: Vec<&str> = containers.iter().map(|container| container.text_at(&[member])).collect();
         texts.join(",").into()
@@ -97,7 +96,7 @@ fn account_to_set(spec: &Value) -> Option<Value> {
 }
 
 fn has_incomplete_volume(spec: &Value) -> bool {
-    items(spec, &["volumes"]).iter().any(|volume| is_without_source(volume) || lacks_image_policy(volume))
+    spec.items_at(&["volumes"]).iter().any(|volume| is_without_source(volume) || lacks_image_policy(volume))
 }
 
 fn is_without_source(volume: &Value) -> bool {

@@ -1,5 +1,5 @@
 //! Compiles regular expressions that are literals, and finds literals that would fail in each evaluation: durations,
-//! times, regular expressions, and lists and maps with mixed types.
+//! times, regular expressions, texts for `format`, and lists and maps with mixed types.
 //!
 //! Upstream: cel.ValidateDurationLiterals, ValidateTimestampLiterals, ValidateRegexLiterals,
 //! ValidateHomogeneousAggregateLiterals
@@ -52,6 +52,16 @@ pub(super) fn check(checked: &Checked) -> Vec<Problem> {
     for id in ast.ids() {
         let ExprKind::Call(call) = ast.kind(id) else { continue };
         let Some(argument) = call.arguments.first() else { continue };
+        if call.function == "format"
+            && let (Some(ExprKind::Literal(Literal::String(text))), ExprKind::List(values)) =
+                (call.target.map(|target| ast.kind(target)), ast.kind(*argument))
+            && values.iter().all(|value| !value.optional)
+        {
+            let types: Vec<&Type> = values.iter().map(|value| checked.ty(value.value)).collect();
+            if let Some((culprit, message)) = crate::library::format::check(text, &types) {
+                report(culprit.map_or(id, |at| values[at].value), message);
+            }
+        }
         let ExprKind::Literal(Literal::String(text)) = ast.kind(*argument) else { continue };
         let is_valid = match call.function.as_str() {
             "duration" => Duration::parse(text).is_ok(),

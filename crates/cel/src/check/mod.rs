@@ -176,9 +176,9 @@ impl<'a> Checker<'a> {
             if let Some(ty) = self.environment.variables.get(&name) {
                 return Some((Reference::Variable(name), ty.clone()));
             }
-            let ty = self.environment.types.get(&name)?;
+            let ty = self.environment.named_type(&name)?;
             let of_type = Type::Type(Some(Arc::new(ty.clone())));
-            Some((Reference::Type(ty.clone()), of_type))
+            Some((Reference::Type(ty), of_type))
         })
     }
 

@@ -49,7 +49,15 @@ impl<'a> Evaluation<'_, 'a> {
                 }
             }
             (other, _) => {
-                let message = format!("got '{}', expected iterable type", other.ty().name());
+                // The names of cel-go's types.
+                let name = other
+                    .ty()
+                    .name()
+                    .trim_end_matches("_type")
+                    .trim_start_matches("google.protobuf.")
+                    .to_owned();
+                let (first, rest) = name.split_at(name.ceil_char_boundary(1));
+                let message = format!("got 'types.{}{rest}', expected iterable type", first.to_uppercase());
                 return Err(EvalError::new(message));
             }
         }
@@ -139,7 +147,7 @@ impl<'a> Evaluation<'_, 'a> {
             _ => return Err(EvalError::NoOverload),
         }
         self.charge(runtime::IDENT + 1)?;
-        let Ok(Val::Map(Map::Entries { entries, depth })) = &mut self.locals[accumulator].1 else {
+        let Ok(Val::Map(Map::Entries { entries, depth, .. })) = &mut self.locals[accumulator].1 else {
             return Err(EvalError::NoOverload);
         };
         let entries = Arc::make_mut(entries);

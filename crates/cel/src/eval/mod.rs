@@ -11,7 +11,7 @@ use crate::ast::{Call, ExprId, ExprKind, Literal, operator};
 use crate::check::Reference;
 use crate::cost::runtime;
 use crate::program::Program;
-use crate::value::{Key, List, Map, Val};
+use crate::value::{Key, Map, Val};
 use pintle_meta::Str;
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
@@ -54,9 +54,19 @@ impl<'v, 'a> Evaluation<'v, 'a> {
         variables: &'v dyn Variables<'a>,
         limit: u64,
     ) -> (Evaluated<'a>, u64) {
+        Evaluation::run_part(program, program.checked.ast.root, variables, limit)
+    }
+
+    /// Evaluates a part of a program that uses no variables of loops.
+    pub(crate) fn run_part(
+        program: &'a Program,
+        id: ExprId,
+        variables: &'v dyn Variables<'a>,
+        limit: u64,
+    ) -> (Evaluated<'a>, u64) {
         let context = Context::new(&program.checked.patterns);
         let mut evaluation = Evaluation { program, variables, locals: Vec::new(), cost: 0, limit, context };
-        let result = evaluation.expression(program.checked.ast.root);
+        let result = evaluation.expression(id);
         (result, evaluation.cost)
     }
 
@@ -116,7 +126,7 @@ impl<'v, 'a> Evaluation<'v, 'a> {
                 self.charge(runtime::MAP)?;
                 nested(Val::Map(Map::new(made)))
             }
-            ExprKind::Object { fields, .. } => {
+            ExprKind::Object { type_name, fields } => {
                 let mut made = BTreeMap::new();
                 for field in fields {
                     match self.expression(field.value)? {
@@ -128,7 +138,7 @@ impl<'v, 'a> Evaluation<'v, 'a> {
                     }
                 }
                 self.charge(runtime::OBJECT)?;
-                nested(Val::Map(Map::new(made)))
+                nested(Val::Map(Map::of_type(made, Some(type_name))))
             }
             ExprKind::Comprehension(comprehension) => self.comprehension(comprehension),
         }
@@ -285,7 +295,8 @@ fn select<'a>(operand: &Val<'a>, field: &Str) -> Evaluated<'a> {
     match operand {
         Val::Map(map) => map.get_str(field)?.ok_or_else(|| EvalError::new(format!("no such key: {field}"))),
         Val::Optional(_) => optional(operand, |value| field_if_set(value, field)),
-        _ => Err(EvalError::NoOverload),
+        Val::List(_) => Err(EvalError::new("unsupported index type 'string' in list")),
+        _ => Err(EvalError::new(format!("no such key: {field}"))),
     }
 }
 
@@ -298,8 +309,9 @@ fn has_field(operand: &Val<'_>, field: &Str) -> Result<bool, EvalError> {
     match operand {
         Val::Map(map) => Ok(map.get_str(field)?.is_some()),
         Val::Optional(Some(value)) => has_field(value, field),
-        Val::Optional(None) => Ok(false),
-        _ => Err(EvalError::NoOverload),
+        Val::List(_) => Err(EvalError::new("unsupported index type 'string' in list")),
+        // Policies rely on this for `oldObject`, which is null in a create.
+        _ => Ok(false),
     }
 }
 
@@ -329,14 +341,13 @@ fn element<'a>(operand: &Val<'a>, index: &Val<'a>) -> Result<Option<Val<'a>>, Ev
             None if matches!(index, Val::Double(_)) => Ok(None),
             None => Err(EvalError::new(format!("unsupported key type: {}", index.ty().name()))),
         },
-        _ => Err(EvalError::NoOverload),
+        _ => Ok(None),
     }
 }
 
 fn missing(operand: &Val<'_>, index: &Val<'_>) -> EvalError {
     EvalError::new(match operand {
-        Val::List(List::Json { .. }) => format!("index out of bounds: {index}"),
-        Val::List(list) => format!("index '{index}' out of range in list size '{}'", list.len()),
+        Val::List(_) => format!("index out of bounds: {index}"),
         _ => format!("no such key: {index}"),
     })
 }

@@ -1,35 +1,103 @@
-//! `format`: texts with placeholders such as `%s` and `%.2f`.
+//! `format`: texts with placeholders such as `%s` and `%.2f`. Kubernetes has the first version of the function; the
+//! specification describes a later one, which prints lists, maps and floating point numbers differently.
+//!
+//! Upstream: ext.stringFormatter, ext.stringFormatValidator
 
 use super::check_length;
-use crate::eval::{Context, EvalError};
-use crate::value::{List, Val, duration_text};
+use crate::declarations::Declaration;
+use crate::eval::{Context, EvalError, Evaluated};
+use crate::types::Type;
+use crate::value::{Val, duration_text};
+use pintle_meta::field::go_quote;
 
 /// Digits after the point, if the placeholder does not say how many.
 const PRECISION: usize = 6;
 /// More digits are an error.
 const PRECISION_MAX: usize = 1_000;
+const SIGNATURE: &str = "string.format(list(dyn)): string";
 
-/// Replaces the placeholders in `text`.
-pub(super) fn format(context: &Context<'_>, text: &str, values: &List<'_>) -> Result<String, EvalError> {
-    let mut result = String::with_capacity(text.len());
-    let mut rest = text;
-    let mut next = 0;
-    while let Some(at) = rest.find('%') {
-        result += &rest[..at];
-        rest = &rest[at + 1..];
-        if let Some(after) = rest.strip_prefix('%') {
-            result.push('%');
+pub(super) fn of_kubernetes() -> Vec<Declaration> {
+    vec![("string_format", SIGNATURE, |context, values| {
+        Formatter { context, is_first_version: true }.format(values)
+    })]
+}
+
+#[cfg(test)]
+pub(super) fn of_specification() -> Vec<Declaration> {
+    vec![("string_format", SIGNATURE, |context, values| {
+        Formatter { context, is_first_version: false }.format(values)
+    })]
+}
+
+struct Formatter<'c, 'p> {
+    context: &'c Context<'p>,
+    is_first_version: bool,
+}
+
+/// Calls `visit` with the text before each placeholder, and with the number, letter and precision of the placeholder.
+/// `count` is the number of values. Returns how many were used.
+fn parse(
+    text: &str,
+    count: usize,
+    mut visit: impl FnMut(&str, Option<(usize, char, usize)>) -> Result<(), EvalError>,
+) -> Result<usize, EvalError> {
+    let (mut rest, mut next) = (text, 0);
+    while let Some((before, after)) = rest.split_once('%') {
+        if let Some(after) = after.strip_prefix('%') {
+            visit(&rest[..=before.len()], None)?;
             rest = after;
             continue;
         }
-        let value = values.get(next)?.ok_or_else(|| EvalError::new(format!("index {next} out of range")))?;
-        next += 1;
+        rest = after;
+        if next >= count && !rest.is_empty() {
+            return Err(EvalError::new(format!("index {next} out of range")));
+        }
         let (clause, precision) = placeholder(&mut rest)?;
-        result += &convert(context, clause, precision, &value)
-            .map_err(|error| EvalError::new(format!("error during formatting: {error}")))?;
-        check_length(result.len())?;
+        visit(before, Some((next, clause, precision)))?;
+        next += 1;
     }
-    Ok(result + rest)
+    visit(rest, None).map(|()| next)
+}
+
+/// Error of a literal text for values of these types, with the position of the value that causes it.
+pub(crate) fn check(text: &str, types: &[&Type]) -> Option<(Option<usize>, String)> {
+    let mut culprit = None;
+    let parsed = parse(text, types.len(), |_, placeholder| {
+        let Some((at, clause, _)) = placeholder else { return Ok(()) };
+        let fits = match (clause, types[at]) {
+            (_, ty) if ty.is_dyn_or_error() => true,
+            ('s', ty) => !matches!(ty, Type::Object(_) | Type::Abstract(..)),
+            ('d' | 'o', ty) => matches!(ty, Type::Int | Type::Uint),
+            ('f' | 'e', ty) => matches!(ty, Type::Double | Type::String),
+            ('b', ty) => matches!(ty, Type::Int | Type::Uint | Type::Bool),
+            (_, ty) => matches!(ty, Type::Int | Type::Uint | Type::String | Type::Bytes),
+        };
+        culprit = (!fits).then_some(at);
+        if fits { Ok(()) } else { Err(wrong_type(clause, types[at])) }
+    });
+    match parsed {
+        Err(error) => Some((culprit, error.to_string())),
+        Ok(used) if used == types.len() => None,
+        Ok(used) => Some((
+            None,
+            format!("too many arguments supplied to string.format (expected {used}, got {})", types.len()),
+        )),
+    }
+}
+
+fn wrong_type(clause: char, ty: &Type) -> EvalError {
+    let rule = match clause {
+        's' => {
+            "string clause can only be used on strings, bools, bytes, ints, doubles, maps, lists, types, durations, and timestamps"
+        }
+        'd' => "decimal clause can only be used on integers",
+        'f' => "fixed-point clause can only be used on doubles",
+        'e' => "scientific clause can only be used on doubles",
+        'b' => "only integers and bools can be formatted as binary",
+        'o' => "octal clause can only be used on integers",
+        _ => "only integers, byte buffers, and strings can be formatted as hex",
+    };
+    EvalError::new(format!("error during formatting: {rule}, was given {}", ty.name()))
 }
 
 /// Letter and precision of a placeholder, which is removed from `rest`.
@@ -43,7 +111,12 @@ fn placeholder(rest: &mut &str) -> Result<(char, usize), EvalError> {
         }
         precision = match after[..end].parse() {
             Ok(precision) if precision <= PRECISION_MAX => precision,
-            _ => return failed("error while parsing precision: error while converting precision to integer"),
+            _ => {
+                let (digits, why) =
+                    (&after[..end], if end == 0 { "invalid syntax" } else { "value out of range" });
+                let context = "error while parsing precision: error while converting precision to integer";
+                return failed(&format!("{context}: strconv.Atoi: parsing \"{digits}\": {why}"));
+            }
         };
         *rest = &after[end..];
     }
@@ -55,47 +128,114 @@ fn placeholder(rest: &mut &str) -> Result<(char, usize), EvalError> {
     Ok((clause, precision))
 }
 
-fn convert(context: &Context<'_>, clause: char, precision: usize, value: &Val<'_>) -> Result<String, String> {
-    let wrong = |text: &str| Err(format!("{text}, was given {}", value.ty().name()));
-    match (clause, value) {
-        ('s', _) => plain(context, value),
-        ('d', Val::Int(_) | Val::Uint(_) | Val::Double(_)) => plain(context, value),
-        ('d', _) => wrong("decimal clause can only be used on integers"),
-        ('f' | 'e', Val::Int(_) | Val::Uint(_) | Val::Double(_)) => {
-            let number = match value {
-                Val::Int(number) => *number as f64,
-                Val::Uint(number) => *number as f64,
-                Val::Double(number) => *number,
-                _ => 0.0,
-            };
-            Ok(if !number.is_finite() {
-                infinite(number).to_owned()
-            } else if clause == 'f' {
-                format!("{number:.precision$}")
-            } else {
-                scientific(number, precision)
-            })
-        }
-        ('f', _) => wrong("fixed-point clause can only be used on doubles"),
-        ('e', _) => wrong("scientific clause can only be used on doubles"),
-        ('b', Val::Bool(flag)) => Ok(u8::from(*flag).to_string()),
-        ('b', Val::Int(number)) => Ok(signed(*number, |number| format!("{number:b}"))),
-        ('b', Val::Uint(number)) => Ok(format!("{number:b}")),
-        ('b', _) => wrong("only integers and bools can be formatted as binary"),
-        ('o', Val::Int(number)) => Ok(signed(*number, |number| format!("{number:o}"))),
-        ('o', Val::Uint(number)) => Ok(format!("{number:o}")),
-        ('o', _) => wrong("octal clause can only be used on integers"),
-        _ => {
-            let text = match value {
-                Val::Int(number) => signed(*number, |number| format!("{number:x}")),
-                Val::Uint(number) => format!("{number:x}"),
-                Val::String(text) => hex(text.as_bytes()),
-                Val::Bytes(bytes) => hex(bytes),
-                _ => return wrong("only integers, byte buffers, and strings can be formatted as hex"),
-            };
-            Ok(if clause == 'X' { text.to_uppercase() } else { text })
+impl Formatter<'_, '_> {
+    fn format<'a>(&self, arguments: &[Val<'a>]) -> Evaluated<'a> {
+        let [Val::String(text), Val::List(values)] = arguments else { return Err(EvalError::NoOverload) };
+        let mut result = String::with_capacity(text.len());
+        parse(text, values.len(), |before, placeholder| {
+            result += before;
+            if let Some((at, clause, precision)) = placeholder {
+                result += &self.convert(clause, precision, &values.get(at)?.unwrap_or(Val::Null))?;
+            }
+            check_length(result.len())
+        })?;
+        Ok(Val::string(result))
+    }
+
+    fn convert(&self, clause: char, precision: usize, value: &Val<'_>) -> Result<String, EvalError> {
+        let is_later = !self.is_first_version;
+        let text = match (clause, value) {
+            ('s', _) | ('d', Val::Int(_) | Val::Uint(_)) => self.plain(value, false)?,
+            ('d', Val::Double(_)) if is_later => self.plain(value, false)?,
+            ('f' | 'e', Val::Double(number)) => self.float(clause, precision, *number),
+            ('f' | 'e', Val::Int(number)) if is_later => self.float(clause, precision, *number as f64),
+            ('f' | 'e', Val::Uint(number)) if is_later => self.float(clause, precision, *number as f64),
+            ('f' | 'e', Val::String(text))
+                if !is_later && matches!(text.as_str(), "NaN" | "Infinity" | "-Infinity") =>
+            {
+                self.float(clause, precision, text.parse().unwrap_or(f64::NAN))
+            }
+            ('b', Val::Bool(flag)) => u8::from(*flag).to_string(),
+            ('b', Val::Int(number)) => signed(*number, |number| format!("{number:b}")),
+            ('b', Val::Uint(number)) => format!("{number:b}"),
+            ('o', Val::Int(number)) => signed(*number, |number| format!("{number:o}")),
+            ('o', Val::Uint(number)) => format!("{number:o}"),
+            ('x' | 'X', Val::Int(number)) => signed(*number, |number| format!("{number:x}")),
+            ('x' | 'X', Val::Uint(number)) => format!("{number:x}"),
+            ('x' | 'X', Val::String(text)) => hex(text.as_bytes()),
+            ('x' | 'X', Val::Bytes(bytes)) => hex(bytes),
+            _ => return Err(wrong_type(clause, &value.ty())),
+        };
+        Ok(if clause == 'X' { text.to_uppercase() } else { text })
+    }
+
+    /// The first version prints numbers for American readers.
+    fn float(&self, clause: char, precision: usize, number: f64) -> String {
+        match (self.is_first_version, clause) {
+            (true, _) if !number.is_finite() => infinite(number).replace("Infinity", "∞"),
+            (false, _) if !number.is_finite() => infinite(number).to_owned(),
+            (true, 'f') => with_thousands(&format!("{number:.precision$}")),
+            (false, 'f') => format!("{number:.precision$}"),
+            // It takes the precision for the width.
+            (true, _) => format!("{:>precision$}", with_superscript(&scientific(number, PRECISION))),
+            (false, _) => scientific(number, precision),
         }
     }
+
+    /// Text of a value. Each level of lists and maps writes those below it again.
+    fn plain(&self, value: &Val<'_>, is_nested: bool) -> Result<String, EvalError> {
+        // In lists and maps, the first version writes values as CEL literals.
+        let is_literal = is_nested && self.is_first_version;
+        let text = match value {
+            Val::String(text) if is_literal => go_quote(text),
+            Val::Bytes(bytes) if is_literal => format!("b{}", go_quote(&String::from_utf8_lossy(bytes))),
+            Val::Double(number) if is_literal && number.is_finite() => format!("{number:.PRECISION$}"),
+            Val::Double(_) if is_literal => format!("\"{value}\""),
+            Val::Duration(_) if is_literal => format!("duration(\"{value}\")"),
+            Val::Timestamp(_) if is_literal => format!("timestamp(\"{value}\")"),
+            Val::Double(_) if self.is_first_version => value.to_string(),
+            Val::Double(number) if !number.is_finite() => infinite(*number).to_owned(),
+            Val::Double(number) => number.to_string(),
+            Val::Bytes(bytes) => String::from_utf8_lossy(bytes).into_owned(),
+            Val::Duration(nanos) => duration_text(*nanos),
+            Val::List(list) => {
+                let items = list.iter().map(|item| self.plain(&item?, true));
+                format!("[{}]", items.collect::<Result<Vec<_>, _>>()?.join(", "))
+            }
+            Val::Map(map) => {
+                let mut entries = Vec::with_capacity(map.len());
+                for key in map.keys() {
+                    let value = map.get(&key)?.unwrap_or(Val::Null);
+                    entries.push((self.plain(&key.into(), true)?, self.plain(&value, true)?));
+                }
+                entries.sort();
+                let colon = if self.is_first_version { ":" } else { ": " };
+                let entries: Vec<String> =
+                    entries.into_iter().map(|(key, value)| format!("{key}{colon}{value}")).collect();
+                format!("{{{}}}", entries.join(", "))
+            }
+            Val::Optional(_) | Val::Extension(_) => return Err(wrong_type('s', &value.ty())),
+            other => other.to_string(),
+        };
+        self.context.write(text.len() + 8)?;
+        Ok(text)
+    }
+}
+
+/// `-1,234.50` for `-1234.50`.
+fn with_thousands(number: &str) -> String {
+    let (start, end) = (usize::from(number.starts_with('-')), number.find('.').unwrap_or(number.len()));
+    let mut grouped = number.to_owned();
+    (start + 1..end).rev().filter(|at| (end - at) % 3 == 0).for_each(|at| grouped.insert(at, ','));
+    grouped
+}
+
+/// `1.5×10⁻⁰³` for `1.5e-03`.
+fn with_superscript(number: &str) -> String {
+    let (digits, exponent) = number.split_once('e').unwrap_or((number, ""));
+    let raised =
+        exponent.chars().filter_map(|c| "-0123456789".find(c).and_then(|at| "⁻⁰¹²³⁴⁵⁶⁷⁸⁹".chars().nth(at)));
+    format!("{digits}×10{}", raised.collect::<String>())
 }
 
 fn signed(number: i64, format: fn(u64) -> String) -> String {
@@ -123,39 +263,4 @@ fn scientific(number: f64, precision: usize) -> String {
     let (digits, exponent) = text.split_once('e').unwrap_or((&text, "0"));
     let (sign, exponent) = exponent.strip_prefix('-').map_or(('+', exponent), |exponent| ('-', exponent));
     format!("{digits}e{sign}{exponent:0>2}")
-}
-
-/// Text of a value. Each level of lists and maps writes those below it again.
-fn plain(context: &Context<'_>, value: &Val<'_>) -> Result<String, String> {
-    let text = match value {
-        Val::Double(number) if !number.is_finite() => infinite(*number).to_owned(),
-        Val::Double(number) => number.to_string(),
-        Val::Bytes(bytes) => String::from_utf8_lossy(bytes).into_owned(),
-        Val::Duration(nanos) => duration_text(*nanos),
-        Val::List(list) => {
-            let items = list.iter().map(|item| plain(context, &item.map_err(|error| error.to_string())?));
-            format!("[{}]", items.collect::<Result<Vec<_>, _>>()?.join(", "))
-        }
-        Val::Map(map) => {
-            let mut entries = Vec::with_capacity(map.len());
-            for key in map.keys() {
-                let value = map.get(&key).map_err(|error| error.to_string())?.unwrap_or(Val::Null);
-                entries.push((plain(context, &key.into())?, plain(context, &value)?));
-            }
-            entries.sort();
-            let entries: Vec<String> =
-                entries.into_iter().map(|(key, value)| format!("{key}: {value}")).collect();
-            format!("{{{}}}", entries.join(", "))
-        }
-        Val::Optional(_) | Val::Extension(_) => {
-            return Err(format!(
-                "string clause can only be used on strings, bools, bytes, ints, doubles, maps, lists, types, \
-                 durations, and timestamps, was given {}",
-                value.ty().name()
-            ));
-        }
-        other => other.to_string(),
-    };
-    context.write(text.len() + 8).map_err(|error| error.to_string())?;
-    Ok(text)
 }

@@ -2,10 +2,12 @@
 
 mod authorizer;
 mod conversions;
-mod format;
+pub(crate) mod format;
 mod formats;
+pub(crate) mod json_patch;
 mod lists;
 mod net;
+mod net_errors;
 mod numbers;
 mod operators;
 mod optionals;
@@ -49,6 +51,7 @@ pub(crate) const KUBERNETES: &[Library] = &[
     quantity::declarations,
     // 1.29
     strings::declarations,
+    format::of_kubernetes,
     sets::declarations,
     // 1.30
     net::declarations,
@@ -80,6 +83,7 @@ pub(crate) const SPECIFICATION: &[Library] = &[
     optionals::declarations,
     strings::declarations,
     strings::later,
+    format::of_specification,
     sets::declarations,
     net::declarations,
     lists::declarations,

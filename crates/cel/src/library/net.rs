@@ -73,7 +73,7 @@ fn parse_ip(text: &str) -> Result<IpAddr, EvalError> {
         return Err(EvalError::new(format!("IP address {text:?} with zone value is not allowed")));
     }
     let unable = || {
-        let message = "unable to parse IP";
+        let message = super::net_errors::of_address(text);
         EvalError::new(format!("IP Address {text:?} parse error during conversion from string: {message}"))
     };
     let address = parse_exact_ip(text).ok_or_else(unable)?;
@@ -96,7 +96,8 @@ fn parse_cidr(text: &str) -> Result<Cidr, EvalError> {
         parse_exact_ip(address).is_some() && (prefix == "0" || !prefix.starts_with('0'))
     });
     let cidr = Cidr::parse(text).filter(|_| is_exact);
-    let cidr = cidr.ok_or_else(|| failed(format!("netip.ParsePrefix({text:?}): invalid prefix")))?;
+    // Kubernetes wraps this error twice.
+    let cidr = cidr.ok_or_else(|| failed(failed(super::net_errors::of_network(text)).to_string()))?;
     if is_mapped(cidr.address) {
         return Err(failed(format!("IPv4-mapped IPv6 address {text:?} is not allowed")));
     }
@@ -126,7 +127,7 @@ fn contains<'a>(_: &crate::eval::Context<'_>, values: &[Val<'a>]) -> Evaluated<'
     let [Val::Extension(value), other] = values else { return Err(EvalError::NoOverload) };
     let Extension::Cidr(cidr) = &**value else { return Err(EvalError::NoOverload) };
     let address = match other {
-        Val::String(text) => parse_ip(text)?,
+        Val::String(text) => parse_ip(text).map_err(|_| EvalError::NoOverload)?,
         Val::Extension(other) if let Extension::Ip(address) = &**other => *address,
         _ => return Err(EvalError::NoOverload),
     };

@@ -2,7 +2,7 @@
 //!
 //! Upstream: ext.Strings
 
-use super::{check_length, format};
+use super::check_length;
 use crate::declarations::Declaration;
 use crate::eval::{Context, EvalError, Evaluated};
 use crate::value::Val;
@@ -35,10 +35,6 @@ pub(super) fn declarations() -> Vec<Declaration> {
         ("string_split_string_int", "string.split(string, int): list(string)", |_, values| split(values)),
         ("string_substring_int", "string.substring(int): string", |_, values| substring(values)),
         ("string_substring_int_int", "string.substring(int, int): string", |_, values| substring(values)),
-        ("string_format", "string.format(list(dyn)): string", |context, values| match values {
-            [Val::String(text), Val::List(values)] => format::format(context, text, values).map(Val::string),
-            _ => Err(EvalError::NoOverload),
-        }),
         ("strings_quote", "strings.quote(string): string", |_, values| convert(values, quote)),
         ("list_join", "list(string).join(): string", |_, values| join(values)),
         ("list_join_string", "list(string).join(string): string", |_, values| join(values)),

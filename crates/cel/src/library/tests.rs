@@ -42,6 +42,38 @@ fn libraries_of_kubernetes_are_there() {
 }
 
 #[test]
+fn results_and_errors_are_those_of_kubernetes() {
+    for (text, expected) in [
+        (
+            "'%s %.1f %e'.format([{'a': [1.5, 'b']}, -1234.5, 0.5])",
+            Ok(r#"{"a":[1.500000, "b"]} -1,234.5 5.000000×10⁻⁰¹"#.to_owned()),
+        ),
+        ("has(dyn(null).a) || dyn('text').?a.hasValue()", Ok("false".to_owned())),
+        ("dyn(null).a", Err("no such key: a")),
+        ("[1][3]", Err("index out of bounds: 3")),
+        ("ip('1::2::3')", Err(r#"ParseAddr("1::2::3"): multiple :: in address (at ":3")"#)),
+        (
+            "cidr('10.0.0/8')",
+            Err(r#"netip.ParsePrefix("10.0.0/8"): ParseAddr("10.0.0"): IPv4 address too short"#),
+        ),
+        ("'%d'.format(['x'])", Err("<input>:1:14: error during formatting: decimal clause")),
+    ] {
+        let text = text.replace("[1.5, 'b']", "[dyn(1.5), dyn('b')]");
+        match (evaluate(&text), expected) {
+            (Ok(found), Ok(expected)) => assert_eq!(found, expected),
+            (Err(found), Err(part)) => assert!(found.contains(part), "{text}: {found}"),
+            (found, _) => panic!("{text}: {found:?}"),
+        }
+    }
+    let constant = |text: &str| crate::Environment::kubernetes().compile(text).unwrap().constant_error();
+    assert_eq!(
+        constant("uint(int('-1'))").unwrap(),
+        "program instantiation failed: unsigned integer overflow"
+    );
+    assert!(constant("'a'.find('(')").is_some() && constant("int('1') / 0").is_none());
+}
+
+#[test]
 fn wrong_literals_are_found_before_the_evaluation() {
     for (text, error) in [
         ("'a'.matches('(')", "invalid matches argument"),

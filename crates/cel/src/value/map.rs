@@ -25,6 +25,8 @@ pub enum Map<'a> {
         entries: Arc<BTreeMap<Key, Val<'a>>>,
         /// Levels of lists and maps, this one included.
         depth: u32,
+        /// Name of the type, if it was written as an object: `Object{...}`.
+        object_type: Option<&'a Str>,
     },
 }
 
@@ -44,8 +46,13 @@ pub enum Key {
 impl<'a> Map<'a> {
     /// Map with these entries.
     pub(crate) fn new(entries: BTreeMap<Key, Val<'a>>) -> Map<'a> {
+        Map::of_type(entries, None)
+    }
+
+    /// Object with these fields, or a map if it has no type.
+    pub(crate) fn of_type(entries: BTreeMap<Key, Val<'a>>, object_type: Option<&'a Str>) -> Map<'a> {
         let depth = entries.values().map(Val::depth).max().unwrap_or_default() + 1;
-        Map::Entries { entries: Arc::new(entries), depth }
+        Map::Entries { entries: Arc::new(entries), depth, object_type }
     }
 
     /// Number of entries.

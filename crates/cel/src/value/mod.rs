@@ -88,6 +88,11 @@ impl<'a> Val<'a> {
         Val::List(List::new(items, &ListKind::Atomic))
     }
 
+    /// Map from texts to values.
+    pub fn map(entries: impl IntoIterator<Item = (Str, Val<'a>)>) -> Val<'a> {
+        Val::Map(Map::new(entries.into_iter().map(|(key, value)| (Key::String(key), value)).collect()))
+    }
+
     /// Optional value that is there.
     pub(crate) fn some(value: Val<'a>) -> Val<'a> {
         Val::Optional(Some(Arc::new(value)))

@@ -44,6 +44,8 @@ pub struct Status {
     pub code: u16,
     /// The reason of a failure. Empty for success and for a few internal errors of Kubernetes.
     pub reason: Reason,
+    /// Reason that another server gave, such as a webhook. It may be any text, and is sent instead of `reason`.
+    pub foreign_reason: Str,
     /// Human-readable message. Some clients match on it.
     pub message: String,
     /// The object that the status is about.
@@ -63,6 +65,19 @@ impl Status {
         Status::failure(201, Reason::Unknown, "")
     }
 
+    /// Reads the Status of another server. A code that HTTP does not have becomes 500.
+    pub fn from_document(document: &Value) -> Status {
+        let code = document["code"].as_int().unwrap_or_default();
+        let code = u16::try_from(code.max(0)).ok().filter(|code| *code < 1000).unwrap_or(500);
+        Status {
+            foreign_reason: document.text_at(&["reason"]).into(),
+            details: document["details"]
+                .as_map()
+                .map(|_| Box::new(Details::from_document(&document["details"]))),
+            ..Status::failure(code, Reason::Unknown, document.text_at(&["message"]))
+        }
+    }
+
     /// Whether this is a success.
     pub fn is_success(&self) -> bool {
         self.code < 400
@@ -78,7 +93,8 @@ impl Status {
         map.insert("metadata", meta);
         map.insert("status", if self.is_success() { "Success" } else { "Failure" });
         insert_text(&mut map, "message", &self.message);
-        insert_text(&mut map, "reason", self.reason.as_str());
+        let reason = if self.foreign_reason.is_empty() { self.reason.as_str() } else { &self.foreign_reason };
+        insert_text(&mut map, "reason", reason);
         if let Some(details) = &self.details {
             map.insert("details", details.to_map());
         }
@@ -105,6 +121,24 @@ impl Status {
 }
 
 impl Details {
+    fn from_document(document: &Value) -> Details {
+        let text = |name: &str| Str::from(document.text_at(&[name]));
+        let cause = |cause: &Value| Cause {
+            reason: cause.text_at(&["reason"]).into(),
+            message: cause.text_at(&["message"]).to_owned(),
+            field: cause.text_at(&["field"]).to_owned(),
+        };
+        let seconds = document["retryAfterSeconds"].as_int().and_then(|seconds| u32::try_from(seconds).ok());
+        Details {
+            name: text("name"),
+            group: text("group"),
+            kind: text("kind"),
+            uid: text("uid"),
+            causes: document.items_at(&["causes"]).iter().map(cause).collect(),
+            retry_after_seconds: seconds.unwrap_or_default(),
+        }
+    }
+
     fn to_map(&self) -> Map {
         let mut map = Map::new();
         insert_text(&mut map, "name", &self.name);

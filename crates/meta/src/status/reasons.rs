@@ -79,7 +79,14 @@ impl Reason {
 impl Status {
     /// An error with any code and reason, without details.
     pub fn failure(code: u16, reason: Reason, message: impl Into<String>) -> Status {
-        Status { code, reason, message: message.into(), details: None, continue_token: Str::new() }
+        Status {
+            code,
+            reason,
+            message: message.into(),
+            details: None,
+            foreign_reason: Str::new(),
+            continue_token: Str::new(),
+        }
     }
 
     fn about(code: u16, reason: Reason, message: String, resource: &GroupResource, name: &str) -> Status {
@@ -258,5 +265,52 @@ impl Status {
         let mut status = Status::timeout(text, 1);
         status.details.get_or_insert_default().causes.push(cause);
         status
+    }
+}
+
+impl Status {
+    /// What client-go reports for an error response that has no Status. `text` is its body.
+    ///
+    /// Upstream: errors.NewGenericServerResponse
+    pub fn of_response(code: u16, text: &str) -> Status {
+        let (reason, message) = match code {
+            400 => (Reason::BadRequest, "the server rejected our request for an unknown reason"),
+            401 => (Reason::Unauthorized, "the server has asked for the client to provide credentials"),
+            403 => (Reason::Forbidden, text),
+            404 => (Reason::NotFound, "the server could not find the requested resource"),
+            405 => {
+                (Reason::MethodNotAllowed, "the server does not allow this method on the requested resource")
+            }
+            406 if matches!(text, "" | "unknown") => (
+                Reason::NotAcceptable,
+                "the server was unable to respond with a content type that the client supports",
+            ),
+            406 => (Reason::NotAcceptable, text),
+            409 => (Reason::Conflict, "the server reported a conflict"),
+            415 => (Reason::UnsupportedMediaType, text),
+            422 => (Reason::Invalid, "the server rejected our request due to an error in our request"),
+            429 => (
+                Reason::TooManyRequests,
+                "the server has received too many requests and has asked us to try again later",
+            ),
+            503 => (Reason::ServiceUnavailable, "the server is currently unable to handle the request"),
+            504 => (
+                Reason::Timeout,
+                "the server was unable to return a response in the time allotted, but may still be processing the request",
+            ),
+            500.. => {
+                let text = go_quote(text);
+                let message =
+                    format!("an error on the server ({text}) has prevented the request from succeeding");
+                return Status::failure(code, Reason::InternalError, message);
+            }
+            _ => {
+                let message = format!(
+                    "the server responded with the status code {code} but did not return more information"
+                );
+                return Status::failure(code, Reason::Unknown, message);
+            }
+        };
+        Status::failure(code, reason, message)
     }
 }

@@ -123,6 +123,16 @@ impl Value {
         self.at(keys).and_then(Value::as_str).unwrap_or_default()
     }
 
+    /// The items of the list at the path `keys`. An absent list is empty, like Go's zero value.
+    pub fn items_at(&self, keys: &[&str]) -> &[Value] {
+        self.at(keys).and_then(Value::as_list).map_or(&[], |list| list)
+    }
+
+    /// The texts in the list at the path `keys`.
+    pub fn texts_at<'a>(&'a self, keys: &[&str]) -> impl Iterator<Item = &'a str> + Clone + use<'a> {
+        self.items_at(keys).iter().filter_map(Value::as_str)
+    }
+
     /// The value at the path `keys` for editing. Creates the maps on the path where they are absent or null. `None`
     /// when the path contains another type than a map.
     pub fn entry_at(&mut self, keys: &[&str]) -> Option<&mut Value> {

@@ -286,9 +286,19 @@ const IMPLEMENTED: &[(&str, &str)] = &[
         "audit-webhook-truncate-max-event-size",
         "Maximum size of an event for the audit webhook in bytes; larger ones lose their objects",
     ),
+    ("enable-admission-plugins", "Admission plugins to enable in addition to the default ones"),
+    ("admission-control", "All admission plugins that run; deprecated, use --enable-admission-plugins"),
     (
-        "enable-admission-plugins",
-        "Admission plugins to enable in addition to the default ones; those not implemented yet are logged at start",
+        "admission-control-config-file",
+        "AdmissionConfiguration file with the settings of single admission plugins",
+    ),
+    (
+        "webhook-circuit-breaker",
+        "Apply the failure policy of an admission webhook at once while it does not answer, instead of waiting for its timeout",
+    ),
+    (
+        "enable-aggregator-routing",
+        "Connect to the endpoints of the Services of webhooks and extension servers, instead of their ClusterIPs",
     ),
     (
         "aggregated-cluster-roles",
@@ -367,10 +377,9 @@ const PENDING: &[(&str, &[&str])] = &[
     ("profiling", &["contention-profiling", "debug-socket-path"]),
     ("enabling and disabling of API versions", &["runtime-config"]),
     ("the egress selector", &["egress-selector-config-file"]),
-    ("configuration of admission plugins", &["admission-*"]),
     ("selection of metrics", &["allow-metric-*", "disabled-metrics", "show-hidden-metrics-*"]),
     ("serving of log files", &["enable-logs-handler"]),
-    ("API aggregation", &["aggregator-*", "enable-aggregator-routing", "proxy-client-*"]),
+    ("API aggregation", &["aggregator-*", "proxy-client-*"]),
     ("coordinated leader election", &["coordinated-*"]),
     ("bandwidth limiting of connections", &["max-connection-bytes-per-sec"]),
     ("the peer proxy between API servers", &["peer-ca-file"]),

@@ -13,10 +13,11 @@ const HIDDEN: [(&str, &str, &str); 4] = [
 ];
 
 /// Flags that kube-apiserver does not have: group, name, type, default.
-const OWN: [(&str, &str, &str, &str); 10] = [
+const OWN: [(&str, &str, &str, &str); 11] = [
     ("Generic", "connection-max-age", "duration", "0s"),
     ("Authorization", "aggregated-cluster-roles", "bool", "false"),
     ("Admission", "default-service-accounts", "bool", "false"),
+    ("Admission", "webhook-circuit-breaker", "bool", "true"),
     // Alternative to `--etcd-servers`.
     ("Etcd", "embedded-storage", "string", ""),
     ("Etcd", "embedded-storage-listen-client-urls", "strings", ""),

@@ -21,7 +21,7 @@ pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionE
     let tls = tls::read(flags, &mut errors, &mut warnings);
     let authorization = authorization::read(flags, &mut errors);
     let authentication = authentication::read(flags, &tls, &authorization.modes, &mut errors, &mut warnings);
-    let admission = admission::read(flags, &authorization.modes, &mut errors, &mut warnings);
+    let admission = admission::read(flags, &mut errors);
     let mut options = Options {
         bind_address,
         advertise_address: network::advertise(flags, ip, &mut errors),
@@ -34,6 +34,7 @@ pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionE
         admission,
         aggregated_cluster_roles: flags.bool("aggregated-cluster-roles"),
         default_service_accounts: flags.bool("default-service-accounts"),
+        route_to_endpoints: flags.bool("enable-aggregator-routing"),
         service_cidrs: errors.take(network::service_ranges(flags.text("service-cluster-ip-range"))),
         service_node_ports: errors.take(network::node_ports(flags)),
         allow_privileged: flags.bool("allow-privileged"),

@@ -36,6 +36,8 @@ pub(crate) struct Options {
     pub(crate) aggregated_cluster_roles: bool,
     /// Whether the server creates the ServiceAccount `default` of each namespace.
     pub(crate) default_service_accounts: bool,
+    /// Whether connections to Services go to one of their endpoints.
+    pub(crate) route_to_endpoints: bool,
     /// CIDR ranges of cluster IPs: one, or two of different IP families, the primary first.
     pub(crate) service_cidrs: Vec<Cidr>,
     /// Range of node ports, both ends included.

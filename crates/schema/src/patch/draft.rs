@@ -5,15 +5,17 @@
 //! The depth of removed and resulting values is checked.
 
 use imbl::Vector;
+use pintle_meta::field::go_quote;
 use pintle_meta::value::DEPTH_MAX;
 use pintle_meta::{Map, Str, Value};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-/// Reason why an operation does not apply. Clients do not get it, see [`super::PatchError::DoesNotApply`].
-pub(super) type Refusal = &'static str;
+/// Reason why an operation does not apply, in the words of kube-apiserver's library.
+pub(super) type Refusal = Cow<'static, str>;
 
-const MISSING: Refusal = "a part of the path is missing";
-const TOO_DEEP: Refusal = "exceeded max depth";
+pub(super) const MISSING: Refusal = Cow::Borrowed("missing value");
+const TOO_DEEP: Refusal = Cow::Borrowed("exceeded max depth");
 
 /// Document that is being patched.
 pub(super) struct Draft {
@@ -37,7 +39,7 @@ enum Container {
 /// End of a path: a container and a key or index in it, which may be missing.
 pub(super) struct Target {
     container: usize,
-    key: String,
+    pub(super) key: String,
 }
 
 impl Draft {
@@ -82,7 +84,9 @@ impl Draft {
 
     pub(super) fn remove(&mut self, place: &Target) -> Result<Node, Refusal> {
         match &mut self.open[place.container] {
-            Container::Map(members) => members.remove(place.key.as_str()).ok_or("there is nothing to remove"),
+            Container::Map(members) => members
+                .remove(place.key.as_str())
+                .ok_or_else(|| format!("Unable to remove nonexistent key: {}: {MISSING}", place.key).into()),
             Container::List(items) => {
                 let at = index(&place.key, items.len())?;
                 Ok(items.remove(at))
@@ -195,9 +199,11 @@ impl Container {
 
 /// Index in a list of `length` items; negative ones count from the end.
 fn index(text: &str, length: usize) -> Result<usize, Refusal> {
-    let number: i64 = text.parse().map_err(|_| "that is no index")?;
+    let number: i64 =
+        text.parse().map_err(|_| format!("strconv.Atoi: parsing {}: invalid syntax", go_quote(text)))?;
     let at = if number < 0 { number + i64::try_from(length).unwrap_or(i64::MAX) } else { number };
-    usize::try_from(at).ok().filter(|at| *at < length).ok_or("the index is out of bounds")
+    let at = usize::try_from(at).ok().filter(|at| *at < length);
+    at.ok_or_else(|| format!("Unable to access invalid index: {number}: invalid index referenced").into())
 }
 
 /// Decodes an element of a JSON pointer (RFC 6901): `~1` is a slash, `~0` a tilde.

@@ -2,7 +2,7 @@
 //! leading slash, `replace` adds a missing member, null equals a missing member, negative indexes count from the end.
 
 use super::PatchError;
-use super::draft::{Draft, Node, Refusal};
+use super::draft::{Draft, MISSING, Node, Refusal, Target};
 use pintle_meta::Value;
 use pintle_meta::value::{parse, syntax_error, to_json};
 
@@ -30,10 +30,17 @@ impl JsonPatch {
     /// # Errors
     /// [`PatchError::Malformed`] if it is not a list of operations, [`PatchError::TooLarge`] if it has too many.
     pub fn parse(bytes: &[u8]) -> Result<JsonPatch, PatchError> {
-        let malformed = |text: String| PatchError::Malformed(format!("error decoding patch: {text}"));
         let document = parse(bytes)
             .map_err(|error| malformed(syntax_error(bytes).unwrap_or_else(|| error.to_string())))?;
-        let list = match &document {
+        JsonPatch::from_document(&document)
+    }
+
+    /// Reads a patch that is parsed already.
+    ///
+    /// # Errors
+    /// As for [`JsonPatch::parse`].
+    pub fn from_document(document: &Value) -> Result<JsonPatch, PatchError> {
+        let list = match document {
             Value::Null => return Ok(JsonPatch(Vec::new())),
             Value::List(list) => list,
             other => {
@@ -56,17 +63,19 @@ impl JsonPatch {
     /// Applies the patch to `target`.
     ///
     /// # Errors
-    /// [`PatchError::DoesNotApply`], also if the result is nested too deeply.
+    /// [`PatchError::TestFailed`] or [`PatchError::DoesNotApply`], the latter also if the result is nested too deeply.
     pub fn apply(&self, target: &Value) -> Result<Value, PatchError> {
         let mut draft = Draft::new(target.clone());
         let mut copied = 0;
         for operation in &self.0 {
-            operation.apply(&mut draft, &mut copied).map_err(|why| {
-                PatchError::DoesNotApply(format!("{} operation does not apply: {why}", operation.op))
-            })?;
+            operation.apply(&mut draft, &mut copied)?;
         }
-        draft.value(draft.root()).map_err(|why| PatchError::DoesNotApply(why.to_owned()))
+        draft.value(draft.root()).map_err(|why| PatchError::DoesNotApply(why.into_owned()))
     }
+}
+
+fn malformed(text: String) -> PatchError {
+    PatchError::Malformed(format!("error decoding patch: {text}"))
 }
 
 impl Operation {
@@ -91,59 +100,72 @@ impl Operation {
         })
     }
 
-    fn apply(&self, draft: &mut Draft, copied: &mut usize) -> Result<(), Refusal> {
-        let path = self.path.as_deref().ok_or("it has no path")?;
+    /// Webhooks and policies report these errors, so they have the words of kube-apiserver's library.
+    fn apply(&self, draft: &mut Draft, copied: &mut usize) -> Result<(), PatchError> {
+        let (op, fail) = (self.op.as_str(), PatchError::DoesNotApply);
+        if !matches!(op, "add" | "remove" | "replace" | "test" | "move" | "copy") {
+            return Err(fail(format!("Unexpected kind: {}", if op.is_empty() { "unknown" } else { op })));
+        }
+        let undecoded = |field: &str| fail(format!("{op} operation failed to decode {field}: {MISSING}"));
+        let path = self.path.as_deref().ok_or_else(|| undecoded("path"))?;
+        let missing =
+            |what: &str, at: &str| fail(format!("{op} operation does not apply: {what}: {at}: {MISSING}"));
+        let failed = |at: &str, why: Refusal| fail(format!("error in {op} for path: '{at}': {why}"));
         let value = || Node::Closed(self.value.clone());
-        match self.op.as_str() {
-            "add" => {
-                let place = draft.find(path)?;
-                draft.add(place, value())
-            }
-            "remove" => {
-                let place = draft.find(path)?;
-                draft.remove(&place).map(drop)
+        match op {
+            "add" | "remove" => {
+                let place =
+                    draft.find(path).map_err(|_| missing("doc is missing path", &format!("\"{path}\"")))?;
+                let done =
+                    if op == "add" { draft.add(place, value()) } else { draft.remove(&place).map(drop) };
+                done.map_err(|why| failed(path, why))
             }
             "replace" if path.is_empty() => {
                 if !matches!(self.value, Value::Map(_) | Value::List(_)) {
-                    return Err("a document is an object or a list");
+                    return Err(fail("replace operation value must be object or array".to_owned()));
                 }
                 *draft = Draft::new(self.value.clone());
                 Ok(())
             }
             "replace" => {
-                let place = draft.find(path)?;
-                draft.get(&place)?;
-                draft.set(place, value())
+                let place = draft.find(path).map_err(|_| missing("doc is missing path", path))?;
+                draft.get(&place).map_err(|_| missing("doc is missing key", path))?;
+                draft.set(place, value()).map_err(|why| failed(path, why))
             }
             "test" => {
-                let is_equal = match path {
-                    "" => draft.equals(draft.root(), &self.value),
+                let node = match path {
+                    "" => draft.root().clone(),
                     path => {
-                        let place = draft.find(path)?;
-                        draft.equals(&draft.get(&place)?, &self.value)
+                        let place = draft.find(path).map_err(|_| missing("is missing path", path))?;
+                        draft.get(&place).map_err(|why| failed(path, why))?
                     }
                 };
-                if is_equal { Ok(()) } else { Err("the value is another") }
-            }
-            "move" => {
-                let from = draft.find(self.from.as_deref().ok_or("it has no from")?)?;
-                let node = draft.remove(&from)?;
-                let place = draft.find(path)?;
-                draft.add(place, node)
-            }
-            "copy" => {
-                let from = draft.find(self.from.as_deref().ok_or("it has no from")?)?;
-                let value = draft.value(&draft.get(&from)?)?;
-                *copied += to_json(&value).len();
-                if *copied > COPIED_MAX {
-                    return Err("its copies are too large");
+                if draft.equals(&node, &self.value) {
+                    Ok(())
+                } else {
+                    Err(PatchError::TestFailed(path.to_owned()))
                 }
-                let place = draft.find(path)?;
-                draft.add(place, Node::Closed(value))
             }
-            _ => Err("no such operation"),
+            _ => {
+                let from = self.from.as_deref().ok_or_else(|| undecoded("from"))?;
+                let source = draft.find(from).map_err(|_| missing("doc is missing from path", from))?;
+                let node = if op == "move" { draft.remove(&source) } else { copy(draft, &source, copied) };
+                let node = node.map_err(|why| failed(if op == "move" { &source.key } else { from }, why))?;
+                let place = draft.find(path).map_err(|_| missing("doc is missing destination path", path))?;
+                draft.add(place, node).map_err(|why| failed(path, why))
+            }
         }
     }
+}
+
+/// Copies a value, and adds its size to `copied`.
+fn copy(draft: &Draft, source: &Target, copied: &mut usize) -> Result<Node, Refusal> {
+    let value = draft.value(&draft.get(source)?)?;
+    *copied += to_json(&value).len();
+    if *copied > COPIED_MAX {
+        return Err(format!("the copies exceed the limit of {COPIED_MAX} bytes").into());
+    }
+    Ok(Node::Closed(value))
 }
 
 #[cfg(test)]
@@ -201,7 +223,10 @@ mod tests {
             r#"[{"op":"move","path":"/a"}]"#,
         ] {
             let error = patched(r#"{"a":[1]}"#, patch).unwrap_err();
-            assert!(matches!(error, PatchError::DoesNotApply(_)), "{patch}: {error}");
+            assert!(
+                matches!(error, PatchError::DoesNotApply(_) | PatchError::TestFailed(_)),
+                "{patch}: {error}"
+            );
         }
         assert_eq!(
             patched("{}", "{}").unwrap_err().to_string(),

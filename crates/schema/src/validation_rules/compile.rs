@@ -83,7 +83,7 @@ fn compile_rule(
         Ok(program) if *program.ty() != Type::Bool => {
             Err("cel expression must evaluate to a bool".to_owned())
         }
-        Ok(program) => Ok(Arc::new(program)),
+        Ok(program) => program.constant_error().map_or(Ok(Arc::new(program)), Err),
     };
     if let Ok(program) = &program {
         compiled.uses_old_self = program.uses(OLD_SELF);

@@ -42,7 +42,14 @@ impl State {
     }
 
     fn holds(&self, compare: &Compare) -> bool {
-        let stored = self.index.get(&compare.key);
+        let mut versions = self.index.range(&compare.range, None).peekable();
+        match versions.peek() {
+            None => Self::holds_for(compare, None),
+            Some(_) => versions.all(|version| Self::holds_for(compare, Some(version))),
+        }
+    }
+
+    fn holds_for(compare: &Compare, stored: Option<&Arc<Version>>) -> bool {
         let live = stored.and_then(|version| version.live.as_ref());
         let relation = compare.relation;
         match &compare.target {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use pintle_storage::KeyRange;
+use pintle_storage::{KeyRange, Revision};
 
 use crate::context::CacheContext;
 use crate::entry::IndexedField;
@@ -54,6 +54,12 @@ impl ResourceView {
     /// Whether objects are cached. If not, gets and lists read storage.
     pub fn is_cached(&self) -> bool {
         self.reflector.cached
+    }
+
+    /// Revision at which the cache last changed the objects of the resource; zero before they are loaded. What was
+    /// computed from a later list is current as long as this stays the same.
+    pub fn last_change(&self) -> Revision {
+        self.resource.read(|state| state.applied)
     }
 
     /// Sizes and counts for metrics.

@@ -105,6 +105,16 @@ impl Watcher {
         Poll::Pending
     }
 
+    /// Whether the watcher stands between two changes of one transaction. A client that resumes a watch from the revision
+    /// of its last event would miss the second, so this is no place to end the watch.
+    pub fn is_within_revision(&self) -> bool {
+        let Some(position) = self.state.position().filter(|_| self.initial.is_none()) else { return false };
+        self.resource.read(|state| {
+            let revision = |seq: u64| state.ring.get(seq).map(|change| change.revision);
+            revision(position).is_some_and(|next| position.checked_sub(1).and_then(revision) == Some(next))
+        })
+    }
+
     /// The next initial event, or their end. Ends the watch early if a later change was dropped already.
     fn poll_initial(&mut self, context: &mut Context<'_>) -> Poll<Delivery> {
         let missed = self.state.position().and_then(|position| {

@@ -10,7 +10,7 @@ pub(super) struct Area {
 }
 
 /// Areas that are run by default.
-const IN_CI: [&str; 16] = [
+const IN_CI: [&str; 18] = [
     "smoke",
     "auth",
     "discovery",
@@ -27,9 +27,11 @@ const IN_CI: [&str; 16] = [
     "reports",
     "audit",
     "crd",
+    "policy",
+    "webhook",
 ];
 /// Areas that are only run on request, because their features are not implemented yet.
-const ON_REQUEST: [&str; 3] = ["aggregation", "policy", "webhook"];
+const ON_REQUEST: [&str; 1] = ["aggregation"];
 /// Areas whose recordings contain the port of the test webhook.
 const FIXED_HOOK_PORT: [&str; 2] = ["aggregation", "audit"];
 const HOOK_PORT: u16 = 19454;

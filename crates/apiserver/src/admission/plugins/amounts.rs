@@ -1,7 +1,7 @@
 //! Resource requests and limits.
 
-use pintle_catalog::amounts::effective;
-use pintle_meta::{Map, Quantity, Str, Value};
+use pintle_catalog::amounts::{effective, quantities};
+use pintle_meta::{Quantity, Str, Value};
 use std::collections::BTreeMap;
 
 /// Requests and limits by resource name.
@@ -28,9 +28,4 @@ impl Amounts {
         };
         Amounts { requests: total("requests", whole.requests), limits: total("limits", whole.limits) }
     }
-}
-
-pub(super) fn quantities(list: &Value) -> BTreeMap<Str, Quantity> {
-    let members = list.as_map().into_iter().flat_map(Map::iter);
-    members.filter_map(|(name, value)| Some((name.clone(), Quantity::from_value(value).ok()?))).collect()
 }

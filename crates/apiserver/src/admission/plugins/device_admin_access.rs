@@ -1,7 +1,6 @@
 //! Admin access to devices requires a label on the namespace. kube-apiserver checks this in the strategies of
 //! ResourceClaim and ResourceClaimTemplate, not in a plugin, so no flag disables it.
 
-use super::items;
 use crate::admission::{Attributes, Lister, Operation, Rejection, Validates, WatchedResource};
 use pintle_meta::{FieldError, FieldErrorKind, Object, Status, Value};
 
@@ -40,13 +39,13 @@ impl Validates for DeviceAdminAccess {
 fn newly_requested(attributes: &Attributes<'_>, claim: &Value) -> Option<String> {
     match (attributes.operation, attributes.subresource) {
         (Operation::Create, "") => {
-            let requests = REQUESTS.iter().flat_map(|path| items(claim, path));
+            let requests = REQUESTS.iter().flat_map(|path| claim.items_at(path));
             // In v1beta1, the fields of `exactly` are in the request itself.
             let at = requests.map(|request| request.get("exactly").unwrap_or(request)).position(is_admin)?;
             Some(format!("spec.devices.requests[{at}].adminAccess"))
         }
-        (Operation::Update { old }, "status") if !items(old, &ALLOCATED).iter().any(is_admin) => {
-            let at = items(claim, &ALLOCATED).iter().position(is_admin)?;
+        (Operation::Update { old }, "status") if !old.items_at(&ALLOCATED).iter().any(is_admin) => {
+            let at = claim.items_at(&ALLOCATED).iter().position(is_admin)?;
             Some(format!("status.allocation.devices.results[{at}].adminAccess"))
         }
         _ => None,

@@ -1,38 +1,47 @@
-//! Admission plugins, one per file or folder. `../order.rs` registers them.
+//! Admission plugins, one per file or folder. `../plugin_registry.rs` registers them.
 
+mod always_deny;
 mod amounts;
 mod certificates;
 mod default_class;
 mod device_admin_access;
+mod event_rate_limit;
+mod external_ips;
+mod images;
 mod limit_ranger;
 mod namespace_lifecycle;
 mod node_restriction;
+mod owner_references;
+mod pod_security;
 mod pods;
 mod service_account;
 mod storage;
 mod taint_nodes_by_condition;
 
+pub(super) use always_deny::AlwaysDeny;
 pub(super) use certificates::{
     CertificateApproval, CertificateSigning, CertificateSubjectRestriction, ClusterTrustBundleAttest,
 };
 pub(super) use default_class::{DefaultIngressClass, DefaultStorageClass};
 pub(super) use device_admin_access::DeviceAdminAccess;
+pub(super) use event_rate_limit::EventRateLimit;
+pub(super) use external_ips::DenyServiceExternalIps;
+pub(super) use images::{AlwaysPullImages, ImagePolicyWebhook};
 pub(super) use limit_ranger::LimitRanger;
-pub(super) use namespace_lifecycle::NamespaceLifecycle;
+pub(super) use namespace_lifecycle::{NamespaceExists, NamespaceLifecycle};
 pub(super) use node_restriction::NodeRestriction;
+pub(super) use owner_references::OwnerReferencesPermissionEnforcement;
+pub(super) use pod_security::PodSecurity;
 pub(super) use pods::{
-    DefaultTolerationSeconds, PodResizeValidator, PodTopologyLabels, Priority, RuntimeClass,
+    DefaultTolerationSeconds, ExtendedResourceToleration, LimitPodHardAntiAffinityTopology,
+    NodeDeclaredFeatureValidator, PodNodeSelector, PodResizeValidator, PodTolerationRestriction,
+    PodTopologyLabels, Priority, RuntimeClass,
 };
 pub(super) use service_account::ServiceAccount;
 pub(super) use storage::{PersistentVolumeClaimResize, StorageObjectInUseProtection};
 pub(super) use taint_nodes_by_condition::TaintNodesByCondition;
 
 use pintle_meta::Value;
-
-/// Items of the list at `path`; empty if there is no list.
-fn items<'a>(object: &'a Value, path: &[&str]) -> &'a [Value] {
-    object.at(path).and_then(Value::as_list).map_or(&[], |list| list)
-}
 
 /// Copy of the list at `path` with `item` appended.
 fn with_item(object: &Value, path: &[&str], item: Value) -> Value {

@@ -1,9 +1,10 @@
 //! NamespaceLifecycle: rejects writes to missing namespaces, creates in terminating namespaces, and deletes of the
-//! three immortal namespaces.
+//! three immortal namespaces. NamespaceExists, an older plugin, only rejects writes to missing namespaces.
 
-use crate::admission::{Attributes, Lister, Mutates, Operation, Rejection, WatchedResource};
+use crate::admission::{Attributes, Lister, Mutates, Operation, Rejection, Validates, WatchedResource};
 use pintle_meta::status::Cause;
 use pintle_meta::{GroupResource, Status, Value};
+use std::sync::Arc;
 
 /// Namespaces that can't be deleted.
 const IMMORTAL: [&str; 3] = ["default", "kube-system", "kube-public"];
@@ -30,15 +31,31 @@ impl Mutates for NamespaceLifecycle {
         if is_namespace || attributes.namespace.is_empty() || is_access_review(attributes) {
             return Ok(());
         }
-        let name = attributes.namespace;
-        let Some(namespace) = known.get(WatchedResource::Namespaces, name)? else {
-            return Err(Status::not_found(&GroupResource::new("", "namespaces"), name).into());
-        };
+        let namespace = namespace_of(attributes, known)?;
         if attributes.is_create() && namespace.text_at(&["status", "phase"]) == "Terminating" {
             return Err(terminating(attributes, object));
         }
         Ok(())
     }
+}
+
+/// NamespaceExists plugin.
+#[derive(Debug)]
+pub(in crate::admission) struct NamespaceExists;
+
+impl Validates for NamespaceExists {
+    fn validate(&self, attributes: &Attributes<'_>, _: &Value, known: &dyn Lister) -> Result<(), Rejection> {
+        if attributes.namespace.is_empty() || matches!(attributes.operation, Operation::Connect) {
+            return Ok(());
+        }
+        namespace_of(attributes, known).map(drop)
+    }
+}
+
+/// Namespace of the request; 404 if it does not exist.
+pub(super) fn namespace_of(attributes: &Attributes<'_>, known: &dyn Lister) -> Result<Arc<Value>, Rejection> {
+    let missing = || Status::not_found(&GroupResource::new("", "namespaces"), attributes.namespace).into();
+    known.get(WatchedResource::Namespaces, attributes.namespace)?.ok_or_else(missing)
 }
 
 /// Access reviews are exempt: their response must not reveal whether the namespace exists.

@@ -1,6 +1,6 @@
 //! TaintNodesByCondition: taints new nodes as not ready, so that no pod is scheduled to them before they are.
 
-use super::{items, with_item};
+use super::with_item;
 use crate::admission::{Attributes, Lister, Mutates, Rejection};
 use pintle_catalog::fields::set_at;
 use pintle_meta::Value;
@@ -31,7 +31,7 @@ impl Mutates for TaintNodesByCondition {
         }
         let is_it =
             |taint: &Value| taint.text_at(&["key"]) == NOT_READY && taint.text_at(&["effect"]) == NO_SCHEDULE;
-        if !items(node, &TAINTS).iter().any(is_it) {
+        if !node.items_at(&TAINTS).iter().any(is_it) {
             let taints = with_item(node, &TAINTS, self.taint.clone());
             set_at(attributes.schema, node, &TAINTS, taints);
         }

@@ -112,13 +112,18 @@ pub(crate) fn server(storage: Arc<dyn Storage>, tasks: &TaskTracker, halt: Cance
         tasks,
         halt,
     );
+    let (authorization, services) =
+        (Arc::new(Authorization::default()), crate::cluster_services::ClusterServices::new(&cache, false));
     Arc::new(Server::new(ServerParts {
+        admission: crate::admission::Admission::new(&config.admission, &cache, &authorization, &services)
+            .unwrap(),
+        services,
         kubelets: Kubelets::load(&Default::default()).unwrap(),
         loopback: &crate::request::write::loopback::Loopback,
         upgraded_connections: Default::default(),
         audit: Default::default(),
         authentication: Authentication::default(),
-        authorization: Authorization::default(),
+        authorization,
         rbac: Rbac::new(&cache),
         served: ServedResources::new(
             catalog().resources(),
@@ -154,6 +159,7 @@ fn config() -> Config {
         audit: Default::default(),
         admission: AdmissionConfig::default(),
         aggregated_cluster_roles: false,
+        route_to_endpoints: false,
         default_service_accounts: false,
         service_cidrs: vec![Cidr { network: [10, 0, 0, 0].into(), prefix_len: 24 }],
         service_node_ports: (30_000, 32_767),

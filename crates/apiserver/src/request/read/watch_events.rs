@@ -85,7 +85,9 @@ impl WatchEvents {
             if self.streak >= STREAK_MAX {
                 self.streak = 0;
                 // A busy watch gets its bookmarks and its timeout, too.
-                if let Poll::Ready(Some(bytes)) = self.poll_interrupts(cx) {
+                if !self.watcher.is_within_revision()
+                    && let Poll::Ready(Some(bytes)) = self.poll_interrupts(cx)
+                {
                     return Poll::Ready(Some(bytes));
                 }
                 cx.waker().wake_by_ref();

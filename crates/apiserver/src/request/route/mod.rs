@@ -4,6 +4,7 @@
 mod connect;
 mod custom;
 mod debug_flags;
+mod debug_webhooks;
 mod discovery;
 mod health;
 mod index;
@@ -52,7 +53,7 @@ pub async fn route(
         request.received.annotations.add("k8s.io/deprecated", || "true");
     }
     if matches!(access(&target), Access::Connect { .. } | Access::Text { .. }) {
-        return Box::pin(connect::connect(server, request, target)).await;
+        return Box::pin(connect::connect(server, request, target, warnings)).await;
     }
     if let Some(action) = write::Action::of(&target) {
         return write::act(server, request, target, action, warnings).await;
@@ -187,6 +188,7 @@ async fn non_resource(server: &Arc<Server>, request: &Authorized) -> Result<Resp
             Ok(health::answer(server, request))
         }
         _ if issuer::has(server, path) => issuer::answer(server, head, path),
+        debug_webhooks::PATH => Ok(debug_webhooks::answer(server)),
         "/openapi/v2" => openapi::v2(server, head).await,
         "/openapi/v3" => {
             measure::path(server, request, "openapi/v3");

@@ -133,6 +133,7 @@ pub(super) async fn update(
             None => {
                 let object = info.created(ctx, options)?;
                 let mutated = mutating_admission::create(ctx, object, options.dry_run).await?;
+                metadata::check_name_in_url(ctx, &mutated.document)?;
                 escalation::check(ctx, &mutated.document, None).await?;
                 (mutated, Base::CreateOnUpdate)
             }

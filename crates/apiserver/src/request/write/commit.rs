@@ -1,8 +1,10 @@
-//! Commit: one transaction, which succeeds only if the object has not changed since it was read.
+//! Commit: one transaction, which succeeds only if the object has not changed since it was read. It also
+//! charges the quotas that count the object.
 
 use super::live::{self, LiveObject};
 use super::validating_admission::{AdmissionPermit, Admitted};
-use super::{WriteContext, allocator};
+use super::{WriteContext, allocator, quota};
+use crate::admission::{QuotaCharge, QuotaTurn};
 use crate::storage_errors::{storage_status, stored_status};
 use bytes::Bytes;
 use pintle_meta::value::to_json;
@@ -29,6 +31,7 @@ pub(super) struct Stored {
     bytes: Bytes,
     /// The bytes that it replaces.
     before: Option<Bytes>,
+    charge: Option<QuotaCharge>,
 }
 
 /// Outcome of a commit.
@@ -92,21 +95,46 @@ async fn put(
     mut stored: Stored,
     options: CommitOptions,
 ) -> Result<CommitOutcome<Value>, Status> {
+    let (key, charge) = (ctx.key(name), stored.charge.take());
+    let mut turn = match &charge {
+        Some(charge) => Some(charge.take_turn().await?),
+        None => None,
+    };
     loop {
-        // Only custom resources may be written again. For all others a clone would cost time: the response edits the
-        // object, and would have to copy what both share.
-        let again = ctx.target.resource.is_custom().then(|| stored.clone());
-        let outcome = try_put(ctx, expected, name, stored, options).await?;
-        let is_as_expected = match &outcome {
-            CommitOutcome::Done(_) => return Ok(outcome),
-            CommitOutcome::Conflict(now) => now.as_ref().map(|now| now.revision) == expected,
-        };
-        match again {
-            Some(same) if is_as_expected => stored = same,
-            _ => return Ok(outcome),
+        let quotas = turn.as_ref().map(|turn| quota::encode(ctx, turn)).transpose()?.unwrap_or_default();
+        let others = other_keys(ctx, turn.as_ref(), &quotas);
+        let response = try_put(ctx, expected, &key, &mut stored, &others, options).await?;
+        let revision = response.revision;
+        if response.succeeded {
+            if let Some(turn) = turn {
+                turn.committed(revision, quotas);
+            }
+            settle(ctx, revision).await;
+            // Quotas share the object until here, and the response would have to copy it to edit it.
+            drop(charge);
+            return Ok(CommitOutcome::Done(served(ctx, stored.object, revision).await?));
         }
-        follow_definition(ctx).await?;
+        let now = conflicting_object(ctx, response).await?;
+        if now.as_ref().map(|now| now.revision) != expected {
+            return Ok(CommitOutcome::Conflict(now));
+        }
+        // The object is as expected, so a quota or the definition has changed. Admission need not run again for that.
+        let is_recharged = match &mut turn {
+            Some(turn) => Box::pin(turn.recharge(revision)).await?,
+            None => false,
+        };
+        if !is_recharged && ctx.target.resource.is_custom() {
+            follow_definition(ctx).await?;
+        }
     }
+}
+
+/// The part of the transaction that is not about the object itself: the definition of its resource, and quotas.
+fn other_keys(ctx: &WriteContext, turn: Option<&QuotaTurn<'_>>, quotas: &[(Value, Bytes)]) -> Txn {
+    let conditions = ctx.server.definitions.unchanged(&ctx.target.resource).into_iter();
+    let txn = conditions.chain(turn.into_iter().flat_map(QuotaTurn::conditions)).fold(Txn::new(), Txn::when);
+    let charged = turn.into_iter().flat_map(QuotaTurn::charged).zip(quotas);
+    charged.map(|((quota, _), (_, bytes))| Op::put(quota.key.clone(), bytes.clone())).fold(txn, Txn::then)
 }
 
 /// Waits until this server knows the latest definition of the resource. The object was prepared by an older one.
@@ -132,45 +160,29 @@ async fn follow_definition(ctx: &WriteContext) -> Result<(), Status> {
 async fn try_put(
     ctx: &WriteContext,
     expected: Option<Revision>,
-    name: &str,
-    stored: Stored,
+    key: &Bytes,
+    stored: &mut Stored,
+    others: &Txn,
     options: CommitOptions,
-) -> Result<CommitOutcome<Value>, Status> {
-    let key = ctx.key(name);
-    let is_unchanged = match expected {
-        Some(revision) => Compare::unchanged(key.clone(), revision),
-        None => Compare::absent(key.clone()),
-    };
-    let mut conditions = vec![is_unchanged];
-    conditions.extend(ctx.server.definitions.unchanged(&ctx.target.resource));
-    let Stored { object: mut stored, bytes, before } = stored;
-    let span = if before.is_none() { "Create etcd3" } else { "GuaranteedUpdate etcd3" };
-    let mut outcome = run(ctx, span, &key, put_bytes(ctx, &conditions, &key, bytes)).await;
+) -> Result<TxnResponse, Status> {
+    let is_unchanged = Compare::unchanged(key.clone(), expected.unwrap_or(Revision::ZERO));
+    let txn = others.clone().when(is_unchanged);
+    let span = if stored.before.is_none() { "Create etcd3" } else { "GuaranteedUpdate etcd3" };
+    let mut outcome = run(ctx, span, key, put_bytes(ctx, &txn, key, stored.bytes.clone())).await;
     if options.may_drop_managed_fields && matches!(outcome, Err(StorageError::TooLarge)) {
-        stored.remove_meta("managedFields");
-        let bytes = stored_bytes(ctx, &stored, before.as_ref())?;
-        outcome = run(ctx, span, &key, put_bytes(ctx, &conditions, &key, bytes)).await;
+        stored.object.remove_meta("managedFields");
+        stored.bytes = stored_bytes(ctx, &stored.object, stored.before.as_ref())?;
+        outcome = run(ctx, span, key, put_bytes(ctx, &txn, key, stored.bytes.clone())).await;
     }
-    let response = outcome.map_err(|error| storage_status(&error))?;
-    if response.succeeded {
-        settle(ctx, response.revision).await;
-        return Ok(CommitOutcome::Done(served(ctx, stored, response.revision).await?));
-    }
-    Ok(CommitOutcome::Conflict(conflicting_object(ctx, response).await?))
+    outcome.map_err(|error| storage_status(&error))
 }
 
-/// Writes a value if the conditions are met. If objects of the resource expire, it gets a storage lease.
-async fn put_bytes(
-    ctx: &WriteContext,
-    conditions: &[Compare],
-    key: &Bytes,
-    value: Bytes,
-) -> StorageResult<TxnResponse> {
+/// Runs `txn` with a write of this value. If objects of the resource expire, it gets a storage lease.
+async fn put_bytes(ctx: &WriteContext, txn: &Txn, key: &Bytes, value: Bytes) -> StorageResult<TxnResponse> {
     let (storage, leases) = (&*ctx.server.storage, &ctx.server.shared_leases);
     let put = |value, lease| {
         let put = Op::Put { key: key.clone(), value, lease };
-        let txn = conditions.iter().cloned().fold(Txn::new(), Txn::when);
-        storage.txn(txn.then(put).otherwise(Op::get(key.clone())))
+        storage.txn(txn.clone().then(put).otherwise(Op::get(key.clone())))
     };
     if !ctx.target.resource.flags.expires {
         return put(value, None).await;
@@ -267,10 +279,15 @@ pub(super) async fn to_stored(
     let object = form::to_stored(resource, storage, version, object);
     let before = live.map(|live| live.stored.clone());
     let bytes = stored_bytes(ctx, &object, before.as_ref())?;
-    Ok(Stored { object, bytes, before })
+    Ok(Stored { object, bytes, before, charge: admitted.charge })
 }
 
-fn stored_bytes(ctx: &WriteContext, object: &Value, before: Option<&Bytes>) -> Result<Bytes, Status> {
+/// Encodes an object in its storage version, with the unknown fields of the bytes that it replaces.
+pub(super) fn stored_bytes(
+    ctx: &WriteContext,
+    object: &Value,
+    before: Option<&Bytes>,
+) -> Result<Bytes, Status> {
     let storage = ctx.storage()?;
     let bytes = form::stored_bytes(storage, object, ctx.server.config.stored_as)
         .map_err(|error| Status::internal(error.to_string()))?;

@@ -163,6 +163,7 @@ impl WriteContext {
             negotiated: Negotiated { format: Format::Json, pretty: false, shape: As::Object },
             warnings: Arc::new(Warnings::default()),
             audit: None,
+            annotations: Arc::default(),
             workload: Arc::default(),
             stages: Arc::default(),
             server: Arc::clone(server),

@@ -24,6 +24,7 @@ mod mutating_admission;
 mod options;
 mod patch;
 mod prepare;
+mod quota;
 mod reviews;
 mod scale;
 #[cfg(test)]
@@ -38,9 +39,9 @@ pub use reviews::{Review, review};
 
 use super::receive;
 use super::reply::{self, Negotiated, ResponseEncoder};
-use crate::admission::{Attributes, Operation};
+use crate::admission::{AdmissionRequest, Attributes, Operation};
 use crate::authorization::Authorized;
-use crate::context::{AuditContext, Query, RequestInfo, Stages, Warnings};
+use crate::context::{AuditAnnotations, AuditContext, Query, RequestInfo, Stages, Warnings};
 use crate::identity::User;
 use crate::served::ResourceEndpoint;
 use crate::server::Server;
@@ -73,6 +74,7 @@ struct WriteContext {
     info: RequestInfo,
     negotiated: Negotiated,
     warnings: Arc<Warnings>,
+    annotations: Arc<AuditAnnotations>,
     /// `None` if the request is not audited.
     audit: Option<Arc<AuditContext>>,
     /// Shared with the future that polls the write.
@@ -136,6 +138,7 @@ fn begin(
         negotiated,
         warnings,
         audit: received.audit,
+        annotations: received.annotations,
         workload: Arc::default(),
         stages: received.stages,
     };
@@ -191,10 +194,11 @@ impl WriteContext {
         pintle_meta::time::Time::from_unix(self.server.sources.unix_seconds()).to_string()
     }
 
-    /// Attributes of this write for admission.
-    fn admission_attributes<'a>(&'a self, operation: Operation<'a>, is_dry_run: bool) -> Attributes<'a> {
-        Attributes {
+    /// This write as admission sees it.
+    fn admission_request<'a>(&'a self, operation: Operation<'a>, is_dry_run: bool) -> AdmissionRequest<'a> {
+        let attributes = Attributes {
             operation,
+            version: &self.target.version().name,
             resource: self.group_resource(),
             subresource: self.target.subresource().map(|sub| sub.name.as_str()).unwrap_or_default(),
             schema: self.target.document_schema(),
@@ -205,6 +209,18 @@ impl WriteContext {
             },
             user: &self.user,
             is_dry_run,
+            is_own: self.is_loopback(),
+        };
+        AdmissionRequest {
+            attributes,
+            endpoint: &self.target,
+            options: &self.query,
+            deadline: self.deadline,
+            warnings: &self.warnings,
+            annotations: &self.annotations,
+            audits_objects: self.audit.as_deref().is_some_and(AuditContext::records_objects),
+            served: self.server.served(),
+            conversions: &self.server.conversions,
         }
     }
 

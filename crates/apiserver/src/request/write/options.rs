@@ -1,5 +1,6 @@
 //! Options of create, update and patch requests, decoded from the query and validated in kube-apiserver's order.
 
+use crate::admission::{Attributes, OperationOptions};
 use crate::context::Query;
 use pintle_meta::{FieldError, List, Status, Value};
 use pintle_schema::validation::object_meta::field_manager_errors;
@@ -71,6 +72,29 @@ impl WriteOptions {
         }
         Ok(WriteOptions { dry_run: !dry_run.is_empty(), field_validation })
     }
+}
+
+/// A patch is a create or an update for admission, and so are its options.
+impl OperationOptions for Query {
+    fn document(&self, attributes: &Attributes<'_>) -> Value {
+        let kind = if attributes.is_create() { OptionsKind::Create } else { OptionsKind::Update };
+        let given =
+            |name: &'static str| (name, self.first(name).filter(|text| !text.is_empty()).map(Value::from));
+        document(kind.name(), [dry_run_member(attributes), given("fieldManager"), given("fieldValidation")])
+    }
+}
+
+/// Options of this kind with those of `members` that have a value.
+pub(super) fn document<const N: usize>(kind: &str, members: [(&str, Option<Value>); N]) -> Value {
+    let head = [("kind", Some(kind.into())), ("apiVersion", Some("meta.k8s.io/v1".into()))];
+    Value::Map(
+        head.into_iter().chain(members).filter_map(|(name, value)| Some((name.into(), value?))).collect(),
+    )
+}
+
+/// The member `dryRun` of all options.
+pub(super) fn dry_run_member(attributes: &Attributes<'_>) -> (&'static str, Option<Value>) {
+    ("dryRun", attributes.is_dry_run.then(|| Value::from_iter(["All".into()])))
 }
 
 impl OptionsKind {

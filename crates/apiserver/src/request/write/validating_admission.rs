@@ -4,13 +4,15 @@
 use super::live::LiveObject;
 use super::validate::Valid;
 use super::{WriteContext, mutating_admission, scale};
-use crate::admission::{Attributes, Operation};
+use crate::admission::{AdmissionRequest, Operation, OperationOptions, QuotaCharge};
 use pintle_meta::{Status, Value};
 
 /// Object that may be stored. Only this stage makes one.
 #[derive(Clone, Debug)]
 pub(super) struct Admitted {
     pub(super) object: Value,
+    /// What its commit must charge to the quotas of its namespace.
+    pub(super) charge: Option<QuotaCharge>,
     _proof: (),
 }
 
@@ -21,7 +23,7 @@ pub(super) struct AdmissionPermit(());
 impl AdmissionPermit {
     /// Admits an object that only the server itself has changed.
     pub(super) fn admit(self, object: Value) -> Admitted {
-        Admitted { object, _proof: () }
+        Admitted { object, charge: None, _proof: () }
     }
 }
 
@@ -72,7 +74,7 @@ pub(super) async fn action(
     is_dry_run: bool,
 ) -> Result<(Value, AdmissionPermit), Status> {
     let document = mutating_admission::create(ctx, document, is_dry_run).await?.document;
-    run_plugins(ctx, &ctx.admission_attributes(Operation::Create, is_dry_run), &document).await?;
+    run(ctx, &ctx.admission_request(Operation::Create, is_dry_run), &document).await?;
     Ok((document, AdmissionPermit(())))
 }
 
@@ -90,7 +92,7 @@ pub(super) async fn review(
     if is_validated {
         super::validate::review(ctx, &document)?;
     }
-    run_plugins(ctx, &ctx.admission_attributes(Operation::Create, is_dry_run), &document).await?;
+    run(ctx, &ctx.admission_request(Operation::Create, is_dry_run), &document).await?;
     Ok(document)
 }
 
@@ -101,8 +103,8 @@ async fn validate(
     is_dry_run: bool,
 ) -> Result<Admitted, Status> {
     let document = ctx.target.document_of(valid.object.clone());
-    run_plugins(ctx, &ctx.admission_attributes(operation, is_dry_run), &document).await?;
-    Ok(Admitted { object: valid.object, _proof: () })
+    let charge = run(ctx, &ctx.admission_request(operation, is_dry_run), &document).await?;
+    Ok(Admitted { object: valid.object, charge, _proof: () })
 }
 
 /// Admits the deletion of `live`, at once or after its grace period.
@@ -112,18 +114,22 @@ async fn validate(
 pub(super) async fn delete(
     ctx: &WriteContext,
     live: &LiveObject,
+    options: &dyn OperationOptions,
     is_dry_run: bool,
 ) -> Result<AdmissionPermit, Status> {
-    let attributes = ctx.admission_attributes(Operation::Delete { old: &live.object }, is_dry_run);
-    ctx.server.admission.mutate(&attributes, &mut Value::Null).await?;
-    run_plugins(ctx, &attributes, &Value::Null).await?;
+    let request = AdmissionRequest {
+        options,
+        ..ctx.admission_request(Operation::Delete { old: &live.object }, is_dry_run)
+    };
+    ctx.stages.run("mutating admission", ctx.server.admission.mutate(&request, &mut Value::Null)).await?;
+    run(ctx, &request, &Value::Null).await?;
     Ok(AdmissionPermit(()))
 }
 
-async fn run_plugins(
+async fn run(
     ctx: &WriteContext,
-    attributes: &Attributes<'_>,
+    request: &AdmissionRequest<'_>,
     document: &Value,
-) -> Result<(), Status> {
-    ctx.stages.run("validating admission", ctx.server.admission.validate(attributes, document)).await
+) -> Result<Option<QuotaCharge>, Status> {
+    ctx.stages.run("validating admission", ctx.server.admission.validate(request, document)).await
 }

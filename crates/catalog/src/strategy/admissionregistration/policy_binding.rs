@@ -1,6 +1,5 @@
 //! ValidatingAdmissionPolicyBinding and MutatingAdmissionPolicyBinding.
 
-use crate::cells::items;
 use pintle_meta::Value;
 use pintle_schema::Strategy;
 use std::collections::BTreeMap;
@@ -34,7 +33,7 @@ fn go_text(selector: &Value) -> String {
         .map(|(key, value)| (key.as_str(), value.as_str().unwrap_or_default()))
         .collect();
     let labels: String = labels.iter().map(|(key, value)| format!("{key}: {value},")).collect();
-    let expressions: String = items(selector, &["matchExpressions"]).iter().map(go_requirement).collect();
+    let expressions: String = selector.items_at(&["matchExpressions"]).iter().map(go_requirement).collect();
     format!(
         "&LabelSelector{{MatchLabels:map[string]string{{{labels}}},\
          MatchExpressions:[]LabelSelectorRequirement{{{expressions}}},}}"
@@ -43,7 +42,7 @@ fn go_text(selector: &Value) -> String {
 
 fn go_requirement(requirement: &Value) -> String {
     let values: Vec<&str> =
-        items(requirement, &["values"]).iter().map(|value| value.as_str().unwrap_or_default()).collect();
+        requirement.items_at(&["values"]).iter().map(|value| value.as_str().unwrap_or_default()).collect();
     format!(
         "LabelSelectorRequirement{{Key:{},Operator:{},Values:[{}],}},",
         requirement.text_at(&["key"]),

@@ -1,7 +1,6 @@
 //! Conversion of CustomResourceDefinitions between v1 and v1beta1. In v1beta1 some fields apply to all versions; v1 has
 //! them in each version.
 
-use crate::cells::items;
 use crate::fields;
 use pintle_meta::{Map, Value};
 use pintle_schema::Struct;
@@ -53,12 +52,12 @@ pub(super) fn default_v1beta1(spec: &mut Value, ty: &Struct) {
     if empty(spec, "versions") && !version.is_empty() {
         fields::set(ty, spec, "versions", only_version(version));
     } else if version.is_empty()
-        && let Some(first) = items(spec, &["versions"]).first().and_then(|first| first.get("name")).cloned()
+        && let Some(first) = spec.items_at(&["versions"]).first().and_then(|first| first.get("name")).cloned()
     {
         fields::set(ty, spec, "version", first);
     }
     if spec.text_at(&["conversion", "strategy"]) == "Webhook"
-        && items(spec, &["conversion", "conversionReviewVersions"]).is_empty()
+        && spec.items_at(&["conversion", "conversionReviewVersions"]).is_empty()
         && let Some(place) = spec.entry_at(&["conversion", "conversionReviewVersions"])
     {
         *place = [Value::from("v1beta1")].into_iter().collect();
@@ -143,7 +142,7 @@ fn conversion_to_v1(spec: &mut Map) {
 /// Renames the JSONPath of printer columns.
 fn rename_columns(spec: &mut Value, from: &str, to: &str) {
     let rename = |holder: &mut Value| {
-        if items(holder, &["additionalPrinterColumns"]).is_empty() {
+        if holder.items_at(&["additionalPrinterColumns"]).is_empty() {
             return;
         }
         let Some(Value::List(columns)) = holder.entry_at(&["additionalPrinterColumns"]) else { return };

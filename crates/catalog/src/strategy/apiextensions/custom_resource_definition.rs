@@ -1,7 +1,7 @@
 //! CustomResourceDefinition.
 
 use super::convert;
-use crate::cells::{flag_at, items};
+use crate::cells::flag_at;
 use crate::custom::{CLEANUP, set_condition};
 use crate::fields;
 use pintle_meta::{Object, ObjectMut, Value};
@@ -30,7 +30,7 @@ impl Strategy for CustomResourceDefinition {
                 default_names(names, ty("CustomResourceDefinitionNames"));
             }
         }
-        if items(object, &["status", "storedVersions"]).is_empty() {
+        if object.items_at(&["status", "storedVersions"]).is_empty() {
             add_stored_version(object);
         }
     }
@@ -97,7 +97,7 @@ impl Strategy for CustomResourceDefinition {
 /// Adds the storage version to `status.storedVersions`.
 fn add_stored_version(object: &mut Value) {
     let Some(stored) = storage_version(object) else { return };
-    let mut versions = items(object, &["status", "storedVersions"]).to_vec();
+    let mut versions = object.items_at(&["status", "storedVersions"]).to_vec();
     if !versions.contains(&stored)
         && let Some(status) = object.entry_at(&["status"])
     {
@@ -122,7 +122,7 @@ fn default_names(names: &mut Value, ty: &pintle_schema::Struct) {
 
 /// Storage version of the definition.
 fn storage_version(object: &Value) -> Option<Value> {
-    let versions = items(object, &["spec", "versions"]);
+    let versions = object.items_at(&["spec", "versions"]);
     versions.iter().find(|version| flag_at(version, &["storage"]))?.get("name").cloned()
 }
 
@@ -167,7 +167,7 @@ mod tests {
             CustomResourceDefinition.mark_terminating(&mut object);
         }
         assert_eq!(object.finalizers().collect::<Vec<_>>(), ["a/b", CLEANUP]);
-        let conditions = items(&object, &["status", "conditions"]);
+        let conditions = object.items_at(&["status", "conditions"]);
         assert_eq!((conditions.len(), conditions[0].text_at(&["lastTransitionTime"])), (1, "then"));
         assert!(CustomResourceDefinition.may_finish_deletion(&object));
         assert!(!CustomResourceDefinition.may_finish_deletion(&Value::map()));

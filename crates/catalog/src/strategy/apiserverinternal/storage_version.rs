@@ -1,6 +1,6 @@
 //! StorageVersion.
 
-use crate::cells::{items, shortened, text_or};
+use crate::cells::{shortened, text_or};
 use pintle_meta::Value;
 use pintle_schema::Strategy;
 
@@ -16,7 +16,8 @@ impl Strategy for StorageVersion {
         let server = |server: &Value| {
             format!("{}={}", server.text_at(&["apiServerID"]), server.text_at(&["encodingVersion"]))
         };
-        let servers: Vec<String> = items(object, &["status", "storageVersions"]).iter().map(server).collect();
+        let servers: Vec<String> =
+            object.items_at(&["status", "storageVersions"]).iter().map(server).collect();
         let servers: Vec<&str> = servers.iter().map(String::as_str).collect();
         vec![
             text_or(object, &["status", "commonEncodingVersion"], "<unset>").into(),

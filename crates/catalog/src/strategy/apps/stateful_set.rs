@@ -1,6 +1,6 @@
 //! StatefulSet.
 
-use crate::cells::{count_at, is_set, items};
+use crate::cells::{count_at, is_set};
 use crate::fields::{definition, items_mut, set, set_at};
 use crate::strategy::pod_features::drop_disabled;
 use crate::strategy::pod_template::{self, default_template, names_and_images};
@@ -72,7 +72,7 @@ fn default_strategy(object: &mut Value) {
 fn default_claims(object: &mut Value) {
     const IS: [(&str, &str); 2] = [("kind", "PersistentVolumeClaim"), ("apiVersion", "v1")];
     let says = |claim: &Value| IS.iter().all(|(member, value)| claim.text_at(&[member]) == *value);
-    if items(object, &["spec", "volumeClaimTemplates"]).iter().all(says) {
+    if object.items_at(&["spec", "volumeClaimTemplates"]).iter().all(says) {
         return;
     }
     let ty = definition("io.k8s.api.core.v1.PersistentVolumeClaim");

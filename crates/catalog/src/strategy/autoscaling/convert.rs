@@ -3,7 +3,6 @@
 
 use super::metrics::{self, Section};
 use super::{annotations, behavior};
-use crate::cells::items;
 use crate::fields;
 use pintle_meta::Value;
 use pintle_meta::value::to_json;
@@ -46,13 +45,13 @@ pub(super) fn to_v1(object: &mut Value) {
     annotations::drop(object);
     let mut texts = Vec::new();
     let wanted = take(object, &["spec", "metrics"]);
-    let wanted = items(&wanted, &[]);
+    let wanted = wanted.items_at(&[]);
     let others = wanted.iter().filter(|metric| metrics::cpu_percent(Section::Spec, metric).is_none());
     let others: Vec<Value> = others.map(|metric| metrics::to_v1(Section::Spec, metric)).collect();
     texts.extend(text_of(others).map(|text| (annotations::METRICS, text)));
 
     let shown = take(object, &["status", "currentMetrics"]);
-    let shown = items(&shown, &[]);
+    let shown = shown.items_at(&[]);
     let flat = shown.iter().map(|metric| metrics::to_v1(Section::Status, metric)).collect();
     texts.extend(text_of(flat).map(|text| (annotations::CURRENT_METRICS, text)));
 
@@ -61,7 +60,7 @@ pub(super) fn to_v1(object: &mut Value) {
         texts.push((annotations::BEHAVIOR, behavior::to_text(&rules)));
     }
     let conditions = take(object, &["status", "conditions"]);
-    let conditions = items(&conditions, &[]).to_vec();
+    let conditions = conditions.items_at(&[]).to_vec();
     texts.extend(text_of(conditions).map(|text| (annotations::CONDITIONS, text)));
     annotations::add(object, texts);
 

@@ -1,6 +1,5 @@
 //! Table cells of a HorizontalPodAutoscaler in its v2 form.
 
-use crate::cells::items;
 use pintle_meta::Value;
 
 /// Metrics that a cell lists.
@@ -13,7 +12,7 @@ pub(super) fn cells(object: &Value) -> Vec<Value> {
     let min = object.at(&["spec", "minReplicas"]).and_then(Value::as_int);
     vec![
         format!("{}/{}", target("kind"), target("name")).into(),
-        targets(items(object, &["spec", "metrics"]), items(object, &["status", "currentMetrics"])).into(),
+        targets(object.items_at(&["spec", "metrics"]), object.items_at(&["status", "currentMetrics"])).into(),
         min.map_or_else(|| "<unset>".to_owned(), |min| min.to_string()).into(),
     ]
 }
@@ -123,7 +122,7 @@ mod tests {
             (r#"[{"type":"Resource","resource":{"name":"cpu","target":{}}}]"#, "[]", "cpu: <unknown>/<auto>"),
         ] {
             let (wanted, shown) = (parse(wanted.as_bytes()).unwrap(), parse(shown.as_bytes()).unwrap());
-            assert_eq!(targets(items(&wanted, &[]), items(&shown, &[])), text);
+            assert_eq!(targets(wanted.items_at(&[]), shown.items_at(&[])), text);
         }
     }
 }

@@ -1,6 +1,6 @@
 //! CertificateSigningRequest: requesting user, and times of conditions.
 
-use crate::cells::{condition, items, non_empty_or};
+use crate::cells::{condition, non_empty_or};
 use crate::fields::{definition, items_mut, set, set_at};
 use pintle_meta::time::{Duration, Time, human_duration};
 use pintle_meta::{Map, Value};
@@ -66,8 +66,8 @@ fn set_requester(object: &mut Value, requester: &UserInfo<'_>) {
 /// Restores the old conditions of a type if their number did not change.
 fn keep_conditions(object: &mut Value, old: &Value, ty: &str) {
     let is_it = |condition: &&Value| condition.text_at(&["type"]) == ty;
-    let before = items(old, &CONDITIONS).iter().filter(is_it);
-    if before.clone().count() == items(object, &CONDITIONS).iter().filter(is_it).count() {
+    let before = old.items_at(&CONDITIONS).iter().filter(is_it);
+    if before.clone().count() == object.items_at(&CONDITIONS).iter().filter(is_it).count() {
         let now = items_mut(object, &CONDITIONS).iter_mut().filter(|condition| is_it(&&**condition));
         now.zip(before).for_each(|(condition, before)| *condition = before.clone());
     }
@@ -79,7 +79,7 @@ fn set_times(object: &mut Value, old: &Value, now_unix_seconds: i64) {
     let now = Time::from_unix(now_unix_seconds).to_value();
     let is_unset = |condition: &Value, member: &str| condition.get(member).is_none_or(Value::is_null);
     // Of equal conditions the first one counts.
-    let before = items(old, &CONDITIONS).iter().rev();
+    let before = old.items_at(&CONDITIONS).iter().rev();
     let before = before.filter(|condition| !is_unset(condition, "lastTransitionTime"));
     let since: HashMap<[&str; 2], &Value> =
         before.map(|condition| (identity(condition), &condition["lastTransitionTime"])).collect();
@@ -146,10 +146,10 @@ mod tests {
         let ctx =
             ValidationContext { subresource: "status", now_unix_seconds: 1, ..ValidationContext::default() };
         CertificateSigningRequest.prepare_for_subresource_update(&mut object, &old, &ctx);
-        let conditions = items(&object, &CONDITIONS);
+        let conditions = object.items_at(&CONDITIONS);
         assert_eq!(conditions[0].text_at(&["lastUpdateTime"]), "1970-01-01T00:00:01Z");
         assert_eq!(conditions[0].text_at(&["lastTransitionTime"]), "1970-01-01T00:00:01Z");
-        assert_eq!(conditions[1], items(&old, &CONDITIONS)[0]);
+        assert_eq!(conditions[1], old.items_at(&CONDITIONS)[0]);
     }
 
     #[test]

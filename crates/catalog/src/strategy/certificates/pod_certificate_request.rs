@@ -1,6 +1,5 @@
 //! PodCertificateRequest.
 
-use crate::cells::items;
 use pintle_meta::Value;
 use pintle_schema::Strategy;
 
@@ -12,7 +11,7 @@ impl Strategy for PodCertificateRequest {
     /// The last terminal condition; validation allows only one.
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
         let ends = |condition: &'_ Value| matches!(kind(condition), "Issued" | "Denied" | "Failed");
-        let ended = items(object, &["status", "conditions"]).iter().rfind(|condition| ends(condition));
+        let ended = object.items_at(&["status", "conditions"]).iter().rfind(|condition| ends(condition));
         vec![ended.map_or("Pending", kind).into()]
     }
 }

@@ -1,6 +1,5 @@
 //! ComponentStatus.
 
-use crate::cells::items;
 use pintle_meta::Value;
 use pintle_schema::Strategy;
 
@@ -10,7 +9,7 @@ pub(super) struct ComponentStatus;
 
 impl Strategy for ComponentStatus {
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
-        let mut conditions = items(object, &["conditions"]).iter();
+        let mut conditions = object.items_at(&["conditions"]).iter();
         let Some(healthy) = conditions.find(|condition| condition.text_at(&["type"]) == "Healthy") else {
             return vec!["Unknown".into(), "".into(), "".into()];
         };

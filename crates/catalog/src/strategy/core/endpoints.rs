@@ -1,6 +1,6 @@
 //! Endpoints.
 
-use crate::cells::{count_at, items, shortened};
+use crate::cells::{count_at, shortened};
 use pintle_meta::Value;
 use pintle_schema::Strategy;
 
@@ -13,7 +13,7 @@ pub(super) struct Endpoints;
 
 impl Strategy for Endpoints {
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
-        let subsets = items(object, &["subsets"]);
+        let subsets = object.items_at(&["subsets"]);
         let addresses: Vec<String> = subsets.iter().flat_map(addresses).collect();
         let addresses: Vec<&str> = addresses.iter().map(String::as_str).collect();
         let cell = match (subsets.is_empty(), addresses.is_empty()) {
@@ -27,8 +27,8 @@ impl Strategy for Endpoints {
 
 /// Each address with each port, or without one if there are no ports.
 fn addresses(subset: &Value) -> Vec<String> {
-    let ips = || items(subset, &["addresses"]).iter().map(|address| address.text_at(&["ip"]));
-    let ports = items(subset, &["ports"]);
+    let ips = || subset.items_at(&["addresses"]).iter().map(|address| address.text_at(&["ip"]));
+    let ports = subset.items_at(&["ports"]);
     if ports.is_empty() {
         return ips().map(str::to_owned).collect();
     }

@@ -1,6 +1,5 @@
 //! LimitRange.
 
-use crate::cells::items;
 use crate::fields::{definition, items_mut, set, set_at};
 use pintle_meta::{Map, Object, Str, Value};
 use pintle_schema::{FieldMask, Strategy, ValidationContext};
@@ -11,7 +10,7 @@ pub(super) struct LimitRange;
 
 impl Strategy for LimitRange {
     fn set_defaults(&self, _version: &str, object: &mut Value) {
-        if !items(object, &["spec", "limits"]).iter().any(lacks_any) {
+        if !object.items_at(&["spec", "limits"]).iter().any(lacks_any) {
             return;
         }
         let limits = items_mut(object, &["spec", "limits"]).iter_mut();

@@ -1,6 +1,5 @@
 //! Namespace.
 
-use crate::cells::items;
 use crate::fields::{definition, set_at};
 use pintle_meta::{Object, Value};
 use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext};
@@ -34,7 +33,7 @@ impl Strategy for Namespace {
 
     fn prepare_for_create(&self, object: &mut Value, _ctx: &ValidationContext<'_>) {
         set_at(ty(), object, &["status", "phase"], "Active");
-        let mut finalizers = items(object, &FINALIZERS).to_vec();
+        let mut finalizers = object.items_at(&FINALIZERS).to_vec();
         if !finalizers.iter().any(|finalizer| finalizer.as_str() == Some(KUBERNETES)) {
             finalizers.push(KUBERNETES.into());
             set_at(ty(), object, &FINALIZERS, finalizers.into_iter().collect::<Value>());
@@ -70,7 +69,7 @@ impl Strategy for Namespace {
 
     /// The first delete only sets the deletion timestamp, even without finalizers.
     fn may_finish_deletion(&self, object: &Value) -> bool {
-        object.deletion_timestamp().is_some() && items(object, &FINALIZERS).is_empty()
+        object.deletion_timestamp().is_some() && object.items_at(&FINALIZERS).is_empty()
     }
 }
 

@@ -1,6 +1,6 @@
 //! Node.
 
-use crate::cells::{is_set, items, last_condition, non_empty_or};
+use crate::cells::{is_set, last_condition, non_empty_or};
 use crate::fields::{definition, set_at};
 use pintle_meta::{Object, Value};
 use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext};
@@ -88,7 +88,7 @@ fn drop_set(object: &mut Value, path: &[&str]) {
 
 /// `podCIDR` is the first of `podCIDRs`, and has priority if they differ.
 fn follow_range(object: &mut Value) {
-    let first = items(object, &RANGES).first().and_then(Value::as_str);
+    let first = object.items_at(&RANGES).first().and_then(Value::as_str);
     match (object.text_at(&RANGE), first) {
         ("", None) => {}
         ("", Some(first)) => {
@@ -141,7 +141,7 @@ fn kernel(node: &Value) -> String {
 }
 
 fn address<'a>(node: &'a Value, kind: &str) -> &'a str {
-    let mut addresses = items(node, &["status", "addresses"]).iter();
+    let mut addresses = node.items_at(&["status", "addresses"]).iter();
     addresses
         .find(|address| address.text_at(&["type"]) == kind)
         .map_or("<none>", |address| address.text_at(&["address"]))

@@ -3,7 +3,7 @@
 pub mod allocation;
 mod dependent;
 
-use crate::cells::{count_at, is_set, items, joined};
+use crate::cells::{count_at, is_set, joined};
 use crate::fields::{definition, items_mut, set, set_at};
 use pintle_meta::Value;
 use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext};
@@ -63,7 +63,7 @@ impl Strategy for Service {
 
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
         let internal =
-            items(object, &["spec", "clusterIPs"]).first().and_then(Value::as_str).unwrap_or("<none>");
+            object.items_at(&["spec", "clusterIPs"]).first().and_then(Value::as_str).unwrap_or("<none>");
         vec![internal.into(), external(object).into(), ports(object).into()]
     }
 }
@@ -81,7 +81,7 @@ fn default_affinity(object: &mut Value) {
 /// The target port defaults to the port.
 fn default_target_ports(object: &mut Value) {
     let lacks = |port: &Value| port.get("targetPort").is_none_or(Value::is_empty);
-    if !items(object, &["spec", "ports"]).iter().any(lacks) {
+    if !object.items_at(&["spec", "ports"]).iter().any(lacks) {
         return;
     }
     let ty = definition("io.k8s.api.core.v1.ServicePort");
@@ -108,7 +108,7 @@ fn default_policies(object: &mut Value) {
 fn is_external(service: &Value) -> bool {
     match ServiceType::of(service) {
         ServiceType::LoadBalancer | ServiceType::NodePort => true,
-        ServiceType::ClusterIp => !items(service, &["spec", "externalIPs"]).is_empty(),
+        ServiceType::ClusterIp => !service.items_at(&["spec", "externalIPs"]).is_empty(),
         ServiceType::Other => false,
     }
 }
@@ -116,7 +116,7 @@ fn is_external(service: &Value) -> bool {
 /// The mode of load balancer addresses defaults to VIP.
 fn default_ip_modes(object: &mut Value) {
     let lacks = |ingress: &Value| !ingress.text_at(&["ip"]).is_empty() && !is_set(ingress, &["ipMode"]);
-    if ServiceType::of(object) != ServiceType::LoadBalancer || !items(object, &INGRESS).iter().any(lacks) {
+    if ServiceType::of(object) != ServiceType::LoadBalancer || !object.items_at(&INGRESS).iter().any(lacks) {
         return;
     }
     let ty = definition("io.k8s.api.core.v1.LoadBalancerIngress");
@@ -148,7 +148,7 @@ impl ServiceType {
 
 /// Table cell with external addresses.
 fn external(service: &Value) -> String {
-    let ips = joined(items(service, &["spec", "externalIPs"]), ",");
+    let ips = joined(service.items_at(&["spec", "externalIPs"]), ",");
     match (ServiceType::of(service), ips.is_empty()) {
         (ServiceType::ClusterIp | ServiceType::NodePort, true) => "<none>".to_owned(),
         (ServiceType::ClusterIp | ServiceType::NodePort, false) => ips,
@@ -172,7 +172,7 @@ fn load_balancers(service: &Value) -> String {
         ip => ip.to_owned(),
     };
     let all: BTreeSet<String> =
-        items(service, &INGRESS).iter().map(reached).filter(|text| !text.is_empty()).collect();
+        service.items_at(&INGRESS).iter().map(reached).filter(|text| !text.is_empty()).collect();
     all.into_iter().collect::<Vec<_>>().join(",")
 }
 
@@ -185,7 +185,7 @@ fn ports(service: &Value) -> String {
             _ => format!("{number}/{protocol}"),
         }
     };
-    match items(service, &["spec", "ports"]) {
+    match service.items_at(&["spec", "ports"]) {
         [] => "<none>".to_owned(),
         ports => ports.iter().map(port).collect::<Vec<_>>().join(","),
     }

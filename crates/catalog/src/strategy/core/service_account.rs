@@ -1,6 +1,5 @@
 //! ServiceAccount: references to secrets have a name only, because the secrets are in the same namespace.
 
-use crate::cells::items;
 use crate::fields::items_mut;
 use pintle_meta::{Map, Value};
 use pintle_schema::{Strategy, ValidationContext};
@@ -13,7 +12,7 @@ impl Strategy for ServiceAccount {
     fn prepare_for_create(&self, object: &mut Value, _ctx: &ValidationContext<'_>) {
         let says_more =
             |secret: &Value| secret.as_map().is_some_and(|map| map.keys().any(|key| key != "name"));
-        if !items(object, &["secrets"]).iter().any(says_more) {
+        if !object.items_at(&["secrets"]).iter().any(says_more) {
             return;
         }
         for secret in items_mut(object, &["secrets"]).iter_mut().filter(|secret| says_more(secret)) {

@@ -1,6 +1,6 @@
 //! Table cells of volumes and claims.
 
-use crate::cells::{items, text_or};
+use crate::cells::text_or;
 use pintle_meta::Value;
 
 /// Annotation that `storageClassName` replaced.
@@ -16,7 +16,7 @@ const MODES: [(&str, &str); 4] = [
 
 /// Abbreviated access modes at `path`.
 pub(super) fn access_modes(object: &Value, path: &[&str]) -> String {
-    let given = items(object, path);
+    let given = object.items_at(path);
     let has = |mode: &str| given.iter().any(|value| value.as_str() == Some(mode));
     let modes: Vec<&str> = MODES.iter().filter(|(mode, _)| has(mode)).map(|(_, short)| *short).collect();
     modes.join(",")

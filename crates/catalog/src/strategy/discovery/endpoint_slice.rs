@@ -1,6 +1,6 @@
 //! EndpointSlice.
 
-use crate::cells::{items, shortened};
+use crate::cells::shortened;
 use crate::fields::{self, bump_when_unequal, definition};
 use pintle_meta::names::dns1123_subdomain;
 use pintle_meta::{Map, Value};
@@ -26,16 +26,16 @@ impl Strategy for EndpointSlice {
         if object.get("endpoints") != old.get("endpoints") {
             // The dropped field counts as a change too.
             bump_when_unequal(definition("io.k8s.api.discovery.v1.EndpointSlice"), object, old, "endpoints");
-            drop_topology(object, items(old, &["endpoints"]));
+            drop_topology(object, old.items_at(&["endpoints"]));
         }
     }
 
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
-        let ports: Vec<String> = items(object, &["ports"]).iter().map(port).collect();
+        let ports: Vec<String> = object.items_at(&["ports"]).iter().map(port).collect();
         let ports: Vec<&str> = ports.iter().map(String::as_str).collect();
-        let endpoints = items(object, &["endpoints"]).iter();
+        let endpoints = object.items_at(&["endpoints"]).iter();
         let addresses: Vec<&str> = endpoints
-            .flat_map(|endpoint| items(endpoint, &["addresses"]))
+            .flat_map(|endpoint| endpoint.items_at(&["addresses"]))
             .map(|address| address.as_str().unwrap_or_default())
             .collect();
         vec![shortened(&ports, NAMED_MAX).into(), shortened(&addresses, NAMED_MAX).into()]
@@ -45,7 +45,7 @@ impl Strategy for EndpointSlice {
 /// Drops `deprecatedTopology`, which v1 does not write. If an old endpoint has the node there, it moves to `nodeName`,
 /// so that partial updates keep it.
 fn drop_topology(object: &mut Value, old: &[Value]) {
-    if !items(object, &["endpoints"]).iter().any(|endpoint| endpoint.get("deprecatedTopology").is_some()) {
+    if !object.items_at(&["endpoints"]).iter().any(|endpoint| endpoint.get("deprecatedTopology").is_some()) {
         return;
     }
     let hosts = old.iter().filter_map(|endpoint| host(endpoint.get("deprecatedTopology")?.as_map()?));

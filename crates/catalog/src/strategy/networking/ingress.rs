@@ -1,6 +1,6 @@
 //! Ingress.
 
-use crate::cells::{items, text_or};
+use crate::cells::text_or;
 use pintle_meta::Value;
 use pintle_schema::Strategy;
 use std::collections::BTreeSet;
@@ -14,11 +14,11 @@ pub(super) struct Ingress;
 
 impl Strategy for Ingress {
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
-        let ports = if items(object, &["spec", "tls"]).is_empty() { "80" } else { "80, 443" };
+        let ports = if object.items_at(&["spec", "tls"]).is_empty() { "80" } else { "80, 443" };
         vec![
             text_or(object, &["spec", "ingressClassName"], "<none>").into(),
-            hosts(items(object, &["spec", "rules"])).into(),
-            addresses(items(object, &["status", "loadBalancer", "ingress"])).into(),
+            hosts(object.items_at(&["spec", "rules"])).into(),
+            addresses(object.items_at(&["status", "loadBalancer", "ingress"])).into(),
             ports.into(),
         ]
     }

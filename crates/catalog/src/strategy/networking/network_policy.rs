@@ -1,6 +1,5 @@
 //! NetworkPolicy.
 
-use crate::cells::items;
 use crate::fields::{bump_when_unequal, definition};
 use pintle_meta::Value;
 use pintle_schema::{FieldMask, Strategy, ValidationContext};
@@ -12,11 +11,11 @@ pub(super) struct NetworkPolicy;
 impl Strategy for NetworkPolicy {
     /// `policyTypes` defaults to Ingress, and Egress if there are egress rules.
     fn set_defaults(&self, _version: &str, object: &mut Value) {
-        if !items(object, &["spec", "policyTypes"]).is_empty() {
+        if !object.items_at(&["spec", "policyTypes"]).is_empty() {
             return;
         }
         let mut types = vec![Value::from("Ingress")];
-        if !items(object, &["spec", "egress"]).is_empty() {
+        if !object.items_at(&["spec", "egress"]).is_empty() {
             types.push("Egress".into());
         }
         if let Some(place) = object.entry_at(&["spec", "policyTypes"]) {

@@ -1,6 +1,6 @@
 //! ServiceCIDR.
 
-use crate::cells::{items, joined};
+use crate::cells::joined;
 use pintle_meta::Value;
 use pintle_schema::Strategy;
 
@@ -10,7 +10,7 @@ pub(super) struct ServiceCidr;
 
 impl Strategy for ServiceCidr {
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
-        vec![joined(items(object, &["spec", "cidrs"]), ",").into()]
+        vec![joined(object.items_at(&["spec", "cidrs"]), ",").into()]
     }
 }
 

@@ -1,6 +1,5 @@
 //! RoleBinding and ClusterRoleBinding.
 
-use crate::cells::items;
 use pintle_meta::Value;
 use pintle_schema::{FieldMask, Strategy};
 
@@ -17,7 +16,7 @@ impl Strategy for Binding {
             subject.text_at(&["apiGroup"]).is_empty()
                 && matches!(subject.text_at(&["kind"]), "User" | "Group")
         };
-        if !items(object, &["subjects"]).iter().any(lacks_group) {
+        if !object.items_at(&["subjects"]).iter().any(lacks_group) {
             return;
         }
         let Some(Value::List(subjects)) = object.entry_at(&["subjects"]) else { return };
@@ -36,7 +35,7 @@ impl Strategy for Binding {
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
         let role =
             format!("{}/{}", object.text_at(&["roleRef", "kind"]), object.text_at(&["roleRef", "name"]));
-        let subjects = items(object, &["subjects"]);
+        let subjects = object.items_at(&["subjects"]);
         let named = |kind: &str| names(subjects, kind).into();
         vec![role.into(), named("User"), named("Group"), named("ServiceAccount")]
     }

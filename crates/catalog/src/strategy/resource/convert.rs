@@ -1,7 +1,6 @@
 //! Conversion from and to v1beta1, which has requests without `exactly` and devices with `basic`. The other versions
 //! have the same form.
 
-use crate::cells::items;
 use pintle_meta::{Map, Value};
 
 /// Fields of a v1beta1 request that other versions have in `exactly`.
@@ -69,7 +68,7 @@ pub(super) fn devices(from: &str, to: &str, object: &mut Value, path: &[&str]) {
 }
 
 fn each(object: &mut Value, path: &[&str], way: Option<Direction>, edit: impl Fn(&mut Map, Direction)) {
-    let Some(way) = way.filter(|_| !items(object, path).is_empty()) else { return };
+    let Some(way) = way.filter(|_| !object.items_at(path).is_empty()) else { return };
     let Some(Value::List(list)) = object.entry_at(path) else { return };
     list.make_mut().iter_mut().filter_map(Value::as_map_mut).for_each(|item| edit(item, way));
 }

@@ -1,6 +1,5 @@
 //! Defaults of device requests: exactly one device.
 
-use crate::cells::items;
 use crate::fields;
 use pintle_meta::Value;
 use pintle_schema::Struct;
@@ -8,7 +7,7 @@ use pintle_schema::Struct;
 /// Sets the defaults of the requests at `path`. v1beta1 has flat requests without `exactly`, which have no defaults if
 /// they only list alternatives.
 pub(super) fn default(version: &str, object: &mut Value, path: &[&str]) {
-    if items(object, path).is_empty() {
+    if object.items_at(path).is_empty() {
         return;
     }
     let named = |name: &str| fields::definition(&format!("io.k8s.api.resource.{version}.{name}"));

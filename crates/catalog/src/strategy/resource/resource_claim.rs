@@ -1,7 +1,6 @@
 //! ResourceClaim and ResourceClaimTemplate.
 
 use super::{convert, requests};
-use crate::cells::items;
 use pintle_meta::{Str, Value};
 use pintle_schema::{FieldMask, Strategy, ValidationContext};
 use std::collections::HashSet;
@@ -66,11 +65,12 @@ fn drop_deallocated_status(claim: &mut Value, old: &Value) {
     let identity = |device: &Value| {
         ["driver", "pool", "device", "shareID"].map(|member| Str::from(device.text_at(&[member])))
     };
-    let identities = |claim| items(claim, &ALLOCATED).iter().map(identity).collect::<HashSet<[Str; 4]>>();
+    let identities =
+        |claim: &Value| claim.items_at(&ALLOCATED).iter().map(identity).collect::<HashSet<[Str; 4]>>();
     let now = identities(claim);
     let left: HashSet<[Str; 4]> =
         identities(old).into_iter().filter(|device| !now.contains(device)).collect();
-    let statuses = items(claim, &DEVICE_STATUSES);
+    let statuses = claim.items_at(&DEVICE_STATUSES);
     let kept: Value = statuses.iter().filter(|device| !left.contains(&identity(device))).cloned().collect();
     if kept.as_list().is_some_and(|kept| kept.len() < statuses.len())
         && let Some(place) = claim.entry_at(&DEVICE_STATUSES)
@@ -82,7 +82,7 @@ fn drop_deallocated_status(claim: &mut Value, old: &Value) {
 fn state(object: &Value) -> String {
     let given = |path: &[&str]| object.at(path).is_some_and(|value| !value.is_null());
     let (deleted, allocated) = (given(&["metadata", "deletionTimestamp"]), given(&["status", "allocation"]));
-    let reserved = allocated && !items(object, &["status", "reservedFor"]).is_empty();
+    let reserved = allocated && !object.items_at(&["status", "reservedFor"]).is_empty();
     let words = [
         (deleted, "deleted"),
         (!deleted && !allocated, "pending"),

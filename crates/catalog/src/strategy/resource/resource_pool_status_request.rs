@@ -1,6 +1,6 @@
 //! ResourcePoolStatusRequest.
 
-use crate::cells::{age, items};
+use crate::cells::age;
 use pintle_meta::Value;
 use pintle_schema::Strategy;
 
@@ -13,7 +13,7 @@ impl Strategy for ResourcePoolStatusRequest {
         let answered = object.get("status").is_some_and(|status| !status.is_null());
         let end = if answered { terminal_condition(object) } else { None };
         let failed = end.is_some_and(|(kind, _)| kind == "Failed");
-        let pools = items(object, &["status", "pools"]);
+        let pools = object.items_at(&["status", "pools"]);
         let pool_count = object.at(&["status", "poolCount"]).and_then(Value::as_int).unwrap_or(0);
 
         let mut cells: Vec<Value> = if answered && !failed {
@@ -37,7 +37,7 @@ impl Strategy for ResourcePoolStatusRequest {
 
 /// The first terminal condition that is true.
 fn terminal_condition(object: &Value) -> Option<(&str, &Value)> {
-    let mut conditions = items(object, &["status", "conditions"]).iter();
+    let mut conditions = object.items_at(&["status", "conditions"]).iter();
     conditions.find_map(|condition| {
         let kind = condition.text_at(&["type"]);
         let ended = matches!(kind, "Complete" | "Failed") && condition.text_at(&["status"]) == "True";

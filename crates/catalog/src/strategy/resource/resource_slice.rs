@@ -2,7 +2,7 @@
 
 use super::convert;
 use super::device_taint_rule::set_time_added;
-use crate::cells::{is_set, items};
+use crate::cells::is_set;
 use crate::fields::{at_mut, bump_when_unequal, definition, items_mut};
 use pintle_meta::{GroupVersionKind, Map, Value};
 use pintle_schema::{Strategy, ValidationContext};
@@ -42,7 +42,7 @@ impl Strategy for ResourceSlice {
             }
         }
         let is_undated = |taint: &Value| !is_set(taint, &["timeAdded"]);
-        if any(object, |device| items(device, &["taints"]).iter().any(is_undated)) {
+        if any(object, |device| device.items_at(&["taints"]).iter().any(is_undated)) {
             each(object, |device| {
                 items_mut(device, &["taints"]).iter_mut().for_each(|taint| set_time_added(taint, ctx));
             });
@@ -68,7 +68,7 @@ fn description(device: &Value) -> &'static [&'static str] {
 }
 
 fn any(slice: &Value, is_so: impl Fn(&Value) -> bool) -> bool {
-    items(slice, &DEVICES).iter().any(|device| device.at(description(device)).is_some_and(&is_so))
+    slice.items_at(&DEVICES).iter().any(|device| device.at(description(device)).is_some_and(&is_so))
 }
 
 fn each(slice: &mut Value, edit: impl Fn(&mut Value)) {

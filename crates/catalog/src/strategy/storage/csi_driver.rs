@@ -1,6 +1,6 @@
 //! CSIDriver.
 
-use crate::cells::{is_set, items, joined};
+use crate::cells::{is_set, joined};
 use pintle_meta::Value;
 use pintle_schema::{Strategy, ValidationContext};
 
@@ -38,7 +38,7 @@ impl Strategy for CsiDriver {
 }
 
 fn audiences(object: &Value) -> String {
-    let requests = items(object, &["spec", "tokenRequests"]);
+    let requests = object.items_at(&["spec", "tokenRequests"]);
     if requests.is_empty() {
         return "<unset>".to_owned();
     }
@@ -46,7 +46,7 @@ fn audiences(object: &Value) -> String {
 }
 
 fn modes(object: &Value) -> String {
-    let modes = joined(items(object, &["spec", "volumeLifecycleModes"]), ",");
+    let modes = joined(object.items_at(&["spec", "volumeLifecycleModes"]), ",");
     if modes.is_empty() { "<none>".to_owned() } else { modes }
 }
 

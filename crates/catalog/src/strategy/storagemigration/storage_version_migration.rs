@@ -1,6 +1,5 @@
 //! StorageVersionMigration.
 
-use crate::cells::items;
 use pintle_meta::Value;
 use pintle_schema::Strategy;
 
@@ -25,7 +24,7 @@ fn state(object: &Value) -> &str {
         condition.text_at(&["status"]) == "True"
             && matches!(condition.text_at(&["type"]), "Running" | "Failed" | "Succeeded")
     };
-    let last = items(object, &["status", "conditions"]).iter().rfind(holds);
+    let last = object.items_at(&["status", "conditions"]).iter().rfind(holds);
     last.map_or("Unknown", |condition| condition.text_at(&["type"]))
 }
 

@@ -1,7 +1,8 @@
 //! Match conditions of policies and webhooks, and variables of policies.
 
+use crate::admission_expressions::{Compiler, Purpose};
 use crate::validation::lookup::Lookup;
-use pintle_meta::names;
+use pintle_meta::{FieldError, FieldErrorKind, Value, names};
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 const CONDITIONS_MAX: usize = 64;
@@ -9,13 +10,14 @@ const CONDITIONS_MAX: usize = 64;
 /// `matchConditions`.
 ///
 /// Upstream: admissionregistration.validateMatchConditions, admissionregistration.validateMatchCondition
-pub(super) fn match_conditions(conditions: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn match_conditions(conditions: &FieldValue<'_>, has_params: bool, errors: &mut ErrorList) {
+    let compiler = Compiler::new(has_params);
     if conditions.len() > CONDITIONS_MAX {
         errors.push(conditions.too_many(CONDITIONS_MAX));
     }
     let mut seen = Lookup::new();
     for (condition, value) in conditions.items().zip(conditions.list()) {
-        required_expression(&condition, "", errors);
+        required_expression(&condition, (&compiler, Purpose::Condition), errors);
         let name = condition.get("name");
         if name.is_empty() {
             errors.push(name.required(""));
@@ -28,25 +30,48 @@ pub(super) fn match_conditions(conditions: &FieldValue<'_>, errors: &mut ErrorLi
     }
 }
 
-/// CEL expression that must not be blank. It is not compiled yet.
-pub(super) fn required_expression(holder: &FieldValue<'_>, words: &str, errors: &mut ErrorList) {
+/// The CEL expression of `holder`, which must not be blank.
+pub(super) fn required_expression(
+    holder: &FieldValue<'_>,
+
+    (compiler, purpose): (&Compiler, Purpose),
+    errors: &mut ErrorList,
+) {
     let expression = holder.get("expression");
-    if expression.text().trim().is_empty() {
-        errors.push(expression.required(words));
+    match expression.text().trim() {
+        "" => errors.push(expression.required("")),
+        text => {
+            let error = compiler.compile(text, purpose).err();
+            errors
+                .extend(error.map(|error| compile_error(&expression.with_value(&Value::from(text)), error)));
+        }
     }
+}
+
+/// Upstream: admissionregistration.convertCELErrorToValidationError
+pub(super) fn compile_error(expression: &FieldValue<'_>, error: String) -> FieldError {
+    if error.starts_with(pintle_cel::INSTANTIATION_FAILED) {
+        return FieldError::new(FieldErrorKind::Internal, expression.path(), error);
+    }
+    expression.invalid(error)
 }
 
 /// One of a policy's `variables`.
 ///
 /// Upstream: admissionregistration.validateVariable
-pub(super) fn variable(variable: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn variable(variable: &FieldValue<'_>, compiler: &mut Compiler, errors: &mut ErrorList) {
     let name = variable.get("name");
     if name.text().trim().is_empty() {
         errors.push(name.required("name is not specified"));
     } else if !is_identifier(name.text()) {
         errors.push(name.invalid("must be a valid CEL identifier"));
     }
-    required_expression(variable, "expression is not specified", errors);
+    let expression = variable.get("expression");
+    if expression.text().trim().is_empty() {
+        errors.push(expression.required("expression is not specified"));
+    } else if let Err(error) = compiler.add_variable(name.text(), expression.text()) {
+        errors.push(compile_error(&expression, error));
+    }
 }
 
 fn is_identifier(text: &str) -> bool {

@@ -1,7 +1,8 @@
 //! ValidatingAdmissionPolicy and MutatingAdmissionPolicy.
 
-use super::conditions::{match_conditions, required_expression, variable};
+use super::conditions::{compile_error, match_conditions, required_expression, variable};
 use super::{FAILURE_POLICIES, REINVOCATION_POLICIES, matching, required_enum, required_enum_pointer};
+use crate::admission_expressions::{Compiler, Purpose};
 use crate::validation::lookup::Lookup;
 use pintle_meta::{GroupVersion, Object, Value, names};
 use pintle_schema::JsonPath;
@@ -26,7 +27,7 @@ impl Validation for ValidatingAdmissionPolicy {
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata_with_any_finalizer(object, ctx, errors);
         let spec = object.get("spec");
-        policy_spec(&spec, |_, _| {}, errors);
+        let compiler = policy_spec(&spec, |_, _| {}, errors);
         let (validations, annotations) = (spec.get("validations"), spec.get("auditAnnotations"));
         if validations.is_empty() && annotations.is_empty() {
             let words = "validations or auditAnnotations must contain at least one item";
@@ -34,8 +35,8 @@ impl Validation for ValidatingAdmissionPolicy {
             errors.push(annotations.required(words));
             return;
         }
-        validations.items().for_each(|one| validation(&one, errors));
-        audit_annotations(&annotations, object.value().name(), errors);
+        validations.items().for_each(|one| validation(&one, &compiler, errors));
+        audit_annotations(&annotations, object.value().name(), &compiler, errors);
     }
 
     /// Upstream: admissionregistration.ValidateValidatingAdmissionPolicyUpdate
@@ -65,12 +66,12 @@ impl Validation for MutatingAdmissionPolicy {
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata_with_any_finalizer(object, ctx, errors);
         let spec = object.get("spec");
-        policy_spec(&spec, matching::mutating_operations, errors);
+        let compiler = policy_spec(&spec, matching::mutating_operations, errors);
         let mutations = spec.get("mutations");
         if mutations.is_empty() {
             errors.push(mutations.required("mutations must contain at least one item"));
         }
-        mutations.items().for_each(|one| mutation(&one, errors));
+        mutations.items().for_each(|one| mutation(&one, &compiler, errors));
         required_enum(&spec.get("reinvocationPolicy"), &REINVOCATION_POLICIES, errors);
     }
 
@@ -86,8 +87,13 @@ impl Validation for MutatingAdmissionPolicy {
     }
 }
 
-/// Fields that both kinds of policy have; `matches` checks `matchConstraints` further.
-fn policy_spec(spec: &FieldValue<'_>, matches: fn(&FieldValue<'_>, &mut ErrorList), errors: &mut ErrorList) {
+/// Fields that both kinds of policy have; `matches` checks `matchConstraints` further. Returns the compiler for
+/// the other expressions.
+fn policy_spec(
+    spec: &FieldValue<'_>,
+    matches: fn(&FieldValue<'_>, &mut ErrorList),
+    errors: &mut ErrorList,
+) -> Compiler {
     required_enum_pointer(&spec.get("failurePolicy"), &FAILURE_POLICIES, errors);
     if spec.get("paramKind").is_set() {
         param_kind(&spec.get("paramKind"), errors);
@@ -102,8 +108,14 @@ fn policy_spec(spec: &FieldValue<'_>, matches: fn(&FieldValue<'_>, &mut ErrorLis
     } else {
         errors.push(constraints.required(""));
     }
-    match_conditions(&spec.get("matchConditions"), errors);
-    spec.get("variables").items().for_each(|one| variable(&one, errors));
+    let (has_params, variables) = (spec.get("paramKind").is_set(), spec.get("variables"));
+    match_conditions(&spec.get("matchConditions"), has_params, errors);
+    let mut compiler = Compiler::new(has_params);
+    if !variables.is_empty() {
+        compiler = compiler.with_variables();
+    }
+    variables.items().for_each(|one| variable(&one, &mut compiler, errors));
+    compiler
 }
 
 /// Upstream: admissionregistration.validateParamKind
@@ -138,12 +150,30 @@ fn param_kind(field: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// Upstream: admissionregistration.validateValidation
-fn validation(validation: &FieldValue<'_>, errors: &mut ErrorList) {
-    required_expression(validation, "expression is not specified", errors);
+fn validation(validation: &FieldValue<'_>, compiler: &Compiler, errors: &mut ErrorList) {
+    let expression = validation.get("expression");
+    if expression.text().trim().is_empty() {
+        errors.push(expression.required("expression is not specified"));
+    } else {
+        // Unlike others, this expression is not trimmed, which shows in the positions of errors.
+        errors.extend(
+            compiler
+                .compile(expression.text(), Purpose::Condition)
+                .err()
+                .map(|error| compile_error(&expression, error)),
+        );
+    }
     let is_blank = |field: &FieldValue<'_>| !field.is_empty() && field.text().trim().is_empty();
     let (computed, message) = (validation.get("messageExpression"), validation.get("message"));
     if is_blank(&computed) {
         errors.push(computed.invalid("must be non-empty if specified"));
+    } else if !computed.is_empty() {
+        errors.extend(
+            compiler
+                .compile(computed.text(), Purpose::Message)
+                .err()
+                .map(|error| compile_error(&computed, error)),
+        );
     }
     if is_blank(&message) {
         errors.push(message.invalid("must be non-empty if specified"));
@@ -154,7 +184,12 @@ fn validation(validation: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// Upstream: admissionregistration.validateAuditAnnotation
-fn audit_annotations(annotations: &FieldValue<'_>, policy: &str, errors: &mut ErrorList) {
+fn audit_annotations(
+    annotations: &FieldValue<'_>,
+    policy: &str,
+    compiler: &Compiler,
+    errors: &mut ErrorList,
+) {
     if annotations.len() > ANNOTATIONS_MAX {
         let detail = format!("must not have more than {ANNOTATIONS_MAX} auditAnnotations");
         errors.push(annotations.invalid(detail));
@@ -172,7 +207,10 @@ fn audit_annotations(annotations: &FieldValue<'_>, policy: &str, errors: &mut Er
         }
         match expression.text().trim().len() {
             0 => errors.push(expression.required("valueExpression is not specified")),
-            1..=VALUE_MAX => {}
+            1..=VALUE_MAX => {
+                let error = compiler.compile(expression.text().trim(), Purpose::AuditValue).err();
+                errors.extend(error.map(|error| compile_error(&expression, error)));
+            }
             _ => errors.push(expression.required(format!("must not exceed {VALUE_MAX} bytes in length"))),
         }
         if !seen.add(value.text_at(&["key"])) {
@@ -205,15 +243,15 @@ fn status(status: &FieldValue<'_>, errors: &mut ErrorList) {
 
 /// Upstream: admissionregistration.validateMutation, admissionregistration.validateJSONPatch
 /// Upstream: admissionregistration.validateApplyConfiguration
-fn mutation(mutation: &FieldValue<'_>, errors: &mut ErrorList) {
+fn mutation(mutation: &FieldValue<'_>, compiler: &Compiler, errors: &mut ErrorList) {
     let patch_type = mutation.get("patchType");
-    let (wanted, other) = match patch_type.text() {
-        "JSONPatch" => ("jsonPatch", "applyConfiguration"),
-        "ApplyConfiguration" => ("applyConfiguration", "jsonPatch"),
+    let (wanted, other, purpose) = match patch_type.text() {
+        "JSONPatch" => ("jsonPatch", "applyConfiguration", Purpose::JsonPatch),
+        "ApplyConfiguration" => ("applyConfiguration", "jsonPatch", Purpose::ApplyConfiguration),
         _ => return required_enum(&patch_type, &["ApplyConfiguration", "JSONPatch"], errors),
     };
     if mutation.get(wanted).is_set() {
-        required_expression(&mutation.get(wanted), "", errors);
+        required_expression(&mutation.get(wanted), (compiler, purpose), errors);
     } else {
         let detail = format!("must be specified when patchType is {}", patch_type.text());
         errors.push(mutation.get(wanted).required(detail));

@@ -102,7 +102,7 @@ fn webhook(hook: &FieldValue<'_>, strictness: &ValidationOptions, errors: &mut E
     selectors(hook, strictness.allow_invalid_selectors, errors);
     optional_enum(&hook.try_get("reinvocationPolicy"), &REINVOCATION_POLICIES, errors);
     webhook::client_config(&hook.get("clientConfig"), errors);
-    conditions::match_conditions(&hook.get("matchConditions"), errors);
+    conditions::match_conditions(&hook.get("matchConditions"), false, errors);
 }
 
 fn selectors(hook: &FieldValue<'_>, lenient: bool, errors: &mut ErrorList) {

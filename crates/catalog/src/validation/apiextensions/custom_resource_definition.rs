@@ -2,7 +2,7 @@
 
 use super::options::Options;
 use super::{approval, formats, names, spec};
-use crate::cells::{flag_at, items};
+use crate::cells::flag_at;
 use crate::validation::lookup::Lookup;
 use pintle_meta::FieldError;
 use pintle_schema::validation::{
@@ -75,7 +75,7 @@ impl Validation for CustomResourceDefinition {
 
 /// Whether the definition has been served.
 pub(super) fn is_established(definition: &FieldValue<'_>) -> bool {
-    items(definition.value(), &["status", "conditions"]).iter().any(|condition| {
+    definition.value().items_at(&["status", "conditions"]).iter().any(|condition| {
         condition.text_at(&["type"]) == "Established" && condition.text_at(&["status"]) == "True"
     })
 }
@@ -113,7 +113,7 @@ fn stored_versions(object: &FieldValue<'_>, errors: &mut ErrorList) {
     }
     let names = || stored.list().iter().map(|name| name.as_str().unwrap_or_default());
     let (last, mut declared) = (Lookup::last(names()), Lookup::new());
-    for version in items(object.value(), &["spec", "versions"]) {
+    for version in object.value().items_at(&["spec", "versions"]) {
         let name = version.text_at(&["name"]);
         // A second version of the same name does not count as stored.
         let is_stored = declared.add(name) && last.has(name);

@@ -3,7 +3,6 @@
 use super::custom_resource_definition::is_established;
 use super::schema::{is_structural, lists, walk};
 use super::{conversion, schema};
-use crate::cells::items;
 use pintle_meta::Value;
 use pintle_schema::structural::SchemaType;
 use pintle_schema::validation::FieldValue;
@@ -67,7 +66,7 @@ impl<'a> Options<'a> {
     /// See upstream: apiextensions.findVersionsWithUnchangedSchemas
     pub(super) fn keeps_schema(&self, version: &str, schema: &Value) -> bool {
         let Some(old) = self.old_spec else { return false };
-        let versions = items(old, &["versions"]);
+        let versions = old.items_at(&["versions"]);
         let own = |version: &'a Value| version.get("schema").filter(|schema| !schema.is_null());
         let old_schema = if versions.iter().any(|version| own(version).is_some()) {
             versions.iter().find(|old| old.text_at(&["name"]) == version).and_then(own)

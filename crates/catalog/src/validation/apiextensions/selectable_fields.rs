@@ -2,7 +2,6 @@
 
 use super::options::Options;
 use super::versions::Place;
-use crate::cells::items;
 use pintle_meta::{FieldError, Value};
 use pintle_schema::structural::{SchemaType, Structural};
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -84,7 +83,7 @@ fn had_too_many(holder: &FieldValue<'_>, place: Place, options: &Options<'_>) ->
         Place::Spec => Some(old),
         Place::Version => {
             let name = holder.value().text_at(&["name"]);
-            items(old, &["versions"]).iter().find(|version| version.text_at(&["name"]) == name)
+            old.items_at(&["versions"]).iter().find(|version| version.text_at(&["name"]) == name)
         }
     });
     let fields = |holder: &Value| holder.get("selectableFields").cloned().unwrap_or_default();

@@ -166,19 +166,15 @@ fn range(cidr: &FieldValue<'_>, known: &ValidationOptions<'_>, errors: &mut Erro
 fn cidrs(spec: &Value) -> Lookup<&str> {
     let mut found = Lookup::new();
     for (direction, peers) in DIRECTIONS {
-        let all = items(spec, &[direction]).iter().flat_map(|rule| items(rule, &[peers]));
+        let all = spec.items_at(&[direction]).iter().flat_map(|rule| rule.items_at(&[peers]));
         for block in all.filter_map(|peer| peer.get("ipBlock")).filter(|block| !block.is_null()) {
             found.add(block.text_at(&["cidr"]));
-            for cidr in items(block, &["except"]) {
+            for cidr in block.items_at(&["except"]) {
                 found.add(cidr.as_str().unwrap_or_default());
             }
         }
     }
     found
-}
-
-fn items<'a>(value: &'a Value, path: &[&str]) -> &'a [Value] {
-    value.at(path).and_then(Value::as_list).map_or(&[], |list| list)
 }
 
 /// Whether `part` is a smaller network within `whole`.

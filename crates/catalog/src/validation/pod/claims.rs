@@ -1,7 +1,7 @@
 //! `resourceClaims` of a pod.
 
 use super::resources::Claims;
-use super::steps::{items, matches_rule, required_name};
+use super::steps::{matches_rule, required_name};
 use crate::validation::lookup::Lookup;
 use pintle_meta::{FieldError, names};
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -11,7 +11,7 @@ pub(super) const MIRROR: &str = "kubernetes.io/config.mirror";
 
 /// Names that containers can refer to.
 pub(super) fn claim_names<'a>(spec: &FieldValue<'a>) -> Claims<'a> {
-    let names = items(spec.value(), &["resourceClaims"]).iter().map(|claim| claim.text_at(&["name"]));
+    let names = spec.value().items_at(&["resourceClaims"]).iter().map(|claim| claim.text_at(&["name"]));
     Lookup::of(names.filter(|name| !name.is_empty()))
 }
 

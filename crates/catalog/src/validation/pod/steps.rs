@@ -80,13 +80,8 @@ pub(super) fn each_container(spec: &FieldValue<'_>, mut visit: impl FnMut(&Field
 
 /// Names of the containers in these lists of a pod spec.
 pub(super) fn container_names<'v>(spec: &'v Value, lists: &[&str]) -> Lookup<&'v str> {
-    let containers = lists.iter().flat_map(|list| items(spec, &[list]));
+    let containers = lists.iter().flat_map(|list| spec.items_at(&[list]));
     Lookup::of(containers.map(|container| container.text_at(&["name"])))
-}
-
-/// List at `keys`; empty if there is none.
-pub(super) fn items<'v>(value: &'v Value, keys: &[&str]) -> &'v [Value] {
-    value.at(keys).and_then(Value::as_list).map_or(&[], |list| list)
 }
 
 /// IP address in any form that kube-apiserver ever accepted.

@@ -89,13 +89,8 @@ fn compare(compare: Compare) -> wire::Compare {
         Relation::Greater => CompareResult::Greater,
         Relation::Less => CompareResult::Less,
     };
-    wire::Compare {
-        result: result.into(),
-        target: target.into(),
-        key: compare.key,
-        target_union: Some(union),
-        ..wire::Compare::default()
-    }
+    let (key, range_end) = compare.range.to_etcd();
+    wire::Compare { result: result.into(), target: target.into(), key, range_end, target_union: Some(union) }
 }
 
 fn op(op: Op) -> wire::RequestOp {

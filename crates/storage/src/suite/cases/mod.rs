@@ -43,6 +43,7 @@ macro_rules! for_each_storage_case {
                 empty_txn_succeeds
                 create_if_absent_creates_once
                 failed_create_returns_existing_value
+                ranges_are_compared_key_by_key
                 update_of_unchanged_key_succeeds
                 failed_update_returns_current_value
                 delete_of_unchanged_key_succeeds

@@ -35,6 +35,22 @@ pub(super) async fn failed_create_returns_existing_value(subject: &dyn Subject) 
     assert_eq!((text(kv.bytes().expect("readable")), kv.mod_revision), ("winner".into(), winner));
 }
 
+pub(super) async fn ranges_are_compared_key_by_key(subject: &dyn Subject) {
+    let storage = subject.storage();
+    let holds = async |compare: Compare| txn(&*storage, Txn::new().when(compare)).await.succeeded;
+    let range = || KeyRange::prefix("/a/");
+    assert!(holds(Compare::not_written_after(range(), Revision::ZERO)).await, "an empty range");
+    let first = put(&*storage, "/a/1", "1").await;
+    let second = put(&*storage, "/a/2", "1").await;
+    put(&*storage, "/b", "outside").await;
+    assert!(holds(Compare::not_written_after(range(), second)).await);
+    assert!(!holds(Compare::not_written_after(range(), first)).await);
+    put(&*storage, "/a/1", "2").await;
+    assert!(!holds(Compare::not_written_after(range(), second)).await);
+    assert!(holds(Compare::not_created_after(range(), second)).await);
+    assert!(!holds(Compare::not_created_after(range(), first)).await);
+}
+
 pub(super) async fn update_of_unchanged_key_succeeds(subject: &dyn Subject) {
     let storage = subject.storage();
     let at = put(&*storage, "/a", "1").await;

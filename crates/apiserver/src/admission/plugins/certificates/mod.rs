@@ -25,8 +25,9 @@ fn is_authorized(lister: &dyn Lister, verb: &'static str, signer: &str) -> Resul
     let is_allowed = |name: String| {
         let check = AccessCheck {
             verb,
-            group: "certificates.k8s.io",
-            version: "*",
+            group: "certificates.k8s.io".into(),
+            version: "*".into(),
+            subresource: "".into(),
             resource: "signers".to_owned(),
             namespace: String::new(),
             name,

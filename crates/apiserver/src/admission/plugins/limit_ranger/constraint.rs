@@ -1,6 +1,7 @@
 //! Checks requests and limits against one item of a LimitRange, with kube-apiserver's messages.
 
-use crate::admission::plugins::amounts::{Amounts, quantities};
+use crate::admission::plugins::amounts::Amounts;
+use pintle_catalog::amounts::quantities;
 use pintle_meta::{Quantity, Str, Value};
 use std::collections::BTreeMap;
 

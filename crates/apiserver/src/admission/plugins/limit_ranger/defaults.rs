@@ -1,7 +1,6 @@
 //! Default requests and limits of containers, and the annotation that lists them.
 
 use super::CONTAINERS;
-use crate::admission::plugins::items;
 use pintle_catalog::fields::{definition, items_mut, set_at};
 use pintle_meta::{Map, Str, Value};
 use pintle_schema::Struct;
@@ -22,7 +21,7 @@ pub(super) fn complete(schema: &Struct, pod: &mut Value, range: &Value) {
         let lacks_any = |container: &Value| {
             given.iter().any(|(amounts, member, _)| missing(container, member, amounts).next().is_some())
         };
-        if !items(pod, &["spec", list]).iter().any(lacks_any) {
+        if !pod.items_at(&["spec", list]).iter().any(lacks_any) {
             continue;
         }
         for container in items_mut(pod, &["spec", list]) {
@@ -45,7 +44,7 @@ pub(super) fn complete(schema: &Struct, pod: &mut Value, range: &Value) {
 fn container_defaults(range: &Value, from: &str) -> Map {
     let mut given = Map::new();
     for limit in
-        items(range, &["spec", "limits"]).iter().filter(|limit| limit.text_at(&["type"]) == "Container")
+        range.items_at(&["spec", "limits"]).iter().filter(|limit| limit.text_at(&["type"]) == "Container")
     {
         let amounts = limit.get(from).and_then(Value::as_map).into_iter().flat_map(Map::iter);
         given.extend(amounts.map(|(name, amount)| (name.clone(), amount.clone())));

@@ -43,7 +43,7 @@ impl Validates for LimitRanger {
     ) -> Result<(), Rejection> {
         for range in ranges(attributes, known)? {
             let mut problems = Vec::new();
-            for limit in super::items(&range, &["spec", "limits"]) {
+            for limit in range.items_at(&["spec", "limits"]) {
                 check(attributes, object, limit, &mut problems);
             }
             if !problems.is_empty() {
@@ -71,7 +71,7 @@ fn check(attributes: &Attributes<'_>, object: &Value, limit: &Value, problems: &
     let constraint = Constraint::of(limit);
     match (limit.text_at(&["type"]), attributes.is_about("", "pods")) {
         ("Container", true) => {
-            for container in CONTAINERS.iter().flat_map(|(list, _)| super::items(object, &["spec", list])) {
+            for container in CONTAINERS.iter().flat_map(|(list, _)| object.items_at(&["spec", list])) {
                 constraint.check(&Amounts::of(&container["resources"]), problems);
             }
         }

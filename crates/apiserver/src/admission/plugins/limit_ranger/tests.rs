@@ -31,7 +31,7 @@ fn containers_get_default_requests_and_limits() {
         "LimitRanger plugin set: memory limit for container a; cpu request for init container i; \
          cpu, memory limit for init container i"
     );
-    let resources = &crate::admission::plugins::items(&made, &["spec", "containers"])[0]["resources"];
+    let resources = &made.items_at(&["spec", "containers"])[0]["resources"];
     let wanted = br#"{"limits":{"cpu":"2","memory":"64Mi"},"requests":{"cpu":"1"}}"#;
     assert_eq!(*resources, pintle_meta::value::parse(wanted).unwrap());
     let full = pod(

@@ -1,7 +1,6 @@
 //! References of a pod to other objects of the API. A mirror pod must have none, because a kubelet could create one to read
 //! any object.
 
-use crate::admission::plugins::items;
 use pintle_catalog::references::{pod_config_maps, pod_secrets};
 use pintle_meta::Value;
 use pintle_meta::field::go_quote;
@@ -68,10 +67,10 @@ pub(super) fn find(pod: &Value) -> Result<Option<&'static str>, String> {
     if pod_config_maps(pod).next().is_some() {
         return Ok(Some("configmaps"));
     }
-    if !items(pod, &["spec", "resourceClaims"]).is_empty() {
+    if !pod.items_at(&["spec", "resourceClaims"]).is_empty() {
         return Ok(Some("resourceclaims"));
     }
-    for volume in items(pod, &["spec", "volumes"]) {
+    for volume in pod.items_at(&["spec", "volumes"]) {
         if let Some(resource) = volume_reference(volume)? {
             return Ok(Some(resource));
         }
@@ -90,7 +89,7 @@ fn volume_reference(volume: &Value) -> Result<Option<&'static str>, String> {
     if !has(volume, "projected") {
         return Err(format!("unknown volume type for volume  {name}"));
     }
-    for source in items(volume, &["projected", "sources"]) {
+    for source in volume.items_at(&["projected", "sources"]) {
         if let Some((_, resource)) = PROJECTED.iter().find(|(kind, _)| has(source, kind)) {
             return Ok(Some(resource));
         }

@@ -1,7 +1,6 @@
 //! Tokens of service accounts: a kubelet gets them for the pods of its node, and for the audiences that these pods use.
 
 use super::NodeRequest;
-use crate::admission::plugins::items;
 use crate::admission::{AccessCheck, Rejection, WatchedResource};
 use crate::authorization::Decision;
 use pintle_meta::field::{aggregate, go_quote};
@@ -42,7 +41,7 @@ impl NodeRequest<'_> {
         if pod.text_at(&["spec", "nodeName"]) != self.node {
             return self.forbid("node requested token bound to a pod scheduled on a different node");
         }
-        let audience = match items(self.object, &["spec", "audiences"]) {
+        let audience = match self.object.items_at(&["spec", "audiences"]) {
             [] => "",
             [audience] => audience.as_str().unwrap_or_default(),
             _ => return self.forbid("node may only request 0 or 1 audiences"),
@@ -56,7 +55,7 @@ impl NodeRequest<'_> {
     fn audience(&self, pod: &Value, audience: &str) -> Result<(), Rejection> {
         let quoted = go_quote(audience);
         let mut errors: Vec<String> = Vec::new();
-        for volume in items(pod, &["spec", "volumes"]) {
+        for volume in pod.items_at(&["spec", "volumes"]) {
             match self.volume_uses(pod, volume, audience)? {
                 Ok(true) => return Ok(()),
                 Ok(false) => {}
@@ -68,8 +67,9 @@ impl NodeRequest<'_> {
         }
         let evaluation = self.lister.evaluate(&AccessCheck {
             verb: "request-serviceaccounts-token-audience",
-            group: "",
-            version: "v1",
+            group: "".into(),
+            version: "v1".into(),
+            subresource: "".into(),
             resource: audience.to_owned(),
             namespace: self.attributes.namespace.to_owned(),
             name: self.name().to_owned(),
@@ -100,7 +100,7 @@ impl NodeRequest<'_> {
             let token = source.get("serviceAccountToken").filter(|token| !token.is_null());
             token.is_some_and(|token| token.text_at(&["audience"]) == audience)
         };
-        if items(volume, &["projected", "sources"]).iter().any(is_token) {
+        if volume.items_at(&["projected", "sources"]).iter().any(is_token) {
             return Ok(Ok(true));
         }
         let has = |path: &[&str]| volume.at(path).is_some_and(|value| !value.is_null());
@@ -119,7 +119,7 @@ impl NodeRequest<'_> {
         let Some(driver) = self.lister.get(WatchedResource::CsiDrivers, &name)? else {
             return Ok(Err(missing("storage.k8s.io", "csidriver", &name)));
         };
-        let mut tokens = items(&driver, &["spec", "tokenRequests"]).iter();
+        let mut tokens = driver.items_at(&["spec", "tokenRequests"]).iter();
         Ok(Ok(tokens.any(|token| token.text_at(&["audience"]) == audience)))
     }
 

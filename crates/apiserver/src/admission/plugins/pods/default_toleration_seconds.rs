@@ -2,7 +2,6 @@
 //! they are not evicted at once.
 
 use super::TOLERATIONS;
-use crate::admission::plugins::items;
 use crate::admission::{Attributes, Lister, Mutates, Operation, Rejection};
 use crate::config::AdmissionConfig;
 use pintle_catalog::fields::set_at;
@@ -43,7 +42,7 @@ impl Mutates for DefaultTolerationSeconds {
         if !is_written || !attributes.subresource.is_empty() {
             return Ok(());
         }
-        let have = items(pod, &TOLERATIONS);
+        let have = pod.items_at(&TOLERATIONS);
         let lacks = |(key, _): &&(&str, Value)| !have.iter().any(|toleration| covers(toleration, key));
         let missing: Vec<Value> =
             self.tolerations.iter().filter(lacks).map(|(_, toleration)| toleration.clone()).collect();
@@ -91,7 +90,7 @@ mod tests {
                     toleration.text_at(&["key"]).trim_start_matches("node.kubernetes.io/")
                 )
             };
-            let have: Vec<String> = items(&pod, &TOLERATIONS).iter().map(text).collect();
+            let have: Vec<String> = pod.items_at(&TOLERATIONS).iter().map(text).collect();
             assert_eq!(have.join(" "), wanted);
         }
     }

@@ -1,7 +1,8 @@
 //! PodResizeValidator: rejects a resize of a scheduled pod to more than its node's allocatable resources.
 
-use crate::admission::plugins::amounts::{Amounts, quantities};
+use crate::admission::plugins::amounts::Amounts;
 use crate::admission::{Attributes, Lister, Operation, Rejection, Validates, WatchedResource};
+use pintle_catalog::amounts::quantities;
 use pintle_meta::field::go_quote;
 use pintle_meta::status::Cause;
 use pintle_meta::{Object, Quantity, Value};

@@ -1,7 +1,6 @@
 //! RuntimeClass: sets a pod's overhead, node selector and tolerations from its RuntimeClass.
 
 use super::{TOLERATIONS, tolerations};
-use crate::admission::plugins::items;
 use crate::admission::{Attributes, Lister, Mutates, Rejection, Validates, WatchedResource};
 use pintle_catalog::fields::set_at;
 use pintle_meta::{Map, Quantity, Str, Value};
@@ -116,7 +115,7 @@ fn schedule(attributes: &Attributes<'_>, pod: &mut Value, scheduling: &Value) ->
             set_at(attributes.schema, pod, &NODE_SELECTOR, merged);
         }
     }
-    let merged = tolerations::merged(items(pod, &TOLERATIONS), items(scheduling, &["tolerations"]));
+    let merged = tolerations::merged(pod.items_at(&TOLERATIONS), scheduling.items_at(&["tolerations"]));
     if !merged.is_empty() {
         set_at(attributes.schema, pod, &TOLERATIONS, merged);
     }

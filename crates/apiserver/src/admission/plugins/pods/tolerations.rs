@@ -24,8 +24,13 @@ pub(super) fn merged(first: &[Value], second: &[Value]) -> Value {
     merged.into_iter().cloned().collect()
 }
 
+/// Toleration of all taints with this key and the effect NoSchedule.
+pub(super) fn of_no_schedule(key: &str) -> Value {
+    Value::from([("key", key.into()), ("operator", "Exists".into()), ("effect", "NoSchedule".into())])
+}
+
 /// Whether `wide` tolerates every taint that `toleration` tolerates.
-fn includes(wide: &Value, toleration: &Value) -> bool {
+pub(super) fn includes(wide: &Value, toleration: &Value) -> bool {
     if wide == toleration {
         return true;
     }

@@ -1,6 +1,5 @@
 //! Secrets that a pod references. A ServiceAccount can restrict its pods to the secrets that it lists.
 
-use crate::admission::plugins::items;
 use crate::admission::{Attributes, Rejection};
 use pintle_meta::{Object, Status, Value};
 use std::collections::HashSet;
@@ -18,14 +17,14 @@ pub(super) fn check(attributes: &Attributes<'_>, pod: &Value, account: &Value) -
     if !is_enforced(account) {
         return Ok(());
     }
-    let volumes = items(pod, &["spec", "volumes"]).iter();
+    let volumes = pod.items_at(&["spec", "volumes"]).iter();
     let volumes =
         volumes.filter_map(|volume| volume.get("secret").filter(|secret| !secret.is_null())).map(|secret| {
             let name = secret.text_at(&["secretName"]);
             (name, format!("volume with secret.secretName=\"{name}\""))
         });
     let containers = CONTAINERS.iter().flat_map(|(list, kind)| {
-        items(pod, &["spec", list]).iter().flat_map(move |container| named_by(container, kind))
+        pod.items_at(&["spec", list]).iter().flat_map(move |container| named_by(container, kind))
     });
     let why = unlisted(volumes.chain(containers), account).or_else(|| unlisted_pull_secret(pod, account));
     why.map_or(Ok(()), |why| Err(attributes.forbid(pod, why)))
@@ -39,7 +38,7 @@ pub(super) fn check_ephemeral(pod: &Value, account: &Value) -> Result<(), Reject
     if !is_enforced(account) {
         return Ok(());
     }
-    let containers = items(pod, &["spec", "ephemeralContainers"]).iter();
+    let containers = pod.items_at(&["spec", "ephemeralContainers"]).iter();
     let named = containers.flat_map(|container| named_by(container, "ephemeral container"));
     unlisted(named, account).map_or(Ok(()), |why| Err(Status::unclassified(why).into()))
 }
@@ -53,13 +52,13 @@ fn is_enforced(account: &Value) -> bool {
 /// Secrets that a container's environment references, each with its location for errors.
 fn named_by<'a>(container: &'a Value, kind: &'a str) -> impl Iterator<Item = (&'a str, String)> {
     let own = container.text_at(&["name"]);
-    let variables = items(container, &["env"]).iter().filter_map(move |variable| {
+    let variables = container.items_at(&["env"]).iter().filter_map(move |variable| {
         let secret = secret_at(variable, &["valueFrom", "secretKeyRef"])?;
         let name = variable.text_at(&["name"]);
         let place = format!("{kind} {own} with envVar {name} referencing secret.secretName=\"{secret}\"");
         Some((secret, place))
     });
-    let whole = items(container, &["envFrom"]).iter().filter_map(move |from| {
+    let whole = container.items_at(&["envFrom"]).iter().filter_map(move |from| {
         let secret = secret_at(from, &["secretRef"])?;
         Some((secret, format!("{kind} {own} with envFrom referencing secret.secretName=\"{secret}\"")))
     });
@@ -78,7 +77,7 @@ fn unlisted<'a>(mut named: impl Iterator<Item = (&'a str, String)>, account: &Va
 }
 
 fn unlisted_pull_secret(pod: &Value, account: &Value) -> Option<String> {
-    let names = items(pod, &["spec", "imagePullSecrets"]).iter().map(|secret| secret.text_at(&["name"]));
+    let names = pod.items_at(&["spec", "imagePullSecrets"]).iter().map(|secret| secret.text_at(&["name"]));
     let referenced = referenced(account, "imagePullSecrets");
     let (at, name) = names.enumerate().find(|(_, name)| !referenced.contains(name))?;
     let account = account.name();
@@ -90,5 +89,5 @@ fn unlisted_pull_secret(pod: &Value, account: &Value) -> Option<String> {
 
 /// The names of the secrets in one of the service account's lists. Both this list and the pod's can be long.
 fn referenced<'a>(account: &'a Value, list: &str) -> HashSet<&'a str> {
-    items(account, &[list]).iter().map(|secret| secret.text_at(&["name"])).collect()
+    account.items_at(&[list]).iter().map(|secret| secret.text_at(&["name"])).collect()
 }

@@ -1,5 +1,4 @@
 use super::*;
-use crate::admission::plugins::items;
 use crate::admission::testing::{FakeLister, TestRequest};
 
 const POD: &str = r#""containers":[{"name":"c"}]"#;
@@ -37,9 +36,9 @@ fn forbidden(why: &str) -> String {
 fn create_sets_account_and_its_pull_secrets() {
     let pod = made(POD).unwrap();
     assert_eq!((pod.text_at(&NAME), pod.text_at(&["spec", "serviceAccount"])), (DEFAULT, DEFAULT));
-    assert_eq!(items(&pod, &["spec", PULL_SECRETS])[0].text_at(&["name"]), "pull");
+    assert_eq!(pod.items_at(&["spec", PULL_SECRETS])[0].text_at(&["name"]), "pull");
     let own = made(r#""serviceAccountName":"default","imagePullSecrets":[{"name":"own"}]"#).unwrap();
-    assert_eq!(items(&own, &["spec", PULL_SECRETS])[0].text_at(&["name"]), "own");
+    assert_eq!(own.items_at(&["spec", PULL_SECRETS])[0].text_at(&["name"]), "own");
     let words = "error looking up service account ns/ghost: serviceaccount \"ghost\" not found";
     assert_eq!(made(r#""serviceAccountName":"ghost""#), Err(forbidden(words)));
 }
@@ -52,24 +51,24 @@ fn token_is_mounted_unless_path_is_in_use() {
            "containers":[{{"name":"c"}},{{"name":"d","volumeMounts":[{{"name":"own","mountPath":"{PATH}"}}]}}]"#
     ))
     .unwrap();
-    let volume = &items(&pod, &["spec", "volumes"])[0];
+    let volume = &pod.items_at(&["spec", "volumes"])[0];
     let name = volume.text_at(&["name"]);
     assert!(name.starts_with("kube-api-access-") && name.len() == 21, "{name}");
     let mounts = |list, at: usize| {
-        let container = &items(&pod, &["spec", list])[at];
-        items(container, &["volumeMounts"]).iter().map(|mount| mount.text_at(&["name"])).collect::<Vec<_>>()
+        let container = &pod.items_at(&["spec", list])[at];
+        container.items_at(&["volumeMounts"]).iter().map(|mount| mount.text_at(&["name"])).collect::<Vec<_>>()
     };
     assert_eq!(mounts("initContainers", 0), ["x", name]);
     assert_eq!(mounts("containers", 0), [name]);
     assert_eq!(mounts("containers", 1), ["own"]);
     let again =
         made(&format!(r#""volumes":[{{"name":"kube-api-access-x","emptyDir":{{}}}}],{POD}"#)).unwrap();
-    assert_eq!(items(&again, &["spec", "volumes"]).len(), 1);
+    assert_eq!(again.items_at(&["spec", "volumes"]).len(), 1);
 }
 
 #[test]
 fn automount_setting_of_pod_overrides_account() {
-    let volumes = |spec: &str| items(&made(spec).unwrap(), &["spec", "volumes"]).len();
+    let volumes = |spec: &str| made(spec).unwrap().items_at(&["spec", "volumes"]).len();
     assert_eq!(volumes(&format!(r#""automountServiceAccountToken":false,{POD}"#)), 0);
     assert_eq!(volumes(&format!(r#""serviceAccountName":"still",{POD}"#)), 0);
     let own = format!(r#""automountServiceAccountToken":true,"serviceAccountName":"still",{POD}"#);

@@ -1,6 +1,6 @@
 //! Projected volume for access to the API: service account token, CA bundle and namespace.
 
-use crate::admission::plugins::{items, with_item};
+use crate::admission::plugins::with_item;
 use crate::sources::Sources;
 use pintle_catalog::fields::{definition, items_mut, set_at};
 use pintle_meta::Value;
@@ -44,7 +44,7 @@ impl TokenVolume {
     /// Mounts the volume in every container that has no other mount at its path. Uses the pod's existing volume with
     /// the name prefix, if there is one.
     pub(super) fn mount(&self, schema: &Struct, pod: &mut Value) {
-        let mut names = items(pod, &VOLUMES).iter().map(|volume| volume.text_at(&["name"]));
+        let mut names = pod.items_at(&VOLUMES).iter().map(|volume| volume.text_at(&["name"]));
         let found = names.find(|name| name.starts_with(PREFIX)).map(str::to_owned);
         let is_new = found.is_none();
         let name = found.unwrap_or_else(|| format!("{PREFIX}{}", self.sources.name_suffix()));
@@ -52,7 +52,7 @@ impl TokenVolume {
         let mount = Value::from(mount);
         let mut is_mounted = false;
         for list in ["initContainers", "containers"] {
-            if items(pod, &["spec", list]).iter().all(has_mount) {
+            if pod.items_at(&["spec", list]).iter().all(has_mount) {
                 continue;
             }
             let ty = definition("io.k8s.api.core.v1.Container");
@@ -73,11 +73,13 @@ impl TokenVolume {
 }
 
 fn has_mount(container: &Value) -> bool {
-    items(container, &[MOUNTS]).iter().any(|mount| mount.text_at(&["mountPath"]) == PATH)
+    container.items_at(&[MOUNTS]).iter().any(|mount| mount.text_at(&["mountPath"]) == PATH)
 }
 
 /// Whether the pod has a projected volume with a service account token.
 pub(super) fn projects_token(pod: &Value) -> bool {
     let has_token = |source: &Value| source.get("serviceAccountToken").is_some_and(|token| !token.is_null());
-    items(pod, &VOLUMES).iter().any(|volume| items(volume, &["projected", "sources"]).iter().any(has_token))
+    pod.items_at(&VOLUMES)
+        .iter()
+        .any(|volume| volume.items_at(&["projected", "sources"]).iter().any(has_token))
 }

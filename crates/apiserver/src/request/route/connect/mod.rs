@@ -15,9 +15,10 @@ mod options;
 mod proxy;
 mod stream;
 
-use crate::admission::{Attributes, Operation};
+use crate::admission::{AdmissionRequest, Attributes, Operation};
 use crate::authorization::Authorized;
 use crate::context::RequestInfo;
+use crate::context::{AuditAnnotations, AuditContext, Warnings};
 use crate::identity::User;
 use crate::kubelet::KubeletAddress;
 use crate::request::read;
@@ -25,6 +26,7 @@ use crate::served::ResourceEndpoint;
 use crate::server::Server;
 use crate::transport::{ClientConnection, Response};
 use pintle_catalog::catalog;
+use pintle_meta::ObjectMut;
 use pintle_meta::{Status, Value};
 use std::sync::Arc;
 
@@ -48,6 +50,7 @@ pub(super) async fn connect(
     server: Arc<Server>,
     request: Authorized,
     target: ResourceEndpoint,
+    warnings: Arc<Warnings>,
 ) -> Result<Response, Status> {
     let (received, user) = (request.received, request.user);
     let options = options::read(&target, &received.info, &received.query)?;
@@ -66,7 +69,7 @@ pub(super) async fn connect(
     if received.query.first("dryRun").is_some() {
         return Err(Status::bad_request("dryRun is not supported"));
     }
-    connect.admit().await?;
+    connect.admit(&warnings, &received.annotations, received.audit.as_deref()).await?;
     if connect.info.subresource == "proxy" {
         return connect.proxy(received.body).await;
     }
@@ -74,8 +77,13 @@ pub(super) async fn connect(
 }
 
 impl Connect {
-    /// Runs admission with the options as the object. Mutating plugins may change them.
-    async fn admit(&mut self) -> Result<(), Status> {
+    /// Runs admission with the options as the object. Mutating admission may change them.
+    async fn admit(
+        &mut self,
+        warnings: &Warnings,
+        annotations: &AuditAnnotations,
+        audit: Option<&AuditContext>,
+    ) -> Result<(), Status> {
         let kind = self.target.document_kind();
         let attributes = Attributes {
             operation: Operation::Connect,
@@ -85,10 +93,24 @@ impl Connect {
             namespace: &self.info.namespace,
             name: &self.info.name,
             user: &self.user,
+            version: &self.info.version,
             is_dry_run: false,
+            is_own: false,
         };
-        self.server.admission.mutate(&attributes, &mut self.options).await?;
-        self.server.admission.validate(&attributes, &self.options).await
+        let request = AdmissionRequest {
+            attributes,
+            endpoint: &self.target,
+            options: &(),
+            deadline: None,
+            warnings,
+            annotations,
+            audits_objects: audit.is_some_and(AuditContext::records_objects),
+            served: self.server.served(),
+            conversions: &self.server.conversions,
+        };
+        self.options.set_group_version_kind(kind);
+        self.server.admission.mutate(&request, &mut self.options).await?;
+        self.server.admission.validate(&request, &self.options).await.map(drop)
     }
 
     /// Returns the headers of the request for the backend. With `upgrades`, those for an upgrade are kept.

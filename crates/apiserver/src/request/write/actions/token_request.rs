@@ -97,8 +97,10 @@ async fn issue(
     if !errors.is_empty() {
         return Err(Status::invalid(GROUP, KIND, "", &errors));
     }
-    let attributes = ctx.admission_attributes(Operation::Create, options.dry_run);
-    ctx.server.admission.validate(&attributes, &document).await?;
+    ctx.server
+        .admission
+        .validate(&ctx.admission_request(Operation::Create, options.dry_run), &document)
+        .await?;
     let bound = bound_object(ctx, &document).await?;
     let audiences = document.at(&["spec", "audiences"]).and_then(Value::as_list);
     let audiences: Vec<String> =

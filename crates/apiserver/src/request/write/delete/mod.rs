@@ -111,7 +111,7 @@ async fn remove(
     live: &LiveObject,
     options: &DeleteOptions,
 ) -> Result<CommitOutcome<Deleted>, Status> {
-    let permit = validating_admission::delete(ctx, live, options.dry_run).await?;
+    let permit = admit(ctx, live, options, Some(0)).await?;
     if options.dry_run {
         return Ok(CommitOutcome::Done(Deleted::Gone(live.object.clone())));
     }
@@ -133,10 +133,28 @@ async fn mark(
     object: Value,
     options: &DeleteOptions,
 ) -> Result<CommitOutcome<Deleted>, Status> {
-    let marked = validating_admission::delete(ctx, live, options.dry_run).await?.admit(object);
+    let marked = admit(ctx, live, options, object.deletion_grace_period_seconds()).await?.admit(object);
     let commit_options = CommitOptions { dry_run: options.dry_run, may_drop_managed_fields: false };
     let stored = commit::to_stored(ctx, marked, Some(live)).await?;
     Ok(commit::update(ctx, name, stored, live, commit_options).await?.map(Deleted::Pending))
+}
+
+/// Runs admission. For kinds with graceful deletion, it sees the grace period that applies instead of the requested one.
+async fn admit(
+    ctx: &WriteContext,
+    live: &LiveObject,
+    options: &DeleteOptions,
+    grace: Option<i64>,
+) -> Result<validating_admission::AdmissionPermit, Status> {
+    let grace_period_seconds =
+        if ctx.target.resource.flags.graceful_deletion { grace } else { options.grace_period_seconds };
+    validating_admission::delete(
+        ctx,
+        live,
+        &DeleteOptions { grace_period_seconds, ..options.clone() },
+        options.dry_run,
+    )
+    .await
 }
 
 /// Deletes an object that was marked with no grace period left and no finalizers.

@@ -1,9 +1,10 @@
 //! Options of a delete: from the body, or from the query if the body is empty.
 
+use crate::admission::{Attributes, OperationOptions};
 use crate::request::write::WriteContext;
 use crate::request::write::decode::{BodyFormat, body_format};
 use crate::request::write::metadata::Preconditions;
-use crate::request::write::options::dry_run_error;
+use crate::request::write::options::{document, dry_run_error, dry_run_member};
 use pintle_meta::{FieldError, GroupVersion, Map, ObjectMut, Status, Value};
 use pintle_schema::decode::{self, TypeMeta};
 use pintle_schema::protobuf::Envelope;
@@ -25,6 +26,23 @@ pub(in crate::request::write) enum Propagation {
     Orphan,
     Background,
     Foreground,
+}
+
+impl OperationOptions for DeleteOptions {
+    fn document(&self, attributes: &Attributes<'_>) -> Value {
+        let Preconditions { uid, resource_version } = &self.preconditions;
+        let preconditions = [("uid", uid), ("resourceVersion", resource_version)].into_iter();
+        let preconditions: Map =
+            preconditions.filter_map(|(name, value)| Some((name.into(), value.as_deref()?.into()))).collect();
+        let members = [
+            ("gracePeriodSeconds", self.grace_period_seconds.map(Value::from)),
+            ("preconditions", (!preconditions.is_empty()).then(|| preconditions.into())),
+            ("orphanDependents", self.orphan_dependents.map(Value::from)),
+            ("propagationPolicy", self.propagation.map(|policy| format!("{policy:?}").into())),
+            dry_run_member(attributes),
+        ];
+        document("DeleteOptions", members)
+    }
 }
 
 fn options_from_query(ctx: &WriteContext) -> Result<Value, Status> {

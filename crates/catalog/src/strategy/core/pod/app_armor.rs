@@ -1,6 +1,6 @@
 //! AppArmor annotations: a create copies them to the fields that replaced them.
 
-use crate::cells::{is_set, items};
+use crate::cells::is_set;
 use crate::fields::{definition, items_mut, set_at};
 use pintle_meta::{Map, Object, Value};
 
@@ -51,7 +51,7 @@ fn annotated(pod: &Value) -> impl Iterator<Item = Annotated> {
     };
     annotations.into_iter().flat_map(move |annotations| {
         CONTAINERS.into_iter().flat_map(move |list| {
-            let containers = items(pod, &["spec", list]).iter().enumerate();
+            let containers = pod.items_at(&["spec", list]).iter().enumerate();
             containers.filter_map(move |(index, container)| find(annotations, list, index, container))
         })
     })
@@ -92,7 +92,7 @@ mod tests {
             let mut pod = parse(text.as_bytes()).unwrap();
             assert_eq!(super::warnings(&pod).len(), warnings, "{annotation}");
             apply(&mut pod);
-            let containers = items(&pod, &["spec", "containers"]);
+            let containers = pod.items_at(&["spec", "containers"]);
             assert_eq!(containers[0]["securityContext"]["appArmorProfile"], parse(field.as_bytes()).unwrap());
             assert!(!is_set(&containers[1], &PROFILE));
         }

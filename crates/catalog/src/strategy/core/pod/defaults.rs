@@ -1,7 +1,7 @@
 //! Defaults of pods that pod templates do not have.
 
 use super::{first_ip, resources, set_member};
-use crate::cells::{is_set, items};
+use crate::cells::is_set;
 use crate::fields::{definition, items_mut, set};
 use crate::strategy::pod_template::{CONTAINER_INPUTS, VOLUME_INPUTS, default_spec, drop_outdated};
 use pintle_meta::Value;
@@ -56,8 +56,8 @@ pub(super) fn set_defaults(pod: &mut Value) {
 fn open_host_ports(pod: &mut Value, list: &str) {
     let closed =
         |port: &Value| port.get("hostPort").is_none_or(Value::is_empty) && !port["containerPort"].is_empty();
-    let has_closed = |container: &Value| items(container, &["ports"]).iter().any(closed);
-    if !items(pod, &["spec", list]).iter().any(has_closed) {
+    let has_closed = |container: &Value| container.items_at(&["ports"]).iter().any(closed);
+    if !pod.items_at(&["spec", list]).iter().any(has_closed) {
         return;
     }
     let ty = definition("io.k8s.api.core.v1.ContainerPort");

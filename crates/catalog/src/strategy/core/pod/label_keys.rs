@@ -1,7 +1,7 @@
 //! `matchLabelKeys` and `mismatchLabelKeys`: a create adds requirements for the pod's own label values to the selectors
 //! of pod affinity and topology spread constraints.
 
-use crate::cells::{is_set, items};
+use crate::cells::is_set;
 use crate::fields::{at_mut, definition, items_mut, set};
 use pintle_meta::{List, Map, Object, Value};
 
@@ -27,7 +27,7 @@ pub(super) fn apply(pod: &mut Value) {
         }
         items_mut(affinity, &[REQUIRED]).iter_mut().for_each(|term| require(term, &labels));
     }
-    if !items(pod, &SPREAD).is_empty() {
+    if !pod.items_at(&SPREAD).is_empty() {
         items_mut(pod, &SPREAD).iter_mut().for_each(|constraint| require(constraint, &labels));
     }
 }
@@ -39,7 +39,7 @@ fn require(term: &mut Value, labels: &Map) {
     }
     let mut added = Vec::new();
     for (member, operator) in KEYS {
-        for key in items(term, &[member]).iter().filter_map(Value::as_str) {
+        for key in term.items_at(&[member]).iter().filter_map(Value::as_str) {
             let Some(value) = labels.get(key) else { continue };
             let values: Value = [value.clone()].into_iter().collect();
             added.push(Value::from([("key", key.into()), ("operator", operator.into()), ("values", values)]));
@@ -49,7 +49,7 @@ fn require(term: &mut Value, labels: &Map) {
         return;
     }
     let Some(selector) = at_mut(term, &["labelSelector"]) else { return };
-    let all: List = items(selector, &["matchExpressions"]).iter().cloned().chain(added).collect();
+    let all: List = selector.items_at(&["matchExpressions"]).iter().cloned().chain(added).collect();
     set(definition("io.k8s.apimachinery.pkg.apis.meta.v1.LabelSelector"), selector, "matchExpressions", all);
 }
 
@@ -77,8 +77,8 @@ mod tests {
             let mut pod = parse(text.as_bytes()).unwrap();
             apply(&mut pod);
             let made = [
-                items(&pod, &["spec", "affinity", "podAffinity", REQUIRED])[0].clone(),
-                items(&pod, &SPREAD)[0].clone(),
+                pod.items_at(&["spec", "affinity", "podAffinity", REQUIRED])[0].clone(),
+                pod.items_at(&SPREAD)[0].clone(),
             ];
             made.iter().for_each(|made| assert_eq!(String::from_utf8(to_json(made)).unwrap(), wanted));
         }

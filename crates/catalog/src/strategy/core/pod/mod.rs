@@ -14,7 +14,6 @@ mod resources;
 mod row;
 mod status;
 
-use crate::cells::items;
 use crate::fields::{at_mut, definition, set_at};
 use crate::strategy::pod_features::drop_disabled;
 use pintle_meta::Value;
@@ -105,7 +104,7 @@ fn is_finished(pod: &Value) -> bool {
 }
 
 fn first_ip(pod: &Value) -> &str {
-    items(pod, &["status", "podIPs"]).first().map_or("", |ip| ip.text_at(&["ip"]))
+    pod.items_at(&["status", "podIPs"]).first().map_or("", |ip| ip.text_at(&["ip"]))
 }
 
 fn set_member(pod: &mut Value, path: &[&str], value: impl Into<Value>) {

@@ -1,7 +1,6 @@
 //! Updates through subresources that change a part of the spec only.
 
 use super::{set_member, ty};
-use crate::cells::items;
 use crate::fields::{definition, set};
 use pintle_meta::{Object, Value};
 use pintle_schema::object_meta::set_meta;
@@ -24,7 +23,7 @@ pub(super) fn to_ephemeral_containers(pod: &mut Value, old: &Value) {
 /// sent, and validation rejects them.
 pub(super) fn to_sizes(pod: &mut Value, old: &Value) {
     const LISTS: [&str; 2] = ["containers", "initContainers"];
-    let list = |pod: &Value, name: &str| items(pod, &["spec", name]).to_vec();
+    let list = |pod: &Value, name: &str| pod.items_at(&["spec", name]).to_vec();
     if LISTS.iter().any(|name| list(pod, name).len() != list(old, name).len()) {
         return;
     }

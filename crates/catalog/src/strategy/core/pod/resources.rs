@@ -2,7 +2,7 @@
 
 use super::set_member;
 use crate::amounts::effective;
-use crate::cells::{is_set, items};
+use crate::cells::is_set;
 use crate::fields::{definition, items_mut, set_at};
 use pintle_meta::{Map, Str, Value};
 
@@ -16,7 +16,7 @@ pub(super) fn request_limits(pod: &mut Value, list: &str) {
             .get("resources")
             .is_some_and(|resources| missing(resources, REQUESTS, LIMITS).next().is_some())
     };
-    if !items(pod, &["spec", list]).iter().any(lacks) {
+    if !pod.items_at(&["spec", list]).iter().any(lacks) {
         return;
     }
     let ty = definition("io.k8s.api.core.v1.Container");
@@ -121,7 +121,7 @@ mod tests {
         .unwrap();
         request_limits(&mut pod, "containers");
         let wanted = parse(br#"{"limits":{"cpu":"1","a":"2"},"requests":{"a":"2","cpu":"0"}}"#).unwrap();
-        assert_eq!(items(&pod, &["spec", "containers"])[1]["resources"], wanted);
+        assert_eq!(pod.items_at(&["spec", "containers"])[1]["resources"], wanted);
     }
 
     #[test]

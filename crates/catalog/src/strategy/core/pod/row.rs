@@ -1,7 +1,7 @@
 //! Table row of a pod.
 
 use super::first_ip;
-use crate::cells::{condition, count_at, is_set, items, non_empty_or};
+use crate::cells::{condition, count_at, is_set, non_empty_or};
 use pintle_meta::time::{Duration, Time, human_duration};
 use pintle_meta::{Object, Value};
 
@@ -61,10 +61,10 @@ impl Restarts {
 
 impl PodSummary {
     fn read(pod: &Value) -> PodSummary {
-        let init = items(pod, &["spec", "initContainers"]);
+        let init = pod.items_at(&["spec", "initContainers"]);
         let mut story = PodSummary {
             ready: 0,
-            containers: items(pod, &["spec", "containers"]).len()
+            containers: pod.items_at(&["spec", "containers"]).len()
                 + init.iter().filter(|container| is_sidecar(container)).count(),
             reason: pod_reason(pod),
             restarted: Restarts::default(),
@@ -89,7 +89,7 @@ impl PodSummary {
     /// sidecars.
     fn read_init(&mut self, pod: &Value, init: &[Value]) -> (bool, Restarts) {
         let mut staying = Restarts::default();
-        for (at, container) in items(pod, &["status", "initContainerStatuses"]).iter().enumerate() {
+        for (at, container) in pod.items_at(&["status", "initContainerStatuses"]).iter().enumerate() {
             let name = container.text_at(&["name"]);
             // Of duplicate names the last one counts.
             let stays = init.iter().rfind(|spec| spec.text_at(&["name"]) == name).is_some_and(is_sidecar);
@@ -119,7 +119,7 @@ impl PodSummary {
     /// Reads containers from the last to the first, so that the reason of the first one is shown.
     fn read_containers(&mut self, pod: &Value) {
         let (mut running, mut failure) = (false, None);
-        for container in items(pod, &["status", "containerStatuses"]).iter().rev() {
+        for container in pod.items_at(&["status", "containerStatuses"]).iter().rev() {
             self.restarted.add(container);
             let waiting = container.text_at(&["state", "waiting", "reason"]);
             if !waiting.is_empty() {
@@ -165,7 +165,7 @@ fn pod_reason(pod: &Value) -> String {
     let gated = |condition: &Value| {
         condition.text_at(&["type"]) == "PodScheduled" && condition.text_at(&["reason"]) == "SchedulingGated"
     };
-    if items(pod, &["status", "conditions"]).iter().any(gated) {
+    if pod.items_at(&["status", "conditions"]).iter().any(gated) {
         return "SchedulingGated".to_owned();
     }
     non_empty_or(pod, &["status", "reason"], pod.text_at(&["status", "phase"])).to_owned()
@@ -182,7 +182,7 @@ fn termination_reason(terminated: &Value) -> String {
 
 /// Number of readiness gates that are true.
 fn gates(pod: &Value) -> String {
-    match items(pod, &["spec", "readinessGates"]) {
+    match pod.items_at(&["spec", "readinessGates"]) {
         [] => "<none>".to_owned(),
         gates => {
             let holds = |gate: &&Value| condition(pod, gate.text_at(&["conditionType"])).is_some_and(is_true);
@@ -192,7 +192,7 @@ fn gates(pod: &Value) -> String {
 }
 
 fn condition_holds(pod: &Value, kind: &str) -> bool {
-    let mut conditions = items(pod, &["status", "conditions"]).iter();
+    let mut conditions = pod.items_at(&["status", "conditions"]).iter();
     conditions.any(|condition| condition.text_at(&["type"]) == kind && is_true(condition))
 }
 

@@ -1,7 +1,7 @@
 //! Initial status of a pod, and fields that status updates keep.
 
 use super::set_member;
-use crate::cells::{count_at, is_set, items};
+use crate::cells::{count_at, is_set};
 use crate::fields::{definition, items_mut, set};
 use crate::quality_of_service::quality_of_service;
 use pintle_meta::Value;
@@ -19,7 +19,7 @@ pub(super) fn initial(pod: &mut Value) {
     set_member(pod, &["status"], decode::zero(definition("io.k8s.api.core.v1.PodStatus")));
     set_member(pod, &["status", "phase"], "Pending");
     set_member(pod, &["status", "qosClass"], quality);
-    if !items(pod, &["spec", "schedulingGates"]).is_empty() {
+    if !pod.items_at(&["spec", "schedulingGates"]).is_empty() {
         let gated = Value::from([
             ("type", "PodScheduled".into()),
             ("status", "False".into()),
@@ -63,15 +63,15 @@ pub(super) fn drop_disabled(pod: &mut Value, old: &Value) {
 }
 
 fn has_volume_status(pod: &Value) -> bool {
-    let containers = STATUSES.iter().flat_map(|list| items(pod, &["status", list]));
-    let mut mounts = containers.flat_map(|container| items(container, &["volumeMounts"]));
+    let containers = STATUSES.iter().flat_map(|list| pod.items_at(&["status", list]));
+    let mut mounts = containers.flat_map(|container| container.items_at(&["volumeMounts"]));
     mounts.any(|mount| is_set(mount, &["volumeStatus"]))
 }
 
 /// Conditions without an observed generation get that of the old conditions of their type, in order.
 fn keep_observed(pod: &mut Value, old: &Value) {
     const GENERATION: &str = "observedGeneration";
-    let old = items(old, &CONDITIONS);
+    let old = old.items_at(&CONDITIONS);
     if !old.iter().any(|condition| count_at(condition, &[GENERATION]) != 0) {
         return;
     }

@@ -1,7 +1,7 @@
 //! Fields that only some types of services have. A change of the type drops those that the client did not change too.
 
 use super::{ServiceType, is_external, ty};
-use crate::cells::{count_at, items};
+use crate::cells::count_at;
 use crate::fields::{items_mut, set_at};
 use pintle_meta::Value;
 use std::collections::HashSet;
@@ -58,7 +58,7 @@ fn is_balanced(service: &Value) -> bool {
 
 fn adds_node_port(service: &Value, old: &Value) -> bool {
     let ports = |service: &Value| -> HashSet<i64> {
-        let ports = items(service, &["spec", "ports"]).iter().map(|port| count_at(port, &["nodePort"]));
+        let ports = service.items_at(&["spec", "ports"]).iter().map(|port| count_at(port, &["nodePort"]));
         ports.filter(|port| *port != 0).collect()
     };
     !ports(service).is_subset(&ports(old))

@@ -11,7 +11,7 @@ mod structural;
 pub(super) mod walk;
 
 use super::options::Options;
-use crate::cells::{is_set, items};
+use crate::cells::is_set;
 use crate::fields;
 use expressions::Expressions;
 use pintle_meta::{FieldError, Value};
@@ -95,7 +95,7 @@ fn has(schema: &FieldValue<'_>, member: &str) -> bool {
 
 /// Schemas of a spec: the common one, or those of its versions.
 pub(super) fn of_spec(spec: &Value) -> impl Iterator<Item = &Value> {
-    let versions = items(spec, &["versions"]);
+    let versions = spec.items_at(&["versions"]);
     let of_versions = versions.iter().map(|version| version.at(&["schema", "openAPIV3Schema"]));
     let all = std::iter::once(spec.at(&["validation", "openAPIV3Schema"])).chain(of_versions);
     all.flatten().filter(|schema| !schema.is_null())
@@ -104,7 +104,7 @@ pub(super) fn of_spec(spec: &Value) -> impl Iterator<Item = &Value> {
 /// See upstream: apiextensions.allVersionsSpecifyOpenAPISchema
 pub(super) fn all_versions_have_one(spec: &Value) -> bool {
     is_set(spec, &["validation", "openAPIV3Schema"])
-        || items(spec, &["versions"]).iter().all(|version| is_set(version, &["schema", "openAPIV3Schema"]))
+        || spec.items_at(&["versions"]).iter().all(|version| is_set(version, &["schema", "openAPIV3Schema"]))
 }
 
 /// Whether a schema has defaults.

@@ -2,7 +2,7 @@
 
 use crate::validation::lookup::Lookup;
 use crate::validation::pod::references;
-use crate::validation::pod::steps::{each_container, items, matches_rule, optional_name, required_name};
+use crate::validation::pod::steps::{each_container, matches_rule, optional_name, required_name};
 use crate::validation::pod::volumes::without_backsteps;
 use pintle_meta::{Value, names};
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -120,7 +120,7 @@ pub(in crate::validation::pod) fn env_files(spec: &FieldValue<'_>, errors: &mut 
 /// Volumes by name. Of duplicate names the last one counts.
 fn last_volumes(spec: &Value) -> Lookup<&str, &Value> {
     let mut volumes = Lookup::new();
-    for volume in items(spec, &["volumes"]).iter().rev() {
+    for volume in spec.items_at(&["volumes"]).iter().rev() {
         volumes.insert(volume.text_at(&["name"]), volume);
     }
     volumes

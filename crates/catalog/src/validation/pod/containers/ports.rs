@@ -2,7 +2,7 @@
 
 use crate::validation::lookup::Lookup;
 use crate::validation::pod::PodOptions;
-use crate::validation::pod::steps::{items, required, required_enum};
+use crate::validation::pod::steps::{required, required_enum};
 use pintle_meta::{Value, names};
 use pintle_schema::validation::{ErrorList, FieldValue};
 
@@ -50,7 +50,7 @@ pub(super) fn host_ports<'a>(
     taken: &mut Lookup<HostPort<'a>>,
     errors: &mut ErrorList,
 ) {
-    for (index, port) in items(value, &["ports"]).iter().enumerate() {
+    for (index, port) in value.items_at(&["ports"]).iter().enumerate() {
         let number = port["hostPort"].as_int().unwrap_or_default();
         let (protocol, address) = (port.text_at(&["protocol"]), port.text_at(&["hostIP"]));
         if number != 0 && !taken.add((protocol, address, number)) {

@@ -2,7 +2,7 @@
 
 use crate::validation::lookup::Lookup;
 use crate::validation::pod::PodOptions;
-use crate::validation::pod::steps::{items, optional_enum, required_enum};
+use crate::validation::pod::steps::{optional_enum, required_enum};
 use pintle_meta::Value;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
@@ -97,7 +97,7 @@ pub(super) fn no_restart_to_resize(
 
 fn restarts_to_resize(spec: &FieldValue<'_>) -> bool {
     let ends = |container: &&Value| container.text_at(&["restartPolicy"]) != "Always";
-    let containers = items(spec.value(), &["initContainers"]).iter().filter(ends);
-    let mut policies = containers.flat_map(|container| items(container, &["resizePolicy"]));
+    let containers = spec.value().items_at(&["initContainers"]).iter().filter(ends);
+    let mut policies = containers.flat_map(|container| container.items_at(&["resizePolicy"]));
     policies.any(|policy| policy.text_at(&["restartPolicy"]) == "RestartContainer")
 }

@@ -5,7 +5,7 @@
 use super::{files, paths};
 use crate::validation::lookup::Lookup;
 use crate::validation::pod::PodOptions;
-use crate::validation::pod::steps::{REPEATED_MAX, items, required};
+use crate::validation::pod::steps::{REPEATED_MAX, required};
 use pintle_meta::Value;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
@@ -34,12 +34,12 @@ pub(super) fn projected(volume: &FieldValue<'_>, options: &PodOptions<'_>, error
             if keys.is_set() {
                 required(&keys.get("name"), errors);
             }
-            for (item, file) in keys.get("items").items().zip(items(value, &["items"])) {
+            for (item, file) in keys.get("items").items().zip(value.items_at(&["items"])) {
                 files::key(&item, errors);
                 paths.take(file, value.text_at(&["name"]), volume, errors);
             }
         }
-        for (file, value) in pod_info.get("items").items().zip(items(value, &["downwardAPI", "items"])) {
+        for (file, value) in pod_info.get("items").items().zip(value.items_at(&["downwardAPI", "items"])) {
             // kube-apiserver reports the source, not the file.
             files::downward_file(&file.reported_at(&pod_info), errors);
             paths.take(value, value.text_at(&["path"]), volume, errors);
@@ -92,6 +92,6 @@ fn service_account_token(
 /// Whether the old pod has an invalid path of a token, which was not validated at first.
 fn has_bad_token_path(spec: &FieldValue<'_>) -> bool {
     let volumes = spec.get("volumes");
-    let mut sources = volumes.list().iter().flat_map(|volume| items(volume, &["projected", "sources"]));
+    let mut sources = volumes.list().iter().flat_map(|volume| volume.items_at(&["projected", "sources"]));
     sources.any(|source| paths::is_bad_file(source.text_at(&["serviceAccountToken", "path"])))
 }

@@ -4,7 +4,7 @@
 use super::super::backend_response::read_text;
 use hyper::body::Incoming;
 use pintle_meta::status::Details;
-use pintle_meta::{GroupResource, Reason, Status};
+use pintle_meta::{GroupResource, Status};
 
 /// Returns the Status for `answer`, the response to a log request for the pod `name`.
 pub(super) async fn status(answer: http::Response<Incoming>, name: &str) -> Status {
@@ -17,35 +17,9 @@ pub(super) async fn status(answer: http::Response<Incoming>, name: &str) -> Stat
     }
 }
 
-/// Returns the generic Status for a code, as errors.NewGenericServerResponse of apimachinery does.
+/// Returns the generic Status for a code, with the object that it is about.
 fn generic(code: u16, resource: &GroupResource, name: &str, text: &str) -> Status {
-    let (reason, message) = match code {
-        401 => (Reason::Unauthorized, "the server has asked for the client to provide credentials"),
-        403 => (Reason::Forbidden, text),
-        404 => (Reason::NotFound, "the server could not find the requested resource"),
-        405 => (Reason::MethodNotAllowed, "the server does not allow this method on the requested resource"),
-        409 => (Reason::Conflict, "the server reported a conflict"),
-        429 => (
-            Reason::TooManyRequests,
-            "the server has received too many requests and has asked us to try again later",
-        ),
-        503 => (Reason::ServiceUnavailable, "the server is currently unable to handle the request"),
-        504 => (
-            Reason::Timeout,
-            "the server was unable to return a response in the time allotted, but may still be processing the request",
-        ),
-        _ => (if code > 500 { Reason::InternalError } else { Reason::Unknown }, ""),
-    };
-    let message = match reason {
-        Reason::InternalError => {
-            let text = pintle_meta::field::go_quote(text);
-            format!("an error on the server ({text}) has prevented the request from succeeding")
-        }
-        Reason::Unknown => {
-            format!("the server responded with the status code {code} but did not return more information")
-        }
-        _ => message.to_owned(),
-    };
+    let Status { reason, message, .. } = Status::of_response(code, text);
     let details = Details { name: name.into(), kind: resource.resource.clone(), ..Details::default() };
     // The verb before the resource is empty.
     let mut status = Status::failure(code, reason, format!("{message} ( {resource} {name})"));
@@ -56,6 +30,7 @@ fn generic(code: u16, resource: &GroupResource, name: &str, text: &str) -> Statu
 #[cfg(test)]
 mod tests {
     use super::*;
+    use pintle_meta::status::Reason;
 
     #[test]
     fn status_codes_map_to_the_messages_of_kube_apiserver() {

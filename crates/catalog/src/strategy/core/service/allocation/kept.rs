@@ -2,7 +2,7 @@
 
 use super::{CLUSTER_IP, CLUSTER_IPS, FAMILIES, HEALTH_CHECK, IpFamily, NONE, POLICY};
 use super::{families, has_no_selector, ips, is_external_name};
-use crate::cells::{count_at, items};
+use crate::cells::count_at;
 use crate::fields::{definition, items_mut, set, set_at};
 use crate::strategy::core::service::{ServiceType, ty};
 use pintle_meta::{Str, Value};
@@ -30,11 +30,11 @@ pub(super) fn keep_allocated(service: &mut Value, old: &Value) {
 /// Ports with the same name keep their node port, unless another port has it now.
 fn keep_node_ports(service: &mut Value, old: &Value) {
     let number = |port: &Value| count_at(port, &["nodePort"]);
-    let used: HashSet<i64> = items(service, &["spec", "ports"]).iter().map(number).collect();
+    let used: HashSet<i64> = service.items_at(&["spec", "ports"]).iter().map(number).collect();
     if !used.contains(&0) {
         return;
     }
-    let had = items(old, &["spec", "ports"]).iter().map(|port| (port.text_at(&["name"]), number(port)));
+    let had = old.items_at(&["spec", "ports"]).iter().map(|port| (port.text_at(&["name"]), number(port)));
     let had: HashMap<&str, i64> = had.collect();
     let port_type = definition("io.k8s.api.core.v1.ServicePort");
     for port in items_mut(service, &["spec", "ports"]).iter_mut().filter(|port| number(port) == 0) {

@@ -15,7 +15,6 @@ pub use kept::complete;
 pub use node_port_range::{NodePortError, NodePortRange};
 pub use ports::{NodePortAllocation, allocate_node_ports, allocated_node_ports, has_node_ports};
 
-use crate::cells::items;
 use pintle_meta::{FieldError, Value};
 
 const CLUSTER_IP: [&str; 2] = ["spec", "clusterIP"];
@@ -65,11 +64,11 @@ fn is_external_name(service: &Value) -> bool {
 }
 
 fn ips(service: &Value) -> &[Value] {
-    items(service, &CLUSTER_IPS)
+    service.items_at(&CLUSTER_IPS)
 }
 
 fn families(service: &Value) -> &[Value] {
-    items(service, &FAMILIES)
+    service.items_at(&FAMILIES)
 }
 
 fn is_headless(service: &Value) -> bool {

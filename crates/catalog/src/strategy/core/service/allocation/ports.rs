@@ -2,7 +2,7 @@
 
 use super::kept::has_health_check;
 use super::{AllocationError, HEALTH_CHECK, NodePortError, NodePortRange};
-use crate::cells::{count_at, items};
+use crate::cells::count_at;
 use crate::fields::{definition, items_mut, set, set_at};
 use crate::strategy::core::service::{ServiceType, ty};
 use pintle_meta::{FieldError, Value};
@@ -134,7 +134,7 @@ fn allocate_missing(
         } else if !had.contains(&wanted) && taken.insert(wanted) {
             choice.take_for(at, wanted)?;
         }
-        let protocol = items(service, &["spec", "ports"])[at].text_at(&["protocol"]).to_owned();
+        let protocol = service.items_at(&["spec", "ports"])[at].text_at(&["protocol"]).to_owned();
         let pair = (protocol, node_port);
         if seen.contains(&pair) {
             return Err(AllocationError::Unclassified(format!(
@@ -180,7 +180,7 @@ fn allocates_automatically(service: &Value) -> bool {
 /// Port and node port, or 0.
 fn pairs(service: &Value) -> Vec<(i64, i64)> {
     let pair = |port: &Value| (count_at(port, &["port"]), count_at(port, &["nodePort"]));
-    items(service, &["spec", "ports"]).iter().map(pair).collect()
+    service.items_at(&["spec", "ports"]).iter().map(pair).collect()
 }
 
 fn numbers(service: &Value) -> Vec<i64> {

@@ -164,7 +164,8 @@ fn node_ports(old: Option<&str>, spec: &str, dry_run: bool) -> String {
     let mut choice = NodePortAllocation { ports: &mut ports, chance: &mut |_| 0, dry_run };
     match allocate_node_ports(&mut made, old.as_ref(), &mut choice) {
         Ok(left) => {
-            let ports: Vec<i64> = items(&made, &["spec", "ports"])
+            let ports: Vec<i64> = made
+                .items_at(&["spec", "ports"])
                 .iter()
                 .map(|port| port["nodePort"].as_int().unwrap_or(0))
                 .collect();
@@ -255,7 +256,7 @@ fn updates_keep_allocated_node_ports() {
     );
     default_allocated(&mut made, Some(&service(old)), &[V4]).unwrap();
     let ports: Vec<i64> =
-        items(&made, &["spec", "ports"]).iter().map(|port| port["nodePort"].as_int().unwrap_or(0)).collect();
+        made.items_at(&["spec", "ports"]).iter().map(|port| port["nodePort"].as_int().unwrap_or(0)).collect();
     assert_eq!(ports, [0, 30_001, 30_002]);
     assert_eq!(made["spec"]["healthCheckNodePort"], Value::Int(30_009));
 }

@@ -1,0 +1,113 @@
+//! PodTolerationRestriction: gives pods the default tolerations of their namespace, and limits which ones they may have.
+
+use super::{TOLERATIONS, tolerations};
+use crate::admission::configuration_file::PluginSettings;
+use crate::admission::plugins::namespace_lifecycle::namespace_of;
+use crate::admission::{Attributes, Lister, Mutates, Rejection, Validates};
+use crate::config::ConfigurationKind;
+use pintle_catalog::fields::{definition, set_at};
+use pintle_catalog::quality_of_service;
+use pintle_meta::value::parse;
+use pintle_meta::{Status, Value};
+use pintle_schema::decode;
+
+const KIND: ConfigurationKind = ConfigurationKind {
+    group: "podtolerationrestriction.admission.k8s.io",
+    versions: &["v1alpha1"],
+    kind: "Configuration",
+};
+const DEFAULTS: &str = "scheduler.alpha.kubernetes.io/defaultTolerations";
+const ALLOWED: &str = "scheduler.alpha.kubernetes.io/tolerationsWhitelist";
+
+/// PodTolerationRestriction plugin, with the lists for namespaces that have no annotations.
+#[derive(Debug)]
+pub(in crate::admission) struct PodTolerationRestriction {
+    defaults: Vec<Value>,
+    allowed: Vec<Value>,
+}
+
+impl PodTolerationRestriction {
+    pub(in crate::admission) fn new(
+        settings: &PluginSettings<'_>,
+    ) -> Result<PodTolerationRestriction, String> {
+        let configuration = settings.decode(&[KIND], "PodTolerationRestrictionConfiguration")?;
+        let read = |field: &str| decoded(&configuration[field]).map_err(|error| format!("{field}: {error}"));
+        Ok(PodTolerationRestriction { defaults: read("default")?, allowed: read("whitelist")? })
+    }
+}
+
+impl Mutates for PodTolerationRestriction {
+    fn mutate(
+        &self,
+        attributes: &Attributes<'_>,
+        pod: &mut Value,
+        known: &dyn Lister,
+    ) -> Result<(), Rejection> {
+        if !attributes.writes_object() {
+            return Ok(());
+        }
+        let mut added = Vec::new();
+        if attributes.is_create() {
+            added = of_namespace(attributes, known, DEFAULTS)?.unwrap_or_else(|| self.defaults.clone());
+        }
+        if quality_of_service(pod) != "BestEffort" {
+            added.push(tolerations::of_no_schedule("node.kubernetes.io/memory-pressure"));
+        }
+        if !added.is_empty() {
+            let merged = tolerations::merged(pod.items_at(&TOLERATIONS), &added);
+            set_at(attributes.schema, pod, &TOLERATIONS, merged);
+        }
+        self.validate(attributes, pod, known)
+    }
+}
+
+impl Validates for PodTolerationRestriction {
+    fn validate(
+        &self,
+        attributes: &Attributes<'_>,
+        pod: &Value,
+        known: &dyn Lister,
+    ) -> Result<(), Rejection> {
+        let present = pod.items_at(&TOLERATIONS);
+        if !attributes.writes_object() || present.is_empty() {
+            return Ok(());
+        }
+        let own = of_namespace(attributes, known, ALLOWED)?;
+        let (allowed, scope) = own.as_ref().map_or((&self.allowed, "cluster"), |own| (own, "namespace"));
+        let is_allowed = |toleration| allowed.iter().any(|wide| tolerations::includes(wide, toleration));
+        if allowed.is_empty() || present.iter().all(is_allowed) {
+            return Ok(());
+        }
+        let why = format!(
+            "pod tolerations (possibly merged with namespace default tolerations) conflict with its {scope} whitelist"
+        );
+        Err(Status::unclassified(why).into())
+    }
+}
+
+/// Tolerations in an annotation of the namespace, if it has the annotation.
+fn of_namespace(
+    attributes: &Attributes<'_>,
+    known: &dyn Lister,
+    key: &str,
+) -> Result<Option<Vec<Value>>, Rejection> {
+    let read = |text: &str| match text {
+        "" => Ok(Vec::new()),
+        text => decoded(&parse(text.as_bytes()).map_err(|error| error.to_string())?),
+    };
+    let namespace = namespace_of(attributes, known)?;
+    let listed =
+        namespace.at(&["metadata", "annotations", key]).and_then(Value::as_str).map(read).transpose();
+    listed.map_err(|error| Status::unclassified(format!("annotation {key} of the namespace: {error}")).into())
+}
+
+fn decoded(list: &Value) -> Result<Vec<Value>, String> {
+    if !matches!(list, Value::List(_) | Value::Null) {
+        return Err("must be a list of tolerations".to_owned());
+    }
+    let decode = |item: &Value| decode::value(item.clone(), definition("io.k8s.api.core.v1.Toleration"));
+    list.items_at(&[])
+        .iter()
+        .map(|item| decode(item).map(|decoded| decoded.value).map_err(|error| error.to_string()))
+        .collect()
+}

@@ -1,0 +1,186 @@
+//! Servers that objects of the cluster name by a Service or a URL: admission and conversion webhooks, and extension API
+//! servers.
+
+use crate::cached_resource::CachedResource;
+use crate::sources::Sources;
+use crate::transport::Resolver;
+use crate::webhook_client::{Kubeconfig, KubeconfigUsers, WebhookClient};
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use pintle_meta::{Str, Value};
+use pintle_watchcache::{Freshness, WatchCache};
+use std::sync::Arc;
+
+/// Label of an EndpointSlice that names its Service.
+const SERVICE_NAME: &str = "kubernetes.io/service-name";
+
+/// Finds the addresses of Services.
+#[derive(Debug)]
+pub struct ClusterServices {
+    services: CachedResource,
+    slices: CachedResource,
+    /// Whether connections go to an endpoint, because this host can't reach ClusterIPs.
+    routes_to_endpoints: bool,
+}
+
+/// Port of a Service.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ServicePort {
+    /// Namespace of the Service.
+    pub namespace: Str,
+    /// Name of the Service.
+    pub name: Str,
+    /// Number of the port.
+    pub port: u16,
+}
+
+#[derive(Debug)]
+struct ServiceResolver(Arc<ClusterServices>, ServicePort);
+
+impl Resolver for ServiceResolver {
+    fn resolve(&self) -> BoxFuture<'_, Result<(String, u16), String>> {
+        self.0.address(&self.1).boxed()
+    }
+}
+
+impl ServicePort {
+    /// Reads a ServiceReference; `None` if it is null.
+    pub fn of(reference: &Value) -> Option<ServicePort> {
+        reference.as_map()?;
+        Some(ServicePort {
+            namespace: reference.text_at(&["namespace"]).into(),
+            name: reference.text_at(&["name"]).into(),
+            port: reference["port"].as_int().and_then(|port| u16::try_from(port).ok()).unwrap_or(443),
+        })
+    }
+
+    /// Name that the certificate of its servers must have.
+    pub fn host(&self) -> String {
+        format!("{}.{}.svc", self.name, self.namespace)
+    }
+
+    /// The entry for this port in the `ports` of its Service.
+    pub fn find_in<'a>(&self, service: &'a Value) -> Option<&'a Value> {
+        service
+            .items_at(&["spec", "ports"])
+            .iter()
+            .find(|port| port["port"].as_int() == Some(self.port.into()))
+    }
+}
+
+impl ClusterServices {
+    /// Reads Services and EndpointSlices from `cache`.
+    pub fn new(cache: &WatchCache, routes_to_endpoints: bool) -> Arc<ClusterServices> {
+        Arc::new(ClusterServices {
+            services: CachedResource::new(cache, "", "services"),
+            slices: CachedResource::new(cache, "discovery.k8s.io", "endpointslices"),
+            routes_to_endpoints,
+        })
+    }
+
+    /// Client for the `clientConfig` of a webhook, with the credentials that `users` has for it.
+    ///
+    /// Upstream: webhook.ClientManager.HookClient
+    ///
+    /// # Errors
+    /// Text about an invalid URL, CA bundle or user.
+    pub fn webhook_client(
+        self: &Arc<Self>,
+        config: &Value,
+        users: &KubeconfigUsers,
+    ) -> Result<WebhookClient, String> {
+        let service = ServicePort::of(&config["service"]);
+        let url = match &service {
+            Some(service) => {
+                let path = config.text_at(&["service", "path"]).trim_start_matches('/');
+                format!("https://{}:{}/{path}", service.host(), service.port)
+            }
+            None => config.text_at(&["url"]).to_owned(),
+        };
+        let server = url.parse().map_err(|error| format!("invalid URL {url:?}: {error}"))?;
+        let mut kubeconfig = Kubeconfig::for_server(server).with_user_of(users)?;
+        if let Some(service) = service {
+            kubeconfig = kubeconfig.with_resolver(self.resolver(service));
+        }
+        let authorities =
+            BASE64_STANDARD.decode(config.text_at(&["caBundle"])).map_err(|error| error.to_string())?;
+        if !authorities.trim_ascii().is_empty() {
+            if !String::from_utf8_lossy(&authorities).contains("-----BEGIN ") {
+                return Err("unable to load root certificates: unable to parse bytes as PEM block".to_owned());
+            }
+            kubeconfig = kubeconfig.with_authorities(authorities);
+        }
+        WebhookClient::new(kubeconfig).map_err(|error| error.to_string())
+    }
+
+    /// Resolver for the connections to a Service.
+    pub(crate) fn resolver(self: &Arc<Self>, service: ServicePort) -> Arc<dyn Resolver> {
+        Arc::new(ServiceResolver(Arc::clone(self), service))
+    }
+
+    /// The Service, if it exists.
+    ///
+    /// # Errors
+    /// Errors of the watch cache, as text.
+    pub async fn service(&self, at: &ServicePort) -> Result<Option<Arc<Value>>, String> {
+        let read = |freshness| self.services.get(&at.namespace, &at.name, freshness);
+        match read(Freshness::Any).await {
+            Ok(Some(service)) => Ok(Some(service)),
+            // It may have been created a moment ago.
+            Ok(None) | Err(_) => read(Freshness::Latest).await.map_err(|status| status.message),
+        }
+    }
+
+    /// The EndpointSlices of the Service.
+    ///
+    /// # Errors
+    /// Errors of the watch cache, as text.
+    pub async fn slices(&self, at: &ServicePort) -> Result<Vec<Arc<Value>>, String> {
+        let all = self.slices.list(&at.namespace, Freshness::Any).await.map_err(|status| status.message)?;
+        let own = all.iter().filter(|entry| entry.labels().get(SERVICE_NAME) == Some(at.name.as_str()));
+        own.map(|entry| self.slices.object(entry).map_err(|status| status.message)).collect()
+    }
+
+    /// Host and port to connect to.
+    ///
+    /// Upstream: proxy.ResolveCluster, proxy.ResolveEndpoint
+    ///
+    /// # Errors
+    /// kube-apiserver's text.
+    pub async fn address(&self, at: &ServicePort) -> Result<(String, u16), String> {
+        let service = self.service(at).await?.ok_or_else(|| format!("service {:?} not found", at.name))?;
+        let cluster_ip = service.text_at(&["spec", "clusterIP"]);
+        if service.text_at(&["spec", "type"]) == "ExternalName" {
+            return Ok((service.text_at(&["spec", "externalName"]).to_owned(), at.port));
+        }
+        let port = at
+            .find_in(&service)
+            .ok_or_else(|| format!("no service port {} found for service {:?}", at.port, at.name))?;
+        if !self.routes_to_endpoints && cluster_ip != "None" {
+            return Ok((cluster_ip.to_owned(), at.port));
+        }
+        let slices = self.slices(at).await?;
+        let ready: Vec<(&str, u16)> =
+            slices.iter().flat_map(|slice| ready_endpoints(slice, port.text_at(&["name"]))).collect();
+        let chosen = usize::try_from(Sources.below(ready.len().max(1) as u64)).unwrap_or_default();
+        let (host, port) =
+            ready.get(chosen).ok_or_else(|| format!("no endpoints available for service {:?}", at.name))?;
+        Ok(((*host).to_owned(), *port))
+    }
+}
+
+/// Addresses of the ready endpoints of an EndpointSlice, with the number of the port that has this name.
+pub fn ready_endpoints<'a>(
+    slice: &'a Value,
+    port_name: &str,
+) -> impl Iterator<Item = (&'a str, u16)> + use<'a> {
+    let named = slice.items_at(&["ports"]).iter().find(|port| port.text_at(&["name"]) == port_name);
+    let port = named.and_then(|port| u16::try_from(port["port"].as_int()?).ok());
+    let ready = slice
+        .items_at(&["endpoints"])
+        .iter()
+        .filter(|endpoint| endpoint["conditions"]["ready"].as_bool() != Some(false));
+    ready.filter_map(move |endpoint| endpoint.texts_at(&["addresses"]).next().zip(port))
+}

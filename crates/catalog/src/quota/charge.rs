@@ -1,0 +1,187 @@
+//! Charging a create or an update to the quotas of its namespace.
+
+use super::scope::Scope;
+use super::{Evaluator, Rules, pods};
+use crate::amounts::{Amounts, plus, quantities};
+use pintle_meta::{GroupResource, Object, Str, Value};
+
+/// Create or update of an object.
+#[derive(Clone, Debug)]
+pub struct Change {
+    /// Evaluator of its resource.
+    pub evaluator: Evaluator,
+    /// Object after the change.
+    pub object: Value,
+    /// Object before an update.
+    pub old: Option<Value>,
+    /// Whether it is an update of `status`, which reports what has happened already and is never refused.
+    pub is_status: bool,
+    /// Current time.
+    pub now_unix_seconds: i64,
+}
+
+/// Usage that is only allowed where a quota covers it: an entry of `limitedResources` in the plugin's configuration.
+#[derive(Clone, Debug)]
+pub struct LimitedResource {
+    /// Resource whose objects are limited.
+    pub resource: GroupResource,
+    /// Names in quotas that contain one of these texts are limited.
+    pub match_contains: Vec<String>,
+    /// Objects in these scopes are limited.
+    pub match_scopes: Vec<Value>,
+}
+
+/// Why a change is not allowed, in the words of kube-apiserver.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ChargeError {
+    /// 403
+    Forbidden(String),
+    /// A limited scope has no quota. kube-apiserver responds with 500.
+    UncoveredScopes(String),
+}
+
+impl Change {
+    /// New `status.used` of the quotas that the change is charged to, by their position in `quotas`.
+    ///
+    /// Upstream: resourcequota.CheckRequest
+    ///
+    /// # Errors
+    /// [`ChargeError`]
+    pub fn charge(
+        &self,
+        quotas: &[&Value],
+        limited: &[LimitedResource],
+    ) -> Result<Vec<(usize, Amounts)>, ChargeError> {
+        let mut counting = Vec::new();
+        for (at, quota) in quotas.iter().enumerate() {
+            if let Some(limits) = self.limits(quota).map_err(ChargeError::Forbidden)? {
+                counting.push((at, *quota, limits));
+            }
+        }
+        if counting.is_empty() && limited.is_empty() {
+            return Ok(Vec::new());
+        }
+        let usage = self.evaluator.usage(&self.object, self.now_unix_seconds);
+        let negative = names(usage.iter().filter(|(_, quantity)| quantity.sign() < 0).map(|(name, _)| name));
+        if !negative.is_empty() {
+            return Err(ChargeError::Forbidden(format!(
+                "quota usage is negative for resource(s): {negative}"
+            )));
+        }
+        let (whole, increase) = (self.increase(&usage, None), self.increase(&usage, self.old.as_ref()));
+        // An object that enters the scopes of a quota is new to it.
+        let is_known =
+            |quota: &Value| self.old.as_ref().is_some_and(|old| self.evaluator.is_in_scopes(quota, old));
+        let is_new_to_any = counting.iter().any(|(_, quota, _)| !is_known(quota));
+        if increase.is_empty() && !is_new_to_any {
+            return Ok(Vec::new());
+        }
+        self.check_coverage(
+            quotas,
+            &usage,
+            |name| counting.iter().any(|(_, _, limits)| limits.contains_key(name)),
+            limited,
+        )?;
+        let mut charged = Vec::new();
+        for (at, quota, limits) in counting {
+            let mut requested = if is_known(quota) { increase.clone() } else { whole.clone() };
+            requested.retain(|name, _| limits.contains_key(name));
+            if !requested.is_empty() {
+                charged.push((at, self.add(quota, &limits, requested).map_err(ChargeError::Forbidden)?));
+            }
+        }
+        Ok(charged)
+    }
+
+    /// Limits of a quota for this object; `None` if it does not count the object.
+    fn limits(&self, quota: &Value) -> Result<Option<Amounts>, String> {
+        let mut limits = quantities(&quota["status"]["hard"]);
+        limits.retain(|name, _| self.evaluator.measures(name));
+        if limits.is_empty() || !self.evaluator.is_in_scopes(quota, &self.object) {
+            return Ok(None);
+        }
+        if self.evaluator.rules == Rules::Pods
+            && let Some(why) = pods::unspecified(&self.object, &limits)
+        {
+            return Err(format!("failed quota: {}: {why}", quota.name()));
+        }
+        if limits.keys().any(|name| quota["status"]["used"].get(name).is_none()) {
+            return Err(format!(
+                "status unknown for quota: {}, resources: {}",
+                quota.name(),
+                names(limits.keys())
+            ));
+        }
+        Ok(Some(limits))
+    }
+
+    /// What `usage` has more than `old` uses.
+    fn increase(&self, usage: &Amounts, old: Option<&Value>) -> Amounts {
+        let before = old.map(|old| self.evaluator.usage(old, self.now_unix_seconds)).unwrap_or_default();
+        let mut increase = usage.clone();
+        increase.retain(|name, quantity| {
+            before.get(name).into_iter().for_each(|before| quantity.sub(before));
+            quantity.sign() > 0
+        });
+        increase
+    }
+
+    fn add(&self, quota: &Value, limits: &Amounts, requested: Amounts) -> Result<Amounts, String> {
+        let before = quantities(&quota["status"]["used"]);
+        let mut used = before.clone();
+        plus(&mut used, &requested);
+        let exceeded: Vec<&Str> =
+            requested.keys().filter(|name| used.get(*name) > limits.get(*name)).collect();
+        if exceeded.is_empty() || self.is_status {
+            return Ok(used);
+        }
+        let shown = |amounts: &Amounts| {
+            let each = exceeded.iter().filter_map(|name| Some(format!("{name}={}", amounts.get(*name)?)));
+            each.collect::<Vec<_>>().join(",")
+        };
+        let (requested, used, limited) = (shown(&requested), shown(&before), shown(limits));
+        Err(format!(
+            "exceeded quota: {}, requested: {requested}, used: {used}, limited: {limited}",
+            quota.name()
+        ))
+    }
+
+    /// Checks that quotas cover all usage that is limited by default.
+    fn check_coverage(
+        &self,
+        quotas: &[&Value],
+        usage: &Amounts,
+        is_covered: impl Fn(&Str) -> bool,
+        limited: &[LimitedResource],
+    ) -> Result<(), ChargeError> {
+        let own = limited.iter().filter(|limited| limited.resource == self.evaluator.resource);
+        let is_limited =
+            |name: &str| own.clone().flat_map(|own| &own.match_contains).any(|part| name.contains(part));
+        let used = usage.iter().filter(|(_, quantity)| quantity.sign() > 0).map(|(name, _)| name);
+        let uncovered = names(used.filter(|name| is_limited(name) && !is_covered(name)));
+        if !uncovered.is_empty() {
+            return Err(ChargeError::Forbidden(format!("insufficient quota to consume: {uncovered}")));
+        }
+        let selects = |scope: &Scope<'_>| self.evaluator.is_in_scope(scope, &self.object);
+        let covered: Vec<&str> = quotas
+            .iter()
+            .flat_map(|quota| Scope::all_of(quota))
+            .filter(selects)
+            .map(|scope| scope.name)
+            .collect();
+        let scopes = limited.iter().flat_map(|limited| &limited.match_scopes).map(Scope::of).filter(selects);
+        let uncovered: Vec<String> =
+            scopes.filter(|scope| !covered.contains(&scope.name)).map(|scope| scope.to_string()).collect();
+        if uncovered.is_empty() {
+            return Ok(());
+        }
+        Err(ChargeError::UncoveredScopes(format!(
+            "insufficient quota to match these scopes: [{}]",
+            uncovered.join(" ")
+        )))
+    }
+}
+
+fn names<'a>(names: impl Iterator<Item = &'a Str>) -> String {
+    names.map(Str::as_str).collect::<Vec<_>>().join(",")
+}

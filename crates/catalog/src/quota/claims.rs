@@ -1,0 +1,74 @@
+//! Usage of PersistentVolumeClaims and ResourceClaims. Upstream: core.pvcEvaluator, core.claimEvaluator
+
+use super::count;
+use super::scope::Scope;
+use crate::amounts::{Amounts, most, plus};
+use pintle_meta::quantity::Scale;
+use pintle_meta::{Quantity, Value};
+
+const STORAGE_CLASS: &str = ".storageclass.storage.k8s.io/";
+const DEVICE_CLASS: &str = ".deviceclass.resource.k8s.io/devices";
+/// Most devices that a claim can get. A request for all devices counts as so many.
+const DEVICES_MAX: i64 = 32;
+
+pub(super) fn measures_volumes(name: &str) -> bool {
+    let plain = name.rsplit_once(STORAGE_CLASS).map_or(name, |(_, plain)| plain);
+    matches!(plain, "persistentvolumeclaims" | "requests.storage")
+}
+
+pub(super) fn volume_usage(claim: &Value) -> Amounts {
+    let read = |path: &[&str]| Quantity::from_value(claim.at(path)?).ok();
+    let mut usage = Amounts::from([("persistentvolumeclaims".into(), count(1))]);
+    if let Some(requested) = read(&["spec", "resources", "requests", "storage"]) {
+        // After a failed expansion the request may be less than what the volume has.
+        let mut size = read(&["status", "allocatedResources", "storage"])
+            .filter(|size| *size > requested)
+            .unwrap_or(requested);
+        size.round_up(Scale::One);
+        usage.insert("requests.storage".into(), size);
+    }
+    let annotated = claim.at(&["metadata", "annotations", "volume.beta.kubernetes.io/storage-class"]);
+    let class = annotated.and_then(Value::as_str).unwrap_or(claim.text_at(&["spec", "storageClassName"]));
+    if !class.is_empty() {
+        let of_class = usage.clone().into_iter();
+        usage.extend(
+            of_class.map(|(name, quantity)| (format!("{class}{STORAGE_CLASS}{name}").into(), quantity)),
+        );
+    }
+    usage
+}
+
+pub(super) fn is_in_scope(scope: &Scope<'_>, claim: &Value) -> bool {
+    let classes = [
+        claim.text_at(&["spec", "volumeAttributesClassName"]),
+        claim.text_at(&["status", "currentVolumeAttributesClassName"]),
+        claim.text_at(&["status", "modifyVolumeStatus", "targetVolumeAttributesClassName"]),
+    ];
+    let mut named = classes.into_iter().filter(|class| !class.is_empty()).peekable();
+    let is_selected =
+        if named.peek().is_none() { scope.selects("") } else { named.any(|class| scope.selects(class)) };
+    scope.name == "VolumeAttributesClass" && is_selected
+}
+
+pub(super) fn measures_devices(name: &str) -> bool {
+    name.ends_with(DEVICE_CLASS)
+}
+
+pub(super) fn device_usage(claim: &Value) -> Amounts {
+    let mut usage = Amounts::new();
+    for request in claim.items_at(&["spec", "devices", "requests"]) {
+        // Any of the alternatives may be chosen.
+        let alternatives = request.items_at(&["firstAvailable"]).iter().chain(request.get("exactly"));
+        let mut worst = Amounts::new();
+        for asked in alternatives.filter(|asked| !asked.is_null()) {
+            let devices = match asked.text_at(&["allocationMode"]) {
+                "All" => DEVICES_MAX,
+                _ => asked["count"].as_int().unwrap_or_default(),
+            };
+            let name = format!("{}{DEVICE_CLASS}", asked.text_at(&["deviceClassName"]));
+            most(&mut worst, &Amounts::from([(name.into(), count(devices))]));
+        }
+        plus(&mut usage, &worst);
+    }
+    usage
+}

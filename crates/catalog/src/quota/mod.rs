@@ -1,0 +1,145 @@
+//! Resource quotas: what an object uses, which quotas count it, and whether they have room for it.
+//!
+//! Upstream: k8s.io/apiserver/pkg/quota/v1, pkg/quota/v1/evaluator/core
+
+mod charge;
+mod claims;
+mod pods;
+mod scope;
+mod services;
+#[cfg(test)]
+mod tests;
+
+pub use charge::{Change, ChargeError, LimitedResource};
+
+use crate::amounts::{Amounts, plus};
+use pintle_meta::quantity::Format;
+use pintle_meta::{GroupResource, Quantity, Str, Value};
+use scope::Scope;
+
+/// Measures the objects of one resource. Upstream: quota.Evaluator
+#[derive(Clone, Debug)]
+pub struct Evaluator {
+    resource: GroupResource,
+    rules: Rules,
+}
+
+/// What objects use besides their number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Rules {
+    Pods,
+    Services,
+    VolumeClaims,
+    DeviceClaims,
+    CountOnly,
+}
+
+/// Resources of the core group whose plural is also the name of their count.
+const COUNTED_BY_PLURAL: [&str; 6] = [
+    "configmaps",
+    "persistentvolumeclaims",
+    "replicationcontrollers",
+    "resourcequotas",
+    "secrets",
+    "services",
+];
+
+impl Evaluator {
+    /// Evaluator of a namespaced resource that is stored; `None` for events, which no quota counts.
+    pub fn of(resource: &GroupResource) -> Option<Evaluator> {
+        let rules = match (resource.group.as_str(), resource.resource.as_str()) {
+            ("" | "events.k8s.io", "events") => return None,
+            ("", "pods") => Rules::Pods,
+            ("", "services") => Rules::Services,
+            ("", "persistentvolumeclaims") => Rules::VolumeClaims,
+            ("resource.k8s.io", "resourceclaims") => Rules::DeviceClaims,
+            _ => Rules::CountOnly,
+        };
+        Some(Evaluator { resource: resource.clone(), rules })
+    }
+
+    /// Whether a create (without `old`) or an update can raise the usage.
+    pub fn handles(&self, subresource: &str, object: &Value, old: Option<&Value>) -> bool {
+        match (self.rules, subresource, old) {
+            (_, "", None)
+            | (Rules::Services | Rules::DeviceClaims, "", _)
+            | (Rules::Pods, "resize", Some(_)) => true,
+            (Rules::VolumeClaims, "" | "status", _) => true,
+            (Rules::Pods, "", Some(old)) => pods::is_terminating(object) != pods::is_terminating(old),
+            _ => false,
+        }
+    }
+
+    /// Whether objects of the resource use what a quota limits under this name.
+    pub fn measures(&self, name: &str) -> bool {
+        self.is_count(name)
+            || match self.rules {
+                Rules::Pods => pods::measures(name),
+                Rules::Services => services::NAMES.contains(&name),
+                Rules::VolumeClaims => claims::measures_volumes(name),
+                Rules::DeviceClaims => claims::measures_devices(name),
+                Rules::CountOnly => false,
+            }
+    }
+
+    /// Whether only the number of objects matters, so that they need not be decoded.
+    pub fn only_counts(&self) -> bool {
+        self.rules == Rules::CountOnly
+    }
+
+    /// What an object uses at this time.
+    pub fn usage(&self, object: &Value, now_unix_seconds: i64) -> Amounts {
+        let mut usage = match self.rules {
+            Rules::Pods => pods::usage(object, now_unix_seconds),
+            Rules::Services => services::usage(object),
+            Rules::VolumeClaims => claims::volume_usage(object),
+            Rules::DeviceClaims => claims::device_usage(object),
+            Rules::CountOnly => Amounts::new(),
+        };
+        usage.insert(format!("count/{}", self.resource).into(), count(1));
+        if self.is_count(&self.resource.resource) {
+            usage.insert(self.resource.resource.clone(), count(1));
+        }
+        usage
+    }
+
+    /// Adds the usage of an object to those names of `used` that exist, if it is within the scopes of the quota.
+    pub fn add_usage(&self, quota: &Value, object: &Value, now_unix_seconds: i64, used: &mut Amounts) {
+        if self.is_in_scopes(quota, object) {
+            let mut usage = self.usage(object, now_unix_seconds);
+            usage.retain(|name, _| used.contains_key(name));
+            plus(used, &usage);
+        }
+    }
+
+    fn is_count(&self, name: &str) -> bool {
+        let GroupResource { group, resource } = &self.resource;
+        match name.strip_prefix("count/").and_then(|rest| rest.strip_prefix(resource.as_str())) {
+            Some(rest) if group.is_empty() => rest.is_empty(),
+            Some(rest) => rest.strip_prefix('.') == Some(group),
+            None => group.is_empty() && name == resource && COUNTED_BY_PLURAL.contains(&name),
+        }
+    }
+
+    fn is_in_scopes(&self, quota: &Value, object: &Value) -> bool {
+        Scope::all_of(quota).all(|scope| self.is_in_scope(&scope, object))
+    }
+
+    fn is_in_scope(&self, scope: &Scope<'_>, object: &Value) -> bool {
+        match self.rules {
+            Rules::Pods => pods::is_in_scope(scope, object),
+            Rules::VolumeClaims => claims::is_in_scope(scope, object),
+            Rules::Services | Rules::DeviceClaims | Rules::CountOnly => false,
+        }
+    }
+}
+
+/// A number of objects as a quantity.
+pub fn count(number: i64) -> Quantity {
+    Quantity::new(number, Format::DecimalSi)
+}
+
+/// Amounts as the members of `status.used`.
+pub fn to_document(amounts: &Amounts) -> Value {
+    Value::Map(amounts.iter().map(|(name, quantity)| (Str::clone(name), quantity.to_value())).collect())
+}

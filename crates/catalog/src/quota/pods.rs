@@ -1,0 +1,156 @@
+//! Usage and scopes of pods. Upstream: core.podEvaluator
+
+use super::count;
+use super::scope::Scope;
+use crate::amounts::{Amounts, most, plus, quantities, total};
+use crate::quality_of_service::quality_of_service;
+use pintle_meta::time::Time;
+use pintle_meta::{Object, Str, Value};
+use std::collections::{BTreeSet, HashMap};
+
+/// Resources that have a request and a limit in quotas.
+const COMPUTE: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];
+/// Names that each container must have a value for if a quota limits them, sorted.
+const REQUIRED: [&str; 6] =
+    ["cpu", "limits.cpu", "limits.memory", "memory", "requests.cpu", "requests.memory"];
+
+pub(super) fn measures(name: &str) -> bool {
+    match (name.strip_prefix("requests."), name.strip_prefix("limits.")) {
+        (Some(requested), _) => is_standard(requested) || is_extended(requested),
+        (_, Some(limited)) => COMPUTE.contains(&limited),
+        _ => name == "pods" || is_standard(name),
+    }
+}
+
+fn is_standard(name: &str) -> bool {
+    COMPUTE.contains(&name) || name.starts_with("hugepages-")
+}
+
+fn is_extended(name: &str) -> bool {
+    name.contains('/') && !name.contains("kubernetes.io/")
+}
+
+/// Upstream: core.PodUsageFunc
+pub(super) fn usage(pod: &Value, now_unix_seconds: i64) -> Amounts {
+    if has_ended(pod, now_unix_seconds) {
+        return Amounts::new();
+    }
+    let (mut requests, mut limits) = (effective(pod, "requests"), effective(pod, "limits"));
+    let mut overhead = quantities(&pod["spec"]["overhead"]);
+    plus(&mut requests, &overhead);
+    // A resource without a limit stays unlimited.
+    overhead.retain(|name, _| limits.get(name).is_some_and(|limit| !limit.is_zero()));
+    plus(&mut limits, &overhead);
+    let mut usage = by_quota_name(requests, limits);
+    usage.insert("pods".into(), count(1));
+    usage
+}
+
+/// Whether the pod has finished, or its node has failed to stop it in time. Upstream: core.QuotaV1Pod
+fn has_ended(pod: &Value, now_unix_seconds: i64) -> bool {
+    let deleted = pod.deletion_timestamp().and_then(|text| Time::parse(text).ok());
+    let end =
+        deleted.zip(pod.deletion_grace_period_seconds()).map(|(at, grace)| at.unix().saturating_add(grace));
+    matches!(pod.text_at(&["status", "phase"]), "Failed" | "Succeeded")
+        || end.is_some_and(|end| now_unix_seconds > end)
+}
+
+/// Requests or limits of the whole pod. While it is resized, the higher of the old and the new values count.
+///
+/// Upstream: resource.PodRequests, resource.PodLimits
+fn effective(pod: &Value, list: &str) -> Amounts {
+    let (spec, status) = (&pod["spec"], &pod["status"]);
+    let is_infeasible = status.items_at(&["conditions"]).iter().any(|condition| {
+        condition.text_at(&["type"]) == "PodResizePending" && condition.text_at(&["reason"]) == "Infeasible"
+    });
+    let resized = |wanted: &Value, status: &Value| {
+        if status["resources"].is_null() {
+            return quantities(&wanted["resources"][list]);
+        }
+        let mut amounts = if is_infeasible { Amounts::new() } else { quantities(&wanted["resources"][list]) };
+        most(&mut amounts, &quantities(&status["resources"][list]));
+        if list == "requests" {
+            most(&mut amounts, &quantities(&status["allocatedResources"]));
+        }
+        amounts
+    };
+    let statuses =
+        ["containerStatuses", "initContainerStatuses"].into_iter().flat_map(|list| status.items_at(&[list]));
+    let statuses: HashMap<&str, &Value> =
+        statuses.map(|status| (status.text_at(&["name"]), status)).collect();
+    let mut amounts = total(spec, |container| {
+        resized(container, statuses.get(container.text_at(&["name"])).copied().unwrap_or(&Value::Null))
+    });
+    let is_for_pod = |name: &str| is_pod_level(name) && spec["resources"][list].get(name).is_some();
+    amounts.extend(resized(spec, status).into_iter().filter(|(name, _)| is_for_pod(name)));
+    amounts
+}
+
+fn is_pod_level(name: &str) -> bool {
+    matches!(name, "cpu" | "memory") || name.starts_with("hugepages-")
+}
+
+/// Upstream: core.podComputeUsageHelper
+fn by_quota_name(requests: Amounts, limits: Amounts) -> Amounts {
+    let mut usage = Amounts::new();
+    for (name, quantity) in requests {
+        if is_standard(&name) || is_extended(&name) {
+            usage.insert(format!("requests.{name}").into(), quantity.clone());
+        }
+        if is_standard(&name) {
+            usage.insert(name, quantity);
+        }
+    }
+    let limits = limits.into_iter().filter(|(name, _)| COMPUTE.contains(&name.as_str()));
+    usage.extend(limits.map(|(name, quantity)| (Str::from(format!("limits.{name}")), quantity)));
+    usage
+}
+
+/// Error for containers that lack a value for a limited resource. Upstream: core.podEvaluator.Constraints
+pub(super) fn unspecified(pod: &Value, limited: &Amounts) -> Option<String> {
+    let spec = &pod["spec"];
+    let of_pod = ["requests", "limits"].into_iter().filter_map(|list| spec["resources"][list].as_map());
+    if of_pod.flat_map(|amounts| amounts.keys()).any(|name| is_pod_level(name)) {
+        return None;
+    }
+    let missing = REQUIRED.into_iter().filter(|name| limited.contains_key(*name)).filter_map(|name| {
+        let (list, resource) = name.split_once('.').unwrap_or(("requests", name));
+        let containers = ["containers", "initContainers"].into_iter().flat_map(|list| spec.items_at(&[list]));
+        let without = containers.filter(|container| container["resources"][list].get(resource).is_none());
+        let names: BTreeSet<&str> = without.map(|container| container.text_at(&["name"])).collect();
+        (!names.is_empty()).then(|| format!("{name} for: {}", Vec::from_iter(names).join(",")))
+    });
+    missing
+        .reduce(|first, second| format!("{first}; {second}"))
+        .map(|missing| format!("must specify {missing}"))
+}
+
+pub(super) fn is_terminating(pod: &Value) -> bool {
+    pod["spec"]["activeDeadlineSeconds"].as_int().is_some_and(|seconds| seconds >= 0)
+}
+
+pub(super) fn is_in_scope(scope: &Scope<'_>, pod: &Value) -> bool {
+    let is_best_effort = || match pod.text_at(&["status", "qosClass"]) {
+        "" => quality_of_service(pod) == "BestEffort",
+        class => class == "BestEffort",
+    };
+    match scope.name {
+        "Terminating" => is_terminating(pod),
+        "NotTerminating" => !is_terminating(pod),
+        "BestEffort" => is_best_effort(),
+        "NotBestEffort" => !is_best_effort(),
+        "PriorityClass" => scope.selects(pod.text_at(&["spec", "priorityClassName"])),
+        "CrossNamespacePodAffinity" => has_affinity_across_namespaces(pod),
+        _ => false,
+    }
+}
+
+fn has_affinity_across_namespaces(pod: &Value) -> bool {
+    ["podAffinity", "podAntiAffinity"].into_iter().any(|kind| {
+        let affinity = &pod["spec"]["affinity"][kind];
+        let preferred = affinity.items_at(&["preferredDuringSchedulingIgnoredDuringExecution"]).iter();
+        let required = affinity.items_at(&["requiredDuringSchedulingIgnoredDuringExecution"]).iter();
+        let mut terms = required.chain(preferred.map(|weighted| &weighted["podAffinityTerm"]));
+        terms.any(|term| !term.items_at(&["namespaces"]).is_empty() || !term["namespaceSelector"].is_null())
+    })
+}

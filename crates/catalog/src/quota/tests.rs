@@ -1,0 +1,80 @@
+use super::*;
+use pintle_meta::value::{parse, to_json};
+
+fn json(text: &str) -> Value {
+    parse(text.as_bytes()).unwrap()
+}
+
+fn change(group: &str, resource: &str, object: &str, old: Option<&str>) -> Change {
+    let evaluator = Evaluator::of(&GroupResource::new(group, resource)).unwrap();
+    Change { evaluator, object: json(object), old: old.map(json), is_status: false, now_unix_seconds: 0 }
+}
+
+/// New usage of a quota with this `spec` and one limit, or the error.
+fn charged(change: &Change, spec: &str, name: &str, hard: &str, used: &str) -> String {
+    let status = format!(r#"{{"hard":{{"{name}":"{hard}"}},"used":{{"{name}":"{used}"}}}}"#);
+    let quota = json(&format!(r#"{{"metadata":{{"name":"q"}},"spec":{spec},"status":{status}}}"#));
+    match change.charge(&[&quota], &[]) {
+        Ok(charged) => charged.first().map_or("free".to_owned(), |(_, used)| used[name].to_string()),
+        Err(ChargeError::Forbidden(why) | ChargeError::UncoveredScopes(why)) => why,
+    }
+}
+
+#[test]
+fn pods_use_the_maximum_of_their_phases_and_their_overhead() {
+    let pod = r#"{"spec":{"overhead":{"cpu":"1","memory":"1Mi"},
+        "initContainers":[{"resources":{"requests":{"cpu":"5"}}}],
+        "containers":[{"resources":{"requests":{"cpu":"2","a.io/gpu":"1"},"limits":{"cpu":"3"}}}]}}"#;
+    let pod = change("", "pods", pod, None);
+    assert_eq!(
+        String::from_utf8(to_json(&to_document(&pod.evaluator.usage(&pod.object, 0)))).unwrap(),
+        r#"{"count/pods":"1","cpu":"6","limits.cpu":"4","memory":"1Mi","pods":"1","requests.a.io/gpu":"1","requests.cpu":"6","requests.memory":"1Mi"}"#
+    );
+    assert_eq!(pod.evaluator.usage(&json(r#"{"status":{"phase":"Failed"}}"#), 0).len(), 1);
+}
+
+#[test]
+fn updates_pay_the_increase_and_status_is_never_refused() {
+    let claim = |size: &str| format!(r#"{{"spec":{{"resources":{{"requests":{{"storage":"{size}"}}}}}}}}"#);
+    let grown = change("", "persistentvolumeclaims", &claim("3Gi"), Some(&claim("1Gi")));
+    assert_eq!(charged(&grown, "{}", "requests.storage", "4Gi", "2Gi"), "4Gi");
+    assert_eq!(
+        charged(&grown, "{}", "requests.storage", "4Gi", "3Gi"),
+        "exceeded quota: q, requested: requests.storage=2Gi, used: requests.storage=3Gi, limited: requests.storage=4Gi"
+    );
+    assert_eq!(charged(&grown, "{}", "persistentvolumeclaims", "1", "9"), "free");
+    assert_eq!(charged(&Change { is_status: true, ..grown }, "{}", "requests.storage", "4Gi", "3Gi"), "5Gi");
+}
+
+#[test]
+fn pod_that_enters_a_scope_pays_in_full() {
+    let pod = change("", "pods", r#"{"spec":{"activeDeadlineSeconds":5}}"#, Some("{}"));
+    assert!(pod.evaluator.handles("", &pod.object, pod.old.as_ref()));
+    assert_eq!(charged(&pod, r#"{"scopes":["Terminating"]}"#, "pods", "1", "0"), "1");
+    assert_eq!(charged(&pod, r#"{"scopes":["NotTerminating"]}"#, "pods", "1", "1"), "free");
+    assert_eq!(charged(&pod, "{}", "pods", "1", "1"), "free");
+}
+
+#[test]
+fn counts_have_the_name_of_their_resource() {
+    let things = change("example.com", "secrets", "{}", None);
+    assert_eq!(charged(&things, "{}", "count/secrets.example.com", "2", "1"), "2");
+    for other in ["secrets", "count/secrets", "count/secrets.example.community"] {
+        assert_eq!(charged(&things, "{}", other, "2", "1"), "free", "{other}");
+    }
+    assert_eq!(charged(&change("", "secrets", "{}", None), "{}", "secrets", "2", "1"), "2");
+}
+
+#[test]
+fn limited_resources_need_a_quota() {
+    let pod = change("", "pods", r#"{"spec":{"priorityClassName":"high"}}"#, None);
+    let scope = json(r#"{"scopeName":"PriorityClass","operator":"In","values":["high"]}"#);
+    let limited = [LimitedResource {
+        resource: GroupResource::new("", "pods"),
+        match_contains: Vec::new(),
+        match_scopes: vec![scope],
+    }];
+    let why = "insufficient quota to match these scopes: [{PriorityClass In [high]}]";
+    assert_eq!(pod.charge(&[], &limited), Err(ChargeError::UncoveredScopes(why.to_owned())));
+    assert_eq!(pod.charge(&[&json(r#"{"spec":{"scopes":["PriorityClass"]}}"#)], &limited), Ok(Vec::new()));
+}

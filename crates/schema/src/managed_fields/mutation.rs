@@ -1,0 +1,56 @@
+//! Merge of a configuration into an object without a field manager, for mutating admission policies.
+
+use super::check::{Duplicates, check};
+use super::merge::merge;
+use super::shape::{Place, Shape};
+use crate::Struct;
+use pintle_meta::Value;
+
+/// Merges `config` into `object` as server-side apply does. The result is not in canonical form.
+///
+/// Upstream: patch.ApplyStructuredMergeDiff
+///
+/// # Errors
+/// kube-apiserver's text, also if `config` has an atomic value: it would replace all that the object has there.
+pub fn merge_configuration(ty: &Struct, object: &Value, config: &Value) -> Result<Value, String> {
+    check(ty, config, Duplicates::Rejected)
+        .map_err(|why| format!("failed to convert patch object to typed object: {why}"))?;
+    let mut atomics = Vec::new();
+    find_atomics_below(Shape::Struct(ty), config, "", &mut atomics);
+    if !atomics.is_empty() {
+        let atomics = atomics.join(", ");
+        return Err(format!(
+            "invalid ApplyConfiguration: may not mutate atomic arrays, maps or structs: {atomics}"
+        ));
+    }
+    check(ty, object, Duplicates::Accepted)
+        .map_err(|why| format!("failed to convert original object to typed object: {why}"))?;
+    let merged = merge(ty, object, config).map_err(|why| format!("failed to merge patch: {why}"))?;
+    Ok(merged.unwrap_or_else(|| object.clone()))
+}
+
+/// Upstream: patch.findAtomics, which does not look into the values of maps
+fn find_atomics_below(shape: Shape<'_>, value: &Value, path: &str, found: &mut Vec<String>) {
+    let mut visit = |place: Place<'_>, value: &Value, path: String| {
+        let is_container = matches!(value, Value::Map(_) | Value::List(_));
+        if is_container && place.is_atomic() {
+            found.push(path.clone());
+        }
+        find_atomics_below(place.shape(), value, &path, found);
+    };
+    match (shape, value) {
+        (Shape::Struct(_), Value::Map(members)) => {
+            for (name, member) in members.iter().filter(|(name, _)| shape.names(name)) {
+                if let Some(place) = shape.member(name) {
+                    visit(place, member, format!("{path}.{name}"));
+                }
+            }
+        }
+        (Shape::List(list), Value::List(items)) => {
+            for (at, item) in items.iter().enumerate() {
+                visit(Place::of(&list.item), item, format!("{path}[{at}]"));
+            }
+        }
+        _ => {}
+    }
+}
