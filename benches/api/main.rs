@@ -2,6 +2,7 @@
 //! includes TLS, HTTP, all stages of the request and, if the object changes, storage.
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
 
+mod admission;
 mod client;
 mod config;
 mod failure;
@@ -71,7 +72,9 @@ async fn run(args: &Args) -> Result<(), Failure> {
     println!("{:<14} {:>9} {:>12} {:>12}  request", "row", "requests", "CPU us each", "median us");
     for row in ROWS.iter().filter(|row| args.rows.is_empty() || args.rows.iter().any(|name| name == row.name))
     {
+        row.extensions().create(&mut client).await?;
         let measured = measure(row, &mut client, &server, args.seconds).await?;
+        admission::delete_all(&mut client).await?;
         println!(
             "{:<14} {:>9} {:>12.1} {:>12}  {}",
             row.name,

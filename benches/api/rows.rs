@@ -1,5 +1,6 @@
 //! Table of all benchmarks.
 
+use crate::admission::Extensions;
 use crate::client::Client;
 use crate::config::CONFIG;
 use crate::failure::Failure;
@@ -18,6 +19,7 @@ pub(crate) struct Row {
 enum Operation {
     Get,
     List,
+    Create(Extensions),
     Patch { content_type: &'static str, body: fn(u64) -> String },
 }
 
@@ -70,6 +72,22 @@ pub(crate) const ROWS: &[Row] = &[
             },
         },
     },
+    Row { name: "create", about: "create", operation: Operation::Create(Extensions::None) },
+    Row {
+        name: "policies",
+        about: "create, 100 bound policies match",
+        operation: Operation::Create(Extensions::Policies),
+    },
+    Row {
+        name: "other-webhook",
+        about: "create, a webhook does not match",
+        operation: Operation::Create(Extensions::UnmatchedWebhook),
+    },
+    Row {
+        name: "dead-webhook",
+        about: "create, a dead webhook is ignored",
+        operation: Operation::Create(Extensions::DeadWebhook),
+    },
 ];
 
 fn image(number: u64) -> String {
@@ -82,6 +100,11 @@ pub(crate) fn names() -> PossibleValuesParser {
 }
 
 impl Row {
+    /// The policies and webhooks that exist during the benchmark.
+    pub(crate) fn extensions(&self) -> Extensions {
+        if let Operation::Create(extensions) = self.operation { extensions } else { Extensions::None }
+    }
+
     /// Sends one request; `number` varies its body.
     ///
     /// # Errors
@@ -90,6 +113,11 @@ impl Row {
         match &self.operation {
             Operation::Get => client.request("GET", POD, "application/json", Vec::new()).await?,
             Operation::List => client.request("GET", PODS, "application/json", Vec::new()).await?,
+            Operation::Create(_) => {
+                let pod =
+                    CONFIG.replacen(r#""name":"web""#, &format!(r#""name":"{}-{number}""#, self.name), 1);
+                client.request("POST", PODS, "application/json", pod.into_bytes()).await?
+            }
             Operation::Patch { content_type, body } => {
                 let forced = if *content_type == APPLY { "&force=true" } else { "" };
                 let path = format!("{POD}?fieldManager={MANAGER}{forced}");

@@ -4,6 +4,7 @@
 //! ```text
 //! Server      `pintle dev` on a free port, in its own directory
 //! Apiserver   `pintle apiserver` with the flags of the test
+//! Cluster     an Apiserver and a connection of its administrator
 //! member      members of a storage cluster, each a process, and `pintle ctl`
 //! Balancer    TCP load balancer for several servers
 //! Etcd        real etcd, when installed
@@ -22,6 +23,7 @@ mod apiserver;
 mod balancer;
 mod binary;
 mod certificates;
+mod cluster;
 mod etcd;
 mod folder;
 mod http;
@@ -36,6 +38,7 @@ mod webhook;
 
 pub use crate::apiserver::{Apiserver, TOKEN};
 pub use crate::balancer::Balancer;
+pub use crate::cluster::Cluster;
 pub use crate::etcd::Etcd;
 pub use crate::http::{Connection, Protocol, Reply, request, was_not_processed};
 pub use binary::{pintle, xtask};

@@ -1,0 +1,121 @@
+//! Admission control: policies, webhooks and their circuit breakers, quotas, and the plugins that have settings.
+#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "requests and webhooks use another JSON library than the server"
+)]
+
+mod breaker;
+mod plugins;
+mod policies;
+mod quota;
+mod webhooks;
+
+use pintle_meta::value::parse;
+use pintle_meta::{Value, base64};
+use pintle_tests::{Cluster, Folder, Planned, WebhookServer};
+use serde_json::{Value as Json, json};
+use std::net::SocketAddr;
+
+const ADMISSION: &str = "/apis/admissionregistration.k8s.io/v1";
+const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
+const DEPLOYMENTS: &str = "/apis/apps/v1/namespaces/default/deployments";
+const PODS: &str = "/api/v1/namespaces/default/pods";
+
+/// Starts a server in whose namespaces pods need no ServiceAccount.
+async fn start(flags: &[&str]) -> Cluster {
+    let own = ["--embedded-storage=memory", "--disable-admission-plugins=ServiceAccount"];
+    Cluster::start_with(&[&own, flags].concat()).await
+}
+
+fn named(name: &str) -> String {
+    json!({"metadata": {"name": name}}).to_string()
+}
+
+fn pod(name: &str) -> String {
+    json!({"metadata": {"name": name}, "spec": {"containers": [{"name": "app", "image": "app:1"}]}})
+        .to_string()
+}
+
+fn deployment(name: &str, labels: &Json) -> String {
+    let template = json!({"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "app", "image": "app:1"}]}});
+    let spec = json!({"selector": {"matchLabels": {"a": "b"}}, "template": template});
+    json!({"metadata": {"name": name, "labels": labels}, "spec": spec}).to_string()
+}
+
+/// Rules for the creates and updates of a resource in any group.
+fn rules(resource: &str) -> Json {
+    json!([{"apiGroups": ["*"], "apiVersions": ["*"], "operations": ["CREATE", "UPDATE"], "resources": [resource]}])
+}
+
+/// `base`, with the members of `more` in place of its own.
+fn with(mut base: Json, more: &Json) -> Json {
+    base.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+    base
+}
+
+/// Server of a webhook, with the folder of its certificates.
+struct Backend {
+    server: WebhookServer,
+    folder: Folder,
+}
+
+impl Backend {
+    async fn start(planned: Planned) -> Backend {
+        let folder = Folder::new();
+        Backend { server: WebhookServer::start_with_tls(planned, folder.path()).await, folder }
+    }
+
+    /// Entry of a webhook configuration that calls this server for a resource.
+    fn webhook(&self, resource: &str, more: &Json) -> Json {
+        let authorities = base64::encode(&std::fs::read(self.folder.path().join("ca.crt")).unwrap());
+        let client = json!({"url": format!("https://{}/", self.server.address()), "caBundle": authorities});
+        with(with(webhook_at(self.server.address(), resource), &json!({"clientConfig": client})), more)
+    }
+
+    /// The requests of the reviews since the last call.
+    fn requests(&self) -> Vec<Value> {
+        self.server
+            .received()
+            .iter()
+            .map(|review| parse(review.as_bytes()).unwrap()["request"].clone())
+            .collect()
+    }
+}
+
+fn webhook_at(address: SocketAddr, resource: &str) -> Json {
+    json!({
+        "name": "test.example.com", "clientConfig": {"url": format!("https://{address}/")}, "rules": rules(resource),
+        "sideEffects": "None", "admissionReviewVersions": ["v1"],
+    })
+}
+
+/// Entry of a webhook whose port refuses connections.
+fn dead_webhook(resource: &str, more: &Json) -> Json {
+    with(webhook_at(([127, 0, 0, 1], 1).into(), resource), more)
+}
+
+/// Creates a configuration with one webhook. `phase` is `mutating` or `validating`.
+async fn configure(cluster: &mut Cluster, phase: &str, name: &str, webhook: Json) {
+    let configuration = json!({"metadata": {"name": name}, "webhooks": [webhook]});
+    cluster
+        .ok("POST", &format!("{ADMISSION}/{phase}webhookconfigurations"), &configuration.to_string())
+        .await;
+}
+
+/// Answers a review with what `decide` makes of its object.
+fn answer(review: &str, decide: impl Fn(&Json) -> Json) -> String {
+    let request = &serde_json::from_str::<Json>(review).unwrap()["request"];
+    let response = with(json!({"uid": request["uid"], "allowed": true}), &decide(&request["object"]));
+    json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": response}).to_string()
+}
+
+fn allow(review: &str) -> String {
+    answer(review, |_| json!({}))
+}
+
+/// Members of a response with a JSON patch.
+fn patch(operations: &Json) -> Json {
+    json!({"patchType": "JSONPatch", "patch": base64::encode(operations.to_string().as_bytes())})
+}

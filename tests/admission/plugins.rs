@@ -1,0 +1,127 @@
+//! Plugins that read the file of `--admission-control-config-file`, and the errors of that file.
+
+use crate::{PODS, pod, start};
+use pintle_tests::{Apiserver, Folder, Planned, Protocol, TOKEN, WebhookServer, request};
+use serde_json::{Value as Json, json};
+use std::path::Path;
+
+/// Writes the file with the settings of one plugin, and returns its flag.
+fn settings(folder: &Folder, plugin: &str, configuration: &Json) -> String {
+    let plugins = json!([{"name": plugin, "configuration": configuration}]);
+    let file = json!({"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AdmissionConfiguration", "plugins": plugins});
+    format!("--admission-control-config-file={}", folder.write("admission.json", &file.to_string()).display())
+}
+
+fn pod_security(more: &Json) -> Json {
+    crate::with(
+        json!({"apiVersion": "pod-security.admission.config.k8s.io/v1", "kind": "PodSecurityConfiguration"}),
+        more,
+    )
+}
+
+#[tokio::test]
+async fn pod_security_has_defaults_and_exemptions() {
+    let folder = Folder::new();
+    let configuration = pod_security(
+        &json!({"defaults": {"enforce": "restricted"}, "exemptions": {"namespaces": ["kube-system"]}}),
+    );
+    let mut cluster = start(&[&settings(&folder, "PodSecurity", &configuration)]).await;
+    let message = cluster.error(403, "POST", PODS, &pod("p")).await;
+    assert!(
+        message.contains(r#"violates PodSecurity "restricted:latest": allowPrivilegeEscalation != false"#),
+        "{message}"
+    );
+    cluster.ok("POST", "/api/v1/namespaces/kube-system/pods", &pod("p")).await;
+
+    let labels = json!({"pod-security.kubernetes.io/enforce": "baseline", "pod-security.kubernetes.io/warn": "restricted"});
+    cluster
+        .ok("PATCH", "/api/v1/namespaces/default", &json!({"metadata": {"labels": labels}}).to_string())
+        .await;
+    let reply = cluster.send("POST", PODS, &pod("p")).await;
+    assert_eq!(reply.status, 201);
+    assert!(reply.header("warning").contains("would violate PodSecurity"), "{reply:?}");
+}
+
+/// The pods are beside the repository, like the recorded conversations.
+#[tokio::test]
+#[allow(clippy::print_stdout, reason = "a skipped test prints the reason")]
+async fn pod_security_judges_the_sample_pods() {
+    let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/kubernetes/pod-security");
+    if !samples.is_dir() {
+        return println!("SKIPPED: no sample pods at {}", samples.display());
+    }
+    let mut cluster = start(&["--allow-privileged"]).await;
+    for level in ["baseline", "restricted"] {
+        let namespace =
+            json!({"metadata": {"name": level, "labels": {"pod-security.kubernetes.io/enforce": level}}});
+        cluster.ok("POST", "/api/v1/namespaces", &namespace.to_string()).await;
+        let mut connection = cluster.server.connect(Protocol::H2).await;
+        for outcome in ["pass", "fail"] {
+            for file in std::fs::read_dir(samples.join(level).join(outcome))
+                .unwrap()
+                .map(|entry| entry.unwrap().path())
+            {
+                // The names are those of the checks, which are no valid names of objects.
+                let name = file.file_stem().unwrap().to_str().unwrap();
+                let pod =
+                    std::fs::read_to_string(&file).unwrap().replace(&format!("name: {name}"), "name: sample");
+                let headers = [("authorization", TOKEN), ("content-type", "application/yaml")];
+                let path = format!("/api/v1/namespaces/{level}/pods?dryRun=All");
+                let reply = connection.send(request("POST", &path, &headers, pod)).await.unwrap();
+                // Validation comes first, and allows an unmasked /proc only in a user namespace.
+                let is_invalid = reply.text().contains("`hostUsers` must be false");
+                let is_right = if outcome == "pass" {
+                    reply.status == 201
+                } else {
+                    reply.text().contains("violates PodSecurity") || is_invalid
+                };
+                assert!(is_right, "{}: {}", file.display(), reply.text());
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn image_policy_sees_every_list_of_containers() {
+    let deny_bad = |review: &str| {
+        let status = json!({"allowed": !review.contains("bad:1"), "reason": "not signed"});
+        json!({"apiVersion": "imagepolicy.k8s.io/v1alpha1", "kind": "ImageReview", "status": status})
+            .to_string()
+    };
+    let (folder, backend) = (Folder::new(), WebhookServer::start(Planned::Made(deny_bad)).await);
+    let policy = json!({"imagePolicy": {"kubeConfigFile": backend.kubeconfig(folder.path(), "kubeconfig")}});
+    let flag = settings(&folder, "ImagePolicyWebhook", &policy);
+    let mut cluster = start(&[&flag, "--enable-admission-plugins=ImagePolicyWebhook"]).await;
+    cluster.ok("POST", PODS, &pod("good")).await;
+    let bad = json!([{"name": "other", "image": "bad:1"}]);
+    for list in ["containers", "initContainers"] {
+        let spec =
+            crate::with(json!({"containers": [{"name": "app", "image": "app:1"}]}), &json!({list: bad}));
+        let message = cluster
+            .error(403, "POST", PODS, &json!({"metadata": {"name": "p"}, "spec": spec}).to_string())
+            .await;
+        assert!(message.ends_with("denied one or more images: not signed"), "{list}: {message}");
+    }
+    let ephemeral = json!({"spec": {"ephemeralContainers": bad}}).to_string();
+    cluster.error(403, "PATCH", &format!("{PODS}/good/ephemeralcontainers"), &ephemeral).await;
+}
+
+#[tokio::test]
+async fn invalid_settings_stop_the_start() {
+    let (first, second) = (Folder::new(), Folder::new());
+    for (flag, problem) in [
+        ("--enable-admission-plugins=Nothing".to_owned(), "Nothing"),
+        ("--admission-control-config-file=missing.yaml".to_owned(), "cannot read missing.yaml"),
+        ("--enable-admission-plugins=ImagePolicyWebhook".to_owned(), "imagePolicy.kubeConfigFile is missing"),
+        (
+            settings(&first, "PodSecurity", &pod_security(&json!({"defaults": {"enforce": "strict"}}))),
+            "defaults.enforce",
+        ),
+        (
+            settings(&second, "PodSecurity", &pod_security(&json!({"default": {}}))),
+            r#"unknown field "default""#,
+        ),
+    ] {
+        pintle_tests::member::fails(&Apiserver::run(&["--embedded-storage=memory", &flag]).await, problem);
+    }
+}

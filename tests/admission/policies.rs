@@ -1,0 +1,83 @@
+//! ValidatingAdmissionPolicy and MutatingAdmissionPolicy.
+
+use crate::{ADMISSION, CONFIG_MAPS, DEPLOYMENTS, deployment, named, rules, start, with};
+use pintle_tests::Cluster;
+use serde_json::{Value as Json, json};
+
+/// Creates a policy for a resource. `phase` is `mutating` or `validating`.
+async fn policy(cluster: &mut Cluster, phase: &str, resource: &str, spec: &Json) {
+    let spec = with(json!({"matchConstraints": {"resourceRules": rules(resource)}}), spec);
+    let policy = json!({"metadata": {"name": "p"}, "spec": spec});
+    cluster.ok("POST", &format!("{ADMISSION}/{phase}admissionpolicies"), &policy.to_string()).await;
+}
+
+async fn bind(cluster: &mut Cluster, phase: &str, spec: &Json) {
+    let binding = json!({"metadata": {"name": "b"}, "spec": with(json!({"policyName": "p"}), spec)});
+    cluster.ok("POST", &format!("{ADMISSION}/{phase}admissionpolicybindings"), &binding.to_string()).await;
+}
+
+#[tokio::test]
+async fn validating_policy_requires_a_label_once_it_is_bound() {
+    let mut cluster = start(&[]).await;
+    let expression = "has(object.metadata.labels) && 'app.kubernetes.io/name' in object.metadata.labels";
+    let spec = json!({"validations": [{"expression": expression, "message": "the name label is missing"}]});
+    policy(&mut cluster, "validating", "deployments", &spec).await;
+    cluster.ok("POST", DEPLOYMENTS, &deployment("unbound", &json!({}))).await;
+    bind(&mut cluster, "validating", &json!({"validationActions": ["Deny"]})).await;
+    assert_eq!(
+        cluster.error(422, "POST", DEPLOYMENTS, &deployment("d", &json!({}))).await,
+        r#"deployments.apps "d" is forbidden: ValidatingAdmissionPolicy 'p' with binding 'b' denied request: the name label is missing"#
+    );
+    cluster.ok("POST", DEPLOYMENTS, &deployment("d", &json!({"app.kubernetes.io/name": "d"}))).await;
+}
+
+#[tokio::test]
+async fn mutating_policy_adds_a_missing_label() {
+    let mut cluster = start(&[]).await;
+    let expression = "Object{metadata: Object.metadata{labels: {'team': 'default'}}}";
+    let spec = json!({
+        "reinvocationPolicy": "IfNeeded",
+        "matchConditions": [{"name": "no-team", "expression": "!object.metadata.?labels.team.hasValue()"}],
+        "mutations": [{"patchType": "ApplyConfiguration", "applyConfiguration": {"expression": expression}}],
+    });
+    policy(&mut cluster, "mutating", "deployments", &spec).await;
+    bind(&mut cluster, "mutating", &json!({})).await;
+    for (name, labels, team) in
+        [("a", json!({}), "default"), ("b", json!({"c": "d"}), "default"), ("c", json!({"team": "x"}), "x")]
+    {
+        let created = cluster.ok("POST", DEPLOYMENTS, &deployment(name, &labels)).await;
+        assert_eq!(created.text_at(&["metadata", "labels", "team"]), team);
+        assert_eq!(created.text_at(&["metadata", "labels", "c"]), labels["c"].as_str().unwrap_or_default());
+    }
+}
+
+#[tokio::test]
+async fn parameters_of_a_new_definition_work_at_once_and_after_the_binding_is_recreated() {
+    let mut cluster = start(&[]).await;
+    let schema = json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
+    let definition = json!({"metadata": {"name": "bans.example.com"}, "spec": {
+        "group": "example.com", "scope": "Cluster", "names": {"plural": "bans", "kind": "Ban"},
+        "versions": [{"name": "v1", "served": true, "storage": true, "schema": schema}],
+    }});
+    cluster
+        .ok("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &definition.to_string())
+        .await;
+    let ban =
+        json!({"apiVersion": "example.com/v1", "kind": "Ban", "metadata": {"name": "ban"}, "word": "a"});
+    cluster.ok("POST", "/apis/example.com/v1/bans", &ban.to_string()).await;
+    let spec = json!({
+        "paramKind": {"apiVersion": "example.com/v1", "kind": "Ban"},
+        "validations": [{"expression": "object.metadata.name != params.word", "messageExpression": "params.word + ' is banned'"}],
+    });
+    policy(&mut cluster, "validating", "configmaps", &spec).await;
+    for (banned, next) in [("a", "b"), ("b", "c")] {
+        let binding = json!({"validationActions": ["Deny"], "paramRef": {"name": "ban", "parameterNotFoundAction": "Deny"}});
+        bind(&mut cluster, "validating", &binding).await;
+        let message = cluster.error(422, "POST", CONFIG_MAPS, &named(banned)).await;
+        assert!(message.ends_with(&format!("{banned} is banned")), "{message}");
+        cluster.ok("POST", &format!("{CONFIG_MAPS}?dryRun=All"), &named(next)).await;
+        cluster.ok("DELETE", &format!("{ADMISSION}/validatingadmissionpolicybindings/b"), "").await;
+        cluster.ok("POST", CONFIG_MAPS, &named(banned)).await;
+        cluster.ok("PATCH", "/apis/example.com/v1/bans/ban", &json!({"word": next}).to_string()).await;
+    }
+}

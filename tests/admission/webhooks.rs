@@ -1,0 +1,175 @@
+//! Mutating and validating webhooks that answer.
+
+use crate::{
+    Backend, CONFIG_MAPS, DEPLOYMENTS, PODS, allow, answer, configure, dead_webhook, deployment, named,
+    patch, pod, start,
+};
+use pintle_meta::Value;
+use pintle_tests::{Cluster, Folder, Planned, member};
+use serde_json::{Value as Json, json};
+
+fn containers(pod: &Value) -> Vec<&str> {
+    pod.items_at(&["spec", "containers"]).iter().map(|container| container.text_at(&["name"])).collect()
+}
+
+fn inject_sidecar(review: &str) -> String {
+    answer(review, |pod| {
+        match pod["spec"]["containers"].as_array().unwrap().iter().any(|it| it["name"] == "proxy") {
+            true => json!({}),
+            false => patch(
+                &json!([{"op": "add", "path": "/spec/containers/-", "value": {"name": "proxy", "image": "proxy:1"}}]),
+            ),
+        }
+    })
+}
+
+/// Labels a pod with the number of its containers.
+fn count_containers(review: &str) -> String {
+    answer(review, |pod| {
+        let count = pod["spec"]["containers"].as_array().unwrap().len().to_string();
+        patch(&json!([{"op": "add", "path": "/metadata/labels", "value": {"containers": count}}]))
+    })
+}
+
+#[tokio::test]
+async fn sidecar_is_injected_in_labelled_namespaces_and_gets_defaults() {
+    let (mut cluster, backend) = (start(&[]).await, Backend::start(Planned::Made(inject_sidecar)).await);
+    let selector = json!({"namespaceSelector": {"matchLabels": {"injection": "enabled"}}});
+    configure(&mut cluster, "mutating", "injector", backend.webhook("pods", &selector)).await;
+    assert_eq!(containers(&cluster.ok("POST", PODS, &pod("before")).await), ["app"]);
+    cluster
+        .ok("PATCH", "/api/v1/namespaces/default", r#"{"metadata":{"labels":{"injection":"enabled"}}}"#)
+        .await;
+    let created = cluster.ok("POST", PODS, &pod("after")).await;
+    assert_eq!(containers(&created), ["app", "proxy"]);
+    assert_eq!(created.items_at(&["spec", "containers"])[1].text_at(&["imagePullPolicy"]), "IfNotPresent");
+    assert_eq!(backend.requests().len(), 1);
+}
+
+#[tokio::test]
+async fn only_a_webhook_that_asks_for_reinvocation_sees_a_later_sidecar() {
+    let injector = Backend::start(Planned::Made(inject_sidecar)).await;
+    let counter = Backend::start(Planned::Made(count_containers)).await;
+    for (name, policy, count, calls) in
+        [("a", "Never", "1", 1), ("a", "IfNeeded", "2", 2), ("z", "Never", "2", 1), ("z", "IfNeeded", "2", 1)]
+    {
+        let mut cluster = start(&[]).await;
+        configure(&mut cluster, "mutating", "injector", injector.webhook("pods", &json!({}))).await;
+        configure(
+            &mut cluster,
+            "mutating",
+            name,
+            counter.webhook("pods", &json!({"reinvocationPolicy": policy})),
+        )
+        .await;
+        let created = cluster.ok("POST", PODS, &pod("p")).await;
+        assert_eq!(created.text_at(&["metadata", "labels", "containers"]), count, "{name} {policy}");
+        assert_eq!(counter.requests().len(), calls, "{name} {policy}");
+    }
+}
+
+#[tokio::test]
+async fn validating_webhook_requires_a_label_and_sees_the_stored_object_as_the_old_one() {
+    let require_team = |review: &str| {
+        answer(review, |object| match &object["metadata"]["labels"]["team"] {
+            Json::Null => json!({"allowed": false, "status": {"message": "label team is required"}}),
+            _ => json!({}),
+        })
+    };
+    let (mut cluster, backend) = (start(&[]).await, Backend::start(Planned::Made(require_team)).await);
+    configure(
+        &mut cluster,
+        "validating",
+        "labels",
+        backend.webhook("*", &json!({"objectSelector": {"matchLabels": {"test": "a"}}})),
+    )
+    .await;
+    let message = cluster.error(400, "POST", DEPLOYMENTS, &deployment("d", &json!({"test": "a"}))).await;
+    assert_eq!(message, r#"admission webhook "test.example.com" denied the request: label team is required"#);
+    assert_eq!(cluster.names(DEPLOYMENTS).await, [""; 0]);
+
+    let node = json!({"metadata": {"name": "n", "labels": {"test": "a", "team": "a"}}});
+    let stored = cluster.ok("POST", "/api/v1/nodes", &node.to_string()).await;
+    cluster
+        .ok(
+            "PATCH",
+            "/api/v1/nodes/n",
+            r#"{"metadata":{"labels":{"team":"b"}},"spec":{"unschedulable":true}}"#,
+        )
+        .await;
+    assert_eq!(backend.requests().last().unwrap()["oldObject"], stored);
+}
+
+#[tokio::test]
+async fn object_is_decoded_and_validated_after_a_patch() {
+    let replicas = |review: &str| {
+        answer(review, |object| {
+            let value = if object["metadata"]["name"] == "text" { json!("three") } else { json!(-3) };
+            patch(&json!([{"op": "replace", "path": "/spec/replicas", "value": value}]))
+        })
+    };
+    let (mut cluster, backend) = (start(&[]).await, Backend::start(Planned::Made(replicas)).await);
+    configure(
+        &mut cluster,
+        "mutating",
+        "replicas",
+        backend.webhook("deployments", &json!({"failurePolicy": "Ignore"})),
+    )
+    .await;
+    let message = cluster.error(500, "POST", DEPLOYMENTS, &deployment("text", &json!({}))).await;
+    assert!(
+        message.contains("cannot unmarshal string into Go struct field DeploymentSpec.spec.replicas"),
+        "{message}"
+    );
+    let message = cluster.error(422, "POST", DEPLOYMENTS, &deployment("negative", &json!({}))).await;
+    assert!(message.contains("spec.replicas: Invalid value: -3"), "{message}");
+    assert_eq!(cluster.names(DEPLOYMENTS).await, [""; 0]);
+}
+
+#[tokio::test]
+async fn each_webhook_gets_the_version_of_its_rule() {
+    let (mut cluster, backend) = (start(&[]).await, Backend::start(Planned::Made(allow)).await);
+    for version in ["v1", "v2"] {
+        let rule = json!({"apiGroups": ["autoscaling"], "apiVersions": [version], "operations": ["*"], "resources": ["*"]});
+        configure(&mut cluster, "mutating", version, backend.webhook("", &json!({"rules": [rule]}))).await;
+    }
+    let spec = json!({"maxReplicas": 2, "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "d"}});
+    let scaler = json!({"metadata": {"name": "h"}, "spec": spec}).to_string();
+    cluster.ok("POST", "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers", &scaler).await;
+    let requests = backend.requests();
+    let versions: Vec<_> = requests
+        .iter()
+        .map(|it| (it.text_at(&["object", "apiVersion"]), it.text_at(&["requestKind", "version"])))
+        .collect();
+    assert_eq!(versions, [("autoscaling/v1", "v2"), ("autoscaling/v2", "v2")]);
+}
+
+#[tokio::test]
+async fn dead_webhook_rejects_what_it_matches_and_nothing_else() {
+    let mut cluster = start(&[]).await;
+    let selector =
+        json!({"objectSelector": {"matchExpressions": [{"key": "exempt", "operator": "DoesNotExist"}]}});
+    configure(&mut cluster, "validating", "dead", dead_webhook("deployments", &selector)).await;
+    let message = cluster.error(500, "POST", DEPLOYMENTS, &deployment("d", &json!({}))).await;
+    assert!(message.contains(r#"failed calling webhook "test.example.com""#), "{message}");
+    cluster.ok("POST", DEPLOYMENTS, &deployment("d", &json!({"exempt": "yes"}))).await;
+    cluster.ok("POST", PODS, &pod("p")).await;
+    cluster.ok("DELETE", &format!("{DEPLOYMENTS}/d"), "").await;
+}
+
+#[tokio::test]
+async fn server_starts_with_a_dead_webhook_on_everything_and_follows_other_servers() {
+    let folder = Folder::new();
+    let (storage, _member) = member::one(&folder).await;
+    let flag = format!("--etcd-servers={}", storage.clients[0]);
+    let mut first = Cluster::start_with(&[&flag]).await;
+    first.ok("DELETE", "/apis/rbac.authorization.k8s.io/v1/clusterroles/view", "").await;
+    configure(&mut first, "mutating", "dead", dead_webhook("*/*", &json!({}))).await;
+
+    let mut second = Cluster::start_with(&[&flag]).await;
+    second.ok("GET", "/apis/rbac.authorization.k8s.io/v1/clusterroles/view", "").await;
+    second.error(500, "POST", CONFIG_MAPS, &named("a")).await;
+    first.ok("DELETE", &format!("{}/mutatingwebhookconfigurations/dead", crate::ADMISSION), "").await;
+    second.until("/debug/admission/webhooks", |page| page.items_at(&["webhooks"]).is_empty()).await;
+    second.ok("POST", CONFIG_MAPS, &named("a")).await;
+}

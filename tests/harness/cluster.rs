@@ -1,0 +1,99 @@
+//! API server with a connection of its administrator, for tests that write objects and look at the results.
+
+use crate::apiserver::{Apiserver, TOKEN};
+use crate::http::{Connection, Protocol, Reply, request};
+use pintle_meta::Value;
+use pintle_meta::value::parse;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// Time limit for each condition that a test waits for.
+const TIMEOUT: Duration = Duration::from_secs(60);
+/// Interval between two polls.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Server, and a connection of its administrator.
+#[derive(Debug)]
+pub struct Cluster {
+    /// The server.
+    pub server: Apiserver,
+    /// The connection.
+    pub client: Connection,
+}
+
+impl Cluster {
+    /// Starts a server with its storage in memory, and waits until it is ready.
+    pub async fn start() -> Cluster {
+        Cluster::start_with(&["--embedded-storage=memory"]).await
+    }
+
+    /// Starts a server with these flags, and waits until it is ready.
+    pub async fn start_with(flags: &[&str]) -> Cluster {
+        let server = Apiserver::start(flags);
+        server.until("/readyz", 200).await;
+        let client = server.connect(Protocol::H2).await;
+        Cluster { server, client }
+    }
+
+    /// Sends a request, again if the server asks for that, as client libraries do.
+    pub async fn send(&mut self, method: &str, path: &str, body: &str) -> Reply {
+        loop {
+            let reply = self.send_once(method, path, body).await;
+            if reply.status != 503 || reply.header("retry-after").is_empty() {
+                return reply;
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Sends a request with a body in JSON; that of a PATCH is a merge patch.
+    pub async fn send_once(&mut self, method: &str, path: &str, body: &str) -> Reply {
+        let content_type =
+            if method == "PATCH" { "application/merge-patch+json" } else { "application/json" };
+        let headers = [("authorization", TOKEN), ("content-type", content_type)];
+        self.client.send(request(method, path, &headers, body.to_owned())).await.unwrap()
+    }
+
+    /// Sends a request that has to succeed, and returns the document of the response.
+    pub async fn ok(&mut self, method: &str, path: &str, body: &str) -> Value {
+        let reply = self.send(method, path, body).await;
+        assert!(reply.status < 300, "{method} {path}: {} {}", reply.status, reply.text());
+        parse(&reply.body).unwrap()
+    }
+
+    /// Sends a request that has to fail with this status code, and returns the message.
+    pub async fn error(&mut self, status: u16, method: &str, path: &str, body: &str) -> String {
+        let reply = self.send(method, path, body).await;
+        assert_eq!(reply.status, status, "{method} {path}: {}", reply.text());
+        parse(&reply.body).unwrap().text_at(&["message"]).to_owned()
+    }
+
+    /// Sends a request, and returns the status code.
+    pub async fn status(&mut self, method: &str, path: &str, body: &str) -> u16 {
+        self.send(method, path, body).await.status
+    }
+
+    /// Names of the objects in a list.
+    pub async fn names(&mut self, path: &str) -> Vec<String> {
+        let list = self.ok("GET", path, "").await;
+        list.items_at(&["items"]).iter().map(|item| item.text_at(&["metadata", "name"]).to_owned()).collect()
+    }
+
+    /// Polls a path until the document of a response, which may be a Status, meets a condition, and returns it.
+    pub async fn until(&mut self, path: &str, condition: impl Fn(&Value) -> bool) -> Value {
+        let begun = Instant::now();
+        loop {
+            let reply = self.send("GET", path, "").await;
+            if let Some(document) = parse(&reply.body).ok().filter(&condition) {
+                return document;
+            }
+            assert!(
+                begun.elapsed() < TIMEOUT,
+                "{path} did not change in time: {}\n{}",
+                reply.text(),
+                self.server.log()
+            );
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+}
