@@ -29,7 +29,7 @@ pub use lease::{Lease, LeaseId, LeaseTimeToLive};
 pub use limits::Limits;
 pub use range::{Consistency, RangeRequest, RangeResponse, Select};
 pub use revision::Revision;
-pub use status::Status;
+pub use status::{MemberStatus, Status};
 pub use storage::{ScanStream, Storage, StorageFuture, WatchStream};
 pub use txn::{Compare, Op, OpResponse, Relation, Target, Txn, TxnResponse};
 pub use value::{KeyValue, Payload};

@@ -4,6 +4,15 @@ use std::borrow::Cow;
 
 use crate::Revision;
 
+/// Member that a client knows of.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MemberStatus {
+    /// Its address; "" if it runs in this process.
+    pub address: String,
+    /// Its status, or why it has not sent one.
+    pub status: Result<Status, String>,
+}
+
 /// Status of the member that responded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status {

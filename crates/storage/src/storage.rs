@@ -110,4 +110,12 @@ pub trait Storage: Send + Sync + 'static {
 
     /// Status of the member that responds.
     fn status(&self) -> StorageFuture<'_, Status>;
+
+    /// Status of each member that this client can use.
+    fn members(&self) -> StorageFuture<'_, Vec<crate::MemberStatus>> {
+        Box::pin(async {
+            let status = self.status().await.map_err(|error| error.to_string());
+            Ok(vec![crate::MemberStatus { address: String::new(), status }])
+        })
+    }
 }

@@ -115,4 +115,8 @@ impl Storage for Etcd {
     fn status(&self) -> StorageFuture<'_, Status> {
         Box::pin(self.ask_status())
     }
+
+    fn members(&self) -> StorageFuture<'_, Vec<crate::MemberStatus>> {
+        Box::pin(async { Ok(self.ask_members().await) })
+    }
 }

@@ -1,15 +1,39 @@
 //! Status of a member.
 
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
 use pintle_wire::etcdserverpb as wire;
+use tokio::time::timeout;
 
 use super::call::{CallOptions, call};
 use super::call_error::Effect;
 use super::client::Etcd;
 use super::connection::Session;
 use super::messages;
-use crate::{Result, Status};
+use crate::{MemberStatus, Result, Status};
+
+/// Time that each member has for its status, so that one that hangs does not hide the others.
+const MEMBER_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Etcd {
+    /// Asks all members at once.
+    pub(super) async fn ask_members(&self) -> Vec<MemberStatus> {
+        let ask = |(address, session): (String, Option<Arc<Session>>)| async move {
+            let status = async {
+                let mut maintenance = session.ok_or("not connected")?.maintenance.clone();
+                let response = timeout(MEMBER_TIMEOUT, maintenance.status(wire::StatusRequest {}))
+                    .await
+                    .map_err(|_late| "no response")?;
+                let response = response.map_err(|status| status.message().to_owned())?.into_inner();
+                messages::status(response).map_err(|malformed| Effect::Read.malformed(malformed).to_string())
+            };
+            MemberStatus { address, status: status.await }
+        };
+        join_all(self.pool.sessions().into_iter().map(ask)).await
+    }
+
     pub(super) async fn ask_status(&self) -> Result<Status> {
         let options = CallOptions { require_leader: false, ..CallOptions::read(self.options.call_timeout) };
         let send = |session: &Session, request| {

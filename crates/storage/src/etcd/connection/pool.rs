@@ -133,6 +133,11 @@ impl Pool {
             .map(|(_, session)| session)
     }
 
+    /// The address of each member, and its session if it is connected.
+    pub(in crate::etcd) fn sessions(&self) -> Vec<(String, Option<Arc<Session>>)> {
+        self.members.iter().map(|member| (member.address.to_string(), member.session())).collect()
+    }
+
     /// Member of the session.
     pub(in crate::etcd) fn member(&self, session: &Session) -> &Member {
         &self.members[session.member]
