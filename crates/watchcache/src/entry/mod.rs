@@ -5,6 +5,7 @@ mod field_texts;
 mod indexed_field;
 mod json;
 mod labels;
+mod metadata;
 mod protobuf;
 
 pub use field_texts::DefinitionId;

@@ -67,6 +67,11 @@ impl ResourceView {
         self.resource.stats()
     }
 
+    /// Number of open watches.
+    pub fn watchers(&self) -> usize {
+        self.resource.read(|state| state.watchers.count().0)
+    }
+
     /// Indexed fields of the resource.
     pub fn fields(&self) -> Arc<[IndexedField]> {
         self.resource.read(|state| Arc::clone(state.map.fields()))
