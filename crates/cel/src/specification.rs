@@ -18,7 +18,10 @@ use std::path::PathBuf;
 use std::sync::{Arc, LazyLock};
 
 /// Tests whose results are others in Kubernetes.
-const DIFFERENT: [&str; 4] = [
+const DIFFERENT: [&str; 6] = [
+    // A value without fields has no such field, instead of being an error.
+    "{'null_key': dyn(null)}.?null_key.invalid.hasValue()",
+    "{true: dyn(0)}[?true].absent.hasValue()",
     // IPv4-mapped addresses are errors.
     "ip('::ffff:c0a8:1') == ip('192.168.0.1')",
     "ip('::ffff:c0a8:1') == ip('192.168.10.1')",
