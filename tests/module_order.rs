@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use toml::{Table, Value};
 
 /// Crate, and all other crates of this workspace that it may use. Crates that do not exist yet are listed too.
-const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 13] = [
+const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 14] = [
     ("meta", &[]),
     ("cel", &["meta"]),
     ("schema", &["meta", "cel"]),
@@ -23,6 +23,8 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 13] = [
     ("apiserver", &["meta", "cel", "schema", "catalog", "tls", "wire", "storage", "telemetry", "watchcache"]),
     // `meta` for formats that the command line and the API share, `schema` to read YAML.
     ("pintle", &["meta", "schema", "apiserver", "raftstore", "storage", "telemetry", "tls", "wire"]),
+    // It also uses `pintle`, whose name has no prefix.
+    ("testing", &["meta", "apiserver"]),
     // `meta` to read the tables of the published API; this crate is a development tool and never shipped.
     ("xtask", &["meta"]),
 ];
@@ -149,7 +151,7 @@ const MODULE_ORDERS: [ModuleOrder; 7] = [
             &["admission"],
             &["authorization"],
             &["authentication"],
-            &["conversion", "definitions"],
+            &["aggregation", "conversion", "definitions"],
             &["cluster_services"],
             &["served", "cached_resource", "audit"],
             &["context"],

@@ -24,25 +24,31 @@ pub struct Server {
 }
 
 impl Server {
-    /// Starts a server with an empty data directory, and waits until it reports that it is ready.
+    /// Starts a server with an empty data directory, and waits until it reports that it is ready. It runs no controllers, so
+    /// that a test sees only the effects of its own requests.
     pub fn start() -> Server {
         Server::start_in(Arc::new(Folder::new()))
     }
 
     /// Like `start`, with a data directory that a previous server may have used.
     pub fn start_in(folder: Arc<Folder>) -> Server {
-        Server::start_by(Command::new(binary::pintle()), folder)
+        Server::start_by(Command::new(binary::pintle()), folder, &["--no-controllers"])
+    }
+
+    /// Like `start_in`, with these flags, and with the controllers unless one of them says otherwise.
+    pub fn start_with(folder: Arc<Folder>, flags: &[&str]) -> Server {
+        Server::start_by(Command::new(binary::pintle()), folder, flags)
     }
 
     /// Starts a server with this soft limit of open files, as a service manager would set it.
     pub fn start_with_open_files(soft_limit: u32) -> Server {
         let mut shell = Command::new("sh");
         shell.args(["-c", &format!("ulimit -S -n {soft_limit} && exec \"$0\" \"$@\"")]).arg(binary::pintle());
-        Server::start_by(shell, Arc::new(Folder::new()))
+        Server::start_by(shell, Arc::new(Folder::new()), &["--no-controllers"])
     }
 
-    fn start_by(mut command: Command, folder: Arc<Folder>) -> Server {
-        command.args(["dev", "--port=0", "--data-dir"]).arg(folder.path());
+    fn start_by(mut command: Command, folder: Arc<Folder>, flags: &[&str]) -> Server {
+        command.args(["dev", "--port=0", "--data-dir"]).arg(folder.path()).args(flags);
         let log = File::options().create(true).append(true).open(folder.path().join("log")).unwrap();
         let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(log).spawn().unwrap();
         let stdout = child.stdout.take().unwrap();
@@ -51,7 +57,11 @@ impl Server {
         std::thread::spawn(move || first_line(stdout, &sender));
         let mut server = Server { child, folder, address: ([127, 0, 0, 1], 0).into() };
         let line = receiver.recv_timeout(READY_MAX).expect("the server gets ready in time");
-        assert_eq!(line, format!("export KUBECONFIG={}", server.kubeconfig().display()));
+        let chosen = flags.iter().find_map(|flag| flag.strip_prefix("--kubeconfig="));
+        assert_eq!(
+            line,
+            format!("export KUBECONFIG={}", chosen.map_or(server.kubeconfig(), PathBuf::from).display())
+        );
         server.address = address(&std::fs::read_to_string(server.kubeconfig()).unwrap());
         server
     }

@@ -61,6 +61,11 @@ impl ServicePort {
         format!("{}.{}.svc", self.name, self.namespace)
     }
 
+    /// Whether an EndpointSlice of its namespace belongs to the Service.
+    pub fn owns(&self, slice: &pintle_watchcache::Entry) -> bool {
+        slice.labels().get(SERVICE_NAME) == Some(self.name.as_str())
+    }
+
     /// The entry for this port in the `ports` of its Service.
     pub fn find_in<'a>(&self, service: &'a Value) -> Option<&'a Value> {
         service
@@ -139,7 +144,7 @@ impl ClusterServices {
     /// Errors of the watch cache, as text.
     pub async fn slices(&self, at: &ServicePort) -> Result<Vec<Arc<Value>>, String> {
         let all = self.slices.list(&at.namespace, Freshness::Any).await.map_err(|status| status.message)?;
-        let own = all.iter().filter(|entry| entry.labels().get(SERVICE_NAME) == Some(at.name.as_str()));
+        let own = all.iter().filter(|entry| at.owns(entry));
         own.map(|entry| self.slices.object(entry).map_err(|status| status.message)).collect()
     }
 

@@ -55,6 +55,11 @@ impl Definitions {
         }
     }
 
+    /// Whether the served resources include the definitions that existed at the start.
+    pub fn is_loaded(&self) -> bool {
+        self.followed.borrow().is_some()
+    }
+
     /// Definitions in the watch cache.
     pub fn cached(&self) -> &CachedResource {
         &self.cached

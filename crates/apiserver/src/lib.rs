@@ -6,6 +6,7 @@
 //! consensus or disks, and a kind is named only where the server acts on its objects or on what they represent.
 
 pub mod admission;
+pub mod aggregation;
 pub mod audit;
 pub mod authentication;
 pub mod authorization;

@@ -1,12 +1,14 @@
 //! `Server`: the state that all requests share. Built once; only the parts with their own locks change.
 
 use crate::admission::Admission;
+use crate::aggregation::Aggregation;
 use crate::audit::Audit;
 use crate::authentication::Authentication;
 use crate::authorization::impersonation::LastModes;
 use crate::authorization::{Authorization, Rbac};
 use crate::cluster_services::ClusterServices;
 use crate::config::Config;
+use crate::context::RecentRequests;
 use crate::conversion::Conversions;
 use crate::definitions::Definitions;
 use crate::kubelet::Kubelets;
@@ -25,7 +27,7 @@ use pintle_storage::Storage;
 use pintle_watchcache::WatchCache;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
 
@@ -55,6 +57,8 @@ pub struct Server {
     pub definitions: Definitions,
     /// Webhooks that convert custom objects.
     pub conversions: Conversions,
+    /// Extension API servers.
+    pub aggregation: Aggregation,
     /// Client for kubelets.
     pub kubelets: Kubelets,
     /// Client connections that were upgraded to another protocol.
@@ -70,11 +74,15 @@ pub struct Server {
     /// Notified when a ClusterIP or node port may have leaked, so that the next repair runs earlier.
     pub(crate) possible_leak: Notify,
     served: RwLock<Arc<ServedResources>>,
+    /// Tells of changes of `served`. Its lock lets one writer at a time make the next state, while readers go on.
+    served_changes: watch::Sender<()>,
     storage_health: RwLock<StorageHealth>,
     /// Work that this server does once after its start.
     pub start_hooks: StartHooks,
     /// Time at which this server started.
     pub started: Instant,
+    /// The last requests, while somebody looks at them.
+    pub recent_requests: RecentRequests,
     /// Open watches.
     pub watches: WatchTermination,
     /// Tasks that undo what a running server has published, such as its endpoint. They start when the shutdown is
@@ -153,6 +161,8 @@ pub struct ServerParts {
     pub storage: Arc<dyn Storage>,
     /// Watch cache of the storage cluster.
     pub cache: Arc<WatchCache>,
+    /// Extension API servers.
+    pub aggregation: Aggregation,
     /// Client for kubelets.
     pub kubelets: Kubelets,
     /// Client connections that were upgraded to another protocol.
@@ -188,6 +198,7 @@ impl Server {
             audit: parts.audit,
             storage: parts.storage,
             cache: parts.cache,
+            aggregation: parts.aggregation,
             kubelets: parts.kubelets,
             loopback: parts.loopback,
             upgraded_connections: parts.upgraded_connections,
@@ -195,9 +206,11 @@ impl Server {
             releases: TaskTracker::new(),
             possible_leak: Notify::new(),
             served: RwLock::new(Arc::new(parts.served)),
+            served_changes: watch::Sender::new(()),
             storage_health: RwLock::default(),
             start_hooks: StartHooks::default(),
             started: Instant::now(),
+            recent_requests: RecentRequests::default(),
             pre_shutdown_hooks: TaskTracker::new(),
             watches,
             metrics: parts.metrics,
@@ -210,9 +223,17 @@ impl Server {
         Arc::clone(&self.served.read())
     }
 
-    /// Replaces the served resources.
-    pub(crate) fn set_served(&self, served: ServedResources) {
-        *self.served.write() = Arc::new(served);
+    /// Replaces the served resources by what `change` makes of them.
+    pub(crate) fn change_served(&self, change: impl FnOnce(&ServedResources) -> ServedResources) {
+        self.served_changes.send_modify(|()| {
+            let changed = Arc::new(change(&self.served()));
+            *self.served.write() = changed;
+        });
+    }
+
+    /// Tells of later changes of the served resources.
+    pub(crate) fn served_changes(&self) -> watch::Receiver<()> {
+        self.served_changes.subscribe()
     }
 
     /// Address that is published to clients.

@@ -33,6 +33,9 @@ pub(crate) enum Failure {
         /// How to fix it.
         help: String,
     },
+    /// Manifests that can't be applied, with a line for each problem.
+    #[error("{0}\nhelp: correct the manifests, or start without --load")]
+    Load(String),
     /// The data directory is locked by another process.
     #[error(
         "{0} is in use by another `pintle dev`\nhelp: stop that one, or choose another folder with --data-dir \

@@ -1,66 +1,10 @@
-//! `pintle`: the binary. It parses the command line and starts servers or administration commands.
-//!
-//! ```text
-//! cli --> dev (certificates, kubeconfig) --+
-//!     \-> apiserver <-- flags, options ----+--> frontend --> backend
-//! ```
-#![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
-
-mod apiserver;
-mod backend;
-mod child;
-mod cli;
-mod clock;
-mod ctl;
-mod dev;
-mod failure;
-mod flags;
-mod log_filter;
-mod log_output;
-mod log_streams;
-mod logging;
-mod options;
-mod pki;
-mod runtime;
-mod server;
-mod shutdown;
-mod span_export;
-mod storage;
-mod systemd;
-mod telemetry;
-mod umask;
-mod version;
-
-use cli::CliCommand;
-use failure::Failure;
-use std::process::ExitCode;
+//! The program `pintle`. All of it is in the library, except the choice of the allocator.
 
 // Servers hold many small objects for a long time; jemalloc keeps fragmentation low.
 #[cfg(unix)]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
-fn main() -> ExitCode {
-    match cli::read(std::env::args_os()).and_then(run) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(failure) => {
-            eprintln!("error: {failure}");
-            systemd::exit_status(&failure)
-        }
-    }
-}
-
-fn run(command: CliCommand) -> Result<(), Failure> {
-    match command {
-        CliCommand::Print(text) => print!("{text}"),
-        CliCommand::Dev(args) => return dev::run(&args),
-        CliCommand::Apiserver(flags) => return apiserver::run(&flags),
-        CliCommand::Storage(args) => return storage::run(&args),
-        CliCommand::Ctl(args) => return ctl::run(&args),
-        CliCommand::Child(command) => {
-            child::watch_parent();
-            return run(*command);
-        }
-    }
-    Ok(())
+fn main() -> std::process::ExitCode {
+    pintle::main()
 }

@@ -105,6 +105,8 @@ fn config(options: Options) -> Result<Config, Failure> {
         aggregated_cluster_roles: options.aggregated_cluster_roles,
         default_service_accounts: options.default_service_accounts,
         route_to_endpoints: options.route_to_endpoints,
+        aggregation: options.aggregation,
+        controllers: options.controllers,
         service_cidrs: options.service_cidrs,
         service_node_ports: options.service_node_ports,
         allow_privileged: options.allow_privileged,

@@ -5,7 +5,6 @@ use rustix::process::umask;
 
 /// Makes new files accessible to their owner only: storage holds every Secret, and some libraries create files without
 /// an explicit mode.
-/// libraries make files without a mode of their own.
 pub(crate) fn restrict() {
     umask(Mode::RWXG | Mode::RWXO);
 }

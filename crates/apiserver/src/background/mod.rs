@@ -3,13 +3,16 @@
 //! labels of used legacy tokens, and controllers for clusters without a controller manager. All loops end on shutdown.
 //! They write objects only through the pipeline that requests use.
 
+mod api_services;
 pub(crate) mod authentication_config;
 mod authentication_trust;
 pub(crate) mod authorization_config;
 mod bootstrap;
 mod cluster_role_aggregation;
 mod compaction;
+mod controllers;
 mod definitions;
+mod leader;
 mod legacy_tokens;
 mod membership;
 mod rbac_policy;
@@ -48,6 +51,10 @@ pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &Cancellati
     tasks.spawn(async move { until.run_until_cancelled(storage_metrics::counts(of)).await });
     let (of, until) = (Arc::clone(server), stop.clone());
     tasks.spawn(async move { until.run_until_cancelled(definitions::run(of)).await });
+    tasks.spawn(stop.clone().run_until_cancelled_owned(api_services::run(Arc::clone(server))));
+    if server.config.controllers.is_some() {
+        tasks.spawn(stop.clone().run_until_cancelled_owned(controllers::run(Arc::clone(server))));
+    }
     membership::start(server, tasks, stop);
     if server.config.aggregated_cluster_roles {
         let (of, until) = (Arc::clone(server), stop.clone());

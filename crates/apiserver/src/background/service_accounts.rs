@@ -4,7 +4,7 @@
 use crate::metrics::WorkQueue;
 use crate::request::write;
 use crate::server::Server;
-use pintle_meta::{Status, Value};
+use pintle_meta::Status;
 use pintle_watchcache::{
     Delivery, EventKind, Freshness, Result as CacheResult, Start, WatchRequest, WatchScope,
 };
@@ -58,8 +58,7 @@ async fn follow(server: &Arc<Server>, queue: &WorkQueue) -> CacheResult<()> {
 
 async fn make(server: &Arc<Server>, namespace: &str) -> Result<(), Status> {
     let Some(target) = server.served().preferred("", "serviceaccounts") else { return Ok(()) };
-    let metadata = Value::from([("name", NAME.into()), ("namespace", namespace.into())]);
-    let account = Value::from([("metadata", metadata)]);
+    let account = write::loopback::named(namespace, NAME);
     // When a server starts, most namespaces have the ServiceAccount already.
     if write::loopback::get_cached(server, &target, &account).await?.is_some() {
         return Ok(());

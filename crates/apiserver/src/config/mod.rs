@@ -52,6 +52,10 @@ pub struct Config {
     pub default_service_accounts: bool,
     /// Whether connections to Services go to one of their endpoints instead of their ClusterIP.
     pub route_to_endpoints: bool,
+    /// Connections to extension API servers.
+    pub aggregation: AggregationConfig,
+    /// Controllers for clusters without a controller manager; `None` if they are off.
+    pub controllers: Option<ControllersConfig>,
     /// CIDRs of ClusterIPs, primary first.
     pub service_cidrs: Vec<Cidr>,
     /// Range of node ports, both ends included.
@@ -217,6 +221,22 @@ pub struct Cidr {
 
 /// Kubernetes release whose behaviour this server implements.
 pub const KUBERNETES_VERSION: &str = "v1.36.2";
+
+/// Connections to extension API servers.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct AggregationConfig {
+    /// Client certificate and key, by which they know that the user in the headers is authenticated.
+    pub identity: Option<(PathBuf, PathBuf)>,
+    /// Whether their redirects reach clients, which would send their credentials to the new location (CVE-2022-3172).
+    pub forwards_redirects: bool,
+}
+
+/// Settings of the controllers.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ControllersConfig {
+    /// CA bundle that pods get to verify the API server; `None` for the serving certificate.
+    pub root_ca: Option<PathBuf>,
+}
 
 /// Origin of this build, for `/version`. Fields are empty if they are unknown.
 #[derive(Clone, Debug, Default)]

@@ -68,13 +68,21 @@ impl RequestTrace {
     }
 
     /// Records the status code of the response, and logs the request if it was slow.
-    pub fn responded(&self, head: &http::request::Parts, audit_id: &str, status: http::StatusCode) {
+    pub fn responded(
+        &self,
+        head: &http::request::Parts,
+        audit_id: &str,
+        status: http::StatusCode,
+        recent: &super::RecentRequests,
+    ) {
         self.span.record("http.response.status_code", status.as_u16());
         if status.is_server_error() {
             self.span.record("otel.status_code", "error");
         }
         if !self.is_long_running {
-            slow_requests::log(head, audit_id, status, self.started.elapsed(), &self.stages);
+            let took = self.started.elapsed();
+            slow_requests::log(head, audit_id, status, took, &self.stages);
+            recent.record(head, audit_id, status, took, &self.stages);
         }
     }
 }

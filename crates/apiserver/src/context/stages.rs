@@ -32,6 +32,11 @@ impl Stages {
         work.instrument(span).await
     }
 
+    /// Name, number of runs and total time of each stage.
+    pub(super) fn times(&self) -> Vec<(&'static str, u32, Duration)> {
+        self.0.lock().iter().map(|stage| (stage.name, stage.runs, stage.total)).collect()
+    }
+
     fn add(&self, name: &'static str, time: Duration) {
         let mut stages = self.0.lock();
         match stages.iter_mut().find(|stage| stage.name == name) {

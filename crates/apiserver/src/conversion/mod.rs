@@ -11,6 +11,7 @@ use crate::cluster_services::ClusterServices;
 use crate::sources::Sources;
 use bytes::Bytes;
 use client::WebhookClients;
+use metrics::{counter, histogram};
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Object, ObjectMut, Status, Str, Value};
 use pintle_schema::resource::{Storage, Version};
@@ -19,6 +20,7 @@ use pintle_watchcache::{EncodingKey, Entry, WatchCache};
 use review::Review;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// Time that a webhook has for an answer.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -45,6 +47,22 @@ impl<'a> Conversion<'a> {
     fn new(resource: &'a Resource, to: &'a Version) -> Option<Conversion<'a>> {
         let webhook = resource.strategy.conversion_webhook()?;
         Some(Conversion { resource, storage: resource.storage.as_ref()?, webhook, to })
+    }
+
+    fn record(&self, from: &str, failure: Option<&'static str>, took: Duration) {
+        let outcome = [
+            ("failure_type", failure.unwrap_or_default()),
+            ("result", if failure.is_some() { "failure" } else { "success" }),
+        ];
+        counter!("apiserver_conversion_webhook_request_total", &outcome).increment(1);
+        histogram!("apiserver_conversion_webhook_duration_seconds", &outcome).record(took);
+        let labels = [
+            ("crd_name", self.resource.group_resource().to_string()),
+            ("from_version", from.to_owned()),
+            ("succeeded", failure.is_none().to_string()),
+            ("to_version", self.to.name.to_string()),
+        ];
+        histogram!("apiserver_crd_conversion_webhook_duration_seconds", &labels).record(took);
     }
 
     /// The stored object as the webhook gets it; `None` if it is in the right version already, or in an unknown one, which
@@ -189,11 +207,22 @@ impl Conversions {
         let client = self.clients.get(&conversion.storage.prefix, config);
         let client = client.map_err(|error| failed(format!("failed: {error}")))?;
         let document = Bytes::from(to_json(&review.document()));
+        let begun = Instant::now();
+        // Each error has its `failure_type`.
         let response = client.read_response(document, TIMEOUT).await;
-        let response = response.map_err(|error| failed(format!("failed: {error}")))?;
-        // Like all documents, the response can be YAML.
-        let response = parse(&response).or_else(|_| yaml::parse(&response).map(|parsed| parsed.value));
-        let response = response.map_err(|error| failed(format!("failed: {error}")))?;
-        review.converted(&response).map_err(failed)
+        let converted = response
+            .map_err(|error| ("conversion_webhook_call_failure", format!("failed: {error}")))
+            .and_then(|response| {
+                // Like all documents, the response can be YAML.
+                let response =
+                    parse(&response).or_else(|_| yaml::parse(&response).map(|parsed| parsed.value));
+                let converted = response
+                    .map_err(|error| format!("failed: {error}"))
+                    .and_then(|response| review.converted(&response));
+                converted.map_err(|why| ("conversion_webhook_malformed_response_failure", why))
+            });
+        let from = kind.as_ref().map_or("", |kind| kind.version.as_str());
+        conversion.record(from, converted.as_ref().err().map(|(failure, _)| *failure), begun.elapsed());
+        converted.map_err(|(_, why)| failed(why))
     }
 }

@@ -87,9 +87,21 @@ const CERTIFICATE_SECONDS: &[f64] = &[
 const WATCH_LATENCY_SECONDS: &[f64] =
     &[0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
 
+const CONVERSION_SECONDS: &[f64] =
+    &[0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 30.0, 45.0, 60.0];
+const DEFINITION_CONVERSION_SECONDS: &[f64] = &[
+    0.001, 0.002, 0.004, 0.008, 0.016, 0.032, 0.064, 0.128, 0.256, 0.512, 1.024, 2.048, 4.096, 8.192, 16.384,
+];
+
 /// All metrics, sorted by name.
 pub const DEFINITIONS: &[Definition] = &[
     new("aggregator_unavailable_apiservice", Gauge, Alpha, "Whether an APIService is unavailable."),
+    new(
+        "aggregator_unavailable_apiservice_total",
+        Counter,
+        Alpha,
+        "Number of times that an APIService became unavailable, by reason.",
+    ),
     new(
         "apiserver_admission_controller_admission_duration_seconds",
         Histogram(ADMISSION_SECONDS),
@@ -200,6 +212,24 @@ pub const DEFINITIONS: &[Definition] = &[
         Histogram(CERTIFICATE_SECONDS),
         Alpha,
         "Remaining lifetime of the client certificate of a request.",
+    ),
+    new(
+        "apiserver_conversion_webhook_duration_seconds",
+        Histogram(CONVERSION_SECONDS),
+        Alpha,
+        "Duration of requests to conversion webhooks.",
+    ),
+    new(
+        "apiserver_conversion_webhook_request_total",
+        Counter,
+        Alpha,
+        "Number of requests to conversion webhooks, by their outcome.",
+    ),
+    new(
+        "apiserver_crd_conversion_webhook_duration_seconds",
+        Histogram(DEFINITION_CONVERSION_SECONDS),
+        Alpha,
+        "Duration of conversions by a webhook, by definition and versions.",
     ),
     new(
         "apiserver_current_inflight_requests",
@@ -328,6 +358,7 @@ pub const DEFINITIONS: &[Definition] = &[
     new("kubernetes_build_info", Gauge, Beta, "Version and build of this server, as labels."),
     new("kubernetes_healthcheck", Gauge, Stable, "Result of the last run of a health check."),
     new("kubernetes_healthchecks_total", Counter, Stable, "Results of all runs of a health check."),
+    new("leader_election_master_status", Gauge, Alpha, "Whether this server holds a Lease, by its name."),
     ours(
         "pintle_admission_webhook_circuit_breaker_open",
         Gauge,

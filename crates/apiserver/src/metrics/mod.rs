@@ -44,4 +44,4 @@ pub(crate) use health::health_check;
 pub(crate) use in_flight::{InFlight, InFlightGuard};
 pub use server_metrics::ServerMetrics;
 pub use unsent_changes::UnsentChanges;
-pub(crate) use work_queue::{WorkQueue, observe_work_queues};
+pub(crate) use work_queue::{WaitingItem, WorkQueue, observe_work_queues};

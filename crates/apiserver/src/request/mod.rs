@@ -91,13 +91,13 @@ async fn respond(
                 metrics::counter!("apiserver_audit_requests_rejected_total").increment(1);
                 Outcome::Completed(Ok(reply::internal_error(&head.uri, "failed to store audit event")))
             } else {
-                let processed = pin!(process(server, authenticated, Arc::clone(&warnings)));
+                let processed = pin!(process(Arc::clone(&server), authenticated, Arc::clone(&warnings)));
                 guard(deadline, processed.instrument(trace.span())).await
             }
         }
         Outcome::Completed(Err(rejected)) => {
             let response = reject(&server, *rejected, &warnings).await;
-            trace.responded(&head, &audit_id, response.status());
+            trace.responded(&head, &audit_id, response.status(), &server.recent_requests);
             return response;
         }
         Outcome::Panicked(message) => Outcome::Panicked(message),
@@ -120,7 +120,7 @@ async fn respond(
             reply::status(&head, Status::timeout(late, 0))
         }
     };
-    trace.responded(&head, &audit_id, response.status());
+    trace.responded(&head, &audit_id, response.status(), &server.recent_requests);
     if deadline.is_none() {
         response.extensions_mut().insert(LongRunning);
     }

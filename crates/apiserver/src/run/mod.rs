@@ -7,6 +7,7 @@ mod service_accounts;
 mod shutdown_sequence;
 
 use crate::admission::{Admission, AdmissionConfigError};
+use crate::aggregation::Aggregation;
 use crate::audit::{Audit, AuditError};
 use crate::authentication::service_account::KeyFileError;
 use crate::authentication::{AuthenticationFileError, TokenFileError};
@@ -138,6 +139,7 @@ pub async fn run(
         (Arc::new(authorizers.authorization), ClusterServices::new(&cache, config.route_to_endpoints));
     let server = Arc::new(Server::new(ServerParts {
         admission: Admission::new(&config.admission, &cache, &authorization, &services)?,
+        aggregation: Aggregation::new(&config.aggregation, &services)?,
         services,
         authentication: authenticators.authentication,
         authorization,

@@ -13,12 +13,12 @@ pub(super) fn observe(server: &Arc<Server>) -> ScrapeHook {
     gauge!("kubernetes_build_info", build.collect::<Vec<_>>()).set(1);
     create_series(server);
     let observed = Arc::downgrade(server);
-    let open_breakers = parking_lot::Mutex::default();
+    let (open_breakers, unavailable) = (parking_lot::Mutex::default(), parking_lot::Mutex::default());
     server.metrics.exporter.before_scrape(move || {
         if let Some(server) = observed.upgrade() {
             requests(&server);
             objects(&server);
-            api_services(&server);
+            api_services(&server, &mut unavailable.lock());
             webhooks(&server, &mut open_breakers.lock());
         }
         metrics::observe_work_queues();
@@ -95,12 +95,18 @@ fn webhooks(server: &Server, open: &mut Vec<Gauge>) {
     }
 }
 
-/// All APIServices are served by this server, so none is unavailable.
-fn api_services(server: &Server) {
+/// `unavailable` has the APIServices that were unavailable at the last scrape: they may be gone.
+fn api_services(server: &Server, unavailable: &mut Vec<Gauge>) {
+    unavailable.drain(..).for_each(|gauge| gauge.set(0));
     for group in server.served().groups() {
         for version in &group.versions {
             let name = format!("{}.{}", version.version, group.name);
             gauge!("aggregator_unavailable_apiservice", "name" => name).set(0);
         }
+    }
+    for extension in server.aggregation.extensions() {
+        let gauge = gauge!("aggregator_unavailable_apiservice", "name" => extension.name.to_string());
+        gauge.set(u8::from(!extension.is_available()));
+        unavailable.extend((!extension.is_available()).then_some(gauge));
     }
 }

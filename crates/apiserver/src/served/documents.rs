@@ -7,6 +7,7 @@ use bytes::Bytes;
 use pintle_catalog::custom::{WithCustom, published};
 use pintle_catalog::{catalog, described};
 use pintle_meta::value::to_json;
+use pintle_meta::{Str, Value};
 use pintle_schema::Resource;
 use pintle_schema::openapi::{Api, proto, v2_document, v3_document, v3_index, v3_names};
 use std::collections::BTreeMap;
@@ -25,7 +26,18 @@ pub struct Documents {
     built_in: Arc<BTreeMap<String, OnceLock<Document>>>,
     /// Versions of custom resources, by the names of their documents.
     custom: BTreeMap<String, ServedVersion>,
+    /// Documents of extension servers, by the names of those of version 3.
+    extensions: Arc<BTreeMap<String, ExtensionDocuments>>,
     made: SystemTime,
+}
+
+/// OpenAPI documents of one version of an extension server.
+#[derive(Clone, Debug, Default)]
+pub struct ExtensionDocuments {
+    /// Document of version 2, with only the paths of this version.
+    pub v2: Option<Arc<Value>>,
+    /// Document of version 3.
+    pub v3: Option<Arc<Document>>,
 }
 
 /// Encoded document.
@@ -58,6 +70,7 @@ impl Documents {
             index: OnceLock::new(),
             built_in,
             custom: BTreeMap::new(),
+            extensions: Arc::default(),
             made: now,
         }
     }
@@ -71,8 +84,31 @@ impl Documents {
                 custom.insert(format!("apis/{}/{}", group.name, version.version), version.clone());
             }
         }
+        self.changed(custom, Arc::clone(&self.extensions), now)
+    }
+
+    /// Documents of the same resources, and those of these extension servers.
+    #[must_use]
+    pub fn with_extensions(
+        &self,
+        extensions: BTreeMap<String, ExtensionDocuments>,
+        now: SystemTime,
+    ) -> Documents {
+        self.changed(self.custom.clone(), Arc::new(extensions), now)
+    }
+
+    fn changed(
+        &self,
+        custom: BTreeMap<String, ServedVersion>,
+        extensions: Arc<BTreeMap<String, ExtensionDocuments>>,
+        made: SystemTime,
+    ) -> Documents {
         let built_in = Arc::clone(&self.built_in);
-        Documents { v2: OnceLock::new(), index: OnceLock::new(), built_in, custom, made: now }
+        Documents { v2: OnceLock::new(), index: OnceLock::new(), built_in, custom, extensions, made }
+    }
+
+    fn of_extension(&self, name: &str) -> Option<&Document> {
+        self.extensions.get(name)?.v3.as_deref()
     }
 
     /// Time of the last change.
@@ -82,7 +118,9 @@ impl Documents {
 
     /// Whether there is an OpenAPI v3 document with this name.
     pub fn has(&self, name: &str) -> bool {
-        self.built_in.contains_key(name) || self.custom.contains_key(name)
+        self.built_in.contains_key(name)
+            || self.custom.contains_key(name)
+            || self.of_extension(name).is_some()
     }
 
     /// OpenAPI v2 document of all resources. The first call generates it, which is slow.
@@ -95,13 +133,20 @@ impl Documents {
                 }
             }
             let types = WithCustom::new(resources.iter());
-            let document = v2_document(&Api { resources: &resources, types: &types, version: API_VERSION });
+            let mut document =
+                v2_document(&Api { resources: &resources, types: &types, version: API_VERSION });
+            for extension in self.extensions.values().filter_map(|documents| documents.v2.as_deref()) {
+                merge_v2(&mut document, extension);
+            }
             Document::new(to_json(&document), proto::v2(&document))
         })
     }
 
     /// OpenAPI v3 document with this name. The first call generates it, which is slow.
     pub fn v3(&self, name: &str) -> Option<&Document> {
+        if let Some(document) = self.of_extension(name) {
+            return Some(document);
+        }
         if let Some(version) = self.custom.get(name) {
             return version.document.get(name, version);
         }
@@ -110,7 +155,7 @@ impl Documents {
             let types = described();
             let api = Api { resources: catalog().resources(), types: &types, version: API_VERSION };
             let document = v3_document(&api, name)?;
-            return Some(cell.get_or_init(|| Document::new(to_json(&document), proto::v3(&document))));
+            return Some(cell.get_or_init(|| Document::v3(&document)));
         }
         cell.get()
     }
@@ -123,12 +168,36 @@ impl Documents {
                 self.built_in.keys().filter_map(|name| Some((name.as_str(), self.v3(name)?.hash.as_str())));
             let custom =
                 self.custom.iter().map(|(name, version)| (name.as_str(), version.document.hash(version)));
-            Document::new(v3_index(built_in.chain(custom)), Bytes::new())
+            let extensions = self
+                .extensions
+                .keys()
+                .filter_map(|name| Some((name.as_str(), self.of_extension(name)?.hash.as_str())));
+            let all: BTreeMap<&str, &str> = built_in.chain(custom).chain(extensions).collect();
+            Document::new(v3_index(all), Bytes::new())
         })
     }
 }
 
+/// Adds the paths and definitions of an extension server. Each has copies of the common types, and ours stay.
+fn merge_v2(document: &mut Value, extension: &Value) {
+    for section in ["paths", "definitions", "parameters"] {
+        let (Some(Value::Map(own)), Some(more)) =
+            (document.entry_at(&[section]), extension[section].as_map())
+        else {
+            continue;
+        };
+        let mut all: BTreeMap<Str, Value> = BTreeMap::new();
+        all.extend(more.iter().chain(own.iter()).map(|(name, value)| (name.clone(), value.clone())));
+        *own = all.into_iter().collect();
+    }
+}
+
 impl Document {
+    /// Encodes a document of version 3.
+    pub fn v3(document: &Value) -> Document {
+        Document::new(to_json(document), proto::v3(document))
+    }
+
     fn new(json: Vec<u8>, protobuf: Bytes) -> Document {
         let hash = hexadecimal(&digest::digest(&SHA512, &json));
         Document { json: json.into(), protobuf, hash }

@@ -5,7 +5,7 @@ mod documents;
 mod group;
 mod resource_endpoint;
 
-pub use documents::{CustomDocument, Document, Documents};
+pub use documents::{CustomDocument, Document, Documents, ExtensionDocuments};
 pub use group::{Group, ServedVersion};
 pub use resource_endpoint::{Encodings, ResourceEndpoint};
 
@@ -67,6 +67,12 @@ impl ServedResources {
         }
         let documents = self.documents.with_custom(groups.iter().map(|group| &**group), now);
         ServedResources::of(Arc::clone(&self.built_in), groups, Arc::new(documents))
+    }
+
+    /// The same resources with other OpenAPI documents.
+    #[must_use]
+    pub fn with_documents(&self, documents: Documents) -> ServedResources {
+        ServedResources::of(Arc::clone(&self.built_in), self.groups.clone(), Arc::new(documents))
     }
 
     fn of(

@@ -24,6 +24,7 @@ use pintle_meta::{Status, Value};
 use std::time::Duration;
 use tokio::time::Instant;
 
+const JSON: &str = "application/json";
 /// Maximum size of a response, in bytes.
 const RESPONSE_MAX: usize = 3 * 1024 * 1024;
 /// Timeout of a connection attempt.
@@ -163,9 +164,34 @@ impl WebhookClient {
         self.send(&self.url, body, timeout).await
     }
 
+    /// Sends any request to a path of the same server, and returns the document of the response.
+    ///
+    /// # Errors
+    /// [`WebhookError`].
+    pub async fn request(
+        &self,
+        method: Method,
+        path: &str,
+        (content_type, body): (&'static str, Bytes),
+        timeout: Duration,
+    ) -> Result<Value, WebhookError> {
+        let url = format!(
+            "{}://{}{path}",
+            self.url.scheme_str().unwrap_or("https"),
+            self.url.authority().map_or("", |host| host.as_str())
+        );
+        let parsed = url
+            .parse()
+            .map_err(|error| WebhookError::Unreachable { url: url.clone(), reason: format!("{error}") })?;
+        let response =
+            tokio::time::timeout(timeout, self.exchange(method, &parsed, content_type, body)).await;
+        parse(&response.map_err(|_late| WebhookError::TimedOut { url })??)
+            .map_err(|error| WebhookError::Invalid(error.to_string()))
+    }
+
     async fn send(&self, url: &Uri, body: Bytes, timeout: Duration) -> Result<Bytes, WebhookError> {
         let begun = Instant::now();
-        let answer = match tokio::time::timeout(timeout, self.exchange(url, body)).await {
+        let answer = match tokio::time::timeout(timeout, self.exchange(Method::POST, url, JSON, body)).await {
             Ok(answer) => answer,
             Err(_late) => Err(WebhookError::TimedOut { url: url.to_string() }),
         };
@@ -197,14 +223,19 @@ impl WebhookClient {
         histogram!("rest_client_request_duration_seconds", "verb" => "POST", "host" => host).record(duration);
     }
 
-    async fn exchange(&self, url: &Uri, body: Bytes) -> Result<Bytes, WebhookError> {
+    async fn exchange(
+        &self,
+        method: Method,
+        url: &Uri,
+        content_type: &'static str,
+        body: Bytes,
+    ) -> Result<Bytes, WebhookError> {
         let unreachable = |reason| WebhookError::Unreachable { url: url.to_string(), reason };
         let mut request = Request::new(Full::new(body));
-        *request.method_mut() = Method::POST;
+        *request.method_mut() = method;
         *request.uri_mut() = url.clone();
-        let json = HeaderValue::from_static("application/json");
-        request.headers_mut().insert(CONTENT_TYPE, json.clone());
-        request.headers_mut().insert(ACCEPT, json);
+        request.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
+        request.headers_mut().insert(ACCEPT, HeaderValue::from_static(JSON));
         request.headers_mut().insert(USER_AGENT, HeaderValue::from_static("kube-apiserver-webhook"));
         if let Some(value) = self.credentials.header().await.map_err(unreachable)? {
             request.headers_mut().insert(AUTHORIZATION, value);

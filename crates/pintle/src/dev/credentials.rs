@@ -24,6 +24,10 @@ pub(super) struct Credentials {
     /// CA certificate of front proxies, which pass on requests of users that they have authenticated. It is separate, so
     /// that no user's certificate is accepted as that of a proxy.
     pub(super) front_proxy_authority: PathBuf,
+    /// Client certificate and key of a front proxy. The server shows it to extension API servers.
+    pub(super) front_proxy: CertificateFiles,
+    /// Token file with the user of the web page.
+    pub(super) tokens: PathBuf,
     /// Public and private key of service account tokens.
     pub(super) service_account: (PathBuf, PathBuf),
 }
@@ -49,16 +53,17 @@ impl Credentials {
             authority_pem: authority.certificate().to_owned(),
             server: authority.issued("server", &CertificateSpec::server(addresses), now)?,
             users: USERS.into_iter().map(issue).collect::<Result<_, _>>()?,
-            front_proxy_authority: front_proxy(&folder.join("front-proxy"), renewal, now)?,
+            front_proxy_authority: folder.join("front-proxy").join("ca.crt"),
+            front_proxy: front_proxy(&folder.join("front-proxy"), renewal, now)?,
+            tokens: super::web_page::token_file(folder)?,
             service_account: key_pair(folder, "sa")?,
         })
     }
 }
 
 /// Creates the CA of front proxies, and a client certificate for one.
-fn front_proxy(folder: &Path, renewal: Renewal, now: OffsetDateTime) -> Result<PathBuf, Failure> {
+fn front_proxy(folder: &Path, renewal: Renewal, now: OffsetDateTime) -> Result<CertificateFiles, Failure> {
     make_folder(folder, "choose a writable folder with --data-dir")?;
     let authority = Authority::load_or_create(folder, "pintle-dev-front-proxy-ca", renewal, now)?;
-    authority.issued("client", &CertificateSpec::client(FRONT_PROXY, None), now)?;
-    Ok(folder.join("ca.crt"))
+    authority.issued("client", &CertificateSpec::client(FRONT_PROXY, None), now)
 }

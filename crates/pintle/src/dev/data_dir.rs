@@ -40,6 +40,25 @@ impl DataDir {
         Ok(folder)
     }
 
+    /// Deletes the objects of the cluster of processes, or those of the single server.
+    ///
+    /// # Errors
+    /// If a file can't be removed.
+    pub(super) fn reset(&self, is_cluster: bool) -> Result<(), Failure> {
+        let (path, removed) =
+            (if is_cluster { self.cluster() } else { self.storage() }, self.path.join("being-removed"));
+        let absent_is_fine = |done: std::io::Result<()>| match done {
+            Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+                Err(Failure::file(&path, &error, "remove the folder by hand"))
+            }
+            Ok(()) | Err(_) => Ok(()),
+        };
+        // The rename is atomic, so an interruption never leaves half of a storage for the next start.
+        absent_is_fine(std::fs::remove_dir_all(&removed))?;
+        absent_is_fine(std::fs::rename(&path, &removed))?;
+        absent_is_fine(std::fs::remove_dir_all(&removed))
+    }
+
     /// Folder of certificates and keys.
     pub(super) fn pki(&self) -> PathBuf {
         self.path.join("pki")
@@ -53,6 +72,11 @@ impl DataDir {
     /// Folder of a cluster of processes.
     pub(super) fn cluster(&self) -> PathBuf {
         self.path.join("cluster")
+    }
+
+    /// File that opens `/ui` in a browser.
+    pub(super) fn web_page(&self) -> PathBuf {
+        self.path.join("ui.html")
     }
 
     /// Path of a user's kubeconfig.

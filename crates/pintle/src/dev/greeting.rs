@@ -36,7 +36,7 @@ Kubernetes {} is served at https://{address}. Paste the line above into another 
     )
 }
 
-/// Lines with the kubeconfig files of the users besides the administrator.
+/// Lines with the kubeconfig files of the users besides the administrator, and with the web page.
 pub(super) fn users(folder: &DataDir) -> String {
     let mut text = "You are the administrator then. There are users with fewer rights, too:\n\n".to_owned();
     for user in USERS {
@@ -45,7 +45,10 @@ pub(super) fn users(folder: &DataDir) -> String {
             text.push_str(&format!("  {:10} role {role}: --kubeconfig={path}\n", user.name));
         }
     }
-    text
+    text + &format!(
+        "\nTo watch the server at work, open file://{} in a browser.\n",
+        folder.web_page().display()
+    )
 }
 
 /// Quotes a word for a shell if necessary.

@@ -6,9 +6,12 @@ use super::data_dir::DataDir;
 use crate::failure::Failure;
 use crate::pki::write_atomically;
 use pintle_meta::base64;
-use std::fs;
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+/// First line of the file of `--kubeconfig`.
+const COPY_MARK: &str = "# Written by `pintle dev`, which replaces this file at each start.\n";
 
 /// Writes the files of all users atomically, with one context per server; the first one is the current context.
 ///
@@ -28,6 +31,36 @@ pub(super) fn write(
         write_atomically(&folder.kubeconfig(user), text.as_bytes())?;
     }
     Ok(())
+}
+
+/// Checks that `--kubeconfig` would not destroy the credentials of other clusters.
+///
+/// # Errors
+/// If the file has something else than an earlier copy.
+pub(super) fn check_replaceable(path: &Path) -> Result<(), Failure> {
+    let help = "give --kubeconfig the path of a new file; KUBECONFIG=FIRST:SECOND combines two";
+    match fs::read(path) {
+        Ok(text) if text.is_empty() || text.starts_with(COPY_MARK.as_bytes()) => Ok(()),
+        Ok(_) => Err(Failure::file(
+            path,
+            &io::Error::other("the file exists, and was not written by `pintle dev`"),
+            help,
+        )),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        Err(error) => Err(Failure::file(path, &error, help)),
+    }
+}
+
+/// Copies a kubeconfig to the file of `--kubeconfig`, and returns the absolute path of that.
+///
+/// # Errors
+/// If a file can't be read or written.
+pub(super) fn copy(own: &Path, path: &Path) -> Result<PathBuf, Failure> {
+    let help = "give --kubeconfig a path that you can write";
+    let path = std::path::absolute(path).map_err(|error| Failure::file(path, &error, help))?;
+    let text = fs::read(own).map_err(|error| Failure::file(own, &error, "start again"))?;
+    path.parent().map(|folder| crate::pki::make_folder(folder, help)).transpose()?;
+    write_atomically(&path, &[COPY_MARK.as_bytes(), &text].concat()).map(|()| path)
 }
 
 fn text(

@@ -5,13 +5,17 @@ mod cluster;
 mod credentials;
 mod data_dir;
 mod greeting;
+pub(crate) mod in_process;
 mod kubeconfig;
+mod load;
 mod users;
+mod web_page;
 
 use crate::clock;
 use crate::failure::Failure;
 use crate::flags::FlagValues;
 use crate::logging;
+use crate::options::Options;
 use crate::options::{self, LogOptions};
 use crate::pki::{self, Renewal};
 use crate::server;
@@ -19,6 +23,8 @@ use crate::shutdown::ShutdownListener;
 use crate::umask;
 use credentials::{Credentials, FRONT_PROXY};
 use data_dir::DataDir;
+use load::manifests::Manifest;
+use pintle_apiserver::ShutdownSignals;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use tokio::sync::oneshot;
@@ -31,10 +37,12 @@ Examples:
   export KUBECONFIG=$PWD/.pintle/kubeconfig
   kubectl get namespaces
 
-  pintle dev --nodes 3 --apiservers 2
+  pintle dev --reset --load config/crd --load config/samples
+
+pintle dev --nodes 3 --apiservers 2
   kill -9 PID        # any process in the printed table: the others continue
 
-Objects, certificates and kubeconfig are kept in --data-dir. To start over, remove its folder `storage` (`cluster` with --nodes).";
+Objects, certificates and kubeconfig are kept in --data-dir. --reset starts over.";
 
 /// Cluster IP of the `kubernetes` Service with the default range.
 const KUBERNETES_SERVICE: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 1));
@@ -51,6 +59,18 @@ pub(crate) struct DevArgs {
     /// Store objects in memory; they are lost when the server stops, and stored objects are not changed
     #[arg(long)]
     in_memory: bool,
+    /// Delete all stored objects before the start; certificates stay
+    #[arg(long, conflicts_with = "in_memory")]
+    reset: bool,
+    /// Apply the manifests in this file or folder at the start; can be repeated
+    #[arg(long, value_name = "PATH")]
+    load: Vec<PathBuf>,
+    /// Write the administrator's kubeconfig to this file, too; a file that `pintle dev` did not write is never replaced
+    #[arg(long, value_name = "FILE")]
+    kubeconfig: Option<PathBuf>,
+    /// Don't delete namespaces, collect garbage or count quotas; only create default ServiceAccounts and fill ClusterRoles
+    #[arg(long)]
+    no_controllers: bool,
     /// Run a cluster of processes with this number of storage nodes [default with --apiservers: 3]
     #[arg(long, value_name = "COUNT", value_parser = ["1", "3", "5"], conflicts_with = "in_memory")]
     nodes: Option<String>,
@@ -86,50 +106,115 @@ impl DevArgs {
 pub(crate) fn run(args: &DevArgs) -> Result<(), Failure> {
     umask::restrict();
     logging::start(&LogOptions { level: args.v, ..LogOptions::default() }, None);
-    let folder = DataDir::lock(&args.data_dir)?;
-    let addresses =
-        vec![Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into(), KUBERNETES_SERVICE, args.bind_address];
-    let credentials = Credentials::load_or_create(&folder.pki(), addresses, Renewal::IfNeeded, clock::now())?;
+    let prepared = Prepared::new(args)?;
     if let Some(size) = args.cluster() {
-        return cluster::run(args, &folder, &credentials, size);
+        return cluster::run(&prepared, size);
     }
+    let folder = &prepared.folder;
     if folder.cluster().exists() {
         eprintln!(
             "note: {} contains the objects of a cluster of processes; use --nodes to start it",
             folder.cluster().display()
         );
     }
-    let values = FlagValues::from_words(
-        &words(args, &folder, &credentials)?.iter().map(String::as_str).collect::<Vec<_>>(),
-    )?;
-    // The warnings are about flags that were not set by the user.
-    let (options, _) = options::read(&values).map_err(Failure::Options)?;
+    let options = prepared.options(&[])?;
     server::block_on(async {
         let shutdown = ShutdownListener::listen(options.shutdown_delay)?;
-        let stopped = shutdown.signals().begun;
-        let (sender, receiver) = oneshot::channel();
-        let ready = |address: SocketAddr| {
-            // The receiver is only dropped after the server has stopped.
-            let _ = sender.send(address);
+        let storage = (!args.in_memory).then(|| folder.storage());
+        let greet = |address, path: &Path| {
+            print!("{}", greeting::greeting(address, path, &greeting::users(folder), storage.as_deref()))
         };
-        let serving = server::serve(options, "--port", ready, shutdown.signals());
-        let greeting = async {
-            // The sender is dropped if the server does not start.
-            let Ok(address) = receiver.await else { return Ok(()) };
-            let greeted = greet(args, &folder, &credentials, address);
-            match stopped.run_until_cancelled(greeted).await {
-                Some(Ok(greeting)) => print!("{greeting}"),
-                Some(Err(failure)) => {
-                    stopped.cancel();
-                    return Err(failure);
-                }
-                None => {}
-            }
-            Ok(())
-        };
-        let (served, greeted) = tokio::join!(serving, greeting);
-        served.and(greeted)
+        serve(&prepared, options, shutdown.signals(), greet).await
     })
+}
+
+/// All that exists before a server starts.
+struct Prepared<'a> {
+    args: &'a DevArgs,
+    folder: DataDir,
+    credentials: Credentials,
+    manifests: Vec<Manifest>,
+}
+
+impl Prepared<'_> {
+    /// Checks the input before `--reset` deletes anything.
+    fn new(args: &DevArgs) -> Result<Prepared<'_>, Failure> {
+        let manifests = load::manifests::read(&args.load).map_err(Failure::Load)?;
+        args.kubeconfig.as_deref().map(kubeconfig::check_replaceable).transpose()?;
+        let folder = DataDir::lock(&args.data_dir)?;
+        if args.reset {
+            folder.reset(args.cluster().is_some())?;
+        }
+        let addresses = vec![
+            Ipv4Addr::LOCALHOST.into(),
+            Ipv6Addr::LOCALHOST.into(),
+            KUBERNETES_SERVICE,
+            args.bind_address,
+        ];
+        let credentials =
+            Credentials::load_or_create(&folder.pki(), addresses, Renewal::IfNeeded, clock::now())?;
+        Ok(Prepared { args, folder, credentials, manifests })
+    }
+
+    /// Options of the single server, with further flags of `pintle apiserver`.
+    fn options(&self, more: &[String]) -> Result<Options, Failure> {
+        let storage = match self.args.in_memory {
+            true => "--embedded-storage=memory".to_owned(),
+            false => file_flag("embedded-storage", &self.folder.storage())?,
+        };
+        let own = apiserver_flags(self.args, self.args.port, &self.credentials)?;
+        let words: Vec<&str> = own.iter().chain([&storage]).chain(more).map(String::as_str).collect();
+        // The warnings are about flags that were not set by the user.
+        let (options, _) = options::read(&FlagValues::from_words(&words)?).map_err(Failure::Options)?;
+        Ok(options)
+    }
+
+    /// Writes the kubeconfig files, now that the ports are known, binds the users to their roles, and applies the manifests.
+    /// Returns the administrator's kubeconfig.
+    async fn complete(&self, servers: &[(String, SocketAddr)]) -> Result<PathBuf, Failure> {
+        kubeconfig::write(&self.folder, servers, &self.credentials)?;
+        let own = self.folder.kubeconfig(&USERS[0]);
+        users::bind(&own).await;
+        if let Some((_, first)) = servers.first() {
+            web_page::write_link(&self.folder, &self.credentials.tokens, *first)?;
+        }
+        let roles =
+            load::manifests::of_text("roles of the web page", web_page::ROLES).map_err(Failure::Load)?;
+        // A stored webhook that is down may refuse them, and the server is needed to delete it.
+        if let Err(failure) = load::apply(&own, &roles).await {
+            tracing::warn!(%failure, "roles of the web page can't be created");
+        }
+        load::apply(&own, &self.manifests).await?;
+        self.args.kubeconfig.as_deref().map_or(Ok(own.clone()), |path| kubeconfig::copy(&own, path))
+    }
+}
+
+/// Runs the single server until it is stopped. Calls `ready` with its address and the administrator's kubeconfig.
+async fn serve(
+    prepared: &Prepared<'_>,
+    options: Options,
+    stopping: ShutdownSignals,
+    ready: impl FnOnce(SocketAddr, &Path),
+) -> Result<(), Failure> {
+    let stopped = stopping.begun.clone();
+    let (sender, receiver) = oneshot::channel();
+    let listens = |address: SocketAddr| {
+        // The receiver is only dropped after the server has stopped.
+        let _ = sender.send(SocketAddr::new(reachable(address.ip()), address.port()));
+    };
+    let completing = async {
+        // The sender is dropped if the server does not start.
+        let Ok(address) = receiver.await else { return Ok(()) };
+        let completed =
+            stopped.run_until_cancelled(prepared.complete(&[(CONTEXT.to_owned(), address)])).await;
+        let kubeconfig = completed.transpose().inspect_err(|_| stopped.cancel())?;
+        if let Some(kubeconfig) = kubeconfig {
+            ready(address, &kubeconfig);
+        }
+        Ok(())
+    };
+    let (served, completed) = tokio::join!(server::serve(options, "--port", listens, stopping), completing);
+    served.and(completed)
 }
 
 /// Renews all certificates of a data directory that no server uses. Their CAs stay, unless they are about to expire.
@@ -147,20 +232,9 @@ pub(crate) fn renew_certificates(path: &Path) -> Result<(), Failure> {
     cluster::renew_certificates(&folder.pki(), now)
 }
 
-/// Flags of `pintle apiserver` for the single server.
-fn words(args: &DevArgs, folder: &DataDir, credentials: &Credentials) -> Result<Vec<String>, Failure> {
-    let storage = if args.in_memory {
-        "--embedded-storage=memory".to_owned()
-    } else {
-        file_flag("embedded-storage", &folder.storage())?
-    };
-    let mut words = apiserver_flags(args.bind_address, args.port, credentials)?;
-    words.push(storage);
-    Ok(words)
-}
-
 /// Flags that all API servers have, independent of their storage.
-fn apiserver_flags(address: IpAddr, port: u16, credentials: &Credentials) -> Result<Vec<String>, Failure> {
+fn apiserver_flags(args: &DevArgs, port: u16, credentials: &Credentials) -> Result<Vec<String>, Failure> {
+    let address = args.bind_address;
     // Pods can't reach a loopback address.
     let reconciler = if reachable(address).is_loopback() { "none" } else { "lease" };
     Ok(vec![
@@ -170,10 +244,14 @@ fn apiserver_flags(address: IpAddr, port: u16, credentials: &Credentials) -> Res
         format!("--secure-port={port}"),
         "--authorization-mode=Node,RBAC".to_owned(),
         "--allow-privileged=true".to_owned(),
-        // There is no controller manager that does this. Without it, the roles admin, edit and view are empty, and pods are
-        // rejected.
-        "--aggregated-cluster-roles=true".to_owned(),
-        "--default-service-accounts=true".to_owned(),
+        format!("--controllers={}", !args.no_controllers),
+        // The controllers include these two. Without them, the roles admin, edit and view are empty, and pods are rejected.
+        format!("--aggregated-cluster-roles={}", args.no_controllers),
+        format!("--default-service-accounts={}", args.no_controllers),
+        file_flag("token-auth-file", &credentials.tokens)?,
+        file_flag("root-ca-file", &credentials.authority)?,
+        file_flag("proxy-client-cert-file", &credentials.front_proxy.certificate)?,
+        file_flag("proxy-client-key-file", &credentials.front_proxy.key)?,
         file_flag("client-ca-file", &credentials.authority)?,
         file_flag("tls-cert-file", &credentials.server.certificate)?,
         file_flag("tls-private-key-file", &credentials.server.key)?,
@@ -198,22 +276,6 @@ fn file_flag(flag: &str, path: &Path) -> Result<String, Failure> {
         Some(path) => Ok(format!("--{flag}={path}")),
         None => Err(Failure::NotText(path.as_os_str().to_owned())),
     }
-}
-
-/// Writes the kubeconfig files, now that the port is known, binds the users to their roles, and returns the message for the
-/// terminal.
-async fn greet(
-    args: &DevArgs,
-    folder: &DataDir,
-    credentials: &Credentials,
-    address: SocketAddr,
-) -> Result<String, Failure> {
-    let address = SocketAddr::new(reachable(address.ip()), address.port());
-    let path = folder.kubeconfig(&USERS[0]);
-    kubeconfig::write(folder, &[(CONTEXT.to_owned(), address)], credentials)?;
-    users::bind(&path).await;
-    let storage = (!args.in_memory).then(|| folder.storage());
-    Ok(greeting::greeting(address, &path, &greeting::users(folder), storage.as_deref()))
 }
 
 /// Address at which a server that listens on `address` is reached from this machine.

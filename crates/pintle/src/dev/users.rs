@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 
 /// Timeout of a request to the server.
-const TIMEOUT: Duration = Duration::from_secs(10);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
 /// Path for new bindings.
 const BINDINGS: &str = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings?fieldManager=pintle-dev";
 const GROUP: &str = "rbac.authorization.k8s.io";
@@ -64,7 +64,7 @@ pub(super) async fn bind(kubeconfig: &Path) {
     }
 }
 
-fn client(kubeconfig: &Path) -> Result<WebhookClient, KubeconfigError> {
+pub(super) fn client(kubeconfig: &Path) -> Result<WebhookClient, KubeconfigError> {
     WebhookClient::new(Kubeconfig::read(kubeconfig)?.with_path(BINDINGS))
 }
 

@@ -301,6 +301,23 @@ const IMPLEMENTED: &[(&str, &str)] = &[
         "Connect to the endpoints of the Services of webhooks and extension servers, instead of their ClusterIPs",
     ),
     (
+        "proxy-client-cert-file",
+        "Client certificate for extension API servers, which must be signed by a CA of --requestheader-client-ca-file",
+    ),
+    ("proxy-client-key-file", "Private key of --proxy-client-cert-file"),
+    (
+        "aggregator-reject-forwarding-redirect",
+        "Respond with 502 instead of passing on a redirect of an extension API server",
+    ),
+    (
+        "controllers",
+        "Delete namespaces, collect garbage, count quotas and do other work of a controller manager, while there is none",
+    ),
+    (
+        "root-ca-file",
+        "CA bundle that --controllers publishes as kube-root-ca.crt; by default the serving certificate",
+    ),
+    (
         "aggregated-cluster-roles",
         "Fill the rules of ClusterRoles with an aggregationRule, for clusters without a controller manager",
     ),
@@ -379,7 +396,6 @@ const PENDING: &[(&str, &[&str])] = &[
     ("the egress selector", &["egress-selector-config-file"]),
     ("selection of metrics", &["allow-metric-*", "disabled-metrics", "show-hidden-metrics-*"]),
     ("serving of log files", &["enable-logs-handler"]),
-    ("API aggregation", &["aggregator-*", "proxy-client-*"]),
     ("coordinated leader election", &["coordinated-*"]),
     ("bandwidth limiting of connections", &["max-connection-bytes-per-sec"]),
     ("the peer proxy between API servers", &["peer-ca-file"]),

@@ -13,7 +13,9 @@ const HIDDEN: [(&str, &str, &str); 4] = [
 ];
 
 /// Flags that kube-apiserver does not have: group, name, type, default.
-const OWN: [(&str, &str, &str, &str); 11] = [
+const OWN: [(&str, &str, &str, &str); 13] = [
+    ("Generic", "controllers", "bool", "false"),
+    ("Generic", "root-ca-file", "string", ""),
     ("Generic", "connection-max-age", "duration", "0s"),
     ("Authorization", "aggregated-cluster-roles", "bool", "false"),
     ("Admission", "default-service-accounts", "bool", "false"),

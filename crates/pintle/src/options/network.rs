@@ -3,6 +3,7 @@
 use super::read::{count, duration};
 use super::{Cidr, Connections, KubeletClient, OptionErrors};
 use crate::flags::FlagValues;
+use pintle_apiserver::config::AggregationConfig;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 
 /// Default of --service-cluster-ip-range.
@@ -33,17 +34,22 @@ pub(super) fn connections(flags: &FlagValues, errors: &mut OptionErrors) -> Conn
     }
 }
 
+/// Options of connections to extension API servers.
+pub(super) fn aggregation(flags: &FlagValues) -> AggregationConfig {
+    AggregationConfig {
+        // As on kube-apiserver, one of the two alone has no effect.
+        identity: flags.path("proxy-client-cert-file").zip(flags.path("proxy-client-key-file")),
+        forwards_redirects: !flags.bool("aggregator-reject-forwarding-redirect"),
+    }
+}
+
 /// Options of kubelet connections.
 pub(super) fn kubelets(flags: &FlagValues, errors: &mut OptionErrors) -> KubeletClient {
     let files = (flags.path("kubelet-client-certificate"), flags.path("kubelet-client-key"));
-    let identity = match files {
-        (Some(certificate), Some(key)) => Some((certificate, key)),
-        (None, None) => None,
-        _ => {
-            errors.add("--kubelet-client-certificate and --kubelet-client-key must be set together");
-            None
-        }
-    };
+    if files.0.is_some() != files.1.is_some() {
+        errors.add("--kubelet-client-certificate and --kubelet-client-key must be set together");
+    }
+    let identity = files.0.zip(files.1);
     let port = flags.int("kubelet-port");
     let usable = u16::try_from(port).ok().filter(|port| *port != 0);
     KubeletClient {

@@ -5,6 +5,7 @@ use super::{
     admission, audit, authentication, authorization, log, membership, network, storage, tls, tracing_config,
 };
 use crate::flags::{FlagValues, support, value};
+use pintle_apiserver::config::ControllersConfig;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -35,6 +36,10 @@ pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionE
         aggregated_cluster_roles: flags.bool("aggregated-cluster-roles"),
         default_service_accounts: flags.bool("default-service-accounts"),
         route_to_endpoints: flags.bool("enable-aggregator-routing"),
+        aggregation: network::aggregation(flags),
+        controllers: flags
+            .bool("controllers")
+            .then(|| ControllersConfig { root_ca: flags.path("root-ca-file") }),
         service_cidrs: errors.take(network::service_ranges(flags.text("service-cluster-ip-range"))),
         service_node_ports: errors.take(network::node_ports(flags)),
         allow_privileged: flags.bool("allow-privileged"),

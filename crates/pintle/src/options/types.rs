@@ -2,9 +2,9 @@
 
 use crate::span_export::SpanExportOptions;
 pub(crate) use pintle_apiserver::config::{
-    AdmissionConfig, AuditConfig, AuthenticationConfig, AuthorizationConfig, AuthorizationMode, Cidr,
-    Connections, EndpointReconciler, ExpiryConfig, KubeletClient, MembershipConfig, NamedCertificate,
-    StoredAs, TlsVersion,
+    AdmissionConfig, AggregationConfig, AuditConfig, AuthenticationConfig, AuthorizationConfig,
+    AuthorizationMode, Cidr, Connections, ControllersConfig, EndpointReconciler, ExpiryConfig, KubeletClient,
+    MembershipConfig, NamedCertificate, StoredAs, TlsVersion,
 };
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -38,6 +38,10 @@ pub(crate) struct Options {
     pub(crate) default_service_accounts: bool,
     /// Whether connections to Services go to one of their endpoints.
     pub(crate) route_to_endpoints: bool,
+    /// Connections to extension API servers.
+    pub(crate) aggregation: AggregationConfig,
+    /// Controllers for clusters without a controller manager; `None` if they are off.
+    pub(crate) controllers: Option<ControllersConfig>,
     /// CIDR ranges of cluster IPs: one, or two of different IP families, the primary first.
     pub(crate) service_cidrs: Vec<Cidr>,
     /// Range of node ports, both ends included.

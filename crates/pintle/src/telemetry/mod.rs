@@ -15,7 +15,12 @@ static TELEMETRY: LazyLock<Telemetry> = LazyLock::new(|| {
     // Other histograms have Prometheus' default buckets.
     let buckets = HISTOGRAMS.into_iter().chain(pintle_apiserver::metrics::histogram_buckets());
     let exporter = Exporter::new(buckets);
-    exporter.install().expect("nothing else in this program installs a recorder");
+    if exporter.install().is_err() {
+        // Only in the tests of another project.
+        tracing::debug!(
+            "the process has a recorder of metrics; it gets those of the server, and /metrics has none"
+        );
+    }
     process::describe();
     Telemetry { _process: exporter.before_scrape(process::observe), exporter }
 });

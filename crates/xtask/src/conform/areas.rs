@@ -9,8 +9,8 @@ pub(super) struct Area {
     chosen: String,
 }
 
-/// Areas that are run by default.
-const IN_CI: [&str; 18] = [
+/// All areas.
+const AREAS: [&str; 19] = [
     "smoke",
     "auth",
     "discovery",
@@ -29,9 +29,8 @@ const IN_CI: [&str; 18] = [
     "crd",
     "policy",
     "webhook",
+    "aggregation",
 ];
-/// Areas that are only run on request, because their features are not implemented yet.
-const ON_REQUEST: [&str; 1] = ["aggregation"];
 /// Areas whose recordings contain the port of the test webhook.
 const FIXED_HOOK_PORT: [&str; 2] = ["aggregation", "audit"];
 const HOOK_PORT: u16 = 19454;
@@ -69,15 +68,14 @@ impl Area {
 /// If a name is unknown.
 pub(super) fn chosen(names: &[String]) -> Result<Vec<Area>, Failure> {
     if names.is_empty() {
-        return Ok(IN_CI.map(|name| Area { chosen: name.to_owned() }).into());
+        return Ok(AREAS.map(|name| Area { chosen: name.to_owned() }).into());
     }
     let area = |name: &String| {
         let area = Area { chosen: name.clone() };
-        if IN_CI.contains(&area.name()) || ON_REQUEST.contains(&area.name()) {
+        if AREAS.contains(&area.name()) {
             return Ok(area);
         }
-        let known: Vec<_> = IN_CI.into_iter().chain(ON_REQUEST).collect();
-        Err(Failure::Found(format!("unknown area {}; available: {}", area.name(), known.join(", "))))
+        Err(Failure::Found(format!("unknown area {}; available: {}", area.name(), AREAS.join(", "))))
     };
     names.iter().map(area).collect()
 }
@@ -96,7 +94,7 @@ mod tests {
     #[test]
     fn default_areas_are_those_of_ci() {
         let names: Vec<_> = chosen(&[]).unwrap().iter().map(|area| area.name().to_owned()).collect();
-        assert_eq!(names, IN_CI);
+        assert_eq!(names, AREAS);
     }
 
     #[test]

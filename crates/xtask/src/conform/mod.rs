@@ -32,7 +32,7 @@ const PARALLEL_AREAS: usize = 2;
 /// Flags of `cargo conform`.
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// Areas (`write`) or case prefixes (`write/name-`); by default all areas of CI
+    /// Areas (`write`) or case prefixes (`write/name-`); by default all areas
     areas: Vec<String>,
     /// Also run pending cases, and fail if one of them passes
     #[arg(long)]

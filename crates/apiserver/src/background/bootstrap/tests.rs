@@ -117,6 +117,7 @@ pub(crate) fn server(storage: Arc<dyn Storage>, tasks: &TaskTracker, halt: Cance
     Arc::new(Server::new(ServerParts {
         admission: crate::admission::Admission::new(&config.admission, &cache, &authorization, &services)
             .unwrap(),
+        aggregation: crate::aggregation::Aggregation::new(&config.aggregation, &services).unwrap(),
         services,
         kubelets: Kubelets::load(&Default::default()).unwrap(),
         loopback: &crate::request::write::loopback::Loopback,
@@ -160,6 +161,8 @@ fn config() -> Config {
         admission: AdmissionConfig::default(),
         aggregated_cluster_roles: false,
         route_to_endpoints: false,
+        aggregation: Default::default(),
+        controllers: None,
         default_service_accounts: false,
         service_cidrs: vec![Cidr { network: [10, 0, 0, 0].into(), prefix_len: 24 }],
         service_node_ports: (30_000, 32_767),

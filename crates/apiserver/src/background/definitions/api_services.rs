@@ -4,11 +4,12 @@
 //! Upstream: crdregistration.crdRegistrationController, autoregister.autoRegisterController
 
 use super::named;
+use crate::aggregation::{CUSTOM_PRIORITY, GROUP};
 use crate::request::{read, write};
 use crate::served::{Group, ResourceEndpoint};
 use crate::server::Server;
 use pintle_meta::{Object, Status, Str, Value};
-use pintle_watchcache::Freshness;
+use pintle_watchcache::{Delivery, EventKind, Freshness, Watcher};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -20,9 +21,25 @@ const MANAGED: &str = "kube-aggregator.kubernetes.io/automanaged";
 pub(super) struct ApiServices {
     /// `None` until they are read.
     known: Option<BTreeSet<Str>>,
+    /// Those that somebody has changed or deleted since.
+    edited: BTreeSet<Str>,
 }
 
 impl ApiServices {
+    /// Waits until an APIService is changed or deleted, and has it checked by the next `follow`. False if the watch has ended.
+    pub(super) async fn edited(&mut self, changes: &mut Watcher) -> bool {
+        loop {
+            match changes.next().await {
+                Delivery::Event(event) if event.kind != EventKind::Added => {
+                    self.edited.insert(event.entry.name().into());
+                    return true;
+                }
+                Delivery::Event(_) | Delivery::InitialEventsEnd(_) => {}
+                Delivery::Ended(_) => return false,
+            }
+        }
+    }
+
     /// Creates the missing objects for `groups`, and deletes those of versions that are not served any more.
     ///
     /// # Errors
@@ -32,7 +49,7 @@ impl ApiServices {
         server: &Arc<Server>,
         groups: &BTreeMap<Str, Arc<Group>>,
     ) -> Result<(), Status> {
-        let Some(target) = server.served().preferred("apiregistration.k8s.io", "apiservices") else {
+        let Some(target) = server.served().preferred(GROUP, "apiservices") else {
             return Ok(());
         };
         let served = groups.values().flat_map(|group| {
@@ -56,16 +73,30 @@ impl ApiServices {
             known.remove(&name);
         }
         for (name, (group, version)) in served {
-            if known.contains(&name) {
-                continue;
+            if !known.contains(&name) || self.edited.contains(&name) {
+                ensure(server, &target, made(&name, group, version)).await?;
+                known.insert(name);
             }
-            match write::loopback::create(server, &target, made(&name, group, version)).await {
-                // Another server or the user created it.
-                Err(status) if status.code != 409 => return Err(status),
-                Ok(_) | Err(_) => known.insert(name),
-            };
         }
+        self.edited.clear();
         Ok(())
+    }
+}
+
+/// Creates the object, or restores its specification. One without the label belongs to the user.
+async fn ensure(server: &Arc<Server>, target: &ResourceEndpoint, wanted: Value) -> Result<(), Status> {
+    let written = match write::loopback::get_cached(server, target, &wanted).await? {
+        None => write::loopback::create(server, target, wanted).await,
+        Some(mut found) if is_managed(&found) && found["spec"] != wanted["spec"] => {
+            found.entry_at(&["spec"]).into_iter().for_each(|spec| *spec = wanted["spec"].clone());
+            write::loopback::update(server, target, found).await
+        }
+        Some(_) => return Ok(()),
+    };
+    match written {
+        // Another server or the user was faster.
+        Err(status) if !matches!(status.code, 404 | 409) => Err(status),
+        Ok(_) | Err(_) => Ok(()),
     }
 }
 
@@ -87,8 +118,8 @@ fn made(name: &Str, group: Str, version: Str) -> Value {
             Value::from([
                 ("group", group.into()),
                 ("version", version.into()),
-                ("groupPriorityMinimum", Value::Int(1000)),
-                ("versionPriority", Value::Int(100)),
+                ("groupPriorityMinimum", CUSTOM_PRIORITY.group.into()),
+                ("versionPriority", CUSTOM_PRIORITY.version.into()),
             ]),
         ),
     ])

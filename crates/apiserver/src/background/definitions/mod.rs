@@ -14,6 +14,7 @@ mod known;
 mod names;
 
 use super::{changed, watch};
+use crate::cached_resource::CachedResource;
 use crate::definitions::{GROUP, PLURAL};
 use crate::metrics::WorkQueue;
 use crate::request::write;
@@ -79,6 +80,9 @@ impl Follower {
     /// Runs until the watch ends or a step fails.
     async fn follow(&mut self, server: &Arc<Server>, queue: &WorkQueue) -> Result<(), Status> {
         let mut changes = watch(server.definitions.cached()).await?;
+        let mut api_services =
+            watch(&CachedResource::new(&server.cache, crate::aggregation::GROUP, "apiservices")).await?;
+        self.api_services = ApiServices::default();
         let mut looked = Instant::now();
         loop {
             if looked.elapsed() >= IDLE {
@@ -91,7 +95,11 @@ impl Follower {
                 self.deleted.remove(&name.map_err(|error| Status::internal(error.to_string()))?);
             }
             let patience = if is_waiting { PATIENCE } else { IDLE };
-            if let Ok(false) = timeout(patience, changed(&mut changes)).await {
+            let is_watching = tokio::select! {
+                outcome = timeout(patience, changed(&mut changes)) => outcome.unwrap_or(true),
+                is_watching = self.api_services.edited(&mut api_services) => is_watching,
+            };
+            if !is_watching {
                 return Ok(());
             }
             sleep_until(next).await;
@@ -165,8 +173,8 @@ impl Follower {
             groups.sort_by_cached_key(|group| {
                 group.versions.iter().map(|version| format!("{}.{}", version.version, group.name)).min()
             });
-            let served = server.served().with_custom_groups(groups.into_iter(), server.sources.now());
-            server.set_served(served);
+            server
+                .change_served(|served| served.with_custom_groups(groups.into_iter(), server.sources.now()));
         }
         let followed = self.known.iter().map(|(name, known)| (name.clone(), known.followed()));
         server.definitions.follow(followed.collect());

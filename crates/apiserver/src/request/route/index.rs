@@ -20,10 +20,14 @@ pub(super) fn answer(server: &Server, _head: &Parts) -> Response {
         }
         paths.extend(group.versions.iter().map(|version| format!("{base}/{}", version.version)));
     }
+    for extension in server.aggregation.extensions() {
+        paths.extend([format!("/apis/{}", extension.group), extension.path()]);
+    }
     paths.extend(super::health::paths(server));
     paths.extend(super::metrics::PATHS.map(str::to_owned));
     paths.extend(super::issuer::paths(server));
     paths.sort();
+    paths.dedup();
     let list: List = paths.into_iter().map(Value::from).collect();
     response::bytes(200, "application/json", to_pretty_json(&Value::from([("paths", Value::List(list))])))
 }

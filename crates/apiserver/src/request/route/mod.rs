@@ -1,6 +1,7 @@
 //! Routes an authorized request to a resource or to a non-resource path. Routing follows authorization, so that only
 //! authorized users learn which resources exist.
 
+mod aggregation;
 mod connect;
 mod custom;
 mod debug_flags;
@@ -12,6 +13,7 @@ mod issuer;
 mod measure;
 mod metrics;
 mod openapi;
+mod ui;
 mod version;
 
 pub(crate) use version::build_info;
@@ -38,6 +40,9 @@ pub async fn route(
 ) -> Result<Response, Status> {
     if debug_flags::has(&request.received.info.path) {
         return debug_flags::answer(&server, request).await;
+    }
+    if let Some(extension) = aggregation::extension_of(&server, &request.received.info.path)? {
+        return Box::pin(aggregation::proxy(server, extension, request)).await;
     }
     if !request.received.info.is_resource {
         return non_resource(&server, &request).await;
@@ -188,6 +193,7 @@ async fn non_resource(server: &Arc<Server>, request: &Authorized) -> Result<Resp
             Ok(health::answer(server, request))
         }
         _ if issuer::has(server, path) => issuer::answer(server, head, path),
+        _ if path.starts_with(crate::context::UI_PATH) => ui::answer(server, head, path).await,
         debug_webhooks::PATH => Ok(debug_webhooks::answer(server)),
         "/openapi/v2" => openapi::v2(server, head).await,
         "/openapi/v3" => {

@@ -123,6 +123,13 @@ async fn put(
             Some(turn) => Box::pin(turn.recharge(revision)).await?,
             None => false,
         };
+        if !is_recharged && !ctx.conditions.is_empty() {
+            return Err(Status::conflict(
+                &ctx.group_resource(),
+                name,
+                "an object that the write depends on has changed",
+            ));
+        }
         if !is_recharged && ctx.target.resource.is_custom() {
             follow_definition(ctx).await?;
         }
@@ -131,7 +138,12 @@ async fn put(
 
 /// The part of the transaction that is not about the object itself: the definition of its resource, and quotas.
 fn other_keys(ctx: &WriteContext, turn: Option<&QuotaTurn<'_>>, quotas: &[(Value, Bytes)]) -> Txn {
-    let conditions = ctx.server.definitions.unchanged(&ctx.target.resource).into_iter();
+    let conditions = ctx
+        .server
+        .definitions
+        .unchanged(&ctx.target.resource)
+        .into_iter()
+        .chain(ctx.conditions.iter().cloned());
     let txn = conditions.chain(turn.into_iter().flat_map(QuotaTurn::conditions)).fold(Txn::new(), Txn::when);
     let charged = turn.into_iter().flat_map(QuotaTurn::charged).zip(quotas);
     charged.map(|((quota, _), (_, bytes))| Op::put(quota.key.clone(), bytes.clone())).fold(txn, Txn::then)

@@ -26,6 +26,11 @@ const SERVER: &str = "system:apiserver";
 /// Field manager of the server's own writes: kube-apiserver's name, because both may run in one cluster.
 const MANAGER: &str = "kube-apiserver";
 
+/// An object that has only a name, for a request about it.
+pub fn named(namespace: &str, name: &str) -> Value {
+    Value::from([("metadata", Value::from([("name", name.into()), ("namespace", namespace.into())]))])
+}
+
 /// Loopback client for the stages of writes, which can't import the functions of this module.
 #[derive(Debug)]
 pub struct Loopback;
@@ -64,13 +69,16 @@ impl LoopbackClient for Loopback {
 /// # Errors
 /// Those that a client would get.
 pub async fn create(server: &Arc<Server>, target: &ResourceEndpoint, object: Value) -> Result<Value, Status> {
-    let ctx = WriteContext::loopback(server, target, &object)?;
-    let mut object = normalize(&ctx, object)?;
+    create_in(&WriteContext::loopback(server, target, &object)?, object).await
+}
+
+pub(super) async fn create_in(ctx: &WriteContext, object: Value) -> Result<Value, Status> {
+    let mut object = normalize(ctx, object)?;
     object_meta::wipe_system(&mut object);
-    metadata::set_namespace(&ctx, &mut object)?;
-    field_manager::track_create(&ctx, &mut object);
-    let mutated = mutating_admission::create(&ctx, object, false).await?;
-    attempt::create(&ctx, mutated, CommitOptions::default()).await
+    metadata::set_namespace(ctx, &mut object)?;
+    field_manager::track_create(ctx, &mut object);
+    let mutated = mutating_admission::create(ctx, object, false).await?;
+    attempt::create(ctx, mutated, CommitOptions::default()).await
 }
 
 /// The object with the name and namespace of `named`, read from storage.
@@ -121,8 +129,7 @@ pub async fn delete_named(
     namespace: &str,
     name: &str,
 ) -> Result<(), Status> {
-    let metadata = Value::from([("name", name.into()), ("namespace", namespace.into())]);
-    let ctx = WriteContext::loopback(server, target, &Value::from([("metadata", metadata)]))?;
+    let ctx = WriteContext::loopback(server, target, &named(namespace, name))?;
     match delete::delete_object(&ctx, name, &delete::DeleteOptions::default()).await {
         Err(status) if status.code != 404 => Err(status),
         Ok(_) | Err(_) => Ok(()),
@@ -134,9 +141,12 @@ pub async fn delete_named(
 /// # Errors
 /// Those that a client would get.
 pub async fn update(server: &Arc<Server>, target: &ResourceEndpoint, object: Value) -> Result<Value, Status> {
-    let ctx = WriteContext::loopback(server, target, &object)?;
-    let object = normalize(&ctx, object)?;
-    Ok(attempt::update(&ctx, &Replacement(object), &WriteOptions::default()).await?.object)
+    update_in(&WriteContext::loopback(server, target, &object)?, object).await
+}
+
+pub(super) async fn update_in(ctx: &WriteContext, object: Value) -> Result<Value, Status> {
+    let object = normalize(ctx, object)?;
+    Ok(attempt::update(ctx, &Replacement(object), &WriteOptions::default()).await?.object)
 }
 
 impl WriteContext {
@@ -159,6 +169,7 @@ impl WriteContext {
             name: object.name().into(),
             user: User { name: SERVER.to_owned(), groups, ..User::default() },
             origin: Origin::Loopback,
+            conditions: Vec::new(),
             info: RequestInfo { namespace: namespace.clone(), ..RequestInfo::default() },
             negotiated: Negotiated { format: Format::Json, pretty: false, shape: As::Object },
             warnings: Arc::new(Warnings::default()),

@@ -12,6 +12,7 @@ pub mod allocator;
 mod apply;
 mod attempt;
 mod commit;
+pub mod controller;
 mod create;
 mod decode;
 mod delete;
@@ -71,6 +72,8 @@ struct WriteContext {
     name: Str,
     user: User,
     origin: Origin,
+    /// Further conditions of the transaction. If one fails, the write ends with 409.
+    conditions: Vec<pintle_storage::Compare>,
     info: RequestInfo,
     negotiated: Negotiated,
     warnings: Arc<Warnings>,
@@ -89,6 +92,8 @@ enum Origin {
     Client,
     /// This server itself: see [`loopback`].
     Loopback,
+    /// A controller of this server. Policies and webhooks see its writes, like those of a controller manager.
+    Controller,
 }
 
 /// Handles a create, update, patch or delete.
@@ -129,6 +134,7 @@ fn begin(
         name: received.info.name.clone(),
         user: request.user,
         origin: Origin::Client,
+        conditions: Vec::new(),
         info: received.info,
         server,
         target,

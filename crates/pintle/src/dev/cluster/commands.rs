@@ -119,7 +119,7 @@ pub(super) fn apiservers(
         words.push(file_flag("etcd-certfile", &storage.client.certificate)?);
         words.push(file_flag("etcd-keyfile", &storage.client.key)?);
         words.push(format!("--v={}", args.v));
-        words.extend(apiserver_flags(args.bind_address, *port, credentials)?);
+        words.extend(apiserver_flags(args, *port, credentials)?);
         Ok(ProcessSpec { words, log: log(folder, &name)?, name })
     };
     plan.apiservers.iter().enumerate().map(spec).collect()

@@ -11,9 +11,9 @@ mod plan;
 mod process;
 mod table;
 
+use super::Prepared;
 use super::data_dir::DataDir;
-use super::users::{self, USERS};
-use super::{DevArgs, greeting, kubeconfig, reachable};
+use super::{DevArgs, greeting, reachable};
 use crate::clock;
 use crate::dev::credentials::Credentials;
 use crate::failure::Failure;
@@ -45,12 +45,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 ///
 /// # Errors
 /// The error that prevented the start.
-pub(super) fn run(
-    args: &DevArgs,
-    folder: &DataDir,
-    credentials: &Credentials,
-    (nodes, apiservers): (usize, usize),
-) -> Result<(), Failure> {
+pub(super) fn run(prepared: &Prepared<'_>, (nodes, apiservers): (usize, usize)) -> Result<(), Failure> {
+    let Prepared { args, folder, credentials, .. } = prepared;
     let home = folder.cluster();
     let plan = Plan::load_or_create(&home, ClusterSize { nodes, apiservers, port: args.port })?;
     let storage = StorageCredentials::load_or_create(&folder.pki(), Renewal::IfNeeded, clock::now())?;
@@ -60,7 +56,7 @@ pub(super) fn run(
             Signals::new().map_err(|source| Failure::System { what: "can't wait for signals", source })?;
         let mut tiers = Processes::default();
         let outcome = tokio::select! {
-            outcome = setup.run(&mut tiers) => outcome,
+            outcome = setup.run(prepared, &mut tiers) => outcome,
             () = signals.next() => Ok(()),
         };
         tiers.stop(&mut signals).await;
@@ -94,7 +90,7 @@ impl Setup<'_> {
     ///
     /// # Errors
     /// The error that prevented the start.
-    async fn run(&self, tiers: &mut Processes) -> Result<(), Failure> {
+    async fn run(&self, prepared: &Prepared<'_>, tiers: &mut Processes) -> Result<(), Failure> {
         let nodes = commands::storage(&self.home, &self.plan, &self.storage, self.args.v)?;
         let apiservers =
             commands::apiservers(self.args, &self.home, &self.plan, self.credentials, &self.storage)?;
@@ -112,8 +108,7 @@ impl Setup<'_> {
         eprintln!("starting the API servers");
         tiers.frontends.start(apiservers, first, &sender);
         terminal.until_all_serve(first..all).await?;
-        let kubeconfig = self.write_kubeconfig()?;
-        users::bind(&kubeconfig).await;
+        let kubeconfig = prepared.complete(&self.contexts()).await?;
         let users = greeting::users(self.folder);
         print!("{}", terminal.table.greeting(&kubeconfig, &users, &self.home, &self.control()));
         terminal.print_events().await;
@@ -142,12 +137,10 @@ impl Setup<'_> {
         SocketAddr::new(reachable(self.args.bind_address), port)
     }
 
-    fn write_kubeconfig(&self) -> Result<PathBuf, Failure> {
+    /// Names and addresses of the API servers.
+    fn contexts(&self) -> Vec<(String, SocketAddr)> {
         let ports = self.plan.apiservers.iter().enumerate();
-        let servers: Vec<_> =
-            ports.map(|(at, port)| (commands::apiserver_name(at), self.address(*port))).collect();
-        kubeconfig::write(self.folder, &servers, self.credentials)?;
-        Ok(self.folder.kubeconfig(&USERS[0]))
+        ports.map(|(at, port)| (commands::apiserver_name(at), self.address(*port))).collect()
     }
 
     /// Connection flags for `pintle ctl`.

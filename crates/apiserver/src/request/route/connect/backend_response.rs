@@ -6,6 +6,13 @@ use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use pintle_meta::Status;
 
+/// CORS headers.
+const CROSS_ORIGIN: [http::HeaderName; 4] = [
+    http::header::ACCESS_CONTROL_ALLOW_CREDENTIALS,
+    http::header::ACCESS_CONTROL_ALLOW_HEADERS,
+    http::header::ACCESS_CONTROL_ALLOW_METHODS,
+    http::header::ACCESS_CONTROL_ALLOW_ORIGIN,
+];
 /// How much of an error response is read, in bytes.
 const ERROR_TEXT_MAX: usize = 64 * 1024;
 
@@ -20,10 +27,16 @@ pub(super) fn refused(answer: http::Response<Incoming>) -> Result<Response, Stat
     if code < 400 {
         return Err(Status::unclassified(format!("invalid upgrade response: status code {code}")));
     }
+    Ok(proxied(answer))
+}
+
+/// Response of a backend, without the headers that only this server may set.
+pub(in crate::request::route) fn proxied(answer: http::Response<Incoming>) -> Response {
     let mut answer = answer.map(streamed);
     answer.extensions_mut().insert(ProxiedResponse);
     headers::drop_of_connection(answer.headers_mut());
-    Ok(answer)
+    CROSS_ORIGIN.iter().for_each(|name| drop(answer.headers_mut().remove(name)));
+    answer
 }
 
 /// The first bytes of a body, as text.

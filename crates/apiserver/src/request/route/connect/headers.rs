@@ -2,7 +2,7 @@
 
 use crate::authentication::{FrontProxy, TOKEN_PROTOCOL};
 use crate::transport::ClientConnection;
-pub(super) use crate::transport::websocket::asks_upgrade;
+pub(in crate::request::route) use crate::transport::websocket::asks_upgrade;
 use http::header::{self, HeaderMap, HeaderName, HeaderValue};
 
 /// Hop-by-hop headers (RFC 9110, section 7.6.1).
@@ -22,7 +22,7 @@ const IMPERSONATION: &str = "impersonate-";
 
 /// Returns the headers for the backend, without the credentials and the identity of the user. `front_proxy` has the names
 /// of further headers with an identity.
-pub(super) fn of_request(
+pub(in crate::request::route) fn of_request(
     headers: &HeaderMap,
     front_proxy: &FrontProxy,
     client: &ClientConnection,

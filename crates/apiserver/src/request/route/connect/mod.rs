@@ -7,13 +7,15 @@
 //! ```
 //! Only this module and the write actions depend on specific kinds.
 
-mod backend_response;
+pub(super) mod backend_response;
 mod container;
-mod headers;
+pub(super) mod headers;
 mod log;
 mod options;
 mod proxy;
 mod stream;
+
+pub(super) use stream::join;
 
 use crate::admission::{AdmissionRequest, Attributes, Operation};
 use crate::authorization::Authorized;

@@ -1,8 +1,8 @@
 //! Aggregated discovery (apidiscovery.k8s.io, KEP-3352): everything below `/api` or `/apis` in one document.
 
 use super::legacy::{insert_names, resource_verbs, words};
+use super::listing::{ListedGroup, ListedVersion};
 use crate::request::reply::{self, Negotiated};
-use crate::served::{Group, ServedResources, ServedVersion};
 use crate::transport::{Response, response};
 use aws_lc_rs::digest;
 use http::request::Parts;
@@ -23,12 +23,12 @@ pub(super) fn wanted(head: &Parts) -> Option<Negotiated> {
 
 /// Returns the document of `/api` (core group) or `/apis` (all other groups); 304 if the ETag matches.
 pub(super) fn answer(
-    served: &ServedResources,
+    groups: &[ListedGroup<'_>],
     core: bool,
     negotiated: &Negotiated,
     head: &Parts,
 ) -> Response {
-    let document = document(served, core);
+    let document = document(groups, core);
     let tag = etag(&to_json(&document));
     let is_match =
         head.headers.get(header::IF_NONE_MATCH).is_some_and(|value| value.as_bytes() == tag.as_bytes());
@@ -51,8 +51,8 @@ pub(super) fn answer(
 }
 
 /// Builds the document of the core group, or of all other groups.
-pub(super) fn document(served: &ServedResources, core: bool) -> Value {
-    let groups = served.groups().filter(|group| group.name.is_empty() == core);
+pub(super) fn document(groups: &[ListedGroup<'_>], core: bool) -> Value {
+    let groups = groups.iter().filter(|group| group.name.is_empty() == core);
     Value::from([
         ("kind", "APIGroupDiscoveryList".into()),
         ("apiVersion", "apidiscovery.k8s.io/v2".into()),
@@ -67,7 +67,7 @@ fn etag(body: &[u8]) -> String {
     format!("\"{hex}\"")
 }
 
-fn group(group: &Group) -> Value {
+fn group(group: &ListedGroup<'_>) -> Value {
     let mut meta = Map::new();
     if !group.name.is_empty() {
         meta.insert("name", group.name.clone());
@@ -75,12 +75,22 @@ fn group(group: &Group) -> Value {
     Value::from([("metadata", meta.into()), ("versions", group.versions.iter().map(version).collect())])
 }
 
-fn version(version: &ServedVersion) -> Value {
-    Value::from([
-        ("version", version.version.clone().into()),
-        ("resources", version.resources.iter().map(|(resource, at)| whole(resource, *at)).collect()),
-        ("freshness", "Current".into()),
-    ])
+/// The resources of an extension server are its last good ones, so that no client waits for it.
+fn version(version: &ListedVersion<'_>) -> Value {
+    let (resources, is_reachable) = match version {
+        ListedVersion::Local(local) => {
+            (Some(local.resources.iter().map(|(resource, at)| whole(resource, *at)).collect()), true)
+        }
+        ListedVersion::Remote(extension) => (extension.discovery(), extension.is_available()),
+    };
+    let freshness = if is_reachable && resources.is_some() { "Current" } else { "Stale" };
+    let mut map = Map::new();
+    map.insert("version", version.name().clone());
+    if let Some(resources) = resources.filter(|resources| !resources.is_empty()) {
+        map.insert("resources", resources);
+    }
+    map.insert("freshness", freshness);
+    Value::Map(map)
 }
 
 fn whole(resource: &Resource, at: usize) -> Value {

@@ -1,6 +1,7 @@
 //! Unaggregated discovery: APIVersions, APIGroupList, APIGroup, APIResourceList.
 
-use crate::served::{Group, ServedResources, ServedVersion};
+use super::listing::{ListedGroup, ListedVersion};
+use crate::served::{ServedResources, ServedVersion};
 use pintle_catalog::storage_version_hash;
 use pintle_meta::{Map, Str, Value};
 use pintle_schema::Resource;
@@ -34,7 +35,8 @@ pub(super) fn core(served: &ServedResources, address: SocketAddr) -> Value {
 }
 
 /// `/apis`: all groups.
-pub(super) fn groups<'a>(groups: impl Iterator<Item = &'a Group>) -> Value {
+pub(super) fn groups(groups: &[ListedGroup<'_>]) -> Value {
+    let groups = groups.iter().filter(|group| !group.name.is_empty());
     Value::from([
         ("kind", "APIGroupList".into()),
         ("apiVersion", "v1".into()),
@@ -43,11 +45,11 @@ pub(super) fn groups<'a>(groups: impl Iterator<Item = &'a Group>) -> Value {
 }
 
 /// APIGroup. With `typed` it has `kind` and `apiVersion`, which entries of an APIGroupList lack.
-pub(super) fn group(group: &Group, typed: bool) -> Value {
-    let version = |version: &ServedVersion| {
+pub(super) fn group(group: &ListedGroup<'_>, typed: bool) -> Value {
+    let version = |version: &ListedVersion<'_>| {
         Value::from([
-            ("groupVersion", format!("{}/{}", group.name, version.version).into()),
-            ("version", version.version.clone().into()),
+            ("groupVersion", format!("{}/{}", group.name, version.name()).into()),
+            ("version", version.name().clone().into()),
         ])
     };
     let mut map = Map::new();

@@ -3,12 +3,13 @@
 
 mod aggregated;
 mod legacy;
+mod listing;
 #[cfg(test)]
 mod tests;
 
 use super::not_found;
 use crate::request::reply::{self, DISCOVERY};
-use crate::served::ServedResources;
+
 use crate::server::Server;
 use crate::transport::Response;
 use http::Method;
@@ -33,25 +34,26 @@ enum DiscoveryPath<'a> {
 /// 404 for an unknown version, 405, 406.
 pub(super) fn answer(server: &Server, head: &Parts, path: &str) -> Result<Response, Status> {
     let Some(parsed) = DiscoveryPath::of(path) else { return Ok(not_found()) };
-    let served = server.served();
+    let (served, api_services) = (server.served(), server.aggregation.api_services().unwrap_or_default());
+    let listed = || listing::groups(&served, &api_services);
     let document = match parsed {
         // kube-aggregator serves these two for every method, and its routes do not check media types.
-        DiscoveryPath::Group(name) => match served.group(name) {
+        DiscoveryPath::Group(name) => match listed().iter().find(|group| group.name == name) {
             Some(group) => return respond(head, &legacy::group(group, true)),
             None => return Ok(not_found()),
         },
         DiscoveryPath::Groups => {
             let aggregated = aggregated::wanted(head).filter(|_| !path.ends_with('/'));
             return match aggregated {
-                Some(negotiated) => Ok(aggregated::answer(&served, false, &negotiated, head)),
-                None => respond(head, &groups(&served)),
+                Some(negotiated) => Ok(aggregated::answer(&listed(), false, &negotiated, head)),
+                None => respond(head, &legacy::groups(&listed())),
             };
         }
         DiscoveryPath::CoreVersions => {
             only_get(head)?;
             DISCOVERY.check(head)?;
             if let Some(negotiated) = aggregated::wanted(head) {
-                return Ok(aggregated::answer(&served, true, &negotiated, head));
+                return Ok(aggregated::answer(&listed(), true, &negotiated, head));
             }
             legacy::core(&served, server.advertised_address())
         }
@@ -82,10 +84,6 @@ impl<'a> DiscoveryPath<'a> {
             _ => None,
         }
     }
-}
-
-fn groups(served: &ServedResources) -> Value {
-    legacy::groups(served.groups().filter(|group| !group.name.is_empty()))
 }
 
 fn only_get(head: &Parts) -> Result<(), Status> {

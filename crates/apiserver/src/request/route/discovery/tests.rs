@@ -1,7 +1,7 @@
 //! Compares the discovery documents of the built-in resources with those that Kubernetes publishes, except for
 //! addresses.
 
-use super::{aggregated, groups, legacy};
+use super::{aggregated, legacy};
 use crate::served::{Documents, ServedResources};
 use pintle_catalog::catalog;
 use pintle_meta::Value;
@@ -44,12 +44,14 @@ fn discovery_documents_match_the_published_ones() {
 
 /// Builds the document for a published file name.
 fn build(served: &ServedResources, name: &str) -> Option<Value> {
+    let api_services = crate::aggregation::ApiServices::default();
+    let listed = super::listing::groups(served, &api_services);
     let parts: Vec<&str> = name.split("__").collect();
     Some(match parts[..] {
-        ["aggregated_api"] => aggregated::document(served, true),
-        ["aggregated_apis"] => aggregated::document(served, false),
+        ["aggregated_api"] => aggregated::document(&listed, true),
+        ["aggregated_apis"] => aggregated::document(&listed, false),
         ["legacy_api"] => legacy::core(served, ([127, 0, 0, 1], 6443).into()),
-        ["legacy_apis"] => groups(served),
+        ["legacy_apis"] => legacy::groups(&listed),
         ["api", version] => legacy::resources("", served.group("")?.version(version)?),
         ["apis", group, version] => legacy::resources(group, served.group(group)?.version(version)?),
         _ => return None,

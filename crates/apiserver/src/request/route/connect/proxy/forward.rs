@@ -1,9 +1,9 @@
 //! Proxies a request without an upgrade. Redirects and links in the response are rewritten to lead through the proxy.
 
-use super::super::backend_response::streamed;
-use super::super::{Connect, headers};
+use super::super::Connect;
+use super::super::backend_response::proxied;
 use super::{Location, links};
-use crate::transport::{BodyError, Incoming, ProxiedResponse, Response, response};
+use crate::transport::{BodyError, Incoming, Response, response};
 use http::header::{self, HeaderName, HeaderValue};
 use http::{Method, StatusCode, Uri};
 use http_body_util::BodyExt;
@@ -34,13 +34,6 @@ const ESCAPED: &AsciiSet = &CONTROLS
     .add(b'*');
 /// Requested path, so that the backend can build links to itself.
 const FORWARDED_URI: HeaderName = HeaderName::from_static("x-forwarded-uri");
-/// CORS headers, which only this server may set.
-const CROSS_ORIGIN: [HeaderName; 4] = [
-    header::ACCESS_CONTROL_ALLOW_CREDENTIALS,
-    header::ACCESS_CONTROL_ALLOW_HEADERS,
-    header::ACCESS_CONTROL_ALLOW_METHODS,
-    header::ACCESS_CONTROL_ALLOW_ORIGIN,
-];
 
 /// Path of a proxy request, split at the backend.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -134,11 +127,8 @@ impl Connect {
         let answer = answer.map_err(|error| {
             Status::service_unavailable(format!("error trying to reach service: {error}"))
         })?;
-        let mut answer = answer.map(streamed);
-        answer.extensions_mut().insert(ProxiedResponse);
+        let mut answer = proxied(answer);
         let fields = answer.headers_mut();
-        headers::drop_of_connection(fields);
-        CROSS_ORIGIN.iter().for_each(|name| drop(fields.remove(name)));
         if let Some(target) = fields.get(header::LOCATION).and_then(|target| target.to_str().ok()) {
             let target = path.rewrite_link(target, [&location.authority, &host]);
             if let Ok(target) = HeaderValue::from_str(&target) {

@@ -12,6 +12,8 @@ mod session;
 mod spdy_tunnel;
 mod upgrade;
 
+pub(in crate::request::route) use upgrade::join;
+
 use super::{Connect, container, headers};
 use crate::authorization::Attributes;
 use crate::kubelet::Backend;

@@ -51,13 +51,22 @@ impl Connect {
     pub(super) async fn upgrade(&self, upgrade: Upgrade) -> Result<Response, Status> {
         let client = websocket::takeover(&self.head)?;
         let answer = upgrade.send(&self.server).await;
-        let mut answer =
+        let answer =
             answer.map_err(|error| Status::unclassified(format!("error dialing backend: {error}")))?;
-        if answer.status() != StatusCode::SWITCHING_PROTOCOLS {
-            return refused(answer);
-        }
-        let other = hyper::upgrade::on(&mut answer);
-        let accepted = answer.map(|_| response::whole(Bytes::new()));
-        Ok(self.server.upgraded_connections.serve(accepted, copy::between(client, other)))
+        join(&self.server, client, answer)
     }
+}
+
+/// Connects the client to a backend that has accepted its upgrade. No other answer leaves a tunnel (CVE-2018-1002105).
+pub(in crate::request::route) fn join(
+    server: &Server,
+    client: hyper::upgrade::OnUpgrade,
+    mut answer: http::Response<Incoming>,
+) -> Result<Response, Status> {
+    if answer.status() != StatusCode::SWITCHING_PROTOCOLS {
+        return refused(answer);
+    }
+    let other = hyper::upgrade::on(&mut answer);
+    let accepted = answer.map(|_| response::whole(Bytes::new()));
+    Ok(server.upgraded_connections.serve(accepted, copy::between(client, other)))
 }

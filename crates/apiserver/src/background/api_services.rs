@@ -1,0 +1,206 @@
+//! Follows the APIServices, and checks their extension servers. Each API server routes by its own checks, because their
+//! networks may differ. Only the one that holds a Lease writes the condition `Available`, so that it does not flap.
+
+use super::{changed, leader, watch};
+use crate::aggregation::{Availability, Extension, GROUP};
+use crate::cached_resource::CachedResource;
+use crate::request::write::loopback;
+use crate::server::Server;
+use futures_util::future::{AbortHandle, abortable};
+use futures_util::stream::{FuturesUnordered, StreamExt};
+use metrics::counter;
+use pintle_catalog::custom::set_condition;
+use pintle_meta::time::Time;
+use pintle_meta::{Status, Value};
+use pintle_watchcache::{Freshness, Start, WatchRequest, WatchScope};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch::{Receiver, Sender};
+use tokio::time::{Instant, sleep, timeout};
+
+const LEASE: &str = "pintle-api-services";
+/// Wait after a failure.
+const RETRY: Duration = Duration::from_secs(1);
+/// Intervals between the checks of a server that is unavailable, and of one that is available.
+const CHECK_INTERVALS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(5));
+/// Shortest interval between two checks, however often the Service changes.
+const CHECK_INTERVAL_MIN: Duration = Duration::from_millis(50);
+/// Interval at which OpenAPI documents are fetched.
+const DOCUMENTS_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Runs until the future is dropped.
+pub(super) async fn run(server: Arc<Server>) {
+    server.cache.wait_ready().await;
+    let api_services = CachedResource::new(&server.cache, GROUP, "apiservices");
+    // Tells of each change of the APIServices, and of each check.
+    let news = Sender::new(());
+    let following = async {
+        loop {
+            if let Err(status) = follow(&server, &api_services, &news).await {
+                tracing::warn!(%status, "APIServices not read; trying again");
+            }
+            sleep(RETRY).await;
+        }
+    };
+    tokio::join!(following, check_all(&server, &news), report(&server, &api_services, news.subscribe()));
+}
+
+/// Runs until the watch ends.
+async fn follow(server: &Server, api_services: &CachedResource, news: &Sender<()>) -> Result<(), Status> {
+    let mut changes = watch(api_services).await?;
+    loop {
+        let entries = api_services.list("", Freshness::Any).await?;
+        server
+            .aggregation
+            .follow(&entries.iter().map(|entry| api_services.object(entry)).collect::<Result<Vec<_>, _>>()?);
+        news.send_replace(());
+        if !changed(&mut changes).await {
+            return Ok(());
+        }
+        // Thousands of definitions may be created at once, each with an APIService.
+        sleep(CHECK_INTERVAL_MIN).await;
+    }
+}
+
+/// Keeps one loop of checks for each extension.
+async fn check_all(server: &Server, news: &Sender<()>) {
+    let (mut changes, mut loops) = (news.subscribe(), FuturesUnordered::new());
+    let mut running: Vec<(Arc<Extension>, AbortHandle)> = Vec::new();
+    loop {
+        let extensions = server.aggregation.extensions();
+        let gone = running
+            .extract_if(.., |(known, _)| !extensions.iter().any(|extension| Arc::ptr_eq(extension, known)));
+        if gone.map(|(_, handle)| handle.abort()).count() > 0 {
+            publish_documents(server);
+        }
+        for extension in extensions {
+            if !running.iter().any(|(known, _)| Arc::ptr_eq(&extension, known)) {
+                let (checks, handle) = abortable(check(server, Arc::clone(&extension), news));
+                loops.push(checks);
+                running.push((extension, handle));
+            }
+        }
+        tokio::select! {
+            _ = changes.changed() => {}
+            Some(_) = loops.next() => {}
+        }
+    }
+}
+
+/// Checks one extension at intervals and after each change of its Service, and fetches its documents.
+async fn check(server: &Server, extension: Arc<Extension>, news: &Sender<()>) {
+    let mut last: Option<Availability> = None;
+    let mut fetched: Option<Instant> = None;
+    loop {
+        let moved = service_changes(server, &extension).await;
+        let now = extension.check(Duration::ZERO).await;
+        if last.as_ref().is_none_or(|last| last.reason != now.reason) {
+            tracing::info!(api_service = %extension.name, reason = now.reason, detail = now.message, "availability changed");
+        }
+        if !now.is_available() && last.as_ref().is_none_or(Availability::is_available) {
+            counter!("aggregator_unavailable_apiservice_total", "name" => extension.name.to_string(), "reason" => now.reason).increment(1);
+            fetched = None;
+        }
+        news.send_replace(());
+        if now.is_available() && fetched.is_none_or(|fetched| fetched.elapsed() >= DOCUMENTS_INTERVAL) {
+            fetched = Some(Instant::now());
+            if extension.refresh_documents().await {
+                publish_documents(server);
+            }
+        }
+        let interval = if now.is_available() { CHECK_INTERVALS.1 } else { CHECK_INTERVALS.0 };
+        last = Some(now);
+        if timeout(interval, moved).await.is_ok() {
+            extension.close_idle_connections();
+            sleep(CHECK_INTERVAL_MIN).await;
+        }
+    }
+}
+
+/// Returns a future that completes at the next change of the Service or its EndpointSlices.
+async fn service_changes(server: &Server, extension: &Extension) -> impl Future<Output = ()> + use<> {
+    let service = extension.service.clone();
+    let request = |scope| WatchRequest::new(Start::Live(Freshness::Any)).scope(scope);
+    let in_namespace = WatchScope::namespace(service.namespace.clone());
+    let of_service = request(in_namespace.clone().named(service.name.clone()));
+    let of_slices = request(in_namespace).filter(move |slice: &pintle_watchcache::Entry| service.owns(slice));
+    let services = CachedResource::new(&server.cache, "", "services").view().watch(of_service).await;
+    let slices = CachedResource::new(&server.cache, "discovery.k8s.io", "endpointslices")
+        .view()
+        .watch(of_slices)
+        .await;
+    async move {
+        // Without a watch, the interval of the checks still applies.
+        let (Ok(mut services), Ok(mut slices)) = (services, slices) else {
+            return std::future::pending().await;
+        };
+        tokio::select! {
+            _ = services.next() => {}
+            _ = slices.next() => {}
+        }
+    }
+}
+
+fn publish_documents(server: &Server) {
+    let extensions = server.aggregation.extensions();
+    let documents = extensions
+        .iter()
+        .map(|extension| (format!("apis/{}/{}", extension.group, extension.version), extension.documents()));
+    server.change_served(|served| {
+        served.with_documents(served.documents().with_extensions(documents.collect(), server.sources.now()))
+    });
+}
+
+/// Writes the conditions while this server is the leader. There is no election while there are no extensions.
+async fn report(server: &Arc<Server>, api_services: &CachedResource, news: Receiver<()>) {
+    let until = |has_extensions: bool| {
+        let mut news = news.clone();
+        async move {
+            while server.aggregation.extensions().is_empty() == has_extensions && news.changed().await.is_ok()
+            {
+            }
+        }
+    };
+    let write_all = || async {
+        let mut news = news.clone();
+        loop {
+            for extension in server.aggregation.extensions() {
+                match write_condition(server, api_services, &extension).await {
+                    // The next check writes it again.
+                    Err(status) if !matches!(status.code, 404 | 409) => {
+                        tracing::warn!(api_service = %extension.name, %status, "condition Available not written");
+                    }
+                    Ok(()) | Err(_) => {}
+                }
+            }
+            if news.changed().await.is_err() {
+                return;
+            }
+        }
+    };
+    while !server.stopping.announced.is_cancelled() {
+        if server.stopping.announced.run_until_cancelled(until(true)).await.is_some() {
+            leader::lead(server, LEASE, write_all, until(false)).await;
+        }
+    }
+}
+
+async fn write_condition(
+    server: &Arc<Server>,
+    api_services: &CachedResource,
+    extension: &Extension,
+) -> Result<(), Status> {
+    let stored =
+        api_services.get("", &extension.name, Freshness::Any).await?.filter(|stored| extension.is_of(stored));
+    let endpoint = server
+        .served()
+        .preferred(GROUP, "apiservices")
+        .and_then(|endpoint| endpoint.with_subresource("status"));
+    let (Some(stored), Some(found), Some(endpoint)) = (stored, extension.availability(), endpoint) else {
+        return Ok(());
+    };
+    let mut changed = Value::clone(&stored);
+    let now = Time::from_unix(server.sources.unix_seconds()).to_string();
+    set_condition(&mut changed, "Available", (found.status(), found.reason, &found.message), &now);
+    if changed == *stored { Ok(()) } else { loopback::update(server, &endpoint, changed).await.map(drop) }
+}

@@ -1,0 +1,153 @@
+//! Deletes objects whose time is over: finished Jobs with a time to live, old CertificateSigningRequests, and expired
+//! bootstrap tokens.
+
+use super::queue::{Queue, Synced};
+use super::stored::{Key, Stored};
+use crate::request::write::controller::ControllerClient;
+use crate::server::Server;
+use futures_util::future::join_all;
+use pintle_meta::time::Time;
+use pintle_meta::{Object, Value, base64};
+use pintle_watchcache::Freshness;
+use std::sync::Arc;
+use std::time::Duration;
+
+const HOUR: i64 = 60 * 60;
+
+/// Objects that expire.
+struct Rule {
+    /// Name of the controller.
+    name: &'static str,
+    group: &'static str,
+    plural: &'static str,
+    /// The only namespace in which they do.
+    namespace: Option<&'static str>,
+    propagation: &'static str,
+    /// When an object expires, in seconds since 1970.
+    expiry: fn(&Value) -> Option<i64>,
+}
+
+const RULES: [Rule; 3] = [
+    Rule {
+        name: "ttl-after-finished-controller",
+        group: "batch",
+        plural: "jobs",
+        namespace: None,
+        propagation: "Foreground",
+        expiry: job,
+    },
+    Rule {
+        name: "certificate-controller",
+        group: "certificates.k8s.io",
+        plural: "certificatesigningrequests",
+        namespace: None,
+        propagation: "Background",
+        expiry: signing_request,
+    },
+    Rule {
+        name: "token-cleaner",
+        group: "",
+        plural: "secrets",
+        namespace: Some("kube-system"),
+        propagation: "Background",
+        expiry: bootstrap_token,
+    },
+];
+
+pub(super) async fn run(server: Arc<Server>) {
+    join_all(RULES.iter().map(|rule| follow(&server, rule)).collect::<Vec<_>>()).await;
+}
+
+async fn follow(server: &Arc<Server>, rule: &Rule) {
+    let (stored, queue) = (Stored::built_in(server, rule.group, rule.plural), Queue::new(rule.name));
+    let changes = stored.follow(|event| {
+        if rule.namespace.is_none_or(|only| only == event.entry.namespace()) {
+            queue.add(stored.key(&event.entry));
+        }
+    });
+    tokio::join!(
+        changes,
+        queue.run(|key| sync(ControllerClient { server, name: rule.name }, rule, &stored, key))
+    );
+}
+
+async fn sync(client: ControllerClient<'_>, rule: &Rule, stored: &Stored, key: Key) -> Synced {
+    let object = stored
+        .get(&key.namespace, &key.name, Freshness::Any)
+        .await?
+        .filter(|object| object.deletion_timestamp().is_none());
+    let Some((expiry, object)) = object.as_ref().and_then(rule.expiry).zip(object) else { return Ok(None) };
+    match u64::try_from(expiry - client.server.sources.unix_seconds()) {
+        Ok(left @ 1..) => Ok(Some(Duration::from_secs(left))),
+        // The resourceVersion is a precondition, so an object whose time was extended stays.
+        Ok(0) | Err(_) => client.delete(&stored.endpoint, &object, rule.propagation).await.map(|_| None),
+    }
+}
+
+fn seconds(time: &str) -> Option<i64> {
+    Time::parse(time).ok().map(Time::unix)
+}
+
+/// Upstream: ttlafterfinished.timeLeft
+fn job(job: &Value) -> Option<i64> {
+    let is_final = |condition: &&Value| {
+        matches!(condition.text_at(&["type"]), "Complete" | "Failed")
+            && condition.text_at(&["status"]) == "True"
+    };
+    let finished = job.items_at(&["status", "conditions"]).iter().find(is_final)?;
+    Some(
+        seconds(finished.text_at(&["lastTransitionTime"]))?
+            + job["spec"]["ttlSecondsAfterFinished"].as_int()?,
+    )
+}
+
+/// An hour after it was issued, denied or has failed; else a day after its creation or approval.
+///
+/// Upstream: cleaner.CSRCleanerController.handle
+fn signing_request(request: &Value) -> Option<i64> {
+    let is_issued = !request.text_at(&["status", "certificate"]).is_empty();
+    let after = |condition: &Value| {
+        let kept = match condition.text_at(&["type"]) {
+            "Approved" if !is_issued => 24 * HOUR,
+            "Approved" | "Denied" | "Failed" => HOUR,
+            _ => return None,
+        };
+        Some(seconds(condition.text_at(&["lastUpdateTime"]))? + kept)
+    };
+    match request.items_at(&["status", "conditions"]) {
+        [] => Some(seconds(request.meta_text("creationTimestamp"))? + 24 * HOUR),
+        conditions => conditions.iter().filter_map(after).min(),
+    }
+}
+
+/// A token with an invalid expiration has expired. Upstream: bootstrap.TokenCleaner
+fn bootstrap_token(secret: &Value) -> Option<i64> {
+    let expiration = base64::decode(secret.text_at(&["data", "expiration"]).as_bytes()).ok()?;
+    let expires = secret.text_at(&["type"]) == "bootstrap.kubernetes.io/token" && !expiration.is_empty();
+    expires.then(|| seconds(&String::from_utf8_lossy(&expiration)).unwrap_or_default())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn signing_requests_stay_for_an_hour_after_a_decision_and_else_for_a_day() {
+        let condition =
+            |kind: &str| format!("conditions: [{{type: {kind}, lastUpdateTime: '1970-01-01T00:00:10Z'}}]");
+        for (status, expected) in [
+            (String::new(), 24 * HOUR + 1),
+            (condition("Approved"), 24 * HOUR + 10),
+            (format!("certificate: AAAA, {}", condition("Approved")), HOUR + 10),
+            (condition("Denied"), HOUR + 10),
+        ] {
+            let text =
+                format!("{{metadata: {{creationTimestamp: '1970-01-01T00:00:01Z'}}, status: {{{status}}}}}");
+            assert_eq!(
+                signing_request(&pintle_schema::yaml::parse(text.as_bytes()).unwrap().value),
+                Some(expected),
+                "{status}"
+            );
+        }
+    }
+}

@@ -1,0 +1,124 @@
+//! Counts the usage of each ResourceQuota. Admission only raises it; this controller sets it first, and lowers it.
+//!
+//! Upstream: resourcequota.Controller
+
+use super::queue::{Queue, Synced};
+use super::stored::{Key, Stored, follow_all};
+use crate::request::write::controller::ControllerClient;
+use crate::server::Server;
+use parking_lot::Mutex;
+use pintle_catalog::amounts::{Amounts, quantities};
+use pintle_catalog::quota::{self, Evaluator};
+use pintle_meta::{Str, Value};
+use pintle_storage::Compare;
+use pintle_watchcache::{Delivery, EventKind, Freshness};
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Delay after a change of an object, so that many changes cause one count.
+const BATCH_DELAY: Duration = Duration::from_millis(50);
+/// Interval between counts without a cause. A pod stops counting when its grace period is over, without an event.
+const INTERVAL: Duration = Duration::from_secs(300);
+
+struct Counter<'a> {
+    client: ControllerClient<'a>,
+    quotas: Stored,
+    queue: Queue<Key>,
+    /// The quotas of each namespace that has any.
+    known: Mutex<HashMap<Str, BTreeSet<Key>>>,
+}
+
+pub(super) async fn run(server: Arc<Server>) {
+    let counter = Counter {
+        client: ControllerClient { server: &server, name: "resourcequota-controller" },
+        quotas: Stored::built_in(&server, "", "resourcequotas"),
+        queue: Queue::new("resourcequota_primary"),
+        known: Mutex::default(),
+    };
+    tokio::join!(
+        follow_all(&server, |stored, delivery| counter.observe(stored, delivery)),
+        counter.queue.run(|key| counter.sync(key))
+    );
+}
+
+impl Counter<'_> {
+    fn observe(&self, stored: &Stored, delivery: &Delivery) {
+        let mut known = self.known.lock();
+        let Delivery::Event(event) = delivery else {
+            // A resource is new, or deletes were missed.
+            return known.values().flatten().for_each(|key| self.queue.add_after(key.clone(), BATCH_DELAY));
+        };
+        let namespace = event.entry.namespace();
+        if stored.prefix == self.quotas.prefix {
+            let (key, in_namespace) = (stored.key(&event.entry), known.entry(namespace.into()).or_default());
+            if event.kind == EventKind::Deleted {
+                in_namespace.remove(&key);
+                known.retain(|_, quotas| !quotas.is_empty());
+            } else if in_namespace.insert(key.clone())
+                || stored
+                    .decode(&event.entry)
+                    .map_or(true, |quota| quota["spec"]["hard"] != quota["status"]["hard"])
+            {
+                self.queue.add(key);
+            }
+        }
+        let Some(quotas) = known.get(namespace) else { return };
+        let can_lower = match event.kind {
+            EventKind::Added => false,
+            EventKind::Modified => Evaluator::of(&stored.endpoint.group_resource())
+                .is_some_and(|evaluator| !evaluator.only_counts()),
+            EventKind::Deleted => true,
+        };
+        quotas.iter().filter(|_| can_lower).for_each(|key| self.queue.add_after(key.clone(), BATCH_DELAY));
+    }
+
+    /// Reads the quota, then the objects. A create in between has changed the quota, so that this count is not stored.
+    async fn sync(&self, key: Key) -> Synced {
+        let server = self.client.server;
+        let (Some(entry), revision) = self.quotas.entry(&key.namespace, &key.name, Freshness::Any).await?
+        else {
+            return Ok(None);
+        };
+        if !server.definitions.is_loaded() {
+            return Ok(Some(BATCH_DELAY));
+        }
+        let mut quota = self.quotas.decode(&entry)?;
+        let (hard, before) = (quantities(&quota["spec"]["hard"]), quantities(&quota["status"]["used"]));
+        let (mut used, mut conditions, now) = (Amounts::new(), Vec::new(), server.sources.unix_seconds());
+        for stored in Stored::namespaced(server) {
+            let Some(evaluator) = Evaluator::of(&stored.endpoint.group_resource()) else { continue };
+            let names: Vec<&Str> = hard.keys().filter(|name| evaluator.measures(name)).collect();
+            if names.is_empty() {
+                continue;
+            }
+            for name in &names {
+                used.entry(Str::clone(name)).or_insert_with(|| quota::count(0));
+            }
+            let listed = stored.list(Some(&key.namespace), Freshness::NotOlderThan(revision)).await?;
+            for entry in listed.iter() {
+                let object = if evaluator.only_counts() { Value::Null } else { stored.decode(entry)? };
+                evaluator.add_usage(&quota, &object, now, &mut used);
+                tokio::task::coop::consume_budget().await;
+            }
+            // Nobody is charged for a limit that is not in the status yet, so a create would not change the quota.
+            if names.iter().any(|name| quota["status"]["hard"].get(name).is_none()) {
+                conditions.push(Compare::not_created_after(
+                    stored.view.range(Some(&key.namespace)),
+                    listed.revision(),
+                ));
+            }
+        }
+        // Others count the names that this server can't, such as those of extension servers.
+        for (name, amount) in before.iter().filter(|(name, _)| hard.contains_key(*name)) {
+            used.entry(name.clone()).or_insert_with(|| amount.clone());
+        }
+        if used != before || quota["status"]["hard"] != quota["spec"]["hard"] {
+            let status =
+                Value::from([("hard", quota["spec"]["hard"].clone()), ("used", quota::to_document(&used))]);
+            quota.entry_at(&["status"]).into_iter().for_each(|place| *place = status.clone());
+            self.client.update_if(&self.quotas.subresource("status"), quota, conditions).await?;
+        }
+        Ok(Some(INTERVAL))
+    }
+}

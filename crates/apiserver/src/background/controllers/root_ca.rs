@@ -1,0 +1,93 @@
+//! Keeps the ConfigMap `kube-root-ca.crt` in every namespace. Pods verify the API server with it.
+//!
+//! Upstream: rootcacertpublisher.Publisher
+
+use super::queue::{Queue, Synced};
+use super::stored::Stored;
+use crate::request::write::controller::ControllerClient;
+use crate::request::write::loopback::named;
+use crate::server::Server;
+use pintle_meta::{Status, Str, Value};
+use pintle_watchcache::Freshness;
+use std::sync::Arc;
+use std::time::Duration;
+
+const NAME: &str = "kube-root-ca.crt";
+const DESCRIPTION: &str = "Contains a CA bundle that can be used to verify the kube-apiserver when using internal endpoints such as \
+    the internal service IP or kubernetes.default.svc. No other usage is guaranteed across distributions of Kubernetes clusters.";
+/// Interval at which a renewed file is noticed.
+const INTERVAL: Duration = Duration::from_secs(600);
+
+pub(super) async fn run(server: Arc<Server>) {
+    let client = ControllerClient { server: &server, name: "root-ca-cert-publisher" };
+    let [namespaces, config_maps] =
+        ["namespaces", "configmaps"].map(|plural| Stored::built_in(&server, "", plural));
+    let queue = Queue::new("root_ca_cert_publisher");
+    tokio::join!(
+        namespaces.follow(|event| queue.add(Str::from(event.entry.name()))),
+        config_maps.follow(|event| {
+            if event.entry.name() == NAME {
+                queue.add(event.entry.namespace().into());
+            }
+        }),
+        queue.run(|namespace| sync(client, &namespaces, &config_maps, namespace)),
+    );
+}
+
+async fn sync(
+    client: ControllerClient<'_>,
+    namespaces: &Stored,
+    config_maps: &Stored,
+    namespace: Str,
+) -> Synced {
+    if namespaces.entry("", &namespace, Freshness::Any).await?.0.is_none_or(|entry| entry.is_terminating()) {
+        return Ok(None);
+    }
+    let config = &client.server.config;
+    let path =
+        config.controllers.as_ref().and_then(|own| own.root_ca.as_ref()).unwrap_or(&config.tls.certificate);
+    let text = tokio::fs::read_to_string(path)
+        .await
+        .map_err(|error| Status::internal(format!("{}: {error}", path.display())))?;
+    let fill = |config_map: &mut Value| {
+        let data = Value::from([("ca.crt", certificates(&text).into())]);
+        for (path, value) in [
+            (&["metadata", "annotations", "kubernetes.io/description"][..], DESCRIPTION.into()),
+            (&["data"], data),
+        ] {
+            if let Some(place) = config_map.entry_at(path) {
+                *place = value;
+            }
+        }
+    };
+    match config_maps.get(&namespace, NAME, Freshness::Any).await? {
+        Some(found) => client.change(&config_maps.endpoint, &found, fill).await?,
+        None => {
+            let mut new = named(&namespace, NAME);
+            fill(&mut new);
+            client.create(&config_maps.endpoint, new).await?;
+        }
+    }
+    Ok(Some(INTERVAL))
+}
+
+/// The certificates of a PEM file, which may also have a private key.
+fn certificates(pem: &str) -> String {
+    const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
+    const END: &str = "-----END CERTIFICATE-----";
+    let bodies = pem.split(BEGIN).skip(1).filter_map(|rest| Some(rest.split_once(END)?.0));
+    bodies.filter(|body| !body.contains("-----")).map(|body| format!("{BEGIN}{body}{END}\n")).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn private_keys_are_never_published() {
+        let block = |label: &str| format!("-----BEGIN {label}-----\nAAAA\n-----END {label}-----\n");
+        let (certificate, key) = (block("CERTIFICATE"), block("PRIVATE KEY"));
+        let pem = format!(
+            "{key}{certificate}-----BEGIN CERTIFICATE-----\n{key}-----END CERTIFICATE-----\n{certificate}{key}"
+        );
+        assert_eq!(super::certificates(&pem), certificate.repeat(2));
+    }
+}

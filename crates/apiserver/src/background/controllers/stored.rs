@@ -1,0 +1,196 @@
+//! Stored resources as controllers read and watch them, whether they are built in or custom.
+
+use crate::served::ResourceEndpoint;
+use crate::server::Server;
+use crate::storage_errors::{cache_status, stored_status};
+use futures_util::stream::{FuturesUnordered, StreamExt};
+use pintle_meta::{Status, Str, Value};
+use pintle_schema::{Resource, form};
+use pintle_storage::Revision;
+use pintle_watchcache::{
+    Delivery, EndReason, Entry, Freshness, ListRequest, ResourceView, Snapshot, Start, WatchEvent,
+    WatchRequest,
+};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Wait before a watch that has ended is started again.
+const RESTART: Duration = Duration::from_millis(100);
+
+/// Resource in the version in which it is stored, so that reading it needs no conversion webhook.
+#[derive(Clone, Debug)]
+pub(super) struct Stored {
+    pub(super) endpoint: ResourceEndpoint,
+    /// Key prefix, which identifies the resource.
+    pub(super) prefix: Str,
+    pub(super) view: ResourceView,
+}
+
+/// Object of a [`Stored`] resource.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Key {
+    pub(super) group: Str,
+    pub(super) plural: Str,
+    pub(super) namespace: Str,
+    pub(super) name: Str,
+}
+
+impl Stored {
+    /// `None` if the resource is not stored.
+    pub(super) fn of(server: &Server, resource: &Arc<Resource>) -> Option<Stored> {
+        let storage = resource.storage.as_ref()?;
+        let at = resource.versions.iter().position(|version| version.kind == storage.kind)?;
+        Some(Stored {
+            endpoint: ResourceEndpoint::new(Arc::clone(resource), at),
+            prefix: storage.prefix.clone(),
+            view: server.cache.resource(&storage.prefix),
+        })
+    }
+
+    /// `None` if the resource is not served.
+    pub(super) fn find(server: &Server, group: &str, plural: &str) -> Option<Stored> {
+        Stored::of(server, &server.served().preferred(group, plural)?.resource)
+    }
+
+    pub(super) fn built_in(server: &Server, group: &str, plural: &str) -> Stored {
+        Stored::find(server, group, plural).expect("the resource is built in and stored")
+    }
+
+    /// All served resources, once each.
+    pub(super) fn all(server: &Server) -> Vec<Stored> {
+        let served = server.served();
+        let resources =
+            served.groups().flat_map(|group| &group.versions).flat_map(|version| &version.resources);
+        let by_prefix: BTreeMap<Str, Stored> = resources
+            .filter_map(|(resource, _)| Stored::of(server, resource))
+            .map(|stored| (stored.prefix.clone(), stored))
+            .collect();
+        by_prefix.into_values().collect()
+    }
+
+    pub(super) fn namespaced(server: &Server) -> Vec<Stored> {
+        Stored::all(server).into_iter().filter(|stored| stored.endpoint.is_namespaced()).collect()
+    }
+
+    pub(super) fn subresource(&self, name: &str) -> ResourceEndpoint {
+        self.endpoint.clone().with_subresource(name).expect("the built-in resource has this subresource")
+    }
+
+    pub(super) fn key(&self, entry: &Entry) -> Key {
+        let resource = &self.endpoint.resource;
+        Key {
+            group: resource.group.clone(),
+            plural: resource.names.plural.clone(),
+            namespace: entry.namespace().into(),
+            name: entry.name().into(),
+        }
+    }
+
+    /// The entry of an object, and the revision at which it was looked for. `namespace` is ignored if the resource is
+    /// cluster-scoped.
+    pub(super) async fn entry(
+        &self,
+        namespace: &str,
+        name: &str,
+        freshness: Freshness,
+    ) -> Result<(Option<Arc<Entry>>, Revision), Status> {
+        let key = self.view.key(self.endpoint.is_namespaced().then_some(namespace), name);
+        self.view.get(&key, freshness).await.map(|found| (found.entry, found.revision)).map_err(cache_status)
+    }
+
+    pub(super) async fn get(
+        &self,
+        namespace: &str,
+        name: &str,
+        freshness: Freshness,
+    ) -> Result<Option<Value>, Status> {
+        self.entry(namespace, name, freshness).await?.0.map(|entry| self.decode(&entry)).transpose()
+    }
+
+    pub(super) async fn list(
+        &self,
+        namespace: Option<&str>,
+        freshness: Freshness,
+    ) -> Result<Snapshot, Status> {
+        self.view.list(ListRequest::new(self.view.range(namespace), freshness)).await.map_err(cache_status)
+    }
+
+    /// The object of an entry. Of one that is stored in an earlier version, only the metadata is reliable.
+    pub(super) fn decode(&self, entry: &Entry) -> Result<Value, Status> {
+        let resource = &self.endpoint.resource;
+        let storage = resource.storage.as_ref().expect("the resource is stored");
+        let bytes = entry.value().map_err(Status::internal)?;
+        form::from_stored(resource, storage, self.endpoint.version(), bytes, entry.mod_revision().get())
+            .map_err(|error| stored_status(&error))
+    }
+
+    /// Passes all objects to `handle`, and then their changes. After an interruption it begins with all objects again.
+    pub(super) async fn follow(&self, handle: impl Fn(&WatchEvent)) {
+        let events = |_: &Stored, delivery: &Delivery| {
+            if let Delivery::Event(event) = delivery {
+                handle(event);
+            }
+        };
+        loop {
+            self.watch(&events, || true).await;
+        }
+    }
+
+    /// Ends with [`Delivery::Ended`] when changes were lost, or the resource is not served any more.
+    async fn watch(&self, handle: &impl Fn(&Stored, &Delivery), is_served: impl Fn() -> bool) {
+        let mut position = None;
+        let reason = loop {
+            let start = position.map_or(Start::InitialThenLive(Freshness::Any), Start::After);
+            let Ok(mut watcher) = self.view.watch(WatchRequest::new(start)).await else {
+                break EndReason::Expired;
+            };
+            // If it is served now, its removal will end this watch. If not, the deletes of its objects are all that is left.
+            let is_served = is_served();
+            let reason = loop {
+                let delivery = if is_served { Some(watcher.next().await) } else { watcher.try_next() };
+                match &delivery {
+                    None => break EndReason::Expired,
+                    Some(Delivery::Ended(reason)) => break *reason,
+                    Some(Delivery::InitialEventsEnd(revision)) => position = Some(*revision),
+                    Some(Delivery::Event(event)) => position = position.map(|_| event.revision),
+                }
+                delivery.iter().for_each(|delivery| handle(self, delivery));
+            };
+            // Each change of a definition stops its watches, and so does the deletion, right before its objects go.
+            if reason != EndReason::Stopped || position.is_none() || !is_served {
+                break reason;
+            }
+            tokio::task::yield_now().await;
+        };
+        handle(self, &Delivery::Ended(reason));
+        tokio::time::sleep(RESTART).await;
+    }
+}
+
+/// Watches all served resources, also those that are defined later, except events: they are not in the watch cache. Each
+/// watch begins with all objects.
+pub(super) async fn follow_all(server: &Server, handle: impl Fn(&Stored, &Delivery)) {
+    let (mut changes, mut watches, mut watched) =
+        (server.served_changes(), FuturesUnordered::new(), BTreeSet::new());
+    loop {
+        for stored in Stored::all(server) {
+            if stored.view.is_cached() && watched.insert(stored.prefix.clone()) {
+                let handle = &handle;
+                watches.push(async move {
+                    let resource = &stored.endpoint.resource;
+                    stored
+                        .watch(handle, || {
+                            server.served().preferred(&resource.group, &resource.names.plural).is_some()
+                        })
+                        .await;
+                    stored.prefix
+                });
+            }
+        }
+        tokio::select! {
+            _ = changes.changed() => {}
+            Some(ended) = watches.next() => drop(watched.remove(&ended)),
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! The last requests with the times of their stages, for the page `/ui`. Nothing is recorded while nobody looks at it.
+
+use super::Stages;
+use parking_lot::Mutex;
+use pintle_meta::Value;
+use pintle_storage::trace::shorten;
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Path of the page. Its own requests are not recorded.
+pub const UI_PATH: &str = "/ui";
+const KEPT: usize = 100;
+/// Time after the last read for which requests are recorded. Browsers run the timers of hidden tabs once a minute.
+const RECORDED_FOR: Duration = Duration::from_secs(120);
+
+/// The last requests.
+#[derive(Debug, Default)]
+pub struct RecentRequests {
+    /// Lets requests skip the lock.
+    is_recording: AtomicBool,
+    /// The time of the last read, and the requests, the newest first.
+    state: Mutex<Option<(Instant, VecDeque<Value>)>>,
+}
+
+impl RecentRequests {
+    /// Returns the requests, and records the next ones.
+    pub fn read(&self) -> Value {
+        let mut state = self.state.lock();
+        let (_, requests) = state.take().unzip();
+        self.is_recording.store(true, Ordering::Relaxed);
+        state.insert((Instant::now(), requests.unwrap_or_default())).1.iter().cloned().collect()
+    }
+
+    /// Queries and the paths behind a proxy are left out: they may have secrets.
+    pub(super) fn record(
+        &self,
+        head: &http::request::Parts,
+        audit_id: &str,
+        status: http::StatusCode,
+        took: Duration,
+        stages: &Stages,
+    ) {
+        if !self.is_recording.load(Ordering::Relaxed) || head.uri.path().starts_with(UI_PATH) {
+            return;
+        }
+        let micros = |time: Duration| Value::from(i64::try_from(time.as_micros()).unwrap_or(i64::MAX));
+        let stage = |(name, runs, time): (&str, u32, Duration)| {
+            Value::from([("name", name.into()), ("runs", i64::from(runs).into()), ("micros", micros(time))])
+        };
+        let path = head.uri.path().split_inclusive("/proxy").next().unwrap_or_default();
+        let request = Value::from([
+            ("id", shorten(audit_id).into()),
+            ("method", shorten(head.method.as_str()).into()),
+            ("path", shorten(path).into()),
+            ("code", i64::from(status.as_u16()).into()),
+            ("micros", micros(took)),
+            ("stages", stages.times().into_iter().map(stage).collect()),
+        ]);
+        let mut state = self.state.lock();
+        state.take_if(|(read, _)| read.elapsed() > RECORDED_FOR);
+        self.is_recording.store(state.is_some(), Ordering::Relaxed);
+        if let Some((_, requests)) = &mut *state {
+            requests.push_front(request);
+            requests.truncate(KEPT);
+        }
+    }
+}

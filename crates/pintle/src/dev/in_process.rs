@@ -1,0 +1,47 @@
+//! A development server inside another program, for `pintle-testing`. It leaves the logging, the signals and the file mode
+//! mask of the process alone.
+
+use super::{DevArgs, Prepared, serve};
+use crate::server;
+use pintle_apiserver::ShutdownSignals;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+
+/// Settings of a server in this process. Its objects are in memory, and it listens on a free port of 127.0.0.1.
+#[derive(Debug)]
+pub struct InProcess {
+    /// Folder for certificates and kubeconfig files.
+    pub folder: PathBuf,
+    /// Manifests to apply.
+    pub load: Vec<PathBuf>,
+    /// Further flags of `pintle apiserver`.
+    pub flags: Vec<String>,
+    /// Stops the server.
+    pub stopping: ShutdownSignals,
+}
+
+/// Serves on threads of its own, and blocks until it has stopped. Calls `ready` with the address and the administrator's
+/// kubeconfig.
+///
+/// # Errors
+/// Why the server did not start.
+pub fn serve_in_process(settings: InProcess, ready: impl FnOnce(SocketAddr, &Path)) -> Result<(), String> {
+    let args = DevArgs {
+        data_dir: settings.folder,
+        in_memory: true,
+        reset: false,
+        load: settings.load,
+        kubeconfig: None,
+        no_controllers: false,
+        nodes: None,
+        apiservers: None,
+        port: 0,
+        bind_address: Ipv4Addr::LOCALHOST.into(),
+        v: 0,
+    };
+    let served = Prepared::new(&args).and_then(|prepared| {
+        let options = prepared.options(&settings.flags)?;
+        server::block_on(serve(&prepared, options, settings.stopping, ready))
+    });
+    served.map_err(|failure| failure.to_string())
+}

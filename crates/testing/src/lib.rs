@@ -1,0 +1,134 @@
+//! A Kubernetes API server inside your test process: no binaries to download, no cluster, no containers.
+//!
+//! ```
+//! use k8s_openapi::api::core::v1::Namespace;
+//! use kube::{Api, Client, config::Kubeconfig};
+//!
+//! # #[tokio::main]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! let server = pintle_testing::Server::start()?;
+//! let client = Client::try_from(Kubeconfig::read_from(server.kubeconfig())?)?;
+//!
+//! let namespaces = Api::<Namespace>::all(client).list(&Default::default()).await?;
+//! assert_eq!(namespaces.items.len(), 4);
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! Each server has its own objects, port and threads, so tests can run in parallel on any runtime. It deletes namespaces,
+//! collects garbage and counts quotas. There are no nodes and no workload controllers: a Deployment gets no Pods.
+//!
+//! [`Server::builder`] installs your CustomResourceDefinitions first, and takes flags of kube-apiserver.
+
+use pintle::{InProcess, serve_in_process};
+use pintle_apiserver::ShutdownSignals;
+use pintle_meta::value::STACK_SIZE;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::sync::mpsc::sync_channel;
+use std::thread::JoinHandle;
+use tempfile::TempDir;
+
+/// Running API server. Dropping it stops it, and removes its objects and files.
+#[derive(Debug)]
+pub struct Server {
+    address: SocketAddr,
+    kubeconfig: PathBuf,
+    stopping: ShutdownSignals,
+    thread: Option<JoinHandle<Result<(), String>>>,
+    _folder: TempDir,
+}
+
+/// Settings of a [`Server`].
+#[derive(Clone, Debug, Default)]
+#[must_use]
+pub struct Builder {
+    load: Vec<PathBuf>,
+    flags: Vec<String>,
+}
+
+/// Why a server did not start.
+#[derive(Debug, thiserror::Error)]
+#[error("the API server did not start: {0}")]
+pub struct Error(String);
+
+impl Server {
+    /// Starts a server, and blocks until it is ready.
+    ///
+    /// # Errors
+    /// If the system has no temporary folder, port or thread for it.
+    pub fn start() -> Result<Server, Error> {
+        Server::builder().start()
+    }
+
+    /// Settings for a server with manifests or flags.
+    pub fn builder() -> Builder {
+        Builder::default()
+    }
+
+    /// Path of a kubeconfig file for the administrator. It works with kube-rs, kubectl and Helm.
+    pub fn kubeconfig(&self) -> &Path {
+        &self.kubeconfig
+    }
+
+    /// Address at which the server speaks HTTPS.
+    pub fn address(&self) -> SocketAddr {
+        self.address
+    }
+}
+
+impl Builder {
+    /// Applies the manifests of a file, or of all files in and below a folder, before the server counts as ready.
+    pub fn load(mut self, path: impl Into<PathBuf>) -> Builder {
+        self.load.push(path.into());
+        self
+    }
+
+    /// Adds a flag of `pintle apiserver`, such as `--disable-admission-plugins=ServiceAccount` or `--controllers=false`.
+    pub fn flag(mut self, flag: impl Into<String>) -> Builder {
+        self.flags.push(flag.into());
+        self
+    }
+
+    /// Starts the server, and blocks until it is ready.
+    ///
+    /// # Errors
+    /// If a flag or a manifest is invalid, or the system has no temporary folder, port or thread for it.
+    pub fn start(self) -> Result<Server, Error> {
+        let folder = TempDir::with_prefix("pintle-testing-").map_err(|error| Error(error.to_string()))?;
+        let stopping = ShutdownSignals::default();
+        let settings = InProcess {
+            folder: folder.path().join("data"),
+            load: self.load,
+            flags: self.flags,
+            stopping: stopping.clone(),
+        };
+        let (sender, receiver) = sync_channel(1);
+        // The receiver exists until it has got this message.
+        let serve = move || {
+            serve_in_process(settings, move |address, kubeconfig| {
+                drop(sender.send((address, kubeconfig.to_owned())))
+            })
+        };
+        let thread =
+            std::thread::Builder::new().name("pintle".to_owned()).stack_size(STACK_SIZE).spawn(serve);
+        let thread = thread.map_err(|error| Error(error.to_string()))?;
+        match receiver.recv() {
+            Ok((address, kubeconfig)) => {
+                Ok(Server { address, kubeconfig, stopping, thread: Some(thread), _folder: folder })
+            }
+            Err(_ended) => Err(Error(
+                thread.join().ok().and_then(Result::err).unwrap_or_else(|| "it has panicked".to_owned()),
+            )),
+        }
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        self.stopping.announced.cancel();
+        self.stopping.begun.cancel();
+        // A panic of the server is printed already, and storage in memory has no errors.
+        drop(self.thread.take().map(JoinHandle::join));
+    }
+}

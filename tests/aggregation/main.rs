@@ -1,0 +1,268 @@
+//! API aggregation: requests to an extension server, its place in discovery and OpenAPI, and its failures.
+#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "the extension uses another JSON library than the server"
+)]
+
+mod extension;
+
+use extension::Extension;
+use http_body_util::BodyExt;
+use pintle_meta::value::parse;
+use pintle_meta::{Object, Value};
+use pintle_tests::{Cluster, Kubectl, Protocol, Server, TOKEN, request};
+use serde_json::json;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+const API_SERVICES: &str = "/apis/apiregistration.k8s.io/v1/apiservices";
+const SERVICES: &str = "/api/v1/namespaces/default/services";
+const EXAMPLE: &str = "/apis/example.com/v1";
+
+/// A Service for the extension, and an APIService for one of its groups.
+fn objects(port: u16, group: &str, version: &str) -> [String; 2] {
+    let service = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": version}, "spec": {"type": "ExternalName", "externalName": "localhost"}});
+    let api_service = json!({
+        "apiVersion": "apiregistration.k8s.io/v1", "kind": "APIService", "metadata": {"name": format!("{version}.{group}")},
+        "spec": {
+            "group": group, "version": version, "groupPriorityMinimum": 17_900, "versionPriority": 1, "insecureSkipTLSVerify": true,
+            "service": {"namespace": "default", "name": version, "port": port},
+        },
+    });
+    [service, api_service].map(|object| object.to_string())
+}
+
+async fn until_reason(cluster: &mut Cluster, name: &str, reason: &str) {
+    let has_it = |found: &Value| {
+        found
+            .items_at(&["status", "conditions"])
+            .iter()
+            .any(|condition| condition.text_at(&["reason"]) == reason)
+    };
+    cluster.until(&format!("{API_SERVICES}/{name}"), has_it).await;
+}
+
+async fn register(cluster: &mut Cluster, extension: &Extension, group: &str, version: &str) {
+    let [service, api_service] = objects(extension.port, group, version);
+    cluster.ok("POST", SERVICES, &service).await;
+    cluster.ok("POST", API_SERVICES, &api_service).await;
+    until_reason(cluster, &format!("{version}.{group}"), "Passed").await;
+}
+
+async fn start() -> (Cluster, Extension) {
+    let (mut cluster, extension) = (
+        Cluster::start_with(&["--embedded-storage=memory", "--controllers"]).await,
+        Extension::start().await,
+    );
+    register(&mut cluster, &extension, "example.com", "v1").await;
+    (cluster, extension)
+}
+
+#[tokio::test]
+async fn kubectl_top_shows_the_numbers_of_a_metrics_server() {
+    if !Kubectl::is_here().await {
+        return;
+    }
+    let (server, extension) = (Server::start(), Extension::start().await);
+    let kubectl = Kubectl::of(&server);
+    for object in objects(extension.port, "metrics.k8s.io", "v1beta1") {
+        kubectl.run_with("create --filename=-", &object).await.good();
+    }
+    kubectl.run("wait --for=condition=Available apiservice/v1beta1.metrics.k8s.io").await.good();
+    kubectl.run("top pods").await.prints(&["web", "250m", "64Mi"]);
+    kubectl.run("api-resources --api-group=metrics.k8s.io").await.prints(&["PodMetrics"]);
+}
+
+#[tokio::test]
+async fn extension_gets_the_authenticated_user_and_no_credentials() {
+    let (mut cluster, _extension) = start().await;
+    let mut connection = cluster.server.connect(Protocol::H1).await;
+    let headers = [
+        ("authorization", TOKEN),
+        ("x-remote-user", "root"),
+        ("x-remote-extra-scope", "all"),
+        ("connection", "x-remote-user, x-remote-group"),
+    ];
+    let reply = connection.send(request("POST", &format!("{EXAMPLE}/echo"), &headers, "text")).await.unwrap();
+    let seen = parse(&reply.body).unwrap();
+    let identity: Vec<&str> = seen
+        .texts_at(&["headers"])
+        .filter(|line| line.starts_with("x-remote") || line.starts_with("authorization"))
+        .collect();
+    assert_eq!(
+        identity,
+        [
+            "x-remote-user: admin",
+            "x-remote-uid: 1",
+            "x-remote-group: system:masters",
+            "x-remote-group: system:authenticated"
+        ]
+    );
+    assert_eq!(seen.text_at(&["body"]), "text");
+    assert!(
+        seen.texts_at(&["headers"]).any(|line| line == format!("audit-id: {}", reply.header("audit-id")))
+    );
+
+    let redirected = cluster.send("GET", &format!("{EXAMPLE}/redirect"), "").await;
+    assert_eq!((redirected.status, redirected.header("location")), (502, ""));
+}
+
+#[tokio::test]
+async fn watches_are_streamed_and_only_accepted_upgrades_become_tunnels() {
+    let (mut cluster, _extension) = start().await;
+    let watch = request("GET", &format!("{EXAMPLE}/stream?watch=true"), &[("authorization", TOKEN)], "");
+    let mut events = cluster.client.open(watch).await.unwrap().into_body();
+    assert_eq!(events.frame().await.unwrap().unwrap().into_data().unwrap(), "first event\n");
+
+    let upgrade = |path: &str| {
+        format!(
+            "GET {EXAMPLE}/{path} HTTP/1.1\r\nHost: a\r\nAuthorization: {TOKEN}\r\nConnection: Upgrade\r\nUpgrade: echo\r\n\r\n"
+        )
+    };
+    // After a refusal, the next request on the connection is authenticated as any other.
+    let anonymous = format!("GET {EXAMPLE}/echo HTTP/1.1\r\nHost: a\r\nX-Remote-User: root\r\n\r\n");
+    for (path, status, next, expected) in
+        [("upgrade", "101", "hello", "hello"), ("refused", "404", &*anonymous, "403 Forbidden")]
+    {
+        let (mut stream, mut read) = (cluster.server.tls("http/1.1").await, String::new());
+        for (sent, awaited) in [(&*upgrade(path), &*format!("HTTP/1.1 {status}")), (next, expected)] {
+            stream.write_all(sent.as_bytes()).await.unwrap();
+            while !read.contains(awaited) {
+                read.push(char::from(stream.read_u8().await.unwrap()));
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn documents_of_an_extension_stay_while_it_is_down() {
+    let (mut cluster, extension) = start().await;
+    let index =
+        cluster.until("/openapi/v3", |index| index["paths"].get("apis/example.com/v1").is_some()).await;
+    drop(extension);
+    until_reason(&mut cluster, "v1.example.com", "FailedDiscoveryCheck").await;
+    assert_eq!(cluster.send("GET", &format!("{EXAMPLE}/widgets"), "").await.text(), "service unavailable\n");
+
+    let accept = [
+        ("authorization", TOKEN),
+        ("accept", "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"),
+    ];
+    let discovery = parse(&cluster.client.get("/apis", &accept).await.body).unwrap();
+    let [first, example, third, ..] = discovery.items_at(&["items"]) else { panic!("{discovery:?}") };
+    assert_eq!([first, example, third].map(Object::name), ["apiregistration.k8s.io", "example.com", "apps"]);
+    let version = &example.items_at(&["versions"])[0];
+    assert_eq!(
+        (version.text_at(&["freshness"]), version.items_at(&["resources"])[0].text_at(&["resource"])),
+        ("Stale", "widgets")
+    );
+
+    cluster.ok("GET", index.text_at(&["paths", "apis/example.com/v1", "serverRelativeURL"]), "").await;
+    let v2 = cluster.ok("GET", "/openapi/v2", "").await;
+    assert!(
+        v2["paths"].get("/apis/example.com/v1/widgets").is_some()
+            && v2["paths"].get("/api/v1/foreign").is_none()
+    );
+    assert_eq!(
+        ["com.example.Widget", "io.k8s.api.core.v1.Pod"].map(|name| v2.text_at(&[
+            "definitions",
+            name,
+            "type"
+        ])),
+        ["object"; 2]
+    );
+    assert!(
+        cluster
+            .server
+            .get("/metrics")
+            .await
+            .text()
+            .contains(r#"aggregator_unavailable_apiservice{name="v1.example.com"} 1"#)
+    );
+
+    cluster.ok("DELETE", &format!("{API_SERVICES}/v1.example.com"), "").await;
+    cluster.until("/openapi/v3", |index| index["paths"].get("apis/example.com/v1").is_none()).await;
+    assert_eq!(cluster.status("GET", EXAMPLE, "").await, 404);
+}
+
+#[tokio::test]
+async fn condition_says_what_a_service_lacks() {
+    let mut cluster = Cluster::start().await;
+    cluster.ok("POST", API_SERVICES, &objects(443, "example.com", "v1")[1]).await;
+    let slice = json!({"metadata": {"name": "a", "labels": {"kubernetes.io/service-name": "v1"}}, "addressType": "IPv4", "ports": [{"port": 443}]});
+    for (method, path, body, reason) in [
+        (
+            "POST",
+            SERVICES,
+            json!({"metadata": {"name": "v1"}, "spec": {"ports": [{"port": 80}]}}),
+            "ServicePortError",
+        ),
+        (
+            "PATCH",
+            &*format!("{SERVICES}/v1"),
+            json!({"spec": {"ports": [{"port": 443}]}}),
+            "EndpointsNotFound",
+        ),
+        ("POST", "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices", slice, "MissingEndpoints"),
+    ] {
+        cluster.ok(method, path, &body.to_string()).await;
+        until_reason(&mut cluster, "v1.example.com", reason).await;
+    }
+}
+
+#[tokio::test]
+async fn namespace_deletion_includes_extensions_and_only_waits_for_those_with_content() {
+    let (mut cluster, extension) = start().await;
+    let metrics = Extension::start().await;
+    register(&mut cluster, &metrics, "metrics.k8s.io", "v1beta1").await;
+    drop(metrics);
+    until_reason(&mut cluster, "v1beta1.metrics.k8s.io", "FailedDiscoveryCheck").await;
+    for name in ["a", "b"] {
+        cluster.ok("POST", "/api/v1/namespaces", &json!({"metadata": {"name": name}}).to_string()).await;
+    }
+    cluster.ok("DELETE", "/api/v1/namespaces/a", "").await;
+    cluster.server.until("/api/v1/namespaces/a", 404).await;
+    assert!(!*extension.has_widget.lock());
+
+    drop(extension);
+    until_reason(&mut cluster, "v1.example.com", "FailedDiscoveryCheck").await;
+    cluster.ok("DELETE", "/api/v1/namespaces/b", "").await;
+    let is_blocked = |namespace: &Value| {
+        namespace
+            .items_at(&["status", "conditions"])
+            .iter()
+            .any(|it| it.text_at(&["reason"]) == "DiscoveryFailed")
+    };
+    cluster.until("/api/v1/namespaces/b", is_blocked).await;
+    cluster.ok("DELETE", &format!("{API_SERVICES}/v1.example.com"), "").await;
+    cluster.server.until("/api/v1/namespaces/b", 404).await;
+}
+
+#[tokio::test]
+async fn garbage_collector_asks_an_extension_for_an_owner() {
+    let (mut cluster, _extension) = start().await;
+    let maps = "/api/v1/namespaces/default/configmaps";
+    for (name, owner) in [("kept", "w"), ("collected", "other")] {
+        let owners =
+            json!([{"apiVersion": "example.com/v1", "kind": "Widget", "name": owner, "uid": "widget"}]);
+        cluster
+            .ok("POST", maps, &json!({"metadata": {"name": name, "ownerReferences": owners}}).to_string())
+            .await;
+    }
+    cluster.server.until(&format!("{maps}/collected"), 404).await;
+    cluster.ok("GET", &format!("{maps}/kept"), "").await;
+}
+
+#[tokio::test]
+async fn api_service_of_a_definition_is_restored_after_an_edit_or_a_delete() {
+    let mut cluster = Cluster::start().await;
+    let version = json!({"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": {"type": "object"}}});
+    let spec = json!({"group": "example.com", "scope": "Cluster", "names": {"plural": "foos", "kind": "Foo"}, "versions": [version]});
+    let definition = json!({"metadata": {"name": "foos.example.com"}, "spec": spec}).to_string();
+    cluster.ok("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &definition).await;
+    let path = format!("{API_SERVICES}/v1.example.com");
+    for (method, body) in [("GET", ""), ("PATCH", r#"{"spec":{"versionPriority":7}}"#), ("DELETE", "")] {
+        cluster.send(method, &path, body).await;
+        cluster.until(&path, |found| found["spec"]["versionPriority"].as_int() == Some(100)).await;
+    }
+}

@@ -1,0 +1,63 @@
+//! Which server runs the controllers, and when none does.
+
+use crate::{create, create_garbage, start};
+use pintle_tests::{Cluster, Folder, member};
+use serde_json::json;
+use std::time::Duration;
+
+const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases";
+
+async fn until_logged(cluster: &Cluster, text: &str) {
+    for _ in 0..1200 {
+        if cluster.server.log().contains(text) {
+            return;
+        }
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    panic!("no {text:?} in {}", cluster.server.log());
+}
+
+#[tokio::test]
+async fn another_server_does_the_work_of_one_that_is_killed_or_stopped() {
+    let folder = Folder::new();
+    let (storage, _member) = member::one(&folder).await;
+    let flags = [&format!("--etcd-servers={}", storage.clients[0]), "--controllers"];
+    let mut leader = Cluster::start_with(&flags).await;
+    until_logged(&leader, "the built-in controllers are running").await;
+    for is_killed in [true, false] {
+        let mut next = Cluster::start_with(&flags).await;
+        assert!(!next.server.log().contains("this server is the leader"));
+        if is_killed {
+            leader.server.kill()
+        } else {
+            leader.server.stop().await
+        }
+        let lease = next.ok("GET", &format!("{LEASES}/pintle-controllers"), "").await;
+        let holder = lease.text_at(&["spec", "holderIdentity"]);
+        assert_eq!(
+            holder.is_empty() || holder.ends_with(&next.server.address().to_string()),
+            !is_killed,
+            "{holder}"
+        );
+        let garbage = create_garbage(&mut next, "garbage").await;
+        next.server.until(&garbage, 404).await;
+        leader = next;
+    }
+}
+
+#[tokio::test]
+async fn controllers_stop_while_a_controller_manager_holds_its_lease() {
+    let mut cluster = start().await;
+    let spec = json!({"holderIdentity": "manager", "leaseDurationSeconds": 3600});
+    create(&mut cluster, LEASES, json!({"name": "kube-controller-manager"}), spec).await;
+    until_logged(&cluster, "kube-controller-manager holds its Lease; the built-in controllers are stopped")
+        .await;
+    let garbage = create_garbage(&mut cluster, "garbage").await;
+    tokio::time::sleep(Duration::from_millis(500)).await;
+    // It exists still, and the Lease expires without a further change.
+    cluster.ok("GET", &garbage, "").await;
+    cluster
+        .ok("PATCH", &format!("{LEASES}/kube-controller-manager"), r#"{"spec":{"leaseDurationSeconds":1}}"#)
+        .await;
+    cluster.server.until(&garbage, 404).await;
+}

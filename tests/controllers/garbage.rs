@@ -1,0 +1,138 @@
+//! Garbage collection by owner references.
+
+use crate::{
+    CONFIG_MAPS, NO_FINALIZERS, PODS, create, create_foo, create_garbage, pod_spec, reference, start,
+};
+use pintle_meta::{Object, Value};
+use pintle_tests::Cluster;
+use serde_json::{Value as Json, json};
+
+const DEPLOYMENT: &str = "/apis/apps/v1/namespaces/default/deployments/d";
+const SET: &str = "/apis/apps/v1/namespaces/default/replicasets/s";
+
+/// Creates a Deployment, its ReplicaSet, and the Pods of that. The last Pod has a finalizer.
+async fn create_tree(cluster: &mut Cluster) {
+    let spec = json!({"selector": {"matchLabels": {"a": "b"}}, "template": {"metadata": {"labels": {"a": "b"}}, "spec": pod_spec()}});
+    let deployment =
+        create(cluster, DEPLOYMENT.trim_end_matches("/d"), json!({"name": "d"}), spec.clone()).await;
+    let set = create(
+        cluster,
+        SET.trim_end_matches("/s"),
+        json!({"name": "s", "ownerReferences": [reference(&deployment)]}),
+        spec,
+    )
+    .await;
+    for (name, finalizers) in [("a", json!([])), ("held", json!(["example.com/hold"]))] {
+        create(
+            cluster,
+            PODS,
+            json!({"name": name, "ownerReferences": [reference(&set)], "finalizers": finalizers}),
+            pod_spec(),
+        )
+        .await;
+    }
+}
+
+async fn delete(cluster: &mut Cluster, path: &str, policy: &str) {
+    cluster.ok("DELETE", path, &json!({"propagationPolicy": policy}).to_string()).await;
+}
+
+async fn config_map(cluster: &mut Cluster, name: &str, owners: &[Json]) -> Value {
+    create(cluster, CONFIG_MAPS, json!({"name": name, "ownerReferences": owners}), Json::Null).await
+}
+
+#[tokio::test]
+async fn owners_go_first_in_the_background_and_last_in_the_foreground() {
+    let mut cluster = start().await;
+    for (policy, owners) in [("Background", 404), ("Foreground", 200)] {
+        create_tree(&mut cluster).await;
+        delete(&mut cluster, DEPLOYMENT, policy).await;
+        cluster.server.until(&format!("{PODS}/a"), 404).await;
+        cluster.until(&format!("{PODS}/held"), |pod| pod.deletion_timestamp().is_some()).await;
+        assert_eq!(
+            [cluster.status("GET", DEPLOYMENT, "").await, cluster.status("GET", SET, "").await],
+            [owners; 2],
+            "{policy}"
+        );
+        cluster.ok("PATCH", &format!("{PODS}/held"), NO_FINALIZERS).await;
+        cluster.server.until(DEPLOYMENT, 404).await;
+        assert_eq!(cluster.status("GET", SET, "").await, 404);
+    }
+}
+
+#[tokio::test]
+async fn orphans_lose_their_reference_even_if_they_are_new() {
+    let mut cluster = start().await;
+    for round in 0..30 {
+        let owner = config_map(&mut cluster, "owner", &[]).await;
+        let name = format!("p{round}");
+        create(&mut cluster, PODS, json!({"name": name, "ownerReferences": [reference(&owner)]}), pod_spec())
+            .await;
+        delete(&mut cluster, &format!("{CONFIG_MAPS}/owner"), "Orphan").await;
+        cluster.until(&format!("{CONFIG_MAPS}/owner"), |found| found.kind() == "Status").await;
+        assert_eq!(cluster.ok("GET", &format!("{PODS}/{name}"), "").await.owner_references(), []);
+    }
+}
+
+#[tokio::test]
+async fn one_living_owner_keeps_an_object_and_a_cycle_is_deleted() {
+    let mut cluster = start().await;
+    let [a, b] = [config_map(&mut cluster, "a", &[]).await, config_map(&mut cluster, "b", &[]).await];
+    let shared = config_map(&mut cluster, "shared", &[reference(&a), reference(&b)]).await;
+    delete(&mut cluster, &format!("{CONFIG_MAPS}/a"), "Foreground").await;
+    cluster.server.until(&format!("{CONFIG_MAPS}/a"), 404).await;
+    assert_eq!(cluster.ok("GET", &format!("{CONFIG_MAPS}/shared"), "").await.owner_references().len(), 1);
+
+    cluster
+        .ok(
+            "PATCH",
+            &format!("{CONFIG_MAPS}/b"),
+            &json!({"metadata": {"ownerReferences": [reference(&shared)]}}).to_string(),
+        )
+        .await;
+    delete(&mut cluster, &format!("{CONFIG_MAPS}/b"), "Foreground").await;
+    for name in ["b", "shared"] {
+        cluster.server.until(&format!("{CONFIG_MAPS}/{name}"), 404).await;
+    }
+}
+
+#[tokio::test]
+async fn owner_is_looked_up_in_the_scope_of_its_dependent() {
+    let mut cluster = start().await;
+    let roles = "/apis/rbac.authorization.k8s.io/v1/clusterroles";
+    let role = create(&mut cluster, roles, json!({"name": "owner"}), Json::Null).await;
+    config_map(&mut cluster, "of-role", &[reference(&role)]).await;
+    config_map(
+        &mut cluster,
+        "of-unknown-kind",
+        &[json!({"apiVersion": "a.io/v1", "kind": "A", "name": "a", "uid": "a"})],
+    )
+    .await;
+    let local = config_map(&mut cluster, "local", &[]).await;
+    let owned = |name: &str| json!({"name": name, "ownerReferences": [reference(&local)]});
+    create(&mut cluster, roles, owned("of-namespaced"), Json::Null).await;
+    create(&mut cluster, CONFIG_MAPS, owned("near"), Json::Null).await;
+    create(&mut cluster, "/api/v1/namespaces/kube-public/configmaps", owned("far"), Json::Null).await;
+    cluster.server.until("/api/v1/namespaces/kube-public/configmaps/far", 404).await;
+    cluster.ok("GET", &format!("{CONFIG_MAPS}/near"), "").await;
+
+    delete(&mut cluster, &format!("{CONFIG_MAPS}/local"), "Background").await;
+    cluster.server.until(&format!("{CONFIG_MAPS}/near"), 404).await;
+    let garbage = create_garbage(&mut cluster, "last").await;
+    cluster.server.until(&garbage, 404).await;
+    assert_eq!(cluster.names(CONFIG_MAPS).await, ["kube-root-ca.crt", "of-role", "of-unknown-kind"]);
+    cluster.ok("GET", &format!("{roles}/of-namespaced"), "").await;
+}
+
+#[tokio::test]
+async fn dependents_of_custom_objects_go_with_their_definition() {
+    let mut cluster = start().await;
+    let owner = create_foo(&mut cluster, "default").await;
+    config_map(&mut cluster, "dependent", &[reference(&owner)]).await;
+    let garbage = create_garbage(&mut cluster, "later").await;
+    cluster.server.until(&garbage, 404).await;
+    cluster
+        .ok("DELETE", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/foos.example.com", "")
+        .await;
+    cluster.server.until(&format!("{CONFIG_MAPS}/dependent"), 404).await;
+}

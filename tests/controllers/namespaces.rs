@@ -1,0 +1,95 @@
+//! What a new namespace gets, and the deletion of a namespace.
+
+use crate::{NO_FINALIZERS, create, create_foo, pod_spec, start};
+use pintle_meta::{Object, Value};
+use serde_json::{Value as Json, json};
+
+const SHOP: &str = "/api/v1/namespaces/shop";
+
+#[tokio::test]
+async fn new_namespace_gets_a_service_account_and_the_root_certificate() {
+    let mut cluster = start().await;
+    create(&mut cluster, "/api/v1/namespaces", json!({"name": "shop"}), Json::Null).await;
+    cluster.server.until(&format!("{SHOP}/serviceaccounts/default"), 200).await;
+    let (path, certificate) = (
+        format!("{SHOP}/configmaps/kube-root-ca.crt"),
+        std::fs::read_to_string(cluster.server.certificate()).unwrap(),
+    );
+    for (method, body) in [("GET", ""), ("PATCH", r#"{"data":{"ca.crt":"other"}}"#), ("DELETE", "")] {
+        cluster.send(method, &path, body).await;
+        cluster.until(&path, |found| found.text_at(&["data", "ca.crt"]) == certificate).await;
+    }
+}
+
+#[tokio::test]
+async fn pods_go_first_and_conditions_say_what_is_left() {
+    let mut cluster = start().await;
+    create(&mut cluster, "/api/v1/namespaces", json!({"name": "shop"}), Json::Null).await;
+    create(
+        &mut cluster,
+        &format!("{SHOP}/pods"),
+        json!({"name": "held", "finalizers": ["example.com/hold"]}),
+        pod_spec(),
+    )
+    .await;
+    create(&mut cluster, &format!("{SHOP}/services"), json!({"name": "s"}), json!({"ports": [{"port": 80}]}))
+        .await;
+    let event = json!({"metadata": {"name": "e"}, "involvedObject": {"kind": "Pod", "namespace": "shop", "name": "held"}});
+    cluster.ok("POST", &format!("{SHOP}/events"), &event.to_string()).await;
+    create_foo(&mut cluster, "shop").await;
+    cluster.ok("DELETE", SHOP, "").await;
+
+    let namespace =
+        cluster.until(SHOP, |namespace| namespace.items_at(&["status", "conditions"]).len() == 5).await;
+    let is_true = |condition: &&Value| condition.text_at(&["status"]) == "True";
+    let problems: Vec<&str> = namespace
+        .items_at(&["status", "conditions"])
+        .iter()
+        .filter(is_true)
+        .map(|it| it.text_at(&["message"]))
+        .collect();
+    let finalizers =
+        "Some content in the namespace has finalizers remaining: example.com/hold in 1 resource instances";
+    assert_eq!(problems, ["Some resources are remaining: pods. has 1 resource instances", finalizers]);
+    assert_eq!(cluster.ok("GET", &format!("{SHOP}/services/s"), "").await.deletion_timestamp(), None);
+
+    cluster.ok("PATCH", &format!("{SHOP}/pods/held"), NO_FINALIZERS).await;
+    cluster.server.until(SHOP, 404).await;
+    for resource in ["pods", "services", "events", "configmaps", "serviceaccounts"] {
+        assert_eq!(cluster.names(&format!("{SHOP}/{resource}")).await, [""; 0], "{resource}");
+    }
+    assert_eq!(cluster.names("/apis/example.com/v1/foos").await, [""; 0]);
+}
+
+#[tokio::test]
+async fn policies_see_the_deletes_of_the_controller() {
+    let mut cluster = start().await;
+    let group = "/apis/admissionregistration.k8s.io/v1";
+    let rules = json!([{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["DELETE"], "resources": ["secrets"]}]);
+    let validation =
+        json!({"expression": "false", "messageExpression": "'not by ' + request.userInfo.username"});
+    let policy = json!({"matchConstraints": {"resourceRules": rules}, "validations": [validation]});
+    create(&mut cluster, &format!("{group}/validatingadmissionpolicies"), json!({"name": "p"}), policy).await;
+    let bindings = format!("{group}/validatingadmissionpolicybindings");
+    create(
+        &mut cluster,
+        &bindings,
+        json!({"name": "b"}),
+        json!({"policyName": "p", "validationActions": ["Deny"]}),
+    )
+    .await;
+    create(&mut cluster, "/api/v1/namespaces", json!({"name": "shop"}), Json::Null).await;
+    create(&mut cluster, &format!("{SHOP}/secrets"), json!({"name": "s"}), Json::Null).await;
+    cluster.ok("DELETE", SHOP, "").await;
+    let refusal = "not by system:serviceaccount:kube-system:namespace-controller";
+    cluster
+        .until(SHOP, |found| {
+            found
+                .items_at(&["status", "conditions"])
+                .iter()
+                .any(|it| it.text_at(&["message"]).ends_with(refusal))
+        })
+        .await;
+    cluster.ok("DELETE", &format!("{bindings}/b"), "").await;
+    cluster.server.until(SHOP, 404).await;
+}

@@ -1,0 +1,148 @@
+//! Headless Chromium, driven through its DevTools protocol.
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "the protocol has messages of many shapes"
+)]
+
+use futures_util::{SinkExt, StreamExt};
+use pintle_tests::{Folder, program};
+use serde_json::{Value as Json, json};
+use std::process::Stdio;
+use std::time::Duration;
+use tokio::net::TcpStream;
+use tokio::process::{Child, Command};
+use tokio::time::sleep;
+use tokio_tungstenite::WebSocketStream;
+
+const PROGRAM: &str = "chromium";
+/// Polls of one condition, and the interval between them.
+const POLLS: (usize, Duration) = (1200, Duration::from_millis(50));
+
+/// Browser with one page; killed on drop.
+pub(crate) struct Browser {
+    socket: WebSocketStream<TcpStream>,
+    session: Json,
+    /// Exceptions of scripts.
+    pub(crate) exceptions: Vec<String>,
+    _process: Child,
+    _profile: Folder,
+}
+
+impl Browser {
+    /// `None`, with a notice, if Chromium is not installed.
+    pub(crate) async fn open(url: &str) -> Option<Browser> {
+        if !program::exists(PROGRAM) {
+            println!("SKIPPED: {PROGRAM} is not installed");
+            return None;
+        }
+        let (profile, mut command) = (Folder::new(), Command::new(PROGRAM));
+        command.args([
+            "--headless",
+            "--no-sandbox",
+            "--disable-gpu",
+            "--disable-dev-shm-usage",
+            "--ignore-certificate-errors",
+            "--window-size=1400,900",
+        ]);
+        // It must not reach anything but the server of the test.
+        command.args([
+            "--disable-background-networking",
+            "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+            "--no-proxy-server",
+        ]);
+        command.arg("--remote-debugging-port=0").arg(format!("--user-data-dir={}", profile.path().display()));
+        let process = command.stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true).spawn().unwrap();
+        let mut written = String::new();
+        for _ in 0..POLLS.0 {
+            written = std::fs::read_to_string(profile.path().join("DevToolsActivePort")).unwrap_or_default();
+            if written.contains("/devtools/") {
+                break;
+            }
+            sleep(POLLS.1).await;
+        }
+        let (port, path) = written.trim().split_once('\n').expect("the browser starts in time");
+        let stream = TcpStream::connect(format!("127.0.0.1:{port}")).await.unwrap();
+        let (socket, _) =
+            tokio_tungstenite::client_async(format!("ws://127.0.0.1:{port}{path}"), stream).await.unwrap();
+        let mut browser = Browser {
+            socket,
+            session: Json::Null,
+            exceptions: Vec::new(),
+            _process: process,
+            _profile: profile,
+        };
+        let target = browser.call("Target.createTarget", json!({"url": url})).await;
+        browser.session = browser
+            .call("Target.attachToTarget", json!({"targetId": target["targetId"], "flatten": true}))
+            .await["sessionId"]
+            .take();
+        browser.call("Runtime.enable", json!({})).await;
+        Some(browser)
+    }
+
+    /// Waits until a JavaScript expression is true.
+    pub(crate) async fn until(&mut self, expression: &str) {
+        for _ in 0..POLLS.0 {
+            if self.evaluate(expression).await == true {
+                return;
+            }
+            sleep(POLLS.1).await;
+        }
+        panic!(
+            "never true: {expression}\n{}\n{:?}",
+            self.evaluate("document.body.innerText").await,
+            self.exceptions
+        );
+    }
+
+    /// Types characters.
+    pub(crate) async fn write(&mut self, text: &str) {
+        for letter in text.chars() {
+            self.key(json!({"key": letter, "text": letter})).await;
+        }
+    }
+
+    /// Presses a key that has a name, with its code.
+    pub(crate) async fn press(&mut self, (name, code): (&str, u8)) {
+        self.key(json!({"key": name, "code": name, "windowsVirtualKeyCode": code, "text": if name == "Enter" { "\r" } else { "" }})).await;
+    }
+
+    /// Saves a picture of the page in the folder `$PINTLE_SCREENSHOTS`, if that is set.
+    pub(crate) async fn screenshot(&mut self, name: &str) {
+        if let Some(folder) = std::env::var_os("PINTLE_SCREENSHOTS") {
+            let picture = self.call("Page.captureScreenshot", json!({})).await;
+            let bytes = pintle_meta::base64::decode(picture["data"].as_str().unwrap().as_bytes()).unwrap();
+            std::fs::write(std::path::Path::new(&folder).join(name), bytes).unwrap();
+        }
+    }
+
+    pub(crate) async fn evaluate(&mut self, expression: &str) -> Json {
+        self.call("Runtime.evaluate", json!({"expression": expression, "returnByValue": true})).await["result"]["value"].take()
+    }
+
+    async fn key(&mut self, mut event: Json) {
+        for phase in ["keyDown", "keyUp"] {
+            event["type"] = phase.into();
+            self.call("Input.dispatchKeyEvent", event.clone()).await;
+        }
+    }
+
+    /// Returns null if the call fails, as it does while a page is replaced.
+    async fn call(&mut self, method: &str, parameters: Json) -> Json {
+        let mut call = json!({"id": 1, "method": method, "params": parameters});
+        if !self.session.is_null() {
+            call["sessionId"] = self.session.clone();
+        }
+        self.socket.send(call.to_string().into()).await.unwrap();
+        loop {
+            let mut message: Json =
+                serde_json::from_slice(&self.socket.next().await.unwrap().unwrap().into_data()).unwrap();
+            self.exceptions
+                .extend((message["method"] == "Runtime.exceptionThrown").then(|| message.to_string()));
+            if message["id"] == 1 {
+                return message["result"].take();
+            }
+        }
+    }
+}

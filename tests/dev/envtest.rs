@@ -1,0 +1,81 @@
+//! The program under the names `etcd` and `kube-apiserver`, started as controller-runtime's envtest starts them.
+
+use pintle_tests::member::{Member, Plan, good};
+use pintle_tests::{Connection, Folder, Protocol, issue, pintle, program};
+use std::process::Command;
+use std::time::Duration;
+
+/// Polls until `is_healthy`, as envtest does.
+async fn until(is_healthy: impl AsyncFn() -> Option<bool>, process: &Member) {
+    for _ in 0..1200 {
+        if is_healthy().await == Some(true) {
+            return;
+        }
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    panic!("not healthy in time:\n{}", process.log());
+}
+
+#[tokio::test]
+async fn both_programs_get_healthy_with_the_flags_of_envtest() {
+    let (assets, data, certificates) = (Folder::new(), Folder::new(), Folder::new());
+    let start = |name: &str, flags: String| {
+        let mut command = Command::new(assets.path().join(name));
+        command.args(flags.split_whitespace());
+        Member::spawn(command, assets.path().join(format!("{name}.log")))
+    };
+    // envtest passes a flag if the help text has it.
+    for (name, flag, is_listed) in
+        [("etcd", "--unsafe-no-fsync", true), ("kube-apiserver", "--insecure-port", false)]
+    {
+        std::os::unix::fs::symlink(pintle(), assets.path().join(name)).unwrap();
+        let mut help = tokio::process::Command::new(assets.path().join(name));
+        help.arg("--help");
+        assert_eq!(
+            good(program::run(help, "", Duration::from_secs(60)).await).contains(flag),
+            is_listed,
+            "{flag}"
+        );
+    }
+
+    let ports = Plan::new(1, "envtest");
+    let (url, address) = (&ports.clients[0], ports.peers[0].trim_start_matches("http://"));
+    let flags = format!(
+        "--advertise-client-urls={url} --listen-client-urls={url} --listen-peer-urls=http://localhost:0 --unsafe-no-fsync=true"
+    );
+    let etcd = start("etcd", format!("{flags} --data-dir={}", data.path().display()));
+    until(
+        async || {
+            Some(Connection::plain(url, Protocol::H1).await.ok()?.get("/health", &[]).await.status == 200)
+        },
+        &etcd,
+    )
+    .await;
+
+    issue(certificates.path(), &["apiserver", "sa-signer"]);
+    let (folder, (host, port)) = (certificates.path().display(), address.split_once(':').unwrap());
+    let apiserver = start(
+        "kube-apiserver",
+        format!(
+            "--allow-privileged=true --authorization-mode=RBAC --bind-address={host} --secure-port={port} --cert-dir={folder}
+             --client-ca-file={folder}/ca.crt --disable-admission-plugins=ServiceAccount --etcd-servers={url}
+             --service-account-issuer=https://{address}/ --service-account-key-file={folder}/sa-signer.crt
+             --service-account-signing-key-file={folder}/sa-signer.key --service-cluster-ip-range=10.0.0.0/24"
+        ),
+    );
+    let trusted = certificates.path().join("ca.crt");
+    let is_healthy = async || {
+        Some(
+            Connection::to(address.parse().ok()?, &trusted, Protocol::H1)
+                .await
+                .ok()?
+                .get("/healthz", &[])
+                .await
+                .status
+                == 200,
+        )
+    };
+    until(is_healthy, &apiserver).await;
+    apiserver.stop().await;
+    etcd.stop().await;
+}

@@ -1,0 +1,99 @@
+//! `--load`, `--reset` and `--kubeconfig`.
+
+use pintle_tests::member::{fails, good};
+use pintle_tests::program::{self, Ended};
+use pintle_tests::{Folder, Protocol, Server, Who, pintle};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Each object comes before those that it needs.
+pub(crate) const MANIFESTS: &str = "
+apiVersion: example.com/v1
+kind: Foo
+metadata: {name: foo, namespace: shop}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: web, namespace: shop}
+spec: {serviceAccountName: web, containers: [{name: app, image: 'app:1'}]}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: web, namespace: shop}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: foos.example.com}
+spec:
+  group: example.com
+  scope: Namespaced
+  names: {plural: foos, kind: Foo}
+  versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]
+---
+apiVersion: v1
+kind: Namespace
+metadata: {name: shop}
+";
+const FOO: &str = "/apis/example.com/v1/namespaces/shop/foos/foo";
+
+async fn status(server: &Server, path: &str) -> u16 {
+    server.connect(Who::Admin, Protocol::H2).await.get(path, &[]).await.status
+}
+
+async fn run(folder: &Folder, flags: &[&str]) -> Ended {
+    let mut command = tokio::process::Command::new(pintle());
+    command.args(["dev", "--port=0", "--data-dir"]).arg(folder.path()).args(flags);
+    program::run(command, "", Duration::from_secs(60)).await
+}
+
+#[tokio::test]
+async fn loaded_objects_stay_until_a_reset_with_valid_flags() {
+    let (folder, input) = (Arc::new(Folder::new()), Folder::new());
+    input.write("all.yaml", MANIFESTS);
+    input.write("README.md", "not: [a manifest");
+    let load = format!("--load={}", input.path().display());
+    for _ in 0..2 {
+        let server = Server::start_with(Arc::clone(&folder), &[&load]);
+        assert_eq!(
+            [status(&server, FOO).await, status(&server, "/api/v1/namespaces/shop/pods/web").await],
+            [200; 2]
+        );
+        server.stop().await;
+    }
+    fails(&run(&folder, &["--reset", "--load=missing"]).await, "missing: No such file");
+    for (flags, expected) in [(&[][..], 200), (&["--reset"], 404)] {
+        let server = Server::start_with(Arc::clone(&folder), flags);
+        assert_eq!(status(&server, FOO).await, expected);
+        server.stop().await;
+    }
+    assert!(good(run(&folder, &["--help"]).await).contains("--reset"));
+}
+
+#[tokio::test]
+async fn manifest_that_the_server_rejects_ends_the_start_with_its_place() {
+    let folder = Folder::new();
+    let file = folder.write("a.yaml", "---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: A}}\n---\n{apiVersion: a.io/v1, kind: A, metadata: {name: a}}");
+    let ended = run(&folder, &["--in-memory", &format!("--load={}", file.display())]).await;
+    fails(&ended, r#"a.yaml:1: ConfigMap "A": ConfigMap "A" is invalid"#);
+    fails(&ended, r#"a.yaml:3: A "a": a.io/v1 has no such kind"#);
+}
+
+#[tokio::test]
+async fn kubeconfig_flag_replaces_only_its_own_file() {
+    let (folder, home) = (Arc::new(Folder::new()), Folder::new());
+    let foreign = home.write("config", "kind: Config\n");
+    fails(
+        &run(&folder, &[&format!("--kubeconfig={}", foreign.display())]).await,
+        "was not written by `pintle dev`",
+    );
+    assert_eq!(std::fs::read_to_string(foreign).unwrap(), "kind: Config\n");
+    let own = home.path().join("new/config");
+    for _ in 0..2 {
+        let server = Server::start_with(
+            Arc::clone(&folder),
+            &["--in-memory", &format!("--kubeconfig={}", own.display())],
+        );
+        assert!(std::fs::read_to_string(&own).unwrap().contains(&server.address.to_string()));
+        server.stop().await;
+    }
+}

@@ -1,0 +1,42 @@
+//! `pintle-testing`, as the tests of an operator use it.
+
+use crate::flags::MANIFESTS;
+use k8s_openapi::api::core::v1::{Namespace, Pod};
+use kube::runtime::wait::{await_condition, conditions};
+use kube::{Api, Client, config::Kubeconfig};
+use pintle_testing::Server;
+use pintle_tests::Folder;
+
+fn client(server: &Server) -> Client {
+    Client::try_from(Kubeconfig::read_from(server.kubeconfig()).unwrap()).unwrap()
+}
+
+#[tokio::test]
+async fn servers_of_one_process_are_independent_and_leave_nothing_behind() {
+    let input = Folder::new();
+    let (loaded, empty) = (
+        Server::builder().load(input.write("all.yaml", MANIFESTS)).start().unwrap(),
+        Server::start().unwrap(),
+    );
+    let pods = async |server: &Server| {
+        Api::<Pod>::all(client(server)).list(&Default::default()).await.unwrap().items.len()
+    };
+    assert_eq!([pods(&loaded).await, pods(&empty).await], [1, 0]);
+
+    let namespaces = Api::<Namespace>::all(client(&loaded));
+    let uid =
+        namespaces.delete("shop", &Default::default()).await.unwrap().unwrap_left().metadata.uid.unwrap();
+    await_condition(namespaces, "shop", conditions::is_deleted(&uid)).await.unwrap();
+    assert_eq!(pods(&loaded).await, 0);
+
+    let folder = loaded.kubeconfig().parent().unwrap().to_owned();
+    drop(loaded);
+    assert!(!folder.exists());
+    assert_eq!(pods(&empty).await, 0);
+}
+
+#[test]
+fn invalid_flag_is_an_error() {
+    let error = Server::builder().flag("--enable-admission-plugins=Nothing").start().unwrap_err().to_string();
+    assert!(error.contains("Nothing"), "{error}");
+}

@@ -1,0 +1,85 @@
+//! The page `/ui`: who may see what, and its use with the keyboard.
+
+use crate::browser::Browser;
+use pintle_tests::{Cluster, Folder, Protocol, Server, Who};
+use std::sync::Arc;
+
+const TAB: (&str, u8) = ("Tab", 9);
+const ENTER: (&str, u8) = ("Enter", 13);
+const DOWN: (&str, u8) = ("ArrowDown", 40);
+const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
+
+fn shows(id: &str, text: &str) -> String {
+    format!("document.getElementById('{id}').innerText.includes({text:?})")
+}
+
+#[tokio::test]
+async fn only_the_files_of_a_development_server_are_public_and_its_token_only_lists() {
+    let (server, cluster) = (Server::start(), Cluster::start().await);
+    let token = format!(
+        "Bearer {}",
+        std::fs::read_to_string(server.pki("ui-token.csv")).unwrap().split(',').next().unwrap()
+    );
+    let as_page = [("authorization", token.as_str())];
+    for (headers, path, status) in [
+        (&[][..], "/ui", 200),
+        (&[], "/ui/state", 403),
+        (&as_page, "/ui/state", 200),
+        (&as_page, CONFIG_MAPS, 200),
+        (&as_page, "/api/v1/nodes/a/proxy/", 403),
+    ] {
+        assert_eq!(
+            server.connect(Who::Nobody, Protocol::H1).await.get(path, headers).await.status,
+            status,
+            "{path}"
+        );
+    }
+    assert_eq!(cluster.server.connect(Protocol::H1).await.get("/ui", &[]).await.status, 403);
+    assert_eq!(cluster.server.get("/ui").await.status, 200);
+}
+
+#[tokio::test]
+async fn page_works_with_the_keyboard_and_shows_markup_as_text() {
+    let folder = Arc::new(Folder::new());
+    let server = Server::start_with(Arc::clone(&folder), &[]);
+    let Some(mut browser) = Browser::open(&format!("file://{}/ui.html", folder.path().display())).await
+    else {
+        return;
+    };
+    browser.until(&shows("objects", "kube-system")).await;
+    browser.until("!location.href.includes('token')").await;
+
+    browser.write("/configm").await;
+    browser.press(TAB).await;
+    browser.press(DOWN).await;
+    browser.until(&shows("objects", "default/kube-root-ca.crt")).await;
+    let markup = "<img src=x onerror=alert(1)>";
+    let menu = format!(r#"{{"metadata":{{"name":"menu"}},"data":{{"soup":"leek","markup":"{markup}"}}}}"#);
+    assert_eq!(server.connect(Who::Admin, Protocol::H2).await.post(CONFIG_MAPS, menu).await.status, 201);
+    browser.until(&shows("events", "ADDED\tdefault/menu")).await;
+    for _ in 0..20 {
+        if browser.evaluate("document.activeElement.textContent == 'default/menu'").await == false {
+            browser.press(TAB).await;
+        }
+    }
+    browser.press(ENTER).await;
+    browser.until(&shows("object", markup)).await;
+    browser.until("document.images.length == 0").await;
+    browser.screenshot("ui-objects.png").await;
+
+    browser.evaluate("document.querySelector('a[href=\"#requests\"]').focus()").await;
+    browser.press(ENTER).await;
+    browser.until(&shows("requests", "POST")).await;
+    browser.evaluate("[...document.querySelectorAll('#requests tr')].find((row) => row.innerText.startsWith('POST')).querySelector('button').focus()").await;
+    browser.press(ENTER).await;
+    browser.until(&shows("stages", "mutating admission")).await;
+    browser.screenshot("ui-requests.png").await;
+
+    browser.evaluate("location.hash = 'storage'").await;
+    browser.until(&shows("members", "leader")).await;
+    browser.until(&shows("watchers", "configmaps")).await;
+    browser
+        .until("performance.getEntriesByType('resource').every(({name}) => name.startsWith(location.origin))")
+        .await;
+    assert_eq!(browser.exceptions, [""; 0]);
+}
