@@ -1,9 +1,9 @@
 //! Policies and webhooks whose cost the benchmark measures.
 
 use crate::client::Client;
-use crate::config::CONFIG;
+
 use crate::failure::Failure;
-use crate::pod::PODS;
+
 use std::time::Duration;
 
 const GROUP: &str = "/apis/admissionregistration.k8s.io/v1";
@@ -50,8 +50,7 @@ impl Extensions {
             Extensions::UnmatchedWebhook => create(client, WEBHOOKS, "w", &dead_webhook("secrets")).await?,
             Extensions::DeadWebhook => {
                 create(client, WEBHOOKS, "w", &dead_webhook("pods")).await?;
-                let pod = CONFIG.replacen(r#""name":"web""#, r#""name":"first-call""#, 1);
-                client.request("POST", PODS, "application/json", pod.into_bytes()).await?;
+                crate::pod::try_create(client).await?;
                 tokio::time::sleep(BREAKER_OPENS).await;
             }
         }

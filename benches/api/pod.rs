@@ -41,3 +41,9 @@ pub(crate) async fn owners_size(client: &mut Client) -> Result<usize, Failure> {
     let pod = parse(&response).map_err(|error| Failure::Server(error.to_string()))?;
     Ok(pod.at(&["metadata", "managedFields"]).map(|owners| to_json(owners).len()).unwrap_or_default())
 }
+
+/// Creates the Pod as a dry run. The time of a sync to disk varies by more than admission takes.
+pub(crate) async fn try_create(client: &mut Client) -> Result<Bytes, Failure> {
+    let pod = CONFIG.replacen(r#""name":"web""#, r#""name":"other""#, 1);
+    client.request("POST", &format!("{PODS}?dryRun=All"), "application/json", pod.into_bytes()).await
+}

@@ -72,20 +72,20 @@ pub(crate) const ROWS: &[Row] = &[
             },
         },
     },
-    Row { name: "create", about: "create", operation: Operation::Create(Extensions::None) },
+    Row { name: "create", about: "create as a dry run", operation: Operation::Create(Extensions::None) },
     Row {
         name: "policies",
-        about: "create, 100 bound policies match",
+        about: "the same,  100 bound policies match",
         operation: Operation::Create(Extensions::Policies),
     },
     Row {
         name: "other-webhook",
-        about: "create, a webhook does not match",
+        about: "the same,  a webhook does not match",
         operation: Operation::Create(Extensions::UnmatchedWebhook),
     },
     Row {
         name: "dead-webhook",
-        about: "create, a dead webhook is ignored",
+        about: "the same,  a dead webhook is ignored",
         operation: Operation::Create(Extensions::DeadWebhook),
     },
 ];
@@ -113,11 +113,7 @@ impl Row {
         match &self.operation {
             Operation::Get => client.request("GET", POD, "application/json", Vec::new()).await?,
             Operation::List => client.request("GET", PODS, "application/json", Vec::new()).await?,
-            Operation::Create(_) => {
-                let pod =
-                    CONFIG.replacen(r#""name":"web""#, &format!(r#""name":"{}-{number}""#, self.name), 1);
-                client.request("POST", PODS, "application/json", pod.into_bytes()).await?
-            }
+            Operation::Create(_) => crate::pod::try_create(client).await?,
             Operation::Patch { content_type, body } => {
                 let forced = if *content_type == APPLY { "&force=true" } else { "" };
                 let path = format!("{POD}?fieldManager={MANAGER}{forced}");
