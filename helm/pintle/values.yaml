@@ -110,7 +110,7 @@ apiserver:
   #     audit-log-path: "-"
   configFiles: {}
   # Flags of `pintle apiserver`, without dashes. They replace those of the chart. A list repeats the flag.
-  # In a cluster without kube-controller-manager: {aggregated-cluster-roles: true, default-service-accounts: true}
+  # In a cluster without kube-controller-manager: {controllers: true}
   extraArgs: {}
   # Whether API servers must run on different nodes: required or preferred.
   antiAffinity: preferred
