@@ -11,7 +11,8 @@ use futures_util::stream::{FuturesUnordered, StreamExt};
 use metrics::counter;
 use pintle_catalog::custom::set_condition;
 use pintle_meta::time::Time;
-use pintle_meta::{Status, Value};
+use pintle_meta::{Object, Status, Value};
+use pintle_storage::Revision;
 use pintle_watchcache::{Freshness, Start, WatchRequest, WatchScope};
 use std::sync::Arc;
 use std::time::Duration;
@@ -153,6 +154,7 @@ fn publish_documents(server: &Server) {
 
 /// Writes the conditions while this server is the leader. There is no election while there are no extensions.
 async fn report(server: &Arc<Server>, api_services: &CachedResource, news: Receiver<()>) {
+    let at_start = api_services.view().last_change();
     let until = |has_extensions: bool| {
         let mut news = news.clone();
         async move {
@@ -165,7 +167,7 @@ async fn report(server: &Arc<Server>, api_services: &CachedResource, news: Recei
         let mut news = news.clone();
         loop {
             for extension in server.aggregation.extensions() {
-                match write_condition(server, api_services, &extension).await {
+                match write_condition(server, api_services, &extension, at_start).await {
                     // The next check writes it again.
                     Err(status) if !matches!(status.code, 404 | 409) => {
                         tracing::warn!(api_service = %extension.name, %status, "condition Available not written");
@@ -185,10 +187,12 @@ async fn report(server: &Arc<Server>, api_services: &CachedResource, news: Recei
     }
 }
 
+/// `at_start` is the revision up to which objects were stored before this server started.
 async fn write_condition(
     server: &Arc<Server>,
     api_services: &CachedResource,
     extension: &Extension,
+    at_start: Revision,
 ) -> Result<(), Status> {
     let stored =
         api_services.get("", &extension.name, Freshness::Any).await?.filter(|stored| extension.is_of(stored));
@@ -199,6 +203,12 @@ async fn write_condition(
     let (Some(stored), Some(found), Some(endpoint)) = (stored, extension.availability(), endpoint) else {
         return Ok(());
     };
+    // Releases without aggregation stored no condition, and an upgrade leaves stored objects as they are. Clients treat
+    // a missing condition as unavailable, so it is first written when the check passes or the object is edited.
+    let is_older = stored.resource_version().parse().is_ok_and(|revision: u64| revision <= at_start.get());
+    if is_older && !found.is_available() && stored.items_at(&["status", "conditions"]).is_empty() {
+        return Ok(());
+    }
     let mut changed = Value::clone(&stored);
     let now = Time::from_unix(server.sources.unix_seconds()).to_string();
     set_condition(&mut changed, "Available", (found.status(), found.reason, &found.message), &now);
