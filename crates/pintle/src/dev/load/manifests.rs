@@ -99,6 +99,8 @@ fn read_path(path: &Path, depth: usize, all: &mut Vec<Manifest>) -> Result<(), S
 
 fn documents(file: &str, bytes: &[u8], all: &mut Vec<Manifest>) -> Result<(), String> {
     let text = decoded(bytes).ok_or_else(|| format!("{file}: the file is neither UTF-8 nor UTF-16"))?;
+    // YAML allows three kinds of line ends, and turns them all into one.
+    let text = text.replace("\r\n", "\n").replace('\r', "\n");
     let lines: Vec<&str> = text.split_inclusive('\n').collect();
     let is_separator = |line: &&str| {
         line.strip_prefix("---").is_some_and(|rest| rest.is_empty() || rest.starts_with(char::is_whitespace))
@@ -161,7 +163,7 @@ mod tests {
             .to_vec());
         let marked = format!("\u{feff}{text}");
         let wide: Vec<u8> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
-        for bytes in [text.as_bytes(), marked.as_bytes(), &wide] {
+        for bytes in [text.as_bytes(), marked.as_bytes(), &wide, text.replace('\n', "").as_bytes()] {
             assert_eq!(read(bytes), expected);
         }
     }
