@@ -92,6 +92,74 @@ fn every_metric_is_served_or_listed() {
     }
 }
 
+/// Sends requests that reach policies, pod security, and webhooks and an extension server that are down.
+async fn use_extensions(server: &pintle_tests::Apiserver) {
+    let create = async |path: &str, name: &str, members: &str, status: u16| {
+        let reply = server.post(path, format!(r#"{{"metadata":{{"name":"{name}"}},{members}}}"#)).await;
+        assert_eq!(reply.status, status, "{path}: {}", reply.text());
+    };
+    let dead = r#""clientConfig":{"url":"https://127.0.0.1:1/"}"#;
+    let rules = r#"[{"apiGroups":[""],"apiVersions":["v1"],"operations":["CREATE"],"resources":["pods"]}]"#;
+    let webhook = |name: &str, policy: &str, condition: &str| {
+        let settings =
+            format!(r#""failurePolicy":"{policy}","sideEffects":"None","admissionReviewVersions":["v1"]"#);
+        format!(
+            r#"{{"name":"{name}.example.com",{dead},"rules":{rules},{settings},"matchConditions":[{{"name":"c","expression":"{condition}"}}]}}"#
+        )
+    };
+    let webhooks = [
+        webhook("a", "Ignore", "true"),
+        webhook("b", "Ignore", "false"),
+        webhook("c", "Ignore", "object.absent == 1"),
+        webhook("d", "Fail", "true"),
+    ];
+    let constraints = format!(r#""matchConstraints":{{"resourceRules":{rules}}}"#);
+    let mutation = r#""reinvocationPolicy":"Never","mutations":[{"patchType":"ApplyConfiguration","applyConfiguration":{"expression":"Object{}"}}]"#;
+    for (resource, members) in [
+        ("validatingwebhookconfigurations", format!(r#""webhooks":[{}]"#, webhooks.join(","))),
+        (
+            "validatingadmissionpolicies",
+            format!(r#""spec":{{{constraints},"validations":[{{"expression":"false"}}]}}"#),
+        ),
+        (
+            "validatingadmissionpolicybindings",
+            r#""spec":{"policyName":"a","validationActions":["Warn"]}"#.to_owned(),
+        ),
+        ("mutatingadmissionpolicies", format!(r#""spec":{{{constraints},{mutation}}}"#)),
+        ("mutatingadmissionpolicybindings", r#""spec":{"policyName":"a"}"#.to_owned()),
+    ] {
+        create(&format!("/apis/admissionregistration.k8s.io/v1/{resource}"), "a", &members, 201).await;
+    }
+    create("/api/v1/namespaces/default/serviceaccounts", "default", r#""secrets":[]"#, 201).await;
+    create(
+        "/api/v1/namespaces/default/pods",
+        "a",
+        r#""spec":{"containers":[{"name":"a","image":"a"}]}"#,
+        500,
+    )
+    .await;
+
+    let version = |name: &str| {
+        format!(
+            r#"{{"name":"{name}","served":true,"storage":{},"schema":{{"openAPIV3Schema":{{"type":"object"}}}}}}"#,
+            name == "v1"
+        )
+    };
+    let conversion = format!(
+        r#""conversion":{{"strategy":"Webhook","webhook":{{"conversionReviewVersions":["v1"],{dead}}}}}"#
+    );
+    let names = r#""group":"example.com","scope":"Cluster","names":{"plural":"foos","kind":"Foo"}"#;
+    let definition =
+        format!(r#""spec":{{{names},"versions":[{},{}],{conversion}}}"#, version("v1"), version("v2"));
+    create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", "foos.example.com", &definition, 201)
+        .await;
+    create("/apis/example.com/v2/foos", "a", r#""apiVersion":"example.com/v2","kind":"Foo""#, 500).await;
+
+    let extension = r#""spec":{"group":"a.io","version":"v1","groupPriorityMinimum":1,"versionPriority":1,"service":{"namespace":"a","name":"a"}}"#;
+    create("/apis/apiregistration.k8s.io/v1/apiservices", "v1.a.io", extension, 201).await;
+    server.until("/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/pintle-api-services", 200).await;
+}
+
 #[tokio::test]
 async fn scrape_has_the_published_types_and_labels() {
     let server = ready(&[]).await;
@@ -105,6 +173,7 @@ async fn scrape_has_the_published_types_and_labels() {
              &resourceVersionMatch=NotOlderThan",
         )
         .await;
+    use_extensions(&server).await;
     let mut scrape = Scrape::of(&server).await;
     let health = Scrape::at(&server, "/metrics/slis").await;
     assert_eq!(
@@ -115,7 +184,7 @@ async fn scrape_has_the_published_types_and_labels() {
     scrape.types.extend(health.types);
     scrape.helped.extend(health.helped);
     scrape.samples.extend(health.samples);
-    // These need a configuration file, webhook, audit policy, timeout, or slow client.
+    // These need a configuration file, audit policy, invalid stored label, timeout, or slow client.
     let conditional = [
         "apiserver_audit_error_total",
         "apiserver_audit_level_total",
@@ -130,8 +199,8 @@ async fn scrape_has_the_published_types_and_labels() {
         "apiserver_request_terminations_total",
         "apiserver_terminated_watchers_total",
         "pintle_watch_latency_seconds",
-        "rest_client_request_duration_seconds",
-        "rest_client_requests_total",
+        "pod_security_errors_total",
+        "pod_security_exemptions_total",
     ];
     let missing: Vec<_> =
         DEFINITIONS.iter().map(|known| known.name).filter(|name| !scrape.types.contains_key(*name)).collect();

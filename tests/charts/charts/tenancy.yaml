@@ -4,7 +4,7 @@ metadata:
   name: RELEASE
   labels:
     helm.sh/chart: tenancy-VERSION
-    pod-security.kubernetes.io/enforce: baseline
+    pod-security.kubernetes.io/enforce: privileged
   annotations:
     example.com/cost-centre: "4711"
     example.com/only-in-1.0.0: "yes" # REMOVED
