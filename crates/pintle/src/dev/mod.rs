@@ -39,7 +39,7 @@ Examples:
 
   pintle dev --reset --load config/crd --load config/samples
 
-pintle dev --nodes 3 --apiservers 2
+  pintle dev --nodes 3 --apiservers 2
   kill -9 PID        # any process in the printed table: the others continue
 
 Objects, certificates and kubeconfig are kept in --data-dir. --reset starts over.";
