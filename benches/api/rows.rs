@@ -75,17 +75,17 @@ pub(crate) const ROWS: &[Row] = &[
     Row { name: "create", about: "create as a dry run", operation: Operation::Create(Extensions::None) },
     Row {
         name: "policies",
-        about: "the same,  100 bound policies match",
+        about: "the same, 100 bound policies match",
         operation: Operation::Create(Extensions::Policies),
     },
     Row {
         name: "other-webhook",
-        about: "the same,  a webhook does not match",
+        about: "the same, a webhook does not match",
         operation: Operation::Create(Extensions::UnmatchedWebhook),
     },
     Row {
         name: "dead-webhook",
-        about: "the same,  a dead webhook is ignored",
+        about: "the same, a dead webhook is ignored",
         operation: Operation::Create(Extensions::DeadWebhook),
     },
 ];
