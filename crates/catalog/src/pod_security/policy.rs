@@ -161,7 +161,7 @@ impl Policy {
                     .unwrap_or_default();
             }
         }
-        // Whoever enforces a level is warned about workloads whose pods would be rejected.
+        // A namespace that enforces a level also warns about workloads whose pods would be rejected.
         let is_enforced = Mode::Enforce.labels(namespace).0.is_some_and(|text| Level::parse(text).is_ok());
         let (enforced, warned) = (self.get(Mode::Enforce), self.get(Mode::Warn));
         if let (None, version) = Mode::Warn.labels(namespace)

@@ -1,5 +1,5 @@
-//! OwnerReferencesPermissionEnforcement: whoever changes the owners of an object must be allowed to delete it, and
-//! whoever blocks the deletion of an owner must be allowed to update its finalizers.
+//! OwnerReferencesPermissionEnforcement: a user who changes the owners of an object must be allowed to delete it, and
+//! a user who blocks the deletion of an owner must be allowed to update its finalizers.
 
 use crate::admission::{AccessCheck, Attributes, Lister, Operation, Rejection, Validates};
 use crate::authorization::Decision;
@@ -43,7 +43,7 @@ impl Validates for OwnerReferencesPermissionEnforcement {
             .filter(is_blocking)
             .filter(|owner| !blocked.contains(owner.text_at(&["uid"])))
             .peekable();
-        // Whoever may finalize anything may also name kinds that are not served yet.
+        // A user who may finalize anything may also name kinds that are not served yet.
         if added.peek().is_none()
             || known.evaluate(&finalizing(["*"; 3], "", "*"))?.decision == Decision::Allow
         {

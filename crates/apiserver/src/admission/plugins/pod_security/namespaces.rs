@@ -1,4 +1,4 @@
-//! Checks of a Namespace: its labels must be valid, and whoever makes them stricter learns which pods violate them.
+//! Checks of a Namespace: its labels must be valid, and a user who makes them stricter learns which pods violate them.
 
 use super::{PodSecurity, has};
 use crate::admission::{Attributes, Finding, Lister, Rejection, WatchedResource};

@@ -1,4 +1,4 @@
-//! Which objects name which owners, as far as the watches have told. It does no I/O.
+//! Which objects name which owners, according to the watch events so far. It does no I/O.
 
 use super::super::stored::Key;
 use super::{FOREGROUND, ORPHAN};
