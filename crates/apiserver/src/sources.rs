@@ -39,6 +39,11 @@ impl Sources {
         uuid::Uuid::new_v4().to_string()
     }
 
+    /// Wall clock time as objects store it: RFC 3339, in whole seconds.
+    pub fn timestamp(&self) -> String {
+        pintle_meta::time::Time::from_unix(self.unix_seconds()).to_string()
+    }
+
     /// Random suffix of five characters for `generateName`.
     pub fn name_suffix(&self) -> String {
         let mut rng = rand::rng();

@@ -10,7 +10,6 @@ use futures_util::future::{AbortHandle, abortable};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use metrics::counter;
 use pintle_catalog::custom::set_condition;
-use pintle_meta::time::Time;
 use pintle_meta::{Object, Status, Value};
 use pintle_storage::Revision;
 use pintle_watchcache::{Freshness, Start, WatchRequest, WatchScope};
@@ -210,7 +209,7 @@ async fn write_condition(
         return Ok(());
     }
     let mut changed = Value::clone(&stored);
-    let now = Time::from_unix(server.sources.unix_seconds()).to_string();
+    let now = server.sources.timestamp();
     set_condition(&mut changed, "Available", (found.status(), found.reason, &found.message), &now);
     if changed == *stored { Ok(()) } else { loopback::update(server, &endpoint, changed).await.map(drop) }
 }

@@ -49,7 +49,8 @@ pub(super) async fn lead<F: Future<Output = ()>>(
     let _delays_the_shutdown = server.pre_shutdown_hooks.token();
     // The same after a restart, so that a server that has crashed need not wait for its own Lease.
     let identity = format!("{}_{}", server.config.membership.hostname, server.advertised_address());
-    let mut candidate = Candidate { server, name, identity, observed: Observation::default(), held: None };
+    let mut candidate =
+        Candidate { server, name, identity, observed: Observation::default(), is_holder: false };
     let is_leader = gauge!("leader_election_master_status", "name" => name);
     is_leader.set(0);
     let terms = async {
@@ -79,8 +80,8 @@ struct Candidate<'a> {
     name: &'static str,
     identity: String,
     observed: Observation,
-    /// The Lease as this server has written it last.
-    held: Option<Value>,
+    /// Whether this server has written the Lease, and has seen no other holder since.
+    is_holder: bool,
 }
 
 impl Candidate<'_> {
@@ -91,7 +92,7 @@ impl Candidate<'_> {
             let begun = Instant::now();
             match timeout_at(renewed + RENEW_DEADLINE, self.claim()).await {
                 Ok(true) => renewed = begun,
-                Ok(false) if self.held.is_some() && begun < renewed + RENEW_DEADLINE => {}
+                Ok(false) if self.is_holder && begun < renewed + RENEW_DEADLINE => {}
                 Ok(false) | Err(_) => return,
             }
         }
@@ -113,7 +114,7 @@ impl Candidate<'_> {
         let found = loopback::get_cached(self.server, &endpoint, &named).await?;
         let is_own = found.as_ref().is_some_and(|lease| holder(lease) == self.identity);
         if !is_own && found.as_ref().is_some_and(|lease| self.observed.is_held(lease)) {
-            self.held = None;
+            self.is_holder = false;
             return Ok(false);
         }
         let (exists, now) = (found.is_some(), micro_time(self.server.sources.since_epoch()).to_value());
@@ -129,17 +130,19 @@ impl Candidate<'_> {
             ("leaseTransitions", transitions.into()),
         ]);
         lease.as_map_mut().into_iter().for_each(|members| drop(members.insert("spec", spec.clone())));
-        self.held = Some(match exists {
+        match exists {
             true => loopback::update(self.server, &endpoint, lease).await?,
             false => loopback::create(self.server, &endpoint, lease).await?,
-        });
+        };
+        self.is_holder = true;
         Ok(true)
     }
 
-    async fn release(&mut self) -> Result<(), Status> {
+    async fn release(&self) -> Result<(), Status> {
         let endpoint = self.server.served().preferred("coordination.k8s.io", "leases");
-        let (Some(endpoint), Some(held)) = (endpoint, self.held.take()) else { return Ok(()) };
-        let current = loopback::get_stored(self.server, &endpoint, &held).await?;
+        let Some(endpoint) = endpoint.filter(|_| self.is_holder) else { return Ok(()) };
+        let current =
+            loopback::get_stored(self.server, &endpoint, &loopback::named(NAMESPACE, self.name)).await?;
         let Some(mut lease) = current.filter(|lease| holder(lease) == self.identity) else { return Ok(()) };
         lease.take_at(&["spec", "holderIdentity"]);
         loopback::update(self.server, &endpoint, lease).await.map(drop)

@@ -10,13 +10,24 @@ pub use object_in_use::ObjectInUse;
 use crate::storage_errors::{cache_status, stored_status};
 use pintle_catalog::catalog;
 use pintle_meta::{Status, Value};
-use pintle_schema::resource::Scope;
+use pintle_schema::resource::{Scope, Version};
 use pintle_schema::{Resource, form};
 use pintle_watchcache::{Entry, Freshness, ListRequest, ResourceView, Snapshot, WatchCache};
 use std::sync::Arc;
 
 /// Maximum size of the decoded objects of a resource, in bytes as they are stored.
 const DECODED_MAX: usize = 8 * 1024 * 1024;
+
+/// The object of an entry of any stored resource, in `version`.
+///
+/// # Errors
+/// 500 if the stored bytes are not an object of this resource.
+pub fn decode_entry(resource: &Resource, version: &Version, entry: &Entry) -> Result<Value, Status> {
+    let storage = resource.storage.as_ref().expect("only stored resources have entries");
+    let bytes = entry.value().map_err(Status::internal)?;
+    form::from_stored(resource, storage, version, bytes, entry.mod_revision().get())
+        .map_err(|error| stored_status(&error))
+}
 
 /// Built-in resource, and its objects in the watch cache.
 #[derive(Debug)]
@@ -112,9 +123,7 @@ impl CachedResource {
     pub fn decode(&self, entry: &Entry) -> Result<Value, Status> {
         let storage = self.resource.storage.as_ref().expect("the resource is stored");
         let version = self.resource.version(&storage.kind.version).expect("the storage version exists");
-        let bytes = entry.value().map_err(Status::internal)?;
-        form::from_stored(&self.resource, storage, version, bytes, entry.mod_revision().get())
-            .map_err(|error| stored_status(&error))
+        decode_entry(&self.resource, version, entry)
     }
 
     fn namespace<'a>(&self, namespace: &'a str) -> Option<&'a str> {

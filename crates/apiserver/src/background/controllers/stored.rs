@@ -1,11 +1,12 @@
 //! Stored resources as controllers read and watch them, whether they are built in or custom.
 
+use crate::cached_resource::decode_entry;
 use crate::served::ResourceEndpoint;
 use crate::server::Server;
-use crate::storage_errors::{cache_status, stored_status};
+use crate::storage_errors::cache_status;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use pintle_meta::{Status, Str, Value};
-use pintle_schema::{Resource, form};
+use pintle_schema::Resource;
 use pintle_storage::Revision;
 use pintle_watchcache::{
     Delivery, EndReason, Entry, Freshness, ListRequest, ResourceView, Snapshot, Start, WatchEvent,
@@ -118,11 +119,7 @@ impl Stored {
 
     /// The object of an entry. Of one that is stored in an earlier version, only the metadata is reliable.
     pub(super) fn decode(&self, entry: &Entry) -> Result<Value, Status> {
-        let resource = &self.endpoint.resource;
-        let storage = resource.storage.as_ref().expect("the resource is stored");
-        let bytes = entry.value().map_err(Status::internal)?;
-        form::from_stored(resource, storage, self.endpoint.version(), bytes, entry.mod_revision().get())
-            .map_err(|error| stored_status(&error))
+        decode_entry(&self.endpoint.resource, self.endpoint.version(), entry)
     }
 
     /// Passes all objects to `handle`, and then their changes. After an interruption it begins with all objects again.

@@ -40,7 +40,7 @@ async fn finish(server: &Arc<Server>, name: &str, resource: Option<&Arc<Resource
     if definition.deletion_timestamp().is_none() {
         return Ok(());
     }
-    let now = pintle_meta::time::Time::from_unix(server.sources.unix_seconds()).to_string();
+    let now = server.sources.timestamp();
     let progress = ("True", "InstanceDeletionInProgress", "CustomResource deletion is in progress");
     set_condition(&mut definition, "Terminating", progress, &now);
     if let Some(status) = definitions.clone().with_subresource("status") {

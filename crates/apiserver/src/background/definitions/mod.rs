@@ -206,7 +206,7 @@ impl Follower {
                 .map(|other| &other.accepted)
                 .collect();
             let Some(definition) = known.definition() else { continue };
-            let now = pintle_meta::time::Time::from_unix(server.sources.unix_seconds()).to_string();
+            let now = server.sources.timestamp();
             let Some(changed) = names::reviewed(&definition, &accepted, &now) else { continue };
             let Some(status) = endpoint(server).and_then(|endpoint| endpoint.with_subresource("status"))
             else {

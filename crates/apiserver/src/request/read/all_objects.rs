@@ -1,10 +1,11 @@
 //! Lists for the server itself.
 
+use crate::cached_resource::decode_entry;
 use crate::served::ResourceEndpoint;
 use crate::server::Server;
-use crate::storage_errors::{cache_status, stored_status};
+use crate::storage_errors::cache_status;
 use pintle_meta::{Status, Value};
-use pintle_schema::form;
+
 use pintle_watchcache::{Entry, Freshness, ListRequest};
 use std::sync::Arc;
 
@@ -28,9 +29,7 @@ pub async fn all_objects(
     let mut objects = Vec::with_capacity(entries.len());
     for some in entries.chunks(AT_ONCE) {
         for entry in some {
-            let bytes = entry.value().map_err(Status::internal)?;
-            let object = form::from_stored(resource, storage, version, bytes, entry.mod_revision().get());
-            objects.push(object.map_err(|error| stored_status(&error))?);
+            objects.push(decode_entry(resource, version, entry)?);
         }
         // Other requests share this thread.
         tokio::task::yield_now().await;

@@ -197,7 +197,7 @@ impl WriteContext {
 
     /// The current time in the format of metadata.
     fn now(&self) -> String {
-        pintle_meta::time::Time::from_unix(self.server.sources.unix_seconds()).to_string()
+        self.server.sources.timestamp()
     }
 
     /// This write as admission sees it.

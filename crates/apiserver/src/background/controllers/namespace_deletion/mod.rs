@@ -14,7 +14,6 @@ use conditions::Progress;
 use futures_util::stream::{self, StreamExt};
 use http::Method;
 use parking_lot::Mutex;
-use pintle_meta::time::Time;
 use pintle_meta::{Object, ObjectMut, Status, Str, Value};
 use pintle_storage::Revision;
 use pintle_watchcache::{Delivery, Entry, EventKind, Freshness};
@@ -93,7 +92,7 @@ impl Deleter<'_> {
             self.delete_all_stored(&name, revision, &mut progress).await;
             self.delete_on_extensions(&name, &mut progress).await;
         }
-        let now = Time::from_unix(self.client.server.sources.unix_seconds()).to_string();
+        let now = self.client.server.sources.timestamp();
         self.client
             .change(&self.namespaces.subresource("status"), &namespace, |namespace| {
                 progress.report(namespace, &now)
