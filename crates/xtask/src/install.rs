@@ -43,8 +43,7 @@ pub(crate) fn run_if_changed() -> Outcome {
 /// Installs `pintle` from this work tree, and tests the program.
 fn test() -> Outcome {
     let folder = absolute(FOLDER).map_err(|error| Failure::file(Path::new(FOLDER), error))?;
-    let mut command =
-        cargo(&["install", "--quiet", "--force", "--profile", "quick", "--path", "crates/pintle"]);
+    let mut command = cargo(&["install", "--quiet", "--force", "--debug", "--path", "crates/pintle"]);
     // An empty value overrides the flags of the workspace.
     command.env("RUSTFLAGS", "").arg("--root").arg(&folder).arg("--target-dir").arg(folder.join("build"));
     program::run(&mut command)?;
