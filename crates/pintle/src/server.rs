@@ -15,7 +15,6 @@ use pintle_apiserver::{ShutdownSignals, StartError};
 use pintle_meta::value::STACK_SIZE;
 use pintle_telemetry::Exporter;
 use std::net::SocketAddr;
-use std::pin::pin;
 use std::time::Duration;
 use tokio::runtime::Builder;
 use tokio::time::timeout;
@@ -78,8 +77,9 @@ async fn serve_on(
     stopping: ShutdownSignals,
 ) -> Result<Result<(), StartError>, StorageFailed> {
     let storage = backend.storage();
-    let serving = pintle_apiserver::run(config, storage, exporter, systemd::ready, ready, stopping.clone());
-    let mut serving = pin!(serving);
+    let ready = Box::new(ready);
+    let mut serving =
+        pintle_apiserver::run(config, storage, exporter, systemd::ready, ready, stopping.clone());
     tokio::select! {
         served = &mut serving => Ok(served),
         failure = backend.failure() => {

@@ -28,6 +28,7 @@ use crate::transport::{
 };
 use crate::webhook_client::KubeconfigError;
 use authorization::ConfiguredAuthorizers;
+use futures_util::future::LocalBoxFuture;
 use pintle_catalog::catalog;
 use pintle_meta::Str;
 use pintle_schema::protobuf::numbers;
@@ -106,14 +107,27 @@ pub enum StartError {
 /// `ready` with the listening address when all requests can be served: the watch cache is loaded and the bootstrap
 /// objects exist. `exporter` is the recorder of metrics, and the source of those at `/metrics`.
 ///
+/// The future is boxed and nothing is generic, so that the request path is compiled in this crate and not in each caller.
+///
 /// # Errors
 /// [`StartError`], before any request is served.
-pub async fn run(
+pub fn run<'a>(
+    config: Config,
+    storage: Arc<dyn Storage>,
+    exporter: Exporter,
+    listening: fn(),
+    ready: Box<dyn FnOnce(SocketAddr) + 'a>,
+    stopping: ShutdownSignals,
+) -> LocalBoxFuture<'a, Result<(), StartError>> {
+    Box::pin(start_and_serve(config, storage, exporter, listening, ready, stopping))
+}
+
+async fn start_and_serve(
     mut config: Config,
     storage: Arc<dyn Storage>,
     exporter: Exporter,
-    listening: impl FnOnce(),
-    ready: impl FnOnce(SocketAddr),
+    listening: fn(),
+    ready: Box<dyn FnOnce(SocketAddr) + '_>,
     stopping: ShutdownSignals,
 ) -> Result<(), StartError> {
     metrics::describe();

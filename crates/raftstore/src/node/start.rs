@@ -18,6 +18,7 @@ use crate::files::Files;
 use crate::log::{self, Log, LogError};
 use crate::raft::{self, Consensus, ConsensusError, DiskQuota, Member, Peers, RaftTimeouts, Transport};
 use crate::store::{self, Store};
+use futures_util::future::BoxFuture;
 use pintle_storage::Limits;
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -210,7 +211,16 @@ impl Node {
     ///
     /// # Errors
     /// [`StartError`]; no data is lost.
-    pub async fn start_at(
+    pub fn start_at(
+        data_dir: Arc<dyn DataDir>,
+        options: Options,
+        transport: &dyn Transport,
+    ) -> BoxFuture<'_, Result<Node, StartError>> {
+        // Boxed, so that consensus is compiled in this crate and not in each caller.
+        Box::pin(Node::open(data_dir, options, transport))
+    }
+
+    async fn open(
         data_dir: Arc<dyn DataDir>,
         options: Options,
         transport: &dyn Transport,

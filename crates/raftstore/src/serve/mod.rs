@@ -15,6 +15,7 @@ pub use pintle_tls::{
 pub use request_filter::HostWhitelist;
 
 use accept::incoming;
+use futures_util::future::BoxFuture;
 use request_filter::RequestFilter;
 use std::io;
 use std::time::Duration;
@@ -37,7 +38,17 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 ///
 /// # Errors
 /// I/O errors of the listener or the server.
-pub async fn serve(
+pub fn serve(
+    listener: Listener,
+    tls: Option<ServerTls>,
+    routes: Routes,
+    stop: CancellationToken,
+) -> BoxFuture<'static, io::Result<()>> {
+    // Boxed, so that the gRPC server is compiled in this crate and not in each caller.
+    Box::pin(serve_until_stopped(listener, tls, routes, stop))
+}
+
+async fn serve_until_stopped(
     listener: Listener,
     tls: Option<ServerTls>,
     routes: Routes,
