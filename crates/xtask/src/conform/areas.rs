@@ -10,7 +10,7 @@ pub(super) struct Area {
 }
 
 /// All areas.
-const AREAS: [&str; 19] = [
+const AREAS: [&str; 20] = [
     "smoke",
     "auth",
     "discovery",
@@ -30,6 +30,7 @@ const AREAS: [&str; 19] = [
     "policy",
     "webhook",
     "aggregation",
+    "review",
 ];
 /// Areas whose recordings contain the port of the test webhook.
 const FIXED_HOOK_PORT: [&str; 2] = ["aggregation", "audit"];
