@@ -8,7 +8,8 @@ use std::path::PathBuf;
 #[derive(Debug, Parser)]
 #[command(
     name = "cargo load",
-    after_help = "All objects are created in namespaces named load-*, which `cargo load clean` deletes.
+    after_help = "All objects are created in namespaces named load-* with the label app.kubernetes.io/managed-by=pintle-load.
+`cargo load clean` deletes only namespaces and CRDs with that label.
 
 Examples with the kubeconfig of `pintle dev`:
   export KUBECONFIG=.pintle/kubeconfig

@@ -5,6 +5,7 @@ use crate::client::{Client, RequestOptions};
 use crate::endpoint::Endpoint;
 use crate::failure::Failure;
 use crate::measure::{Measured, Meter, measure, used};
+use crate::objects::{is_managed, labels};
 use crate::pool::Pool;
 use crate::progress::bar;
 use crate::requests::short;
@@ -121,7 +122,7 @@ fn definition(number: usize, size: usize) -> Value {
         ("names", names),
         ("versions", [version].into_iter().collect()),
     ]);
-    let metadata = Value::from([("name", format!("{plural}.{GROUP}").into())]);
+    let metadata = Value::from([("name", format!("{plural}.{GROUP}").into()), ("labels", labels())]);
     Value::from([
         ("apiVersion", "apiextensions.k8s.io/v1".into()),
         ("kind", "CustomResourceDefinition".into()),
@@ -189,7 +190,7 @@ pub(crate) async fn clean(client: &mut Client) -> Result<(), Failure> {
     let options = RequestOptions { method: "GET", path: PATH, accept, ..RequestOptions::default() };
     let list = parse(&client.must(&options).await?).map_err(|error| Failure::Server(error.to_string()))?;
     let all = list["items"].as_list().into_iter().flat_map(|items| items.iter());
-    for definition in all.filter(|item| item.name().ends_with(&format!(".{GROUP}"))) {
+    for definition in all.filter(|item| is_managed(item)) {
         let path = format!("{PATH}/{}", definition.name());
         let options =
             RequestOptions { method: "DELETE", path: &path, accept: JSON, ..RequestOptions::default() };

@@ -12,6 +12,9 @@ use std::sync::Arc;
 
 /// Prefix of the namespaces that this program creates.
 pub(crate) const NAMESPACE: &str = "load-";
+/// Label of everything that this program creates. It deletes nothing that lacks the label.
+const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
+const PROGRAM: &str = "pintle-load";
 /// Annotation with the time stamp.
 pub(crate) const STAMP: &str = "pintle-load/sent";
 
@@ -109,7 +112,7 @@ impl TestObject {
         let metadata = Value::from([
             ("name", self.name.as_str().into()),
             ("namespace", self.namespace.as_str().into()),
-            ("labels", Value::from([("app.kubernetes.io/managed-by", "pintle-load".into())])),
+            ("labels", labels()),
             ("annotations", Value::from([(STAMP, stamp.into())])),
         ]);
         let padding = "x".repeat(self.size);
@@ -158,12 +161,22 @@ impl TestObject {
     }
 }
 
+/// Labels that mark an object as created by this program.
+pub(crate) fn labels() -> Value {
+    Value::from([(MANAGED_BY, PROGRAM.into())])
+}
+
+/// Whether the object has the [`labels`] of this program.
+pub(crate) fn is_managed(object: &Value) -> bool {
+    object.text_at(&["metadata", "labels", MANAGED_BY]) == PROGRAM
+}
+
 /// Namespace object.
 pub(crate) fn namespace(name: &str) -> Value {
     Value::from([
         ("kind", "Namespace".into()),
         ("apiVersion", "v1".into()),
-        ("metadata", Value::from([("name", name.into())])),
+        ("metadata", Value::from([("name", name.into()), ("labels", labels())])),
     ])
 }
 

@@ -7,7 +7,7 @@ use crate::endpoint::Endpoint;
 use crate::failure::Failure;
 use crate::frames::Stamp;
 use crate::measure::{Measured, Meter, measure};
-use crate::objects::{self, NAMESPACE, STAMP, TestObject};
+use crate::objects::{self, NAMESPACE, STAMP, TestObject, is_managed};
 use crate::pool::Pool;
 use crate::progress::bar;
 use bytes::Bytes;
@@ -224,19 +224,20 @@ pub(crate) fn short(body: &[u8]) -> String {
     String::from_utf8_lossy(body).chars().filter(|char| !char.is_control()).take(200).collect()
 }
 
-/// Creates missing namespaces, and returns their names. Skips terminating ones, which exist until a controller has
-/// deleted their contents.
+/// Creates missing namespaces, and returns their names. Skips the names of namespaces that this program has not created,
+/// and of terminating ones, which exist until a controller has deleted their contents.
 ///
 /// # Errors
 /// If the server rejects a request.
 pub(crate) async fn make_namespaces(client: &mut Client, count: usize) -> Result<Vec<String>, Failure> {
-    let leaving: Vec<String> = namespaces(client)
+    let unusable: Vec<String> = namespaces(client)
         .await?
         .iter()
-        .filter(|namespace| namespace.deletion_timestamp().is_some())
+        .filter(|namespace| !is_managed(namespace) || namespace.deletion_timestamp().is_some())
         .map(|namespace| namespace.name().to_owned())
         .collect();
-    let names = (0..).map(|number| format!("{NAMESPACE}{number}")).filter(|name| !leaving.contains(name));
+
+    let names = (0..).map(|number| format!("{NAMESPACE}{number}")).filter(|name| !unusable.contains(name));
     let names: Vec<String> = names.take(count.max(1)).collect();
     for name in &names {
         let body = Encoding::Json.encode(&objects::namespace(name))?;
@@ -245,7 +246,7 @@ pub(crate) async fn make_namespaces(client: &mut Client, count: usize) -> Result
     Ok(names)
 }
 
-/// Namespaces that this program has created.
+/// Namespaces with a name that this program could have chosen.
 async fn namespaces(client: &mut Client) -> Result<Vec<Value>, Failure> {
     let accept = Encoding::Json.media_type();
     let options =
@@ -381,7 +382,9 @@ pub(crate) async fn clean(endpoint: &Endpoint) -> Result<u64, Failure> {
     let mut client = Client::connect(endpoint).await?;
     definitions::clean(&mut client).await?;
     let accept = Encoding::Json.media_type();
-    let namespaces = namespaces(&mut client).await?;
+    let mut namespaces = namespaces(&mut client).await?;
+    namespaces.retain(is_managed);
+
     let bar = bar(namespaces.len() as u64, "namespaces");
     for name in namespaces.iter().map(Object::name) {
         for collection in [

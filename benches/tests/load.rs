@@ -1,10 +1,10 @@
 //! Tests of `cargo load` with a server: each type of load executes and counts its requests.
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
-use pintle_meta::Value;
 use pintle_meta::value::parse;
-use pintle_tests::Server;
+use pintle_meta::{Object, Value};
 use pintle_tests::program::{self, Ended};
+use pintle_tests::{Protocol, Server, Who};
 use std::path::Path;
 use std::time::Duration;
 use tokio::process::Command;
@@ -79,6 +79,41 @@ async fn all_types_of_load_count_their_requests() {
     loads.counted("idle --watchers 20 --connections 2 --seconds 1").await;
     let cleaned = loads.run("clean").await;
     assert_eq!(cleaned.code, Some(0), "{cleaned:#?}");
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn namespaces_and_crds_of_others_are_neither_used_nor_deleted() {
+    const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+    let server = Server::start();
+    let loads = Loads(&server);
+    let mut connection = server.connect(Who::Admin, Protocol::H2).await;
+
+    let crd = r#"{"metadata":{"name":"balancers.load.example.com"},"spec":{"group":"load.example.com","scope":"Cluster",
+        "names":{"plural":"balancers","kind":"Balancer"},
+        "versions":[{"name":"v1","served":true,"storage":true,"schema":{"openAPIV3Schema":{"type":"object"}}}]}}"#;
+    for (path, object) in [
+        ("/api/v1/namespaces", r#"{"metadata":{"name":"load-0"}}"#),
+        ("/api/v1/namespaces", r#"{"metadata":{"name":"load-balancers"}}"#),
+        (CRDS, crd),
+    ] {
+        let created = connection.post(path, object).await;
+        assert_eq!(created.status, 201, "{}", created.text());
+    }
+
+    loads.counted("create --clients 1 --namespaces 1 --count 3").await;
+    loads.counted("definitions --count 1 --size 2000").await;
+    let cleaned = loads.run("clean").await;
+    assert!(cleaned.stdout.contains("of 1 namespaces"), "{cleaned:#?}");
+
+    let mut get = async |path: &str| parse(&connection.get(path, &[]).await.body).unwrap();
+    let is_kept = |object: Value| object.kind() != "Status" && object.deletion_timestamp().is_none();
+    assert!(is_kept(get("/api/v1/namespaces/load-0").await));
+    assert!(is_kept(get("/api/v1/namespaces/load-balancers").await));
+    assert!(is_kept(get(&format!("{CRDS}/balancers.load.example.com")).await));
+    assert!(!is_kept(get("/api/v1/namespaces/load-1").await));
+    assert!(!is_kept(get(&format!("{CRDS}/things0.load.example.com")).await));
+    assert!(get("/api/v1/namespaces/load-0/configmaps").await["items"].is_empty());
     server.stop().await;
 }
 
