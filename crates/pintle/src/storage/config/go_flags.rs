@@ -1,7 +1,7 @@
 //! Syntax of Go's `flag` package: `-name=value`, `--name value`, and `--name` for booleans.
 
 use super::etcd_flags::EtcdFlags;
-use super::{Setting, usage};
+use super::{LogLine, Setting, usage};
 use crate::failure::Failure;
 
 /// Log verbosity, whose value may follow without a space: `-v4`.
@@ -16,11 +16,15 @@ pub(super) enum CommandLine {
     Word(&'static str),
 }
 
-/// Parses command-line arguments.
+/// Parses command-line arguments. Adds a warning to `log_lines` for each list flag whose values are appended.
 ///
 /// # Errors
 /// [`Failure::Usage`] for the first unknown flag, or a flag without its value.
-pub(super) fn read(flags: &EtcdFlags, written: &[String]) -> Result<CommandLine, Failure> {
+pub(super) fn read(
+    flags: &EtcdFlags,
+    written: &[String],
+    log_lines: &mut Vec<LogLine>,
+) -> Result<CommandLine, Failure> {
     let mut settings: Vec<Setting> = Vec::new();
     let mut rest = written.iter();
     while let Some(word) = rest.next() {
@@ -40,12 +44,25 @@ pub(super) fn read(flags: &EtcdFlags, written: &[String]) -> Result<CommandLine,
         let earlier = settings.iter().position(|other| flags.is_same(&other.name, name));
         let earlier = earlier.map(|at| settings.remove(at).value).filter(|earlier| !earlier.is_empty());
         let value = match earlier {
-            Some(earlier) if flag.is_list && !value.is_empty() => format!("{earlier},{value}"),
+            Some(earlier) if flag.is_list && !value.is_empty() => {
+                warn_of_appending(name, log_lines);
+                format!("{earlier},{value}")
+            }
             _ => value,
         };
         settings.push(Setting { name: name.to_owned(), value, origin: format!("--{name}") });
     }
     Ok(CommandLine::Settings(settings))
+}
+
+/// An override that was written for etcd is meant to replace the earlier value, such as a listener that should be closed.
+fn warn_of_appending(name: &str, log_lines: &mut Vec<LogLine>) {
+    let warning = LogLine::Warning(format!(
+        "--{name} is given more than once, and all its values are used; etcd would use only the last"
+    ));
+    if !log_lines.contains(&warning) {
+        log_lines.push(warning);
+    }
 }
 
 /// Splits `name=value`, `name` or `v4` into name and value.

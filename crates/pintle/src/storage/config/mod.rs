@@ -78,7 +78,7 @@ impl Configuration {
     ) -> Result<Configuration, Failure> {
         let flags = EtcdFlags::load();
         let mut configuration = Configuration::default();
-        let settings = match go_flags::read(&flags, written)? {
+        let settings = match go_flags::read(&flags, written, &mut configuration.log_lines)? {
             go_flags::CommandLine::Settings(settings) => settings,
             go_flags::CommandLine::Word(word) => {
                 configuration.words.push(word.to_owned());

@@ -32,6 +32,21 @@ fn arguments_are_parsed_in_go_syntax() {
     }
 }
 
+#[test]
+fn appended_list_flag_has_one_warning() {
+    let log_lines = |line: &str| read(line, &[]).unwrap().log_lines;
+    let warning =
+        "--cipher-suites is given more than once, and all its values are used; etcd would use only the last";
+
+    assert_eq!(
+        log_lines("--cipher-suites a --cipher-suites b --cipher-suites c"),
+        [LogLine::Warning(warning.to_owned())]
+    );
+    // These mean the same to etcd.
+    assert_eq!(log_lines("--cipher-suites a,b --name a --name b"), []);
+    assert_eq!(log_lines("--cipher-suites a --cipher-suites= --cipher-suites b"), []);
+}
+
 /// The flags that kubeadm 1.30 and 1.34 set.
 #[test]
 fn flags_of_kubeadm_are_accepted() {
