@@ -4,10 +4,11 @@ use crate::run;
 use pintle_storage::etcd::{Etcd as Client, Options};
 use pintle_storage::{KeyRange, KeyValue, LeaseId, Op, RangeRequest, Storage, Txn};
 use pintle_tests::member::{Plan, ctl, fails, good};
-use pintle_tests::{Apiserver, Etcd, Folder};
+use pintle_tests::{Apiserver, Etcd, Folder, program};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
+use tokio::process::Command;
 
 #[tokio::test]
 async fn data_directory_of_etcd_is_rejected() {
@@ -97,4 +98,44 @@ async fn migration_from_etcd_and_back_keeps_revisions() {
     assert_eq!(storage.lease_time_to_live(lease, true).await.unwrap().keys.len(), 42);
     let written = storage.txn(put("/registry/newer", b"there", None)).await.unwrap();
     assert_eq!(written.revision.get(), revision + 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn users_and_roles_of_etcd_are_only_discarded_on_request() {
+    if !Etcd::is_here() {
+        return;
+    }
+    if Command::new("etcdctl").arg("version").output().await.is_err() {
+        println!("SKIPPED: no etcdctl in $PATH");
+        return;
+    }
+
+    let folder = Folder::new();
+    let file = |name: &str| folder.path().join(name).display().to_string();
+    let etcd = Etcd::start();
+    started(&etcd).await;
+    let etcdctl = async |line: &str| {
+        let mut command = Command::new("etcdctl");
+        command.env("ETCDCTL_API", "3").args(["--command-timeout=60s", "--dial-timeout=60s"]);
+        command.args(["--endpoints", &etcd.url()]).args(line.split(' '));
+        good(program::run(command, "", Duration::from_secs(120)).await);
+    };
+    etcdctl("user add root:password").await;
+    etcdctl("role add root").await;
+    etcdctl("role add reader").await;
+    etcdctl("user grant-role root root").await;
+    etcdctl(&format!("snapshot save {}", file("disabled.db"))).await;
+    etcdctl("auth enable").await;
+    etcdctl(&format!("--user root:password snapshot save {}", file("enabled.db"))).await;
+
+    let restore = ["snapshot", "restore", &file("enabled.db"), "--data-dir", &file("enabled")];
+    fails(&ctl(&restore).await, "authentication enabled (users: 1, roles: 2)");
+    assert!(!folder.path().join("enabled").exists());
+
+    let discarded = ctl(&[&restore[..], &["--discard-auth"]].concat()).await;
+    let disabled = ctl(&["snapshot", "restore", &file("disabled.db"), "--data-dir", &file("disabled")]).await;
+    for ended in [discarded, disabled] {
+        assert!(ended.stderr.contains("users (1) and roles (2) of etcd were not restored"), "{ended:#?}");
+        good(ended);
+    }
 }

@@ -303,6 +303,9 @@ pub(super) struct SnapshotRestoreArgs {
     /// Mark all revisions up to the new one as compacted; must be false with --bump-revision=0
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_value_t = true, default_missing_value = "true", action = clap::ArgAction::Set)]
     pub(super) mark_compacted: bool,
+    /// Restore a snapshot of an etcd with authentication enabled, without its users and roles
+    #[arg(long)]
+    pub(super) discard_auth: bool,
 }
 
 /// Flags of `check`.

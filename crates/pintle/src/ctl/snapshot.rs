@@ -10,7 +10,7 @@ use crate::pki::create_private;
 use crate::shutdown::Signals;
 use crate::storage::initial_members;
 use futures_util::StreamExt;
-use pintle_raftstore::backup::{self, BackupError, RestoreOptions, Restored, Status};
+use pintle_raftstore::backup::{self, BackupError, EtcdAuth, RestoreOptions, Restored, Status};
 use pintle_wire::etcdserverpb::SnapshotRequest;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -215,11 +215,21 @@ pub(super) fn restore(args: &SnapshotRestoreArgs, format: Format) -> Result<(), 
         token: args.initial_cluster_token.clone(),
         bump: args.bump_revision,
         mark_compacted: args.mark_compacted,
+        discard_auth: args.discard_auth,
     };
     let mut progress = Progress::new();
     let restored = backup::restore(&what, &mut |stage, done, total| progress.show_stage(stage, done, total));
     drop(progress);
     let restored = restored.map_err(failed)?;
+
+    let EtcdAuth { users, roles, .. } = restored.discarded_auth;
+    if users > 0 || roles > 0 {
+        eprintln!(
+            "warning: the users ({users}) and roles ({roles}) of etcd were not restored; every client that can connect \
+             may read and write all keys"
+        );
+    }
+
     if format == Format::Json {
         json(&RestoreSummary {
             data_dir: args.data_dir.display().to_string(),
@@ -239,7 +249,7 @@ pub(super) fn restore(args: &SnapshotRestoreArgs, format: Format) -> Result<(), 
 }
 
 fn say(args: &SnapshotRestoreArgs, restored: &Restored) {
-    let Restored { identity, revision, compacted, backed_up, records, leases } = restored;
+    let Restored { identity, revision, compacted, backed_up, records, leases, .. } = restored;
     let folder = args.data_dir.display();
     println!(
         "Restored member {} ({:x}) of new cluster {:x} into {folder}",

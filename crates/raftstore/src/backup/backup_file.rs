@@ -4,7 +4,7 @@
 use super::read_only::ReadOnlyFile;
 use super::status::damaged;
 use super::{BackupError, Progress, Stage};
-use crate::etcd_snapshot::{EtcdSnapshot, EtcdSnapshotError};
+use crate::etcd_snapshot::{EtcdAuth, EtcdSnapshot, EtcdSnapshotError};
 use crate::files::File;
 use crate::key_index::Record;
 use crate::snapshots::{self, MAGIC, SnapshotError, SnapshotHeader};
@@ -91,6 +91,11 @@ impl BackupFile {
         }
         file.end_at(size);
         Ok(BackupFile { path: path.to_owned(), file, etcd: Some(etcd), size, digest, hashed })
+    }
+
+    /// Users and roles in a snapshot of etcd. Other backups have none.
+    pub(super) fn etcd_auth(&self) -> EtcdAuth {
+        self.etcd.as_ref().map(|etcd| etcd.auth).unwrap_or_default()
     }
 
     /// Passes the header and all records to the caller and verifies their checksums.

@@ -1,5 +1,6 @@
 //! Errors of backups. Each message says what to do next.
 
+use crate::etcd_snapshot::EtcdAuth;
 use crate::log;
 use crate::node::DataDirError;
 use crate::snapshots::SnapshotError;
@@ -43,6 +44,16 @@ pub enum BackupError {
     /// The directory is not a data directory.
     #[error("{} is not a data directory: it has no member.json", .0.display())]
     NotANode(PathBuf),
+    /// The restored cluster would admit clients that the etcd rejected.
+    #[error(
+        "the snapshot is of an etcd with authentication enabled (users: {}, roles: {}). Pintle has no users or roles: \
+         every client that can connect may read and write all keys. Nothing was restored\n\
+         help: restore with --discard-auth, and start the members with --client-cert-auth and a --trusted-ca-file that \
+         signs only clients with full access",
+        .0.users,
+        .0.roles
+    )]
+    AuthEnabled(EtcdAuth),
     /// The log can't be written.
     #[error("can't write the new log: {0}")]
     Log(#[from] log::LogError),

@@ -19,6 +19,7 @@ mod read_only;
 mod restore;
 mod status;
 
+pub use crate::etcd_snapshot::EtcdAuth;
 pub use check::{CheckReport, CheckedFile, ExpectedStart, FileCondition, check};
 pub use error::BackupError;
 pub use export::{Exported, export};

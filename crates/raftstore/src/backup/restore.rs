@@ -8,6 +8,7 @@
 use super::backup_file::BackupFile;
 use super::status::damaged;
 use super::{BackupError, Progress, Stage};
+use crate::etcd_snapshot::EtcdAuth;
 use crate::files::SystemFiles;
 use crate::key_index::{ChangeId, LeaseRecord, Record};
 use crate::log::{self, Log, LogError};
@@ -41,6 +42,8 @@ pub struct RestoreOptions {
     pub bump: u64,
     /// Whether everything below the new revision is compacted. Requires `bump`.
     pub mark_compacted: bool,
+    /// Whether a snapshot of etcd is restored even though it has authentication enabled.
+    pub discard_auth: bool,
 }
 
 /// Summary of a restored member.
@@ -58,6 +61,8 @@ pub struct Restored {
     pub records: u64,
     /// Number of restored leases. Each is renewed when a leader is elected.
     pub leases: u64,
+    /// Users and roles of etcd that were not restored.
+    pub discarded_auth: EtcdAuth,
 }
 
 /// Creates the data directory of one member. Blocks while the backup is read three times and written once. A node
@@ -69,7 +74,13 @@ pub fn restore(options: &RestoreOptions, progress: Progress<'_>) -> Result<Resto
     if (options.bump > 0) != options.mark_compacted {
         return Err(BackupError::BumpWithoutMark);
     }
+
     let content = BackupFile::open(&options.backup, progress)?;
+    let auth = content.etcd_auth();
+    if auth.is_enabled && !options.discard_auth {
+        return Err(BackupError::AuthEnabled(auth));
+    }
+
     let (header, kept) = select_records(&content, options.mark_compacted, progress)?;
     let InitialMembers { member, token, members } = InitialMembers::of(options, &content, &header.metadata)?;
     let ids: Vec<u64> = members.keys().copied().collect();
@@ -84,6 +95,7 @@ pub fn restore(options: &RestoreOptions, progress: Progress<'_>) -> Result<Resto
         backed_up: header.metadata.revision,
         records: kept.count,
         leases: header.leases.len() as u64,
+        discarded_auth: auth,
     };
     // The time since the backup is unknown, so each lease gets its whole TTL again.
     let leases = header.leases.iter().map(|lease| LeaseRecord::new(lease.id, lease.ttl)).collect();

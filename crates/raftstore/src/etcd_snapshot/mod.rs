@@ -4,6 +4,7 @@
 //! bucket `key`     revision u64, '_', position u64, 't' for a deletion, all big-endian > mvccpb.KeyValue
 //! bucket `lease`   id > leasepb.Lease
 //! bucket `meta`    compact revision, and data of etcd's own log
+//! buckets `auth*`  whether authentication is enabled; users and roles by name
 //! ```
 //! Revisions are kept, so resourceVersions continue. The history is not: everything below the last revision counts as
 //! compacted.
@@ -26,6 +27,11 @@ use std::io::{self, Seek, Write};
 const KEYS: &[u8] = b"key";
 const LEASES: &[u8] = b"lease";
 const META: &[u8] = b"meta";
+const AUTH: &[u8] = b"auth";
+const USERS: &[u8] = b"authUsers";
+const ROLES: &[u8] = b"authRoles";
+/// Key in the bucket `auth`. Its value is the byte 1 while authentication is enabled.
+const AUTH_ENABLED: &[u8] = b"authEnabled";
 /// Keys of the compact revisions: scheduled and finished.
 const COMPACTIONS: [&str; 2] = ["finishedCompactRev", "scheduledCompactRev"];
 /// Buckets that etcd expects, which are empty at first.
@@ -53,10 +59,43 @@ struct Lease {
     ttl: i64,
 }
 
+/// Access control of an etcd, which Pintle does not have.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct EtcdAuth {
+    /// Whether etcd enforced its users and roles.
+    pub is_enabled: bool,
+    /// Number of users.
+    pub users: u64,
+    /// Number of roles.
+    pub roles: u64,
+}
+
+impl EtcdAuth {
+    fn read(bolt: &BoltFile<'_>) -> Result<EtcdAuth, EtcdSnapshotError> {
+        let mut auth = EtcdAuth::default();
+        bolt.bucket(AUTH, &mut |key, value| {
+            if key == AUTH_ENABLED {
+                auth.is_enabled = value == [1];
+            }
+            Ok(())
+        })?;
+
+        for (bucket, count) in [(USERS, &mut auth.users), (ROLES, &mut auth.roles)] {
+            bolt.bucket(bucket, &mut |_, _| {
+                *count += 1;
+                Ok(())
+            })?;
+        }
+        Ok(auth)
+    }
+}
+
 /// Content of an etcd snapshot, except the values.
 #[derive(Debug)]
 pub(crate) struct EtcdSnapshot {
     header: SnapshotHeader,
+    /// Users and roles.
+    pub(crate) auth: EtcdAuth,
     /// The last change of each existing key.
     last: HashMap<Bytes, ChangeId>,
 }
@@ -101,6 +140,7 @@ impl EtcdSnapshot {
                 metadata,
                 leases: leases.into_iter().map(|(id, ttl)| LeaseRecord::new(id, ttl)).collect(),
             },
+            auth: EtcdAuth::read(&bolt)?,
             last,
         }))
     }

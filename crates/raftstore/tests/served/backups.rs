@@ -69,7 +69,16 @@ pub(crate) async fn backup_of(url: &str) -> Vec<u8> {
 pub(crate) fn order(backup: &Path, folder: PathBuf, place: usize, peer_urls: &[String]) -> RestoreOptions {
     let members = options(Path::new(""), place, peer_urls).members;
     let (backup, name, token) = (backup.to_owned(), place.to_string(), Some("test".to_owned()));
-    RestoreOptions { backup, folder, name, members, token, bump: BUMP, mark_compacted: true }
+    RestoreOptions {
+        backup,
+        folder,
+        name,
+        members,
+        token,
+        bump: BUMP,
+        mark_compacted: true,
+        discard_auth: false,
+    }
 }
 
 pub(crate) fn restore(order: &RestoreOptions) -> Result<Restored, BackupError> {
