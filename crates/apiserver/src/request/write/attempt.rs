@@ -1,5 +1,5 @@
 //! Attempts to store an object. An attempt starts from the live object; if another write is faster, the next one starts
-//! from what that stored. The deadline of the request ends them.
+//! from what that stored. The deadline of the request ends them. No attempt follows one that may have been stored.
 //!
 //! ```text
 //! live object > update > mutating admission > escalation check > allocate
@@ -97,6 +97,7 @@ pub(super) async fn create(
         let name = named.document.name().to_owned();
         match allocate_and_commit(ctx, named, Base::Create, options).await? {
             CommitOutcome::Done(created) => return Ok(created),
+            CommitOutcome::Unconfirmed(status) => return Err(status),
             CommitOutcome::Conflict(found) => {
                 let is_terminating = found.is_some_and(|live| live.object.deletion_timestamp().is_some());
                 // An object with both a name and `generateName` gets the message about generated names.
@@ -161,6 +162,7 @@ where
         let version = live.as_ref().map(LiveObject::version);
         live = match attempt(live).await {
             Ok(CommitOutcome::Done(done)) => return Ok(done),
+            Ok(CommitOutcome::Unconfirmed(status)) => return Err(status),
             Ok(CommitOutcome::Conflict(now)) => now,
             Err(status) => {
                 let Some(version) = version else { return Err(status) };
@@ -212,7 +214,7 @@ async fn commit_create(
     }
     // Preparation may have set the name.
     let name = admitted.object.name().to_owned();
-    allocation.commit(commit::create(ctx, &name, admitted, options)).await
+    commit::create(ctx, &name, admitted, allocation, options).await
 }
 
 async fn commit_update(
@@ -235,7 +237,7 @@ async fn commit_update(
             Refreshed::Gone => CommitOutcome::Conflict(None),
         });
     }
-    allocation.commit(commit::update(ctx, &ctx.name, stored, live, options)).await
+    commit::update(ctx, &ctx.name, stored, live, allocation, options).await
 }
 
 /// Whether the update removes the last finalizer of an object that is being deleted.
@@ -259,6 +261,7 @@ async fn finish_deletion(
     }
     Ok(match commit::delete(ctx, &ctx.name, live, permit).await? {
         CommitOutcome::Conflict(Some(now)) => CommitOutcome::Conflict(Some(now)),
+        CommitOutcome::Unconfirmed(status) => CommitOutcome::Unconfirmed(status),
         // If another request deleted it, the outcome is the same.
         CommitOutcome::Done(_) | CommitOutcome::Conflict(None) => CommitOutcome::Done(object),
     })

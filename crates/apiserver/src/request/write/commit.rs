@@ -1,9 +1,13 @@
 //! Commit: one transaction, which succeeds only if the object has not changed since it was read. It also
 //! charges the quotas that count the object.
+//!
+//! An error of a commit means that nothing was stored. Each failure after which the object is or may be stored is
+//! [`CommitOutcome::Unconfirmed`].
 
+use super::allocator::{self, Allocation, Outcome};
 use super::live::{self, LiveObject};
 use super::validating_admission::{AdmissionPermit, Admitted};
-use super::{WriteContext, allocator, quota};
+use super::{WriteContext, quota};
 use crate::admission::{QuotaCharge, QuotaTurn};
 use crate::storage_errors::{storage_status, stored_status};
 use bytes::Bytes;
@@ -39,13 +43,27 @@ pub(super) enum CommitOutcome<T> {
     Done(T),
     /// Another write was faster. The object as it is now, if it exists.
     Conflict(Option<LiveObject>),
+    /// The write is or may be stored, but the request fails with this server error. Another attempt could apply it
+    /// twice, or report a conflict with itself.
+    Unconfirmed(Status),
 }
 
 impl<T> CommitOutcome<T> {
+    /// Outcome of a failure after the write was stored. Clients take 4xx to mean that nothing has changed, and client-go
+    /// repeats a request by itself after `Retry-After`, so the response has neither.
+    pub(super) fn failed_after_store(status: Status) -> CommitOutcome<T> {
+        let asks_for_retry = status.details.as_ref().is_some_and(|details| details.retry_after_seconds > 0);
+        if status.code < 500 || asks_for_retry {
+            return CommitOutcome::Unconfirmed(Status::internal(status.message));
+        }
+        CommitOutcome::Unconfirmed(status)
+    }
+
     pub(super) fn map<U>(self, change: impl FnOnce(T) -> U) -> CommitOutcome<U> {
         match self {
             CommitOutcome::Done(done) => CommitOutcome::Done(change(done)),
             CommitOutcome::Conflict(now) => CommitOutcome::Conflict(now),
+            CommitOutcome::Unconfirmed(status) => CommitOutcome::Unconfirmed(status),
         }
     }
 }
@@ -55,6 +73,7 @@ pub(super) async fn create(
     ctx: &WriteContext,
     name: &str,
     admitted: Admitted,
+    allocation: &mut Allocation,
     options: CommitOptions,
 ) -> Result<CommitOutcome<Value>, Status> {
     let sent_version = ResourceVersion::parse(admitted.object.resource_version());
@@ -70,7 +89,7 @@ pub(super) async fn create(
             None => Ok(CommitOutcome::Done(served(ctx, stored.object, revision).await?)),
         };
     }
-    put(ctx, None, name, stored, options).await
+    put(ctx, None, name, stored, allocation, options).await
 }
 
 /// Replaces the live object.
@@ -79,12 +98,13 @@ pub(super) async fn update(
     name: &str,
     stored: Stored,
     live: &LiveObject,
+    allocation: &mut Allocation,
     options: CommitOptions,
 ) -> Result<CommitOutcome<Value>, Status> {
     if options.dry_run {
         return Ok(CommitOutcome::Done(served(ctx, stored.object, live.revision).await?));
     }
-    put(ctx, Some(live.revision), name, stored, options).await
+    put(ctx, Some(live.revision), name, stored, allocation, options).await
 }
 
 /// Stores the object if its revision is still `expected`; `None` if it must not exist.
@@ -93,6 +113,7 @@ async fn put(
     expected: Option<Revision>,
     name: &str,
     mut stored: Stored,
+    allocation: &mut Allocation,
     options: CommitOptions,
 ) -> Result<CommitOutcome<Value>, Status> {
     let (key, charge) = (ctx.key(name), stored.charge.take());
@@ -103,7 +124,20 @@ async fn put(
     loop {
         let quotas = turn.as_ref().map(|turn| quota::encode(ctx, turn)).transpose()?.unwrap_or_default();
         let others = other_keys(ctx, turn.as_ref(), &quotas);
-        let response = try_put(ctx, expected, &key, &mut stored, &others, options).await?;
+        let is_unchanged = Compare::unchanged(key.clone(), expected.unwrap_or(Revision::ZERO));
+        let txn = others.when(is_unchanged);
+
+        let mut result = send(ctx, &txn, &key, &stored, allocation).await;
+        if options.may_drop_managed_fields && matches!(result, Err(StorageError::TooLarge)) {
+            stored.object.remove_meta("managedFields");
+            stored.bytes = stored_bytes(ctx, &stored.object, stored.before.as_ref())?;
+            result = send(ctx, &txn, &key, &stored, allocation).await;
+        }
+        let response = match result {
+            Ok(response) => response,
+            Err(error) => return storage_failure(&error),
+        };
+
         let revision = response.revision;
         if response.succeeded {
             if let Some(turn) = turn {
@@ -112,8 +146,10 @@ async fn put(
             settle(ctx, revision).await;
             // Quotas share the object until here, and the response would have to copy it to edit it.
             drop(charge);
-            return Ok(CommitOutcome::Done(served(ctx, stored.object, revision).await?));
+            let object = served(ctx, stored.object, revision).await;
+            return Ok(object.map_or_else(CommitOutcome::failed_after_store, CommitOutcome::Done));
         }
+
         let now = conflicting_object(ctx, response).await?;
         if now.as_ref().map(|now| now.revision) != expected {
             return Ok(CommitOutcome::Conflict(now));
@@ -169,24 +205,16 @@ async fn follow_definition(ctx: &WriteContext) -> Result<(), Status> {
     }
 }
 
-async fn try_put(
+/// Sends `txn` with a write of the object.
+async fn send(
     ctx: &WriteContext,
-    expected: Option<Revision>,
+    txn: &Txn,
     key: &Bytes,
-    stored: &mut Stored,
-    others: &Txn,
-    options: CommitOptions,
-) -> Result<TxnResponse, Status> {
-    let is_unchanged = Compare::unchanged(key.clone(), expected.unwrap_or(Revision::ZERO));
-    let txn = others.clone().when(is_unchanged);
+    stored: &Stored,
+    allocation: &mut Allocation,
+) -> StorageResult<TxnResponse> {
     let span = if stored.before.is_none() { "Create etcd3" } else { "GuaranteedUpdate etcd3" };
-    let mut outcome = run(ctx, span, key, put_bytes(ctx, &txn, key, stored.bytes.clone())).await;
-    if options.may_drop_managed_fields && matches!(outcome, Err(StorageError::TooLarge)) {
-        stored.object.remove_meta("managedFields");
-        stored.bytes = stored_bytes(ctx, &stored.object, stored.before.as_ref())?;
-        outcome = run(ctx, span, key, put_bytes(ctx, &txn, key, stored.bytes.clone())).await;
-    }
-    outcome.map_err(|error| storage_status(&error))
+    run(ctx, span, key, allocation, put_bytes(ctx, txn, key, stored.bytes.clone())).await
 }
 
 /// Runs `txn` with a write of this value. If objects of the resource expire, it gets a storage lease.
@@ -210,11 +238,13 @@ async fn put_bytes(ctx: &WriteContext, txn: &Txn, key: &Bytes, value: Bytes) -> 
     }
 }
 
-/// Runs a request to storage for the object with this key, as a stage with a span.
+/// Runs a transaction for the object with this key, as a stage with a span. Its outcome decides what `allocation`
+/// releases.
 async fn run(
     ctx: &WriteContext,
     name: &'static str,
     key: &Bytes,
+    allocation: &mut Allocation,
     request: impl Future<Output = StorageResult<TxnResponse>>,
 ) -> StorageResult<TxnResponse> {
     let span = tracing::info_span!(
@@ -225,7 +255,22 @@ async fn run(
         group = ctx.target.group_resource().group.as_str(),
         resource = ctx.target.group_resource().resource.as_str(),
     );
-    ctx.stages.run_in("storage", span, request).await
+
+    // It stays unknown if the request is cancelled while it waits for storage.
+    allocation.record(Outcome::Unknown);
+    let result = ctx.stages.run_in("storage", span, request).await;
+    allocation.record(match &result {
+        Ok(response) if response.succeeded => Outcome::Stored,
+        Err(error) if error.may_have_applied() => Outcome::Unknown,
+        Ok(_) | Err(_) => Outcome::NotStored,
+    });
+    result
+}
+
+/// Outcome of a transaction that has failed with `error`.
+fn storage_failure<T>(error: &StorageError) -> Result<CommitOutcome<T>, Status> {
+    let status = storage_status(error);
+    if error.may_have_applied() { Ok(CommitOutcome::Unconfirmed(status)) } else { Err(status) }
 }
 
 /// Whether storing it would change nothing.
@@ -244,12 +289,15 @@ pub(super) async fn delete(
     let txn = Txn::new()
         .when(Compare::unchanged(key.clone(), live.revision))
         .then(Op::delete(key.clone()))
-        .otherwise(Op::get(key));
-    let response =
-        run(ctx, "Delete etcd3", &ctx.key(name), ctx.server.storage.txn(txn)).await.map_err(|error| {
-            allocator::note_possible_leak(ctx);
-            storage_status(&error)
-        })?;
+        .otherwise(Op::get(key.clone()));
+
+    // Nothing is allocated, but an unknown outcome may leak what the object has.
+    let mut allocation = Allocation::of(ctx, &live.object);
+    let response = match run(ctx, "Delete etcd3", &key, &mut allocation, ctx.server.storage.txn(txn)).await {
+        Ok(response) => response,
+        Err(error) => return storage_failure(&error),
+    };
+
     if response.succeeded {
         settle(ctx, response.revision).await;
         allocator::release_deleted(ctx, &live.object).await;
@@ -322,3 +370,6 @@ async fn served(ctx: &WriteContext, stored: Value, revision: Revision) -> Result
     form::from_stored(resource, storage, version, &readable, revision.get())
         .map_err(|error| stored_status(&error))
 }
+
+#[cfg(test)]
+mod tests;

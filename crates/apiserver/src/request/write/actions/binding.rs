@@ -2,6 +2,7 @@
 
 use super::{condition, with_subresource};
 use crate::context::check_object_name;
+use crate::request::write::allocator::Allocation;
 use crate::request::write::attempt::retry;
 use crate::request::write::commit::{self, CommitOptions};
 use crate::request::write::options::WriteOptions;
@@ -43,7 +44,7 @@ pub(super) async fn bind(
         let pod = bound(pods, binding, &live.object)?;
         // Straight to the commit: the validation of updates forbids to change spec.nodeName.
         let stored = commit::to_stored(pods, binding.permit.admit(pod), Some(&live)).await?;
-        commit::update(pods, &pods.name, stored, &live, commit_options).await
+        commit::update(pods, &pods.name, stored, &live, &mut Allocation::default(), commit_options).await
     });
     bound.await.map(drop)
 }

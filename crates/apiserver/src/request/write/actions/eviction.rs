@@ -15,7 +15,8 @@ use crate::request::write::delete::{self, DeleteOptions};
 use crate::request::write::live::{self, LiveObject};
 use crate::request::write::options::WriteOptions;
 use crate::request::write::{WriteContext, field_manager, metadata};
-use pintle_meta::{FieldError, Object, Reason, Status, Value};
+use parking_lot::Mutex;
+use pintle_meta::{FieldError, Object, ObjectMut, Reason, Status, Value};
 
 /// The delete that an Eviction requests.
 struct EvictionRequest {
@@ -27,8 +28,18 @@ struct EvictionRequest {
 /// Marks a pod with the condition `DisruptionTarget`, if it fulfils the preconditions of its deletion.
 struct MarkForEviction(DeleteOptions);
 
-/// Counts the disruption of the pod with this name in the status of a PodDisruptionBudget.
-struct DecrementBudget(String);
+/// Counts the disruption of a pod in the status of a PodDisruptionBudget.
+struct DecrementBudget {
+    pod: String,
+    /// The budget that the last attempt started from.
+    before: Mutex<Value>,
+}
+
+/// Undoes a decrement, unless the budget has changed since. Then its controller does it, as it sees that the pod stays.
+struct RestoreBudget {
+    before: Value,
+    decremented: Value,
+}
 
 impl UpdatedObjectInfo for MarkForEviction {
     fn updated(&self, ctx: &WriteContext, live: &LiveObject, _: &WriteOptions) -> Result<Value, Status> {
@@ -39,8 +50,17 @@ impl UpdatedObjectInfo for MarkForEviction {
 
 impl UpdatedObjectInfo for DecrementBudget {
     fn updated(&self, ctx: &WriteContext, live: &LiveObject, _: &WriteOptions) -> Result<Value, Status> {
-        let mut budget = budget::decrement(&live.object, &self.0, &ctx.now())?;
+        let mut budget = budget::decrement(&live.object, &self.pod, &ctx.now())?;
         field_manager::track_update(ctx, &mut budget, &live.object);
+        *self.before.lock() = live.object.clone();
+        Ok(budget)
+    }
+}
+
+impl UpdatedObjectInfo for RestoreBudget {
+    fn updated(&self, _: &WriteContext, _: &LiveObject, _: &WriteOptions) -> Result<Value, Status> {
+        let mut budget = self.before.clone();
+        budget.set_meta("resourceVersion", self.decremented.resource_version());
         Ok(budget)
     }
 }
@@ -79,9 +99,7 @@ pub(super) async fn evict(ctx: &WriteContext, document: &Value) -> Result<(), St
             outcome => outcome,
         };
     }
-    // A delete that will fail must not use up the budget.
-    decrement_budget(ctx, &budget, eviction.options.dry_run || eviction.problem.is_some()).await?;
-    delete_pod(&pods, &eviction, None).await
+    disrupt(&pods, &eviction, &budget).await
 }
 
 /// The PodDisruptionBudget that selects `pod`.
@@ -99,13 +117,27 @@ async fn budget_of(ctx: &WriteContext, pod: &Value) -> Result<Option<Value>, Sta
     Ok(found)
 }
 
-/// Decrements the allowed disruptions of the live budget.
-async fn decrement_budget(ctx: &WriteContext, budget: &Value, dry_run: bool) -> Result<(), Status> {
-    let target = ctx.server.served().preferred("policy", "poddisruptionbudgets");
+/// Decrements the allowed disruptions of the live budget, and deletes the pod. A rejected delete does not use up the
+/// budget. After a server error it stays decremented, because the pod may be deleted.
+async fn disrupt(pods: &WriteContext, eviction: &EvictionRequest, budget: &Value) -> Result<(), Status> {
+    let target = pods.server.served().preferred("policy", "poddisruptionbudgets");
     let status = target.and_then(|target| target.with_subresource("status"));
-    let budgets = WriteContext::loopback(&ctx.server, &status.ok_or_else(Status::no_such_path)?, budget)?;
+    let budgets = WriteContext::loopback(&pods.server, &status.ok_or_else(Status::no_such_path)?, budget)?;
+    let dry_run = eviction.options.dry_run || eviction.problem.is_some();
     let options = WriteOptions { dry_run, ..WriteOptions::default() };
-    attempt::update(&budgets, &DecrementBudget(ctx.name.to_string()), &options).await.map(drop)
+
+    let decrement = DecrementBudget { pod: pods.name.to_string(), before: Mutex::default() };
+    let decremented = attempt::update(&budgets, &decrement, &options).await?.object;
+    let deleted = delete_pod(pods, eviction, None).await;
+
+    let is_rejected = deleted.as_ref().is_err_and(|status| status.code < 500);
+    if is_rejected && !dry_run {
+        let restore = RestoreBudget { before: decrement.before.into_inner(), decremented };
+        if let Err(status) = attempt::update(&budgets, &restore, &options).await {
+            tracing::debug!(budget = budget.name(), %status, "PodDisruptionBudget not restored; its controller will do it");
+        }
+    }
+    deleted
 }
 
 /// Marks the pod and deletes it. If `pinned` is given, only that version of it. The delete passes

@@ -15,7 +15,6 @@ pub use ip_addresses::{ip_address, is_managed, parent};
 pub use node_ports::repair as repair_node_ports;
 
 use super::WriteContext;
-use super::commit::CommitOutcome;
 use super::live::LiveObject;
 use crate::server::Server;
 use addresses_and_ports::AddressesAndPorts;
@@ -23,9 +22,11 @@ use pintle_meta::{Status, Value};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinHandle;
+use tokio::time::timeout;
+use tracing::Instrument;
 
-/// How long a release may take: less than the repair waits.
-const RELEASE_MAX: Duration = Duration::from_secs(30);
+/// How long an allocation may take, and how long a release: together less than the repair waits.
+const TASK_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Allocates what `object` needs beyond what `live` has, and sets it on the object.
 ///
@@ -40,24 +41,40 @@ pub(super) async fn allocate(
     if !ctx.target.resource.strategy.allocates_addresses() || ctx.target.subresource().is_some() {
         return Ok(Allocation::default());
     }
-    let mut allocation = Allocation::of(&ctx.server, Owner::of(object));
-    let allocated = service::allocate(ctx, object, live.map(|live| &live.object), dry_run, &mut allocation);
-    if let Err(status) = allocated.await {
-        if status.code >= 500 {
-            // A write whose response was lost may have succeeded, and leaked addresses are missed when none is free.
-            ctx.server.possible_leak.notify_one();
-        }
-        allocation.settle().await;
-        return Err(status);
-    }
+
+    // In a task, so that a cancelled request does not lose the response of storage: the result of the task is dropped,
+    // which releases it.
+    let old = live.map(|live| live.object.clone());
+    let work = allocate_service(ctx.clone(), object.clone(), old, dry_run);
+    let task = ctx.server.releases.spawn(work.in_current_span());
+    let (service, allocation) = task.await.map_err(|error| Status::internal(error.to_string()))??;
+
+    *object = service;
     Ok(allocation)
 }
 
-/// Starts the repair soon: an object may be deleted whose addresses were not released.
-pub(super) fn note_possible_leak(ctx: &WriteContext) {
-    if ctx.target.resource.strategy.allocates_addresses() {
+/// Returns the Service with its addresses and ports. Allocates all of them or none.
+async fn allocate_service(
+    ctx: WriteContext,
+    mut service: Value,
+    old: Option<Value>,
+    dry_run: bool,
+) -> Result<(Value, Allocation), Status> {
+    let mut allocation = Allocation::of(&ctx, &service);
+    let work = service::allocate(&ctx, &mut service, old.as_ref(), dry_run, &mut allocation);
+    let result = timeout(TASK_TIMEOUT, work).await;
+    let status = match result {
+        Ok(Ok(())) => return Ok((service, allocation)),
+        Ok(Err(status)) => status,
+        Err(_elapsed) => Status::timeout("ClusterIPs and node ports were not allocated in time", 0),
+    };
+
+    if status.code >= 500 {
+        // A write whose response was lost may have succeeded, and leaked addresses are missed when none is free.
         ctx.server.possible_leak.notify_one();
     }
+    allocation.settle().await;
+    Err(status)
 }
 
 /// Releases the addresses and ports of a deleted object.
@@ -82,7 +99,7 @@ pub(super) struct Allocation {
 
 /// Outcome of the write.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Outcome {
+pub(super) enum Outcome {
     /// Nothing is stored.
     #[default]
     NotStored,
@@ -93,27 +110,18 @@ enum Outcome {
 }
 
 impl Allocation {
-    fn of(server: &Arc<Server>, owner: Owner) -> Allocation {
+    /// Empty allocation for a write of `object`.
+    pub(super) fn of(ctx: &WriteContext, object: &Value) -> Allocation {
         let mut allocation = Allocation::default();
-        allocation.owner = Some((Arc::clone(server), owner));
+        if ctx.target.resource.strategy.allocates_addresses() {
+            allocation.owner = Some((Arc::clone(&ctx.server), Owner::of(object)));
+        }
         allocation
     }
 
-    /// Runs the commit, whose outcome decides what is released.
-    ///
-    /// # Errors
-    /// Those of the commit.
-    pub(super) async fn commit(
-        &mut self,
-        commit: impl Future<Output = Result<CommitOutcome<Value>, Status>>,
-    ) -> Result<CommitOutcome<Value>, Status> {
-        self.outcome = Outcome::Unknown;
-        let outcome = commit.await?;
-        self.outcome = match outcome {
-            CommitOutcome::Done(_) => Outcome::Stored,
-            CommitOutcome::Conflict(_) => Outcome::NotStored,
-        };
-        Ok(outcome)
+    /// Records what is known of the write, which decides what is released.
+    pub(super) fn record(&mut self, outcome: Outcome) {
+        self.outcome = outcome;
     }
 
     /// Releases what is not used.
@@ -147,7 +155,7 @@ impl Allocation {
 fn spawn_release(server: &Arc<Server>, work: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
     let server_for_repair = Arc::clone(server);
     server.releases.spawn(async move {
-        if tokio::time::timeout(RELEASE_MAX, work).await.is_err() {
+        if timeout(TASK_TIMEOUT, work).await.is_err() {
             tracing::warn!(
                 "release of ClusterIPs and node ports timed out; the repair loop will release them"
             );

@@ -7,6 +7,7 @@ mod plan;
 pub(super) use collection::delete_collection;
 pub(super) use options::DeleteOptions;
 
+use super::allocator::Allocation;
 use super::attempt::retry;
 use super::commit::{self, CommitOptions, CommitOutcome};
 use super::live::{self, LiveObject, Refreshed};
@@ -99,7 +100,10 @@ async fn delete_attempt(
             CommitOutcome::Done(Deleted::Pending(object)) if options.dry_run => {
                 Ok(CommitOutcome::Done(Deleted::Gone(object)))
             }
-            CommitOutcome::Done(Deleted::Pending(object)) => remove_marked(ctx, name, object, options).await,
+            CommitOutcome::Done(Deleted::Pending(object)) => {
+                let removed = remove_marked(ctx, name, object, options).await;
+                Ok(removed.unwrap_or_else(CommitOutcome::failed_after_store))
+            }
             outcome => Ok(outcome),
         },
     }
@@ -115,15 +119,18 @@ async fn remove(
     if options.dry_run {
         return Ok(CommitOutcome::Done(Deleted::Gone(live.object.clone())));
     }
-    Ok(match commit::delete(ctx, name, live, permit).await? {
-        CommitOutcome::Done(revision) => {
-            // The watch event of the deletion has the same resourceVersion.
-            let (schema, mut object) = (&ctx.target.version().schema, live.object.clone());
-            object_meta::set_meta(schema, &mut object, "resourceVersion", revision.to_string());
-            CommitOutcome::Done(Deleted::Gone(object))
-        }
-        CommitOutcome::Conflict(now) => CommitOutcome::Conflict(now),
-    })
+    let outcome = commit::delete(ctx, name, live, permit).await?;
+    Ok(outcome.map(|revision| {
+        // The watch event of the deletion has the same resourceVersion.
+        let mut object = live.object.clone();
+        object_meta::set_meta(
+            &ctx.target.version().schema,
+            &mut object,
+            "resourceVersion",
+            revision.to_string(),
+        );
+        Deleted::Gone(object)
+    }))
 }
 
 async fn mark(
@@ -136,7 +143,8 @@ async fn mark(
     let marked = admit(ctx, live, options, object.deletion_grace_period_seconds()).await?.admit(object);
     let commit_options = CommitOptions { dry_run: options.dry_run, may_drop_managed_fields: false };
     let stored = commit::to_stored(ctx, marked, Some(live)).await?;
-    Ok(commit::update(ctx, name, stored, live, commit_options).await?.map(Deleted::Pending))
+    let outcome = commit::update(ctx, name, stored, live, &mut Allocation::default(), commit_options).await?;
+    Ok(outcome.map(Deleted::Pending))
 }
 
 /// Runs admission. For kinds with graceful deletion, it sees the grace period that applies instead of the requested one.
@@ -157,18 +165,24 @@ async fn admit(
     .await
 }
 
-/// Deletes an object that was marked with no grace period left and no finalizers.
+/// Deletes an object that was marked with no grace period left and no finalizers. The mark has fulfilled the
+/// preconditions and changed the resourceVersion, so a conflict does not start the whole delete again.
 async fn remove_marked(
     ctx: &WriteContext,
     name: &str,
-    object: Value,
+    marked: Value,
     options: &DeleteOptions,
 ) -> Result<CommitOutcome<Deleted>, Status> {
-    match live::get_stored(ctx, name).await? {
-        Some(live) if live.object.uid() == object.uid() => remove(ctx, name, &live, options).await,
-        // Another request deleted it, and may have created another one with its name.
-        _ => Ok(CommitOutcome::Done(Deleted::Gone(object))),
+    let mut found = live::get_stored(ctx, name).await?;
+    while let Some(live) = found.filter(|live| live.object.uid() == marked.uid()) {
+        found = match remove(ctx, name, &live, options).await? {
+            CommitOutcome::Conflict(now) => now,
+            outcome => return Ok(outcome),
+        };
     }
+
+    // Another request deleted it, and may have created another one with its name.
+    Ok(CommitOutcome::Done(Deleted::Gone(marked)))
 }
 
 fn success(ctx: &WriteContext, object: &Value) -> Status {
