@@ -1,11 +1,26 @@
-//! Durability: objects in a directory, API servers on shared storage, elections, and storage outages.
+//! Durability: objects in a directory, API servers on shared storage, elections, storage outages and restores.
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
 mod elections;
+mod etcd_tls;
 mod folder;
 mod frontends;
 mod killed;
 mod outage;
+mod replaced;
+
+use pintle_tests::Apiserver;
+use std::time::Duration;
+
+/// Waits until the log of the server has this text so many times.
+async fn until_logged(server: &Apiserver, text: &str, times: usize) {
+    let logged = async {
+        while server.log().matches(text).count() < times {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), logged).await.expect(text);
+}
 
 /// ConfigMap with this name.
 fn config_map(name: &str) -> String {

@@ -1,11 +1,12 @@
-//! Runs a real etcd, `$PINTLE_TEST_ETCD` or the one in `$PATH`: one member on a unix socket that can be killed and
-//! restarted on its data.
+//! Runs a real etcd, `$PINTLE_TEST_ETCD` or the one in `$PATH`: one member, on a unix socket or with TLS, that can be
+//! killed and restarted on its data.
 
 use crate::folder::Folder;
 use crate::program;
+use pintle_storage::suite::free_ports;
 use std::ffi::OsString;
 use std::fs::File;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 /// Running member; killed on drop.
@@ -13,6 +14,18 @@ use std::process::{Child, Command, Stdio};
 pub struct Etcd {
     member: Child,
     folder: Folder,
+    listener: Listener,
+}
+
+/// Client listener of a member.
+#[derive(Debug)]
+enum Listener {
+    Socket,
+    /// Mutual TLS, with the files in `pki`.
+    Tls {
+        url: String,
+        pki: PathBuf,
+    },
 }
 
 impl Etcd {
@@ -27,8 +40,17 @@ impl Etcd {
 
     /// Starts a member with an empty data directory. It may not serve yet.
     pub fn start() -> Etcd {
-        let folder = Folder::new();
-        Etcd { member: member(&folder), folder }
+        Etcd::start_in(Folder::new(), Listener::Socket)
+    }
+
+    /// Like `start`, on a TCP port with the certificate `server.crt` in `pki`. Clients need one that `ca.crt` signs.
+    pub fn start_with_tls(pki: &Path) -> Etcd {
+        let url = format!("https://127.0.0.1:{}", free_ports(1).unwrap()[0]);
+        Etcd::start_in(Folder::new(), Listener::Tls { url, pki: pki.to_owned() })
+    }
+
+    fn start_in(folder: Folder, listener: Listener) -> Etcd {
+        Etcd { member: member(&folder, &listener), folder, listener }
     }
 
     /// Starts a member on the data directory that etcd's `snapshot restore` creates from a file.
@@ -46,7 +68,7 @@ impl Etcd {
         command.args(["--data-dir", "data", "--initial-advertise-peer-urls", "http://127.0.0.1:1"]);
         let output = command.args(["--initial-cluster", "default=http://127.0.0.1:1"]).output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-        Etcd { member: member(&folder), folder }
+        Etcd::start_in(folder, Listener::Socket)
     }
 
     /// Whether a program that restores snapshots is installed; prints `SKIPPED` when it is not.
@@ -68,12 +90,15 @@ impl Etcd {
 
     /// Restarts the member on its data after `kill`.
     pub fn restart(&mut self) {
-        self.member = member(&self.folder);
+        self.member = member(&self.folder, &self.listener);
     }
 
     /// Client URL.
     pub fn url(&self) -> String {
-        format!("unix://{}", self.folder.path().join("etcd:1").display())
+        match &self.listener {
+            Listener::Socket => format!("unix://{}", self.folder.path().join("etcd:1").display()),
+            Listener::Tls { url, .. } => url.clone(),
+        }
     }
 }
 
@@ -87,16 +112,28 @@ impl Drop for Etcd {
 
 /// Starts etcd. As a unix socket it takes no path, only a name with a port; it creates the socket in its working
 /// directory.
-fn member(folder: &Folder) -> Child {
+fn member(folder: &Folder, listener: &Listener) -> Child {
     // A killed member leaves its socket, and etcd 3.4 does not replace it.
     let _ = std::fs::remove_file(folder.path().join("etcd:1"));
     let log = File::options().create(true).append(true).open(folder.path().join("log")).unwrap();
     let mut command = Command::new(binary());
+    let url = match listener {
+        Listener::Socket => "unix://etcd:1",
+        Listener::Tls { url, pki } => {
+            command
+                .arg("--cert-file")
+                .arg(pki.join("server.crt"))
+                .arg("--key-file")
+                .arg(pki.join("server.key"));
+            command.arg("--client-cert-auth").arg("--trusted-ca-file").arg(pki.join("ca.crt"));
+            url.as_str()
+        }
+    };
     command
         .current_dir(folder.path())
         .env("ETCD_UNSUPPORTED_ARCH", std::env::consts::ARCH)
         .args(["--data-dir", "data", "--logger", "zap"])
-        .args(["--listen-client-urls", "unix://etcd:1", "--advertise-client-urls", "unix://etcd:1"])
+        .args(["--listen-client-urls", url, "--advertise-client-urls", url])
         .args(["--listen-peer-urls", "http://127.0.0.1:0"])
         .args(["--initial-advertise-peer-urls", "http://127.0.0.1:1"])
         .args(["--initial-cluster", "default=http://127.0.0.1:1"])

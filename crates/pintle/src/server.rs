@@ -46,7 +46,7 @@ pub(crate) async fn serve(
     let exporter = telemetry::exporter();
     let (address, backend) = (options.bind_address, options.storage.backend.clone());
     let config = config(options)?;
-    let backend = Backend::open(&backend).await?;
+    let backend = Backend::open(&backend, &config.storage_prefix).await?;
     let served = serve_on(&backend, config, exporter, ready, stopping).await;
     match served {
         Err(StorageFailed(failure)) => {

@@ -1,9 +1,11 @@
 //! The [`Storage`] trait. The [`suite`](crate::suite) tests that every implementation behaves as described here.
 
 use std::pin::Pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::Stream;
+use futures_util::future::BoxFuture;
 
 use crate::{
     KeyRange, KeyValue, Lease, LeaseId, LeaseTimeToLive, RangeRequest, RangeResponse, Result, Revision,
@@ -110,6 +112,12 @@ pub trait Storage: Send + Sync + 'static {
 
     /// Status of the member that responds.
     fn status(&self) -> StorageFuture<'_, Status>;
+
+    /// Waits until storage turns out to have gone back in time, or to be another cluster. From then on all requests
+    /// fail, and nothing that was read before is valid. Returns a client of the storage as it is now.
+    fn replaced(&self) -> BoxFuture<'_, Arc<dyn Storage>> {
+        Box::pin(std::future::pending())
+    }
 
     /// Status of each member that this client can use.
     fn members(&self) -> StorageFuture<'_, Vec<crate::MemberStatus>> {

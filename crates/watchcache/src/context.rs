@@ -23,6 +23,7 @@ pub(crate) struct CacheContext {
     pub(crate) pages_in_flight: usize,
     pub(crate) ring_bytes: usize,
     pub(crate) backfill_revisions: u64,
+    pub(crate) storage_was_replaced: bool,
     pub(crate) buffers: ValueBuffers,
 }
 
@@ -38,7 +39,8 @@ impl CacheContext {
             page_size: config.page_size,
             pages_in_flight: config.pages_in_flight,
             ring_bytes: config.ring_bytes,
-            backfill_revisions: config.backfill_revisions,
+            backfill_revisions: if config.storage_was_replaced { 0 } else { config.backfill_revisions },
+            storage_was_replaced: config.storage_was_replaced,
             buffers: if config.values_own_their_buffers {
                 ValueBuffers::Shared
             } else {

@@ -2,6 +2,7 @@
 
 mod authentication;
 mod authorization;
+mod restart;
 mod scrape;
 mod service_accounts;
 mod shutdown_sequence;
@@ -105,12 +106,13 @@ pub enum StartError {
 
 /// Serves the API on `storage` until `stopping.begun` is cancelled. Calls `listening` when clients can connect, and
 /// `ready` with the listening address when all requests can be served: the watch cache is loaded and the bootstrap
-/// objects exist. `exporter` is the recorder of metrics, and the source of those at `/metrics`.
+/// objects exist. `exporter` is the recorder of metrics, and the source of those at `/metrics`. The server starts
+/// again when storage is restored or replaced.
 ///
 /// The future is boxed and nothing is generic, so that the request path is compiled in this crate and not in each caller.
 ///
 /// # Errors
-/// [`StartError`], before any request is served.
+/// [`StartError`], before any request is served or at such a restart.
 pub fn run<'a>(
     config: Config,
     storage: Arc<dyn Storage>,
@@ -119,17 +121,19 @@ pub fn run<'a>(
     ready: Box<dyn FnOnce(SocketAddr) + 'a>,
     stopping: ShutdownSignals,
 ) -> LocalBoxFuture<'a, Result<(), StartError>> {
-    Box::pin(start_and_serve(config, storage, exporter, listening, ready, stopping))
+    Box::pin(restart::serve_with_restarts(config, storage, exporter, listening, ready, stopping))
 }
 
+/// Runs one server from its start to its shutdown. Returns the address on which it has listened.
 async fn start_and_serve(
     mut config: Config,
     storage: Arc<dyn Storage>,
+    storage_was_replaced: bool,
     exporter: Exporter,
     listening: fn(),
     ready: Box<dyn FnOnce(SocketAddr) + '_>,
     stopping: ShutdownSignals,
-) -> Result<(), StartError> {
+) -> Result<SocketAddr, StartError> {
     metrics::describe();
     let tls = server_tls(&config.tls, config.authentication.front_proxy.client_ca.as_deref())?;
     let kubelets = Kubelets::load(&config.kubelets)?;
@@ -141,7 +145,8 @@ async fn start_and_serve(
     // The watch cache stops after the listener: requests in flight read from it.
     let halt = CancellationToken::new();
     let _halted_after_an_error = halt.clone().drop_guard();
-    let cache = WatchCache::start(Arc::clone(&storage), cache_config(&config), &tasks, halt.clone());
+    let cache_config = CacheConfig { storage_was_replaced, ..cache_config(&config) };
+    let cache = WatchCache::start(Arc::clone(&storage), cache_config, &tasks, halt.clone());
     let phases = ShutdownPhases { announced: stopping.announced.clone(), ..ShutdownPhases::default() };
     let rbac = Rbac::new(&cache);
     let authorizers = configured.create(&rbac, &cache)?;
@@ -209,7 +214,7 @@ async fn start_and_serve(
     tasks.wait().await;
     // Last, because all requests have ended now.
     server.audit.shutdown().await;
-    Ok(())
+    Ok(address)
 }
 
 async fn started(server: &Server) {

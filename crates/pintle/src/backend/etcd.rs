@@ -4,12 +4,22 @@ use crate::failure::Failure;
 use crate::options::EtcdServers;
 use pintle_storage::etcd::{Etcd, Options, TlsFiles};
 
+/// Largest request, in bytes. Members reject what exceeds their own `--max-request-bytes`, which may be above the default.
+///
+/// Upstream: clientv3.defaultMaxCallSendMsgSize
+const REQUEST_BYTES: usize = 2 << 20;
+
 /// Creates the client, which connects in the background.
 ///
 /// # Errors
 /// If a URL or a TLS file is invalid.
-pub(super) fn client(servers: &EtcdServers) -> Result<Etcd, Failure> {
-    let mut options = Options::new(servers.servers.iter().cloned());
+pub(super) fn client(servers: &EtcdServers, prefix: &str) -> Result<Etcd, Failure> {
+    let has_tls = servers.ca.is_some() || servers.certificate.is_some();
+    let mut options = Options::new(servers.servers.iter().map(|server| url(server, has_tls)));
+    options.verify_continuity = true;
+    options.limits.request_bytes = REQUEST_BYTES;
+    // The key of kube-apiserver's health check. With etcd's authentication, a user may be confined to the prefix.
+    options.probe_key = format!("{prefix}health").into();
     // etcd sends progress notifications only if all watches of a stream are synced: a watch that replays history, or a
     // large revision in one key range, must not delay the others.
     options.watches_per_stream = 1;
@@ -20,4 +30,18 @@ pub(super) fn client(servers: &EtcdServers) -> Result<Etcd, Failure> {
         key: key.map(Into::into),
     };
     Etcd::new(options).map_err(Failure::Etcd)
+}
+
+/// URL of an entry of `--etcd-servers`. One without a scheme uses TLS if TLS files are configured.
+///
+/// Upstream: endpoint.translateEndpoint
+fn url(server: &str, has_tls: bool) -> String {
+    if server.contains("://") {
+        return server.to_owned();
+    }
+    match server.strip_prefix("unix:") {
+        Some(path) => format!("unix://{path}"),
+        None if has_tls => format!("https://{server}"),
+        None => format!("http://{server}"),
+    }
 }

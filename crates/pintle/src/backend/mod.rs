@@ -24,15 +24,16 @@ pub(crate) struct Backend {
 }
 
 impl Backend {
-    /// Opens the backend, on the current runtime. Remote servers need not respond yet.
+    /// Opens the backend, on the current runtime. Remote servers need not respond yet. `prefix` is that of all keys
+    /// of objects.
     ///
     /// # Errors
     /// If the data directory can't be opened, or a URL or TLS file is invalid.
-    pub(crate) async fn open(backend: &StorageBackend) -> Result<Backend, Failure> {
+    pub(crate) async fn open(backend: &StorageBackend, prefix: &str) -> Result<Backend, Failure> {
         Ok(match backend {
             StorageBackend::Memory => Backend { storage: Arc::new(Memory::new()), node: None },
             StorageBackend::Etcd(servers) => {
-                Backend { storage: Arc::new(etcd::client(servers)?), node: None }
+                Backend { storage: Arc::new(etcd::client(servers, prefix)?), node: None }
             }
             StorageBackend::Folder(embedded) => {
                 let node = EmbeddedNode::open(embedded).await?;

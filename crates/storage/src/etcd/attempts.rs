@@ -8,6 +8,7 @@ use tokio::time::{Instant, sleep};
 
 use super::call_error::CallError;
 use super::connection::{Pool, Purpose, Session, TriedMembers};
+use crate::Error;
 
 /// Most attempts to repeat a request that could not be sent, on another connection to the same member.
 const MAX_UNSENT_RETRIES: usize = 2;
@@ -46,6 +47,7 @@ impl Attempts {
     /// The last error, if it is not likely to pass before the timeout.
     pub(super) async fn next(&mut self, pool: &Pool) -> Result<Arc<Session>, CallError> {
         loop {
+            pool.continuity.check().map_err(|reason| CallError::from(Error::NotApplied(reason)))?;
             let last = match &self.last {
                 None => match pool.session(self.purpose, self.tried, self.deadline).await {
                     Ok(session) => return Ok(session),

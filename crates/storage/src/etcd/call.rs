@@ -83,7 +83,8 @@ pub(super) fn stream_request<S>(requests: S) -> Request<S> {
     new_request(requests, true)
 }
 
-fn new_request<Q>(message: Q, require_leader: bool) -> Request<Q> {
+/// With `require_leader`, members without a leader reject the request at once.
+pub(super) fn new_request<Q>(message: Q, require_leader: bool) -> Request<Q> {
     let mut request = Request::new(message);
     if require_leader {
         request.metadata_mut().insert("hasleader", MetadataValue::from_static("true"));

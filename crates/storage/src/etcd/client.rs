@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
+
 use super::connection::{self, Pool};
 use super::features::Features;
 use super::keep_alive::KeepAlive;
@@ -34,10 +36,15 @@ impl Etcd {
     /// # Errors
     /// [`ConfigError`]. It is no error if no member can be reached.
     pub fn new(options: Options) -> std::result::Result<Etcd, ConfigError> {
+        let pool = Pool::new(&options)?;
+        Ok(Etcd::start(options, pool))
+    }
+
+    fn start(options: Options, pool: Pool) -> Etcd {
         let tasks = Tasks::default();
-        let pool = connection::start(&options, &tasks)?;
+        let pool = connection::start(pool, &tasks);
         let watches = WatchStreams::new(&options);
-        Ok(Etcd { options, pool, watches, keep_alive: KeepAlive::default(), tasks })
+        Etcd { options, pool, watches, keep_alive: KeepAlive::default(), tasks }
     }
 
     /// Features that all members support, of those that have responded so far.
@@ -114,6 +121,13 @@ impl Storage for Etcd {
 
     fn status(&self) -> StorageFuture<'_, Status> {
         Box::pin(self.ask_status())
+    }
+
+    fn replaced(&self) -> BoxFuture<'_, Arc<dyn Storage>> {
+        Box::pin(async {
+            self.pool.continuity.broken().await;
+            Arc::new(Etcd::start(self.options.clone(), self.pool.successor())) as Arc<dyn Storage>
+        })
     }
 
     fn members(&self) -> StorageFuture<'_, Vec<crate::MemberStatus>> {

@@ -1,6 +1,5 @@
 //! Transactions, the current revision, and compaction.
 
-use bytes::Bytes;
 use pintle_wire::etcdserverpb as wire;
 
 use super::call::{CallOptions, call};
@@ -8,7 +7,7 @@ use super::call_error::{Effect, compacted_above};
 use super::client::Etcd;
 use super::connection::Session;
 use super::messages::{header_revision, txn_request, txn_response, wire_number};
-use crate::{KeyRange, Op, RangeRequest, Result, Revision, Txn, TxnResponse};
+use crate::{Error, KeyRange, Op, RangeRequest, Result, Revision, Txn, TxnResponse};
 
 impl Etcd {
     pub(super) async fn write(&self, txn: Txn) -> Result<TxnResponse> {
@@ -20,14 +19,21 @@ impl Etcd {
             let mut kv = session.kv.clone();
             async move { kv.txn(request).await }
         };
+
+        let seen = self.pool.continuity.revision();
         let response = call(&self.pool, options, txn_request(txn), send).await;
         let response = response.map_err(|failed| compacted_above(failed.error, asked))?;
+
+        // A transaction that only reads may be serializable.
+        if effect == Effect::Write {
+            self.pool.continuity.observe_response(response.header.as_ref(), seen).map_err(Error::Unknown)?;
+        }
         txn_response(response).map_err(|malformed| effect.malformed(malformed))
     }
 
     /// Current revision, from the header of an empty linearizable read.
     pub(super) async fn current(&self) -> Result<Revision> {
-        let nothing = RangeRequest::new(KeyRange::Key(Bytes::from_static(b"\0"))).count_only();
+        let nothing = RangeRequest::new(KeyRange::Key(self.options.probe_key.clone())).count_only();
         self.read(nothing).await.map(|response| response.revision)
     }
 

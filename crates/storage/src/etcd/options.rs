@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
+
 use crate::Limits;
 use crate::dial::TlsFiles;
 
@@ -31,6 +33,12 @@ pub struct Options {
     pub watch_buffer_bytes: usize,
     /// Most watches on a gRPC stream. The default is 256.
     pub watches_per_stream: usize,
+    /// Key that is read to get the current revision. It need not exist, but with etcd's authentication the user must be
+    /// allowed to read it. The default is the lowest key.
+    pub probe_key: Bytes,
+    /// Whether to reject members of another cluster, or with another history, than the client has seen. A connection
+    /// then needs a leader to open. The default is false.
+    pub verify_continuity: bool,
 }
 
 impl Options {
@@ -48,6 +56,8 @@ impl Options {
             range_bytes: i32::MAX as usize,
             watch_buffer_bytes: 4 << 20,
             watches_per_stream: 256,
+            probe_key: Bytes::from_static(b"\0"),
+            verify_continuity: false,
         }
     }
 }

@@ -33,9 +33,18 @@ impl Etcd {
             async move { kv.range(request).await }
         };
         let asked = request.revision.unwrap_or_default();
+
+        let seen = self.pool.continuity.revision();
         let response = call(&self.pool, options, range_request(request.clone()), send).await;
         let response =
             response.map_err(|failed| CallError { error: compacted_above(failed.error, asked), ..failed })?;
+
+        if request.consistency == Consistency::Linearizable && request.revision.is_none() {
+            self.pool
+                .continuity
+                .observe_response(response.header.as_ref(), seen)
+                .map_err(Error::NotApplied)?;
+        }
         range_response(response).map_err(|malformed| Effect::Read.malformed(malformed).into())
     }
 

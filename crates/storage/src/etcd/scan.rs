@@ -1,9 +1,9 @@
 //! Scans. Our own members implement them, etcd does not.
 
-use futures_util::stream;
+use futures_util::{StreamExt, stream};
 use pintle_wire::pintle::scan::ScanResponse;
 use tokio::time::timeout;
-use tonic::Streaming;
+use tonic::{Response, Status, Streaming};
 
 use super::call::{CallOptions, call};
 use super::call_error::{Effect, compacted_above};
@@ -17,10 +17,19 @@ impl Etcd {
         let request = scan_request(&range, revision);
         let send = |session: &Session, request| {
             let mut scan = session.scan.clone();
-            async move { scan.scan(request).await }
+            async move {
+                // With TLS, etcd sends the headers of a successful call, and "unknown service" in the trailers.
+                let mut parts = scan.scan(request).await?.into_inner();
+                let first = parts.message().await?;
+                Ok::<_, Status>(Response::new(first.map(|first| (first, parts))))
+            }
         };
-        match call(&self.pool, CallOptions::read(self.options.call_timeout), request, send).await {
-            Ok(parts) => Ok(Some(self.parts(parts, revision))),
+        match call(&self.pool, CallOptions::read(self.options.range_timeout), request, send).await {
+            Ok(Some((first, rest))) => {
+                let first = stream::iter([Ok(scan_response(first))]);
+                Ok(Some(Box::pin(first.chain(self.parts(rest, revision)))))
+            }
+            Ok(None) => Ok(Some(Box::pin(stream::empty()))),
             Err(failed) if failed.unimplemented => Ok(None),
             Err(failed) => Err(compacted_above(failed.error, revision)),
         }

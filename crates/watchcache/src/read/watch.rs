@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use pintle_storage::Revision;
+
 use super::list::ListRequest;
 use super::view::ResourceView;
 use crate::error::{Error, Result};
@@ -23,7 +25,10 @@ impl ResourceView {
         }
         let WatchRequest { scope, filter, start } = request;
         let (initial, after) = match start {
-            Start::After(revision) | Start::Live(Freshness::Exact(revision)) => (None, Some(revision)),
+            Start::After(revision) | Start::Live(Freshness::Exact(revision)) => {
+                self.reject_lost_revision(revision).await?;
+                (None, Some(revision))
+            }
             Start::Live(Freshness::Any) => (None, None),
             Start::Live(Freshness::Latest) => (None, Some(self.context.current_revision.revision().await?)),
             Start::Live(Freshness::NotOlderThan(revision)) => {
@@ -50,5 +55,17 @@ impl ResourceView {
         let after = after.unwrap_or(registration.applied);
         let source = (Arc::clone(&self.resource), Arc::clone(&self.reflector));
         Ok(Watcher::new(source, (scope, filter), watcher_state, registration, after, initial))
+    }
+
+    /// Fails for a revision that only the storage before a restore had. Its watch would silently miss all changes up to
+    /// that revision.
+    async fn reject_lost_revision(&self, revision: Revision) -> Result<()> {
+        if !self.context.storage_was_replaced || revision <= self.reflector.synced.get() {
+            return Ok(());
+        }
+        if revision > self.context.current_revision.revision().await? {
+            return Err(Error::Expired { oldest: self.resource.read(|state| state.ring.floor()) });
+        }
+        Ok(())
     }
 }

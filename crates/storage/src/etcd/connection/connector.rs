@@ -1,5 +1,6 @@
 //! Background task that keeps a member connected.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 
 use pintle_wire::etcdserverpb::StatusRequest;
@@ -15,19 +16,30 @@ use super::session::Session;
 use crate::dial::{Driver, Transport, dial, error_chain};
 use crate::etcd::features::progress_is_trusted;
 
-/// Connects to a member, and again whenever the connection ends.
+/// Keeps a member connected until storage is replaced.
 pub(super) async fn keep_connected(pool: Arc<Pool>, index: usize) {
+    tokio::select! {
+        never = reconnect(&pool, index) => match never {},
+        () = pool.continuity.broken() => {}
+    }
+
+    pool.members[index].state.lock().session = None;
+    pool.changed.send_modify(|count| *count += 1);
+}
+
+/// Connects to a member, and again whenever the connection ends.
+async fn reconnect(pool: &Pool, index: usize) -> Infallible {
     let member = &pool.members[index];
     let mut backoff = Backoff::new();
     loop {
-        match timeout(pool.session_options.connect_timeout, connect(&pool, index)).await {
+        match timeout(pool.session_options.connect_timeout, connect(pool, index)).await {
             Ok(Ok((session, driver))) => {
                 backoff.reset();
                 member.state.lock().session = Some(Arc::clone(&session));
                 pool.changed.send_modify(|count| *count += 1);
                 let ended = tokio::select! {
                     ended = driver => ended,
-                    never = lag::compare(&pool, &session) => match never {},
+                    never = lag::compare(pool, &session) => match never {},
                 };
                 drop(session);
                 let reason = ended
@@ -46,23 +58,33 @@ pub(super) async fn keep_connected(pool: Arc<Pool>, index: usize) {
     }
 }
 
-/// Connects, and requests the status to check that the endpoint is a member and to get its version.
+/// Connects, and requests the status to check that the endpoint is a member and to get its version. Then
+/// verifies its history.
 async fn connect(pool: &Pool, index: usize) -> Result<(Arc<Session>, Driver), Box<str>> {
     let member = &pool.members[index];
     let tls = pool.tls.as_ref().filter(|_| member.address.uses_tls());
     let (transport, mut driver) = dial(&member.address, tls).await.map_err(|error| error_chain(&error))?;
-    let progress = tokio::select! {
-        progress = ask_status(member, &transport) => progress?,
+    let open = async {
+        let version = ask_status(member, &transport).await?;
+        let progress = progress_is_trusted(&version);
+        let session = Session::new(index, &transport, &member.address.origin, pool.session_options, progress);
+        pool.continuity.verify_member(&member.address, &session).await?;
+
+        member.state.lock().progress = Some(progress);
+        tracing::info!(endpoint = %member.address, %version, progress, "connected to etcd");
+        Ok::<_, Box<str>>(session)
+    };
+    let session = tokio::select! {
+        session = open => session?,
         ended = &mut driver => {
             return Err(ended.err().map_or_else(|| "it does not support HTTP/2".into(), |error| error_chain(&error).into()));
         }
     };
-    let session = Session::new(index, &transport, &member.address.origin, pool.session_options, progress);
     Ok((session, driver))
 }
 
-/// Requests the member's status. Returns whether its progress notifications are reliable.
-async fn ask_status(member: &Member, transport: &Transport) -> Result<bool, Box<str>> {
+/// Requests the member's status. Returns its version; "" if it is unknown.
+async fn ask_status(member: &Member, transport: &Transport) -> Result<String, Box<str>> {
     let mut maintenance = MaintenanceClient::with_origin(transport.clone(), member.address.origin.clone());
     let (version, learner, leader) = match maintenance.status(StatusRequest {}).await {
         Ok(status) => {
@@ -76,11 +98,8 @@ async fn ask_status(member: &Member, transport: &Transport) -> Result<bool, Box<
         Err(status) if status.code() == Code::Unauthenticated => (String::new(), false, 0),
         Err(status) => return Err(error_chain(&status).into()),
     };
-    let progress = progress_is_trusted(&version);
-    tracing::info!(endpoint = %member.address, %version, learner, progress, "connected to etcd");
     let mut state = member.state.lock();
     state.learner = learner;
-    state.progress = Some(progress);
     state.suspect_until = (leader == 0).then(|| Instant::now() + SUSPECT_TIME);
-    Ok(progress)
+    Ok(version)
 }

@@ -4,11 +4,13 @@
 //!   Pool -- Member -- Session   one HTTP/2 connection, shared by all calls and streams to the member
 //!     |        '- connector     background task that connects and reconnects
 //!     |               '- lag    compares the member's revision with that of the cluster
+//!     |- continuity             rejects members with another history
 //!     '- changed                wakes calls that wait for a connection
 //! ```
 
 mod backoff;
 mod connector;
+mod continuity;
 mod lag;
 mod member;
 mod pool;
@@ -16,18 +18,16 @@ mod session;
 
 use std::sync::Arc;
 
-use super::options::Options;
 use super::tasks::Tasks;
-use crate::dial::ConfigError;
 
 pub(super) use self::pool::{Pool, Purpose, TriedMembers};
 pub(super) use self::session::Session;
 
-/// Creates the pool and starts to connect to all endpoints.
-pub(super) fn start(options: &Options, tasks: &Tasks) -> Result<Arc<Pool>, ConfigError> {
-    let pool = Arc::new(Pool::new(options)?);
+/// Starts to connect to all endpoints.
+pub(super) fn start(pool: Pool, tasks: &Tasks) -> Arc<Pool> {
+    let pool = Arc::new(pool);
     for index in 0..pool.members.len() {
         tasks.spawn(connector::keep_connected(Arc::clone(&pool), index));
     }
-    Ok(pool)
+    pool
 }

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
+use super::continuity::Continuity;
 use super::member::{Attempts, Member};
 use super::session::{Session, SessionOptions};
 use crate::dial::{ConfigError, Endpoint, MemberTls};
@@ -28,6 +29,7 @@ pub(in crate::etcd) struct Pool {
     pub(super) changed: watch::Sender<u64>,
     /// Highest revision that any member has reported.
     revision: AtomicI64,
+    pub(in crate::etcd) continuity: Continuity,
 }
 
 /// Purpose for which a member is chosen.
@@ -61,7 +63,7 @@ impl TriedMembers {
 
 impl Pool {
     /// Creates a pool without connections.
-    pub(super) fn new(options: &Options) -> std::result::Result<Pool, ConfigError> {
+    pub(in crate::etcd) fn new(options: &Options) -> std::result::Result<Pool, ConfigError> {
         let addresses: Vec<_> = options
             .endpoints
             .iter()
@@ -82,7 +84,21 @@ impl Pool {
             session_options: SessionOptions::of(options),
             changed: watch::Sender::new(0),
             revision: AtomicI64::new(0),
+            continuity: Continuity::new(options),
         })
+    }
+
+    /// Creates a pool of the same endpoints, without connections, for the storage that has replaced the known one.
+    pub(in crate::etcd) fn successor(&self) -> Pool {
+        Pool {
+            first: self.first,
+            members: self.members.iter().map(|member| Member::new(member.address.clone())).collect(),
+            tls: self.tls.clone(),
+            session_options: self.session_options,
+            changed: watch::Sender::new(0),
+            revision: AtomicI64::new(0),
+            continuity: self.continuity.successor(),
+        }
     }
 
     /// Returns a session, or waits for the first one. Fails only after a new attempt failed on every member that was
@@ -99,6 +115,7 @@ impl Pool {
         let mut changed = self.changed.subscribe();
         let before: Vec<Attempts> = self.members.iter().map(Member::attempts).collect();
         loop {
+            self.continuity.check().map_err(Error::NotApplied)?;
             if let Some(session) = self.connected(purpose, tried) {
                 return Ok(session);
             }

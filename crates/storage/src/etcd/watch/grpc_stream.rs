@@ -146,6 +146,11 @@ impl GrpcStream {
         !state.ended && state.watches.len() < self.limits.watches
     }
 
+    /// Whether the member has confirmed any of the watches.
+    pub(super) fn has_open_watch(&self) -> bool {
+        self.state.lock().watches.values().any(|watch| matches!(watch.phase, WatchPhase::Open { .. }))
+    }
+
     pub(super) fn has_ended(&self) -> bool {
         self.state.lock().ended
     }

@@ -77,7 +77,7 @@ impl WatchStreams {
             let stream = self.stream(pool, tasks, &mut attempts).await?;
             let Some((key, queue)) = stream.open(&request) else { continue };
             // From here on, dropping the future closes the watch.
-            let watch = Watch { stream, key, queue, ended: false };
+            let watch = Watch { pool: Arc::clone(pool), stream, key, queue, ended: false };
             match timeout_at(attempts.deadline(), watch.opened()).await {
                 Ok(Ok(())) => return Ok(Box::pin(watch)),
                 Ok(Err(error)) => {
@@ -134,6 +134,7 @@ fn is_usable(stream: &GrpcStream, attempts: &Attempts) -> bool {
 
 /// Watch of one reader.
 struct Watch {
+    pool: Arc<Pool>,
     stream: Arc<GrpcStream>,
     key: WatchKey,
     queue: Arc<EventQueue>,
@@ -155,7 +156,12 @@ impl Stream for Watch {
         }
         loop {
             match self.queue.poll(context) {
-                Poll::Ready(QueueItem::Update(update)) => return Poll::Ready(Some(Ok(update))),
+                Poll::Ready(QueueItem::Update(update)) => {
+                    if let WatchUpdate::Events(events) = &update {
+                        self.pool.continuity.observe_events(events);
+                    }
+                    return Poll::Ready(Some(Ok(update)));
+                }
                 Poll::Ready(QueueItem::Overflowed) => self.stream.resume(self.key),
                 Poll::Ready(QueueItem::End(error)) => {
                     self.ended = true;
@@ -188,7 +194,12 @@ async fn serve(stream: Arc<GrpcStream>, session: Arc<Session>, pool: Arc<Pool>) 
     let _under_way = pool.member(&session).stream();
     tokio::select! {
         failed = receive(&stream.0, &session) => {
-            tracing::info!(error = %failed.error, "etcd watch stream ended; its watches have to be reopened");
+            // During an outage, every attempt to open a watch ends here.
+            if stream.0.has_open_watch() {
+                tracing::info!(error = %failed.error, "etcd watch stream ended; its watches have to be reopened");
+            } else {
+                tracing::debug!(error = %failed.error, "etcd watch stream could not be opened");
+            }
             pool.record_error(&session, &failed.error);
             stream.0.fragments.fetch_or(failed.response_too_large, Ordering::Relaxed);
             let reason = match &failed.error {

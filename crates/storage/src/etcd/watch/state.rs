@@ -99,7 +99,7 @@ impl State {
     /// Handles the end of a watch by the member. It counts towards the stream's limit until its reader is dropped.
     fn finish(&mut self, key: WatchKey, response: &wire::WatchResponse) {
         let Some(watch) = self.watches.get_mut(&key) else { return };
-        watch.phase = WatchPhase::Paused;
+        let phase = std::mem::replace(&mut watch.phase, WatchPhase::Paused);
         let compacted = Error::Compacted { revision: Revision::ZERO };
         if response.compact_revision > 0 || response.cancel_reason == compacted.to_string() {
             let reported = u64::try_from(response.compact_revision).unwrap_or(0);
@@ -109,7 +109,10 @@ impl State {
             return;
         }
         let reason = &response.cancel_reason;
-        tracing::info!(%reason, "etcd cancelled a watch; it has to be reopened");
+        // A watch that is rejected returns the reason to its caller, who may try again and again.
+        if matches!(phase, WatchPhase::Open { .. }) {
+            tracing::info!(%reason, "etcd cancelled a watch; it has to be reopened");
+        }
         watch.queue.opened(Err(Error::NotApplied(Reason::Unavailable(reason.as_str().into()))));
         watch.queue.end(Error::LeaderLost);
     }

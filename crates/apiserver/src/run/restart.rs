@@ -1,0 +1,58 @@
+//! Restart of the API server after its storage was restored or replaced. The watch cache and all that is built on it
+//! (roles, admission, CRDs, watches) rely on revisions that only increase, so none of it is kept.
+
+use super::{StartError, start_and_serve};
+use crate::config::Config;
+use crate::shutdown::ShutdownSignals;
+use pintle_storage::Storage;
+use pintle_telemetry::Exporter;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+/// Runs one server after the other, until `stopping.begun` is cancelled. `ready` is called for the first that is ready.
+pub(super) async fn serve_with_restarts(
+    mut config: Config,
+    mut storage: Arc<dyn Storage>,
+    exporter: Exporter,
+    listening: fn(),
+    ready: Box<dyn FnOnce(SocketAddr) + '_>,
+    stopping: ShutdownSignals,
+) -> Result<(), StartError> {
+    let mut ready = Some(ready);
+    let mut storage_was_replaced = false;
+    loop {
+        let signals = ShutdownSignals {
+            announced: stopping.announced.child_token(),
+            begun: stopping.begun.child_token(),
+        };
+        let report_ready = Box::new(|address| {
+            if let Some(ready) = ready.take() {
+                ready(address);
+            }
+        });
+        let mut serving = Box::pin(start_and_serve(
+            config.clone(),
+            Arc::clone(&storage),
+            storage_was_replaced,
+            exporter.clone(),
+            listening,
+            report_ready,
+            signals.clone(),
+        ));
+        let successor = tokio::select! {
+            served = &mut serving => return served.map(drop),
+            successor = storage.replaced() => successor,
+        };
+
+        tracing::warn!("restarting the API server on the restored or replaced storage");
+        signals.begun.cancel();
+        // With port 0 in the settings, clients know the port that was chosen.
+        config.bind_address = serving.await?;
+        if stopping.announced.is_cancelled() || stopping.begun.is_cancelled() {
+            return Ok(());
+        }
+
+        storage = successor;
+        storage_was_replaced = true;
+    }
+}

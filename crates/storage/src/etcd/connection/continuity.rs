@@ -1,0 +1,248 @@
+//! Notices storage that went back in time or is another cluster, as after a restore.
+//!
+//! Before a connection is used, its member must have the known cluster ID, a revision that is not below the highest one
+//! seen, and the last changes that watches delivered: restored storage may keep its ID, and grow past that revision.
+//! Only linearizable responses count, so a member that lags is never taken for one that went back.
+//!
+//! A member that fails is not used. If most endpoints fail, storage was replaced, and the client ends.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use pintle_wire::etcdserverpb as wire;
+use tokio::sync::watch;
+
+use super::session::Session;
+use crate::dial::Endpoint;
+use crate::etcd::call::new_request;
+use crate::etcd::call_error::Effect;
+use crate::etcd::messages::{header_revision, range_request, range_response};
+use crate::etcd::options::Options;
+use crate::{Error, Event, KeyRange, RangeRequest, Reason, Result, Revision};
+
+/// What a client has seen of the history of storage.
+#[derive(Debug)]
+pub(in crate::etcd) struct Continuity {
+    is_enabled: bool,
+    probe_key: Bytes,
+    /// Cluster ID; 0 until a member has responded.
+    cluster: AtomicU64,
+    /// Highest revision seen.
+    revision: AtomicU64,
+    last_changes: Mutex<LastChanges>,
+    /// For each endpoint, whether its member failed its last verification.
+    diverged: Mutex<Vec<bool>>,
+    is_broken: watch::Sender<bool>,
+}
+
+/// Latest changes that watches have delivered. The put is kept beside a later delete, because a missing key says little.
+#[derive(Clone, Debug, Default)]
+struct LastChanges {
+    put: Option<Event>,
+    delete: Option<Event>,
+}
+
+/// How a member differs from what the client has seen.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+enum Divergence {
+    #[error("the cluster ID is {found:x} instead of {known:x}")]
+    OtherCluster { known: u64, found: u64 },
+    #[error("the revision went back from {seen} to {found}")]
+    WentBack { seen: Revision, found: Revision },
+    #[error("revision {0} has other changes than before")]
+    OtherHistory(Revision),
+}
+
+impl Continuity {
+    pub(super) fn new(options: &Options) -> Continuity {
+        Continuity {
+            is_enabled: options.verify_continuity,
+            probe_key: options.probe_key.clone(),
+            cluster: AtomicU64::new(0),
+            revision: AtomicU64::new(0),
+            last_changes: Mutex::default(),
+            diverged: Mutex::new(vec![false; options.endpoints.len()]),
+            is_broken: watch::Sender::new(false),
+        }
+    }
+
+    /// Starts anew, with the ID of the cluster that has replaced the known one.
+    pub(super) fn successor(&self) -> Continuity {
+        Continuity {
+            is_enabled: self.is_enabled,
+            probe_key: self.probe_key.clone(),
+            cluster: AtomicU64::new(self.cluster.load(Ordering::SeqCst)),
+            revision: AtomicU64::new(0),
+            last_changes: Mutex::default(),
+            diverged: Mutex::new(vec![false; self.diverged.lock().len()]),
+            is_broken: watch::Sender::new(false),
+        }
+    }
+
+    /// Fails if storage was replaced.
+    pub(in crate::etcd) fn check(&self) -> std::result::Result<(), Reason> {
+        if *self.is_broken.borrow() {
+            return Err(Reason::Unavailable("storage was restored or replaced".into()));
+        }
+        Ok(())
+    }
+
+    /// Waits until storage is replaced.
+    pub(in crate::etcd) async fn broken(&self) {
+        // The sender lives as long as `self`.
+        let _ = self.is_broken.subscribe().wait_for(|is_broken| *is_broken).await.is_ok();
+    }
+
+    /// Highest revision seen. A linearizable request that starts later gets at least this one.
+    pub(in crate::etcd) fn revision(&self) -> Revision {
+        Revision::new(self.revision.load(Ordering::SeqCst))
+    }
+
+    /// Records the events of a watch.
+    pub(in crate::etcd) fn observe_events(&self, events: &[Event]) {
+        let Some(last) = events.last() else { return };
+        self.revision.fetch_max(last.revision().get(), Ordering::SeqCst);
+
+        let mut last_changes = self.last_changes.lock();
+        keep_later(&mut last_changes.put, events.iter().rfind(|event| matches!(event, Event::Put { .. })));
+        keep_later(
+            &mut last_changes.delete,
+            events.iter().rfind(|event| matches!(event, Event::Delete { .. })),
+        );
+    }
+
+    /// Records the response to a linearizable request that started when the highest revision was `seen`. Behind a proxy,
+    /// storage can be replaced while the connection stays open.
+    ///
+    /// # Errors
+    /// If storage was replaced.
+    pub(in crate::etcd) fn observe_response(
+        &self,
+        header: Option<&wire::ResponseHeader>,
+        seen: Revision,
+    ) -> std::result::Result<(), Reason> {
+        if self.is_enabled
+            && let Some(header) = header
+        {
+            match self.compare_header(header, seen) {
+                Some(divergence) => self.mark_broken(header.cluster_id, divergence),
+                None => self.advance(header),
+            }
+        }
+        self.check()
+    }
+
+    /// Verifies the member of a new connection.
+    ///
+    /// # Errors
+    /// Why the member can't be used: it has another history, or can't serve a linearizable read now.
+    pub(super) async fn verify_member(
+        &self,
+        endpoint: &Endpoint,
+        session: &Session,
+    ) -> std::result::Result<(), Box<str>> {
+        if !self.is_enabled {
+            return Ok(());
+        }
+        let (header, divergence) = self.compare_member(session).await.map_err(|error| error.to_string())?;
+
+        let mut diverged = self.diverged.lock();
+        let was_diverged = std::mem::replace(&mut diverged[session.member()], divergence.is_some());
+        let is_majority = 2 * diverged.iter().filter(|diverged| **diverged).count() > diverged.len();
+        drop(diverged);
+
+        let Some(divergence) = divergence else {
+            self.advance(&header);
+            return Ok(());
+        };
+        if is_majority {
+            self.mark_broken(header.cluster_id, divergence);
+        } else if !was_diverged {
+            tracing::error!(
+                %endpoint, %divergence,
+                "etcd member has other data than seen before; it is not used unless most endpoints have changed, too"
+            );
+        }
+        Err(divergence.to_string().into())
+    }
+
+    /// Returns the member's current header, and how it differs.
+    async fn compare_member(&self, session: &Session) -> Result<(wire::ResponseHeader, Option<Divergence>)> {
+        // In this order, so that the changes are not above the revision.
+        let last_changes = self.last_changes.lock().clone();
+        let seen = self.revision();
+
+        let probe = RangeRequest::new(KeyRange::Key(self.probe_key.clone())).count_only();
+        let header = read(session, probe).await?.header.unwrap_or_default();
+        if let Some(divergence) = self.compare_header(&header, seen) {
+            return Ok((header, Some(divergence)));
+        }
+
+        for change in [last_changes.put, last_changes.delete].into_iter().flatten() {
+            if contradicts(session, &change).await? {
+                return Ok((header, Some(Divergence::OtherHistory(change.revision()))));
+            }
+        }
+        Ok((header, None))
+    }
+
+    /// The first cluster ID becomes the known one.
+    fn compare_header(&self, header: &wire::ResponseHeader, seen: Revision) -> Option<Divergence> {
+        if let Err(known) =
+            self.cluster.compare_exchange(0, header.cluster_id, Ordering::SeqCst, Ordering::SeqCst)
+            && known != header.cluster_id
+        {
+            return Some(Divergence::OtherCluster { known, found: header.cluster_id });
+        }
+
+        let found = header_revision(Some(header)).unwrap_or_default();
+        if found < seen { Some(Divergence::WentBack { seen, found }) } else { None }
+    }
+
+    fn advance(&self, header: &wire::ResponseHeader) {
+        let revision = header_revision(Some(header)).unwrap_or_default();
+        self.revision.fetch_max(revision.get(), Ordering::SeqCst);
+    }
+
+    fn mark_broken(&self, cluster: u64, divergence: Divergence) {
+        self.cluster.store(cluster, Ordering::SeqCst);
+        if !self.is_broken.send_replace(true) {
+            tracing::error!(%divergence, "storage was restored or replaced; nothing that was read from it is valid");
+        }
+    }
+}
+
+fn keep_later(kept: &mut Option<Event>, event: Option<&Event>) {
+    if event.map(Event::revision) > kept.as_ref().map(Event::revision) {
+        *kept = event.cloned();
+    }
+}
+
+/// Whether the member has something else for the key at the revision of the change.
+async fn contradicts(session: &Session, change: &Event) -> Result<bool> {
+    let request = RangeRequest::new(KeyRange::Key(change.key().clone())).at(change.revision());
+    let response = match read(session, request).await {
+        Ok(response) => range_response(response).map_err(|malformed| Effect::Read.malformed(malformed))?,
+        // Nothing is left to compare. Watches from before the compaction end, and their readers list again.
+        Err(Error::Compacted { .. }) => return Ok(false),
+        Err(error) => return Err(error),
+    };
+
+    Ok(match (change, response.kvs.first()) {
+        (Event::Put { kv, .. }, Some(found)) => {
+            found.mod_revision != kv.mod_revision || found.payload != kv.payload
+        }
+        (Event::Put { .. }, None) => true,
+        (Event::Delete { .. }, found) => found.is_some(),
+    })
+}
+
+/// Reads from the member of this session, without retries.
+async fn read(session: &Session, request: RangeRequest) -> Result<wire::RangeResponse> {
+    let mut kv = session.kv.clone();
+    match kv.range(new_request(range_request(request), true)).await {
+        Ok(response) => Ok(response.into_inner()),
+        Err(status) => Err(Effect::Read.call_error(&status).error),
+    }
+}

@@ -1,0 +1,112 @@
+//! Storage that is restored or replaced under a running API server.
+
+use crate::{CONFIG_MAPS, config_map, resource_version, until_logged};
+use futures_util::future::join_all;
+use pintle_storage::{Op, Storage, Txn};
+use pintle_tests::member::{Member, Plan, one};
+use pintle_tests::{Apiserver, Folder};
+
+const RESTARTING: &str = "restarting the API server";
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn server_follows_storage_that_went_back() {
+    let folder = Folder::new();
+    let (plan, member) = one(&folder).await;
+    let server = start_server(&plan.clients).await;
+    grow_to(&plan, 1000).await;
+    let lost = create(&server, "lost").await;
+
+    // A restart with the same data is no reason.
+    member.stop().await;
+    let member = plan.start(0, &folder.path().join("first"));
+    plan.healthy().await;
+    server.until(&format!("{CONFIG_MAPS}/lost"), 200).await;
+    assert!(!server.log().contains(RESTARTING));
+
+    member.stop().await;
+    let _member = plan.start(0, &folder.path().join("empty"));
+    assert_restarts(&server, "the revision went back", lost).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn server_follows_storage_that_has_grown_past_its_revision() {
+    for (token, divergence) in [("first", "has other changes than before"), ("second", "the cluster ID is")] {
+        let folder = Folder::new();
+        let (plan, member) = one(&folder).await;
+        let server = start_server(&plan.clients).await;
+        let lost = create(&server, "lost").await;
+        server.until(&format!("{CONFIG_MAPS}/lost?resourceVersion=0"), 200).await;
+        member.stop().await;
+
+        // The cluster ID follows from the peer URL and the token. It grows where the API server does not see it.
+        let mut other = Plan::new(1, token);
+        other.peers.clone_from(&plan.peers);
+        let member = start_member(&other, &folder).await;
+        grow_to(&other, lost + 100).await;
+        member.stop().await;
+        other.clients.clone_from(&plan.clients);
+        let _member = start_member(&other, &folder).await;
+
+        assert_restarts(&server, divergence, lost).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn one_endpoint_of_another_cluster_is_not_used() {
+    let folder = Folder::new();
+    let (plan, _member) = one(&folder).await;
+    let other = Plan::new(1, "second");
+    let server = start_server(&[plan.clients.clone(), other.clients.clone()].concat()).await;
+
+    let _other_member = start_member(&other, &folder).await;
+    until_logged(&server, "etcd member has other data", 1).await;
+
+    create(&server, "kept").await;
+    assert_eq!(server.get(&format!("{CONFIG_MAPS}/kept")).await.status, 200);
+    assert_eq!(other.storage().revision().await.unwrap().get(), 1);
+    assert!(!server.log().contains(RESTARTING));
+}
+
+/// Asserts that the server forgets the ConfigMap `lost`, and that a watch from its revision expires.
+async fn assert_restarts(server: &Apiserver, divergence: &str, lost: u64) {
+    until_logged(server, "listening address=", 2).await;
+    server.until("/readyz", 200).await;
+    assert!(server.log().contains(divergence));
+
+    create(server, "fresh").await;
+    for query in ["", "?resourceVersion=0"] {
+        let list = server.get(&format!("{CONFIG_MAPS}{query}")).await;
+        assert!(list.text().contains(r#""fresh""#) && !list.text().contains(r#""lost""#), "{}", list.text());
+    }
+
+    let watch =
+        server.get(&format!("{CONFIG_MAPS}?watch=true&timeoutSeconds=10&resourceVersion={lost}")).await;
+    assert!(watch.text().contains(r#""code":410"#), "{}", watch.text());
+}
+
+async fn start_server(endpoints: &[String]) -> Apiserver {
+    let server = Apiserver::start(&[&format!("--etcd-servers={}", endpoints.join(","))]);
+    server.until("/readyz", 200).await;
+    server
+}
+
+async fn start_member(plan: &Plan, folder: &Folder) -> Member {
+    let member = plan.start(0, &folder.path().join("other"));
+    plan.healthy().await;
+    member
+}
+
+/// Creates a ConfigMap, and returns its revision.
+async fn create(server: &Apiserver, name: &str) -> u64 {
+    resource_version(server.post(CONFIG_MAPS, config_map(name)).await.text())
+}
+
+async fn grow_to(plan: &Plan, revision: u64) {
+    let storage = plan.storage();
+    while storage.revision().await.unwrap().get() < revision {
+        for response in join_all((0..100).map(|_| storage.txn(Txn::new().then(Op::put("/other", "v"))))).await
+        {
+            response.unwrap();
+        }
+    }
+}
