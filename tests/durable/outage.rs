@@ -1,7 +1,8 @@
 //! Storage outages: the API server keeps running, reports that it is not ready, and recovers by itself.
 
-use crate::{CONFIG_MAPS, config_map, resource_version};
-use pintle_tests::{Apiserver, Etcd};
+use crate::{CONFIG_MAPS, config_map, resource_version, until_logged};
+use pintle_tests::member::Plan;
+use pintle_tests::{Apiserver, Etcd, Folder};
 
 #[tokio::test]
 async fn api_server_recovers_from_an_etcd_outage() {
@@ -28,6 +29,33 @@ async fn api_server_recovers_from_an_etcd_outage() {
     assert_eq!((read.status, resource_version(read.text())), (200, written));
     assert_eq!(server.post(CONFIG_MAPS, config_map("after")).await.status, 201);
     server.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn retries_without_a_leader_are_not_logged() {
+    let folder = Folder::new();
+    let plan = Plan::new(2, "outage");
+    let _first = plan.start(0, &folder.path().join("first"));
+    let second = plan.start(1, &folder.path().join("second"));
+    let server = Apiserver::start(&[&format!("--etcd-servers={}", plan.clients[0])]);
+    server.until("/readyz", 200).await;
+
+    drop(second);
+    until_logged(&server, "etcd watch stream", 100).await;
+
+    // One line for each watch that was open.
+    let log = server.log();
+    let lines = log.lines().filter(|line| line.contains("etcd watch stream") && !line.contains("DEBUG"));
+    assert!(lines.count() < 10);
+
+    // Nor are probes. A check of storage and the watch cache may still begin to fail.
+    server.until("/readyz", 500).await;
+    let logged = || server.log().matches("health check failed; responding").count();
+    let before = logged();
+    for _ in 0..10 {
+        assert_eq!(server.get("/readyz").await.status, 500);
+    }
+    assert!(logged() - before < 5);
 }
 
 async fn assert_unready(server: &Apiserver) {

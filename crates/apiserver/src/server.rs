@@ -21,10 +21,11 @@ use crate::start_hooks::{StartHook, StartHooks};
 use crate::transport::UpgradedConnections;
 use crate::watch_termination::WatchTermination;
 use futures_util::future::BoxFuture;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use pintle_meta::{Status, Value};
 use pintle_storage::Storage;
 use pintle_watchcache::WatchCache;
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::sync::{Notify, watch};
@@ -77,6 +78,8 @@ pub struct Server {
     /// Tells of changes of `served`. Its lock lets one writer at a time make the next state, while readers go on.
     served_changes: watch::Sender<()>,
     storage_health: RwLock<StorageHealth>,
+    /// Health checks whose failure is logged already.
+    pub(crate) failing_checks: FailingChecks,
     /// Work that this server does once after its start.
     pub start_hooks: StartHooks,
     /// Time at which this server started.
@@ -93,6 +96,9 @@ pub struct Server {
     /// Shutdown signals.
     pub stopping: ShutdownSignals,
 }
+
+/// Health checks that failed when they last ran, by path and name.
+pub(crate) type FailingChecks = Mutex<BTreeSet<(&'static str, &'static str)>>;
 
 /// Results of a storage health check. Errors have the reason.
 #[derive(Clone, Debug)]
@@ -208,6 +214,7 @@ impl Server {
             served: RwLock::new(Arc::new(parts.served)),
             served_changes: watch::Sender::new(()),
             storage_health: RwLock::default(),
+            failing_checks: FailingChecks::default(),
             start_hooks: StartHooks::default(),
             started: Instant::now(),
             recent_requests: RecentRequests::default(),

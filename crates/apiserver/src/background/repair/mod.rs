@@ -6,6 +6,7 @@ mod ip_addresses;
 mod node_ports;
 
 use crate::metrics::WorkQueue;
+use crate::outage::Outage;
 use crate::server::Server;
 use node_ports::LeakedPorts;
 use pintle_meta::Status;
@@ -34,6 +35,7 @@ enum Seen {
 pub(super) async fn run(server: Arc<Server>) {
     let (mut strays, mut next) = (LeakedPorts::default(), SOON);
     let queue = WorkQueue::new("service_ip_repair");
+    let mut outage = Outage::default();
     loop {
         let wait = |(least, spread)| tokio::time::sleep(server.sources.spread(least, spread));
         tokio::select! {
@@ -43,11 +45,15 @@ pub(super) async fn run(server: Arc<Server>) {
         if !server.is_bootstrapped() {
             continue;
         }
-        next = match queue.run(look_with(&server, &mut strays, lost_before(&server))).await {
+        let outcome = queue.run(look_with(&server, &mut strays, lost_before(&server))).await;
+        let change = outage.record(&outcome);
+        next = match outcome {
             Ok(Seen::Whole) => EVERY,
             Ok(Seen::Strays) => SOON,
             Err(status) => {
-                tracing::warn!(%status, "repair of ClusterIPs and node ports failed; retrying later");
+                if change.is_some() {
+                    tracing::warn!(%status, "repair of ClusterIPs and node ports failed; retrying later");
+                }
                 queue.retry();
                 SOON
             }

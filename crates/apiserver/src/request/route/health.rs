@@ -7,7 +7,7 @@ use super::not_found;
 use crate::authorization::Authorized;
 use crate::context::Query;
 use crate::metrics::health_check;
-use crate::server::Server;
+use crate::server::{FailingChecks, Server};
 use crate::start_hooks::StartHook;
 use crate::transport::{Response, response};
 use std::collections::BTreeSet;
@@ -61,7 +61,9 @@ pub(super) fn answer(server: &Server, request: &Authorized) -> Response {
         return not_found();
     };
     match rest.strip_prefix('/') {
-        None if rest.is_empty() => all(path, run(server, path), &request.received.query),
+        None if rest.is_empty() => {
+            all(path, run(server, path), &request.received.query, &server.failing_checks)
+        }
         None => not_found(),
         Some(name) => match run(server, path).into_iter().find(|check| check.name == name) {
             Some(Check { outcome: Ok(()), .. }) => response::text(200, "ok"),
@@ -82,15 +84,21 @@ pub(super) fn paths(server: &Server) -> Vec<String> {
     PATHS.iter().flat_map(of).collect()
 }
 
-/// Responds with the result of all checks.
+/// Responds with the result of all checks. Probes are frequent, so it logs only when a check begins to fail.
 ///
 /// Upstream: healthz.handleRootHealth
-fn all(path: &'static str, checks: Vec<Check>, query: &Query) -> Response {
+fn all(path: &'static str, checks: Vec<Check>, query: &Query, failing: &FailingChecks) -> Response {
     let mut excluded: BTreeSet<&str> = query.all("exclude").collect();
     let (mut output, mut failed) = (String::new(), Vec::new());
+    let mut has_new_failure = false;
     for Check { name, outcome } in checks {
         if !excluded.contains(name) {
             health_check(name, path, outcome.is_ok());
+            if outcome.is_ok() {
+                failing.lock().remove(&(path, name));
+            } else {
+                has_new_failure |= failing.lock().insert((path, name));
+            }
         }
         let line = match outcome {
             _ if excluded.remove(name) => format!("[+]{name} excluded: ok"),
@@ -110,8 +118,10 @@ fn all(path: &'static str, checks: Vec<Check>, query: &Query) -> Response {
             names.join(",")
         );
     }
-    if !failed.is_empty() {
+    if has_new_failure {
         tracing::warn!(path, failed = failed.join("; "), "health check failed; responding with 500");
+    }
+    if !failed.is_empty() {
         return response::text(500, format!("{output}{path} check failed\n"));
     }
     match query.first("verbose") {
@@ -131,7 +141,7 @@ mod tests {
             Check::new("log", !log_is_blocked, "logging blocked"),
             Check::new("poststarthook/rbac/bootstrap-roles", true, ""),
         ];
-        let response = all("livez", checks, &Query::parse(query));
+        let response = all("livez", checks, &Query::parse(query), &FailingChecks::default());
         let status = response.status().as_u16();
         let body = response.into_body().collect().await.unwrap().to_bytes();
         (status, String::from_utf8(body.to_vec()).unwrap())
