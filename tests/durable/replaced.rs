@@ -38,7 +38,8 @@ async fn server_follows_storage_that_has_grown_past_its_revision() {
         server.until(&format!("{CONFIG_MAPS}/lost?resourceVersion=0"), 200).await;
         member.stop().await;
 
-        // The cluster ID follows from the peer URL and the token. It grows where the API server does not see it.
+        // The cluster ID follows from the peer URL and the token. It grows where the API server does not see
+        // it.
         let mut other = Plan::new(1, token);
         other.peers.clone_from(&plan.peers);
         let member = start_member(&other, &folder).await;

@@ -1,5 +1,5 @@
-//! Runs a real etcd, `$PINTLE_TEST_ETCD` or the one in `$PATH`: one member, on a unix socket or with TLS, that can be
-//! killed and restarted on its data.
+//! Runs a real etcd, `$PINTLE_TEST_ETCD` or the one in `$PATH`: one member, on a unix socket or with TLS,
+//! that can be killed and restarted on its data.
 
 use crate::folder::Folder;
 use crate::program;
@@ -43,7 +43,8 @@ impl Etcd {
         Etcd::start_in(Folder::new(), Listener::Socket)
     }
 
-    /// Like `start`, on a TCP port with the certificate `server.crt` in `pki`. Clients need one that `ca.crt` signs.
+    /// Like `start`, on a TCP port with the certificate `server.crt` in `pki`. Clients need one that `ca.crt`
+    /// signs.
     pub fn start_with_tls(pki: &Path) -> Etcd {
         let url = format!("https://127.0.0.1:{}", free_ports(1).unwrap()[0]);
         Etcd::start_in(Folder::new(), Listener::Tls { url, pki: pki.to_owned() })

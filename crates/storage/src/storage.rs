@@ -113,8 +113,9 @@ pub trait Storage: Send + Sync + 'static {
     /// Status of the member that responds.
     fn status(&self) -> StorageFuture<'_, Status>;
 
-    /// Waits until storage turns out to have gone back in time, or to be another cluster. From then on all requests
-    /// fail, and nothing that was read before is valid. Returns a client of the storage as it is now.
+    /// Waits until storage turns out to have gone back in time, or to be another cluster. From then on all
+    /// requests fail, and nothing that was read before is valid. Returns a client of the storage as it is
+    /// now.
     fn replaced(&self) -> BoxFuture<'_, Arc<dyn Storage>> {
         Box::pin(std::future::pending())
     }

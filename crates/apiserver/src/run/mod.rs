@@ -106,8 +106,8 @@ pub enum StartError {
 
 /// Serves the API on `storage` until `stopping.begun` is cancelled. Calls `listening` when clients can connect, and
 /// `ready` with the listening address when all requests can be served: the watch cache is loaded and the bootstrap
-/// objects exist. `exporter` is the recorder of metrics, and the source of those at `/metrics`. The server starts
-/// again when storage is restored or replaced.
+/// objects exist. `exporter` is the recorder of metrics, and the source of those at `/metrics`. The server
+/// starts again when storage is restored or replaced.
 ///
 /// The future is boxed and nothing is generic, so that the request path is compiled in this crate and not in each caller.
 ///

@@ -1,5 +1,5 @@
-//! Restart of the API server after its storage was restored or replaced. The watch cache and all that is built on it
-//! (roles, admission, CRDs, watches) rely on revisions that only increase, so none of it is kept.
+//! Restart of the API server after its storage was restored or replaced. The watch cache and all that is
+//! built on it (roles, admission, CRDs, watches) rely on revisions that only increase, so none of it is kept.
 
 use super::{StartError, start_and_serve};
 use crate::config::Config;
@@ -9,7 +9,8 @@ use pintle_telemetry::Exporter;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-/// Runs one server after the other, until `stopping.begun` is cancelled. `ready` is called for the first that is ready.
+/// Runs one server after the other, until `stopping.begun` is cancelled. `ready` is called for the first that
+/// is ready.
 pub(super) async fn serve_with_restarts(
     mut config: Config,
     mut storage: Arc<dyn Storage>,

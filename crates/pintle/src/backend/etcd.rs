@@ -4,7 +4,8 @@ use crate::failure::Failure;
 use crate::options::EtcdServers;
 use pintle_storage::etcd::{Etcd, Options, TlsFiles};
 
-/// Largest request, in bytes. Members reject what exceeds their own `--max-request-bytes`, which may be above the default.
+/// Largest request, in bytes. Members reject what exceeds their own `--max-request-bytes`, which may be above
+/// the default.
 ///
 /// Upstream: clientv3.defaultMaxCallSendMsgSize
 const REQUEST_BYTES: usize = 2 << 20;
@@ -18,7 +19,8 @@ pub(super) fn client(servers: &EtcdServers, prefix: &str) -> Result<Etcd, Failur
     let mut options = Options::new(servers.servers.iter().map(|server| url(server, has_tls)));
     options.verify_continuity = true;
     options.limits.request_bytes = REQUEST_BYTES;
-    // The key of kube-apiserver's health check. With etcd's authentication, a user may be confined to the prefix.
+    // The key of kube-apiserver's health check. With etcd's authentication, a user may be confined to the
+    // prefix.
     options.probe_key = format!("{prefix}health").into();
     // etcd sends progress notifications only if all watches of a stream are synced: a watch that replays history, or a
     // large revision in one key range, must not delay the others.

@@ -24,8 +24,8 @@ pub(crate) struct Backend {
 }
 
 impl Backend {
-    /// Opens the backend, on the current runtime. Remote servers need not respond yet. `prefix` is that of all keys
-    /// of objects.
+    /// Opens the backend, on the current runtime. Remote servers need not respond yet. `prefix` is that of
+    /// all keys of objects.
     ///
     /// # Errors
     /// If the data directory can't be opened, or a URL or TLS file is invalid.

@@ -13,8 +13,8 @@
 //! that may have been applied is never repeated, and fails with [`Unknown`](crate::Error::Unknown). That includes etcd's
 //! "database space exceeded", because etcd applies the write that exceeds the quota.
 //!
-//! **Restores.** With [`Options::verify_continuity`], a member is only used if it has the history that this client has
-//! seen. See [`Storage::replaced`](crate::Storage::replaced).
+//! **Restores.** With [`Options::verify_continuity`], a member is only used if it has the history that this
+//! client has seen. See [`Storage::replaced`](crate::Storage::replaced).
 //!
 //! **Limits.** See [`Options`].
 //!

@@ -33,11 +33,11 @@ pub struct Options {
     pub watch_buffer_bytes: usize,
     /// Most watches on a gRPC stream. The default is 256.
     pub watches_per_stream: usize,
-    /// Key that is read to get the current revision. It need not exist, but with etcd's authentication the user must be
-    /// allowed to read it. The default is the lowest key.
+    /// Key that is read to get the current revision. It need not exist, but with etcd's authentication the
+    /// user must be allowed to read it. The default is the lowest key.
     pub probe_key: Bytes,
-    /// Whether to reject members of another cluster, or with another history, than the client has seen. A connection
-    /// then needs a leader to open. The default is false.
+    /// Whether to reject members of another cluster, or with another history, than the client has seen. A
+    /// connection then needs a leader to open. The default is false.
     pub verify_continuity: bool,
 }
 

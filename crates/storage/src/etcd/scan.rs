@@ -18,7 +18,8 @@ impl Etcd {
         let send = |session: &Session, request| {
             let mut scan = session.scan.clone();
             async move {
-                // With TLS, etcd sends the headers of a successful call, and "unknown service" in the trailers.
+                // With TLS, etcd sends the headers of a successful call, and "unknown service" in the
+                // trailers.
                 let mut parts = scan.scan(request).await?.into_inner();
                 let first = parts.message().await?;
                 Ok::<_, Status>(Response::new(first.map(|first| (first, parts))))

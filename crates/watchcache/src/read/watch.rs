@@ -57,8 +57,8 @@ impl ResourceView {
         Ok(Watcher::new(source, (scope, filter), watcher_state, registration, after, initial))
     }
 
-    /// Fails for a revision that only the storage before a restore had. Its watch would silently miss all changes up to
-    /// that revision.
+    /// Fails for a revision that only the storage before a restore had. Its watch would silently miss all
+    /// changes up to that revision.
     async fn reject_lost_revision(&self, revision: Revision) -> Result<()> {
         if !self.context.storage_was_replaced || revision <= self.reflector.synced.get() {
             return Ok(());

@@ -1,5 +1,6 @@
 //! Attempts to store an object. An attempt starts from the live object; if another write is faster, the next one starts
-//! from what that stored. The deadline of the request ends them. No attempt follows one that may have been stored.
+//! from what that stored. The deadline of the request ends them. No attempt follows one that may have been
+//! stored.
 //!
 //! ```text
 //! live object > update > mutating admission > escalation check > allocate

@@ -1,8 +1,8 @@
 //! Commit: one transaction, which succeeds only if the object has not changed since it was read. It also
 //! charges the quotas that count the object.
 //!
-//! An error of a commit means that nothing was stored. Each failure after which the object is or may be stored is
-//! [`CommitOutcome::Unconfirmed`].
+//! An error of a commit means that nothing was stored. Each failure after which the object is or may be
+//! stored is [`CommitOutcome::Unconfirmed`].
 
 use super::allocator::{self, Allocation, Outcome};
 use super::live::{self, LiveObject};
@@ -43,14 +43,14 @@ pub(super) enum CommitOutcome<T> {
     Done(T),
     /// Another write was faster. The object as it is now, if it exists.
     Conflict(Option<LiveObject>),
-    /// The write is or may be stored, but the request fails with this server error. Another attempt could apply it
-    /// twice, or report a conflict with itself.
+    /// The write is or may be stored, but the request fails with this server error. Another attempt could
+    /// apply it twice, or report a conflict with itself.
     Unconfirmed(Status),
 }
 
 impl<T> CommitOutcome<T> {
-    /// Outcome of a failure after the write was stored. Clients take 4xx to mean that nothing has changed, and client-go
-    /// repeats a request by itself after `Retry-After`, so the response has neither.
+    /// Outcome of a failure after the write was stored. Clients take 4xx to mean that nothing has changed,
+    /// and client-go repeats a request by itself after `Retry-After`, so the response has neither.
     pub(super) fn failed_after_store(status: Status) -> CommitOutcome<T> {
         let asks_for_retry = status.details.as_ref().is_some_and(|details| details.retry_after_seconds > 0);
         if status.code < 500 || asks_for_retry {
@@ -238,8 +238,8 @@ async fn put_bytes(ctx: &WriteContext, txn: &Txn, key: &Bytes, value: Bytes) -> 
     }
 }
 
-/// Runs a transaction for the object with this key, as a stage with a span. Its outcome decides what `allocation`
-/// releases.
+/// Runs a transaction for the object with this key, as a stage with a span. Its outcome decides what
+/// `allocation` releases.
 async fn run(
     ctx: &WriteContext,
     name: &'static str,

@@ -1,8 +1,9 @@
 //! Notices storage that went back in time or is another cluster, as after a restore.
 //!
-//! Before a connection is used, its member must have the known cluster ID, a revision that is not below the highest one
-//! seen, and the last changes that watches delivered: restored storage may keep its ID, and grow past that revision.
-//! Only linearizable responses count, so a member that lags is never taken for one that went back.
+//! Before a connection is used, its member must have the known cluster ID, a revision that is not below the
+//! highest one seen, and the last changes that watches delivered: restored storage may keep its ID, and grow
+//! past that revision. Only linearizable responses count, so a member that lags is never taken for one that
+//! went back.
 //!
 //! A member that fails is not used. If most endpoints fail, storage was replaced, and the client ends.
 
@@ -36,7 +37,8 @@ pub(in crate::etcd) struct Continuity {
     is_broken: watch::Sender<bool>,
 }
 
-/// Latest changes that watches have delivered. The put is kept beside a later delete, because a missing key says little.
+/// Latest changes that watches have delivered. The put is kept beside a later delete, because a missing key
+/// says little.
 #[derive(Clone, Debug, Default)]
 struct LastChanges {
     put: Option<Event>,
@@ -112,8 +114,8 @@ impl Continuity {
         );
     }
 
-    /// Records the response to a linearizable request that started when the highest revision was `seen`. Behind a proxy,
-    /// storage can be replaced while the connection stays open.
+    /// Records the response to a linearizable request that started when the highest revision was `seen`.
+    /// Behind a proxy, storage can be replaced while the connection stays open.
     ///
     /// # Errors
     /// If storage was replaced.

@@ -88,7 +88,8 @@ impl Pool {
         })
     }
 
-    /// Creates a pool of the same endpoints, without connections, for the storage that has replaced the known one.
+    /// Creates a pool of the same endpoints, without connections, for the storage that has replaced the known
+    /// one.
     pub(in crate::etcd) fn successor(&self) -> Pool {
         Pool {
             first: self.first,

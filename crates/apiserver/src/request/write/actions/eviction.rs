@@ -35,7 +35,8 @@ struct DecrementBudget {
     before: Mutex<Value>,
 }
 
-/// Undoes a decrement, unless the budget has changed since. Then its controller does it, as it sees that the pod stays.
+/// Undoes a decrement, unless the budget has changed since. Then its controller does it, as it sees that the
+/// pod stays.
 struct RestoreBudget {
     before: Value,
     decremented: Value,
@@ -117,8 +118,8 @@ async fn budget_of(ctx: &WriteContext, pod: &Value) -> Result<Option<Value>, Sta
     Ok(found)
 }
 
-/// Decrements the allowed disruptions of the live budget, and deletes the pod. A rejected delete does not use up the
-/// budget. After a server error it stays decremented, because the pod may be deleted.
+/// Decrements the allowed disruptions of the live budget, and deletes the pod. A rejected delete does not use
+/// up the budget. After a server error it stays decremented, because the pod may be deleted.
 async fn disrupt(pods: &WriteContext, eviction: &EvictionRequest, budget: &Value) -> Result<(), Status> {
     let target = pods.server.served().preferred("policy", "poddisruptionbudgets");
     let status = target.and_then(|target| target.with_subresource("status"));

@@ -42,8 +42,8 @@ pub(super) async fn allocate(
         return Ok(Allocation::default());
     }
 
-    // In a task, so that a cancelled request does not lose the response of storage: the result of the task is dropped,
-    // which releases it.
+    // In a task, so that a cancelled request does not lose the response of storage: the result of the task is
+    // dropped, which releases it.
     let old = live.map(|live| live.object.clone());
     let work = allocate_service(ctx.clone(), object.clone(), old, dry_run);
     let task = ctx.server.releases.spawn(work.in_current_span());
@@ -70,7 +70,8 @@ async fn allocate_service(
     };
 
     if status.code >= 500 {
-        // A write whose response was lost may have succeeded, and leaked addresses are missed when none is free.
+        // A write whose response was lost may have succeeded, and leaked addresses are missed when none is
+        // free.
         ctx.server.possible_leak.notify_one();
     }
     allocation.settle().await;

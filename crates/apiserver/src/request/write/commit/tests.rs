@@ -1,5 +1,5 @@
-//! Writes on storage that fails: none is applied twice, none that may be stored gets a client error, and what a write
-//! allocates is released exactly if it is not stored.
+//! Writes on storage that fails: none is applied twice, none that may be stored gets a client error, and what
+//! a write allocates is released exactly if it is not stored.
 
 use crate::background::server_in_test;
 use crate::request::read;
