@@ -16,7 +16,7 @@ use tokio::time::Instant;
 /// Timeout for members to converge after the last write.
 const SAME_MAX: Duration = Duration::from_secs(30);
 
-/// Log text of openraft when a follower lacks entries that it has acknowledged.
+/// Log text of a leader when a follower lacks entries that it has acknowledged.
 const REVERTED: &str = "follower log is reverted";
 
 /// Everything that the clients observed.
@@ -73,8 +73,8 @@ impl Observations {
     }
 }
 
-/// A member must not lose log entries that it has acknowledged, whatever the fault. A leader detects this, logs it and
-/// sends the entries again.
+/// A member must not lose log entries that it has acknowledged, whatever the fault. A leader detects and logs
+/// this.
 pub(crate) fn reversions(cluster: &Cluster, broken: &mut Vec<String>) -> Result<(), Failure> {
     for member in &cluster.members {
         let log = std::fs::read(&member.log)?;

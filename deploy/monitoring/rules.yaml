@@ -164,6 +164,14 @@ groups:
           summary: A storage member has little space left.
           description: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of the space for its data."
 
+      - alert: PintleStorageDiskStalled
+        expr: pintle_storage_disk_stalled{job="etcd"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The disk of a storage member hangs.
+          description: "The disk of {{ $labels.instance }} does not complete a write."
+
       - alert: PintleStorageDiskSlow
         expr: instance:etcd_disk_wal_fsync_duration_seconds:p99_5m > 0.1
         for: 10m

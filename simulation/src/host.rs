@@ -184,7 +184,7 @@ impl Host {
                     queue: 1024,
                 },
                 cache_bytes: 0,
-                log_bytes: Some(24_000),
+                log_bytes: Some(8000),
                 reserve_bytes: 1,
                 quota_bytes: 0,
                 compare_every: Some(Duration::from_secs(10)),

@@ -29,6 +29,7 @@ tests:
       # An upgrade changes the leader once or twice.
       - {series: 'etcd_server_leader_changes_seen_total{job="etcd", instance="m"}', values: 1x10 3x20}
       - {series: 'pintle_storage_disk_full{job="etcd", instance="m"}', values: 0x30}
+      - {series: 'pintle_storage_disk_stalled{job="etcd", instance="m"}', values: 0x30}
       - {series: 'etcd_mvcc_db_total_size_in_use_in_bytes{job="etcd", instance="m"}', values: 70x30}
       - {series: 'etcd_server_quota_backend_bytes{job="etcd", instance="m"}', values: 100x30}
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd", instance="m", le="0.01"}', values: 0+60x30}
@@ -59,6 +60,7 @@ tests:
       - {series: 'etcd_server_has_leader{job="etcd", instance="m"}', values: 0x30}
       - {series: 'etcd_server_leader_changes_seen_total{job="etcd", instance="m"}', values: 0+1x30}
       - {series: 'pintle_storage_disk_full{job="etcd", instance="m"}', values: 1x30}
+      - {series: 'pintle_storage_disk_stalled{job="etcd", instance="m"}', values: 1x30}
       - {series: 'etcd_mvcc_db_total_size_in_use_in_bytes{job="etcd", instance="m"}', values: 90x30}
       - {series: 'etcd_server_quota_backend_bytes{job="etcd", instance="m"}', values: 100x30}
       - {series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd", instance="m", le="0.1"}', values: 0x30}
@@ -93,6 +95,7 @@ tests:
           - {labels: '{alertname="PintleStorageLeaderUnstable"}', value: 1}
           - {labels: '{alertname="PintleStorageDiskFull"}', value: 1}
           - {labels: '{alertname="PintleStorageDiskNearlyFull"}', value: 1}
+          - {labels: '{alertname="PintleStorageDiskStalled"}', value: 1}
           - {labels: '{alertname="PintleStorageDiskSlow"}', value: 1}
           - {labels: '{alertname="PintleStorageNetworkSlow"}', value: 1}
           - {labels: '{alertname="PintleStorageWritesFail"}', value: 1}

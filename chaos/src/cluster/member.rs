@@ -16,7 +16,7 @@ pub(crate) const RESERVE_BYTES: u64 = 24 << 20;
 /// Value of --log-segment-bytes: small, so that there are many segments.
 const SEGMENT_BYTES: u64 = 256 << 10;
 /// Value of --snapshot-log-bytes: small, so that snapshots are frequent.
-const SNAPSHOT_LOG_BYTES: u64 = 1 << 20;
+const SNAPSHOT_LOG_BYTES: u64 = 256 << 10;
 /// Size of the log excerpt in error messages, in bytes.
 const SHOWN: usize = 1500;
 

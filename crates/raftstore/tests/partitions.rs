@@ -190,3 +190,21 @@ async fn a_forwarded_write_does_not_wait_for_a_replaced_leader() {
     cluster.leader(&others).await;
     cluster.nodes[asked].put(put("key", "after")).await.unwrap();
 }
+
+/// Another member may have received the entry, and commit it later.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_write_that_a_former_leader_drops_has_an_unknown_outcome() {
+    let cluster = Cluster::start(3).await;
+    let old = cluster.leader(&[0, 1, 2]).await;
+    cluster.nodes[old].put(put("key", "before")).await.unwrap();
+    cluster.cut_off(old);
+
+    let replace_leader = async {
+        let others: Vec<usize> = (0..3).filter(|place| *place != old).collect();
+        let new = cluster.leader(&others).await;
+        cluster.nodes[new].put(put("key", "after")).await.unwrap();
+        cluster.board.mend();
+    };
+    let (written, ()) = tokio::join!(cluster.nodes[old].put(put("key", "dropped")), replace_leader);
+    assert_eq!(written, Err(Error::Unknown(Reason::TimedOutByLeaderFailure).into()));
+}

@@ -28,7 +28,7 @@ enum Check {
     DataCorruption,
     /// This member can read its own state.
     SerializableRead,
-    /// A majority confirms a read.
+    /// A majority confirms a read, and the disk is not stalled.
     LinearizableRead,
     /// This member votes.
     NonLearner,
@@ -92,17 +92,21 @@ impl Check {
             Check::NonLearner if node.is_learner() => Err("not supported for learner".to_owned()),
             Check::DataCorruption | Check::NonLearner => Ok(()),
             Check::SerializableRead => read(node, true).await.map_err(|error| error.to_string()),
-            Check::LinearizableRead => read(node, false).await.map_err(|error| error.to_string()),
+            Check::LinearizableRead => match node.disk_stall() {
+                Some(stall) => Err(stall.to_string()),
+                None => read(node, false).await.map_err(|error| error.to_string()),
+            },
         }
     }
 }
 
-/// Reads at most one key.
 async fn read(node: &Node, serializable: bool) -> Result<(), NodeError> {
-    let (key, range_end) = (vec![0].into(), vec![0].into());
-    let request =
-        RangeRequest { key, range_end, limit: 1, keys_only: true, serializable, ..RangeRequest::default() };
-    node.range(&request).await.map(drop)
+    node.range(&probe(serializable)).await.map(drop)
+}
+
+/// Request for a single key. A range would count all its keys, whatever its limit.
+fn probe(serializable: bool) -> RangeRequest {
+    RangeRequest { key: vec![0].into(), keys_only: true, serializable, ..RangeRequest::default() }
 }
 
 /// A check with the metrics of its results.
@@ -223,6 +227,9 @@ impl Health {
             return Some(format!("ALARM {alarm}"));
         }
         let is_serializable = parameters(query).any(|parameter| parameter == ("serializable", "true"));
+        if !is_serializable && let Some(stall) = self.node.disk_stall() {
+            return Some(stall.to_string());
+        }
         if !is_serializable && !self.node.has_leader() {
             return Some("RAFT NO LEADER".to_owned());
         }
@@ -250,4 +257,14 @@ fn method_not_allowed() -> Response {
 
 fn plain(code: StatusCode, text: String) -> Response {
     (code, [(CONTENT_TYPE, TEXT), (X_CONTENT_TYPE_OPTIONS, "nosniff")], text).into_response()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_probe_reads_no_range() {
+        assert!(probe(true).range_end.is_empty() && probe(false).range_end.is_empty());
+    }
 }

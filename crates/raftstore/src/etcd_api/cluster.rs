@@ -1,6 +1,7 @@
 //! The Cluster service.
 
 use super::Service;
+use crate::node::NodeError;
 use crate::raft::MemberStatus;
 use pintle_wire::etcdserverpb::cluster_server::Cluster;
 use pintle_wire::etcdserverpb::{
@@ -18,7 +19,7 @@ impl Cluster for Service {
     ) -> Result<Response<MemberAddResponse>, Status> {
         let request = self.admit(request)?;
         let id = self.node.add_member(request.peer_ur_ls, request.is_learner).await?;
-        let members = self.members().await?;
+        let members = self.members_after_change(true).await?;
         let member = members.iter().find(|member| member.id == id).cloned();
         Ok(Response::new(MemberAddResponse { header: self.header_without_revision(), member, members }))
     }
@@ -31,8 +32,8 @@ impl Cluster for Service {
         self.node.remove_member(request.id).await?;
         // A member that has removed itself can't ask the leader any more. It knows the remaining members from its own
         // change.
-        let members = self.node.members(request.id != self.node.identity().member).await?;
-        let left = members.into_iter().filter(|member| member.id != request.id).map(member_of).collect();
+        let mut left = self.members_after_change(request.id != self.node.identity().member).await?;
+        left.retain(|member| member.id != request.id);
         Ok(Response::new(MemberRemoveResponse { header: self.header_without_revision(), members: left }))
     }
 
@@ -43,7 +44,7 @@ impl Cluster for Service {
         let request = self.admit(request)?;
         self.node.update_member(request.id, request.peer_ur_ls).await?;
         let header = self.header_without_revision();
-        Ok(Response::new(MemberUpdateResponse { header, members: self.members().await? }))
+        Ok(Response::new(MemberUpdateResponse { header, members: self.members_after_change(true).await? }))
     }
 
     async fn member_list(
@@ -63,7 +64,7 @@ impl Cluster for Service {
         let request = self.admit(request)?;
         self.node.promote_member(request.id).await?;
         let header = self.header_without_revision();
-        Ok(Response::new(MemberPromoteResponse { header, members: self.members().await? }))
+        Ok(Response::new(MemberPromoteResponse { header, members: self.members_after_change(true).await? }))
     }
 }
 
@@ -74,8 +75,13 @@ impl Service {
     }
 
     /// Returns the members after a change that the leader has made. This member may not have applied it yet.
-    async fn members(&self) -> Result<Vec<Member>, Status> {
-        Ok(self.node.members(true).await?.into_iter().map(member_of).collect())
+    async fn members_after_change(&self, linearizable: bool) -> Result<Vec<Member>, Status> {
+        let members = self.node.members(linearizable).await.map_err(|error| {
+            // The errors of a read would tell the client that nothing was changed.
+            tracing::warn!(%error, "the membership was changed, but can't be read for the response");
+            NodeError::TIMED_OUT
+        })?;
+        Ok(members.into_iter().map(member_of).collect())
     }
 }
 

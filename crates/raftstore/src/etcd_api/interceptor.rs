@@ -1,7 +1,9 @@
-//! Decides whether a request is accepted. A learner rejects most requests because it may lag. Requests with the
-//! metadata `hasleader: true` fail if there is no leader (etcd's api/v3rpc/interceptor.go).
+//! Decides whether a request is accepted. A learner rejects most requests because it may lag, and so does a
+//! member that is far behind or whose disk is stalled. Requests with the metadata `hasleader: true` fail if
+//! the member can't use a leader (etcd's api/v3rpc/interceptor.go).
 
 use super::Service;
+use crate::node::NodeError;
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Status};
 
@@ -9,17 +11,21 @@ use tonic::{Request, Status};
 const HAS_LEADER: &str = "hasleader";
 
 impl Service {
-    /// Accepts a client's request unless this member is a learner.
+    /// Accepts a client's request unless this member is a learner or can't keep up.
     pub(super) fn admit<T>(&self, request: Request<T>) -> Result<T, Status> {
         if self.node.is_learner() {
-            return Err(Status::failed_precondition("etcdserver: rpc not supported for learner"));
+            return Err(NodeError::NotServing.into());
         }
-        self.admit_to_learner(request)
+        let request = self.admit_to_learner(request)?;
+        if self.node.is_lagging() {
+            return Err(NodeError::NotServing.into());
+        }
+        Ok(request)
     }
 
     /// Accepts a client's request that learners serve, too.
     pub(super) fn admit_to_learner<T>(&self, request: Request<T>) -> Result<T, Status> {
-        if wants_leader(request.metadata()) && !self.node.has_leader() {
+        if wants_leader(request.metadata()) && !self.node.follows_leader() {
             return Err(no_leader());
         }
         Ok(request.into_inner())

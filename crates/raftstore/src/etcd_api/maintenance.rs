@@ -58,6 +58,7 @@ impl Maintenance for Service {
         if leadership.leader.is_none() {
             errors.push("etcdserver: no leader".to_owned());
         }
+        errors.extend(self.node.disk_stall().map(|stall| stall.to_string()));
         // Same format as etcd.
         errors.extend(
             self.node

@@ -26,6 +26,7 @@ fn code(error: &NodeError) -> Code {
         | NodeError::NotEnoughMembers
         | NodeError::NewMembersForbidden(_)
         | NodeError::TooManyLearners
+        | NodeError::NotServing
         | NodeError::AlarmNotForClients
         | NodeError::BadLeaderTransferee => Code::FailedPrecondition,
         NodeError::Damaged(_) => Code::DataLoss,

@@ -140,6 +140,12 @@ impl Index {
         self.cached -= gone.and_then(|entry| entry.bytes).map_or(0, |bytes| bytes.len());
     }
 
+    /// Length of the payload of the entry at this log index.
+    pub(super) fn length(&self, index: u64) -> Option<usize> {
+        let entry = self.entries.get(usize::try_from(index.checked_sub(self.first)?).ok()?)?;
+        Some(entry.length)
+    }
+
     /// Length and payload of the entry at this log index.
     pub(super) fn find(&self, index: u64) -> Option<(usize, FoundEntry)> {
         let entry = self.entries.get(usize::try_from(index.checked_sub(self.first)?).ok()?)?;

@@ -18,6 +18,7 @@
 //!
 //! Entries, votes and IDs are opaque bytes here.
 
+mod backlog;
 mod format;
 mod index;
 mod progress;
@@ -28,6 +29,7 @@ mod search;
 mod segment;
 mod writer;
 
+pub use backlog::Backlog;
 pub use reader::LogReader;
 
 use crate::files::Files;
@@ -195,6 +197,11 @@ impl Log {
     /// The size as it changes.
     pub fn gauge(&self) -> LogSize {
         self.writer.size()
+    }
+
+    /// The commands that are not completed yet.
+    pub fn backlog(&self) -> &Arc<Backlog> {
+        self.writer.backlog()
     }
 
     /// Appends entries, which must follow the last one. They can be read when this returns.

@@ -8,6 +8,9 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
+/// Approximate bytes that an entry takes in a segment beside its payload.
+const ENTRY_OVERHEAD: u64 = 48;
+
 /// Reads a log; cheap to clone.
 #[derive(Clone, Debug)]
 pub struct LogReader {
@@ -27,6 +30,14 @@ impl LogReader {
     /// The hard state as it was saved last, whether it is durable or not.
     pub fn state(&self) -> HardState {
         self.index.read().state().clone()
+    }
+
+    /// Approximate bytes that the existing entries of `range` take on disk. Reads nothing.
+    pub fn size_of(&self, range: Range<u64>) -> u64 {
+        let index = self.index.read();
+        let Some((first, _)) = index.range() else { return 0 };
+        let lengths = (range.start.max(first)..range.end).map_while(|at| index.length(at));
+        lengths.map(|length| length as u64 + ENTRY_OVERHEAD).sum()
     }
 
     /// Reads the existing entries of `range` in order, up to about `bytes_max` bytes of payload, but at least one.

@@ -1,7 +1,7 @@
 //! Segment files of a log: the open one, the sealed ones, and the change from one to the next.
 
 use super::format::{FRAME, RecordBuilder, RecordKind};
-use super::{HardState, Options};
+use super::{Backlog, HardState, Options};
 use crate::files::{File, Files};
 use crate::histograms::timed;
 use metrics::Histogram;
@@ -72,15 +72,17 @@ impl Segments {
         record: RecordBuilder,
         last: u64,
         before: &HardState,
+        backlog: &Backlog,
     ) -> io::Result<Written> {
         let length = record.len() as u64;
         if self.open.as_ref().is_none_or(|open| open.at + length + SEAL > open.size) {
-            self.begin_next(files, options, length, before)?;
+            self.begin_next(files, options, length, before, backlog)?;
         }
         let open = self.open.as_mut().expect("a segment is open");
         let offset = open.at;
         open.file.write_at(&record.finish(open.number, offset), offset)?;
         timed(&self.sync_seconds, || open.file.sync())?;
+        backlog.note_sync();
         open.at += length;
         open.last = open.last.max(last);
         Ok(Written { file: Arc::clone(&open.file), segment: open.number, offset })
@@ -92,11 +94,13 @@ impl Segments {
         options: &Options,
         length: u64,
         before: &HardState,
+        backlog: &Backlog,
     ) -> io::Result<()> {
         if let Some(open) = &self.open {
             open.file
                 .write_at(&RecordBuilder::new(RecordKind::Seal).finish(open.number, open.at), open.at)?;
             open.file.sync()?;
+            backlog.note_sync();
         }
         if let Some(open) = self.open.take() {
             self.sealed.push_back(SealedSegment { number: open.number, size: open.size, last: open.last });
@@ -107,7 +111,9 @@ impl Segments {
         let (size, file) = create(files, &name(number), options.segment_bytes, at + length + SEAL)?;
         file.write_at(&header, 0)?;
         file.sync()?;
+        backlog.note_sync();
         files.sync()?;
+        backlog.note_sync();
         self.size.fetch_add(size, Ordering::Relaxed);
         self.open = Some(OpenSegment { number, file, size, at, last: 0 });
         Ok(())
@@ -115,10 +121,16 @@ impl Segments {
 
     /// Removes the oldest segments that have no entries after `purged`. Each removal is synced before the next one, so
     /// that a crash never leaves a gap.
-    pub(super) fn remove_up_to(&mut self, files: &dyn Files, purged: u64) -> io::Result<()> {
+    pub(super) fn remove_up_to(
+        &mut self,
+        files: &dyn Files,
+        purged: u64,
+        backlog: &Backlog,
+    ) -> io::Result<()> {
         while let Some(full) = self.sealed.front().filter(|full| full.last <= purged) {
             files.remove(&name(full.number))?;
             files.sync()?;
+            backlog.note_sync();
             self.size.fetch_sub(full.size, Ordering::Relaxed);
             self.sealed.pop_front();
         }

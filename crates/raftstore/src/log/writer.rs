@@ -4,7 +4,7 @@
 use super::format::{RecordBuilder, RecordKind};
 use super::index::{EntryLocation, Index};
 use super::segment::Segments;
-use super::{Callback, Entry, HardState, LogError, LogSize, Options, Purged};
+use super::{Backlog, Callback, Entry, HardState, LogError, LogSize, Options, Purged};
 use crate::executor;
 use crate::files::Files;
 use bytes::Bytes;
@@ -39,6 +39,7 @@ pub(super) struct Writer {
     commands: Option<SyncSender<Waiting>>,
     driver: Driver,
     size: Arc<AtomicU64>,
+    backlog: Arc<Backlog>,
 }
 
 enum Driver {
@@ -61,7 +62,17 @@ impl Writer {
         let (commands, waiting) = sync_channel(options.queue);
         let size = Arc::clone(&segments.size);
         let durable = index.read().state().clone();
-        let work = WriterState { files, options, index, segments, durable, committed: None, failed: None };
+        let backlog = Arc::new(Backlog::new(options.queue));
+        let work = WriterState {
+            files,
+            options,
+            index,
+            segments,
+            durable,
+            committed: None,
+            failed: None,
+            backlog: Arc::clone(&backlog),
+        };
         let driver = if executor::is_simulated() {
             SimulatedWriter { work, waiting }.start()
         } else {
@@ -70,21 +81,29 @@ impl Writer {
             let thread = thread.expect("a process that can't start its log's thread can't do anything");
             Driver::Thread(Some(thread))
         };
-        Writer { commands: Some(commands), driver, size }
+        Writer { commands: Some(commands), driver, size, backlog }
     }
 
     /// Queues a command; blocks while the queue is full.
     pub(super) fn send(&self, command: Command, callback: Option<Callback>) {
+        self.backlog.add();
         let unsent = match &self.commands {
             Some(commands) => commands.send((command, callback)).err().map(|unsent| unsent.0),
             None => Some((command, callback)),
         };
-        if let Some((_, Some(done))) = unsent {
-            done(Err(LogError::Closed));
+        if let Some((_, callback)) = unsent {
+            self.backlog.complete(1);
+            if let Some(done) = callback {
+                done(Err(LogError::Closed));
+            }
         }
         if let Driver::Task { notifier, .. } = &self.driver {
             notifier.notify_one();
         }
+    }
+
+    pub(super) fn backlog(&self) -> &Arc<Backlog> {
+        &self.backlog
     }
 
     pub(super) fn size(&self) -> LogSize {
@@ -150,6 +169,7 @@ struct WriterState {
     /// Committed entry id that is written with the next record.
     committed: Option<Bytes>,
     failed: Option<Arc<io::Error>>,
+    backlog: Arc<Backlog>,
 }
 
 /// A record that is being filled, up to [`Options::batch_bytes`] unless a single entry is larger.
@@ -175,7 +195,9 @@ impl WriterState {
     fn record(&mut self, first: Waiting, waiting: &Receiver<Waiting>) {
         let mut batch = Batch::new(&self.durable);
         let mut next = Some(first);
+        let mut commands = 0;
         while let Some((command, done)) = next {
+            commands += 1;
             batch = self.add(batch, command);
             batch.callbacks.extend(done);
             next = (batch.record.len() < self.options.batch_bytes).then(|| waiting.try_recv().ok()).flatten();
@@ -183,6 +205,7 @@ impl WriterState {
         if batch.is_needed {
             self.finish(batch);
         }
+        self.backlog.complete(commands);
     }
 
     /// Adds a command to `batch`. Returns the batch that the command ends in.
@@ -244,7 +267,14 @@ impl WriterState {
             batch.after.committed = Some(committed);
         }
         let last = batch.entries.iter().map(|(index, ..)| *index).max().unwrap_or_default();
-        let written = self.segments.write(&*self.files, &self.options, batch.record, last, &self.durable)?;
+        let written = self.segments.write(
+            &*self.files,
+            &self.options,
+            batch.record,
+            last,
+            &self.durable,
+            &self.backlog,
+        )?;
         let mut index = self.index.write();
         for (entry, number, offset, crc) in batch.entries {
             let offset = written.offset + offset as u64;
@@ -256,7 +286,7 @@ impl WriterState {
         drop(index);
         self.durable = batch.after;
         match &self.durable.purged {
-            Some(purged) => self.segments.remove_up_to(&*self.files, purged.index),
+            Some(purged) => self.segments.remove_up_to(&*self.files, purged.index, &self.backlog),
             None => Ok(()),
         }
     }

@@ -8,16 +8,22 @@
 //!   its disk and one that never started could initialize a new cluster while the third has the data.
 //! - A leader has sent it all acknowledged entries, and the membership has no client URLs for it. A member with client
 //!   URLs was in the cluster before.
+//! - It is the only initial member, the founder, and no member has contacted it for a while. The cluster may
+//!   have grown since the flags were written, and only the other members know that (`data_loss.rs`).
 //!
 //! An initial member that was in the cluster before stops with [`StartError::LostDataDir`]. etcd checks this only with
 //! the members that answer during its start, and continues if none does (`member has already been bootstrapped`).
 
 use super::local_data_dir::BootstrapState;
-use super::{Inner, StartError};
+use super::start::initial_members;
+use super::{Identity, Inner, NodeError, Options, StartError};
 use crate::executor;
 use crate::raft::{Member, PeerError};
 use futures_util::future::join_all;
+use parking_lot::Mutex;
+use pintle_storage::{Error, Reason};
 use pintle_wire::pintle::peer::IntroduceResponse;
+use pintle_wire::pintle::raft as raft_wire;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -37,21 +43,67 @@ pub(super) struct Bootstrap {
     initial_members: BTreeMap<u64, Member>,
     /// Whether the member is known to be new.
     completed: watch::Sender<bool>,
+    /// Whether the member is a founder that has never had another member.
+    is_alone: AtomicBool,
+    /// Whether it has also initialized its cluster.
+    has_founded: AtomicBool,
+    /// Whether the member is known to have lost data.
+    is_lost: watch::Sender<bool>,
+    /// Locked while the state is written to the data directory.
+    recording: Mutex<()>,
     /// Whether a member that was added as a voter has become one, or [`Node::wait_until_voting`] has waited for it
     /// once.
     is_voting_or_waited: AtomicBool,
 }
 
 impl Bootstrap {
-    /// Creates the state from that of the data directory. A single member, or one that was added later, has an ID that
-    /// no member had before, so it is always new.
-    pub(super) fn of(initial_members: BTreeMap<u64, Member>, bootstrap_state: BootstrapState) -> Bootstrap {
-        let is_known = bootstrap_state == BootstrapState::Complete || initial_members.len() < 2;
+    /// Creates the state from that of the data directory. `has_data`: whether it has entries or a state.
+    pub(super) fn of(
+        options: &Options,
+        identity: &Identity,
+        stored: BootstrapState,
+        has_data: bool,
+    ) -> Bootstrap {
+        let is_only_member = options.members.len() == 1;
+        let founds = is_only_member && !options.existing;
+        // Earlier releases have left founders pending.
+        let is_earlier_founder =
+            stored == BootstrapState::Pending && has_data && (founds || identity.is_founder());
+        let state = if is_earlier_founder { BootstrapState::Complete } else { stored };
+
+        // A pending member has not been added, even if the flags say so now.
+        let is_initial = !options.existing || (state == BootstrapState::Pending && !is_only_member);
+        let has_founded = matches!(state, BootstrapState::Alone | BootstrapState::Contested);
         Bootstrap {
-            initial_members,
-            completed: watch::Sender::new(is_known),
+            initial_members: if is_initial { initial_members(options) } else { BTreeMap::new() },
+            completed: watch::Sender::new(matches!(state, BootstrapState::Complete | BootstrapState::Alone)),
+            is_alone: AtomicBool::new(has_founded || (state == BootstrapState::Pending && founds)),
+            has_founded: AtomicBool::new(has_founded),
+            is_lost: watch::Sender::new(false),
+            recording: Mutex::default(),
             is_voting_or_waited: AtomicBool::new(false),
         }
+    }
+
+    /// Whether the member is a founder that has never had another member.
+    pub(super) fn is_alone(&self) -> bool {
+        self.is_alone.load(Ordering::SeqCst)
+    }
+
+    /// Whether the member [is alone](Self::is_alone) and may have accepted writes.
+    pub(super) fn has_founded(&self) -> bool {
+        self.is_alone() && self.has_founded.load(Ordering::SeqCst)
+    }
+
+    /// Reports that the member has lost data. The node stops.
+    pub(super) fn report_loss(&self) {
+        self.is_lost.send_replace(true);
+    }
+
+    /// Waits for [`report_loss`](Self::report_loss).
+    pub(super) async fn loss_reported(&self) {
+        // `self` has the sender, so this does not fail.
+        let _ = self.is_lost.subscribe().wait_for(|is_lost| *is_lost).await;
     }
 
     /// Members in `--initial-cluster`.
@@ -72,11 +124,30 @@ impl Bootstrap {
 }
 
 /// Waits until the member may vote, records that in the data directory, and initializes the cluster with the other
-/// members.
-pub(super) async fn complete_bootstrap(inner: Arc<Inner>) {
+/// members. A founder waits for `founder_delay`.
+pub(super) async fn complete_bootstrap(inner: Arc<Inner>, founder_delay: Duration) {
+    let completing = async {
+        if inner.bootstrap.is_alone() {
+            tokio::time::sleep(founder_delay).await;
+            begin_voting(&inner, BootstrapState::Alone).await;
+        } else if is_new(&inner).await {
+            begin_voting(&inner, BootstrapState::Complete).await;
+        } else {
+            inner.bootstrap.report_loss();
+        }
+    };
+    tokio::select! {
+        biased;
+        () = inner.bootstrap.loss_reported() => {}
+        () = completing => {}
+    }
+}
+
+/// Asks the other initial members until it is known whether this one is new.
+async fn is_new(inner: &Inner) -> bool {
     let (mut reported, mut missing) = (Instant::now(), Vec::new());
     loop {
-        match ask_initial_members(&inner).await {
+        match ask_initial_members(inner).await {
             Finding::Unknown(now) if reported.elapsed() > REPORT_EVERY && now != missing => {
                 tracing::warn!(
                     missing = now.join("; "),
@@ -86,20 +157,21 @@ pub(super) async fn complete_bootstrap(inner: Arc<Inner>) {
                 (reported, missing) = (Instant::now(), now);
             }
             Finding::Unknown(_) => {}
-            Finding::New => break,
-            Finding::LostData => {
-                let error = StartError::LostDataDir { member: inner.identity.member };
-                inner.fatal_error.send_replace(Some(error.to_string()));
-                return;
-            }
+            Finding::New => return true,
+            Finding::LostData => return false,
         }
         tokio::time::sleep(PAUSE).await;
     }
+}
+
+async fn begin_voting(inner: &Arc<Inner>, state: BootstrapState) {
     // Record it before voting. Otherwise the next start would have to find out again, and might reach nobody.
-    while let Err(error) = record_completion(&inner).await {
+    while let Err(error) = inner.record_bootstrap_state(state).await {
         tracing::error!(%error, "can't record that this member is new, so it does not vote yet; trying again");
         tokio::time::sleep(PAUSE).await;
     }
+    inner.bootstrap.has_founded.store(state == BootstrapState::Alone, Ordering::SeqCst);
+
     inner.consensus.enable_elections();
     if let Err(error) = inner.consensus.initialize(inner.bootstrap.initial_members.clone()).await {
         tracing::error!(%error, "can't initialize the cluster; trying again");
@@ -131,7 +203,10 @@ async fn ask_initial_members(inner: &Inner) -> Finding {
     let answers = join_all(requests).await;
     let (mut missing, others, cluster) = (Vec::new(), answers.len(), inner.identity.cluster);
     for (member, answer) in answers {
-        if answer.as_ref().is_ok_and(|answer| answer.cluster == cluster && has_taken_part(answer, own)) {
+        if answer
+            .as_ref()
+            .is_ok_and(|answer| answer.cluster == cluster && has_taken_part(&answer.members, own))
+        {
             return Finding::LostData;
         }
         if let Some(why) = why_missing(&answer, cluster) {
@@ -157,19 +232,40 @@ fn why_missing(answer: &Result<IntroduceResponse, PeerError>, cluster: u64) -> O
     }
 }
 
-/// Whether the responding member knows that this member was in the cluster before.
-pub(super) fn has_taken_part(answer: &IntroduceResponse, own: u64) -> bool {
-    answer.members.iter().any(|member| member.id == own && !member.client_urls.is_empty())
-}
-
-async fn record_completion(inner: &Arc<Inner>) -> Result<(), StartError> {
-    let inner = Arc::clone(inner);
-    let writing =
-        executor::blocking(move || inner.data_dir.write_identity(&inner.identity, BootstrapState::Complete));
-    Ok(writing.await.map_err(|error| StartError::Inconsistent(error.to_string()))??)
+/// Whether a membership shows that this member was in the cluster before.
+pub(super) fn has_taken_part(members: &[raft_wire::Member], own: u64) -> bool {
+    members.iter().any(|member| member.id == own && !member.client_urls.is_empty())
 }
 
 impl Inner {
+    /// Writes the state to the data directory. After a loss was found, only the loss is written.
+    pub(super) async fn record_bootstrap_state(
+        self: &Arc<Self>,
+        state: BootstrapState,
+    ) -> Result<(), StartError> {
+        let inner = Arc::clone(self);
+        let writing = executor::blocking(move || {
+            let _recording = inner.bootstrap.recording.lock();
+            let is_loss = matches!(state, BootstrapState::Lost | BootstrapState::Contested);
+            if *inner.bootstrap.is_lost.borrow() && !is_loss {
+                return Err(StartError::LostDataDir { member: inner.identity.member });
+            }
+            Ok(inner.data_dir.write_identity(&inner.identity, state)?)
+        });
+        writing.await.map_err(|error| StartError::Inconsistent(error.to_string()))?
+    }
+
+    /// Records, before a founder adds its first member, that other members may contact it from now on.
+    pub(super) async fn expect_other_members(self: &Arc<Self>) -> Result<(), NodeError> {
+        if !self.bootstrap.is_alone() {
+            return Ok(());
+        }
+        let recorded = self.record_bootstrap_state(BootstrapState::Complete).await;
+        recorded.map_err(|error| Error::NotApplied(Reason::Unavailable(error.to_string().into())))?;
+        self.bootstrap.is_alone.store(false, Ordering::SeqCst);
+        Ok(())
+    }
+
     /// Waits until this member votes if it was added as a voter: an operator who sees it respond may stop another
     /// member next and rely on this one. Waits only once and for a limited time, because the other members may be
     /// unable to change the voters now.

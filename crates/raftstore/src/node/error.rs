@@ -58,6 +58,10 @@ pub enum NodeError {
     /// Leadership can't be transferred to this member.
     #[error("etcdserver: bad leader transferee")]
     BadLeaderTransferee,
+    /// This member is a learner, is far behind, or its disk is stalled. Nothing was done. This is the only
+    /// error of a member after which etcd's client sends a write to another one.
+    #[error("etcdserver: rpc not supported for learner")]
+    NotServing,
     /// Clients can't raise this alarm.
     #[error("pintle: the alarm NOSPACE is raised while a member's disk is full, and by nothing else")]
     AlarmNotForClients,
@@ -68,7 +72,7 @@ pub enum NodeError {
 
 impl NodeError {
     /// Timeout of a proposed command, which may still be applied.
-    pub(super) const TIMED_OUT: NodeError = NodeError::Storage(Error::Unknown(Reason::TimedOut));
+    pub(crate) const TIMED_OUT: NodeError = NodeError::Storage(Error::Unknown(Reason::TimedOut));
     /// There is no leader. Nothing was proposed.
     pub(super) const NO_LEADER: NodeError = NodeError::Storage(Error::NotApplied(Reason::NoLeader));
 
@@ -98,7 +102,9 @@ impl NodeError {
             ConsensusError::NotLeader(_) | ConsensusError::NoQuorum | ConsensusError::ChangeInProgress => {
                 NodeError::NO_LEADER
             }
-            ConsensusError::LeaderChanged => Error::Unknown(Reason::LeaderChanged).into(),
+            // Not "leader changed": etcd returns that only where nothing was written, so clients repeat on
+            // it.
+            ConsensusError::LeaderChanged => Error::Unknown(Reason::TimedOutByLeaderFailure).into(),
             ConsensusError::Busy => Error::NotApplied(Reason::TooManyRequests).into(),
             ConsensusError::NoSpace => Error::NoSpace.into(),
             ConsensusError::Membership(why) => {

@@ -15,6 +15,13 @@ pub struct Identity {
     pub token: String,
 }
 
+impl Identity {
+    /// Whether this member was the only initial member of its cluster.
+    pub(super) fn is_founder(&self) -> bool {
+        self.cluster == cluster_id(&[self.member])
+    }
+}
+
 /// Time when a member was added to a running cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AddTime {

@@ -11,7 +11,8 @@ use crate::raft::{Member, PeerError, Peers, Transport, read_member};
 use crate::snapshots::{IncomingSnapshot, SnapshotError};
 use futures_util::StreamExt;
 use futures_util::future::join_all;
-use pintle_wire::pintle::peer::{FetchSnapshotRequest, IntroduceResponse, SnapshotPart};
+use futures_util::stream::FuturesUnordered;
+use pintle_wire::pintle::peer::{FetchSnapshotRequest, IntroduceResponse, MembersResponse, SnapshotPart};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,12 +32,16 @@ pub(super) async fn identify(
         options.members.get(&options.name).ok_or_else(|| StartError::NotAMember(options.name.clone()))?;
     let initial_id = member_id(urls, &options.token, None);
     if let Some(found) = data_dir.identity()? {
+        let state = data_dir.bootstrap_state()?;
+        if state == BootstrapState::Lost {
+            return Err(StartError::LostDataDir { member: found.member });
+        }
         // Only its data directory knows the ID of a member that was added later.
         if !options.existing && options.members.len() > 1 && found.member != initial_id {
             let ids = initial_members(options);
             // Either the data directory belongs to another member or, by its token, to another cluster, or the cluster
             // is not initialized yet and starts with the members in the flags.
-            let is_begun = data_dir.bootstrap_state()? == BootstrapState::Complete;
+            let is_begun = state != BootstrapState::Pending || found.is_founder();
             if ids.contains_key(&found.member) || found.token != options.token || !is_begun {
                 data_dir.check(&found, initial_id)?;
             }
@@ -69,30 +74,74 @@ async fn added(
     urls: &[String],
     transport: &dyn Transport,
 ) -> Result<Identity, StartError> {
-    let (mut here, mut started, mut answered) = (BTreeMap::new(), BTreeSet::new(), false);
-    let mut why = "there are no other members".to_owned();
+    let mut answers = Vec::new();
+    let mut failure = None;
     for answer in introduce_all(options, transport).await {
         match answer {
-            Ok(IntroduceResponse { cluster, members, .. }) => {
-                answered = true;
-                for member in members.into_iter().filter(|member| has_same_urls(&member.peer_urls, urls)) {
-                    here.insert(member.id, cluster);
-                    started.extend((!member.client_urls.is_empty()).then_some(member.id));
-                }
+            Ok(answer) => answers.push(answer),
+            Err(error) => failure = Some(error.to_string()),
+        }
+    }
+    if answers.is_empty() {
+        return Err(StartError::NoResponse(
+            failure.unwrap_or_else(|| "there are no other members".to_owned()),
+        ));
+    }
+
+    let mut candidates = BTreeMap::new();
+    let mut started = BTreeSet::new();
+    for answer in &answers {
+        for member in answer.members.iter().filter(|member| has_same_urls(&member.peer_urls, urls)) {
+            candidates.insert(member.id, answer.cluster);
+            if !member.client_urls.is_empty() {
+                started.insert(member.id);
             }
-            Err(error) => why = error.to_string(),
         }
     }
-    if !answered {
-        return Err(StartError::NoResponse(why));
-    }
-    match (here.iter().find(|(id, _)| !started.contains(*id)), started.first()) {
-        (Some((member, cluster)), _) => {
-            Ok(Identity { cluster: *cluster, member: *member, token: options.token.clone() })
+    let Some((member, cluster)) = candidates.into_iter().find(|(id, _)| !started.contains(id)) else {
+        return Err(match started.first() {
+            Some(member) => StartError::LostDataDir { member: *member },
+            None => StartError::NotAdded(options.name.clone()),
+        });
+    };
+
+    let identity = Identity { cluster, member, token: options.token.clone() };
+    if let Some(why) = failure {
+        // Those that have responded may all be behind.
+        let confirmed = confirmed_members(&identity, answers, transport).await;
+        let confirmed =
+            confirmed.ok_or_else(|| StartError::NoResponse(format!("{why}; the others have no quorum")))?;
+        if has_taken_part(&confirmed.members, member) {
+            return Err(StartError::LostDataDir { member });
         }
-        (None, Some(member)) => Err(StartError::LostDataDir { member: *member }),
-        (None, None) => Err(StartError::NotAdded(options.name.clone())),
     }
+    Ok(identity)
+}
+
+/// Asks the members that `answers` name for the membership that a quorum confirms.
+async fn confirmed_members(
+    own: &Identity,
+    answers: Vec<IntroduceResponse>,
+    transport: &dyn Transport,
+) -> Option<MembersResponse> {
+    let peers = transport.peers(own.cluster, own.member);
+    let mut requests = FuturesUnordered::new();
+    for (id, member) in members_in(answers, own.cluster).into_iter().filter(|(id, _)| *id != own.member) {
+        let peer = peers.peer(id, &member);
+        requests.push(async move { peer.members().await });
+    }
+    while let Some(answer) = requests.next().await {
+        if let Ok(confirmed) = answer {
+            return Some(confirmed);
+        }
+    }
+    None
+}
+
+/// Returns the members of `cluster` that any of the answers names.
+fn members_in(answers: Vec<IntroduceResponse>, cluster: u64) -> BTreeMap<u64, Member> {
+    let answers = answers.into_iter().filter(|answer| answer.cluster == cluster);
+    answers.flat_map(|answer| answer.members).map(|member| (member.id, read_member(member))).collect()
 }
 
 /// Rejects an initial member with an empty data directory if it was in the cluster before: the other members then know
@@ -103,7 +152,7 @@ async fn check_data_dir_not_lost(
     transport: &dyn Transport,
 ) -> Result<(), StartError> {
     let answers = introduce_all(options, transport).await;
-    if answers.iter().flatten().any(|answer| has_taken_part(answer, own.member)) {
+    if answers.iter().flatten().any(|answer| has_taken_part(&answer.members, own.member)) {
         return Err(StartError::LostDataDir { member: own.member });
     }
     Ok(())
@@ -158,10 +207,8 @@ pub(super) async fn others(
     own: &Identity,
     transport: &dyn Transport,
 ) -> BTreeMap<u64, Member> {
-    let answers = introduce_all(options, transport).await.into_iter().flatten();
-    let answers = answers.filter(|answer| answer.cluster == own.cluster);
-    let mut known: BTreeMap<u64, Member> =
-        answers.flat_map(|answer| answer.members).map(|member| (member.id, read_member(member))).collect();
+    let answers = introduce_all(options, transport).await.into_iter().flatten().collect();
+    let mut known = members_in(answers, own.cluster);
     if known.is_empty() {
         known = initial_members(options);
     }

@@ -137,7 +137,9 @@ impl Node {
 
     /// Waits until all compacted revisions are removed.
     async fn wait_for_compaction_gc(&self) -> Result<()> {
-        self.run_blocking(|store| store.wait_for_compaction_gc()).await
+        let waited = self.run_blocking(|store| store.wait_for_compaction_gc()).await;
+        // The compaction is applied, so the error must not say that it had no effect.
+        waited.map_err(|_| Error::Unknown(Reason::Stopped).into())
     }
 
     /// Runs a read on a blocking thread, because it may take long.

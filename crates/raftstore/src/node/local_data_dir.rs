@@ -79,6 +79,13 @@ pub enum BootstrapState {
     Pending,
     /// It has not been.
     Complete,
+    /// It has founded its cluster alone, and has never had another member. No member has a reason to contact
+    /// it.
+    Alone,
+    /// It was [`Alone`](Self::Alone) when a member contacted it: it has probably founded a second cluster.
+    Contested,
+    /// It has been, or has lost a part of its log. It must not start again.
+    Lost,
 }
 
 /// Content of `member.json`.
@@ -91,6 +98,12 @@ struct Written {
     /// Whether it is still unknown if the member was in the cluster before.
     #[serde(rename = "unproven", default, skip_serializing_if = "std::ops::Not::not")]
     bootstrap_pending: bool,
+    /// Whether the member has founded its cluster and never had another member.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    alone: bool,
+    /// Whether other members have shown that this one lost data.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    lost: bool,
     /// Whether a log was created. From then on the member can't start without it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     log: bool,
@@ -167,8 +180,13 @@ impl LocalDataDir {
 
     /// Returns whether the member may vote.
     pub(crate) fn bootstrap_state(&self) -> Result<BootstrapState, DataDirError> {
-        let bootstrap_pending = self.written()?.is_none_or(|written| written.bootstrap_pending);
-        Ok(if bootstrap_pending { BootstrapState::Pending } else { BootstrapState::Complete })
+        Ok(match self.written()? {
+            Some(Written { lost: true, alone: true, .. }) => BootstrapState::Contested,
+            Some(Written { lost: true, .. }) => BootstrapState::Lost,
+            Some(Written { alone: true, .. }) => BootstrapState::Alone,
+            Some(Written { bootstrap_pending: false, .. }) => BootstrapState::Complete,
+            _ => BootstrapState::Pending,
+        })
     }
 
     /// Stores the identity durably.
@@ -182,7 +200,9 @@ impl LocalDataDir {
             cluster: format!("{:x}", identity.cluster),
             member: format!("{:x}", identity.member),
             token: identity.token.clone(),
-            bootstrap_pending: bootstrap_state == BootstrapState::Pending,
+            bootstrap_pending: matches!(bootstrap_state, BootstrapState::Pending | BootstrapState::Lost),
+            alone: matches!(bootstrap_state, BootstrapState::Alone | BootstrapState::Contested),
+            lost: matches!(bootstrap_state, BootstrapState::Lost | BootstrapState::Contested),
             log: self.read()?.is_some_and(|written| written.log),
         };
         self.write(&written)
@@ -281,7 +301,13 @@ mod tests {
         assert!(folder.identity().unwrap().is_none());
         let identity = Identity { cluster: 0xc, member: 0xa, token: "t".to_owned() };
         assert_eq!(folder.bootstrap_state().unwrap(), BootstrapState::Pending);
-        for bootstrap_state in [BootstrapState::Pending, BootstrapState::Complete] {
+        for bootstrap_state in [
+            BootstrapState::Pending,
+            BootstrapState::Complete,
+            BootstrapState::Alone,
+            BootstrapState::Contested,
+            BootstrapState::Lost,
+        ] {
             folder.write_identity(&identity, bootstrap_state).unwrap();
             assert_eq!(
                 (folder.identity().unwrap(), folder.bootstrap_state().unwrap()),

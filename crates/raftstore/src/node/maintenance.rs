@@ -2,6 +2,7 @@
 
 use super::{Inner, NodeError, Result};
 use crate::executor;
+use crate::log::LogReader;
 use crate::raft::ReservedSpace;
 use pintle_storage::{Error, Reason};
 use std::io;
@@ -16,29 +17,55 @@ const TICK: Duration = Duration::from_secs(1);
 const SPACE_TICK: Duration = Duration::from_millis(100);
 /// Delay before another attempt after a failed snapshot.
 const SNAPSHOT_RETRY: Duration = Duration::from_secs(30);
-/// Minimum size of the log in bytes before a snapshot is written.
+/// Minimum size in bytes of the entries between two snapshots.
 const LOG_MIN: u64 = 256 << 20;
 
 /// Maximum number of consecutive snapshots only to purge the log.
 const PURGE_SNAPSHOTS_MAX: u32 = 2;
 
-/// Writes a snapshot when the log is 1.5 times as large as the state or, on a full disk, when that frees space. Purges
-/// the log up to the older of the two kept snapshots.
+/// Size of the applied entries after the newest snapshot. Those before it stay in the log for the older
+/// snapshot and for followers that lag, and are no reason for another one.
+#[derive(Debug, Default)]
+struct LogGrowth {
+    snapshot: u64,
+    /// Last entry that is counted.
+    counted: u64,
+    bytes: u64,
+}
+
+impl LogGrowth {
+    /// Counts the entries applied since the last call, and returns the size in bytes.
+    fn measure(&mut self, log: &LogReader, snapshot: u64, applied: u64) -> u64 {
+        if snapshot != self.snapshot {
+            *self = LogGrowth { snapshot, counted: snapshot, bytes: 0 };
+        }
+        self.bytes += log.size_of(self.counted + 1..applied + 1);
+        self.counted = self.counted.max(applied);
+        self.bytes
+    }
+}
+
+/// Writes a snapshot when the entries after the newest one are 1.5 times as large as the state or, on a full
+/// disk, when that frees space. Purges the log up to the older of the two kept snapshots.
 pub(super) async fn snapshot_and_purge_log(inner: Arc<Inner>) {
     let mut purged = 0;
     let mut snapshot = None;
     let (mut written, mut failed) = (0, None::<Instant>);
     let mut purge_snapshots = 0;
+    let mut growth = LogGrowth::default();
     loop {
         tokio::time::sleep(TICK).await;
         let progress = inner.consensus.progress();
         let size = inner.store.size_in_use();
+        let newest = inner.store.newest_snapshot();
         let is_long = if inner.disk_quota.is_low() {
-            let newest = inner.store.newest_snapshot().map_or(0, |snapshot| snapshot.size);
+            let newest = newest.map_or(0, |snapshot| snapshot.size);
             inner.disk_quota.has(size)
                 && would_free_space(inner.log.bytes(), newest, size, inner.bounds.log.segment_bytes)
         } else {
-            inner.log.bytes() >= inner.bounds.log_bytes.unwrap_or(LOG_MIN).max(size + size / 2)
+            let newest = newest.map_or(0, |snapshot| snapshot.entry_id.index);
+            let grown = growth.measure(&inner.log_reader, newest, progress.applied);
+            grown >= inner.bounds.log_bytes.unwrap_or(LOG_MIN).max(size + size / 2)
         };
         let has_news = progress.applied > progress.snapshot;
         if is_long
@@ -130,12 +157,18 @@ pub(super) async fn watch_leadership(inner: Arc<Inner>) {
             tracing::info!(leader = format!("{known:x}"), term = leadership.term, "leader elected");
             leader = Some(known);
         }
-        if inner.consensus.has_leader_contact() {
+        if inner.follows_leader() {
             since = Instant::now();
         }
         let is_lost = since.elapsed() > 3 * election;
         if inner.leader_lost.send_if_modified(|was| std::mem::replace(was, is_lost) != is_lost) && is_lost {
-            tracing::warn!("no leader: writes and linearizable reads wait for one");
+            if inner.is_lagging() {
+                tracing::warn!(
+                    "this member does not keep up with the leader; it rejects requests until it does"
+                );
+            } else {
+                tracing::warn!("no leader: writes and linearizable reads wait for one");
+            }
         }
         tokio::time::sleep(election / 4).await;
     }

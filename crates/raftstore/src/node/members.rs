@@ -4,8 +4,8 @@ use super::identity::{AddTime, member_id};
 use super::peer_url::parse_peer_url;
 use super::versions::CLUSTER_VERSION_MAX;
 use super::{Inner, Node, NodeError, Result};
-use crate::raft::{Member, MemberStatus, Peer, PeerError, wire_member};
-use pintle_storage::{Error, Reason};
+use crate::raft::{Member, MemberStatus, Peer, PeerError, Rejection, wire_member};
+use pintle_storage::Error;
 use pintle_wire::pintle::peer as wire;
 use pintle_wire::pintle::peer::MemberPart;
 use pintle_wire::pintle::peer::change_membership_request::Change;
@@ -32,7 +32,7 @@ impl Node {
         if linearizable {
             self.linearize().await?;
         }
-        Ok(self.inner.consensus.members())
+        Ok(self.inner.known_members())
     }
 
     /// Rejects all future requests to add a member, with this reason. For a node that other members can't reach, where
@@ -59,6 +59,8 @@ impl Node {
         check_peer_urls(&peer_urls)?;
         // Apply the removal of earlier members first, so that the ID is unique.
         self.linearize().await?;
+        self.inner.expect_other_members().await?;
+
         let seconds = (self.inner.since_epoch)().as_secs();
         let added = AddTime { seconds, applied: self.inner.consensus.progress().applied };
         let id = member_id(&peer_urls, &self.inner.identity.token, Some(added));
@@ -128,6 +130,18 @@ impl Node {
 }
 
 impl Inner {
+    /// Returns the members or, before the cluster is initialized, those of `--initial-cluster`.
+    pub(super) fn known_members(&self) -> Vec<MemberStatus> {
+        let members = self.consensus.members();
+        if !members.is_empty() {
+            return members;
+        }
+        let initial = self.bootstrap.initial_members().iter();
+        initial
+            .map(|(id, member)| MemberStatus { id: *id, member: member.clone(), is_learner: false })
+            .collect()
+    }
+
     pub(super) fn member(&self, id: u64) -> Option<MemberStatus> {
         self.consensus.members().into_iter().find(|member| member.id == id)
     }
@@ -204,16 +218,21 @@ impl Inner {
             }
             Some(leader) => {
                 let peer = self.peer(leader).ok_or(NodeError::NO_LEADER)?;
-                let response = timeout_at(deadline, peer.lead(wire::LeadRequest { to })).await;
-                response.map_err(|_| NodeError::TIMED_OUT)?.map_err(|_| NodeError::NO_LEADER)?;
+                match timeout_at(deadline, peer.lead(wire::LeadRequest { to })).await {
+                    Ok(Ok(_)) => {}
+                    Ok(Err(PeerError::Unreachable(_) | PeerError::Rejected(Rejection::NotLeader(_)))) => {
+                        return Err(NodeError::NO_LEADER);
+                    }
+                    // The leader also reports a transfer that has begun and not ended as a rejection.
+                    Ok(Err(_)) | Err(_) => return Err(NodeError::TIMED_OUT),
+                }
             }
             None => return Err(NodeError::NO_LEADER),
         }
         let mut seen = leadership;
         while seen.leader != Some(to) {
             let changed = timeout_at(deadline, self.consensus.leadership_after(seen)).await;
-            let timed_out = || NodeError::Storage(Error::NotApplied(Reason::TimedOut));
-            seen = changed.map_err(|_| timed_out())?.map_err(NodeError::from_read)?;
+            seen = changed.map_err(|_| NodeError::TIMED_OUT)?.map_err(NodeError::from_write)?;
         }
         Ok(())
     }

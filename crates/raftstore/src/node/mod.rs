@@ -16,6 +16,8 @@ mod alarms;
 mod bootstrap;
 mod check;
 mod data_dir;
+mod data_loss;
+mod disk_stall;
 mod error;
 mod identity;
 mod ids;
@@ -56,8 +58,8 @@ pub use telemetry::describe;
 pub use versions::{CLUSTER_VERSION_MAX, ETCD_VERSION};
 
 use crate::executor;
-use crate::log::LogSize;
-use crate::raft::{Consensus, DiskQuota, Leadership, Peers, Progress, RaftTimeouts};
+use crate::log::{Backlog, LogReader, LogSize};
+use crate::raft::{Consensus, DiskQuota, DiskStall, Lag, Leadership, Peers, Progress, RaftTimeouts};
 use crate::store::{HashKv, Store};
 use crate::watch::{WatchOptions, Watcher};
 use alarms::Corrupt;
@@ -95,6 +97,8 @@ struct Inner {
     consensus: Consensus,
     peers: Arc<dyn Peers>,
     log: LogSize,
+    log_reader: LogReader,
+    log_backlog: Arc<Backlog>,
     disk_quota: DiskQuota,
     bootstrap: Bootstrap,
     data_dir: Arc<dyn DataDir>,
@@ -114,6 +118,20 @@ struct Inner {
     changing: tokio::sync::Mutex<ReconfigureOptions>,
     /// Reason why members can't be added, if they can't.
     no_new_members: OnceLock<&'static str>,
+}
+
+impl Inner {
+    fn follows_leader(&self) -> bool {
+        self.consensus.has_leader_contact() && !self.is_lagging()
+    }
+
+    fn is_lagging(&self) -> bool {
+        if self.consensus.disk_stall().is_some() {
+            // No other member can do better than a leader that has found no successor.
+            return !(self.consensus.leadership().is_leader && self.consensus.has_leader_contact());
+        }
+        self.consensus.lag() == Lag::Behind
+    }
 }
 
 impl Node {
@@ -147,7 +165,7 @@ impl Node {
         // The sender lives as long as the node, so an error is not possible here.
         while lost.wait_for(|lost| *lost).await.is_ok() && !self.leaving.is_cancelled() {
             // The value may be outdated: do not disconnect a client that has just connected.
-            if !self.has_leader() {
+            if !self.follows_leader() {
                 return;
             }
             if lost.changed().await.is_err() {
@@ -171,10 +189,27 @@ impl Node {
         self.inner.consensus.has_leader_contact()
     }
 
+    /// Whether this member has a leader and keeps up with it. Otherwise clients should use another member.
+    pub fn follows_leader(&self) -> bool {
+        self.inner.follows_leader()
+    }
+
+    /// Whether this member rejects requests, because it is far behind the leader or its disk is stalled.
+    pub fn is_lagging(&self) -> bool {
+        self.inner.is_lagging()
+    }
+
+    /// What the disk has stopped writing, if anything.
+    pub fn disk_stall(&self) -> Option<DiskStall> {
+        self.inner.consensus.disk_stall()
+    }
+
     /// Whether this member is a learner that was not added as a voter.
     pub fn is_learner(&self) -> bool {
         let own = self.inner.identity.member;
+        // An initial member is in no membership until its cluster is initialized.
         self.inner.consensus.is_learner(own)
+            && self.inner.bootstrap.is_complete()
             && self.inner.member(own).is_none_or(|member| !member.member.joins_as_voter)
     }
 

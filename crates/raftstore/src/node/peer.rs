@@ -15,12 +15,8 @@ type Answer<T> = std::result::Result<T, PeerError>;
 impl Node {
     /// Returns the members of the cluster. The caller may be unknown.
     pub fn introduce_for_peer(&self) -> wire::IntroduceResponse {
-        let known = self.inner.consensus.members().into_iter().map(|known| (known.id, known.member));
-        let mut members: Vec<_> = known.collect();
-        if members.is_empty() {
-            members.extend(self.inner.bootstrap.initial_members().clone());
-        }
-        let members = members.iter().map(|(id, member)| wire_member(*id, member)).collect();
+        let known = self.inner.known_members();
+        let members = known.iter().map(|known| wire_member(known.id, &known.member)).collect();
         wire::IntroduceResponse {
             cluster: self.inner.identity.cluster,
             members,

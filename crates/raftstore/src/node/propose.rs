@@ -3,7 +3,7 @@
 
 use super::check::check_forwarded;
 use super::{Inner, NodeError, Result, outcome, spans};
-use crate::raft::{ConsensusError, PeerError, Rejection};
+use crate::raft::{ConsensusError, Lag, PeerError, Rejection};
 use crate::state_machine::{CommandError, CommandResponse};
 use crate::store::ApplyResult;
 use bytes::Bytes;
@@ -85,14 +85,21 @@ impl Inner {
 
     async fn propose_until(&self, command: Bytes, deadline: Instant) -> Result<AppliedCommand> {
         loop {
+            if self.is_lagging() {
+                return Err(NodeError::NotServing);
+            }
+
             let leadership = self.consensus.leadership();
             let proposed = match leadership.leader {
                 Some(leader) if leader == self.identity.member => self
                     .propose_locally(command.clone(), Queueing::Wait, deadline)
                     .await
                     .map(|(_, done)| done),
-                Some(leader) => self.forward_proposal(leader, command.clone(), deadline).await,
-                None => Err(ProposeError::NotDelivered),
+                // A write that this member can't apply in time would end with an unknown outcome.
+                Some(leader) if self.consensus.has_leader_contact() && self.consensus.lag() == Lag::None => {
+                    self.forward_proposal(leader, command.clone(), deadline).await
+                }
+                _ => Err(ProposeError::NotDelivered),
             };
             match proposed {
                 Ok(done) => return Ok(done),

@@ -10,7 +10,8 @@ use super::local_data_dir::{DataDirError, LocalDataDir};
 use super::read::{LinearizableReads, confirm_reads};
 use super::telemetry::NodeCounters;
 use super::{
-    Inner, Node, alarms, integrity, join, maintenance, members, removed_member, round_trips, versions,
+    Inner, Node, alarms, data_loss, disk_stall, integrity, join, maintenance, members, removed_member,
+    round_trips, versions,
 };
 use crate::disk::Volume;
 use crate::executor::{self, BlockingTask};
@@ -62,7 +63,8 @@ pub struct ResourceLimits {
     pub log: log::Options,
     /// Cache size of the state database in bytes.
     pub cache_bytes: u64,
-    /// Size of the log in bytes at which a snapshot is written; larger if the state is larger. `None` for the default.
+    /// Bytes by which the log grows between two snapshots; more if the state is larger. `None` for the
+    /// default.
     pub log_bytes: Option<u64>,
     /// Free disk space in bytes below which writes are rejected.
     pub reserve_bytes: u64,
@@ -109,12 +111,12 @@ pub enum StartError {
     /// The flags do not contain this member.
     #[error("--name={0} is not among the members of --initial-cluster")]
     NotAMember(String),
-    /// The member has lost its data directory. It has forgotten its votes and acknowledged entries, and could
-    /// contradict them.
+    /// The member has lost its data directory, or the end of its log. It has forgotten votes and acknowledged
+    /// entries, and could contradict them.
     #[error(
-        "member {member:x} has been in this cluster before, and its data directory is empty: it can't come back \
-         under its old id; remove it (`pintle ctl member remove {member:x}`), add it again (`member add`), and start \
-         it with --initial-cluster-state=existing"
+        "member {member:x} has been in this cluster before, and its data directory is empty or outdated: it can't \
+         come back under its old id; remove it (`pintle ctl member remove {member:x}`), add it again (`member add`), \
+         and start it in an empty data directory with --initial-cluster-state=existing"
     )]
     LostDataDir {
         /// Member ID.
@@ -250,16 +252,22 @@ impl Node {
             opened => opened?,
         };
         record_log(&*data_dir, &mut log).await?;
-        let parts = Components { data_dir, identity, log, store, peers };
+        // Leaders send heartbeats more often, and members without one request votes once per election
+        // timeout.
+        let founder_delay =
+            if transport.is_networked() { options.settings.election * 3 / 2 } else { Duration::ZERO };
+        let parts = Components { data_dir, identity, log, store, peers, founder_delay };
         Node::assemble(parts, options).await
     }
 
     async fn assemble(parts: Components, options: Options) -> Result<Node, StartError> {
-        let Components { data_dir, identity, log, store, peers } = parts;
+        let Components { data_dir, identity, log, store, peers, founder_delay } = parts;
         versions::check(store.cluster_version())?;
         let (disk_quota, gauge) = (DiskQuota::default(), log.gauge());
-        let begins = if options.existing { BTreeMap::new() } else { initial_members(&options) };
-        let bootstrap = Bootstrap::of(begins, data_dir.bootstrap_state()?);
+        let log_reader = log.reader();
+        let log_backlog = Arc::clone(log.backlog());
+        let has_data = log.range().is_some() || store.applied().is_some();
+        let bootstrap = Bootstrap::of(&options, &identity, data_dir.bootstrap_state()?, has_data);
         let consensus = Consensus::start(
             identity.member,
             options.settings,
@@ -286,6 +294,8 @@ impl Node {
             consensus,
             peers,
             log: gauge,
+            log_reader,
+            log_backlog,
             disk_quota,
             bootstrap,
             data_dir,
@@ -312,8 +322,12 @@ impl Node {
         node.run(maintenance::watch_leadership(Arc::clone(&inner)));
         node.run(maintenance::watch_disk_space(Arc::clone(&inner)));
         if !inner.bootstrap.is_complete() {
-            node.run(complete_bootstrap(Arc::clone(&inner)));
+            node.run(complete_bootstrap(Arc::clone(&inner), founder_delay));
         }
+        node.run(data_loss::stop_on_loss(Arc::clone(&inner)));
+        node.run(disk_stall::watch(Arc::clone(&inner)));
+        let consensus = inner.consensus.clone();
+        node.run(async move { consensus.permit_log_reversions().await });
         node.run(members::complete_changes(Arc::clone(&inner)));
         node.run(removed_member::watch(Arc::clone(&inner)));
         node.run(alarms::follow(Arc::clone(&inner)));
@@ -341,6 +355,8 @@ struct Components {
     log: Log,
     store: Arc<Store>,
     peers: Arc<dyn Peers>,
+    /// How long a founder waits for requests of the cluster that it may have been in.
+    founder_delay: Duration,
 }
 
 /// What is needed to open log and state. It is used twice if a snapshot has to be fetched.

@@ -50,6 +50,10 @@ pub fn describe() {
     describe_gauge!("etcd_debugging_mvcc_compact_revision", "Compact revision.");
     describe_gauge!("etcd_debugging_mvcc_watcher_total", "Watches.");
     describe_gauge!("etcd_debugging_lease_granted_total", "Number of leases.");
+    describe_gauge!(
+        "pintle_storage_disk_stalled",
+        "Whether the disk of this member has stopped completing writes."
+    );
     describe_gauge!("pintle_storage_log_bytes", "Size of the log in bytes.");
     describe_gauge!(
         "pintle_storage_disk_full",
@@ -124,8 +128,9 @@ impl Node {
         gauge!("etcd_debugging_mvcc_current_revision").set(self.revision() as f64);
         gauge!("etcd_debugging_mvcc_compact_revision").set(self.compacted() as f64);
         gauge!("etcd_debugging_mvcc_watcher_total").set(store.watchers() as f64);
-        gauge!("etcd_debugging_lease_granted_total").set(store.leases().len() as f64);
+        gauge!("etcd_debugging_lease_granted_total").set(store.lease_count() as f64);
         gauge!("pintle_storage_log_bytes").set(self.log_bytes() as f64);
+        gauge!("pintle_storage_disk_stalled").set(yes(self.disk_stall().is_some()));
         gauge!("pintle_storage_disk_full").set(yes(self.is_full()));
         gauge!("etcd_server_quota_backend_bytes").set(self.inner.size_limit() as f64);
         counter!("pintle_storage_comparisons_total").absolute(number(&counters.comparisons));

@@ -42,10 +42,7 @@ impl Credentials {
 /// sender.
 pub(super) fn check(own: &Identity, metadata: &MetadataMap) -> Result<u64, Status> {
     let rejected = |why: String| Err(Status::permission_denied(why));
-    let number = |name: &'static str| {
-        let text = metadata.get(name).and_then(|value| value.to_str().ok())?;
-        u64::from_str_radix(text, 16).ok()
-    };
+    let number = |name| read_number(metadata, name);
     let (Some(cluster), Some(from), Some(to), Some(version)) =
         (number(CLUSTER), number(FROM), number(TO), number(PROTOCOL_VERSION))
     else {
@@ -66,6 +63,15 @@ pub(super) fn check(own: &Identity, metadata: &MetadataMap) -> Result<u64, Statu
         return rejected(format!("the request is for member {to:x}, this is member {:x}", own.member));
     }
     Ok(from)
+}
+
+/// Returns the cluster ID and the member ID that a request is meant for.
+pub(super) fn recipient(metadata: &MetadataMap) -> Option<(u64, u64)> {
+    Some((read_number(metadata, CLUSTER)?, read_number(metadata, TO)?))
+}
+
+fn read_number(metadata: &MetadataMap, name: &'static str) -> Option<u64> {
+    u64::from_str_radix(metadata.get(name)?.to_str().ok()?, 16).ok()
 }
 
 /// Returns the member ID that the sender of a request claims to have.

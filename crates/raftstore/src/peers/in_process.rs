@@ -75,6 +75,10 @@ impl Transport for InProcessTransport {
     fn peers(&self, _: u64, member: u64) -> Arc<dyn Peers> {
         Arc::new(InProcessPeers { transport: self.clone(), from: member })
     }
+
+    fn is_networked(&self) -> bool {
+        false
+    }
 }
 
 #[derive(Debug)]

@@ -30,9 +30,17 @@ impl PeerService {
         self.access.node()
     }
 
+    /// Checks that a request is meant for this member, and returns the ID of its sender.
+    fn sender(&self, metadata: &MetadataMap) -> Result<u64, Status> {
+        if let Some((cluster, member)) = credentials::recipient(metadata) {
+            self.node().check_recipient(cluster, member).map_err(status::status)?;
+        }
+        credentials::check(self.node().identity(), metadata)
+    }
+
     /// Authorizes a member of the cluster and returns its ID.
     async fn identify(&self, metadata: &MetadataMap, call: PeerCall) -> Result<u64, Status> {
-        let from = credentials::check(self.node().identity(), metadata)?;
+        let from = self.sender(metadata)?;
         self.access.admit(from, call).await.map_err(status::status)?;
         Ok(from)
     }
@@ -99,7 +107,7 @@ impl Peer for PeerService {
         request: Request<wire::MembersRequest>,
     ) -> Result<Response<wire::MembersResponse>, Status> {
         // Removed members are accepted, because this is how they learn of their removal.
-        credentials::check(self.node().identity(), request.metadata())?;
+        self.sender(request.metadata())?;
         answer(self.node().members_for_peer(request.into_inner()).await)
     }
 

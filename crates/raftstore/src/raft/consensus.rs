@@ -4,15 +4,18 @@ mod append_window;
 mod error;
 mod leader_change;
 mod membership;
+mod participation;
 mod peer_requests;
 mod proposal_queue;
 mod status;
 
 pub use error::ConsensusError;
+pub use participation::DiskStall;
 pub use status::{Leadership, MemberStatus, Progress};
 
 use super::disk_quota::DiskQuota;
 use super::leader_contact::LeaderContact;
+use super::log_reversion::Acknowledgements;
 use super::log_store::LogStore;
 use super::network::Network;
 use super::peers::Peers;
@@ -28,10 +31,11 @@ use openraft::errors::{LinearizableReadError, RaftError};
 use openraft::metrics::RaftMetrics;
 use openraft::type_config::alias::WatchReceiverOf;
 use openraft::{Raft, ReadPolicy, SnapshotPolicy};
+use parking_lot::Mutex;
+use participation::Participation;
 use proposal_queue::{AbandonedProposals, ProposalQueue, QueuedProposal};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
@@ -65,7 +69,10 @@ pub struct Consensus {
     disk_quota: DiskQuota,
     settings: RaftTimeouts,
     leader_contact: LeaderContact,
-    elections_disabled: Arc<AtomicBool>,
+    participation: Arc<Mutex<Participation>>,
+    acknowledgements: Arc<Acknowledgements>,
+    /// Whether a leader has found that this member lacks entries which it has acknowledged.
+    is_log_reverted: watch::Sender<bool>,
     proposals: Arc<ProposalQueue>,
     abandoned: Arc<AbandonedProposals>,
 }
@@ -93,7 +100,8 @@ impl Consensus {
         let applier = Applier::new(Arc::clone(&store));
         let applied = applier.applied();
         let config = Arc::new(config(settings)?);
-        let network = Network::new(peers, Arc::clone(&store));
+        let acknowledgements = Arc::new(Acknowledgements::default());
+        let network = Network::new(peers, Arc::clone(&store), Arc::clone(&acknowledgements));
         let raft = Raft::new(id, config, network, LogStore::new(log), applier).await;
         let raft = raft.map_err(stopped)?;
         let snapshot_receiver = Arc::new(SnapshotReceiver::new(store));
@@ -106,8 +114,10 @@ impl Consensus {
             snapshot_receiver,
             disk_quota,
             settings,
-            leader_contact: LeaderContact::new(),
-            elections_disabled: Arc::default(),
+            leader_contact: LeaderContact::new(settings.election),
+            participation: Arc::default(),
+            acknowledgements,
+            is_log_reverted: watch::Sender::new(false),
             proposals: ProposalQueue::new(),
             abandoned: Arc::default(),
         })
@@ -140,16 +150,23 @@ impl Consensus {
         timeout(self.settings.election, membership_known).await.unwrap_or(Ok(()))
     }
 
-    /// Makes this member neither vote nor start elections. It still follows a leader.
-    pub fn disable_elections(&self) {
-        self.elections_disabled.store(true, Ordering::SeqCst);
-        self.raft.runtime_config().elect(false);
+    /// Lets this leader send entries again to the followers for which that is safe. Runs until consensus
+    /// stops.
+    pub async fn permit_log_reversions(&self) {
+        loop {
+            let follower = self.acknowledgements.next_revert().await;
+            match self.raft.trigger().allow_next_revert(&follower, true).await {
+                Ok(Ok(())) => self.acknowledgements.forget(follower),
+                Ok(Err(error)) => tracing::debug!(%error, "this member no longer replicates to the follower"),
+                Err(_) => return,
+            }
+        }
     }
 
-    /// Makes this member vote and start elections again.
-    pub fn enable_elections(&self) {
-        self.raft.runtime_config().elect(true);
-        self.elections_disabled.store(false, Ordering::SeqCst);
+    /// Waits until a leader has found that this member lacks entries which it has acknowledged.
+    pub async fn log_reverted(&self) {
+        // `self` has the sender, so this does not fail.
+        let _ = self.is_log_reverted.subscribe().wait_for(|is_reverted| *is_reverted).await;
     }
 
     /// Waits until a command of this size in bytes may be proposed.
@@ -288,9 +305,6 @@ fn config(settings: RaftTimeouts) -> Result<openraft::Config, ConsensusError> {
         max_in_snapshot_log_to_keep: u64::MAX,
         enable_pre_vote: Some(true),
         enable_leader_restore: Some(false),
-        // A member of the initial cluster that lost its data directory gets all data again, and does not vote until
-        // then (node/bootstrap.rs). Without this option its leader would not find out where to start.
-        allow_log_reversion: Some(true),
         ..openraft::Config::default()
     };
     config.validate().map_err(|error| ConsensusError::Stopped(error.to_string()))

@@ -97,12 +97,14 @@ impl RaftLogStorage<Config> for LogStore {
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
         let (done, wait) = durable();
+        self.log.backlog().wait_for_capacity().await;
         self.log.save_vote(encode_vote(vote), done);
         wait.await
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
         if let Some(committed) = committed {
+            self.log.backlog().wait_for_capacity().await;
             self.log.save_committed(encode_log_id(&committed));
         }
         Ok(())
@@ -124,18 +126,21 @@ impl RaftLogStorage<Config> for LogStore {
         let done = Box::new(move |outcome: Result<(), LogError>| {
             callback.io_completed(outcome.map_err(io::Error::other));
         });
+        self.log.backlog().wait_for_capacity().await;
         self.log.append(entries.collect(), done);
         Ok(())
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> Result<(), io::Error> {
         let (done, wait) = durable();
+        self.log.backlog().wait_for_capacity().await;
         self.log.truncate(last.map_or(0, |last| last.index + 1), done);
         wait.await
     }
 
     async fn purge(&mut self, id: LogId) -> Result<(), io::Error> {
         let (done, wait) = durable();
+        self.log.backlog().wait_for_capacity().await;
         self.log.purge(Purged { index: id.index, id: encode_log_id(&id) }, done);
         wait.await
     }

@@ -14,12 +14,13 @@ use std::io;
 /// could not continue.
 const TERM_MAX: u64 = u64::MAX >> 16;
 
-pub(super) fn wire_append(request: &AppendEntriesRequest<Config>) -> wire::AppendRequest {
+pub(super) fn wire_append(request: &AppendEntriesRequest<Config>, acknowledged: u64) -> wire::AppendRequest {
     wire::AppendRequest {
         vote: Some(wire_vote(&request.vote)),
         previous: request.prev_log_id.as_ref().map(wire_log_id),
         entries: request.entries.iter().map(encode_entry).collect(),
         committed: request.leader_commit.as_ref().map(wire_log_id),
+        acknowledged,
     }
 }
 
@@ -149,7 +150,7 @@ mod tests {
             vote: Some(raft_wire::Vote { term, node: 1, committed: true }),
             previous: previous.map(|(term, index)| raft_wire::LogId { term, index }),
             entries: entries.iter().map(entry).collect(),
-            committed: None,
+            ..wire::AppendRequest::default()
         }
     }
 

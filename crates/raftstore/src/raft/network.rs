@@ -1,6 +1,7 @@
 //! Adapter from the peers to openraft's network.
 
 use super::initial_state::members;
+use super::log_reversion::{Acknowledged, Acknowledgements};
 use super::messages::{read_appended, read_voted, vote, wire_append, wire_transfer, wire_vote_request};
 use super::peers::{Peer, PeerError, Peers, Rejection};
 use super::snapshot_sender::send_snapshot;
@@ -14,8 +15,8 @@ use futures_util::{Stream, StreamExt};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderError,
-    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendError, StreamAppendResult,
+    TransferLeaderError, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RaftNetworkFactory, RaftNetworkV2};
 use std::io;
@@ -34,6 +35,7 @@ type Rpc<T> = Result<T, RPCError<Config>>;
 pub(super) struct Network {
     peers: Arc<dyn Peers>,
     store: Arc<Store>,
+    acknowledgements: Arc<Acknowledgements>,
 }
 
 /// Connection to one member. openraft keeps it as long as this member leads, so it has to follow changes of the
@@ -45,12 +47,17 @@ pub(super) struct Connection {
     member: Member,
     peers: Arc<dyn Peers>,
     store: Arc<Store>,
+    acknowledgements: Arc<Acknowledgements>,
 }
 
 impl Network {
     /// Creates the network of a member whose state is in `store`.
-    pub(super) fn new(peers: Arc<dyn Peers>, store: Arc<Store>) -> Network {
-        Network { peers, store }
+    pub(super) fn new(
+        peers: Arc<dyn Peers>,
+        store: Arc<Store>,
+        acknowledgements: Arc<Acknowledgements>,
+    ) -> Network {
+        Network { peers, store, acknowledgements }
     }
 }
 
@@ -58,8 +65,13 @@ impl RaftNetworkFactory<Config> for Network {
     type Network = Connection;
 
     async fn new_client(&mut self, target: u64, member: &Member) -> Connection {
-        let (peers, store) = (Arc::clone(&self.peers), Arc::clone(&self.store));
-        Connection { target, member: member.clone(), peers, store }
+        Connection {
+            target,
+            member: member.clone(),
+            peers: Arc::clone(&self.peers),
+            store: Arc::clone(&self.store),
+            acknowledgements: Arc::clone(&self.acknowledgements),
+        }
     }
 }
 
@@ -90,14 +102,19 @@ impl RaftNetworkV2<Config> for Connection {
             // openraft delays its retries in the stream of requests. So connect only after the first request: otherwise
             // an unreachable member would be retried in a busy loop.
             let Some(first) = input.next().await else { return Ok(stream::empty().boxed()) };
+            let member = self.current_member();
+            let follower = self.follower_log(&member, first.vote.leader_id.term);
+            let required = follower.required;
+
             let sent = Arc::new(AtomicU64::new(0));
             let counter = Arc::clone(&sent);
             let requests = stream::once(std::future::ready(first)).chain(input).map(move |request| {
                 counter.fetch_add(1, Ordering::Relaxed);
-                wire_append(&request)
+                wire_append(&request, required)
             });
-            let answers = self.peer().append(requests.boxed()).await.map_err(failed)?;
-            let reading = AppendResponses { answers, sent, answered: 0 };
+            let peer = self.peers.peer(self.target, &member);
+            let answers = peer.append(requests.boxed()).await.map_err(failed)?;
+            let reading = AppendResponses { answers, sent, answered: 0, follower };
             Ok(stream::unfold(Some(reading), |reading| async move {
                 let mut reading = reading?;
                 match reading.next().await {
@@ -134,6 +151,7 @@ impl RaftNetworkV2<Config> for Connection {
         let peer = self.peer();
         let sending = async {
             let file = snapshot.snapshot.clone();
+            let last = snapshot.meta.last_log_id;
             let response = match send_snapshot(&*peer, &leader, snapshot).await {
                 Ok(response) => response,
                 Err(error) => {
@@ -143,6 +161,7 @@ impl RaftNetworkV2<Config> for Connection {
             };
             let vote =
                 vote(response.vote).map_err(|error| StreamingError::Network(NetworkError::new(&error)))?;
+            self.acknowledgements.note_installed(self.target, leader.leader_id.term, last);
             Ok(SnapshotResponse::new(vote))
         };
         tokio::select! {
@@ -170,12 +189,25 @@ impl RaftNetworkV2<Config> for Connection {
 }
 
 impl Connection {
-    /// Returns the member at its current address: `member update` may have changed it since the connection was created.
-    /// The address from openraft is used while the member is not in the applied state.
-    fn peer(&self) -> Arc<dyn Peer> {
+    /// Returns the member as it is now: `member update` may have changed it since the connection was created.
+    /// The one from openraft is used while the member is not in the applied state.
+    fn current_member(&self) -> Member {
         let applied = self.store.membership().and_then(|(_, membership)| members(membership).ok());
-        let current = applied.as_ref().and_then(|members| members.get(&self.target));
-        self.peers.peer(self.target, current.unwrap_or(&self.member))
+        let current = applied.and_then(|mut members| members.remove(&self.target));
+        current.unwrap_or_else(|| self.member.clone())
+    }
+
+    fn peer(&self) -> Arc<dyn Peer> {
+        self.peers.peer(self.target, &self.current_member())
+    }
+
+    fn follower_log(&self, member: &Member, term: u64) -> FollowerLog {
+        let before = self.acknowledgements.of(self.target, term);
+        // A member without client URLs has not completed its first start. If it begins again with an empty
+        // data directory, it does not vote until it has caught up.
+        let required = if member.client_urls.is_empty() { 0 } else { before.appended };
+        let acknowledgements = Arc::clone(&self.acknowledgements);
+        FollowerLog { id: self.target, term, before, required, acknowledgements }
     }
 
     async fn request_vote(
@@ -190,11 +222,47 @@ impl Connection {
     }
 }
 
+/// The log of a follower, as one append stream knows it.
+struct FollowerLog {
+    id: u64,
+    term: u64,
+    /// What was acknowledged when the stream began. Later entries may reach the follower after its requests.
+    before: Acknowledged,
+    /// Number of entries without which the follower has to stop.
+    required: u64,
+    acknowledgements: Arc<Acknowledgements>,
+}
+
+impl FollowerLog {
+    /// Records a response. Returns whether openraft may get it.
+    fn admit(&self, result: &StreamAppendResult<Config>) -> bool {
+        let missing = match result {
+            Ok(through) => {
+                self.acknowledgements.note_appended(self.id, self.term, *through);
+                return true;
+            }
+            Err(StreamAppendError::HigherVote(_)) => return true,
+            Err(StreamAppendError::Conflict(id)) => id.index,
+        };
+        if !self.before.contains(missing) || !self.acknowledgements.of(self.id, self.term).contains(missing) {
+            return true;
+        }
+
+        if missing < self.required {
+            self.acknowledgements.log_loss(self.id, self.term, missing);
+        } else {
+            self.acknowledgements.request_revert(self.id);
+        }
+        false
+    }
+}
+
 /// Responses to append requests, each with a timeout that starts when there is a pending request.
 struct AppendResponses {
     answers: BoxStream<'static, Result<pintle_wire::pintle::peer::AppendResponse, PeerError>>,
     sent: Arc<AtomicU64>,
     answered: u64,
+    follower: FollowerLog,
 }
 
 impl AppendResponses {
@@ -213,7 +281,8 @@ impl AppendResponses {
         let Some(answer) = answer else { return Ok(None) };
         self.answered += 1;
         match read_appended(answer.map_err(failed)?).map_err(invalid_message)? {
-            Some(result) => Ok(Some(result)),
+            Some(result) if self.follower.admit(&result) => Ok(Some(result)),
+            Some(_) => Err(RPCError::Unreachable(Unreachable::from_string("it lacks acknowledged entries"))),
             None => Err(RPCError::Unreachable(Unreachable::from_string("there is no room on its disk"))),
         }
     }
@@ -289,7 +358,8 @@ mod tests {
             bounds: MemoryLimits::default(),
         };
         let store = Store::open(options, || Ok::<_, crate::store::OpenError>(None)).unwrap();
-        let mut network = Network::new(InProcessTransport::default().peers(1, 2), Arc::new(store));
+        let mut network =
+            Network::new(InProcessTransport::default().peers(1, 2), Arc::new(store), Arc::default());
         let mut connection = network.new_client(3, &Member::default()).await;
         let option = || RPCOption::new(Duration::from_secs(1));
         // openraft delays its retries in this stream.

@@ -62,6 +62,10 @@ pub trait Transport: Debug + Send + Sync {
     fn introduce<'a>(&'a self, urls: &'a [String]) -> PeerFuture<'a, IntroduceResponse>;
     /// Connections of a member with this ID to all others in the cluster.
     fn peers(&self, cluster: u64, member: u64) -> Arc<dyn Peers>;
+    /// Whether members in other processes can send requests to this one.
+    fn is_networked(&self) -> bool {
+        true
+    }
 }
 
 /// Connections to all other members.

@@ -59,6 +59,9 @@ async fn serve_until_stopped(
     let connections = incoming(listener, tls, stop.clone())?;
     let serving = Server::builder()
         .max_concurrent_streams(STREAMS_MAX)
+        // Requests that are cancelled during a pause of this process all arrive at once. By default, the 21st
+        // closes the connection with its watches and writes.
+        .http2_max_pending_accept_reset_streams(Some(STREAMS_MAX as usize))
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
         .http2_keepalive_interval(Some(KEEP_ALIVE))

@@ -71,6 +71,11 @@ impl Leases {
         self.by_id.remove(&id)
     }
 
+    /// Number of leases.
+    pub fn count(&self) -> usize {
+        self.by_id.len()
+    }
+
     /// The lease of this id.
     pub fn get(&self, id: i64) -> Option<&Lease> {
         self.by_id.get(&id)

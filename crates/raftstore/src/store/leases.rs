@@ -9,6 +9,11 @@ impl Store {
         self.shared.state.read().state.leases.granted(id)
     }
 
+    /// Number of leases.
+    pub fn lease_count(&self) -> usize {
+        self.shared.state.read().state.leases.count()
+    }
+
     /// Returns all leases without their keys, ordered by ID.
     pub fn all_granted(&self) -> Vec<GrantedLease> {
         self.shared.state.read().state.leases.all_granted().collect()

@@ -32,7 +32,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Disk of a member in memory. The test sets how many bytes other programs leave free, and the write speed.
 #[derive(Debug)]
-struct Disk {
+pub(crate) struct Disk {
     log: MemoryFiles,
     snapshots: MemoryFiles,
     volume: MemoryVolume,
@@ -43,6 +43,8 @@ struct Disk {
     held: AtomicU64,
     speed: Option<u64>,
     written: Arc<AtomicU64>,
+    /// While this is set, syncs of a log with a `speed` do not return.
+    pub(crate) hangs: Arc<AtomicBool>,
 }
 
 impl Disk {
@@ -57,6 +59,7 @@ impl Disk {
             held: AtomicU64::new(0),
             speed,
             written: Arc::default(),
+            hangs: Arc::default(),
         })
     }
 
@@ -103,7 +106,12 @@ impl DataDir for Disk {
     fn log_files(&self) -> Result<Arc<dyn Files>, DataDirError> {
         let files = self.log.clone();
         Ok(match self.speed {
-            Some(speed) => Arc::new(SlowFiles { files, speed, written: Arc::clone(&self.written) }),
+            Some(speed) => Arc::new(SlowFiles {
+                files,
+                speed,
+                written: Arc::clone(&self.written),
+                hangs: Arc::clone(&self.hangs),
+            }),
             None => Arc::new(files),
         })
     }
@@ -132,6 +140,7 @@ struct SlowFiles {
     files: MemoryFiles,
     speed: u64,
     written: Arc<AtomicU64>,
+    hangs: Arc<AtomicBool>,
 }
 
 #[derive(Debug)]
@@ -139,11 +148,17 @@ struct SlowFile {
     file: Arc<dyn File>,
     speed: u64,
     written: Arc<AtomicU64>,
+    hangs: Arc<AtomicBool>,
 }
 
 impl SlowFiles {
     fn slow(&self, file: Arc<dyn File>) -> Arc<dyn File> {
-        Arc::new(SlowFile { file, speed: self.speed, written: Arc::clone(&self.written) })
+        Arc::new(SlowFile {
+            file,
+            speed: self.speed,
+            written: Arc::clone(&self.written),
+            hangs: Arc::clone(&self.hangs),
+        })
     }
 }
 
@@ -191,18 +206,30 @@ impl File for SlowFile {
     }
 
     fn sync(&self) -> io::Result<()> {
+        while self.hangs.load(Ordering::Relaxed) {
+            std::thread::sleep(Duration::from_millis(10));
+        }
         self.file.sync()
     }
 }
 
 /// Members in one process, each with its own disk.
-struct Cluster {
-    disks: Vec<Arc<Disk>>,
-    nodes: Vec<Node>,
+pub(crate) struct Cluster {
+    pub(crate) disks: Vec<Arc<Disk>>,
+    pub(crate) nodes: Vec<Node>,
+}
+
+impl Drop for Cluster {
+    /// A log waits for its writer when it is dropped.
+    fn drop(&mut self) {
+        for disk in &self.disks {
+            disk.hangs.store(false, Ordering::Relaxed);
+        }
+    }
 }
 
 impl Cluster {
-    async fn start(count: usize, bounds: ResourceLimits, speed: Option<u64>) -> Cluster {
+    pub(crate) async fn start(count: usize, bounds: ResourceLimits, speed: Option<u64>) -> Cluster {
         let (board, mut cluster) =
             (InProcessTransport::default(), Cluster { disks: Vec::new(), nodes: Vec::new() });
         let member = |place: usize| (place.to_string(), vec![format!("http://member-{place}:2380")]);
@@ -233,7 +260,7 @@ impl Cluster {
         cluster
     }
 
-    async fn leader(&self) -> usize {
+    pub(crate) async fn leader(&self) -> usize {
         let leads = || self.nodes.iter().position(|node| node.leadership().is_leader);
         until("a leader", async || leads().is_some()).await;
         leads().unwrap()
@@ -252,7 +279,7 @@ impl Cluster {
     }
 }
 
-async fn until(what: &str, is_true: impl AsyncFn() -> bool) {
+pub(crate) async fn until(what: &str, is_true: impl AsyncFn() -> bool) {
     let waiting = async {
         while !is_true().await {
             tokio::time::sleep(Duration::from_millis(20)).await;
@@ -261,12 +288,12 @@ async fn until(what: &str, is_true: impl AsyncFn() -> bool) {
     assert!(tokio::time::timeout(PATIENCE, waiting).await.is_ok(), "timeout: {what}");
 }
 
-fn bounds() -> ResourceLimits {
+pub(crate) fn bounds() -> ResourceLimits {
     let log = log::Options { segment_bytes: 1 << 20, ..log::Options::default() };
     ResourceLimits { reserve_bytes: RESERVE, log, compare_every: None, ..ResourceLimits::default() }
 }
 
-fn put(key: &str, bytes: usize) -> PutRequest {
+pub(crate) fn put(key: &str, bytes: usize) -> PutRequest {
     PutRequest { key: key.to_owned().into(), value: vec![b'v'; bytes].into(), ..PutRequest::default() }
 }
 

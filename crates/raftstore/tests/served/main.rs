@@ -4,8 +4,11 @@
 
 mod backups;
 mod bootstrap;
+mod cancellations;
 mod cluster;
+mod data_loss;
 mod disk_space;
+mod disk_stall;
 mod integrity;
 mod joining;
 mod leases;

@@ -138,6 +138,15 @@ impl Members {
         self.running[place] = Some(member);
     }
 
+    /// Restarts a stopped member with the same URLs and other flags.
+    pub(crate) async fn restart_with(&mut self, place: usize, change: impl FnOnce(&mut Options)) {
+        let peer = Listener::bind(&self.peer_urls[place]).await.unwrap();
+        let client = Listener::bind(&self.client_urls[place]).await.unwrap();
+        let mut options = options(&self.path(place), place, &self.peer_urls);
+        change(&mut options);
+        self.running[place] = Some(self.run_with(options, peer, client).await);
+    }
+
     /// Restarts a stopped member with a new peer URL.
     pub(crate) async fn restart_at(&mut self, place: usize, peer: Listener) {
         self.peer_urls[place] = peer.url.clone();

@@ -2,6 +2,8 @@
 
 use crate::backups::{backup_of, put};
 use crate::members::Members;
+use pintle_wire::etcdserverpb::request_op::Request;
+use pintle_wire::etcdserverpb::{RangeRequest, RequestOp, TxnRequest};
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
@@ -73,4 +75,33 @@ async fn a_former_leader_starts_with_a_newer_snapshot_and_a_longer_log() {
     until("the former leader follows", || members.node(former).revision() == revision).await;
     let hash = members.node(leader).hash_kv(0).unwrap();
     assert_eq!(members.node(former).hash_kv(0).unwrap(), hash);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_snapshot_is_due_only_for_the_entries_after_the_last_one() {
+    let mut members = Members::start(1).await;
+    members.stop(0).await;
+    members.restart_with(0, |options| options.bounds.log_bytes = Some(1 << 20)).await;
+    let node = members.node(0);
+    // Reads in a transaction make the log grow, and not the state.
+    let read = RangeRequest { key: vec![b'k'; 600_000].into(), ..RangeRequest::default() };
+    let success = [Request::RequestRange(read), Request::RequestPut(put("key", "1"))];
+    let success = success.map(|request| RequestOp { request: Some(request) }).to_vec();
+    let large = TxnRequest { success, ..TxnRequest::default() };
+
+    for round in 1..=2 {
+        let before = node.progress().snapshot;
+        node.txn(large.clone()).await.unwrap();
+        // Longer than the interval between checks.
+        tokio::time::sleep(Duration::from_millis(1500)).await;
+        assert_eq!(node.progress().snapshot, before, "round {round}");
+
+        node.txn(large.clone()).await.unwrap();
+        until("a snapshot", || node.progress().snapshot > before).await;
+    }
+    until("the log is purged", || node.progress().purged > 0).await;
+    assert!(
+        node.progress().purged + 2 <= node.progress().snapshot,
+        "the entries between the snapshots are kept"
+    );
 }

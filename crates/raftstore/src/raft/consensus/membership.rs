@@ -59,12 +59,13 @@ impl Consensus {
         self.change(ChangeMembers::AddVoterIds(BTreeSet::new())).await
     }
 
-    /// Changing voters takes two entries. If this member lost leadership before the second, the first was written.
+    /// Changing voters takes two entries. If the second is rejected for any reason, the first was written,
+    /// and the next leader completes the change.
     async fn change(&self, change: ChangeMembers<u64, Member>) -> Result<(), ConsensusError> {
         let at = || *self.metrics.borrow_watched().membership_config.log_id();
         let before = at();
         match self.raft.change_membership(change, false).await.map_err(not_written) {
-            Err(ConsensusError::NotLeader(_)) if at() != before => Err(ConsensusError::LeaderChanged),
+            Err(_) if at() != before => Err(ConsensusError::LeaderChanged),
             changed => changed.map(drop),
         }
     }

@@ -1,7 +1,6 @@
 //! Raft messages from other members: append entries, votes, leadership transfer and snapshots.
 
 use super::super::codec::wire_vote;
-use super::super::disk_quota::DiskQuota;
 use super::super::messages::{read_append, read_transfer, read_vote_request, wire_appended, wire_voted};
 use super::super::peers::{PeerError, Rejection};
 use super::super::snapshot_receiver::Received;
@@ -11,10 +10,11 @@ use super::Consensus;
 use super::append_window::append_window;
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
-use openraft::raft::AppendEntriesRequest;
+use openraft::raft::{AppendEntriesRequest, StreamAppendError};
 use pintle_wire::pintle::peer as wire;
 use std::io;
-use std::sync::atomic::Ordering;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::oneshot;
 
 impl Consensus {
@@ -23,7 +23,6 @@ impl Consensus {
         &self,
         requests: BoxStream<'static, Result<wire::AppendRequest, PeerError>>,
     ) -> BoxStream<'static, Result<wire::AppendResponse, PeerError>> {
-        let (disk_quota, leader_contact) = (self.disk_quota.clone(), self.leader_contact.clone());
         let (refusal, refused) = oneshot::channel();
         let mut refusal = Some(refusal);
         let (window, answered) = append_window();
@@ -36,14 +35,28 @@ impl Consensus {
                 request
             }
         });
-        let check_append = requests.scan((), move |(), request| {
-            leader_contact.note();
-            let outcome = check_append(request, &disk_quota)
+
+        let acknowledged = Arc::new(AtomicU64::new(0));
+        let last_acknowledged = Arc::clone(&acknowledged);
+        let consensus = self.clone();
+        let checked = requests.scan((), move |(), request| {
+            if let Ok(request) = &request {
+                last_acknowledged.store(request.acknowledged, Ordering::SeqCst);
+            }
+            let outcome = consensus
+                .check_append(request)
                 .map_err(|error| refusal.take().map(|refusal| refusal.send(error)));
             std::future::ready(outcome.ok())
         });
-        let answers = self.raft.stream_append(check_append).map(move |result| {
+
+        let is_log_reverted = self.is_log_reverted.clone();
+        let answers = self.raft.stream_append(checked).map(move |result| {
             answered.count();
+            if let Ok(Err(StreamAppendError::Conflict(missing))) = &result
+                && missing.index < acknowledged.load(Ordering::SeqCst)
+            {
+                is_log_reverted.send_replace(true);
+            }
             match result {
                 Ok(result) => Ok(wire_appended(&result)),
                 Err(fatal) => Err(PeerError::Rejected(Rejection::Unavailable(fatal.to_string()))),
@@ -62,12 +75,28 @@ impl Consensus {
         answers.chain(last).boxed()
     }
 
+    fn check_append(
+        &self,
+        request: Result<wire::AppendRequest, PeerError>,
+    ) -> Result<AppendEntriesRequest<Config>, AppendRejection> {
+        let request = request.map_err(AppendRejection::Failed)?;
+        let committed = request.committed.map_or(0, |id| id.index);
+        let applied = *self.applied.borrow();
+        self.leader_contact.note(committed, applied);
+
+        self.participation.lock().check_log_writable().map_err(AppendRejection::Failed)?;
+        if self.disk_quota.is_exhausted() && !request.entries.is_empty() {
+            return Err(AppendRejection::NoSpace);
+        }
+        read_append(request).map_err(|error| AppendRejection::Failed(invalid_message(error)))
+    }
+
     /// Handles a vote request.
     ///
     /// # Errors
     /// [`PeerError::Rejected`].
     pub async fn vote(&self, request: wire::VoteRequest) -> Result<wire::VoteResponse, PeerError> {
-        self.check_elections_enabled()?;
+        self.participation.lock().check_may_vote()?;
         let pre_vote = request.pre_vote;
         let request = read_vote_request(request).map_err(invalid_message)?;
         let response =
@@ -83,20 +112,12 @@ impl Consensus {
         &self,
         request: wire::TransferLeaderRequest,
     ) -> Result<wire::TransferLeaderResponse, PeerError> {
-        self.check_elections_enabled()?;
+        self.participation.lock().check_may_lead()?;
         let request = read_transfer(request).map_err(invalid_message)?;
         let response =
             self.raft.handle_transfer_leader(request).await.map_err(|error| unavailable(&error))?;
         let refused = response.err().map(|error| error.to_string()).unwrap_or_default();
         Ok(wire::TransferLeaderResponse { refused })
-    }
-
-    fn check_elections_enabled(&self) -> Result<(), PeerError> {
-        if self.elections_disabled.load(Ordering::SeqCst) {
-            let why = "it does not know yet whether it lost its data directory, and does not vote until then";
-            return Err(PeerError::Rejected(Rejection::Unavailable(why.to_owned())));
-        }
-        Ok(())
     }
 
     /// Receives a leader's snapshot and installs it when it is complete.
@@ -134,17 +155,6 @@ impl Consensus {
 enum AppendRejection {
     NoSpace,
     Failed(PeerError),
-}
-
-fn check_append(
-    request: Result<wire::AppendRequest, PeerError>,
-    disk_quota: &DiskQuota,
-) -> Result<AppendEntriesRequest<Config>, AppendRejection> {
-    let request = request.map_err(AppendRejection::Failed)?;
-    if disk_quota.is_exhausted() && !request.entries.is_empty() {
-        return Err(AppendRejection::NoSpace);
-    }
-    read_append(request).map_err(|error| AppendRejection::Failed(invalid_message(error)))
 }
 
 fn invalid_message(error: io::Error) -> PeerError {

@@ -1,5 +1,6 @@
 //! Leadership, members and log progress, as this member knows them.
 
+use super::super::leader_contact::Lag;
 use super::super::types::Member;
 use super::{Consensus, ConsensusError};
 use openraft::Instant as _;
@@ -74,15 +75,26 @@ impl Consensus {
     /// Whether this member is in contact with the cluster: a leader with a quorum, another member with its leader. It
     /// can take two election timeouts to notice a loss.
     pub fn has_leader_contact(&self) -> bool {
-        let timeout = self.settings.election * 2;
+        let timeout = self.leader_contact.timeout();
         let metrics = self.metrics.borrow_watched();
         match metrics.current_leader {
             None => false,
-            Some(leader) if leader != self.id => self.leader_contact.is_within(timeout),
+            Some(leader) if leader != self.id => self.leader_contact.is_recent(),
             // A single voter is its own quorum.
             Some(_) if metrics.membership_config.voter_ids().count() < 2 => true,
             Some(_) => metrics.last_quorum_acked.is_some_and(|acked| acked.elapsed() < timeout),
         }
+    }
+
+    /// How far this member is behind a leader that it is in contact with. A member without disk space does
+    /// not count as behind: it still forwards the writes that free space.
+    pub fn lag(&self) -> Lag {
+        let applied = *self.applied.borrow();
+        let lag = self.leader_contact.lag(applied);
+        if lag == Lag::None || self.leadership().is_leader || self.disk_quota.is_exhausted() {
+            return Lag::None;
+        }
+        if self.has_leader_contact() { lag } else { Lag::None }
     }
 
     /// Waits until [`leadership`](Self::leadership) differs from `seen`.

@@ -1,0 +1,61 @@
+//! Stops a member that has lost its data directory or a part of its log. It has forgotten votes and
+//! acknowledged entries, and could contradict them. The loss is recorded, so that the member does not start
+//! again at a moment when nobody can tell it.
+
+use super::local_data_dir::BootstrapState;
+use super::{Inner, Node, StartError};
+use crate::raft::{PeerError, Rejection};
+use std::sync::Arc;
+
+impl Node {
+    /// Checks the recipient that a request of another member names, before any other check of that request. A
+    /// founder that has never had another member can be known only to the cluster that it was in before it
+    /// lost its data directory.
+    ///
+    /// # Errors
+    /// [`PeerError::Rejected`] if the request shows such a loss. The node stops.
+    pub fn check_recipient(&self, cluster: u64, member: u64) -> Result<(), PeerError> {
+        let Inner { bootstrap, identity, .. } = &*self.inner;
+        if !bootstrap.is_alone() || self.inner.consensus.members().len() > 1 {
+            return Ok(());
+        }
+
+        // A restore gives a cluster a new ID, and its members keep theirs. A member with data is not stopped
+        // for that, because it may be the original.
+        let is_restored = member == identity.member && !bootstrap.is_complete();
+        if cluster != identity.cluster && !is_restored {
+            return Ok(());
+        }
+        bootstrap.report_loss();
+        Err(PeerError::Rejected(Rejection::Unavailable("it has lost its data directory".to_owned())))
+    }
+}
+
+/// Waits until a loss is found, records it, and stops the node.
+pub(super) async fn stop_on_loss(inner: Arc<Inner>) {
+    tokio::select! {
+        () = inner.bootstrap.loss_reported() => {}
+        () = inner.consensus.log_reverted() => inner.bootstrap.report_loss(),
+    }
+    inner.consensus.disable_elections();
+
+    let member = inner.identity.member;
+    let has_founded = inner.bootstrap.has_founded();
+    let state = if has_founded { BootstrapState::Contested } else { BootstrapState::Lost };
+    if let Err(error) = inner.record_bootstrap_state(state).await {
+        tracing::error!(%error, "can't record that this member has lost data; do not start it again");
+    }
+
+    let why = if has_founded {
+        format!(
+            "member {member:x} has founded a cluster of its own, but other members regard it as a member of \
+             theirs: it has probably lost its data directory. They do not have the writes that it has accepted \
+             since. To keep their data, remove this member there (`pintle ctl member remove {member:x}`), add it \
+             again (`member add`), and start it in an empty data directory with \
+             --initial-cluster-state=existing. To keep the data of this member, stop them and start it again"
+        )
+    } else {
+        StartError::LostDataDir { member }.to_string()
+    };
+    inner.fatal_error.send_replace(Some(why));
+}

@@ -1,0 +1,117 @@
+//! Followers that lack entries which they have acknowledged, as their leader sees them. openraft must not
+//! learn of such a conflict without its one-time permission, `allow_next_revert`.
+//!
+//! The permission is given only if the entries never counted for a commit or the member does not vote. Any
+//! other member could help to elect a leader that lacks acknowledged writes. It is told to stop, as a member
+//! of etcd does ("tocommit is out of range").
+
+use super::types::LogId;
+use parking_lot::Mutex;
+use std::collections::{BTreeMap, BTreeSet};
+use tokio::sync::Notify;
+
+/// What the followers have acknowledged to this member in the last term that it has led.
+#[derive(Debug, Default)]
+pub(super) struct Acknowledgements {
+    state: Mutex<State>,
+    revert_requested: Notify,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    term: u64,
+    followers: BTreeMap<u64, Acknowledged>,
+    /// Followers that wait for the permission.
+    reverting: BTreeSet<u64>,
+}
+
+/// Numbers of entries, from the beginning of the log, that a follower has acknowledged.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Acknowledged {
+    /// In responses to append requests.
+    pub(super) appended: u64,
+    /// Also by accepting a snapshot, whose entries were committed without it.
+    matched: u64,
+    is_loss_logged: bool,
+}
+
+impl Acknowledged {
+    /// Whether the entry at this index is one of them.
+    pub(super) fn contains(&self, index: u64) -> bool {
+        index < self.matched
+    }
+}
+
+impl Acknowledgements {
+    /// What a follower has acknowledged in this term.
+    pub(super) fn of(&self, follower: u64, term: u64) -> Acknowledged {
+        let mut found = Acknowledged::default();
+        self.update(follower, term, |acknowledged| found = *acknowledged);
+        found
+    }
+
+    /// Records a successful append request.
+    pub(super) fn note_appended(&self, follower: u64, term: u64, through: Option<LogId>) {
+        self.update(follower, term, |acknowledged| {
+            acknowledged.appended = acknowledged.appended.max(count(through));
+            acknowledged.matched = acknowledged.matched.max(count(through));
+        });
+    }
+
+    /// Records an accepted snapshot.
+    pub(super) fn note_installed(&self, follower: u64, term: u64, through: Option<LogId>) {
+        self.update(follower, term, |acknowledged| {
+            acknowledged.matched = acknowledged.matched.max(count(through))
+        });
+    }
+
+    /// Logs, once in a term, that a follower has lost entries and does not get them again.
+    pub(super) fn log_loss(&self, follower: u64, term: u64, index: u64) {
+        self.update(follower, term, |acknowledged| {
+            if !std::mem::replace(&mut acknowledged.is_loss_logged, true) {
+                tracing::error!(
+                    member = format!("{follower:x}"),
+                    index,
+                    "follower log is reverted: the member lacks an entry that it has acknowledged; remove it, and \
+                     add it again with an empty data directory"
+                );
+            }
+        });
+    }
+
+    /// Requests the permission to send a follower its entries again.
+    pub(super) fn request_revert(&self, follower: u64) {
+        self.state.lock().reverting.insert(follower);
+        self.revert_requested.notify_one();
+    }
+
+    /// Waits for a request of [`request_revert`](Self::request_revert), and returns its follower.
+    pub(super) async fn next_revert(&self) -> u64 {
+        loop {
+            if let Some(follower) = self.state.lock().reverting.pop_first() {
+                return follower;
+            }
+            self.revert_requested.notified().await;
+        }
+    }
+
+    /// Forgets what a follower has acknowledged, so that openraft gets its next conflict.
+    pub(super) fn forget(&self, follower: u64) {
+        self.state.lock().followers.remove(&follower);
+    }
+
+    /// Calls `change` unless the term is over.
+    fn update(&self, follower: u64, term: u64, change: impl FnOnce(&mut Acknowledged)) {
+        let mut state = self.state.lock();
+        if term > state.term {
+            *state = State { term, ..State::default() };
+        }
+        if term == state.term {
+            change(state.followers.entry(follower).or_default());
+        }
+    }
+}
+
+fn count(through: Option<LogId>) -> u64 {
+    through.map_or(0, |id| id.index.saturating_add(1))
+}

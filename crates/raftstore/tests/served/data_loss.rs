@@ -1,0 +1,176 @@
+//! Members that come back without their data directory, or with an older copy of it.
+
+use crate::backups::put;
+use crate::disk_space::until;
+use crate::members::{Members, options};
+use pintle_raftstore::node::{Node, Options, StartError};
+use pintle_raftstore::peers::{GrpcTransport, PeerTls};
+use pintle_raftstore::serve::Listener;
+use pintle_wire::pintle::peer::VoteRequest;
+use std::fs;
+use std::process::Command;
+use std::time::Duration;
+use tokio::time::timeout;
+
+const FAILURE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Sets the flags with which member 0 has founded its cluster.
+fn as_founder(options: &mut Options) {
+    options.members.retain(|name, _| name == "0");
+}
+
+async fn announce(members: &Members, place: usize) {
+    let announce =
+        async || members.node(place).announce(&place.to_string(), vec!["http://client".to_owned()]).await;
+    until("the member has announced itself", async || announce().await.is_ok()).await;
+}
+
+/// Starts one member, and adds others until there are `count` voters.
+async fn grown(count: usize) -> Members {
+    let mut members = Members::start(1).await;
+    announce(&members, 0).await;
+    for _ in 1..count {
+        let socket = Listener::bind("http://127.0.0.1:0").await.unwrap();
+        members.node(0).add_member(vec![socket.url.clone()], false).await.unwrap();
+        let place = members.join(socket).await;
+        announce(&members, place).await;
+        let all_vote =
+            async || members.node(0).members(true).await.unwrap().iter().all(|member| !member.is_learner);
+        until("the new member votes", all_vote).await;
+    }
+    members.node(0).put(put("key", "old")).await.unwrap();
+    members
+}
+
+async fn wipe(members: &mut Members, place: usize) {
+    members.stop(place).await;
+    fs::remove_dir_all(members.path(place)).unwrap();
+}
+
+async fn failure(members: &Members, place: usize) -> String {
+    timeout(FAILURE_TIMEOUT, members.node(place).failure()).await.expect("the member stops")
+}
+
+async fn start_error(members: &Members, place: usize, change: impl FnOnce(&mut Options)) -> StartError {
+    let mut options = options(&members.path(place), place, members.peer_urls());
+    change(&mut options);
+    Node::start(options, &GrpcTransport::new(PeerTls::default()).unwrap()).await.unwrap_err()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_wiped_founder_does_not_found_a_second_cluster() {
+    let mut members = grown(3).await;
+    wipe(&mut members, 0).await;
+    members.leader().await;
+
+    let with_long_delay = |options: &mut Options| {
+        as_founder(options);
+        options.settings.election = FAILURE_TIMEOUT;
+    };
+    members.restart_with(0, with_long_delay).await;
+    assert!(failure(&members, 0).await.contains("has been in this cluster before"));
+    assert_eq!(members.node(0).leadership().leader, None);
+    assert_eq!(members.node(0).progress().last, 0);
+
+    // It remembers that when nobody contacts it.
+    for place in 0..3 {
+        members.stop(place).await;
+    }
+    assert!(matches!(start_error(&members, 0, as_founder).await, StartError::LostDataDir { .. }));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_second_cluster_stops_when_the_first_one_contacts_it() {
+    let mut members = grown(2).await;
+    members.stop(1).await;
+    wipe(&mut members, 0).await;
+    members.restart_with(0, as_founder).await;
+    members.node(0).put(put("key", "new")).await.unwrap();
+    let revision = members.node(0).revision();
+
+    members.restart(1).await;
+    assert!(failure(&members, 0).await.contains("has founded a cluster of its own"));
+
+    // An operator can decide for its data.
+    members.stop(1).await;
+    members.stop(0).await;
+    members.restart_with(0, as_founder).await;
+    members.node(0).put(put("key", "kept")).await.unwrap();
+    assert_eq!(members.node(0).revision(), revision + 1);
+}
+
+/// Earlier releases have left `unproven` in the data directory of a founder.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_founder_of_an_earlier_release_starts_with_the_flags_of_its_grown_cluster() {
+    let mut members = grown(2).await;
+    members.stop(0).await;
+    let path = members.path(0).join("member.json");
+    fs::write(&path, fs::read_to_string(&path).unwrap().replacen('{', r#"{"unproven": true,"#, 1)).unwrap();
+
+    members.restart(0).await;
+    until("both members accept a write", async || members.node(0).put(put("key", "new")).await.is_ok()).await;
+    assert!(!members.node(0).is_excluded());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_unproven_member_does_not_vote_when_its_flags_say_that_it_was_added() {
+    let mut members = Members::start(3).await;
+    for place in 0..3 {
+        members.stop(place).await;
+    }
+    wipe(&mut members, 0).await;
+    members.restart(0).await;
+    members.stop(0).await;
+
+    members.restart_with(0, |options| options.existing = true).await;
+    let rejected = members.node(0).vote_for_peer(VoteRequest::default()).await.unwrap_err();
+    assert!(rejected.to_string().contains("does not vote"), "{rejected}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_wiped_member_does_not_take_its_old_id_from_a_member_that_is_behind() {
+    let mut members = grown(3).await;
+    let socket = Listener::bind("http://127.0.0.1:0").await.unwrap();
+    members.node(0).add_member(vec![socket.url.clone()], true).await.unwrap();
+    members.node(2).linearize().await.unwrap();
+    members.stop(2).await;
+    let added = members.join(socket).await;
+    announce(&members, added).await;
+    wipe(&mut members, added).await;
+    members.stop(1).await;
+    members.stop(0).await;
+
+    members.restart(2).await;
+    let error = async || start_error(&members, added, |options| options.existing = true).await.to_string();
+    until("only the member that is behind responds", async || error().await.contains("no quorum")).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_with_an_older_copy_of_its_data_stops() {
+    let mut members = Members::start(3).await;
+    for place in 0..3 {
+        announce(&members, place).await;
+    }
+    let leader = members.leader().await;
+    let follower = (leader + 1) % 3;
+    let path = members.path(follower);
+    let copy = path.with_extension("copy");
+    members.stop(follower).await;
+    assert!(Command::new("cp").arg("-R").args([&path, &copy]).status().unwrap().success());
+
+    // This write needs the follower.
+    members.restart(follower).await;
+    members.node(follower).linearize().await.unwrap();
+    members.stop((leader + 2) % 3).await;
+    members.node(leader).put(put("key", "acknowledged")).await.unwrap();
+    wipe(&mut members, follower).await;
+    fs::rename(&copy, &path).unwrap();
+
+    members.restart(follower).await;
+    assert!(failure(&members, follower).await.contains("empty or outdated"));
+    members.stop(follower).await;
+    assert!(matches!(start_error(&members, follower, |_| {}).await, StartError::LostDataDir { .. }));
+
+    members.restart((leader + 2) % 3).await;
+    until("the others continue", async || members.node(leader).put(put("key", "next")).await.is_ok()).await;
+}

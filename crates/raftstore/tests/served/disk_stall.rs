@@ -1,0 +1,76 @@
+//! Disks that stop completing writes.
+
+use crate::disk_space::{Cluster, bounds, put, until};
+use futures_util::future::join_all;
+use pintle_raftstore::node::{NodeError, ResourceLimits};
+use pintle_raftstore::raft::DiskStall;
+use std::sync::atomic::Ordering;
+
+/// Write speed in bytes per second.
+const SPEED: u64 = 1 << 30;
+
+/// Makes the disk of a member hang, and waits until the member reports it.
+async fn stall(cluster: &Cluster, place: usize, writer: usize) {
+    cluster.disks[place].hangs.store(true, Ordering::Relaxed);
+    // Whether it succeeds depends on the other disks.
+    drop(cluster.nodes[writer].put(put("stalled", 1)).await);
+    until("the stall is noticed", async || cluster.nodes[place].disk_stall() == Some(DiskStall::Log)).await;
+}
+
+async fn recover(cluster: &Cluster, place: usize) {
+    cluster.disks[place].hangs.store(false, Ordering::Relaxed);
+    let node = &cluster.nodes[place];
+    until("the member recovers", async || {
+        node.disk_stall().is_none() && node.put(put("after", 1)).await.is_ok()
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_whose_disk_hangs_resigns() {
+    let cluster = Cluster::start(3, bounds(), Some(SPEED)).await;
+    let old = cluster.leader().await;
+    let old_id = cluster.nodes[old].identity().member;
+    let other = &cluster.nodes[(old + 1) % 3];
+    stall(&cluster, old, old).await;
+
+    until("another member leads", async || other.leadership().leader.is_some_and(|id| id != old_id)).await;
+    until("writes continue", async || other.put(put("key", 1)).await.is_ok()).await;
+    until("clients are sent away", async || cluster.nodes[old].is_lagging()).await;
+    assert_eq!(cluster.nodes[old].put(put("key", 1)).await, Err(NodeError::NotServing));
+    recover(&cluster, old).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_whose_disk_hangs_rejects_clients_and_entries() {
+    let cluster = Cluster::start(3, bounds(), Some(SPEED)).await;
+    let leader = cluster.leader().await;
+    let follower = (leader + 1) % 3;
+    stall(&cluster, follower, leader).await;
+
+    assert_eq!(cluster.nodes[follower].put(put("key", 1)).await, Err(NodeError::NotServing));
+    assert!(!cluster.nodes[follower].follows_leader());
+    let last = cluster.nodes[follower].progress().last;
+    until("writes continue", async || cluster.nodes[leader].put(put("key", 1)).await.is_ok()).await;
+    assert_eq!(cluster.nodes[follower].progress().last, last);
+    recover(&cluster, follower).await;
+}
+
+/// On one thread, which a full queue of the log must not block.
+#[tokio::test]
+async fn a_single_member_whose_disk_hangs_still_serves_reads() {
+    let log = pintle_raftstore::log::Options { queue: 1, ..bounds().log };
+    let cluster = Cluster::start(1, ResourceLimits { log, ..bounds() }, Some(SPEED)).await;
+    let node = &cluster.nodes[0];
+    cluster.disks[0].hangs.store(true, Ordering::Relaxed);
+
+    let writes = (0..5).map(|number| async move {
+        tokio::time::sleep(number * std::time::Duration::from_millis(20)).await;
+        node.put(put("key", 1)).await
+    });
+    assert!(join_all(writes).await.iter().all(Result::is_err));
+    until("the stall is noticed", async || node.disk_stall().is_some()).await;
+    assert!(node.leadership().is_leader && !node.is_lagging());
+    node.linearize().await.unwrap();
+    recover(&cluster, 0).await;
+}
