@@ -208,7 +208,7 @@ fn run(file: &str, test: &Value) -> Option<Result<(), String>> {
         (Some(Val::Double(number)), Ok(Val::Double(other))) if number.is_nan() => other.is_nan(),
         (Some(expected), Ok(result)) => {
             let patterns = Patterns::default();
-            let context = Context::new(&patterns);
+            let context = Context::new(&patterns, crate::CALL_COST_MAX);
             let same_type = std::mem::discriminant(expected) == std::mem::discriminant(result);
             same_type && expected.equals(result, &context) == Ok(true)
         }

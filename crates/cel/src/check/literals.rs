@@ -11,13 +11,12 @@ use crate::types::Type;
 use crate::value::Timestamp;
 use pintle_meta::time::Duration;
 use pintle_meta::{Str, regexp};
-use regex::Regex;
 use std::collections::HashMap;
 use std::sync::Arc;
 
 /// Regular expressions that are literals, compiled once.
 #[derive(Debug, Default)]
-pub(crate) struct Patterns(HashMap<Str, Arc<Regex>>);
+pub(crate) struct Patterns(HashMap<Str, Arc<regexp::Program>>);
 
 impl Patterns {
     /// Compiles those in a syntax tree. Malformed ones are left out: [`check`] or the evaluation reports them.
@@ -38,7 +37,7 @@ impl Patterns {
     }
 
     /// Compiled regular expression, if it is a literal.
-    pub(crate) fn get(&self, text: &str) -> Option<&Arc<Regex>> {
+    pub(crate) fn get(&self, text: &str) -> Option<&Arc<regexp::Program>> {
         self.0.get(text)
     }
 }

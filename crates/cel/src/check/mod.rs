@@ -14,6 +14,8 @@ use pintle_meta::Str;
 use std::sync::Arc;
 use unify::{Substitutions, most_general};
 
+const TOO_LARGE: &str = "the type of the expression is too large";
+
 /// Syntax tree with the results of the checker.
 #[derive(Debug)]
 pub(crate) struct Checked {
@@ -76,7 +78,7 @@ pub(crate) fn check(text: &str, ast: Ast, environment: &Environment) -> Result<C
         environment,
         types: vec![None; ast.len()],
         references: vec![None; ast.len()],
-        substitutions: Substitutions::default(),
+        substitutions: Substitutions::new(ast.len()),
         locals: Vec::new(),
         variables: 0,
         problems: Vec::new(),
@@ -88,7 +90,7 @@ pub(crate) fn check(text: &str, ast: Ast, environment: &Environment) -> Result<C
     let types =
         types.into_iter().map(|ty| ty.map_or(Type::Dyn, |ty| substitutions.apply(&ty, true))).collect();
     if substitutions.is_exhausted() {
-        let message = "the types of the expression are too large".to_owned();
+        let message = TOO_LARGE.to_owned();
         return Err(CompileError::new(text, vec![Problem { position: None, message }]));
     }
     let options = environment.options;
@@ -121,6 +123,10 @@ impl<'a> Checker<'a> {
         if let Some(known) = &self.types[id.index()] {
             return known.clone();
         }
+        if self.substitutions.is_exhausted() {
+            return Type::Error;
+        }
+
         let ast = self.ast;
         let ty = match ast.kind(id) {
             ExprKind::Missing => Type::Error,
@@ -139,7 +145,7 @@ impl<'a> Checker<'a> {
         let ty = if self.substitutions.is_small(&ty) {
             ty
         } else {
-            self.problem(id, "the type of the expression is too large".to_owned());
+            self.problem(id, TOO_LARGE.to_owned());
             Type::Error
         };
         self.types[id.index()] = Some(ty.clone());
@@ -299,7 +305,7 @@ impl<'a> Checker<'a> {
             if !mixed && is_mixed_comparison(&function.name, overload) {
                 continue;
             }
-            let mut fresh = Substitutions::default();
+            let mut fresh = Substitutions::new(overload.arguments.len());
             for variable in &overload.variables {
                 fresh.set(variable, self.new_variable());
             }

@@ -8,8 +8,12 @@ use std::sync::Arc;
 
 /// Parts of a type. Macros can double the parts of a type in each step, so there has to be a limit.
 const PARTS_MAX: usize = 1_000;
-/// Steps of one check.
-const STEPS_MAX: u32 = 20_000_000;
+/// Steps of a check for each node of the syntax tree. Usual expressions need a few dozen.
+const STEPS_PER_NODE: usize = 512;
+/// Further steps of a check, for short expressions with large types.
+const STEPS_MIN: usize = 10_000;
+/// Steps to copy a part of a type, which takes memory as long as the program exists.
+const COPY: usize = 32;
 
 /// Types of the type variables that are known so far.
 #[derive(Debug)]
@@ -18,16 +22,16 @@ pub(super) struct Substitutions {
     /// Previous values of the variables that the current assignment has changed.
     undo: Vec<(Str, Option<Type>)>,
     /// Steps that are left. Without any, all answers are useless.
-    steps: Cell<u32>,
-}
-
-impl Default for Substitutions {
-    fn default() -> Substitutions {
-        Substitutions { known: HashMap::new(), undo: Vec::new(), steps: Cell::new(STEPS_MAX) }
-    }
+    steps: Cell<usize>,
 }
 
 impl Substitutions {
+    /// No known variables, and the steps to check a syntax tree with this number of nodes.
+    pub(super) fn new(nodes: usize) -> Substitutions {
+        let steps = Cell::new(STEPS_MIN + nodes * STEPS_PER_NODE);
+        Substitutions { known: HashMap::new(), undo: Vec::new(), steps }
+    }
+
     pub(super) fn set(&mut self, variable: &str, ty: Type) {
         let previous = self.known.insert(variable.into(), ty);
         self.undo.push((variable.into(), previous));
@@ -60,6 +64,7 @@ impl Substitutions {
     fn count(&self, ty: &Type, left: &mut usize) -> bool {
         *left = left.saturating_sub(1);
         *left > 0
+            && self.step()
             && match ty {
                 Type::Variable(_) => self.get(ty).is_none_or(|known| self.count(known, left)),
                 Type::List(item) | Type::Nullable(item) | Type::Type(Some(item)) => self.count(item, left),
@@ -97,6 +102,14 @@ impl Substitutions {
         if !self.step() {
             return Some(Type::Dyn);
         }
+        let replaced = self.with_replaced_parts(ty, is_final)?;
+        if !matches!(ty, Type::Variable(_)) {
+            self.steps.set(self.steps.get().saturating_sub(COPY));
+        }
+        Some(replaced)
+    }
+
+    fn with_replaced_parts(&self, ty: &Type, is_final: bool) -> Option<Type> {
         match ty {
             Type::Variable(_) => match self.get(ty) {
                 Some(known) => Some(self.apply(known, is_final)),

@@ -4,17 +4,20 @@ use super::EvalError;
 use crate::check::Patterns;
 use crate::value::Val;
 use pintle_meta::Str;
-use regex::Regex;
+use pintle_meta::regexp::{self, OutOfSteps};
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
-/// Steps of an evaluation that its cost does not cover. Kubernetes counts a list of lists like a list of numbers, and the
-/// sum of two lists like that of two numbers. Usual expressions take a few steps for each unit of cost.
-const STEPS_MAX: u64 = 20_000_000;
+/// Steps that count as one unit of cost. Kubernetes' costs do not cover all work: a list of lists costs as much as a
+/// list of numbers, and the sum of two lists as much as that of two numbers. Usual expressions take a few steps for
+/// each unit, so that only their cost counts.
+const STEPS_PER_COST: u64 = 20;
 /// Steps to copy a value into another list.
 const COPY: u64 = 8;
-/// Steps to compile a regular expression.
-const COMPILE: u64 = 20_000;
+/// Steps to compile one byte of a regular expression.
+const COMPILE: u64 = 2;
+/// Steps of a search with a regular expression that take as long as one step.
+const SEARCHED: u64 = 8;
 /// Bytes that are read in one step.
 const READ: usize = 256;
 /// Bytes that are written in one step.
@@ -24,14 +27,23 @@ const WRITTEN: usize = 8;
 pub(crate) struct Context<'a> {
     patterns: &'a Patterns,
     /// The last regular expression that is no literal: loops often use the same one in each turn.
-    last_pattern: RefCell<Option<(Str, Arc<Regex>)>>,
+    last_pattern: RefCell<Option<(Str, Arc<regexp::Program>)>>,
     /// Steps that are left.
     steps: Cell<u64>,
+    /// Steps at the start.
+    steps_max: u64,
 }
 
 impl<'a> Context<'a> {
-    pub(crate) fn new(patterns: &'a Patterns) -> Context<'a> {
-        Context { patterns, last_pattern: RefCell::new(None), steps: Cell::new(STEPS_MAX) }
+    /// Context with as many steps as count for at most `cost_limit`.
+    pub(crate) fn new(patterns: &'a Patterns, cost_limit: u64) -> Context<'a> {
+        let steps_max = cost_limit.saturating_add(1).saturating_mul(STEPS_PER_COST) - 1;
+        Context { patterns, last_pattern: RefCell::new(None), steps: Cell::new(steps_max), steps_max }
+    }
+
+    /// Cost that the steps so far count for.
+    pub(super) fn cost_of_steps(&self) -> u64 {
+        (self.steps_max - self.steps.get()) / STEPS_PER_COST
     }
 
     /// Counts steps.
@@ -65,11 +77,33 @@ impl<'a> Context<'a> {
         self.read(arguments.iter().map(length).sum())
     }
 
-    /// Compiled regular expression.
+    /// Counts the steps to decode a value that is read from an object: bytes are stored in base64.
+    pub(super) fn decode(&self, value: &Val<'_>) -> Result<(), EvalError> {
+        match value {
+            Val::Bytes(bytes) => self.write(bytes.len()),
+            _ => Ok(()),
+        }
+    }
+
+    /// Runs a search with a regular expression, and counts its steps.
     ///
     /// # Errors
-    /// If Go would not accept it.
-    pub(crate) fn pattern(&self, text: &Str) -> Result<Arc<Regex>, EvalError> {
+    /// If Go would not accept the expression, and [`EvalError::CostLimit`].
+    pub(crate) fn search<T>(
+        &self,
+        pattern: &Str,
+        search: impl FnOnce(&regexp::Program, &mut u64) -> Result<T, OutOfSteps>,
+    ) -> Result<T, EvalError> {
+        let program = self.pattern(pattern)?;
+
+        let allowed = self.steps.get().saturating_mul(SEARCHED);
+        let mut left = allowed;
+        let found = search(&program, &mut left);
+        self.work((allowed - left).div_ceil(SEARCHED))?;
+        found.map_err(|OutOfSteps| EvalError::CostLimit)
+    }
+
+    fn pattern(&self, text: &Str) -> Result<Arc<regexp::Program>, EvalError> {
         if let Some(known) = self.patterns.get(text) {
             return Ok(Arc::clone(known));
         }
@@ -78,9 +112,8 @@ impl<'a> Context<'a> {
         {
             return Ok(Arc::clone(known));
         }
-        self.work(COMPILE)?;
-        let compiled =
-            pintle_meta::regexp::compile(text).map_err(|error| EvalError::new(error.to_string()))?;
+        self.work(COMPILE * text.len() as u64)?;
+        let compiled = regexp::compile(text).map_err(|error| EvalError::new(error.to_string()))?;
         let compiled = Arc::new(compiled);
         *self.last_pattern.borrow_mut() = Some((text.clone(), Arc::clone(&compiled)));
         Ok(compiled)

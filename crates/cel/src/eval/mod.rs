@@ -64,10 +64,10 @@ impl<'v, 'a> Evaluation<'v, 'a> {
         variables: &'v dyn Variables<'a>,
         limit: u64,
     ) -> (Evaluated<'a>, u64) {
-        let context = Context::new(&program.checked.patterns);
+        let context = Context::new(&program.checked.patterns, limit);
         let mut evaluation = Evaluation { program, variables, locals: Vec::new(), cost: 0, limit, context };
         let result = evaluation.expression(id);
-        (result, evaluation.cost)
+        (result, evaluation.cost.max(evaluation.context.cost_of_steps()))
     }
 
     fn charge(&mut self, cost: u64) -> Result<(), EvalError> {
@@ -76,6 +76,9 @@ impl<'v, 'a> Evaluation<'v, 'a> {
     }
 
     fn expression(&mut self, id: ExprId) -> Evaluated<'a> {
+        // Literals have no cost, however many there are.
+        self.context.work(1)?;
+
         let checked = &self.program.checked;
         match checked.ast.kind(id) {
             ExprKind::Missing => Err(EvalError::NoOverload),
@@ -94,7 +97,9 @@ impl<'v, 'a> Evaluation<'v, 'a> {
                     return has_field(&operand, field).map(Val::Bool);
                 }
                 self.charge(runtime::SELECT)?;
-                select(&operand, field)
+                let value = select(&operand, field)?;
+                self.context.decode(&value)?;
+                Ok(value)
             }
             ExprKind::Call(call) => self.call(id, call),
             ExprKind::List(elements) => {
@@ -221,7 +226,11 @@ impl<'v, 'a> Evaluation<'v, 'a> {
                 self.charge(runtime::SELECT)?;
                 return match operand {
                     Val::Optional(_) => optional(operand, |value| element(value, index)),
-                    _ => element(operand, index)?.ok_or_else(|| missing(operand, index)),
+                    _ => {
+                        let value = element(operand, index)?.ok_or_else(|| missing(operand, index))?;
+                        self.context.decode(&value)?;
+                        Ok(value)
+                    }
                 };
             }
             (operator::OPTIONAL_INDEX, [operand, index]) => {

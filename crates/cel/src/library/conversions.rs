@@ -70,7 +70,9 @@ fn texts<'a>(values: &[Val<'a>], test: fn(&str, &str) -> bool) -> Evaluated<'a> 
 
 fn matches<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     match values {
-        [Val::String(text), Val::String(pattern)] => Ok(Val::Bool(context.pattern(pattern)?.is_match(text))),
+        [Val::String(text), Val::String(pattern)] => {
+            context.search(pattern, |program, steps| program.is_match(text, steps)).map(Val::Bool)
+        }
         _ => Err(EvalError::NoOverload),
     }
 }

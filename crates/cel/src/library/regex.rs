@@ -10,8 +10,8 @@ pub(super) fn declarations() -> Vec<Declaration> {
     vec![
         ("string_find_string", "string.find(string): string", |context, values| match values {
             [Val::String(text), Val::String(pattern)] => {
-                let found = context.pattern(pattern)?;
-                Ok(Val::string(found.find(text).map_or("", |found| found.as_str())))
+                let found = context.search(pattern, |program, steps| program.find_all(text, 1, steps))?;
+                Ok(Val::string(found.first().copied().unwrap_or_default()))
             }
             _ => Err(EvalError::NoOverload),
         }),
@@ -27,6 +27,7 @@ fn find_all<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
         _ => return Err(EvalError::NoOverload),
     };
     let most = usize::try_from(most).unwrap_or(usize::MAX);
-    let pattern = context.pattern(pattern)?;
-    Ok(Val::list(pattern.find_iter(text).take(most).map(|found| Val::string(found.as_str())).collect()))
+    let found = context.search(pattern, |program, steps| program.find_all(text, most, steps))?;
+    context.copy(found.len())?;
+    Ok(Val::list(found.into_iter().map(Val::string).collect()))
 }

@@ -123,7 +123,7 @@ fn values_that_grow_in_each_step_are_stopped() {
         steps("[dyn(1)]", ".map(x, dyn([x, x]))", ".map(x, dyn([x]).flatten(99)) == []"),
         steps("[[1]]", ".map(x, [x, x].flatten())", ".size() == 1"),
         "lists.range(20000).map(i, 'aaaaaaaa'.replace('a', 'aaaaaaaaaa'.replace('a', 'aaaaaaaaaa'.replace('a', 'aaaaaaaaaa')))).size() == 1".to_owned(),
-        "lists.range(100000).all(i, !'a'.matches('b' + string(i)))".to_owned(),
+        format!("'{}'.findAll('a.*b|a').size() == 1", "a".repeat(20_000)),
     ] {
         // The last comparison of two different lists may end early.
         let result = evaluate(&text);
@@ -151,6 +151,31 @@ fn values_and_types_that_are_nested_too_deeply_are_rejected() {
     let late = (0..60)
         .fold("1".to_owned(), |inner, at| format!("[[]].map(x{at}, [{{x{at}: x{at}}}, {{[]: {inner}}}])"));
     let _ = evaluate(&late);
+}
+
+#[test]
+fn patterns_that_are_built_in_a_loop_are_cheap() {
+    assert_eq!(evaluate(r"lists.range(5000).all(i, !'a'.matches('\\pL{200}' + string(i)))").unwrap(), "true");
+}
+
+/// Otherwise each of many evaluations for one object could take all the steps that one may take.
+#[test]
+fn work_without_cost_is_subtracted_from_the_budget() {
+    let spent = |text: &str| {
+        let none: [(&str, Val<'_>); 0] = [];
+        let mut budget = 1_000_000;
+        Environment::kubernetes().compile(text).unwrap().evaluate(&none, &mut budget).unwrap();
+        1_000_000 - budget
+    };
+    assert_eq!(spent("[1, 1].size()"), 11);
+    assert_eq!(spent(&format!("[{}1].size()", "1,".repeat(20_000))), 1_000);
+    assert!(spent(&format!("[[1]]{}.size()", ".map(x, x + x)".repeat(15))) > 20_000);
+}
+
+#[test]
+fn many_nodes_with_large_types_are_rejected() {
+    let text = format!("[[]]{}.map(x, [{}x]).size()", ".map(x, {x: x})".repeat(7), "x,".repeat(1_000));
+    assert!(evaluate(&text).unwrap_err().contains("the type of the expression is too large"));
 }
 
 /// Each operator has new type variables.

@@ -8,7 +8,11 @@ use crate::types::{Fields, ObjectType, Type};
 use pintle_meta::time::Duration;
 use pintle_meta::{Str, Value, base64};
 use std::borrow::Cow;
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
+
+/// Bytes of the name of an object type. Names repeat the fields above them, and errors repeat names.
+const NAME_MAX: usize = 512;
 
 /// Declared type of a part of an object.
 ///
@@ -74,7 +78,8 @@ pub enum ListKind {
 /// Object type: fields sorted by their names in expressions.
 #[derive(Debug)]
 pub struct DeclaredObject {
-    name: Str,
+    /// `None` if the type is named after its path.
+    name: Option<Str>,
     fields: Vec<DeclaredField>,
 }
 
@@ -95,31 +100,56 @@ impl DeclaredObject {
         name: impl Into<Str>,
         fields: impl IntoIterator<Item = (Str, DeclaredType)>,
     ) -> DeclaredObject {
+        DeclaredObject { name: Some(name.into()), ..DeclaredObject::unnamed(fields) }
+    }
+
+    /// Object type that is named after its path from a variable, so that all types above it can share it.
+    pub fn unnamed(fields: impl IntoIterator<Item = (Str, DeclaredType)>) -> DeclaredObject {
         let field = |(json_name, ty): (Str, DeclaredType)| {
             Some(DeclaredField { name: escape(&json_name)?.into(), json_name, ty })
         };
         let mut fields: Vec<_> = fields.into_iter().filter_map(field).collect();
         fields.sort_by(|first, second| first.name.cmp(&second.name));
-        DeclaredObject { name: name.into(), fields }
+        DeclaredObject { name: None, fields }
     }
 
     /// Field with this name in an expression. Reserved words may stand without their underscores.
     pub fn field(&self, name: &str) -> Option<&DeclaredField> {
-        let find = |name: &str| self.fields.binary_search_by(|field| field.name.as_str().cmp(name)).ok();
-        let at = find(name).or_else(|| if is_reserved(name) { find(&format!("__{name}__")) } else { None });
-        at.map(|at| &self.fields[at])
+        self.find(name).or_else(|| if is_reserved(name) { self.find(&format!("__{name}__")) } else { None })
     }
 
     /// Name in expressions of a declared field.
     pub(crate) fn name_of(&self, json_name: &str) -> Option<&Str> {
-        self.fields.iter().find(|field| field.json_name == json_name).map(|field| &field.name)
+        self.find(&escape(json_name)?).map(|field| &field.name)
+    }
+
+    fn find(&self, name: &str) -> Option<&DeclaredField> {
+        let at = self.fields.binary_search_by(|field| field.name.as_str().cmp(name)).ok()?;
+        Some(&self.fields[at])
     }
 }
 
-impl Fields for DeclaredObject {
+/// Fields of an object type, with the name that the names of their types begin with.
+struct NamedFields {
+    name: Str,
+    object: Arc<DeclaredObject>,
+}
+
+impl Fields for NamedFields {
     fn field(&self, name: &str) -> Option<Type> {
-        DeclaredObject::field(self, name).map(|field| field.ty.ty())
+        let field = self.object.field(name)?;
+        Some(field.ty.ty_named(format!("{}.{}", self.name, field.json_name)))
     }
+}
+
+/// Name of the type at a path. A hash replaces the end of a long path.
+fn type_name(path: &str) -> Str {
+    if path.len() <= NAME_MAX {
+        return path.into();
+    }
+    let mut hasher = DefaultHasher::new();
+    path.hash(&mut hasher);
+    format!("{}...{:016x}", &path[..path.floor_char_boundary(NAME_MAX / 2)], hasher.finish()).into()
 }
 
 /// Type without limits.
@@ -132,6 +162,13 @@ impl From<DeclaredKind> for DeclaredType {
 impl DeclaredType {
     /// Type in expressions.
     pub fn ty(&self) -> Type {
+        self.ty_named(String::new())
+    }
+
+    /// Type in expressions, in which the names of [unnamed](DeclaredObject::unnamed) objects begin with `path`.
+    ///
+    /// Upstream: cel.DeclType.MaybeAssignTypeName
+    pub fn ty_named(&self, path: String) -> Type {
         match &self.kind {
             DeclaredKind::IntOrString | DeclaredKind::Any | DeclaredKind::Untyped => Type::Dyn,
             DeclaredKind::Bool => Type::Bool,
@@ -141,11 +178,12 @@ impl DeclaredType {
             DeclaredKind::Bytes => Type::Bytes,
             DeclaredKind::Duration => Type::Duration,
             DeclaredKind::Date | DeclaredKind::Timestamp => Type::Timestamp,
-            DeclaredKind::List(item, _) => Type::list(item.ty()),
-            DeclaredKind::Map(value) => Type::map(Type::String, value.ty()),
+            DeclaredKind::List(item, _) => Type::list(item.ty_named(path + ".@idx")),
+            DeclaredKind::Map(value) => Type::map(Type::String, value.ty_named(path + ".@elem")),
             DeclaredKind::Object(object) => {
-                let fields: Arc<dyn Fields> = Arc::<DeclaredObject>::clone(object);
-                Type::Object(ObjectType { name: object.name.clone(), fields })
+                let name = object.name.clone().unwrap_or_else(|| type_name(&path));
+                let fields = Arc::new(NamedFields { name: name.clone(), object: Arc::clone(object) });
+                Type::Object(ObjectType { name, fields })
             }
         }
     }
@@ -160,9 +198,7 @@ impl DeclaredType {
             (DeclaredKind::List(item, _), "@items" | "@values") => item,
             (DeclaredKind::Map(value), "@items" | "@values") => value,
             (DeclaredKind::Map(_), "@keys") => return rest.is_empty().then_some(0),
-            (DeclaredKind::Object(object), name) => {
-                &object.fields.iter().find(|field| field.name == name)?.ty
-            }
+            (DeclaredKind::Object(object), name) => &object.find(name)?.ty,
             _ => return None,
         };
         inner.max_elements_at(rest)

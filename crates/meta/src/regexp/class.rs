@@ -1,167 +1,220 @@
 //! Character classes and escaped characters.
+//!
+//! A class refers to the tables that it names and folds case when it is matched, so it is no larger than its text.
 
-use super::RegexpError;
-use super::translate::between;
-use regex::Regex;
-use std::fmt::Write;
+use super::unicode::{self, Table};
+use super::{RegexpError, between, error};
 
-/// Class without characters.
-pub(super) const NOTHING: &str = r"[^\x{0}-\x{10FFFF}]";
+const DIGITS: Table = &[('0', '9')];
+const SPACES: Table = &[('\t', '\n'), ('\x0c', '\r'), (' ', ' ')];
+const WORD: Table = &[('0', '9'), ('A', 'Z'), ('_', '_'), ('a', 'z')];
 
-pub(super) fn error(reason: &'static str, part: &str) -> RegexpError {
-    RegexpError { reason, part: part.to_owned() }
+/// Classes such as `[:alpha:]`.
+const POSIX: [(&str, Table); 14] = [
+    ("alnum", &[('0', '9'), ('A', 'Z'), ('a', 'z')]),
+    ("alpha", &[('A', 'Z'), ('a', 'z')]),
+    ("ascii", &[('\0', '\x7f')]),
+    ("blank", &[('\t', '\t'), (' ', ' ')]),
+    ("cntrl", &[('\0', '\x1f'), ('\x7f', '\x7f')]),
+    ("digit", DIGITS),
+    ("graph", &[('!', '~')]),
+    ("lower", &[('a', 'z')]),
+    ("print", &[(' ', '~')]),
+    ("punct", &[('!', '/'), (':', '@'), ('[', '`'), ('{', '~')]),
+    ("space", &[('\t', '\r'), (' ', ' ')]),
+    ("upper", &[('A', 'Z')]),
+    ("word", WORD),
+    ("xdigit", &[('0', '9'), ('A', 'F'), ('a', 'f')]),
+];
+
+/// Set of characters.
+#[derive(Debug, Default)]
+pub(super) struct Class {
+    /// First and last code points of ranges that are sorted and do not overlap.
+    ranges: Vec<(u32, u32)>,
+    named: Vec<Named>,
+    is_negated: bool,
+    pub(super) ignores_case: bool,
 }
 
-/// Appends a character that stands for itself, inside and outside of brackets.
-pub(super) fn push_character(character: char, out: &mut String) {
-    if character.is_ascii_alphanumeric() || character == '_' || character > '\u{9f}' {
-        out.push(character);
-    } else {
-        // Writing to a String cannot fail.
-        let _ = write!(out, r"\x{{{:X}}}", u32::from(character));
+/// Class with a name, such as `\d` or `\P{Greek}`.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Named {
+    table: Table,
+    is_negated: bool,
+}
+
+impl Class {
+    /// Class of one code point.
+    pub(super) fn single(code: u32) -> Class {
+        Class { ranges: vec![(code, code)], ..Class::default() }
+    }
+
+    /// Class of `.`.
+    pub(super) fn dot(matches_newline: bool) -> Class {
+        let excluded = if matches_newline { Class::default() } else { Class::single('\n'.into()) };
+        Class { is_negated: true, ..excluded }
+    }
+
+    /// Number of tables that [`Class::contains`] may search.
+    pub(super) fn tables(&self) -> usize {
+        self.named.len()
+    }
+
+    /// Whether the class has a character. `cases` is the character, with its other cases if the class ignores case.
+    pub(super) fn contains(&self, cases: &[char]) -> bool {
+        // As in Go, case is folded before a class is negated.
+        let is_in = |named: &Named| cases.iter().any(|case| covers(named.table, *case)) != named.is_negated;
+        let is_in_ranges = cases.iter().any(|case| covers(&self.ranges, u32::from(*case)));
+        (is_in_ranges || self.named.iter().any(is_in)) != self.is_negated
+    }
+
+    /// Sorts the parts and merges those that overlap.
+    fn normalize(&mut self) {
+        self.ranges.sort_unstable();
+        self.ranges.dedup_by(|next, kept| {
+            let overlaps = next.0 <= kept.1;
+            if overlaps {
+                kept.1 = kept.1.max(next.1);
+            }
+            overlaps
+        });
+
+        let identity = |named: &Named| (named.table.as_ptr(), named.table.len(), named.is_negated);
+        self.named.sort_unstable_by_key(identity);
+        self.named.dedup_by_key(|named| identity(named));
     }
 }
 
-/// Translates a class in brackets at the start of `text` and returns what follows.
+impl From<Named> for Class {
+    fn from(named: Named) -> Class {
+        Class { named: vec![named], ..Class::default() }
+    }
+}
+
+/// Whether one of the sorted ranges has `item`.
+fn covers<T: Copy + Ord>(ranges: &[(T, T)], item: T) -> bool {
+    let at = ranges.partition_point(|(_, last)| *last < item);
+    ranges.get(at).is_some_and(|(first, _)| *first <= item)
+}
+
+/// Whether `\w` has the character.
+pub(super) fn is_word(character: char) -> bool {
+    covers(WORD, character)
+}
+
+/// Class in brackets at the start of `text`, and what follows. `last_name_end` is the number of bytes from the last
+/// `:]` to the end of the expression.
 ///
 /// Upstream: regexp/syntax.parser.parseClass
-pub(super) fn brackets<'a>(text: &'a str, out: &mut String) -> Result<&'a str, RegexpError> {
+pub(super) fn brackets(text: &str, last_name_end: Option<usize>) -> Result<(Class, &str), RegexpError> {
+    let mut class = Class::default();
     let mut rest = &text[1..];
-    let start = out.len();
-    out.push('[');
     if let Some(behind) = rest.strip_prefix('^') {
-        out.push('^');
+        class.is_negated = true;
         rest = behind;
     }
-    let (empty, mut first) = (out.len(), true);
+
+    // A `]` in the first place stands for itself.
     loop {
-        if let Some(behind) = rest.strip_prefix(']').filter(|_| !first) {
-            if out.len() == empty {
-                // Only surrogates, which no text contains.
-                let negated = empty - start == 2;
-                out.truncate(start);
-                out.push_str(if negated { r"[\x{0}-\x{10FFFF}]" } else { NOTHING });
-            } else {
-                out.push(']');
-            }
-            return Ok(behind);
-        }
-        first = false;
-        if let Some(behind) = posix(rest, out)? {
+        let found = match posix(rest, last_name_end)? {
+            None => named(rest)?,
+            found => found,
+        };
+        if let Some((named, behind)) = found {
+            class.named.push(named);
             rest = behind;
-            continue;
-        }
-        if let Some(behind) = named(rest, out)? {
+        } else {
+            let (range, behind) = range(rest, text)?;
+            class.ranges.push(range);
             rest = behind;
-            continue;
         }
-        let range = rest;
-        let (low, behind) = code(rest, text)?;
-        let mut high = low;
-        rest = behind;
-        if let Some(behind) =
-            rest.strip_prefix('-').filter(|behind| !behind.is_empty() && !behind.starts_with(']'))
-        {
-            (high, rest) = code(behind, text)?;
-            if high < low {
-                return Err(error("invalid character class range", between(range, rest)));
-            }
+
+        if let Some(behind) = rest.strip_prefix(']') {
+            class.normalize();
+            return Ok((class, behind));
         }
-        push_range(low, high, out);
     }
 }
 
-/// Appends a range of code points without the surrogates in it.
-fn push_range(low: u32, high: u32, out: &mut String) {
-    let low = if (0xD800..0xE000).contains(&low) { 0xE000 } else { low };
-    let high = if (0xD800..0xE000).contains(&high) { 0xD7FF } else { high };
-    if low <= high {
-        let _ = write!(out, r"\x{{{low:X}}}-\x{{{high:X}}}");
+/// Range or single character at the start of `text`, and what follows; `whole` is the text from the bracket on.
+fn range<'a>(text: &'a str, whole: &str) -> Result<((u32, u32), &'a str), RegexpError> {
+    let (first, rest) = code(text, whole)?;
+    let Some(behind) = rest.strip_prefix('-').filter(|behind| !behind.is_empty() && !behind.starts_with(']'))
+    else {
+        return Ok(((first, first), rest));
+    };
+
+    let (last, rest) = code(behind, whole)?;
+    if last < first {
+        return Err(error("invalid character class range", between(text, rest)));
     }
+    Ok(((first, last), rest))
 }
 
 /// Code point of one character in brackets; `whole` is the text from the bracket on.
 fn code<'a>(text: &'a str, whole: &str) -> Result<(u32, &'a str), RegexpError> {
     if text.starts_with('\\') {
-        return escaped_code(text);
+        return escaped(text);
     }
     let first = text.chars().next().ok_or_else(|| error("missing closing ]", whole))?;
     Ok((first.into(), &text[first.len_utf8()..]))
 }
 
-/// Translates `[:alpha:]` at the start of `text` and returns what follows; `None` if there is none.
+/// Class such as `[:alpha:]` at the start of `text`, and what follows; `None` if there is none.
 ///
 /// Upstream: regexp/syntax.parser.parseNamedClass
-fn posix<'a>(text: &'a str, out: &mut String) -> Result<Option<&'a str>, RegexpError> {
-    let Some((name, behind)) = text.strip_prefix("[:").and_then(|inner| inner.split_once(":]")) else {
+fn posix(text: &str, last_name_end: Option<usize>) -> Result<Option<(Named, &str)>, RegexpError> {
+    let Some(inner) = text.strip_prefix("[:") else { return Ok(None) };
+    // Otherwise each `[:` without an end would search the rest of the expression.
+    if last_name_end.is_none_or(|bytes| bytes > inner.len()) {
         return Ok(None);
-    };
-    let known = [
-        "alnum", "alpha", "ascii", "blank", "cntrl", "digit", "graph", "lower", "print", "punct", "space",
-        "upper", "word", "xdigit",
-    ];
-    if !known.contains(&name.strip_prefix('^').unwrap_or(name)) {
-        return Err(error("invalid character class range", between(text, behind)));
     }
-    let _ = write!(out, "[:{name}:]");
-    Ok(Some(behind))
+    let Some((name, behind)) = inner.split_once(":]") else { return Ok(None) };
+
+    let is_negated = name.starts_with('^');
+    let name = &name[usize::from(is_negated)..];
+    match POSIX.into_iter().find(|(known, _)| *known == name) {
+        Some((_, table)) => Ok(Some((Named { table, is_negated }, behind))),
+        None => Err(error("invalid character class range", between(text, behind))),
+    }
 }
 
-/// Translates a class with a name, such as `\d` or `\p{Greek}`, at the start of `text` and returns what follows; `None`
-/// if there is none.
+/// Class such as `\d` or `\p{Greek}` at the start of `text`, and what follows; `None` if there is none.
 ///
-/// Upstream: regexp/syntax.parser.parsePerlClassEscape, regexp/syntax.parser.parseUnicodeClass
-pub(super) fn named<'a>(text: &'a str, out: &mut String) -> Result<Option<&'a str>, RegexpError> {
-    let (Some(b'\\'), Some(letter)) = (text.as_bytes().first(), text.as_bytes().get(1)) else {
-        return Ok(None);
-    };
-    out.push_str(match letter {
-        b'd' => "[0-9]",
-        b'D' => "[^0-9]",
-        b's' => r"[\t\n\f\r\x20]",
-        b'S' => r"[^\t\n\f\r\x20]",
-        b'w' => "[0-9A-Za-z_]",
-        b'W' => "[^0-9A-Za-z_]",
-        b'p' | b'P' => return unicode(text, *letter == b'P', out).map(Some),
+/// Upstream: regexp/syntax.parser.parsePerlClassEscape
+pub(super) fn named(text: &str) -> Result<Option<(Named, &str)>, RegexpError> {
+    let [b'\\', letter, ..] = text.as_bytes() else { return Ok(None) };
+    let is_negated = letter.is_ascii_uppercase();
+    let table = match letter.to_ascii_lowercase() {
+        b'd' => DIGITS,
+        b's' => SPACES,
+        b'w' => WORD,
+        b'p' => return of_unicode(text, is_negated).map(Some),
         _ => return Ok(None),
-    });
-    Ok(Some(&text[2..]))
+    };
+    Ok(Some((Named { table, is_negated }, &text[2..])))
 }
 
-fn unicode<'a>(text: &'a str, mut negated: bool, out: &mut String) -> Result<&'a str, RegexpError> {
-    let bad = |part: &str| error("invalid character class range", part);
+/// Upstream: regexp/syntax.parser.parseUnicodeClass
+fn of_unicode(text: &str, is_negated: bool) -> Result<(Named, &str), RegexpError> {
+    let invalid = |part: &str| error("invalid character class range", part);
     let inner = &text[2..];
     let (name, behind) = match inner.strip_prefix('{') {
-        Some(inner) => inner.split_once('}').ok_or_else(|| bad(text))?,
+        Some(inner) => inner.split_once('}').ok_or_else(|| invalid(text))?,
         None => inner.split_at(inner.chars().next().map_or(0, char::len_utf8)),
     };
-    let whole = between(text, behind);
-    let name = match name.strip_prefix('^') {
-        Some(name) => {
-            negated = !negated;
-            name
-        }
-        None => name,
-    };
-    let is_word = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b' ' | b'-');
-    if name.is_empty() || !name.bytes().all(is_word) {
-        return Err(bad(whole));
-    }
-    // Go knows categories and scripts, but no other properties.
-    let escape = if negated { 'P' } else { 'p' };
-    let class = ["gc", "sc"].map(|property| format!(r"\{escape}{{{property}={name}}}"));
-    let class = class.iter().find(|class| Regex::new(class).is_ok()).ok_or_else(|| bad(whole))?;
-    out.push_str(class);
-    Ok(behind)
+
+    let has_caret = name.starts_with('^');
+    let table =
+        unicode::table(&name[usize::from(has_caret)..]).ok_or_else(|| invalid(between(text, behind)))?;
+    Ok((Named { table, is_negated: is_negated != has_caret }, behind))
 }
 
-/// Escaped character at the start of `text`, and what follows; `None` for half of a surrogate pair.
-pub(super) fn escaped(text: &str) -> Result<(Option<char>, &str), RegexpError> {
-    escaped_code(text).map(|(code, rest)| (char::from_u32(code), rest))
-}
-
+/// Code point of the escaped character at the start of `text`, and what follows.
+///
 /// Upstream: regexp/syntax.parser.parseEscape
-fn escaped_code(text: &str) -> Result<(u32, &str), RegexpError> {
+pub(super) fn escaped(text: &str) -> Result<(u32, &str), RegexpError> {
     let mut characters = text[1..].chars();
     let Some(first) = characters.next() else {
         return Err(error("trailing backslash at end of expression", ""));
