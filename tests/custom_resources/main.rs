@@ -4,6 +4,7 @@
 mod conversion;
 mod documents;
 mod life;
+mod limits;
 mod servers;
 
 use pintle_meta::Value;

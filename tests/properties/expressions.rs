@@ -183,9 +183,10 @@ struct Variables {
 static VARIABLES: LazyLock<Variables> = LazyLock::new(|| {
     let json = |text: &str| parse(text.as_bytes()).expect("valid JSON");
     let schema = Structural::compile(&json(SCHEMA)).expect("a valid schema");
-    let ty = declared_type(&schema, "selfType", false).expect("expressions can use all fields");
-    let environment =
-        Environment::kubernetes().with_variable("self", ty.ty()).with_variable("old", Type::Dyn);
+    let ty = declared_type(&schema, false).expect("expressions can use all fields");
+    let environment = Environment::kubernetes()
+        .with_variable("self", ty.ty_named("selfType".to_owned()))
+        .with_variable("old", Type::Dyn);
     Variables { environment, ty, object: json(OBJECT) }
 });
 

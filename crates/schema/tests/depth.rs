@@ -2,20 +2,20 @@
 #![allow(clippy::unwrap_used, reason = "a test that can't go on fails")]
 
 use pintle_meta::Value;
-use pintle_meta::value::{DEPTH_MAX, STACK_SIZE, parse, to_json, to_pretty_json};
+use pintle_meta::value::{DEPTH_MAX, STACK_SIZE, STORED_DEPTH_MAX, parse, to_json, to_pretty_json};
 use pintle_schema::patch::{json, merge, strategic};
+use pintle_schema::validation::{ErrorList, nesting};
 use pintle_schema::{Struct, yaml};
 
-/// Maps nested to the maximum depth.
-fn deepest() -> Vec<u8> {
-    let levels = DEPTH_MAX - 1;
-    ["{\"a\":".repeat(levels), "{}".to_owned(), "}".repeat(levels)].concat().into_bytes()
+/// Maps with this number of levels.
+fn nested(levels: usize) -> Vec<u8> {
+    ["{\"a\":".repeat(levels - 1), "{}".to_owned(), "}".repeat(levels - 1)].concat().into_bytes()
 }
 
 #[test]
 fn deepest_document_needs_at_most_half_the_stack() {
     let walk_all = || {
-        let bytes = deepest();
+        let bytes = nested(STORED_DEPTH_MAX);
         let document = parse(&bytes).unwrap();
         let mut copy = document.clone();
         assert!(copy == document);
@@ -36,5 +36,42 @@ fn deepest_document_needs_at_most_half_the_stack() {
     };
     let thread = std::thread::Builder::new().stack_size(STACK_SIZE / 2).spawn(walk_all).unwrap();
     thread.join().unwrap();
-    assert!(parse(&[b"[".repeat(DEPTH_MAX + 1), b"]".repeat(DEPTH_MAX + 1)].concat()).is_err());
+    assert!(parse(&nested(STORED_DEPTH_MAX + 1)).is_err());
+}
+
+#[test]
+fn requests_have_the_depth_limit_of_go() {
+    assert!(merge::parse(&nested(DEPTH_MAX + 1)).is_err());
+    assert!(yaml::parse(&nested(DEPTH_MAX + 1)).is_err());
+}
+
+#[test]
+fn only_objects_that_were_too_deep_may_stay_so() {
+    let check = || {
+        let fitting = parse(&nested(DEPTH_MAX - 10)).unwrap();
+        let deep = parse(&nested(DEPTH_MAX + 4)).unwrap();
+        let is_valid = |object: &Value, old: Option<&Value>| {
+            let mut errors = ErrorList::new();
+            nesting(object, old, &mut errors);
+            errors.is_empty()
+        };
+
+        assert!(is_valid(&fitting, None));
+        assert!(!is_valid(&deep, None));
+        assert!(!is_valid(&deep, Some(&fitting)));
+        assert!(is_valid(&deep, Some(&deep)));
+    };
+    std::thread::Builder::new().stack_size(STACK_SIZE).spawn(check).unwrap().join().unwrap();
+}
+
+#[test]
+fn deep_values_are_not_indented_in_yaml() {
+    let items = r#""a: b\n",1,null,{},[],{"1":true},"#.repeat(1_000);
+    let text =
+        format!(r#"{}[{items}{{"{}":1.5}}]{}"#, r#"{"a":"#.repeat(500), "k".repeat(2_000), "}".repeat(500));
+    let document = parse(text.as_bytes()).unwrap();
+
+    let printed = yaml::emit(&document);
+    assert!(printed.len() < 3 * text.len(), "{}", printed.len());
+    assert!(yaml::parse(&printed).unwrap().value == document);
 }

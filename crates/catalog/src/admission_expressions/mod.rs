@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use pintle_cel::{Environment, Fields, ObjectType, Program, Type};
 use pintle_meta::Str;
 use std::collections::HashMap;
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 
 /// Prefix of the names under which programs read the variables of their policy.
 pub const VARIABLE_PREFIX: &str = "variables.";
@@ -37,6 +37,8 @@ pub struct Compiler {
     /// Environment without `authorizer`.
     basic: Environment,
     authorizing: Environment,
+    /// Environment of mutations, when the first one is compiled.
+    patching: OnceLock<Environment>,
     variables: Arc<VariableTypes>,
 }
 
@@ -75,7 +77,7 @@ impl Compiler {
                 "authorizer.requestResource",
                 Type::opaque("kubernetes.authorization.ResourceCheck"),
             );
-        Compiler { basic, authorizing, variables: Arc::default() }
+        Compiler { basic, authorizing, patching: OnceLock::new(), variables: Arc::default() }
     }
 
     /// Declares `variables`, which [`Compiler::add_variable`] fills.
@@ -110,7 +112,7 @@ impl Compiler {
             Purpose::Message => compile_in(&self.basic, text),
             Purpose::Condition | Purpose::AuditValue => compile_in(&self.authorizing, text),
             Purpose::ApplyConfiguration | Purpose::JsonPatch => {
-                compile_in(&self.authorizing.clone().with_patch_types(), text)
+                compile_in(self.patching.get_or_init(|| self.authorizing.clone().with_patch_types()), text)
             }
         }?;
         let found = program.ty();
@@ -136,6 +138,7 @@ impl Compiler {
     fn declare(&mut self, name: &str, ty: &Type) {
         self.basic.declare(name, ty.clone());
         self.authorizing.declare(name, ty.clone());
+        self.patching.take();
     }
 }
 

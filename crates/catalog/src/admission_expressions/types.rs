@@ -71,11 +71,10 @@ pub(super) fn namespace() -> Type {
 /// Upstream: validating.TypeChecker.declType
 pub fn type_of_kind(kind: &str, schema: &Arc<Struct>) -> Type {
     let Some(open) = schema.open() else { return of_struct(kind, schema) };
-    let Some(declared) = open.structural().and_then(|structural| declared_type(structural, kind, true))
-    else {
+    let Some(declared) = open.structural().and_then(|structural| declared_type(structural, true)) else {
         return Type::Dyn;
     };
-    let Type::Object(members) = declared.ty() else { return Type::Dyn };
+    let Type::Object(members) = declared.ty_named(kind.to_owned()) else { return Type::Dyn };
     let fields = Arc::new(CustomFields {
         typed: StructFields { name: kind.to_owned(), ty: Arc::clone(schema) },
         members,

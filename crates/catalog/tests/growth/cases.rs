@@ -45,7 +45,7 @@ pub(crate) const CASES: [Case; 13] = [
 ];
 
 /// `part` for each number below `size`, separated by commas.
-fn each(size: usize, part: impl Fn(usize) -> String) -> String {
+pub(crate) fn each(size: usize, part: impl Fn(usize) -> String) -> String {
     let mut text = String::new();
     for at in 0..size {
         let comma = if at == 0 { "" } else { "," };
@@ -54,7 +54,7 @@ fn each(size: usize, part: impl Fn(usize) -> String) -> String {
     text
 }
 
-fn document(text: &str) -> Value {
+pub(crate) fn document(text: &str) -> Value {
     parse(text.as_bytes()).unwrap()
 }
 
@@ -76,7 +76,7 @@ fn schema(object: &Value) -> &'static Arc<Struct> {
     catalog().kind(&object.group_version_kind().unwrap()).unwrap()
 }
 
-fn resource(kind: &GroupVersionKind) -> &'static Arc<Resource> {
+pub(crate) fn resource(kind: &GroupVersionKind) -> &'static Arc<Resource> {
     let is = |known: &&Arc<Resource>| known.group == kind.group && known.names.kind == kind.kind;
     catalog().resources().iter().find(is).unwrap()
 }

@@ -1,4 +1,4 @@
-//! Tests that patches, applies, selectors and conversions need no quadratic time.
+//! Tests that patches, applies, selectors, conversions and schemas need no quadratic time.
 //!
 //! Each case runs at two sizes, one four times the other. valgrind counts the instructions of both, so the result does
 //! not depend on the load of the machine. The test runs itself under valgrind and is skipped without it.
@@ -6,8 +6,9 @@
 #![allow(clippy::print_stdout, reason = "there is no test harness that prints for it")]
 
 mod cases;
+mod schemas;
 
-use cases::CASES;
+use cases::Case;
 use std::hint::black_box;
 use std::path::Path;
 use std::process::{Command, ExitCode};
@@ -28,9 +29,9 @@ fn main() -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let counts = counts();
-    assert_eq!(counts.len(), 2 * CASES.len(), "valgrind counts once for each case and size");
+    assert_eq!(counts.len(), 2 * cases().count(), "valgrind counts once for each case and size");
     let mut is_good = true;
-    for (case, counts) in CASES.iter().zip(counts.chunks_exact(2)) {
+    for (case, counts) in cases().zip(counts.chunks_exact(2)) {
         let growth = counts[1] as f64 / counts[0] as f64;
         let verdict = if growth <= GROWTH_MAX { "ok" } else { "FAILED" };
         is_good &= growth <= GROWTH_MAX;
@@ -39,9 +40,13 @@ fn main() -> ExitCode {
     if is_good { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
+fn cases() -> impl Iterator<Item = Case> {
+    cases::CASES.into_iter().chain(schemas::CASES)
+}
+
 /// Runs every case at its size, then at four times that.
 fn work() {
-    for case in &CASES {
+    for case in cases() {
         for size in [case.size, 4 * case.size] {
             let work = (case.prepare)(size);
             boundary();

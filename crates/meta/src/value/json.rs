@@ -1,11 +1,15 @@
-//! Parses JSON. The depth of a document is limited to [`DEPTH_MAX`], as in Go.
+//! Parses JSON, and limits its depth.
 
 use super::{List, Map, Str, Value, replace_invalid_text};
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use std::fmt;
 
-/// The maximum depth of a document, which is the limit of Go's decoder.
+/// The maximum depth of a document in a request, which is the limit of Go's decoder.
 pub const DEPTH_MAX: usize = 10_000;
+
+/// The maximum depth of a document that can be parsed. Managed fields and mutations make a stored object deeper than
+/// its request, and so do the lists, events and reviews around it.
+pub const STORED_DEPTH_MAX: usize = 12_000;
 
 /// The stack size, in bytes, of threads that recurse into documents, enough for the deepest one. Unused pages of the
 /// stack cost nothing.
@@ -14,7 +18,7 @@ pub const STACK_SIZE: usize = 64 * 1024 * 1024;
 /// Why bytes are not a JSON document.
 #[derive(Debug, thiserror::Error)]
 pub enum ParseError {
-    /// More than [`DEPTH_MAX`] nested containers.
+    /// Too many nested containers.
     #[error("exceeded max depth")]
     TooDeep,
     /// Not JSON. The text is that of serde_json, for logs.
@@ -23,11 +27,12 @@ pub enum ParseError {
 }
 
 /// Parses one JSON document. The last of several equal keys counts. Invalid text becomes U+FFFD, as in Go.
+/// Whoever must reject what Go rejects calls [`check_depth`] first.
 ///
 /// # Errors
-/// [`ParseError`] when the bytes are not a single JSON document or are nested too deeply.
+/// [`ParseError`] when the bytes are not a single JSON document or have more than [`STORED_DEPTH_MAX`] levels.
 pub fn parse(bytes: &[u8]) -> Result<Value, ParseError> {
-    check_depth(bytes)?;
+    check_levels(bytes, STORED_DEPTH_MAX)?;
     read(bytes).or_else(|error| match replace_invalid_text(bytes) {
         Some(bytes) => Ok(read(&bytes)?),
         None => Err(error.into()),
@@ -47,7 +52,11 @@ fn read(bytes: &[u8]) -> Result<Value, serde_json::Error> {
 /// # Errors
 /// [`ParseError::TooDeep`].
 pub fn check_depth(bytes: &[u8]) -> Result<(), ParseError> {
-    if bytes.len() <= DEPTH_MAX {
+    check_levels(bytes, DEPTH_MAX)
+}
+
+fn check_levels(bytes: &[u8], levels: usize) -> Result<(), ParseError> {
+    if bytes.len() <= levels {
         return Ok(());
     }
     let (mut depth, mut in_string, mut escaped) = (0usize, false, false);
@@ -59,7 +68,7 @@ pub fn check_depth(bytes: &[u8]) -> Result<(), ParseError> {
             _ if in_string => {}
             b'{' | b'[' => {
                 depth += 1;
-                if depth > DEPTH_MAX {
+                if depth > levels {
                     return Err(ParseError::TooDeep);
                 }
             }
@@ -133,8 +142,13 @@ mod tests {
     #[test]
     fn depth_is_limited() {
         let nest = |depth: usize| "[".repeat(depth) + &"]".repeat(depth);
-        assert!(parse(nest(DEPTH_MAX).as_bytes()).is_ok());
-        assert!(matches!(parse(nest(DEPTH_MAX + 1).as_bytes()), Err(ParseError::TooDeep)));
+        assert!(check_depth(nest(DEPTH_MAX).as_bytes()).is_ok());
+        assert!(matches!(check_depth(nest(DEPTH_MAX + 1).as_bytes()), Err(ParseError::TooDeep)));
+
+        let deepest = move || parse(nest(STORED_DEPTH_MAX).as_bytes()).is_ok();
+        assert!(std::thread::Builder::new().stack_size(STACK_SIZE).spawn(deepest).unwrap().join().unwrap());
+        assert!(matches!(parse(nest(STORED_DEPTH_MAX + 1).as_bytes()), Err(ParseError::TooDeep)));
+
         let quoted = format!("\"{}\"", "[".repeat(20_000));
         assert!(parse(quoted.as_bytes()).is_ok());
     }

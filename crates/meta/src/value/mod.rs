@@ -13,10 +13,12 @@ mod text;
 
 pub use ecow::EcoString as Str;
 pub use go_json::syntax_error;
-pub use json::{DEPTH_MAX, ParseError, STACK_SIZE, check_depth, parse};
+pub use json::{DEPTH_MAX, ParseError, STACK_SIZE, STORED_DEPTH_MAX, check_depth, parse};
 pub use list::List;
 pub use map::Map;
-pub use print::{float_text, to_json, to_pretty_json, write_json, write_json_string, write_json_utf8};
+pub use print::{
+    INDENTED_LEVELS_MAX, float_text, to_json, to_pretty_json, write_json, write_json_string, write_json_utf8,
+};
 pub use text::replace_invalid_text;
 
 /// A JSON document, or a part of one.

@@ -4,6 +4,10 @@
 use super::Value;
 use std::io::Write;
 
+/// Levels of a document that are indented. Deeper values are printed on one line: their indentation would make the
+/// text thousands of times as large as the document.
+pub const INDENTED_LEVELS_MAX: usize = 100;
+
 /// Prints `value` as compact JSON.
 pub fn to_json(value: &Value) -> Vec<u8> {
     let mut out = Vec::with_capacity(256);
@@ -16,7 +20,7 @@ pub fn write_json(value: &Value, out: &mut Vec<u8>) {
     print(value, None, out);
 }
 
-/// Prints `value` as JSON with an indentation of two spaces.
+/// Prints `value` as JSON with an indentation of two spaces, down to [`INDENTED_LEVELS_MAX`].
 pub fn to_pretty_json(value: &Value) -> Vec<u8> {
     let mut out = Vec::with_capacity(512);
     print(value, Some(0), &mut out);
@@ -129,6 +133,7 @@ fn enclosed<T>(
     mut print: impl FnMut(T, Option<usize>, &mut Vec<u8>),
 ) {
     out.push(brackets[0]);
+    let indent = indent.filter(|indent| *indent < 2 * INDENTED_LEVELS_MAX);
     let (inner, is_empty) = (indent.map(|indent| indent + 2), items.len() == 0);
     for (at, item) in items.enumerate() {
         if at > 0 {
@@ -183,6 +188,16 @@ mod tests {
         ] {
             assert_eq!(round(input), output);
         }
+    }
+
+    #[test]
+    fn deep_values_are_not_indented() {
+        let text = format!("{}{}1{}", "[".repeat(300), "1,".repeat(10_000), "]".repeat(300));
+        let value = parse(text.as_bytes()).unwrap();
+
+        let pretty = to_pretty_json(&value);
+        assert!(pretty.len() < 3 * text.len(), "{}", pretty.len());
+        assert_eq!(parse(&pretty).unwrap(), value);
     }
 
     #[test]

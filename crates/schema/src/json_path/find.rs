@@ -1,92 +1,99 @@
 //! Search for the values at a path.
 
 use super::{End, Filter, JsonPath, Node, Slice};
-use pintle_meta::{Map, Value};
+use pintle_meta::Value;
 use std::cmp::Ordering;
 
-/// Values that a step may find. More are an error, so that several `..` in a path take no quadratic memory.
-const FOUND_MAX: usize = 100_000;
-
-/// The path does not fit the document: an index is out of range, or a filter compares values of different types.
+/// The path does not fit the document: an index is out of range, or a filter compares values of different types. Or
+/// the search has no steps left.
 #[derive(Debug, PartialEq, Eq)]
 struct Unfit;
 
 type Found<'a> = Result<Vec<&'a Value>, Unfit>;
 
 impl JsonPath {
-    /// First value at the path. Missing members are allowed.
+    /// First value at the path. Missing members are allowed. Each value that the search looks at is subtracted from
+    /// `steps`, because `..`, unions and filters multiply them. Without steps, nothing is found.
     ///
     /// Upstream: jsonpath.JSONPath.FindResults
-    pub fn first<'a>(&'a self, document: &'a Value) -> Option<&'a Value> {
-        follow(&self.0, vec![document]).ok()?.first().copied()
+    pub fn first<'a>(&'a self, document: &'a Value, steps: &mut usize) -> Option<&'a Value> {
+        follow(&self.0, vec![document], steps).ok()?.first().copied()
     }
 }
 
-fn follow<'a>(nodes: &'a [Node], from: Vec<&'a Value>) -> Found<'a> {
-    nodes.iter().try_fold(from, |values, node| {
-        let found = step(node, &values)?;
-        if found.len() > FOUND_MAX { Err(Unfit) } else { Ok(found) }
-    })
+fn spend(steps: &mut usize, count: usize) -> Result<(), Unfit> {
+    *steps = steps.saturating_sub(count);
+    if *steps == 0 { Err(Unfit) } else { Ok(()) }
 }
 
-fn step<'a>(node: &'a Node, values: &[&'a Value]) -> Found<'a> {
+fn follow<'a>(nodes: &'a [Node], from: Vec<&'a Value>, steps: &mut usize) -> Found<'a> {
+    spend(steps, from.len())?;
+    nodes.iter().try_fold(from, |values, node| step(node, &values, steps))
+}
+
+fn step<'a>(node: &'a Node, values: &[&'a Value], steps: &mut usize) -> Found<'a> {
+    spend(steps, 1 + values.len())?;
+
     let present = values.iter().copied().filter(|value| !value.is_null());
+    let mut found = Vec::new();
     match node {
-        Node::Field(name) => Ok(present.filter_map(|value| value.get(name)).collect()),
-        Node::Wildcard => Ok(present.flat_map(children).collect()),
+        Node::Field(name) => found.extend(present.filter_map(|value| value.get(name))),
+        Node::Wildcard => {
+            for value in present {
+                found.extend(children(value, steps)?);
+            }
+        }
         Node::Descend => {
-            let mut found = Vec::new();
-            present.for_each(|value| descend(value, &mut found));
-            Ok(found)
+            for value in present {
+                descend(value, &mut found, steps)?;
+            }
         }
         Node::Slice(slice) => {
-            let mut found = Vec::new();
             for value in present {
+                let before = found.len();
                 items(slice, value, &mut found)?;
+                spend(steps, found.len() - before)?;
             }
-            Ok(found)
         }
         Node::Filter(filter) => {
-            let mut found = Vec::new();
             for value in values {
                 let Value::List(list) = value else { return Err(Unfit) };
                 for item in list.iter() {
-                    if passes(filter, item)? {
+                    if passes(filter, item, steps)? {
                         found.push(item);
                     }
                 }
             }
-            Ok(found)
         }
         Node::Union(paths) => {
-            let mut found = Vec::new();
             for path in paths {
-                found.extend(follow(path, values.to_vec())?);
+                found.extend(follow(path, values.to_vec(), steps)?);
             }
-            Ok(found)
         }
-        Node::Text(text) => Ok(vec![text]),
-        Node::Literal(value) => Ok(vec![value; values.len()]),
-        Node::Word => Err(Unfit),
+        Node::Text(text) => found.push(text),
+        Node::Literal(value) => found.resize(values.len(), value),
+        Node::Word => return Err(Unfit),
     }
+    Ok(found)
 }
 
-fn children(value: &Value) -> Vec<&Value> {
-    match value {
+fn children<'a>(value: &'a Value, steps: &mut usize) -> Found<'a> {
+    let children: Vec<&Value> = match value {
         Value::Map(map) => map.values().collect(),
         Value::List(list) => list.iter().collect(),
         _ => Vec::new(),
-    }
+    };
+    spend(steps, children.len())?;
+    Ok(children)
 }
 
 /// Adds the value and those below it that have members or items.
-fn descend<'a>(value: &'a Value, found: &mut Vec<&'a Value>) {
-    if value.as_map().is_some_and(|map: &Map| !map.is_empty())
-        || value.as_list().is_some_and(|list| !list.is_empty())
-    {
+fn descend<'a>(value: &'a Value, found: &mut Vec<&'a Value>, steps: &mut usize) -> Result<(), Unfit> {
+    let children = children(value, steps)?;
+    if !children.is_empty() {
         found.push(value);
-        children(value).into_iter().for_each(|child| descend(child, found));
     }
+    children.into_iter().try_for_each(|child| descend(child, found, steps))
 }
 
 /// Adds the items of a slice. Negative positions count from the end.
@@ -114,12 +121,13 @@ fn items<'a>(slice: &Slice, value: &'a Value, found: &mut Vec<&'a Value>) -> Res
     Ok(())
 }
 
-fn passes(filter: &Filter, item: &Value) -> Result<bool, Unfit> {
-    let left = follow(&filter.left, vec![item]);
+fn passes(filter: &Filter, item: &Value, steps: &mut usize) -> Result<bool, Unfit> {
+    spend(steps, 1)?;
+    let left = follow(&filter.left, vec![item], steps);
     let Some((operator, right)) = &filter.compared else {
         return Ok(left.is_ok_and(|left| !left.is_empty()));
     };
-    let right = follow(right, vec![item]);
+    let right = follow(right, vec![item], steps);
     let (left, right) = match (&left?[..], &right?[..]) {
         ([], _) | (_, []) => return Ok(false),
         ([left], [right]) => (*left, *right),
@@ -190,7 +198,8 @@ mod tests {
             ("..b", Some("1")),
         ] {
             let parsed = JsonPath::parse(path).unwrap();
-            let value = parsed.first(&document).map(|value| String::from_utf8(to_json(value)).unwrap());
+            let value =
+                parsed.first(&document, &mut 1_000).map(|value| String::from_utf8(to_json(value)).unwrap());
             assert_eq!(value.as_deref(), found, "{path}");
         }
     }

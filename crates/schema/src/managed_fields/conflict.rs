@@ -5,6 +5,9 @@ use super::managers::Manager;
 use super::{FieldSet, PathElement};
 use pintle_meta::field::go_quote;
 
+/// Bytes of the conflicts that are named. In a deep object, each one has a long path.
+const NAMED_MAX: usize = 4 * 1024 * 1024;
+
 /// Field that another manager owns.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Conflict {
@@ -15,30 +18,47 @@ pub struct Conflict {
 }
 
 impl Conflicts {
-    /// Each conflict, grouped by manager.
+    /// The conflicts, grouped by manager, up to a limited size.
     pub fn each(&self) -> Vec<Conflict> {
         let mut conflicts = Vec::new();
-        for (manager, fields) in &self.0 {
-            let name = manager_text(manager);
-            fields.each_path(&mut |path| {
-                conflicts.push(Conflict { manager: name.clone(), path: path_text(path) });
-            });
-        }
+        self.each_named(|manager, path| conflicts.push(Conflict { manager: manager_text(manager), path }));
         conflicts
     }
 
-    /// All conflicts in one text.
+    /// The number of conflicts, and [`Conflicts::each`], in one text.
     pub fn text(&self) -> String {
-        let each = self.each();
-        if let [one] = &each[..] {
+        let mut lines = Vec::new();
+        let mut previous = None;
+        let count = self.each_named(|manager, path| {
+            if previous.replace(manager) != Some(manager) {
+                lines.push(format!("conflicts with {}:", manager_text(manager)));
+            }
+            lines.push(format!("- {path}"));
+        });
+
+        if count == 1
+            && let [one] = &self.each()[..]
+        {
             return format!("Apply failed with 1 conflict: conflict with {}: {}", one.manager, one.path);
         }
-        let mut lines: Vec<String> = Vec::with_capacity(each.len() + self.0.len());
+        format!("Apply failed with {count} conflicts: {}", lines.join("\n"))
+    }
+
+    /// Calls `found` with the manager and the path of the first conflicts. Returns the number of all conflicts.
+    fn each_named<'a>(&'a self, mut found: impl FnMut(&'a Manager, String)) -> usize {
+        let mut count = 0;
+        let mut size = 0;
         for (manager, fields) in &self.0 {
-            lines.push(format!("conflicts with {}:", manager_text(manager)));
-            fields.each_path(&mut |path| lines.push(format!("- {}", path_text(path))));
+            fields.each_path(&mut |path| {
+                count += 1;
+                if size < NAMED_MAX {
+                    let path = path_text(path);
+                    size += manager.name.len() + path.len();
+                    found(manager, path);
+                }
+            });
         }
-        format!("Apply failed with {} conflicts: {}", each.len(), lines.join("\n"))
+        count
     }
 
     /// Conflicts that are not in `allowed`.

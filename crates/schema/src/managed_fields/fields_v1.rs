@@ -3,10 +3,8 @@
 
 use super::set::Node;
 use super::{FieldSet, PathElement};
+use pintle_meta::value::STORED_DEPTH_MAX;
 use pintle_meta::{Map, Str, Value};
-
-/// Elements of a path; documents in kube-apiserver are not nested more deeply.
-const DEPTH_MAX: usize = 1000;
 
 /// JSON of a set.
 pub fn to_document(set: &FieldSet) -> Value {
@@ -27,7 +25,7 @@ fn members(set: &FieldSet, with_itself: bool) -> Map {
 
 /// Set in the JSON; `None` if it is invalid.
 pub fn from_document(document: &Value) -> Option<FieldSet> {
-    read(document, DEPTH_MAX).map(|(_, set)| set)
+    read(document, STORED_DEPTH_MAX).map(|(_, set)| set)
 }
 
 /// Whether the document has the field itself, and the fields below it.

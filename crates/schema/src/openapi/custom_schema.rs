@@ -162,9 +162,10 @@ fn schema(source: &Value, dialect: Dialect, mut own: Vec<(Str, Value)>) -> Value
             "items" => value.filter(|_| !is_untyped).map(|items| schema(items, dialect, Vec::new())),
             "properties" => {
                 let mut members = std::mem::take(&mut own);
+                let own_count = members.len();
                 let declared = value.and_then(Value::as_map).filter(|_| !is_untyped);
                 for (name, member) in declared.into_iter().flat_map(|map| map.iter()) {
-                    if !members.iter().any(|(known, _)| known == name) {
+                    if !members[..own_count].iter().any(|(known, _)| known == name) {
                         members.push((name.clone(), schema(member, dialect, Vec::new())));
                     }
                 }

@@ -6,7 +6,7 @@
 
 use imbl::Vector;
 use pintle_meta::field::go_quote;
-use pintle_meta::value::DEPTH_MAX;
+use pintle_meta::value::{DEPTH_MAX, STORED_DEPTH_MAX};
 use pintle_meta::{Map, Str, Value};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -21,6 +21,8 @@ const TOO_DEEP: Refusal = Cow::Borrowed("exceeded max depth");
 pub(super) struct Draft {
     root: Node,
     open: Vec<Container>,
+    /// Levels that the result may have.
+    levels: usize,
 }
 
 /// Value in the document.
@@ -44,7 +46,9 @@ pub(super) struct Target {
 
 impl Draft {
     pub(super) fn new(document: Value) -> Draft {
-        Draft { root: Node::Closed(document), open: Vec::new() }
+        // A stored object that is deeper than any request can still be patched.
+        let levels = if document.nests_within(DEPTH_MAX) { DEPTH_MAX } else { STORED_DEPTH_MAX };
+        Draft { root: Node::Closed(document), open: Vec::new(), levels }
     }
 
     /// Resolves a JSON pointer. Text before the first slash is ignored, as in kube-apiserver.
@@ -147,9 +151,9 @@ impl Draft {
     /// `node` as a separate value.
     ///
     /// # Errors
-    /// It is nested more deeply than [`DEPTH_MAX`].
+    /// It is nested too deeply.
     pub(super) fn value(&self, node: &Node) -> Result<Value, Refusal> {
-        self.value_within(node, DEPTH_MAX)
+        self.value_within(node, self.levels)
     }
 
     fn value_within(&self, node: &Node, levels: usize) -> Result<Value, Refusal> {

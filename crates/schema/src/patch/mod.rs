@@ -10,12 +10,14 @@ pub mod strict;
 
 pub use error::PatchError;
 
-use pintle_meta::value::{parse, syntax_error};
+use pintle_meta::value::{check_depth, parse, syntax_error};
 use pintle_meta::{Map, Value};
 
 /// Parses a patch that must be a JSON object or null; errors have the text of Go's decoder.
 fn parse_object(bytes: &[u8]) -> Result<Option<Map>, String> {
-    let document = parse(bytes).map_err(|error| syntax_error(bytes).unwrap_or_else(|| error.to_string()))?;
+    let document = check_depth(bytes)
+        .and_then(|()| parse(bytes))
+        .map_err(|error| syntax_error(bytes).unwrap_or_else(|| error.to_string()))?;
     match document {
         Value::Null => Ok(None),
         Value::Map(map) => Ok(Some(map)),

@@ -1,18 +1,15 @@
 //! Compilation of `openAPIV3Schema`.
 
-use super::defaults;
+use super::defaults::Defaults;
 use super::format::Format;
 use super::schema::{AdditionalProperties, Constraints, Contains, ListType, MapType, SchemaType, Structural};
-use pintle_meta::regexp::{self, Regexp};
+use pintle_meta::regexp::Regexp;
 use pintle_meta::{Str, Value};
 use std::collections::HashMap;
 use std::sync::Arc;
 
 /// Nested schemas.
 const DEPTH_MAX: usize = 1_000;
-
-/// Estimated bytes of all compiled patterns of a schema.
-const PATTERNS_SIZE_MAX: usize = 256 * 1024 * 1024;
 
 /// Members that no structural schema has.
 const UNSUPPORTED: [(&str, &str); 7] = [
@@ -43,7 +40,6 @@ struct Compiler {
     depth: usize,
     /// Generated schemas repeat the same patterns hundreds of times.
     patterns: HashMap<Str, Arc<Regexp>>,
-    patterns_size: usize,
 }
 
 impl Compiler {
@@ -101,7 +97,9 @@ impl Compiler {
         };
         made.constraints = self.constraints(json, &made)?;
         made.contains = contains(&made);
-        (made.complete_default, made.default_size) = defaults::complete(&made);
+        made.has_rules = has_rules(&made);
+        made.key_positions = made.list_map_keys.iter().cloned().zip(0..).collect();
+        made.defaults = Defaults::of(&made);
         self.depth -= 1;
         Ok(made)
     }
@@ -144,7 +142,7 @@ impl Compiler {
             multiple_of: number(json, "multipleOf"),
             max_length: int(json, "maxLength"),
             min_length: int(json, "minLength"),
-            pattern: self.pattern(text(json, "pattern"))?,
+            pattern: self.pattern(text(json, "pattern")),
             max_items: int(json, "maxItems"),
             min_items: int(json, "minItems"),
             max_properties: int(json, "maxProperties"),
@@ -165,22 +163,22 @@ impl Compiler {
         schemas.iter().map(|schema| self.schema(schema)).collect()
     }
 
-    fn pattern(&mut self, pattern: &str) -> Result<Option<Arc<Regexp>>, String> {
+    /// Malformed patterns are errors of the CRD, or of the values that are compared with them.
+    fn pattern(&mut self, pattern: &str) -> Option<Arc<Regexp>> {
         if pattern.is_empty() {
-            return Ok(None);
+            return None;
         }
-        if let Some(known) = self.patterns.get(pattern) {
-            return Ok(Some(Arc::clone(known)));
-        }
-        // Malformed patterns are errors of the definition, or of the values that are compared with them.
-        self.patterns_size += regexp::check(pattern).unwrap_or_default();
-        if self.patterns_size > PATTERNS_SIZE_MAX {
-            return Err("patterns in OpenAPIV3Schema are too large".to_owned());
-        }
-        let made = Arc::new(Regexp::new(pattern));
-        self.patterns.insert(pattern.into(), Arc::clone(&made));
-        Ok(Some(made))
+        let shared = self.patterns.entry(pattern.into()).or_insert_with(|| Arc::new(Regexp::new(pattern)));
+        Some(Arc::clone(shared))
     }
+}
+
+fn has_rules(schema: &Structural) -> bool {
+    let properties = schema.properties.iter().map(|(_, property)| property);
+    let mut all_of = schema.constraints.iter().flat_map(|constraints| &constraints.all_of);
+    !schema.rules.is_empty()
+        || properties.chain(&schema.items).chain(schema.values()).any(|below| below.has_rules)
+        || all_of.any(|one| one.has_rules)
 }
 
 fn preserves(json: &Value) -> Result<bool, String> {

@@ -1,4 +1,7 @@
 //! Defaults of structural schemas.
+//!
+//! A default gets the defaults below it, so it can double on each level of a schema. Therefore sizes are computed
+//! first, in time that is linear in the schema and the object, and only defaults within the limit are ever built.
 
 use super::schema::Structural;
 use pintle_meta::value::to_json;
@@ -7,13 +10,43 @@ use pintle_meta::{Str, Value};
 /// Bytes of the defaults that one object can get. A list of empty objects would otherwise grow without limit.
 const SIZE_MAX: usize = 32 * 1024 * 1024;
 
-/// Bytes of a member besides its value.
+/// Bytes of a member besides its name and its value.
 const MEMBER_SIZE: usize = 16;
 
 /// Error of an object that would get too many defaults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("default values would make the object larger by more than {SIZE_MAX} bytes")]
 pub struct TooManyDefaults;
+
+/// Defaults of one schema. Sizes beyond the limit are not told apart.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Defaults {
+    /// Bytes of the schema's own default, with the defaults below it.
+    size: usize,
+    /// Indexes of the properties that have a default.
+    properties: Vec<usize>,
+    /// Bytes that these add to an empty object.
+    properties_size: usize,
+}
+
+impl Defaults {
+    /// Defaults of a schema whose items and properties have theirs.
+    pub(super) fn of(schema: &Structural) -> Defaults {
+        let mut defaults = Defaults::default();
+        for (at, (name, property)) in schema.properties.iter().enumerate() {
+            if !property.default.is_null() {
+                defaults.properties.push(at);
+                defaults.properties_size += member_size(name, property);
+            }
+        }
+
+        if !schema.default.is_null() {
+            let below = added_size(schema, defaults.properties_size, &schema.default);
+            defaults.size = SIZE_MAX.min(to_json(&schema.default).len() + below);
+        }
+        defaults
+    }
+}
 
 /// Sets missing members, and nulls that are no values, to their defaults. The members of a changed object are sorted by
 /// name.
@@ -23,75 +56,101 @@ pub struct TooManyDefaults;
 ///
 /// Upstream: apiserver/schema/defaulting.Default
 pub fn set_defaults(schema: &Structural, object: &mut Value) -> Result<(), TooManyDefaults> {
-    let mut left = SIZE_MAX;
-    let changed = with_defaults(schema, object, &mut left);
-    if left == 0 {
+    if too_many_defaults(schema, object) {
         return Err(TooManyDefaults);
     }
-    if let Some(changed) = changed {
+    if let Some(changed) = with_defaults(schema, object) {
         *object = changed;
     }
     Ok(())
 }
 
-/// Whether an object has no defaults because [`set_defaults`] refused to set them.
+/// Whether [`set_defaults`] fails for an object.
 pub(super) fn too_many_defaults(schema: &Structural, object: &Value) -> bool {
-    let mut left = SIZE_MAX;
-    // Nothing changes if the object has its defaults.
-    with_defaults(schema, object, &mut left);
-    left == 0
+    added_size(schema, schema.defaults.properties_size, object) == SIZE_MAX
 }
 
-/// The default of a schema, with the defaults of the schemas below it, and its size in bytes.
-pub(super) fn complete(schema: &Structural) -> (Value, usize) {
-    if schema.default.is_null() {
-        return (Value::Null, 0);
+fn member_size(name: &str, property: &Structural) -> usize {
+    MEMBER_SIZE + name.len() + property.defaults.size
+}
+
+/// Bytes that [`with_defaults`] adds to a value, at most [`SIZE_MAX`]. `properties_size` is that of the schema.
+fn added_size(schema: &Structural, properties_size: usize, value: &Value) -> usize {
+    if !schema.contains.defaults {
+        return 0;
     }
-    // A definition has a limited size, and the defaults below this one are shared.
-    let mut left = usize::MAX;
-    let value = with_defaults(schema, &schema.default, &mut left).unwrap_or_else(|| schema.default.clone());
-    (value, MEMBER_SIZE + to_json(&schema.default).len() + (usize::MAX - left))
+    let below = |schema: &Structural, value: &Value| {
+        if takes_default(schema, value) {
+            schema.defaults.size
+        } else {
+            added_size(schema, schema.defaults.properties_size, value)
+        }
+    };
+
+    let size = match (value, &schema.items) {
+        (Value::Map(map), _) => {
+            let mut size = properties_size;
+            for (name, value) in map.iter() {
+                if let Some(property) = schema.property(name) {
+                    size += below(property, value);
+                    if !property.default.is_null() {
+                        size -= member_size(name, property);
+                    }
+                } else if let Some(values) = schema.values() {
+                    size += below(values, value);
+                }
+            }
+            size
+        }
+        (Value::List(list), Some(items)) => list.iter().map(|item| below(items, item)).sum(),
+        _ => 0,
+    };
+    size.min(SIZE_MAX)
 }
 
-/// The value with defaults; `None` if nothing changes. `left` is the size that defaults may still have; it is 0 after an
-/// error.
-fn with_defaults(schema: &Structural, value: &Value, left: &mut usize) -> Option<Value> {
-    if !schema.contains.defaults || *left == 0 {
+/// The value with defaults; `None` if nothing changes.
+fn with_defaults(schema: &Structural, value: &Value) -> Option<Value> {
+    if !schema.contains.defaults {
         return None;
     }
     match value {
         Value::Map(map) => {
-            let mut changed = map.replaced(|key, value| replaced(schema.member(key)?, value, left));
-            let is_missing = |(name, schema): &&(Str, _)| {
-                let schema: &std::sync::Arc<Structural> = schema;
-                !schema.default.is_null() && !map.contains_key(name)
-            };
-            for (name, schema) in schema.properties.iter().filter(is_missing) {
-                let default = default_of(schema, left)?;
-                changed.get_or_insert_with(|| map.clone()).push(name.clone(), default);
+            let changed = map.replaced(|key, value| replaced(schema.member(key)?, value));
+            let missing: Vec<(Str, Value)> = schema
+                .defaults
+                .properties
+                .iter()
+                .map(|at| &schema.properties[*at])
+                .filter(|(name, _)| !map.contains_key(name))
+                .map(|(name, property)| (name.clone(), default_of(property)))
+                .collect();
+            if changed.is_none() && missing.is_empty() {
+                return None;
             }
-            changed.map(|mut changed| {
-                changed.sort();
-                Value::Map(changed)
-            })
+
+            let mut changed = changed.unwrap_or_else(|| map.clone());
+            changed.extend(missing);
+            changed.sort();
+            Some(Value::Map(changed))
         }
         Value::List(list) => {
             let items = schema.items.as_deref()?;
-            list.replaced(|item| replaced(items, item, left)).map(Value::List)
+            list.replaced(|item| replaced(items, item)).map(Value::List)
         }
         _ => None,
     }
 }
 
 /// The default instead of a null that is no value, or the value with the defaults below it.
-fn replaced(schema: &Structural, value: &Value, left: &mut usize) -> Option<Value> {
-    if !value.is_null() {
-        return with_defaults(schema, value, left);
-    }
-    if schema.nullable || schema.default.is_null() { None } else { default_of(schema, left) }
+fn replaced(schema: &Structural, value: &Value) -> Option<Value> {
+    if takes_default(schema, value) { Some(default_of(schema)) } else { with_defaults(schema, value) }
 }
 
-fn default_of(schema: &Structural, left: &mut usize) -> Option<Value> {
-    *left = left.saturating_sub(schema.default_size);
-    (*left > 0).then(|| schema.complete_default.clone())
+fn takes_default(schema: &Structural, value: &Value) -> bool {
+    value.is_null() && !schema.nullable && !schema.default.is_null()
+}
+
+/// The default of a schema, with the defaults below it.
+fn default_of(schema: &Structural) -> Value {
+    with_defaults(schema, &schema.default).unwrap_or_else(|| schema.default.clone())
 }

@@ -1,6 +1,7 @@
 //! Type and metadata of embedded objects (`x-kubernetes-embedded-resource`).
 
 use super::edit::{self, Edit};
+use super::prune::PATHS_MAX;
 use super::push_member;
 use super::schema::Structural;
 use crate::decode;
@@ -32,8 +33,14 @@ pub fn coerce_embedded_metadata(
     malformed: MalformedMetadata,
     unknown: Option<&mut Vec<String>>,
 ) -> Result<(), FieldError> {
-    let mut coercer =
-        Coercer { metadata_type, malformed, path: String::new(), unknown: Vec::new(), error: None };
+    let mut coercer = Coercer {
+        metadata_type,
+        malformed,
+        path: String::new(),
+        unknown: Vec::new(),
+        unknown_size: 0,
+        error: None,
+    };
     let changed = coercer.value(schema, object);
     if let Some(error) = coercer.error {
         return Err(error);
@@ -53,6 +60,8 @@ struct Coercer<'a> {
     malformed: MalformedMetadata,
     path: String,
     unknown: Vec<String>,
+    /// Bytes of `unknown`.
+    unknown_size: usize,
     error: Option<FieldError>,
 }
 
@@ -149,7 +158,14 @@ impl Coercer<'_> {
     fn note_unknown(&mut self, strict: &[String]) {
         let paths =
             strict.iter().filter_map(|error| error.strip_prefix("unknown field \"")?.strip_suffix('"'));
-        self.unknown.extend(paths.map(|path| format!("{}.{path}", self.path)));
+        for path in paths {
+            if self.unknown_size > PATHS_MAX {
+                return;
+            }
+            let path = format!("{}.{path}", self.path);
+            self.unknown_size += path.len();
+            self.unknown.push(path);
+        }
     }
 }
 
@@ -175,14 +191,14 @@ pub fn validate_embedded_metadata(schema: &Structural, object: &Value, errors: &
 }
 
 fn validate(schema: &Structural, value: &Value, path: &mut String, errors: &mut ErrorList) {
-    if !schema.contains.embedded_resources {
+    if !schema.contains.embedded_resources || errors.is_full() {
         return;
     }
     let length = path.len();
     match value {
         Value::Map(map) => {
             if schema.embedded_resource {
-                errors.extend(resource_errors(map, path));
+                validate_resource(map, path, errors);
             }
             for (key, value) in map.iter() {
                 let below = match schema.property(key) {
@@ -216,8 +232,7 @@ fn validate(schema: &Structural, value: &Value, path: &mut String, errors: &mut 
 /// Errors of the type and metadata of an object at `path`, which is "" for the root.
 ///
 /// Upstream: apiserver/schema/objectmeta.validateEmbeddedResource
-pub(super) fn resource_errors(object: &Map, path: &str) -> Vec<FieldError> {
-    let mut errors = Vec::new();
+fn validate_resource(object: &Map, path: &str, errors: &mut ErrorList) {
     let below = |name: &str| if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") };
     for name in ["apiVersion", "kind"] {
         if !object.contains_key(name) {
@@ -267,5 +282,4 @@ pub(super) fn resource_errors(object: &Map, path: &str) -> Vec<FieldError> {
             errors.push(FieldError::invalid(below("metadata"), other, detail));
         }
     }
-    errors
 }

@@ -27,7 +27,7 @@ pub fn validate_lists(schema: &Structural, object: &Value, old: Option<&Value>, 
 }
 
 fn walk(schema: &Structural, value: &Value, path: &mut String, errors: &mut ErrorList) {
-    if !schema.contains.unique_lists {
+    if !schema.contains.unique_lists || errors.is_full() {
         return;
     }
     let length = path.len();
@@ -52,9 +52,9 @@ fn walk(schema: &Structural, value: &Value, path: &mut String, errors: &mut Erro
             match schema.list_type {
                 ListType::Atomic => {}
                 ListType::Set => {
-                    for index in duplicates(list.iter().map(Some)) {
-                        errors.push(FieldError::duplicate(format!("{path}[{index}]"), &list[index]));
-                    }
+                    let error =
+                        |index: usize| FieldError::duplicate(format!("{path}[{index}]"), &list[index]);
+                    errors.extend(duplicates(list.iter().map(Some)).into_iter().map(error));
                 }
                 ListType::Map => keyed(schema, list, path, errors),
             }
@@ -77,8 +77,12 @@ fn keyed(schema: &Structural, list: &[Value], path: &str, errors: &mut ErrorList
         return errors.push(FieldError::invalid(format!("{path}[{index}]"), &list[index], detail));
     }
     let key = |item: &Value| -> Value {
-        let member = |name: &Str| Some((name.clone(), item.get(name)?.clone()));
-        Value::Map(schema.list_map_keys.iter().filter_map(member).collect())
+        // By its members, because a schema can have far more keys than an item has members.
+        let members = item.as_map().into_iter().flat_map(|map| map.iter());
+        let mut keys: Vec<(&Str, &Value)> =
+            members.filter(|(name, _)| schema.key_positions.contains_key(*name)).collect();
+        keys.sort_by_key(|(name, _)| schema.key_positions[*name]);
+        Value::Map(keys.into_iter().map(|(name, value)| (name.clone(), value.clone())).collect())
     };
     let repeated = match schema.list_map_keys.as_slice() {
         [name] => duplicates(list.iter().map(|item| item.get(name))),
@@ -87,9 +91,8 @@ fn keyed(schema: &Structural, list: &[Value], path: &str, errors: &mut ErrorList
             duplicates(keys.iter().map(Some))
         }
     };
-    for index in repeated {
-        errors.push(FieldError::duplicate(format!("{path}[{index}]"), &key(&list[index])));
-    }
+    let error = |index: usize| FieldError::duplicate(format!("{path}[{index}]"), &key(&list[index]));
+    errors.extend(repeated.into_iter().map(error));
 }
 
 /// Indexes of the second appearance of each value. Missing values are equal to each other.

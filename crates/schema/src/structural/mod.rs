@@ -63,7 +63,7 @@ pub fn validate(
 }
 
 /// Appends a member to the path of an object, which is "" for the root.
-fn push_member(path: &mut String, name: &str) {
+pub(crate) fn push_member(path: &mut String, name: &str) {
     if !path.is_empty() {
         path.push('.');
     }

@@ -10,7 +10,7 @@ use std::fmt::Write;
 const META: [&str; 3] = ["apiVersion", "kind", "metadata"];
 
 /// Bytes of the paths of all unknown members: in a deep object, each one has a long path.
-const PATHS_MAX: usize = 8 * 1024 * 1024;
+pub(super) const PATHS_MAX: usize = 8 * 1024 * 1024;
 
 /// Removes from a custom object the members that its schema does not have, then nulls that are neither valid nor replaced
 /// by a default. Adds the paths of unknown members to `unknown`, sorted: `spec.template.x`.

@@ -1,9 +1,12 @@
 //! Nodes of a structural schema.
 
+use super::defaults::Defaults;
 use super::format::Format;
+use pintle_cel::DeclaredType;
 use pintle_meta::regexp::Regexp;
 use pintle_meta::{Str, Value};
-use std::sync::Arc;
+use std::collections::HashMap;
+use std::sync::{Arc, OnceLock};
 
 /// Schema of a value. Items and properties are shared, so that others can refer to a part of the schema.
 #[derive(Clone, Debug, Default)]
@@ -36,10 +39,14 @@ pub struct Structural {
     pub rules: Vec<Value>,
     /// Everything else that restricts values; `None` if nothing does.
     pub constraints: Option<Box<Constraints>>,
-    /// `default` with the defaults of the schemas below it.
-    pub(super) complete_default: Value,
-    /// Bytes that an object grows by with this default.
-    pub(super) default_size: usize,
+    /// Whether this schema or one below it has rules.
+    pub(crate) has_rules: bool,
+    /// Type of the values in expressions, when it is first needed. The types of the schemas above share it.
+    pub(crate) declared_type: OnceLock<Option<DeclaredType>>,
+    /// Position of each name in `list_map_keys`.
+    pub(super) key_positions: HashMap<Str, usize>,
+    /// What defaults add to a value.
+    pub(super) defaults: Defaults,
     /// Whether this schema or one below it has a default, a set or map list, or an embedded object.
     pub(super) contains: Contains,
 }
@@ -193,7 +200,7 @@ impl Structural {
     #[must_use]
     pub fn of_resource(&self) -> Structural {
         let contains = Contains { embedded_resources: true, ..self.contains };
-        Structural { embedded_resource: true, contains, ..self.clone() }
+        Structural { embedded_resource: true, contains, declared_type: OnceLock::new(), ..self.clone() }
     }
 
     /// Schema of the member `name` of a struct or map.

@@ -21,15 +21,23 @@ const INVALID: &str = "<invalid>";
 /// Go's zero time.
 const NEVER: &str = "0001-01-01T00:00:00Z";
 
-/// Cell of `object`, which has the type `ty`; null for computed cells.
-pub(super) fn value(column: &Column, ty: &Struct, object: &Value, now: i64) -> Value {
+/// Steps of the JSONPaths of one row: values that they look at, and bytes of the cells. A CRD can have thousands of
+/// columns that each search or show the whole object. Cells after the last step are null.
+pub(super) const ROW_STEPS_MAX: usize = 4_000_000;
+
+/// Cell of `object`, which has the type `ty`; null for computed cells. `steps` are those that the row has left.
+pub(super) fn value(column: &Column, ty: &Struct, object: &Value, now: i64, steps: &mut usize) -> Value {
     match &column.cell {
         Cell::Path(path) => follow(object, path).cloned().unwrap_or_else(|| zero(ty.type_at(path))),
         Cell::Age(path) => age(follow(object, path), now),
         Cell::Len(path) => Value::Int(follow(object, path).map_or(0, length)),
         Cell::Labels(path) => labels(follow(object, path)),
         Cell::Selector(path) => selector(follow(object, path)),
-        Cell::Found(path) => path.first(object).map_or(Value::Null, |found| typed(found, &column.ty, now)),
+        Cell::Found(path) => {
+            let cell = path.first(object, steps).map_or(Value::Null, |found| typed(found, &column.ty, now));
+            *steps = steps.saturating_sub(cell.as_str().map_or(0, str::len));
+            cell
+        }
         Cell::Computed => Value::Null,
     }
 }
@@ -176,7 +184,7 @@ mod tests {
             ("date", ".i", Value::Null),
         ] {
             let source = column(ty, Cell::Found(crate::JsonPath::parse(path).unwrap()));
-            assert_eq!(value(&source, &self::ty(), &object, 90), cell, "{ty} {path}");
+            assert_eq!(value(&source, &self::ty(), &object, 90, &mut 1_000), cell, "{ty} {path}");
         }
     }
 
@@ -198,7 +206,7 @@ mod tests {
         ] {
             let source = column("", Cell::Path(path(member)));
             let object = parse(object.as_bytes()).unwrap();
-            assert_eq!(value(&source, &ty(), &object, 0), cell, "{member}");
+            assert_eq!(value(&source, &ty(), &object, 0, &mut 1_000), cell, "{member}");
         }
     }
 
@@ -229,12 +237,16 @@ mod tests {
             (Cell::Selector, "null", "<none>".into()),
         ] {
             let object = parse(format!(r#"{{"m":{member}}}"#).as_bytes()).unwrap();
-            assert_eq!(value(&column("", source(path("m"))), &ty(), &object, now), cell, "{member}");
+            assert_eq!(
+                value(&column("", source(path("m"))), &ty(), &object, now, &mut 1_000),
+                cell,
+                "{member}"
+            );
             let nothing = Value::map();
             let null = parse(br#"{"m":null}"#).unwrap();
             let (absent, null) = (
-                value(&column("", source(path("m"))), &ty(), &nothing, now),
-                value(&column("", source(path("m"))), &ty(), &null, now),
+                value(&column("", source(path("m"))), &ty(), &nothing, now, &mut 1_000),
+                value(&column("", source(path("m"))), &ty(), &null, now, &mut 1_000),
             );
             assert_eq!(absent, null);
         }

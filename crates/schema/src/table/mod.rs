@@ -73,9 +73,10 @@ pub fn row(
     now_unix_seconds: i64,
 ) -> Value {
     let mut computed = resource.strategy.table_cells(object, now_unix_seconds).into_iter();
+    let mut steps = cell::ROW_STEPS_MAX;
     let columns = shown.columns.iter().map(|column| match &column.cell {
         Cell::Computed => computed.next().unwrap_or(Value::Null),
-        _ => cell::value(column, &shown.schema, object, now_unix_seconds),
+        _ => cell::value(column, &shown.schema, object, now_unix_seconds, &mut steps),
     });
     let mut cells: Vec<Value> = columns.collect();
     // A kind can have more cells than columns.
@@ -100,7 +101,8 @@ pub fn view_row(
     version: &str,
     now_unix_seconds: i64,
 ) -> Value {
-    let cell = |column: &Column| cell::value(column, schema, document, now_unix_seconds);
+    let mut steps = cell::ROW_STEPS_MAX;
+    let cell = |column: &Column| cell::value(column, schema, document, now_unix_seconds, &mut steps);
     let cells: Value = columns.iter().map(cell).collect();
     Value::from([("cells", cells), ("object", included(document, include, version, &[]))])
 }

@@ -4,16 +4,18 @@
 use pintle_meta::FieldError;
 use std::ops::Deref;
 
-/// Bytes of all errors together.
+/// Bytes of all errors together, and of all warnings.
 const SIZE_MAX: usize = 8 * 1024 * 1024;
 
 /// Errors in the order in which clients get them, and warnings about values that an update may keep. What is beyond the
-/// maximal size is dropped.
+/// maximal size is dropped, but never the first error: an empty list means that the object is valid.
 #[derive(Clone, Debug, Default)]
 pub struct ErrorList {
     all: Vec<FieldError>,
     warnings: Vec<String>,
     size: usize,
+    warnings_size: usize,
+    is_full: bool,
 }
 
 impl ErrorList {
@@ -22,21 +24,27 @@ impl ErrorList {
         ErrorList::default()
     }
 
-    /// Adds an error unless the list is full. Callers that repeat long values can stop when the length does not change.
+    /// Adds an error if it fits.
     pub fn push(&mut self, error: FieldError) {
-        let shown = error.shown.as_ref().map_or(0, String::len);
-        let size = size_of::<FieldError>() + error.path.len() + error.detail.len() + shown;
-        if self.size + size <= SIZE_MAX {
+        let size = error_size(&error);
+        if self.all.is_empty() || self.size + size <= SIZE_MAX {
             self.size += size;
             self.all.push(error);
+        } else {
+            self.is_full = true;
         }
+    }
+
+    /// Whether an error has been dropped. Validation can stop then. It must, if its errors repeat long paths or values.
+    pub fn is_full(&self) -> bool {
+        self.is_full
     }
 
     /// Adds a warning, which does not make the object invalid.
     pub fn warn(&mut self, text: String) {
         let size = size_of::<String>() + text.len();
-        if self.size + size <= SIZE_MAX {
-            self.size += size;
+        if self.warnings_size + size <= SIZE_MAX {
+            self.warnings_size += size;
             self.warnings.push(text);
         }
     }
@@ -48,7 +56,10 @@ impl ErrorList {
 
     /// Removes all errors but the first `len`.
     pub fn truncate(&mut self, len: usize) {
-        self.all.truncate(len);
+        if len < self.all.len() {
+            self.size -= self.all.drain(len..).map(|error| error_size(&error)).sum::<usize>();
+            self.is_full = false;
+        }
     }
 
     /// All errors.
@@ -57,9 +68,23 @@ impl ErrorList {
     }
 }
 
+/// Bytes of an error.
+pub(crate) fn error_size(error: &FieldError) -> usize {
+    size_of::<FieldError>()
+        + error.path.len()
+        + error.detail.len()
+        + error.shown.as_ref().map_or(0, String::len)
+}
+
+/// Takes no more errors from the iterator when the list is full.
 impl Extend<FieldError> for ErrorList {
     fn extend<I: IntoIterator<Item = FieldError>>(&mut self, errors: I) {
-        errors.into_iter().for_each(|error| self.push(error));
+        for error in errors {
+            self.push(error);
+            if self.is_full {
+                return;
+            }
+        }
     }
 }
 
@@ -93,5 +118,18 @@ mod tests {
         assert_eq!(errors.len(), 7);
         errors.push(FieldError::required("b", ""));
         assert_eq!(errors.len(), 8, "short errors still fit");
+    }
+
+    #[test]
+    fn invalid_object_always_has_an_error() {
+        let mut errors = ErrorList::new();
+        errors.push(FieldError::required("a", "x".repeat(SIZE_MAX)));
+        assert_eq!(errors.len(), 1, "an error that is larger than the list");
+
+        errors.truncate(0);
+        errors.warn("x".repeat(SIZE_MAX - size_of::<String>()));
+        errors.push(FieldError::required("a", ""));
+        errors.push(FieldError::required("b", ""));
+        assert_eq!(errors.len(), 2, "removed errors and warnings take no room from errors");
     }
 }

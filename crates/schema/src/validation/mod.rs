@@ -9,6 +9,7 @@ mod difference;
 mod error_list;
 mod field_value;
 mod go_value;
+mod nesting;
 pub mod object_meta;
 mod quantity;
 mod selector;
@@ -20,7 +21,9 @@ pub use common::{
 };
 pub use conditions::conditions;
 pub use error_list::ErrorList;
+pub(crate) use error_list::error_size;
 pub use field_value::FieldValue;
+pub use nesting::nesting;
 pub use quantity::{non_negative_quantity, positive_quantity, quantity};
 pub use selector::{label_selector, requirement};
 

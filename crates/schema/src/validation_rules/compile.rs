@@ -36,23 +36,24 @@ pub struct CompiledRule {
     pub field_path: String,
 }
 
-/// Compiles the rules in `validations` for values of the type `ty`.
+/// Compiles the rules in `validations` for values of the type `ty`, each when it is asked for.
 ///
 /// Upstream: schema/cel.Compile
-pub fn compile(schema: &Structural, validations: &[Value], ty: &DeclaredType) -> Vec<CompiledRule> {
-    if validations.is_empty() {
-        return Vec::new();
-    }
-    let of_self = ty.ty();
+pub fn compile<'a>(
+    schema: &'a Structural,
+    validations: &'a [Value],
+    ty: &'a DeclaredType,
+) -> impl Iterator<Item = CompiledRule> + 'a {
+    let of_self = ty.ty_named("selfType".to_owned());
     let environment = Environment::kubernetes().with_variable(SELF, of_self.clone());
     let strict = environment.clone().with_variable(OLD_SELF, of_self.clone());
     let optional = environment.with_variable(OLD_SELF, Type::optional(of_self));
-    let rule = |rule: &Value| {
+    let rule = move |rule: &Value| {
         let optional_old_self = rule.get("optionalOldSelf").and_then(Value::as_bool);
         let environment = if optional_old_self == Some(true) { &optional } else { &strict };
         compile_rule(schema, rule, optional_old_self, environment, ty)
     };
-    validations.iter().map(rule).collect()
+    validations.iter().map(rule)
 }
 
 fn compile_rule(

@@ -3,6 +3,7 @@
 use crate::structural::{Constraints, ListType, SchemaType, Structural};
 use pintle_cel::{DeclaredKind, DeclaredObject, DeclaredType, ListKind};
 use pintle_meta::{Str, Value};
+use std::collections::HashSet;
 use std::sync::Arc;
 
 /// Bytes of the largest request that the estimates assume.
@@ -16,7 +17,15 @@ const DATE_SIZE: u64 = 12;
 /// objects has a kind, an apiVersion, and names in its metadata, whatever the schema says.
 ///
 /// Upstream: common.SchemaDeclType
-pub fn declared_type(schema: &Structural, name: &str, is_resource_root: bool) -> Option<DeclaredType> {
+pub fn declared_type(schema: &Structural, is_resource_root: bool) -> Option<DeclaredType> {
+    if is_resource_root != schema.embedded_resource {
+        return new_type(schema, is_resource_root);
+    }
+    // Each level of a schema can have rules, which need the types of all levels below.
+    schema.declared_type.get_or_init(|| new_type(schema, is_resource_root)).clone()
+}
+
+fn new_type(schema: &Structural, is_resource_root: bool) -> Option<DeclaredType> {
     let constraints = schema.constraints.as_deref();
     let max = |limit: fn(&Constraints) -> Option<i64>| {
         constraints.and_then(limit).map(|limit| u64::try_from(limit).unwrap_or(0))
@@ -28,7 +37,7 @@ pub fn declared_type(schema: &Structural, name: &str, is_resource_root: bool) ->
         match schema.ty? {
             SchemaType::Array => {
                 let items = schema.items.as_deref()?;
-                let item = declared_type(items, &format!("{name}.@idx"), items.embedded_resource)?;
+                let item = declared_type(items, items.embedded_resource)?;
                 let most = (REQUEST_MAX - 2) / item.min_size.saturating_add(1);
                 let list = match schema.list_type {
                     ListType::Atomic => ListKind::Atomic,
@@ -40,12 +49,12 @@ pub fn declared_type(schema: &Structural, name: &str, is_resource_root: bool) ->
             }
             SchemaType::Object => match schema.values() {
                 Some(values) => {
-                    let value = declared_type(values, &format!("{name}.@elem"), values.embedded_resource)?;
+                    let value = declared_type(values, values.embedded_resource)?;
                     let most = (REQUEST_MAX - 2) / value.min_size.saturating_add(6);
                     let max_properties = max(|constraints| constraints.max_properties).unwrap_or(most);
                     (DeclaredKind::Map(Arc::new(value)), max_properties, 2)
                 }
-                None => object(schema, name, is_resource_root),
+                None => object(schema, is_resource_root),
             },
             SchemaType::String => string(constraints, max_length),
             SchemaType::Boolean => (DeclaredKind::Bool, 0, 4),
@@ -56,8 +65,9 @@ pub fn declared_type(schema: &Structural, name: &str, is_resource_root: bool) ->
     Some(DeclaredType { kind, max_elements, min_size, nullable: schema.nullable })
 }
 
-fn object(schema: &Structural, name: &str, is_resource_root: bool) -> (DeclaredKind, u64, u64) {
-    let required = schema.constraints.as_deref().map_or(&[][..], |constraints| &constraints.required);
+fn object(schema: &Structural, is_resource_root: bool) -> (DeclaredKind, u64, u64) {
+    let required = schema.constraints.iter().flat_map(|constraints| &constraints.required);
+    let required: HashSet<&Str> = required.collect();
     let mut min_size: u64 = 2;
     let mut fields: Vec<(Str, DeclaredType)> = Vec::with_capacity(schema.properties.len());
     let of_resource = ["apiVersion", "kind", "metadata"];
@@ -65,7 +75,7 @@ fn object(schema: &Structural, name: &str, is_resource_root: bool) -> (DeclaredK
         if is_resource_root && of_resource.contains(&field.as_str()) {
             continue;
         }
-        let Some(ty) = declared_type(property, &format!("{name}.{field}"), property.embedded_resource) else {
+        let Some(ty) = declared_type(property, property.embedded_resource) else {
             continue;
         };
         // The server adds defaults, so clients need not send them.
@@ -83,14 +93,14 @@ fn object(schema: &Structural, name: &str, is_resource_root: bool) -> (DeclaredK
             nullable: false,
         };
         let names = ["name", "generateName"].map(|field| (Str::from(field), text()));
-        let metadata = DeclaredObject::new(format!("{name}.metadata"), names);
+        let metadata = DeclaredObject::unnamed(names);
         let kind = DeclaredKind::Object(Arc::new(metadata));
         fields.push(("apiVersion".into(), text()));
         fields.push(("kind".into(), text()));
         fields
             .push(("metadata".into(), DeclaredType { kind, max_elements: 0, min_size: 2, nullable: false }));
     }
-    (DeclaredKind::Object(Arc::new(DeclaredObject::new(name, fields))), 0, min_size)
+    (DeclaredKind::Object(Arc::new(DeclaredObject::unnamed(fields))), 0, min_size)
 }
 
 fn string(constraints: Option<&Constraints>, max_length: Option<u64>) -> (DeclaredKind, u64, u64) {

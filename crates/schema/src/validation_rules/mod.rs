@@ -13,7 +13,7 @@ mod validate;
 pub use compile::{CompiledRule, compile};
 pub use declared_type::declared_type;
 pub use field_path::{FieldPathError, find_field, normalize_field_path};
-pub use validate::ValidationRules;
+pub use validate::{Budget, ValidationRules};
 
 #[cfg(test)]
 mod tests;

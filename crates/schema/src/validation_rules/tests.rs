@@ -76,8 +76,8 @@ fn costs_are_estimated_from_the_schema() {
         r#"{"type":"object","x-kubernetes-validations":[{"rule":"self.list.all(a, self.list.all(b, a == b))"}],
             "properties":{"list":{"type":"array","items":{"type":"string"}}}}"#,
     );
-    let ty = declared_type(&unbounded, "selfType", true).unwrap();
-    assert!(compile(&unbounded, &unbounded.rules, &ty)[0].max_cost > 10_000_000);
+    let ty = declared_type(&unbounded, true).unwrap();
+    assert!(compile(&unbounded, &unbounded.rules, &ty).next().unwrap().max_cost > 10_000_000);
 }
 
 #[test]

@@ -2,8 +2,8 @@
 
 use super::compile::{CompiledRule, OLD_SELF, SELF, compile};
 use super::declared_type::declared_type;
-use crate::structural::{Changes, OldItems, SchemaType, Structural};
-use crate::validation::ErrorList;
+use crate::structural::{Changes, OldItems, SchemaType, Structural, push_member};
+use crate::validation::{ErrorList, error_size};
 use pintle_cel::{CALL_COST_MAX, DeclaredKind, DeclaredType, EvalError, Program, Val, Variables, escape};
 use pintle_meta::field::{FieldErrorKind, go_quote};
 use pintle_meta::{FieldError, Str, Value};
@@ -15,6 +15,33 @@ use std::sync::Arc;
 const COST_MAX: u64 = 10_000_000;
 /// Bytes of the longest message that an expression can make.
 const MESSAGE_MAX: usize = 5 * 1024;
+
+/// Steps for one object that have no cost: values that are visited, rules that are started, and errors.
+const STEPS_MAX: usize = 20_000_000;
+/// Bytes of an error that are written in one step.
+const BYTES_PER_STEP: usize = 16;
+
+/// What the rules of one object, or of all defaults of a schema, may still use.
+#[derive(Clone, Copy, Debug)]
+pub struct Budget {
+    cost: u64,
+    /// 0 after any limit has stopped the rules.
+    steps: usize,
+}
+
+impl Default for Budget {
+    fn default() -> Budget {
+        Budget { cost: COST_MAX, steps: STEPS_MAX }
+    }
+}
+
+impl Budget {
+    /// What is left after the more expensive one of two validations.
+    #[must_use]
+    pub fn least(self, other: Budget) -> Budget {
+        Budget { cost: self.cost.min(other.cost), steps: self.steps.min(other.steps) }
+    }
+}
 
 /// Compiled rules of a schema and of those below it.
 #[derive(Debug)]
@@ -40,19 +67,47 @@ impl ValidationRules {
     /// Compiles the rules of a schema in a version of a custom resource. `is_resource` is whether its values have
     /// metadata. `None` if there are no rules.
     pub fn of_value(schema: &Arc<Structural>, is_resource: bool) -> Option<ValidationRules> {
-        if !has_rules(schema) {
+        if !schema.has_rules {
             return None;
         }
-        new(schema, schema, declared_type(schema, "selfType", is_resource).as_ref())
+        new(schema, schema, declared_type(schema, is_resource).as_ref())
     }
 
     /// Errors of the rules that an object breaks. With `old`, the object that an update replaces, rules about values that
     /// have not changed only add warnings.
     pub fn validate<'a>(&'a self, object: &'a Value, old: Option<&'a Value>, errors: &mut ErrorList) {
-        let mut walk = Walk { budget: COST_MAX, changes: Changes::default(), errors };
+        self.validate_within(Budget::default(), object, old, errors);
+    }
+
+    /// [`ValidationRules::validate`] with a budget that several values share. Returns the rest of it. No rules are
+    /// evaluated after one of the values has got the error of a limit.
+    pub fn validate_within<'a>(
+        &'a self,
+        budget: Budget,
+        object: &'a Value,
+        old: Option<&'a Value>,
+        errors: &mut ErrorList,
+    ) -> Budget {
+        if budget.steps == 0 {
+            return budget;
+        }
+        let mut walk = Walk { budget, path: String::new(), changes: Changes::default(), errors };
         let same = old.map(|old| (&*self.schema, object, old));
-        // If a limit is reached, the last error says so.
-        let _ = walk.value(self, "", object, old, Correlation { current: same, parent: None });
+        match walk.value(self, object, old, Correlation { current: same, parent: None }) {
+            Ok(()) => walk.budget,
+            Err(Exhausted) => Budget { cost: 0, steps: 0 },
+        }
+    }
+
+    /// Rules of the items of a list, if they are compiled as a part of these.
+    pub fn of_items(&self) -> Option<&ValidationRules> {
+        self.items.as_deref().filter(|items| items.ty.is_some())
+    }
+
+    /// Rules of a property, if they are compiled as a part of these.
+    pub fn of_property(&self, name: &str) -> Option<&ValidationRules> {
+        let at = self.properties.binary_search_by(|(known, _)| known.as_str().cmp(name)).ok()?;
+        Some(&self.properties[at].1)
     }
 }
 
@@ -62,7 +117,11 @@ fn new(
     schema: &Arc<Structural>,
     ty: Option<&DeclaredType>,
 ) -> Option<ValidationRules> {
-    let rules = ty.map(|ty| compile(schema, &validation.rules, ty)).unwrap_or_default();
+    if !validation.has_rules {
+        return None;
+    }
+    let rules: Vec<CompiledRule> =
+        ty.map(|ty| compile(schema, &validation.rules, ty).collect()).unwrap_or_default();
     let element = match ty.map(|ty| &ty.kind) {
         Some(DeclaredKind::List(element, _) | DeclaredKind::Map(element)) => Some(&**element),
         _ => None,
@@ -81,9 +140,7 @@ fn new(
         let rules = match known {
             Some(ty) => new(validation, schema, Some(ty?)),
             // Other rules cannot name the field, but its own rules know its type.
-            None => {
-                new(validation, schema, declared_type(schema, "selfType", schema.embedded_resource).as_ref())
-            }
+            None => new(validation, schema, declared_type(schema, schema.embedded_resource).as_ref()),
         };
         rules.map(|rules| (name.clone(), rules))
     };
@@ -105,15 +162,6 @@ fn new(
     (!is_empty).then_some(made)
 }
 
-fn has_rules(schema: &Structural) -> bool {
-    let all_of = schema.constraints.as_deref().map_or(&[][..], |constraints| &constraints.all_of);
-    !schema.rules.is_empty()
-        || schema.items.as_deref().is_some_and(has_rules)
-        || schema.values().is_some_and(|values| has_rules(values))
-        || schema.properties.iter().any(|(_, property)| has_rules(property))
-        || all_of.iter().any(has_rules)
-}
-
 /// Old value that belongs to a value, and the nearest one above it.
 #[derive(Clone, Copy, Default)]
 struct Correlation<'a> {
@@ -121,11 +169,13 @@ struct Correlation<'a> {
     parent: Option<(&'a Structural, &'a Value, &'a Value)>,
 }
 
-/// The cost limit is reached: no further rules are evaluated.
+/// A limit is reached: no further rules are evaluated.
 struct Exhausted;
 
 struct Walk<'a, 'e> {
-    budget: u64,
+    budget: Budget,
+    /// Path of the current value; "" for the root.
+    path: String,
     changes: Changes<'a>,
     errors: &'e mut ErrorList,
 }
@@ -151,7 +201,6 @@ impl<'a> Walk<'a, '_> {
     fn value(
         &mut self,
         rules: &'a ValidationRules,
-        path: &str,
         value: &'a Value,
         old: Option<&'a Value>,
         correlation: Correlation<'a>,
@@ -159,10 +208,13 @@ impl<'a> Walk<'a, '_> {
         if value.is_null() {
             return Ok(());
         }
-        self.rules(rules, path, value, old.filter(|old| !old.is_null()), correlation)?;
+        self.spend(1 + rules.rules.len())?;
+        self.rules(rules, value, old.filter(|old| !old.is_null()), correlation)?;
         for all_of in &rules.all_of {
-            self.value(all_of, path, value, old, Correlation { current: None, parent: correlation.parent })?;
+            self.value(all_of, value, old, Correlation { current: None, parent: correlation.parent })?;
         }
+
+        let length = self.path.len();
         match value {
             Value::List(items) => {
                 let Some(of_items) = &rules.items else { return Ok(()) };
@@ -170,19 +222,20 @@ impl<'a> Walk<'a, '_> {
                     OldItems::new(&rules.schema, old.and_then(Value::as_list).map_or(&[], |old| old));
                 for (at, item) in items.iter().enumerate() {
                     let old = old_items.get(item);
-                    let correlation = correlation.below(&of_items.schema, item, old);
-                    self.value(of_items, &format!("{path}[{at}]"), item, old, correlation)?;
+                    self.path.push_str(&format!("[{at}]"));
+                    self.value(of_items, item, old, correlation.below(&of_items.schema, item, old))?;
+                    self.path.truncate(length);
                 }
             }
             Value::Map(map) => {
                 for (key, value) in map.iter() {
                     let old = old.and_then(|old| old.get(key));
                     if let Some(of_values) = &rules.values {
-                        let correlation = correlation.below(&of_values.schema, value, old);
-                        self.value(of_values, &format!("{path}[{key}]"), value, old, correlation)?;
+                        self.path.push_str(&format!("[{key}]"));
+                        self.value(of_values, value, old, correlation.below(&of_values.schema, value, old))?;
+                        self.path.truncate(length);
                     }
-                    if let Ok(at) = rules.properties.binary_search_by(|(name, _)| name.cmp(key)) {
-                        let property = &rules.properties[at].1;
+                    if let Some(property) = rules.of_property(key) {
                         let is_type =
                             correlation.parent.is_none() && matches!(key.as_str(), "apiVersion" | "kind");
                         let correlation = if is_type {
@@ -190,7 +243,9 @@ impl<'a> Walk<'a, '_> {
                         } else {
                             correlation.below(&property.schema, value, old)
                         };
-                        self.value(property, &child(path, key), value, old, correlation)?;
+                        push_member(&mut self.path, key);
+                        self.value(property, value, old, correlation)?;
+                        self.path.truncate(length);
                     }
                 }
             }
@@ -199,11 +254,41 @@ impl<'a> Walk<'a, '_> {
         Ok(())
     }
 
+    fn spend(&mut self, steps: usize) -> Result<(), Exhausted> {
+        self.budget.steps = self.budget.steps.saturating_sub(steps);
+        if self.budget.steps > 0 {
+            return Ok(());
+        }
+        let detail =
+            format!("validation rules stopped after {STEPS_MAX} steps; use a smaller object or fewer rules");
+        self.errors.push(FieldError::new(FieldErrorKind::Internal, "<nil>", detail));
+        Err(Exhausted)
+    }
+
+    /// Path of an error about the current value, or about the field at `below` in it.
+    fn place(&self, below: &str) -> String {
+        let mut place = self.path.clone();
+        if !below.is_empty() {
+            push_member(&mut place, below);
+        }
+        if place.is_empty() { "<nil>".to_owned() } else { place }
+    }
+
+    fn report(&mut self, error: FieldError) -> Result<(), Exhausted> {
+        self.errors.push(error);
+        if self.errors.is_full() { Err(Exhausted) } else { Ok(()) }
+    }
+
+    /// Reports a rule that cannot be evaluated.
+    fn failed(&mut self, rules: &ValidationRules, detail: String) -> Result<(), Exhausted> {
+        let type_name = Value::from(rules.schema.ty.map_or("", SchemaType::name));
+        self.report(FieldError::invalid(self.place(""), &type_name, detail))
+    }
+
     /// Upstream: schema/cel.Validator.validateExpressions
     fn rules(
         &mut self,
         rules: &'a ValidationRules,
-        path: &str,
         value: &'a Value,
         old: Option<&'a Value>,
         correlation: Correlation<'a>,
@@ -211,9 +296,6 @@ impl<'a> Walk<'a, '_> {
         if rules.rules.is_empty() {
             return Ok(());
         }
-        let type_name = Value::from(rules.schema.ty.map_or("", SchemaType::name));
-        let place = if path.is_empty() { "<nil>" } else { path };
-        let failed = |detail: String| FieldError::invalid(place, &type_name, detail);
         let Some(ty) = &rules.ty else { return Ok(()) };
         let old_value = old.map(|old| ty.read(old));
         let strict = Scope { this: ty.read(value), old: old_value.clone() };
@@ -227,7 +309,7 @@ impl<'a> Walk<'a, '_> {
                 None => continue,
                 Some(Ok(program)) => program,
                 Some(Err(error)) => {
-                    self.errors.push(failed(format!("rule compile error: {error}")));
+                    self.failed(rules, format!("rule compile error: {error}"))?;
                     continue;
                 }
             };
@@ -237,28 +319,28 @@ impl<'a> Walk<'a, '_> {
             }
             let scope = if is_optional { &optional } else { &strict };
             let name = if rule.message.is_empty() { &rule.text } else { &rule.message };
-            let before = self.budget;
-            match program.evaluate(scope, &mut self.budget) {
+            let before = self.budget.cost;
+            match program.evaluate(scope, &mut self.budget.cost) {
                 Ok(Val::Bool(true)) => {}
-                Ok(_) => self.broken(rule, path, value, scope, correlation)?,
+                Ok(_) => self.broken(rule, value, scope, correlation)?,
                 Err(EvalError::CostLimit) if before < CALL_COST_MAX => {
                     let detail = "validation failed due to running out of cost budget, no further validation rules \
                                   will be run";
-                    self.errors.push(failed(detail.to_owned()));
+                    self.failed(rules, detail.to_owned())?;
                     return Err(Exhausted);
                 }
                 Err(error @ EvalError::CostLimit) => {
-                    self.errors.push(failed(format!(
+                    self.failed(rules, format!(
                         "'{error}': no further validation rules will be run due to call cost exceeds limit for rule: \
                          {name}"
-                    )));
+                    ))?;
                     return Err(Exhausted);
                 }
-                Err(error @ EvalError::NoOverload) => self.errors.push(failed(format!(
+                Err(error @ EvalError::NoOverload) => self.failed(rules, format!(
                     "'{error}': call arguments did not match a supported operator, function or macro signature for \
                      rule: {name}"
-                ))),
-                Err(error) => self.errors.push(failed(format!("{error} evaluating rule: {name}"))),
+                ))?,
+                Err(error) => self.failed(rules, format!("{error} evaluating rule: {name}"))?,
             }
         }
         Ok(())
@@ -268,13 +350,11 @@ impl<'a> Walk<'a, '_> {
     fn broken(
         &mut self,
         rule: &'a CompiledRule,
-        path: &str,
         value: &'a Value,
         scope: &Scope<'a>,
         correlation: Correlation<'a>,
     ) -> Result<(), Exhausted> {
-        let path = if rule.field_path.is_empty() { path.to_owned() } else { child(path, &rule.field_path) };
-        let place = if path.is_empty() { "<nil>".to_owned() } else { path };
+        let place = self.place(&rule.field_path);
         let message = match &rule.message_expression {
             Some(Ok(program)) => self.message(program, scope),
             _ => Ok(None),
@@ -304,9 +384,10 @@ impl<'a> Walk<'a, '_> {
             .or(correlation.parent)
             .is_some_and(|(schema, value, old)| self.changes.is_unchanged(schema, value, old));
         if is_unchanged && !rule.uses_old_self {
+            self.spend((error_size(&error) + value.as_str().map_or(0, str::len)) / BYTES_PER_STEP)?;
             self.errors.warn(error.to_string());
         } else {
-            self.errors.push(error);
+            self.report(error)?;
         }
         outcome
     }
@@ -315,8 +396,8 @@ impl<'a> Walk<'a, '_> {
     ///
     /// Upstream: schema/cel.evalMessageExpression
     fn message(&mut self, program: &'a Program, scope: &Scope<'a>) -> Result<Option<String>, String> {
-        let before = self.budget;
-        match program.evaluate(scope, &mut self.budget) {
+        let before = self.budget.cost;
+        match program.evaluate(scope, &mut self.budget.cost) {
             Ok(Val::String(text)) => {
                 let text = text.trim();
                 let is_usable = !text.is_empty() && text.len() <= MESSAGE_MAX && !text.contains('\n');
@@ -344,8 +425,4 @@ impl<'a> Correlation<'a> {
         }
         Correlation { current: old.map(|old| (schema, value, old)), parent: self.current }
     }
-}
-
-fn child(path: &str, name: &str) -> String {
-    if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") }
 }

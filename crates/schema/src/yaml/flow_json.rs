@@ -2,7 +2,7 @@
 //! these is parsed by the JSON parser in a tenth of the time.
 
 use pintle_meta::Value;
-use pintle_meta::value::parse;
+use pintle_meta::value::{check_depth, parse};
 
 /// Bytes of a simple key in YAML.
 const KEY_MAX: usize = 1000;
@@ -13,6 +13,7 @@ const DIGITS_MAX: usize = 18;
 /// Value of a body that JSON and YAML read the same way; `None` for others.
 pub(super) fn read(bytes: &[u8]) -> Option<Value> {
     let expected = members(bytes)?;
+    check_depth(bytes).ok()?;
     let mut value = parse(bytes).ok()?;
     // With duplicate keys, the value has fewer members than the text.
     (sort_and_count(&mut value) == expected).then_some(value)

@@ -2,7 +2,7 @@
 
 use super::claims::MIRROR;
 use super::{PodOptions, scheduling, security};
-use pintle_meta::value::{parse, syntax_error};
+use pintle_meta::value::{check_depth, parse, syntax_error};
 use pintle_meta::{Map, Str, Value};
 use pintle_schema::validation::{ErrorList, FieldValue};
 
@@ -60,7 +60,8 @@ fn tolerations(annotations: &FieldValue<'_>, errors: &mut ErrorList) {
 
 /// Tolerations as Go decodes them: field names in any case.
 fn parse_tolerations(text: &str) -> Result<Value, String> {
-    let document = parse(text.as_bytes())
+    let document = check_depth(text.as_bytes())
+        .and_then(|()| parse(text.as_bytes()))
         .map_err(|error| syntax_error(text.as_bytes()).unwrap_or_else(|| error.to_string()))?;
     let is_not = |value: &Value, ty: &str| {
         format!("json: cannot unmarshal {} into Go value of type {ty}", value.json_kind())

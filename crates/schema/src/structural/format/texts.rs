@@ -11,7 +11,7 @@ static RGB_COLOR: LazyLock<Regexp> = LazyLock::new(|| {
 static SSN: LazyLock<Regexp> = LazyLock::new(|| Regexp::new(r"^\d{3}[- ]?\d{2}[- ]?\d{4}$"));
 static TIME: LazyLock<Regexp> =
     LazyLock::new(|| Regexp::new(r"^([01]\d|2[0-3]):[0-5]\d:[0-5]\d(.\d+)?(z|([+-]\d{2}:\d{2}))$"));
-static DURATION_PARTS: LazyLock<Regexp> = LazyLock::new(|| Regexp::new(r"(\d+)\s*([A-Za-zµ]+)"));
+static DURATION_PARTS: LazyLock<Regexp> = LazyLock::new(|| Regexp::new(r"\d+\s*[A-Za-zµ]+"));
 static HOST_CHARACTERS: LazyLock<Regexp> = LazyLock::new(|| Regexp::new(r"^[a-zA-Z0-9\p{S}\p{L}]*$"));
 static LETTERS: LazyLock<Regexp> = LazyLock::new(|| Regexp::new(r"^[a-zA-Z\p{L}]*$"));
 
@@ -55,12 +55,17 @@ pub(super) fn is_duration(text: &str) -> bool {
         return true;
     }
     let Ok(parts) = DURATION_PARTS.program() else { return false };
+    // The steps are linear in the text, because no search reads beyond the start of the next match.
+    let mut steps = u64::MAX;
+    let Ok(parts) = parts.find_all(text, usize::MAX, &mut steps) else { return false };
+
     let mut found = false;
-    for part in parts.captures_iter(text) {
-        if part[1].parse::<i64>().is_err() {
+    for part in parts {
+        let (number, unit) = part.split_at(part.bytes().take_while(u8::is_ascii_digit).count());
+        if number.parse::<i64>().is_err() {
             return false;
         }
-        let unit = part[2].to_lowercase();
+        let unit = unit.trim_start().to_lowercase();
         found |= EXACT.contains(&unit.as_str()) || PREFIXES.iter().any(|prefix| unit.starts_with(prefix));
     }
     found

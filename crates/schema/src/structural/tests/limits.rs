@@ -35,6 +35,58 @@ fn defaults_of_many_objects_are_refused() {
 }
 
 #[test]
+fn defaults_that_double_on_each_level_meet_the_limit() {
+    let doubling = |levels: usize| {
+        let innermost = r#""z":{"type":"string","default":"x"}"#.to_owned();
+        schema(&(0..levels).fold(innermost, |inner, _| {
+            format!(r#""a":{{"type":"array","default":[{{}},{{}}],"items":{{"type":"object","properties":{{{inner}}}}}}}"#)
+        }))
+    };
+
+    let mut object = Value::map();
+    set_defaults(&doubling(2), &mut object).unwrap();
+    assert_eq!(object, json(r#"{"a":[{"a":[{"z":"x"},{"z":"x"}]},{"a":[{"z":"x"},{"z":"x"}]}]}"#));
+
+    for levels in [30, 64, 70] {
+        assert!(set_defaults(&doubling(levels), &mut Value::map()).is_err(), "{levels}");
+        assert!(set_defaults(&doubling(levels), &mut json(r#"{"a":[]}"#)).is_ok(), "{levels}");
+    }
+}
+
+#[test]
+fn names_of_defaults_count_for_their_size() {
+    let name = "k".repeat(100_000);
+    let schema = schema(&format!(
+        r#""a":{{"type":"array","items":{{"type":"object","properties":{{"{name}":{{"type":"integer","default":1}}}}}}}}"#
+    ));
+    let mut object = Value::from([("a", (0..1_000).map(|_| Value::map()).collect::<Value>())]);
+    assert!(set_defaults(&schema, &mut object).is_err());
+}
+
+#[test]
+fn patterns_and_required_names_count_as_checks() {
+    let required = vec![r#""b""#; 10_000].join(",");
+    let items = vec![r#"{"b":1}"#; 5_000].join(",");
+    let pattern = "a{1000}".repeat(3_000);
+    let texts = vec![r#""""#; 100_000].join(",");
+    for (items_schema, items) in [
+        (format!(r#"{{"type":"object","required":[{required}]}}"#), items),
+        (format!(r#"{{"type":"string","pattern":"|{pattern}"}}"#), texts),
+    ] {
+        let schema = schema(&format!(r#""a":{{"type":"array","items":{items_schema}}}"#));
+        let found = errors(&schema, &json(&format!(r#"{{"a":[{items}]}}"#)), None, Scope::Object);
+        assert!(found[0].starts_with("<nil>: Internal error: validation stopped after"), "{found:?}");
+    }
+}
+
+#[test]
+fn value_that_is_too_long_to_show_is_still_invalid() {
+    let schema = schema(r#""a":{"type":"string","pattern":"^a$"}"#);
+    let object = Value::from([("a", "\x7f".repeat(2_500_000).into())]);
+    assert_eq!(errors(&schema, &object, None, Scope::Object).len(), 1);
+}
+
+#[test]
 fn unknown_members_of_deep_objects_have_limited_paths() {
     let schema = schema(r#""m":{"type":"object","x-kubernetes-preserve-unknown-fields":true}"#);
     let (mut object, key) = (Value::map(), "k".repeat(100_000));

@@ -7,6 +7,9 @@ use crate::structural::schema::{AdditionalProperties, Structural};
 use pintle_meta::field::go_quote;
 use pintle_meta::{List, Map, Value};
 
+/// Names that are looked up in the time of one check.
+const NAMES_PER_CHECK: usize = 2;
+
 impl<'a> Validator<'a> {
     /// Upstream: validation/validate.schemaSliceValidator.Validate
     pub(super) fn list(
@@ -20,6 +23,9 @@ impl<'a> Validator<'a> {
         if let Some(items) = &schema.items {
             let old = old.and_then(Value::as_list).map(|old| OldItems::new(schema, old));
             for (index, item) in list.iter().enumerate() {
+                if self.has_stopped() {
+                    return;
+                }
                 let old = old.as_ref().and_then(|old| old.get(item));
                 outcome.merge(self.value(items, item, old, &Path::Index(path, index)));
             }
@@ -44,6 +50,9 @@ impl<'a> Validator<'a> {
         path: &Path<'_>,
         outcome: &mut Outcome,
     ) {
+        let required = schema.constraints.as_deref().map_or(&[][..], |constraints| &constraints.required);
+        self.count(((map.len() + required.len()) / NAMES_PER_CHECK) as u64);
+
         if let Some(constraints) = schema.constraints.as_deref() {
             let length = length(map.len());
             if let Some(least) = constraints.min_properties.filter(|least| length < *least) {
@@ -56,6 +65,7 @@ impl<'a> Validator<'a> {
         }
         for (key, value) in map.iter().filter(|(key, _)| schema.property(key).is_none()) {
             match &schema.additional_properties {
+                _ if self.has_stopped() => return,
                 Some(AdditionalProperties::None) => {
                     let detail = format!("{path}.{key} in body is a forbidden property");
                     self.error(outcome, FieldErrorKind::Invalid, path, Some(go_quote(key)), detail);
@@ -74,8 +84,10 @@ impl<'a> Validator<'a> {
             let old = old_member(schema, old, key).filter(|_| !is_type);
             outcome.merge(self.value(property, value, old, &Path::Member(path, key)));
         }
-        let required = schema.constraints.iter().flat_map(|constraints| &constraints.required);
-        for name in required.filter(|name| !map.contains_key(name)) {
+        for name in required.iter().filter(|name| !map.contains_key(name)) {
+            if self.has_stopped() {
+                return;
+            }
             self.error(outcome, FieldErrorKind::Required, &Path::Member(path, name), None, String::new());
         }
     }

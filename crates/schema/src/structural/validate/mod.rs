@@ -14,7 +14,7 @@ use super::correlation::Changes;
 use super::defaults::{TooManyDefaults, too_many_defaults};
 use super::format::Format;
 use super::schema::{Constraints, SchemaType, Structural};
-use crate::validation::ErrorList;
+use crate::validation::{ErrorList, FieldValue, error_size};
 use outcome::Outcome;
 pub(super) use path::Path;
 use pintle_meta::field::FieldErrorKind;
@@ -27,6 +27,9 @@ const CHECKS_MAX: u64 = 20_000_000;
 
 /// Checks that take as long as making an error.
 const ERROR_CHECKS: u64 = 8;
+
+/// Bytes of an error that take as long to write as one check.
+const ERROR_BYTES_PER_CHECK: usize = 16;
 
 /// Bytes of all errors, also of alternatives that are dropped later.
 const ERROR_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -47,12 +50,12 @@ pub fn validate_values(
         Scope::Object if too_many_defaults(schema, object) => {
             errors.push(FieldError::new(FieldErrorKind::Internal, "<nil>", TooManyDefaults.to_string()));
         }
-        Scope::Object => run(schema, object, old, "", None, errors),
+        Scope::Object => run(schema, object, old, &String::new, None, errors),
         Scope::Status => {
             let (Some(status), Some(schema)) = (object.get("status"), schema.property("status")) else {
                 return;
             };
-            run(schema, status, old.and_then(|old| old.get("status")), "status", None, errors);
+            run(schema, status, old.and_then(|old| old.get("status")), &|| "status".to_owned(), None, errors);
         }
     }
 }
@@ -67,12 +70,17 @@ impl Default for Checks {
     }
 }
 
-/// Errors of the default of a schema, which is at `path`. The defaults of a definition share `checks`.
+/// Errors of the default of a schema, which is at `field`. The defaults of a definition share `checks`.
 ///
 /// Upstream: apiserver/schema/defaulting.validate
-pub fn default_errors(schema: &Structural, path: &str, checks: &mut Checks, errors: &mut ErrorList) {
+pub fn default_errors(
+    schema: &Structural,
+    field: &FieldValue<'_>,
+    checks: &mut Checks,
+    errors: &mut ErrorList,
+) {
     if checks.0 > 0 {
-        run(schema, &schema.default, None, path, Some(checks), errors);
+        run(schema, &schema.default, None, &|| field.path(), Some(checks), errors);
     }
 }
 
@@ -80,7 +88,7 @@ fn run(
     schema: &Structural,
     value: &Value,
     old: Option<&Value>,
-    prefix: &str,
+    prefix: &dyn Fn() -> String,
     of_defaults: Option<&mut Checks>,
     errors: &mut ErrorList,
 ) {
@@ -95,14 +103,14 @@ fn run(
     if let Some(checks) = of_defaults {
         checks.0 = validator.checks_left;
     }
-    let place = if prefix.is_empty() { "<nil>" } else { prefix };
+    let place = || Path::Root.below(&prefix());
     if validator.checks_left == 0 {
         let detail =
             format!("validation stopped after {CHECKS_MAX} checks; use a smaller object or a simpler schema");
-        return errors.push(FieldError::new(FieldErrorKind::Internal, place, detail));
+        return errors.push(FieldError::new(FieldErrorKind::Internal, place(), detail));
     }
     if outcome.errors.is_empty() && !outcome.is_valid {
-        errors.push(FieldError::new(FieldErrorKind::Internal, place, "the object has too many errors"));
+        errors.push(FieldError::new(FieldErrorKind::Internal, place(), "the object has too many errors"));
     }
     let mut seen = HashSet::new();
     let is_new = |error: &FieldError| seen.insert((error.path.clone(), error.detail.clone()));
@@ -110,8 +118,8 @@ fn run(
 }
 
 struct Validator<'a> {
-    /// Path of the value that is validated. Messages do not contain it.
-    prefix: &'a str,
+    /// Makes the path of the value that is validated. Messages do not contain it.
+    prefix: &'a dyn Fn() -> String,
     /// Whether the value is a default: kube-apiserver validates these with all formats, and without int-or-string.
     of_default: bool,
     /// 0 after validation has stopped.
@@ -196,6 +204,10 @@ impl<'a> Validator<'a> {
         self.checks_left > 0
     }
 
+    fn has_stopped(&self) -> bool {
+        self.checks_left == 0
+    }
+
     /// Adds an error at `path`. `value` is what the error shows.
     fn error(
         &mut self,
@@ -205,21 +217,21 @@ impl<'a> Validator<'a> {
         shown: Option<String>,
         detail: String,
     ) {
-        let place = path.below(self.prefix);
+        let place = path.below(&(self.prefix)());
         self.push(outcome, FieldError { kind, path: place, shown, detail });
     }
 
     /// Adds an error without a path, as upstream does for alternatives.
     fn general(&mut self, outcome: &mut Outcome, detail: String) {
-        let place = if self.prefix.is_empty() { "<nil>" } else { self.prefix };
+        let place = Path::Root.below(&(self.prefix)());
         self.push(outcome, FieldError::invalid(place, &"".into(), detail));
     }
 
     fn push(&mut self, outcome: &mut Outcome, error: FieldError) {
         outcome.is_valid = false;
-        let size = error.path.len() + error.detail.len() + error.shown.as_ref().map_or(0, String::len) + 100;
+        let size = error_size(&error);
         // An error takes longer than a check.
-        self.count(ERROR_CHECKS + size as u64 / 64);
+        self.count(ERROR_CHECKS + (size / ERROR_BYTES_PER_CHECK) as u64);
         if size <= self.bytes_left {
             self.bytes_left -= size;
             outcome.errors.push(error);

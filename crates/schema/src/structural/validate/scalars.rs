@@ -3,11 +3,18 @@
 use super::outcome::Outcome;
 use super::{Constraints, FieldErrorKind, Format, Path, SchemaType, Structural, Validator};
 use pintle_meta::field::go_quote;
+use pintle_meta::regexp::Program;
 use pintle_meta::value::to_json;
 use pintle_meta::{FieldError, Value};
 
 /// Characters of a text that cost as much as one check.
 const TEXT_PER_CHECK: usize = 64;
+
+/// Characters of a text with a format that cost as much as one check.
+const FORMATTED_PER_CHECK: usize = 4;
+
+/// Steps of a search with a pattern that cost as much as one check.
+const STEPS_PER_CHECK: u64 = 16;
 
 impl<'a> Validator<'a> {
     /// Upstream: validation/validate.typeValidator.Validate
@@ -89,7 +96,7 @@ impl<'a> Validator<'a> {
             self.error(outcome, FieldErrorKind::Invalid, path, shown(), detail);
         } else if let Some(pattern) = &constraints.pattern {
             let source = pattern.source();
-            let detail = match pattern.is_match(text) {
+            let detail = match pattern.program().map(|program| self.is_match(program, text)) {
                 Ok(true) => None,
                 Ok(false) => Some(format!("{path} in body should match '{source}'")),
                 Err(error) => {
@@ -103,9 +110,19 @@ impl<'a> Validator<'a> {
         let name = self.format(constraints);
         let Some(format) = Format::parse(name) else { return };
         outcome.matches += 1;
+        self.count((text.len() / FORMATTED_PER_CHECK) as u64);
         if !format.accepts(text) {
             self.wrong_type(outcome, path, name, text);
         }
+    }
+
+    /// Whether a pattern matches. False if the search uses up the checks, which fails the whole validation.
+    fn is_match(&mut self, pattern: &Program, text: &str) -> bool {
+        let allowed = self.checks_left * STEPS_PER_CHECK;
+        let mut left = allowed;
+        let found = pattern.is_match(text, &mut left);
+        self.count((allowed - left) / STEPS_PER_CHECK);
+        found == Ok(true)
     }
 
     /// Upstream: validation/validate.basicCommonValidator.Validate

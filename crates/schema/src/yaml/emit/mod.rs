@@ -1,5 +1,6 @@
 //! A value as the YAML that go-yaml v2 prints: keys in natural order, lists no further right than their key,
-//! text without quotes where it reads as text, long lines folded behind column 80.
+//! text without quotes where it reads as text, long lines folded behind column 80. Unlike there, very deep values
+//! are in flow style.
 
 mod analysis;
 mod order;
@@ -8,7 +9,7 @@ mod writer;
 
 use super::number;
 use order::natural_order;
-use pintle_meta::value::{Map, float_text};
+use pintle_meta::value::{INDENTED_LEVELS_MAX, Map, float_text};
 use pintle_meta::{Str, Value};
 use scalar::Place;
 use writer::Writer;
@@ -41,6 +42,13 @@ struct Emitter<'v> {
 enum Collection<'v> {
     List { items: std::slice::Iter<'v, Value>, outer: Option<usize> },
     Map { entries: std::vec::IntoIter<(&'v Str, &'v Value)>, outer: Option<usize> },
+}
+
+/// Part of a value in flow style.
+enum Flow<'v> {
+    Mark(&'static str),
+    Text(&'v str),
+    Value(&'v Value),
 }
 
 impl<'v> Emitter<'v> {
@@ -77,6 +85,7 @@ impl<'v> Emitter<'v> {
             Value::String(text) => scalar::text(&mut self.out, text, place),
             Value::List(list) if list.is_empty() => self.out.empty("[]"),
             Value::Map(map) if map.is_empty() => self.out.empty("{}"),
+            Value::List(_) | Value::Map(_) if self.open.len() >= INDENTED_LEVELS_MAX => self.flow(value),
             Value::List(list) => {
                 // A list that is the value of a key at the start of a line is not indented.
                 let outer = self.out.deepen(place == Place::Value && !self.out.at_line_start());
@@ -85,6 +94,38 @@ impl<'v> Emitter<'v> {
             Value::Map(map) => {
                 let outer = self.out.deepen(false);
                 self.open.push(Collection::Map { entries: sorted(map).into_iter(), outer });
+            }
+        }
+    }
+
+    /// Writes a value on one line.
+    fn flow(&mut self, value: &'v Value) {
+        let mut pending = vec![Flow::Value(value)];
+        while let Some(part) = pending.pop() {
+            match part {
+                Flow::Mark(mark) => self.out.indicator(mark, false),
+                Flow::Text(text) => scalar::quoted(&mut self.out, text),
+                Flow::Value(Value::String(text)) => pending.push(Flow::Text(text)),
+                Flow::Value(Value::List(list)) => {
+                    pending.push(Flow::Mark("]"));
+                    pending.extend(list.iter().rev().flat_map(|item| [Flow::Mark(","), Flow::Value(item)]));
+                    pending.push(Flow::Mark("["));
+                }
+                Flow::Value(Value::Map(map)) => {
+                    pending.push(Flow::Mark("}"));
+                    for (key, value) in sorted(map).into_iter().rev() {
+                        let entry = [
+                            Flow::Mark("?"),
+                            Flow::Text(key),
+                            Flow::Mark(":"),
+                            Flow::Value(value),
+                            Flow::Mark(","),
+                        ];
+                        pending.extend(entry.into_iter().rev());
+                    }
+                    pending.push(Flow::Mark("{"));
+                }
+                Flow::Value(word) => self.node(word, Place::Value),
             }
         }
     }

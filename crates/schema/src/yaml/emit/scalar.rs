@@ -41,6 +41,11 @@ pub(super) fn text(out: &mut Writer, text: &str, place: Place) {
     write(out, text, style(text, place), place);
 }
 
+/// Writes text in double quotes, on one line.
+pub(super) fn quoted(out: &mut Writer, text: &str) {
+    write_double_quoted(out, text, false);
+}
+
 fn style(text: &str, place: Place) -> Style {
     let Analysis { multiline, plain_allowed, single_quoted_allowed, literal_allowed } = analyze(text);
     if text.contains('\n') {

@@ -25,6 +25,9 @@ fn nested(rules: &FieldValue<'_>, declared: &FieldValue<'_>, errors: &mut ErrorL
 
 /// See upstream: apiserver/schema.validateNestedValueValidationCompleteness
 fn one_rule(rule: &FieldValue<'_>, declared: &FieldValue<'_>, errors: &mut ErrorList) {
+    if errors.is_full() {
+        return;
+    }
     if !declared.is_set() {
         return errors.push(declared.required(format!("because it is defined in {}", rule.path())));
     }

@@ -10,7 +10,8 @@ use pintle_schema::structural::{
     validate_embedded_metadata,
 };
 use pintle_schema::validation::{ErrorList, FieldValue};
-use pintle_schema::validation_rules::ValidationRules;
+use pintle_schema::validation_rules::{Budget, ValidationRules};
+use std::collections::HashSet;
 use std::sync::{Arc, LazyLock};
 
 const OBJECT_META: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta";
@@ -28,8 +29,9 @@ pub(super) fn defaults(
     options: &Options<'_>,
     errors: &mut ErrorList,
 ) {
-    let mut walker = Walker { options, steps: Vec::new(), checks: Checks::default(), errors };
-    walker.schema(schema, &Arc::new(compiled.of_resource()), true, false);
+    let mut walker =
+        Walker { options, steps: Vec::new(), checks: Checks::default(), budget: Budget::default(), errors };
+    walker.schema(schema, &Arc::new(compiled.of_resource()), None, true, false);
 }
 
 struct Walker<'a> {
@@ -37,30 +39,47 @@ struct Walker<'a> {
     /// Names and list items (`None`) from the closest object with metadata to the current schema.
     steps: Vec<Option<String>>,
     checks: Checks,
+    budget: Budget,
     errors: &'a mut ErrorList,
 }
 
 impl Walker<'_> {
     /// `is_object` is whether values have metadata, `in_metadata` whether they are metadata or the type of an object.
+    /// `rules` are those of the schema, if they have been compiled for a default above it.
     ///
     /// See upstream: apiserver/schema/defaulting.validate
     fn schema(
         &mut self,
         field: &FieldValue<'_>,
         schema: &Arc<Structural>,
+        rules: Option<&ValidationRules>,
         is_object: bool,
         in_metadata: bool,
     ) {
+        if self.errors.is_full() {
+            return;
+        }
+        let has_default = !schema.default.is_null();
+        let own_rules =
+            if has_default && rules.is_none() { ValidationRules::of_value(schema, is_object) } else { None };
+        let rules = rules.or(own_rules.as_ref());
+
         let above = if is_object { std::mem::take(&mut self.steps) } else { Vec::new() };
         let in_metadata = in_metadata && !is_object;
-        if !schema.default.is_null() {
-            self.default(field, schema, is_object, in_metadata);
+        if has_default {
+            self.default(&field.get("default"), schema, rules, in_metadata);
         }
         // Values of maps have no defaults in metadata, and upstream does not look at others.
         if let Some(items) = &schema.items {
             self.steps.push(None);
             as_schema(&field.get("items"), |field| {
-                self.schema(field, items, items.embedded_resource, in_metadata);
+                self.schema(
+                    field,
+                    items,
+                    rules.and_then(ValidationRules::of_items),
+                    items.embedded_resource,
+                    in_metadata,
+                );
             });
             self.steps.pop();
         }
@@ -69,7 +88,9 @@ impl Walker<'_> {
             let is_metadata = is_object && matches!(name.as_str(), "metadata" | "apiVersion" | "kind");
             self.steps.push(Some(name.to_string()));
             let field = properties.key(name);
-            self.schema(&field, property, property.embedded_resource, in_metadata || is_metadata);
+            // Above, metadata has a type of its own, whatever its schema says.
+            let rules = if is_metadata { None } else { rules.and_then(|rules| rules.of_property(name)) };
+            self.schema(&field, property, rules, property.embedded_resource, in_metadata || is_metadata);
             self.steps.pop();
         }
         if is_object {
@@ -81,35 +102,49 @@ impl Walker<'_> {
         &mut self,
         field: &FieldValue<'_>,
         schema: &Arc<Structural>,
-        is_object: bool,
+        rules: Option<&ValidationRules>,
         in_metadata: bool,
     ) {
-        let path = field.get("default").path();
         let errors_before = self.errors.len();
         if in_metadata {
             if let Err(detail) = self.metadata_error(&schema.default) {
                 let detail = format!("must result in valid metadata: {detail}");
-                self.errors.push(FieldError::invalid(path.as_str(), &schema.default, detail));
+                self.errors.push(FieldError::invalid(field.path(), &schema.default, detail));
             }
         } else {
             if self.options.requires_pruned_defaults && has_unknown_members(schema, &schema.default) {
                 let detail = "must not have unknown fields";
-                self.errors.push(FieldError::invalid(path.as_str(), &schema.default, detail));
+                self.errors.push(FieldError::invalid(field.path(), &schema.default, detail));
             }
             let found = embedded_errors(schema, &schema.default);
             if !found.is_empty() {
-                return self.errors.extend(found.into_iter().map(|error| below(&path, error)));
+                return self.errors.extend(found.into_iter().map(|error| below(&field.path(), error)));
             }
         }
         if in_metadata && self.errors.len() > errors_before {
             return;
         }
         let errors_before = self.errors.len();
-        default_errors(schema, &path, &mut self.checks, self.errors);
-        if self.errors.len() == errors_before {
-            let broken = broken_rules(schema, is_object);
-            self.errors.extend(broken.into_iter().map(|error| below(&path, error)));
+        default_errors(schema, field, &mut self.checks, self.errors);
+        if let Some(rules) = rules
+            && self.errors.len() == errors_before
+        {
+            self.rules(field, rules, &schema.default);
         }
+    }
+
+    /// Errors of the rules that a default breaks, as a new value and as one that does not change.
+    fn rules(&mut self, field: &FieldValue<'_>, rules: &ValidationRules, default: &Value) {
+        let mut as_new = ErrorList::new();
+        let mut as_unchanged = ErrorList::new();
+        let left = rules.validate_within(self.budget, default, None, &mut as_new);
+        // Warnings are about values that have not changed, which the other run reports as errors.
+        self.budget =
+            left.least(rules.validate_within(self.budget, default, Some(default), &mut as_unchanged));
+
+        let known: HashSet<String> = as_new.iter().map(ToString::to_string).collect();
+        let others = as_unchanged.into_iter().filter(|error| !known.contains(&error.to_string()));
+        self.errors.extend(as_new.into_iter().chain(others).map(|error| below(&field.path(), error)));
     }
 
     /// Error of an object that only has this default in its metadata.
@@ -129,20 +164,6 @@ impl Walker<'_> {
             errors => Err(aggregate(errors)),
         }
     }
-}
-
-/// Errors of the rules that a default breaks, as a new value and as one that does not change.
-fn broken_rules(schema: &Arc<Structural>, is_object: bool) -> Vec<FieldError> {
-    let Some(rules) = ValidationRules::of_value(schema, is_object) else { return Vec::new() };
-    let (mut found, default) = (Vec::new(), &schema.default);
-    for old in [None, Some(default)] {
-        // Warnings are about values that have not changed, which the other run reports as errors.
-        let mut errors = ErrorList::new();
-        rules.validate(default, old, &mut errors);
-        let new: Vec<FieldError> = errors.into_iter().filter(|error| !found.contains(error)).collect();
-        found.extend(new);
-    }
-    found
 }
 
 /// Errors of the types and metadata of objects in a value.

@@ -37,19 +37,25 @@ impl Expressions {
     /// Upstream: apiextensions-apiserver/apis/apiextensions.ValidateCustomResourceDefinitionOpenAPISchema
     pub(super) fn check(&mut self, node: &SchemaNode<'_>) {
         let Some(schema) = node.compiled else { return };
+        if self.errors.is_full() {
+            return;
+        }
         let rules = node.field.get("x-kubernetes-validations");
-        let is_resource = node.parent.is_none() || schema.embedded_resource;
-        let Some(ty) = declared_type(schema, "selfType", is_resource) else {
+        let is_resource = node.is_root || schema.embedded_resource;
+        let Some(ty) = declared_type(schema, is_resource) else {
             let detail = "internal error: failed to construct type information for x-kubernetes-validations rules: unable to convert structural schema to CEL declarations";
             return self.errors.push(FieldError::new(FieldErrorKind::Internal, rules.path(), detail));
         };
         // Without limits above, as many values as fit in a request.
-        let most_values = node.most_values().unwrap_or(REQUEST_MAX / ty.min_size.saturating_add(1));
+        let most_values = node.most_values.unwrap_or(REQUEST_MAX / ty.min_size.saturating_add(1));
         for (rule, compiled) in rules.items().zip(compile(schema, &schema.rules, &ty)) {
             let cost = compiled.max_cost.saturating_mul(most_values);
             self.observe(&rule.get("rule"), "estimated rule cost", cost);
             self.rule(&rule, &compiled);
             self.old_self(node, &rule, &compiled);
+            if self.errors.is_full() {
+                return;
+            }
         }
     }
 
@@ -90,7 +96,8 @@ impl Expressions {
             self.errors.push(expression.forbidden(too_expensive(name, cost, EXPRESSION_COST_MAX)));
         }
         self.cost = self.cost.saturating_add(cost);
-        if cost >= SCHEMA_COST_MAX / 100 {
+        let is_named = self.most_expensive.get(NAMED_MAX - 1).is_none_or(|(least, _)| cost > *least);
+        if cost >= SCHEMA_COST_MAX / 100 && is_named {
             self.most_expensive.push((cost, expression.path()));
             self.most_expensive.sort_by_key(|(cost, _)| std::cmp::Reverse(*cost));
             self.most_expensive.truncate(NAMED_MAX);

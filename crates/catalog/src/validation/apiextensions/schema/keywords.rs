@@ -20,8 +20,8 @@ pub(super) fn keywords(
     errors: &mut ErrorList,
 ) {
     let mut walker = Walker { options, errors: ErrorList::new(), expressions };
-    let node = SchemaNode { field: schema, compiled, parent: None, uncorrelatable: None };
-    walker.schema(&node, Scope { no_defaults: None, in_metadata: false, is_root: true });
+    let node = SchemaNode::root(schema, compiled);
+    walker.schema(&node, Scope { no_defaults: None, in_metadata: false, is_root: true, rules_above: 0 });
     errors.extend(walker.errors);
     if let Some(expressions) = walker.expressions {
         expressions.finish(schema, errors);
@@ -36,6 +36,8 @@ struct Scope<'a> {
     /// Whether the schema is that of an object's type or metadata, or in it.
     in_metadata: bool,
     is_root: bool,
+    /// Number of schemas above that have rules.
+    rules_above: usize,
 }
 
 struct Walker<'a> {
@@ -47,7 +49,15 @@ struct Walker<'a> {
 impl Walker<'_> {
     /// Upstream: apiextensions-apiserver/apis/apiextensions.ValidateCustomResourceDefinitionOpenAPISchema
     fn schema(&mut self, node: &SchemaNode<'_>, scope: Scope<'_>) {
-        let (schema, errors_before) = (node.field, self.errors.len());
+        if self.errors.is_full() {
+            return;
+        }
+        let schema = node.field;
+        let errors_before = self.errors.len();
+        let has_rules = has(schema, "x-kubernetes-validations");
+        let rules_above = scope.rules_above;
+        let scope = Scope { rules_above: rules_above + usize::from(has_rules), ..scope };
+
         self.supported(schema, scope);
         if flag(schema, "uniqueItems") {
             self.errors.push(schema.get("uniqueItems").forbidden(
@@ -77,10 +87,10 @@ impl Walker<'_> {
         if self.options.requires_list_keys {
             lists::keys(schema, &mut self.errors);
         }
-        if !has(schema, "x-kubernetes-validations") {
+        if !has_rules || self.errors.is_full() {
             return;
         }
-        rules(node, &mut self.errors);
+        rules(node, rules_above, &mut self.errors);
         // Errors of the schema would lead to errors of expressions that help nobody.
         if let Some(expressions) = self.expressions.as_mut().filter(|_| self.errors.len() == errors_before) {
             expressions.check(node);
@@ -117,7 +127,10 @@ impl Walker<'_> {
                 if is_metadata && scope.is_root { Some(reason.as_str()) } else { scope.no_defaults };
             let in_metadata = scope.in_metadata || is_metadata;
             let compiled = node.compiled.and_then(|schema| schema.property(name)).map(|property| &**property);
-            self.schema(&node.below(&field, compiled), Scope { no_defaults, in_metadata, is_root: false });
+            self.schema(
+                &node.below(&field, compiled),
+                Scope { no_defaults, in_metadata, is_root: false, ..scope },
+            );
         }
     }
 
@@ -142,7 +155,7 @@ impl Walker<'_> {
     /// Schema that only restricts values: it cannot have expressions.
     fn nested(&mut self, field: &FieldValue<'_>, scope: Scope<'_>) {
         let expressions = self.expressions.take();
-        self.schema(&SchemaNode { field, compiled: None, parent: None, uncorrelatable: None }, scope);
+        self.schema(&SchemaNode::root(field, None), scope);
         self.expressions = expressions;
     }
 

@@ -91,6 +91,9 @@ fn map_items(items: &FieldValue<'_>, keys: &FieldValue<'_>, errors: &mut ErrorLi
     }
     let (properties, mut seen) = (items.get("properties"), Lookup::new());
     for key in keys.list().iter().filter_map(Value::as_str) {
+        if errors.is_full() {
+            return;
+        }
         let property = properties.key(key);
         if !property.is_set() {
             errors.push(keys.invalid("entries must all be names of item properties"));
@@ -125,6 +128,9 @@ pub(super) fn keys(schema: &FieldValue<'_>, errors: &mut ErrorList) {
         let required = Lookup::of(required.list().iter().filter_map(Value::as_str));
         let keys = schema.get(LIST_KEYS);
         for key in keys.list().iter().filter_map(Value::as_str) {
+            if errors.is_full() {
+                return;
+            }
             let property = properties.key(key);
             if !property.is_set() {
                 continue;

@@ -11,6 +11,9 @@ use std::cell::LazyCell;
 const REASONS: [&str; 4] =
     ["FieldValueDuplicate", "FieldValueForbidden", "FieldValueInvalid", "FieldValueRequired"];
 
+/// How often a part of an invalid schema is compiled, only to find further errors in the field paths of rules.
+const COMPILATIONS_MAX: usize = 16;
+
 /// Schema in a definition, with those above it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SchemaNode<'a> {
@@ -18,13 +21,20 @@ pub(super) struct SchemaNode<'a> {
     pub(super) field: &'a FieldValue<'a>,
     /// The compiled schema; `None` if the definition has errors, and inside of `allOf`, `anyOf`, `oneOf` and `not`.
     pub(super) compiled: Option<&'a Structural>,
-    /// Schema of the object, list or map that contains the value.
-    pub(super) parent: Option<&'a SchemaNode<'a>>,
+    /// Whether no object, list or map contains the value.
+    pub(super) is_root: bool,
+    /// Highest number of values that an object can have for this schema; `None` if a list or map above has no limit.
+    pub(super) most_values: Option<u64>,
     /// The highest list above whose items cannot be found in an old object: rules below it have no `oldSelf`.
     pub(super) uncorrelatable: Option<&'a FieldValue<'a>>,
 }
 
 impl<'a> SchemaNode<'a> {
+    /// Schema without any above it.
+    pub(super) fn root(field: &'a FieldValue<'a>, compiled: Option<&'a Structural>) -> SchemaNode<'a> {
+        SchemaNode { field, compiled, is_root: true, most_values: Some(1), uncorrelatable: None }
+    }
+
     /// Schema of a value that is directly in a value of this schema.
     pub(super) fn below<'b>(
         &'b self,
@@ -34,35 +44,43 @@ impl<'a> SchemaNode<'a> {
     where
         'a: 'b,
     {
-        SchemaNode { field, compiled, parent: Some(self), uncorrelatable: self.uncorrelatable }
+        SchemaNode {
+            field,
+            compiled,
+            is_root: false,
+            most_values: self.most_values_below(),
+            uncorrelatable: self.uncorrelatable,
+        }
     }
 
-    /// Highest number of values that an object can have for this schema; `None` if a list or map above has no limit.
-    ///
     /// See upstream: apiextensions.CELSchemaContext.childContext, apiextensions.extractMaxElements
-    pub(super) fn most_values(&self) -> Option<u64> {
-        let Some(parent) = self.parent else { return Some(1) };
+    fn most_values_below(&self) -> Option<u64> {
         let limit = |name: &str| {
-            let limit = parent.field.value().get(name).and_then(Value::as_int)?;
+            let limit = self.field.value().get(name).and_then(Value::as_int)?;
             Some(u64::try_from(limit).unwrap_or_default())
         };
-        let most = match text(parent.field, "type") {
-            "object" if has(parent.field, "additionalProperties") => limit("maxProperties")?,
+        let most = match text(self.field, "type") {
+            "object" if has(self.field, "additionalProperties") => limit("maxProperties")?,
             "array" => limit("maxItems")?,
             _ => 1,
         };
-        Some(parent.most_values()?.saturating_mul(most))
+        Some(self.most_values?.saturating_mul(most))
     }
 }
 
-/// Everything in rules but their expressions.
+/// Everything in rules but their expressions. `rules_above` is the number of schemas above this one that have rules.
 ///
 /// Upstream: apiextensions-apiserver/apis/apiextensions.ValidateCustomResourceDefinitionOpenAPISchema
-pub(super) fn rules(node: &SchemaNode<'_>, errors: &mut ErrorList) {
+pub(super) fn rules(node: &SchemaNode<'_>, rules_above: usize, errors: &mut ErrorList) {
     let rules = node.field.get("x-kubernetes-validations");
     // Only for schemas that are not compiled yet. Those that do not compile have other errors.
-    let compiled = LazyCell::new(|| Structural::compile(node.field.value()).ok());
+    let compiled = LazyCell::new(|| {
+        if rules_above < COMPILATIONS_MAX { Structural::compile(node.field.value()).ok() } else { None }
+    });
     for rule in rules.items() {
+        if errors.is_full() {
+            return;
+        }
         let (expression, message) = (rule.get("rule"), rule.get("message"));
         let (has_expression, has_message) = (!is_blank(&expression), !is_blank(&message));
         if !has_expression {

@@ -27,6 +27,9 @@ pub(super) fn errors(schema: &FieldValue<'_>) -> Vec<FieldError> {
 
 /// See upstream: apiserver/schema.validateStructuralInvariants
 fn invariants(schema: &FieldValue<'_>, level: Level, errors: &mut ErrorList) {
+    if errors.is_full() {
+        return;
+    }
     let (ty, properties) = (text(schema, "type"), schema.get("properties"));
     let items = schema.get("items");
     if items.is_set() {
@@ -157,7 +160,7 @@ fn value_rules(schema: &FieldValue<'_>, skips: Skips, errors: &mut ErrorList) {
     }
     let pattern = text(schema, "pattern");
     if !pattern.is_empty()
-        && let Err(error) = regexp::check(pattern)
+        && let Err(error) = regexp::compile(pattern)
     {
         let detail = format!("must be a valid regular expression, but isn't: {error}");
         errors.push(schema.get("pattern").invalid(detail));
@@ -181,6 +184,9 @@ fn nested_rules(schema: &FieldValue<'_>, skips: Skips, errors: &mut ErrorList) {
         ("x-kubernetes-list-type", "must be undefined to be structural"),
         ("x-kubernetes-map-type", "must be undefined to be structural"),
     ];
+    if errors.is_full() {
+        return;
+    }
     value_rules(schema, skips, errors);
     if has(schema, "items") {
         as_schema(&schema.get("items"), |items| nested_rules(items, Skips::default(), errors));

@@ -1,7 +1,7 @@
 //! Node annotations that hold JSON documents.
 
 use super::taints::taints;
-use pintle_meta::value::{parse, syntax_error};
+use pintle_meta::value::{check_depth, parse, syntax_error};
 use pintle_meta::{Map, Value};
 use pintle_schema::validation::{ErrorList, FieldValue};
 
@@ -36,7 +36,7 @@ pub(super) fn annotations(node: &FieldValue<'_>, errors: &mut ErrorList) {
 
 /// JSON for a Go value of type `ty`, or Go's error.
 fn document(text: &str, ty: &str, fits: fn(&Value) -> bool) -> Result<Value, String> {
-    match parse(text.as_bytes()) {
+    match check_depth(text.as_bytes()).and_then(|()| parse(text.as_bytes())) {
         Ok(value) if value.is_null() || fits(&value) => Ok(canonical_names(value)),
         Ok(value) => Err(format!("json: cannot unmarshal {} into Go value of type {ty}", value.json_kind())),
         Err(error) => Err(syntax_error(text.as_bytes()).unwrap_or_else(|| error.to_string())),

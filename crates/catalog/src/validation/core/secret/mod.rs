@@ -2,7 +2,7 @@
 
 mod key_pair;
 
-use pintle_meta::value::{parse, syntax_error};
+use pintle_meta::value::{check_depth, parse, syntax_error};
 use pintle_meta::{Value, base64, names};
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, immutable, metadata, metadata_update,
@@ -114,7 +114,7 @@ fn docker_config(document: &FieldValue<'_>, errors: &mut ErrorList) {
 
 /// Go's error for text that is not a JSON object.
 fn not_an_object(bytes: &[u8]) -> Option<String> {
-    match parse(bytes) {
+    match check_depth(bytes).and_then(|()| parse(bytes)) {
         Ok(Value::Map(_) | Value::Null) => None,
         Ok(other) => {
             let kind = other.json_kind();

@@ -1,0 +1,150 @@
+//! Measured operations on CRDs, custom objects and policies. Each input grows in two dimensions at once.
+
+use crate::cases::{Case, Work, document, each, resource};
+use pintle_meta::{Object, Value, regexp};
+use pintle_schema::structural::{self, Structural};
+use pintle_schema::validation::{ErrorList, FieldValue, ValidationContext};
+use pintle_schema::validation_rules::ValidationRules;
+use pintle_schema::{decode, form};
+
+pub(crate) const CASES: [Case; 8] = [
+    Case { name: "CRD with rules on each level", size: 20, prepare: rules_on_each_level },
+    Case { name: "CRD with defaults on each level above rules", size: 8, prepare: defaults_above_rules },
+    Case { name: "CRD with required properties and a rule", size: 800, prepare: required_properties },
+    Case { name: "policy with variables and mutations", size: 50, prepare: variables_and_mutations },
+    Case { name: "defaults of many items with many properties", size: 400, prepare: few_defaults },
+    Case { name: "duplicates in a list with many keys", size: 200, prepare: many_keys },
+    Case { name: "rules of many items below a long key", size: 300, prepare: rules_below_long_key },
+    Case { name: "pattern with brackets that are not closed", size: 500, prepare: open_brackets },
+];
+
+const TRUE_RULE: &str = r#""x-kubernetes-validations":[{"rule":"true"}]"#;
+
+/// Validation of a new object, which is valid.
+fn validation(text: &str) -> Work {
+    let object = document(text);
+    let kind = object.group_version_kind().unwrap();
+    let resource = resource(&kind);
+    let version = resource.version(&kind.version).unwrap();
+    let storage = resource.storage.as_ref().unwrap();
+
+    let mut object = decode::value(object, &version.schema).unwrap().value;
+    form::default(resource, version, &mut object);
+    let hub = form::hub(resource, storage, version, &object).into_owned();
+
+    let validate = move || {
+        let mut errors = ErrorList::new();
+        let root = FieldValue::root(&hub, form::hub_schema(storage, version));
+        resource.validation.validate(&root, &ValidationContext::default(), &mut errors);
+        assert!(errors.is_empty(), "{errors:?}");
+        Value::Null
+    };
+    Box::new(validate)
+}
+
+fn crd_validation(spec: &str) -> Work {
+    validation(&format!(
+        r#"{{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition","metadata":{{"name":"jars.example.com"}},
+            "spec":{{"group":"example.com","scope":"Cluster","names":{{"plural":"jars","kind":"Jar"}},
+            "versions":[{{"name":"v1","served":true,"storage":true,
+                "schema":{{"openAPIV3Schema":{{"type":"object","properties":{{"spec":{spec}}}}}}}}}]}}}}"#
+    ))
+}
+
+fn properties(count: usize) -> String {
+    each(count, |at| format!(r#""p{at:06}":{{"type":"integer"}}"#))
+}
+
+fn names(count: usize) -> String {
+    each(count, |at| format!(r#""p{at:06}""#))
+}
+
+/// `innermost` in objects that have `members` in their schemas.
+fn nested(levels: usize, members: &str, innermost: String) -> String {
+    (0..levels)
+        .fold(innermost, |inner, _| format!(r#"{{"type":"object",{members},"properties":{{"a":{inner}}}}}"#))
+}
+
+fn rules_on_each_level(size: usize) -> Work {
+    let wide = format!(r#"{{"type":"object","properties":{{{}}}}}"#, properties(10 * size));
+    crd_validation(&nested(size, TRUE_RULE, wide))
+}
+
+fn defaults_above_rules(size: usize) -> Work {
+    let rules = each(2 * size, |_| r#"{"rule":"self > 0"}"#.to_owned());
+    crd_validation(&nested(
+        size,
+        r#""default":{}"#,
+        format!(r#"{{"type":"integer","x-kubernetes-validations":[{rules}]}}"#),
+    ))
+}
+
+fn required_properties(size: usize) -> Work {
+    crd_validation(&format!(
+        r#"{{"type":"object",{TRUE_RULE},"required":[{}],"properties":{{{}}}}}"#,
+        names(size),
+        properties(size)
+    ))
+}
+
+fn variables_and_mutations(size: usize) -> Work {
+    let variables = each(4 * size, |at| format!(r#"{{"name":"v{at}","expression":"1"}}"#));
+    let mutation = r#"{"patchType":"ApplyConfiguration","applyConfiguration":{"expression":"Object{}"}}"#;
+    let mutations = each(size, |_| mutation.to_owned());
+    validation(&format!(
+        r#"{{"apiVersion":"admissionregistration.k8s.io/v1","kind":"MutatingAdmissionPolicy","metadata":{{"name":"a"}},
+            "spec":{{"reinvocationPolicy":"Never","variables":[{variables}],"mutations":[{mutations}],"matchConstraints":
+                {{"resourceRules":[{{"apiGroups":[""],"apiVersions":["v1"],"operations":["CREATE"],"resources":["pods"]}}]}}}}}}"#
+    ))
+}
+
+fn empty_objects(count: usize) -> Value {
+    (0..count).map(|_| Value::map()).collect()
+}
+
+fn few_defaults(size: usize) -> Work {
+    let schema = format!(
+        r#"{{"type":"array","items":{{"type":"object","properties":{{{},"z":{{"type":"integer","default":1}}}}}}}}"#,
+        properties(size)
+    );
+    let schema = Structural::compile(&document(&schema)).unwrap();
+    let mut list = empty_objects(size);
+    Box::new(move || {
+        structural::set_defaults(&schema, &mut list).unwrap();
+        list
+    })
+}
+
+fn many_keys(size: usize) -> Work {
+    let schema = format!(
+        r#"{{"type":"array","x-kubernetes-list-type":"map","x-kubernetes-list-map-keys":[{}]}}"#,
+        names(size)
+    );
+    let schema = Structural::compile(&document(&schema)).unwrap();
+    let list = empty_objects(size);
+    Box::new(move || {
+        let mut errors = ErrorList::new();
+        structural::validate_lists(&schema, &list, None, &mut errors);
+        assert_eq!(errors.len(), 1);
+        list
+    })
+}
+
+fn rules_below_long_key(size: usize) -> Work {
+    let schema = format!(
+        r#"{{"type":"object","additionalProperties":{{"type":"array","items":{{"type":"object",{TRUE_RULE}}}}}}}"#
+    );
+    let rules = ValidationRules::of_value(&Structural::compile(&document(&schema)).unwrap(), false).unwrap();
+    let object = Value::from([("k".repeat(500 * size).as_str(), empty_objects(size))]);
+    Box::new(move || {
+        let mut errors = ErrorList::new();
+        rules.validate(&object, None, &mut errors);
+        assert!(errors.is_empty());
+        object
+    })
+}
+
+fn open_brackets(size: usize) -> Work {
+    let pattern = format!("[{}]", "[:a".repeat(size));
+    Box::new(move || regexp::compile(&pattern).is_ok().into())
+}

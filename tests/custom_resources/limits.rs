@@ -1,0 +1,32 @@
+//! Objects at the limit of depth.
+
+use crate::{Cluster, DEFINITIONS, definition};
+
+const OPEN: &str = r#"{"type":"object","x-kubernetes-preserve-unknown-fields":true}"#;
+const JARS: &str = "/apis/example.com/v1/jars";
+
+fn jar(name: &str, levels: usize) -> String {
+    let spec = format!("{}1{}", r#"{"a":"#.repeat(levels), "}".repeat(levels));
+    format!(r#"{{"apiVersion":"example.com/v1","kind":"Jar","metadata":{{"name":"{name}"}},"spec":{spec}}}"#)
+}
+
+/// Managed fields make an object deeper than its request, and a list makes it deeper still.
+#[tokio::test]
+async fn accepted_objects_can_be_listed_and_deleted() {
+    let mut cluster = Cluster::start().await;
+    cluster.ok("POST", DEFINITIONS, &definition("jars", "Cluster", OPEN, "")).await;
+
+    let rejected = cluster.send("POST", JARS, &jar("deeper", 9_997)).await;
+    assert_eq!(rejected.status, 422);
+    assert!(rejected.text().contains("may not be nested more than 9990 levels deep"));
+
+    assert_eq!(cluster.status("POST", JARS, &jar("deep", 9_980)).await, 201);
+    for path in [JARS, &format!("{JARS}/deep"), &format!("{JARS}?pretty=true")] {
+        let response = cluster.send("GET", path, "").await;
+        assert_eq!(response.status, 200, "{path}");
+        assert!(pintle_meta::value::check_depth(response.text().as_bytes()).is_ok(), "{path}");
+        assert!(response.text().len() < 1_000_000, "{path}");
+    }
+    assert_eq!(cluster.status("DELETE", &format!("{JARS}/deep"), "").await, 200);
+    cluster.server.stop().await;
+}
