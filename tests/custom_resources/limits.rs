@@ -1,13 +1,14 @@
-//! Objects at the limit of depth.
+//! CRDs and objects at the limit of depth.
 
 use crate::{Cluster, DEFINITIONS, definition};
+use pintle_tests::{TOKEN, request};
 
 const OPEN: &str = r#"{"type":"object","x-kubernetes-preserve-unknown-fields":true}"#;
 const JARS: &str = "/apis/example.com/v1/jars";
 
 fn jar(name: &str, levels: usize) -> String {
     let spec = format!("{}1{}", r#"{"a":"#.repeat(levels), "}".repeat(levels));
-    format!(r#"{{"apiVersion":"example.com/v1","kind":"Jar","metadata":{{"name":"{name}"}},"spec":{spec}}}"#)
+    format!(r#"{{"apiVersion":"example.com/v1","kind":"Jars","metadata":{{"name":"{name}"}},"spec":{spec}}}"#)
 }
 
 /// Managed fields make an object deeper than its request, and a list makes it deeper still.
@@ -28,5 +29,19 @@ async fn accepted_objects_can_be_listed_and_deleted() {
         assert!(response.text().len() < 1_000_000, "{path}");
     }
     assert_eq!(cluster.status("DELETE", &format!("{JARS}/deep"), "").await, 200);
+    cluster.server.stop().await;
+}
+
+#[tokio::test]
+async fn deepest_crd_can_be_listed_in_protobuf() {
+    let mut cluster = Cluster::start().await;
+    let list = |items: String, _| format!(r#"{{"type":"array","items":{items}}}"#);
+    let spec = (0..998).fold(r#"{"type":"string"}"#.to_owned(), list);
+    let schema = format!(r#"{{"type":"object","properties":{{"spec":{spec}}}}}"#);
+    cluster.ok("POST", DEFINITIONS, &definition("jars", "Cluster", &schema, "")).await;
+
+    let headers = [("authorization", TOKEN), ("accept", "application/vnd.kubernetes.protobuf")];
+    let response = cluster.client.send(request("GET", DEFINITIONS, &headers, String::new())).await.unwrap();
+    assert_eq!(response.status, 200);
     cluster.server.stop().await;
 }

@@ -106,8 +106,8 @@ impl Program {
         estimate::estimate(&self.checked, sizes)
     }
 
-    /// Evaluates the expression, and subtracts the cost from `budget`. If the evaluation takes far more work than
-    /// Kubernetes' costs assume, that work is subtracted instead.
+    /// Evaluates the expression, and subtracts the cost from `budget`. If the evaluation takes far more work
+    /// than Kubernetes' costs assume, that work is subtracted instead.
     ///
     /// # Errors
     /// If the expression fails, or the cost exceeds the budget or [`CALL_COST_MAX`].

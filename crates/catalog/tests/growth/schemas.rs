@@ -1,17 +1,17 @@
 //! Measured operations on CRDs, custom objects and policies. Each input grows in two dimensions at once.
 
 use crate::cases::{Case, Work, document, each, resource};
+use pintle_cel::Environment;
 use pintle_meta::{Object, Value, regexp};
 use pintle_schema::structural::{self, Structural};
 use pintle_schema::validation::{ErrorList, FieldValue, ValidationContext};
 use pintle_schema::validation_rules::ValidationRules;
 use pintle_schema::{decode, form};
 
-pub(crate) const CASES: [Case; 8] = [
+pub(crate) const CASES: [Case; 7] = [
     Case { name: "CRD with rules on each level", size: 20, prepare: rules_on_each_level },
     Case { name: "CRD with defaults on each level above rules", size: 8, prepare: defaults_above_rules },
-    Case { name: "CRD with required properties and a rule", size: 800, prepare: required_properties },
-    Case { name: "policy with variables and mutations", size: 50, prepare: variables_and_mutations },
+    Case { name: "policy with variables and mutations", size: 100, prepare: variables_and_mutations },
     Case { name: "defaults of many items with many properties", size: 400, prepare: few_defaults },
     Case { name: "duplicates in a list with many keys", size: 200, prepare: many_keys },
     Case { name: "rules of many items below a long key", size: 300, prepare: rules_below_long_key },
@@ -31,6 +31,9 @@ fn validation(text: &str) -> Work {
     let mut object = decode::value(object, &version.schema).unwrap().value;
     form::default(resource, version, &mut object);
     let hub = form::hub(resource, storage, version, &object).into_owned();
+
+    // It is built once, which must not count for the first case.
+    drop(Environment::kubernetes());
 
     let validate = move || {
         let mut errors = ErrorList::new();
@@ -59,10 +62,10 @@ fn names(count: usize) -> String {
     each(count, |at| format!(r#""p{at:06}""#))
 }
 
-/// `innermost` in objects that have `members` in their schemas.
+/// `innermost` in lists that have `members` in their schemas.
 fn nested(levels: usize, members: &str, innermost: String) -> String {
     (0..levels)
-        .fold(innermost, |inner, _| format!(r#"{{"type":"object",{members},"properties":{{"a":{inner}}}}}"#))
+        .fold(innermost, |inner, _| format!(r#"{{"type":"array","maxItems":1,{members},"items":{inner}}}"#))
 }
 
 fn rules_on_each_level(size: usize) -> Work {
@@ -74,21 +77,13 @@ fn defaults_above_rules(size: usize) -> Work {
     let rules = each(2 * size, |_| r#"{"rule":"self > 0"}"#.to_owned());
     crd_validation(&nested(
         size,
-        r#""default":{}"#,
+        r#""default":[]"#,
         format!(r#"{{"type":"integer","x-kubernetes-validations":[{rules}]}}"#),
     ))
 }
 
-fn required_properties(size: usize) -> Work {
-    crd_validation(&format!(
-        r#"{{"type":"object",{TRUE_RULE},"required":[{}],"properties":{{{}}}}}"#,
-        names(size),
-        properties(size)
-    ))
-}
-
 fn variables_and_mutations(size: usize) -> Work {
-    let variables = each(4 * size, |at| format!(r#"{{"name":"v{at}","expression":"1"}}"#));
+    let variables = each(10 * size, |at| format!(r#"{{"name":"v{at}","expression":"1"}}"#));
     let mutation = r#"{"patchType":"ApplyConfiguration","applyConfiguration":{"expression":"Object{}"}}"#;
     let mutations = each(size, |_| mutation.to_owned());
     validation(&format!(

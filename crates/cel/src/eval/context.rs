@@ -8,9 +8,9 @@ use pintle_meta::regexp::{self, OutOfSteps};
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
-/// Steps that count as one unit of cost. Kubernetes' costs do not cover all work: a list of lists costs as much as a
-/// list of numbers, and the sum of two lists as much as that of two numbers. Usual expressions take a few steps for
-/// each unit, so that only their cost counts.
+/// Steps that count as one unit of cost. Kubernetes' costs do not cover all work: a list of lists costs as
+/// much as a list of numbers, and the sum of two lists as much as that of two numbers. Usual expressions take
+/// a few steps for each unit, so that only their cost counts.
 const STEPS_PER_COST: u64 = 20;
 /// Steps to copy a value into another list.
 const COPY: u64 = 8;

@@ -165,7 +165,8 @@ impl DeclaredType {
         self.ty_named(String::new())
     }
 
-    /// Type in expressions, in which the names of [unnamed](DeclaredObject::unnamed) objects begin with `path`.
+    /// Type in expressions, in which the names of [unnamed](DeclaredObject::unnamed) objects begin with
+    /// `path`.
     ///
     /// Upstream: cel.DeclType.MaybeAssignTypeName
     pub fn ty_named(&self, path: String) -> Type {

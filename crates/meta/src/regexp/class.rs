@@ -1,6 +1,7 @@
 //! Character classes and escaped characters.
 //!
-//! A class refers to the tables that it names and folds case when it is matched, so it is no larger than its text.
+//! A class refers to the tables that it names and folds case when it is matched, so it is no larger than its
+//! text.
 
 use super::unicode::{self, Table};
 use super::{RegexpError, between, error};
@@ -61,7 +62,8 @@ impl Class {
         self.named.len()
     }
 
-    /// Whether the class has a character. `cases` is the character, with its other cases if the class ignores case.
+    /// Whether the class has a character. `cases` is the character, with its other cases if the class ignores
+    /// case.
     pub(super) fn contains(&self, cases: &[char]) -> bool {
         // As in Go, case is folded before a class is negated.
         let is_in = |named: &Named| cases.iter().any(|case| covers(named.table, *case)) != named.is_negated;
@@ -103,8 +105,8 @@ pub(super) fn is_word(character: char) -> bool {
     covers(WORD, character)
 }
 
-/// Class in brackets at the start of `text`, and what follows. `last_name_end` is the number of bytes from the last
-/// `:]` to the end of the expression.
+/// Class in brackets at the start of `text`, and what follows. `last_name_end` is the number of bytes from
+/// the last `:]` to the end of the expression.
 ///
 /// Upstream: regexp/syntax.parser.parseClass
 pub(super) fn brackets(text: &str, last_name_end: Option<usize>) -> Result<(Class, &str), RegexpError> {
@@ -137,7 +139,8 @@ pub(super) fn brackets(text: &str, last_name_end: Option<usize>) -> Result<(Clas
     }
 }
 
-/// Range or single character at the start of `text`, and what follows; `whole` is the text from the bracket on.
+/// Range or single character at the start of `text`, and what follows; `whole` is the text from the bracket
+/// on.
 fn range<'a>(text: &'a str, whole: &str) -> Result<((u32, u32), &'a str), RegexpError> {
     let (first, rest) = code(text, whole)?;
     let Some(behind) = rest.strip_prefix('-').filter(|behind| !behind.is_empty() && !behind.starts_with(']'))

@@ -1,7 +1,8 @@
-//! Search in a text: all states of the automaton advance together, one character at a time (Pike's algorithm).
+//! Search in a text: all states of the automaton advance together, one character at a time (Pike's
+//! algorithm).
 //!
-//! A search takes at most one step for each state and character. Callers limit the steps, because both numbers come
-//! from clients.
+//! A search takes at most one step for each state and character. Callers limit the steps, because both
+//! numbers come from clients.
 
 use super::class::is_word;
 use super::parse::{Assertion, Repetition};
@@ -135,8 +136,8 @@ impl<'a> Matcher<'a> {
         }
     }
 
-    /// Runs the waiting threads until they have read `character`, which is at `position`. Returns the start of a match
-    /// that ends there; threads with less priority than that match are dropped.
+    /// Runs the waiting threads until they have read `character`, which is at `position`. Returns the start
+    /// of a match that ends there; threads with less priority than that match are dropped.
     fn advance(&mut self, position: usize, character: Option<char>) -> Result<Option<usize>, OutOfSteps> {
         for at in self.changed.drain(..) {
             self.reached[at] = 0;
@@ -178,8 +179,8 @@ impl<'a> Matcher<'a> {
         Ok(None)
     }
 
-    /// Continues with another turn at `body` and after the repetition, where each is allowed. `next` is the thread at
-    /// the instruction after the repetition, still with its turn.
+    /// Continues with another turn at `body` and after the repetition, where each is allowed. `next` is the
+    /// thread at the instruction after the repetition, still with its turn.
     fn end_turn(&mut self, repetition: Repetition, body: usize, next: Thread) {
         let done = next.turns % repetition.turns() + 1;
         let before = self.running.len();

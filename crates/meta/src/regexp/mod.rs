@@ -4,8 +4,8 @@
 //! text --parse--> syntax tree --> Program --matcher, with a number of steps--> matches
 //! ```
 //!
-//! Expressions come from clients. So compiling takes time and memory in step with their length, and searches count
-//! their steps. docs/decisions/own-regexp.md says why this is not the `regex` crate.
+//! Expressions come from clients. So compiling takes time and memory in step with their length, and searches
+//! count their steps. docs/decisions/own-regexp.md says why this is not the `regex` crate.
 
 mod class;
 mod matcher;

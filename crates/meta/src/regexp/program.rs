@@ -1,8 +1,9 @@
 //! Compilation of a syntax tree to the instructions of an automaton.
 //!
-//! Go copies the instructions of `x{1000}` a thousand times. Here they exist once, and a state of the automaton is an
-//! instruction together with the turns that the repetitions around it are in. The turns are the digits of one number,
-//! the innermost repetition last. It is below 1,000, because Go limits the product of nested repetitions.
+//! Go copies the instructions of `x{1000}` a thousand times. Here they exist once, and a state of the
+//! automaton is an instruction together with the turns that the repetitions around it are in. The turns are
+//! the digits of one number, the innermost repetition last. It is below 1,000, because Go limits the product
+//! of nested repetitions.
 
 use super::class::Class;
 use super::parse::{Assertion, Node, Repetition};
@@ -53,8 +54,8 @@ impl Program {
         program
     }
 
-    /// Adds the instructions of a node, which continue at `next`, and returns the index of the first one. `turns` is
-    /// the product of the turns of the repetitions around the node.
+    /// Adds the instructions of a node, which continue at `next`, and returns the index of the first one.
+    /// `turns` is the product of the turns of the repetitions around the node.
     fn node(&mut self, node: Node, next: usize, turns: usize) -> usize {
         match node {
             Node::Character(character) => self.push(Operation::Character(character), next, turns),

@@ -7,8 +7,8 @@ use std::fmt;
 /// The maximum depth of a document in a request, which is the limit of Go's decoder.
 pub const DEPTH_MAX: usize = 10_000;
 
-/// The maximum depth of a document that can be parsed. Managed fields and mutations make a stored object deeper than
-/// its request, and so do the lists, events and reviews around it.
+/// The maximum depth of a document that can be parsed. Managed fields and mutations make a stored object
+/// deeper than its request, and so do the lists, events and reviews around it.
 pub const STORED_DEPTH_MAX: usize = 12_000;
 
 /// The stack size, in bytes, of threads that recurse into documents, enough for the deepest one. Unused pages of the
@@ -30,7 +30,8 @@ pub enum ParseError {
 /// Whoever must reject what Go rejects calls [`check_depth`] first.
 ///
 /// # Errors
-/// [`ParseError`] when the bytes are not a single JSON document or have more than [`STORED_DEPTH_MAX`] levels.
+/// [`ParseError`] when the bytes are not a single JSON document or have more than [`STORED_DEPTH_MAX`]
+/// levels.
 pub fn parse(bytes: &[u8]) -> Result<Value, ParseError> {
     check_levels(bytes, STORED_DEPTH_MAX)?;
     read(bytes).or_else(|error| match replace_invalid_text(bytes) {

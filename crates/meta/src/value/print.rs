@@ -4,8 +4,8 @@
 use super::Value;
 use std::io::Write;
 
-/// Levels of a document that are indented. Deeper values are printed on one line: their indentation would make the
-/// text thousands of times as large as the document.
+/// Levels of a document that are indented. Deeper values are printed on one line: their indentation would
+/// make the text thousands of times as large as the document.
 pub const INDENTED_LEVELS_MAX: usize = 100;
 
 /// Prints `value` as compact JSON.

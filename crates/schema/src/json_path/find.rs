@@ -4,16 +4,17 @@ use super::{End, Filter, JsonPath, Node, Slice};
 use pintle_meta::Value;
 use std::cmp::Ordering;
 
-/// The path does not fit the document: an index is out of range, or a filter compares values of different types. Or
-/// the search has no steps left.
+/// The path does not fit the document: an index is out of range, or a filter compares values of different
+/// types. Or the search has no steps left.
 #[derive(Debug, PartialEq, Eq)]
 struct Unfit;
 
 type Found<'a> = Result<Vec<&'a Value>, Unfit>;
 
 impl JsonPath {
-    /// First value at the path. Missing members are allowed. Each value that the search looks at is subtracted from
-    /// `steps`, because `..`, unions and filters multiply them. Without steps, nothing is found.
+    /// First value at the path. Missing members are allowed. Each value that the search looks at is
+    /// subtracted from `steps`, because `..`, unions and filters multiply them. Without steps, nothing is
+    /// found.
     ///
     /// Upstream: jsonpath.JSONPath.FindResults
     pub fn first<'a>(&'a self, document: &'a Value, steps: &mut usize) -> Option<&'a Value> {

@@ -44,7 +44,8 @@ impl Conflicts {
         format!("Apply failed with {count} conflicts: {}", lines.join("\n"))
     }
 
-    /// Calls `found` with the manager and the path of the first conflicts. Returns the number of all conflicts.
+    /// Calls `found` with the manager and the path of the first conflicts. Returns the number of all
+    /// conflicts.
     fn each_named<'a>(&'a self, mut found: impl FnMut(&'a Manager, String)) -> usize {
         let mut count = 0;
         let mut size = 0;

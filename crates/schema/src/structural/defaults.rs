@@ -1,7 +1,8 @@
 //! Defaults of structural schemas.
 //!
-//! A default gets the defaults below it, so it can double on each level of a schema. Therefore sizes are computed
-//! first, in time that is linear in the schema and the object, and only defaults within the limit are ever built.
+//! A default gets the defaults below it, so it can double on each level of a schema. Therefore sizes are
+//! computed first, in time that is linear in the schema and the object, and only defaults within the limit
+//! are ever built.
 
 use super::schema::Structural;
 use pintle_meta::value::to_json;
@@ -74,7 +75,8 @@ fn member_size(name: &str, property: &Structural) -> usize {
     MEMBER_SIZE + name.len() + property.defaults.size
 }
 
-/// Bytes that [`with_defaults`] adds to a value, at most [`SIZE_MAX`]. `properties_size` is that of the schema.
+/// Bytes that [`with_defaults`] adds to a value, at most [`SIZE_MAX`]. `properties_size` is that of the
+/// schema.
 fn added_size(schema: &Structural, properties_size: usize, value: &Value) -> usize {
     if !schema.contains.defaults {
         return 0;

@@ -21,11 +21,12 @@ const INVALID: &str = "<invalid>";
 /// Go's zero time.
 const NEVER: &str = "0001-01-01T00:00:00Z";
 
-/// Steps of the JSONPaths of one row: values that they look at, and bytes of the cells. A CRD can have thousands of
-/// columns that each search or show the whole object. Cells after the last step are null.
+/// Steps of the JSONPaths of one row: values that they look at, and bytes of the cells. A CRD can have
+/// thousands of columns that each search or show the whole object. Cells after the last step are null.
 pub(super) const ROW_STEPS_MAX: usize = 4_000_000;
 
-/// Cell of `object`, which has the type `ty`; null for computed cells. `steps` are those that the row has left.
+/// Cell of `object`, which has the type `ty`; null for computed cells. `steps` are those that the row has
+/// left.
 pub(super) fn value(column: &Column, ty: &Struct, object: &Value, now: i64, steps: &mut usize) -> Value {
     match &column.cell {
         Cell::Path(path) => follow(object, path).cloned().unwrap_or_else(|| zero(ty.type_at(path))),

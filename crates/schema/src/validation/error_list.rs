@@ -35,7 +35,8 @@ impl ErrorList {
         }
     }
 
-    /// Whether an error has been dropped. Validation can stop then. It must, if its errors repeat long paths or values.
+    /// Whether an error has been dropped. Validation can stop then. It must, if its errors repeat long paths
+    /// or values.
     pub fn is_full(&self) -> bool {
         self.is_full
     }

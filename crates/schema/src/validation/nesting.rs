@@ -7,8 +7,8 @@ use pintle_meta::{FieldError, Value};
 /// Levels that lists, tables, watch events, reviews and audit events may add around an object.
 const WRAPPERS_MAX: usize = 10;
 
-/// Error of an object, with its defaults and managed fields, that is too deep for a list or an event. If `old` is too
-/// deep already, updates stay possible, so that its finalizers can be removed.
+/// Error of an object, with its defaults and managed fields, that is too deep for a list or an event. If
+/// `old` is too deep already, updates stay possible, so that its finalizers can be removed.
 pub fn nesting(object: &Value, old: Option<&Value>, errors: &mut ErrorList) {
     let levels = DEPTH_MAX - WRAPPERS_MAX;
     if object.nests_within(levels) {

@@ -79,8 +79,8 @@ impl ValidationRules {
         self.validate_within(Budget::default(), object, old, errors);
     }
 
-    /// [`ValidationRules::validate`] with a budget that several values share. Returns the rest of it. No rules are
-    /// evaluated after one of the values has got the error of a limit.
+    /// [`ValidationRules::validate`] with a budget that several values share. Returns the rest of it. No
+    /// rules are evaluated after one of the values has got the error of a limit.
     pub fn validate_within<'a>(
         &'a self,
         budget: Budget,

@@ -6,8 +6,9 @@ mod write;
 pub use read::{FieldContent, Fields, varint};
 pub use write::{ReverseWriter, TooDeep, put_text, text_len};
 
-/// Maximum nesting of messages, for which the stack of a server has space. Only JSON schemas are recursive.
-pub const NESTING_MAX: usize = 2_000;
+/// Maximum nesting of messages, for which the stack of a server has space. Only JSON schemas are recursive: a
+/// CRD can have 1,000 levels of them with two messages each, and lists and events add some more.
+pub const NESTING_MAX: usize = 2_100;
 
 /// Wire types.
 pub(crate) const VARINT: u8 = 0;

@@ -1,6 +1,6 @@
 //! A value as the YAML that go-yaml v2 prints: keys in natural order, lists no further right than their key,
-//! text without quotes where it reads as text, long lines folded behind column 80. Unlike there, very deep values
-//! are in flow style.
+//! text without quotes where it reads as text, long lines folded behind column 80. Unlike there, very deep
+//! values are in flow style.
 
 mod analysis;
 mod order;

@@ -11,7 +11,8 @@ use std::cell::LazyCell;
 const REASONS: [&str; 4] =
     ["FieldValueDuplicate", "FieldValueForbidden", "FieldValueInvalid", "FieldValueRequired"];
 
-/// How often a part of an invalid schema is compiled, only to find further errors in the field paths of rules.
+/// How often a part of an invalid schema is compiled, only to find further errors in the field paths of
+/// rules.
 const COMPILATIONS_MAX: usize = 16;
 
 /// Schema in a definition, with those above it.
@@ -23,7 +24,8 @@ pub(super) struct SchemaNode<'a> {
     pub(super) compiled: Option<&'a Structural>,
     /// Whether no object, list or map contains the value.
     pub(super) is_root: bool,
-    /// Highest number of values that an object can have for this schema; `None` if a list or map above has no limit.
+    /// Highest number of values that an object can have for this schema; `None` if a list or map above has no
+    /// limit.
     pub(super) most_values: Option<u64>,
     /// The highest list above whose items cannot be found in an old object: rules below it have no `oldSelf`.
     pub(super) uncorrelatable: Option<&'a FieldValue<'a>>,
@@ -68,7 +70,8 @@ impl<'a> SchemaNode<'a> {
     }
 }
 
-/// Everything in rules but their expressions. `rules_above` is the number of schemas above this one that have rules.
+/// Everything in rules but their expressions. `rules_above` is the number of schemas above this one that have
+/// rules.
 ///
 /// Upstream: apiextensions-apiserver/apis/apiextensions.ValidateCustomResourceDefinitionOpenAPISchema
 pub(super) fn rules(node: &SchemaNode<'_>, rules_above: usize, errors: &mut ErrorList) {
