@@ -8,21 +8,25 @@ use std::path::{Path, PathBuf};
 use toml::{Table, Value};
 
 /// Crate, and all other crates of this workspace that it may use. Crates that do not exist yet are listed too.
-const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 14] = [
+const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 15] = [
     ("meta", &[]),
     ("cel", &["meta"]),
     ("schema", &["meta", "cel"]),
-    ("catalog", &["meta", "cel", "schema"]),
+    ("x509", &[]),
+    ("catalog", &["meta", "cel", "schema", "x509"]),
     ("wire", &[]),
-    ("tls", &[]),
+    ("tls", &["x509"]),
     // Only for those that serve /metrics; all others record through the facade `metrics`.
     ("telemetry", &[]),
     ("storage", &["tls", "wire"]),
     ("raftstore", &["storage", "tls", "wire"]),
     ("watchcache", &["meta", "schema", "storage"]),
-    ("apiserver", &["meta", "cel", "schema", "catalog", "tls", "wire", "storage", "telemetry", "watchcache"]),
+    (
+        "apiserver",
+        &["meta", "cel", "schema", "catalog", "tls", "wire", "storage", "telemetry", "watchcache", "x509"],
+    ),
     // `meta` for formats that the command line and the API share, `schema` to read YAML.
-    ("pintle", &["meta", "schema", "apiserver", "raftstore", "storage", "telemetry", "tls", "wire"]),
+    ("pintle", &["meta", "schema", "apiserver", "raftstore", "storage", "telemetry", "tls", "wire", "x509"]),
     // It also uses `pintle`, whose name has no prefix.
     ("testing", &["meta", "apiserver"]),
     // `meta` to read the tables of the published API; this crate is a development tool and never shipped.
@@ -140,7 +144,7 @@ struct ModuleOrder {
     levels: &'static [&'static [&'static str]],
 }
 
-const MODULE_ORDERS: [ModuleOrder; 7] = [
+const MODULE_ORDERS: [ModuleOrder; 8] = [
     ModuleOrder {
         folder: "apiserver/src",
         levels: &[
@@ -221,12 +225,26 @@ const MODULE_ORDERS: [ModuleOrder; 7] = [
             &["client", "server"],
             &["server_config"],
             &["client_verifier"],
-            &["allowed_clients", "handshake", "sni", "verify"],
+            &["allowed_clients", "handshake", "key_pair", "sni", "verify"],
+            &["certificate_file"],
             &["certificate"],
-            &["key", "key_pair"],
-            &["error_text", "names", "small_rsa", "subject"],
-            &["algorithm", "first_bytes", "invalid_certificate", "protocol", "reload"],
+            &["error_text", "names", "small_rsa"],
+            &["first_bytes", "invalid_certificate", "protocol", "reload"],
             &["pem"],
+        ],
+    },
+    ModuleOrder {
+        folder: "x509/src",
+        levels: &[
+            &["bundle"],
+            &["certificate", "request"],
+            &["extensions", "signature"],
+            &["constraints", "small_rsa"],
+            &["algorithm", "private_key"],
+            &["alt_names", "public_key", "subject"],
+            &["asn1"],
+            &["der"],
+            &["error", "pem", "timestamp"],
         ],
     },
     ModuleOrder {

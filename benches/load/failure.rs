@@ -37,9 +37,11 @@ pub(crate) enum Failure {
     /// The TLS configuration is invalid.
     #[error("{0}\nhelp: check --ca-file")]
     Tls(#[from] rustls::Error),
-    /// A key or certificate can't be parsed.
-    #[error("{0}")]
-    Pki(#[from] rustls::pki_types::pem::Error),
+    /// A key or certificate can't be parsed. The parser's error is dropped, as it may quote a private key.
+    #[error(
+        "a certificate or key is not valid PEM\nhelp: check the kubeconfig, or --ca-file, --client-certificate and --client-key"
+    )]
+    Pki,
     /// An invalid request.
     #[error("{0}")]
     Request(#[from] http::Error),
@@ -49,4 +51,10 @@ pub(crate) enum Failure {
     /// Requests have failed.
     #[error("{0}")]
     Wrong(String),
+}
+
+impl From<rustls::pki_types::pem::Error> for Failure {
+    fn from(_: rustls::pki_types::pem::Error) -> Failure {
+        Failure::Pki
+    }
 }

@@ -23,7 +23,7 @@ impl AllowedClients {
             AllowedClients::Any => true,
             AllowedClients::CommonNames(names) => names.contains(&certificate.subject().common_name),
             AllowedClients::Hosts(hosts) => {
-                let names = certificate.extensions.names.as_ref();
+                let names = certificate.parsed.extensions.names.as_ref();
                 let mut hosts = hosts.iter().filter_map(|host| ServerName::try_from(host.as_str()).ok());
                 hosts.any(|host| names::check_server(names, "", &host).is_ok())
             }

@@ -6,7 +6,7 @@ use crate::handshake::{parse_all, verify_signature};
 use crate::key_pair::load_key_pair;
 use crate::reload::Reloaded;
 use crate::verify::CaBundle;
-use crate::{Certificate, Pem, TlsError, certificates};
+use crate::{Certificate, Pem, TlsError, certificate_file};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
@@ -68,7 +68,7 @@ impl ClientTls {
             let (of_ca, of_pair) = contents.split_at(usize::from(ca.is_some()));
             let provider = Arc::new(aws_lc_rs::default_provider());
             let authorities = match (&ca, of_ca, default_trust) {
-                (Some(path), [pem], _) => Some(CaBundle::new(certificates(path.path(), pem)?)),
+                (Some(source), [text], _) => Some(authorities(source, text)?),
                 (_, _, DefaultTrust::SystemRoots) => Some(system()?),
                 (_, _, DefaultTrust::SkipVerify) => None,
             };
@@ -115,6 +115,18 @@ impl ClientTls {
             }),
         }
     }
+}
+
+fn authorities(source: &Pem, text: &[u8]) -> Result<CaBundle, TlsError> {
+    let certificates = match source {
+        Pem::CaBundle(_) => {
+            let roots =
+                pintle_x509::root_certificates(text).map_err(|error| TlsError::Config(error.to_string()))?;
+            roots.into_iter().map(Certificate::new).collect()
+        }
+        Pem::File(_) | Pem::Text { .. } => certificate_file::server_authorities(source.path(), text)?,
+    };
+    Ok(CaBundle::new(certificates))
 }
 
 /// Root certificates of the operating system. Those that cannot be parsed are skipped, as in other clients.

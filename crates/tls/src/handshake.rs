@@ -2,9 +2,10 @@
 
 use crate::certificate::Certificate;
 use crate::invalid_certificate::InvalidCertificate;
+use pintle_x509::{Algorithm, Curve, Hash, PublicKey};
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::pki_types::CertificateDer;
-use rustls::{DigitallySignedStruct, Error};
+use rustls::{DigitallySignedStruct, Error, PeerIncompatible, SignatureScheme};
 
 /// Parses the intermediate certificates that the other side sent.
 pub(crate) fn parse_all(certificates: &[CertificateDer<'_>]) -> Result<Vec<Certificate>, InvalidCertificate> {
@@ -19,6 +20,38 @@ pub(crate) fn verify_signature(
     message: &[u8],
 ) -> Result<HandshakeSignatureValid, Error> {
     let certificate = Certificate::parse(certificate.clone().into_owned())?;
-    certificate.key.verify_handshake(signed.scheme, is_tls13, message, signed.signature())?;
+    let key = &certificate.parsed.key;
+
+    let algorithm = algorithm(signed.scheme).filter(|algorithm| !is_tls13 || fits_tls13(*algorithm, key));
+    let algorithm = algorithm.ok_or(PeerIncompatible::NoSignatureSchemesInCommon)?;
+    key.verify(algorithm, message, signed.signature()).map_err(InvalidCertificate::from)?;
     Ok(HandshakeSignatureValid::assertion())
+}
+
+fn algorithm(scheme: SignatureScheme) -> Option<Algorithm> {
+    Some(match scheme {
+        SignatureScheme::RSA_PKCS1_SHA256 => Algorithm::RsaPkcs1(Hash::Sha256),
+        SignatureScheme::RSA_PKCS1_SHA384 => Algorithm::RsaPkcs1(Hash::Sha384),
+        SignatureScheme::RSA_PKCS1_SHA512 => Algorithm::RsaPkcs1(Hash::Sha512),
+        SignatureScheme::RSA_PSS_SHA256 => Algorithm::RsaPss(Hash::Sha256),
+        SignatureScheme::RSA_PSS_SHA384 => Algorithm::RsaPss(Hash::Sha384),
+        SignatureScheme::RSA_PSS_SHA512 => Algorithm::RsaPss(Hash::Sha512),
+        SignatureScheme::ECDSA_NISTP256_SHA256 => Algorithm::Ecdsa(Hash::Sha256),
+        SignatureScheme::ECDSA_NISTP384_SHA384 => Algorithm::Ecdsa(Hash::Sha384),
+        SignatureScheme::ECDSA_NISTP521_SHA512 => Algorithm::Ecdsa(Hash::Sha512),
+        SignatureScheme::ED25519 => Algorithm::Ed25519,
+        _ => return None,
+    })
+}
+
+/// TLS 1.3 requires a specific curve for each hash, and does not allow PKCS #1 (RFC 8446, section 4.2.3).
+fn fits_tls13(algorithm: Algorithm, key: &PublicKey) -> bool {
+    match (algorithm, key) {
+        (Algorithm::Ecdsa(hash), PublicKey::Ecdsa { curve, .. }) => matches!(
+            (hash, curve),
+            (Hash::Sha256, Curve::P256) | (Hash::Sha384, Curve::P384) | (Hash::Sha512, Curve::P521)
+        ),
+        (Algorithm::Ecdsa(_) | Algorithm::RsaPkcs1(_), _) => false,
+        _ => true,
+    }
 }

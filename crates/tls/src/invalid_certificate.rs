@@ -1,5 +1,6 @@
 //! Reasons to reject a certificate, with the texts of Go's `crypto/x509`, for which operators search.
 
+use pintle_x509::SignatureError;
 use rustls::OtherError;
 use rustls::pki_types::UnixTime;
 use std::fmt;
@@ -12,8 +13,8 @@ use time::format_description::well_known::Rfc3339;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidCertificate {
     /// It cannot be parsed.
-    #[error("x509: malformed certificate: {0}")]
-    Malformed(&'static str),
+    #[error("{0}")]
+    Malformed(String),
     /// It has expired. Times are Unix times in seconds.
     #[error("x509: certificate has expired or is not yet valid: current time {} is after {}", Time(*.now), Time(*.not_after))]
     Expired {
@@ -95,6 +96,15 @@ impl fmt::Display for Hint<'_> {
             f,
             " (possibly because of {reason:?} while trying to verify candidate authority certificate {authority:?})"
         )
+    }
+}
+
+impl From<SignatureError> for InvalidCertificate {
+    fn from(error: SignatureError) -> InvalidCertificate {
+        match error {
+            SignatureError::Wrong(_) => InvalidCertificate::BadSignature,
+            _ => InvalidCertificate::Algorithm,
+        }
     }
 }
 

@@ -1,38 +1,42 @@
-//! Certificate chain with its private key. Accepts everything that Go's `tls.X509KeyPair` accepts.
+//! Certificate chain with its private key.
 
-use crate::small_rsa::SmallRsaKey;
-use crate::{TlsError, certificates};
+use crate::small_rsa::SmallRsaSigningKey;
+use crate::{TlsError, certificate_file};
+use pintle_x509::{KeyEncoding, PrivateKey, SmallRsaKey};
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::PrivateKeyDer;
-use rustls::pki_types::pem::PemObject;
 use rustls::sign::{CertifiedKey, SigningKey};
 use std::path::Path;
 use std::sync::Arc;
 
 /// Parses a certificate chain and the private key of its first certificate, both in PEM.
+///
+/// Upstream: tls.X509KeyPair
 pub(crate) fn load_key_pair(
     (certificate_path, certificate): (&Path, &[u8]),
     (key_path, key): (&Path, &[u8]),
     provider: &CryptoProvider,
 ) -> Result<CertifiedKey, TlsError> {
-    let chain = certificates(certificate_path, certificate)?;
-    let public = &chain[0].key;
-    let key = PrivateKeyDer::from_pem_slice(key).map_err(|error| TlsError::file(key_path, &error))?;
-    let (key, belongs): (Arc<dyn SigningKey>, bool) = match SmallRsaKey::read(&key) {
-        Some(key) => {
-            let belongs = public.rsa().is_some_and(|public| key.belongs_to(public));
-            (Arc::new(key), belongs)
-        }
-        None => {
-            let loaded = provider.key_provider.load_private_key(key);
-            let key = loaded.map_err(|error| TlsError::file(key_path, &error))?;
-            let belongs = key.public_key().is_some_and(|of_key| of_key.as_ref() == public.der);
-            (key, belongs)
-        }
-    };
-    if !belongs {
+    let chain = certificate_file::chain(certificate_path, certificate)?;
+    let keys = PrivateKey::of_file(key).map_err(|error| TlsError::file(key_path, &error))?;
+
+    let Some(key) = keys.into_iter().find(|key| key.public == chain[0].parsed.key) else {
         let reason = format!("private key does not match the public key of {}", certificate_path.display());
         return Err(TlsError::file(key_path, &reason));
-    }
+    };
+    let unusable = "the RSA key is damaged, or has more than two primes or more than 8192 bits";
+    let key = signing_key(key, provider).ok_or_else(|| TlsError::file(key_path, &unusable))?;
+
     Ok(CertifiedKey::new(chain.into_iter().map(|certificate| certificate.der).collect(), key))
+}
+
+fn signing_key(key: PrivateKey, provider: &CryptoProvider) -> Option<Arc<dyn SigningKey>> {
+    if let Some(key) = SmallRsaKey::of(&key) {
+        return Some(Arc::new(SmallRsaSigningKey(key)));
+    }
+    let der = match key.encoding {
+        KeyEncoding::Pkcs1(der) => PrivateKeyDer::Pkcs1(der.into()),
+        KeyEncoding::Pkcs8(der) => PrivateKeyDer::Pkcs8(der.into()),
+    };
+    provider.key_provider.load_private_key(der).ok()
 }

@@ -2,8 +2,8 @@
 //! texts.
 //!
 //! ```text
-//! certificate  key  subject  names     parsed certificates
-//! verify                               verification of chains
+//! certificate  certificate_file        certificates of peers and of files
+//! verify  names                        verification of chains
 //! pem  reload                          PEM text, and values that are reloaded when their files change
 //! key_pair  sni                        certificates with private keys, and those for single names
 //! server  server_config  protocol      servers
@@ -11,18 +11,17 @@
 //! client  first_bytes  error_text      clients
 //! ```
 //!
-//! The crate does not know HTTP or users.
+//! The crate does not know HTTP or users. `pintle-x509` parses PEM, certificates and keys.
 
-mod algorithm;
 mod allowed_clients;
 mod certificate;
+mod certificate_file;
 mod client;
 mod client_verifier;
 mod error_text;
 mod first_bytes;
 mod handshake;
 mod invalid_certificate;
-mod key;
 mod key_pair;
 mod names;
 mod pem;
@@ -32,7 +31,6 @@ mod server;
 mod server_config;
 mod small_rsa;
 mod sni;
-mod subject;
 mod verify;
 
 pub use allowed_clients::AllowedClients;
@@ -43,14 +41,12 @@ pub use error_text::tls_error_text;
 pub use first_bytes::FirstBytes;
 pub use invalid_certificate::InvalidCertificate;
 pub use pem::Pem;
+pub use pintle_x509::Subject;
 pub use protocol::{TlsProtocol, TlsVersions};
 pub use server::{ServerFiles, ServerTls};
 pub use sni::NamedCertificate;
-pub use subject::Subject;
 pub use verify::CaBundle;
 
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject;
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
@@ -74,17 +70,4 @@ impl TlsError {
     fn file(path: &Path, reason: &dyn Display) -> TlsError {
         TlsError::File { path: path.to_owned(), reason: reason.to_string() }
     }
-}
-
-/// Parses a PEM file with at least one certificate.
-fn certificates(path: &Path, pem: &[u8]) -> Result<Vec<Certificate>, TlsError> {
-    let mut certificates = Vec::new();
-    for der in CertificateDer::pem_slice_iter(pem) {
-        let der = der.map_err(|error| TlsError::file(path, &error))?;
-        certificates.push(Certificate::parse(der).map_err(|error| TlsError::file(path, &error))?);
-    }
-    if certificates.is_empty() {
-        return Err(TlsError::file(path, &"the file contains no certificate"));
-    }
-    Ok(certificates)
 }

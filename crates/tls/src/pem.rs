@@ -16,6 +16,8 @@ pub enum Pem {
         /// The text.
         text: Vec<u8>,
     },
+    /// `caBundle` of an API object. Unlike the others, it is read exactly as client-go reads it.
+    CaBundle(Vec<u8>),
 }
 
 impl Pem {
@@ -28,15 +30,27 @@ impl Pem {
     pub(crate) fn path(&self) -> &Path {
         match self {
             Pem::File(path) | Pem::Text { field: path, .. } => path,
+            Pem::CaBundle(_) => Path::new("caBundle"),
         }
     }
 
     pub(crate) fn read(&self) -> Result<Vec<u8>, TlsError> {
         match self {
+            // The error of reading would print the key.
+            Pem::File(path) if is_pem_text(path) => {
+                let reason = "a certificate or key is given where the path of its file is expected";
+                Err(TlsError::Config(reason.to_owned()))
+            }
             Pem::File(path) => std::fs::read(path).map_err(|error| TlsError::file(path, &error)),
-            Pem::Text { text, .. } => Ok(text.clone()),
+            Pem::Text { text, .. } | Pem::CaBundle(text) => Ok(text.clone()),
         }
     }
+}
+
+/// Whether a path has the start of a PEM block, also in base64.
+fn is_pem_text(path: &Path) -> bool {
+    let path = path.to_string_lossy();
+    path.contains("-----BEGIN ") || path.contains("LS0tLS1CRUdJTi")
 }
 
 impl From<PathBuf> for Pem {

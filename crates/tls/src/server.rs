@@ -6,7 +6,7 @@ use crate::reload::Reloaded;
 use crate::server_config::{Loaded, LoadedFiles, NamedKeyPair, ServerOptions};
 use crate::sni::NamedCertificate;
 use crate::verify::CaBundle;
-use crate::{AllowedClients, TlsError, TlsProtocol, certificates};
+use crate::{AllowedClients, TlsError, TlsProtocol, certificate_file};
 use parking_lot::Mutex;
 use rustls::ServerConfig;
 use rustls::sign::CertifiedKey;
@@ -92,7 +92,7 @@ impl ServerTls {
             |named: NamedCertificate| load_pair(named.certificate, named.key).map(|pair| (named.names, pair));
         let load_bundle = |path: PathBuf| {
             Reloaded::load(vec![path.clone().into()], move |pem| {
-                certificates(&path, &pem[0]).map(CaBundle::new)
+                certificate_file::client_authorities(&path, &pem[0]).map(CaBundle::new)
             })
         };
         let key_pair = load_pair(certificate, key)?;

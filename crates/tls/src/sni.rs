@@ -81,7 +81,7 @@ impl Certificates {
         }
         let Ok(server) = ServerName::try_from(name) else { return &self.default };
         let is_valid = |leaf: &Certificate| {
-            check_server(leaf.extensions.names.as_ref(), &leaf.subject().common_name, &server).is_ok()
+            check_server(leaf.parsed.extensions.names.as_ref(), &leaf.subject().common_name, &server).is_ok()
         };
         self.all.iter().find(|(leaf, _)| is_valid(leaf)).map_or(&self.default, |(_, pair)| pair)
     }
@@ -95,7 +95,8 @@ impl ResolvesServerCert for Certificates {
 
 fn leaf(pair: &CertifiedKey) -> Result<Certificate, TlsError> {
     let der = pair.cert.first().ok_or_else(|| TlsError::Config("no certificate".to_owned()))?;
-    Certificate::parse(der.clone()).map_err(|error| TlsError::Config(error.to_string()))
+    let parsed = pintle_x509::Certificate::parse_tolerantly(der);
+    parsed.map(Certificate::new).map_err(|error| TlsError::Config(error.to_string()))
 }
 
 /// DNS names of a certificate, and its common name if that is one.
@@ -104,7 +105,7 @@ fn leaf(pair: &CertifiedKey) -> Result<Certificate, TlsError> {
 fn own_names(leaf: &Certificate) -> Vec<String> {
     let common_name = &leaf.subject().common_name;
     let is_name = common_name == "*" || is_domain(common_name.strip_prefix("*.").unwrap_or(common_name));
-    let listed = leaf.extensions.names.iter().flat_map(|names| names.dns().iter().cloned());
+    let listed = leaf.parsed.extensions.names.iter().flat_map(|names| names.dns.iter().cloned());
     Some(common_name.clone())
         .filter(|name| is_name && name.parse::<IpAddr>().is_err())
         .into_iter()

@@ -5,6 +5,7 @@
 use crate::certificate::{Certificate, Purpose};
 use crate::invalid_certificate::InvalidCertificate;
 use crate::names;
+use pintle_x509::PublicKey;
 use rustls::DistinguishedName;
 use rustls::pki_types::ServerName;
 use std::time::Duration;
@@ -34,7 +35,7 @@ impl CaBundle {
 
     /// Subjects of the CAs, for the certificate request in a handshake.
     pub fn subjects(&self) -> Vec<DistinguishedName> {
-        self.0.iter().map(|authority| DistinguishedName::from(authority.subject_der.clone())).collect()
+        self.0.iter().map(|authority| DistinguishedName::from(authority.parsed.subject_der.clone())).collect()
     }
 
     /// Verifies a certificate at `now`, a Unix time. Returns the Unix time in seconds until which the chain is valid.
@@ -69,14 +70,14 @@ impl CaBundle {
         now: Duration,
     ) -> Result<(), InvalidCertificate> {
         check_part(leaf, now)?;
-        names::check_server(leaf.extensions.names.as_ref(), &leaf.subject().common_name, name)?;
+        names::check_server(leaf.parsed.extensions.names.as_ref(), &leaf.subject().common_name, name)?;
         self.verify(leaf, intermediates, Purpose::ServerAuth, now).map(|_until| ())
     }
 }
 
 /// Checks that apply to every certificate in a chain.
 fn check_part(certificate: &Certificate, now: Duration) -> Result<(), InvalidCertificate> {
-    if certificate.extensions.has_unhandled_critical {
+    if certificate.parsed.extensions.has_unhandled_critical {
         return Err(InvalidCertificate::UnhandledCriticalExtension);
     }
     certificate.check_time(now)
@@ -102,14 +103,16 @@ impl<'a> Search<'a> {
         let (mut hint, mut last) = (None, None);
         let roots = self.roots.iter().map(|root| (true, root));
         for (is_root, parent) in roots.chain(self.intermediates.iter().map(|parent| (false, parent))) {
-            if parent.subject_der != child.issuer_der {
+            if parent.parsed.subject_der != child.parsed.issuer_der {
                 continue;
             }
             self.signatures += 1;
             if self.signatures > SIGNATURES_MAX {
                 return Err(InvalidCertificate::SignatureLimit);
             }
-            if !parent.key.is_supported() || chain.iter().any(|part| is_same_holder(part, parent)) {
+            if parent.parsed.key == PublicKey::Unsupported
+                || chain.iter().any(|part| is_same_holder(part, parent))
+            {
                 continue;
             }
             if let Err(reason) = check_signed(child, parent) {
@@ -140,13 +143,13 @@ impl<'a> Search<'a> {
         chain: &[&Certificate],
     ) -> Result<(), InvalidCertificate> {
         check_part(parent, self.now)?;
-        let constraints = parent.extensions.basic_constraints.as_ref();
-        if !is_root && !constraints.is_some_and(|constraints| constraints.ca) {
+        let constraints = parent.parsed.extensions.basic_constraints.as_ref();
+        if !is_root && !constraints.is_some_and(|constraints| constraints.is_ca) {
             return Err(InvalidCertificate::NotAuthorizedToSign);
         }
-        let most = constraints.and_then(|constraints| constraints.path_len_constraint);
+        let most = constraints.and_then(|constraints| constraints.max_path_length);
         // The leaf is not an intermediate.
-        if most.is_some_and(|most| chain.len() - 1 > most as usize) {
+        if most.is_some_and(|most| chain.len() as u64 - 1 > most) {
             return Err(InvalidCertificate::TooManyIntermediates);
         }
         Ok(())
@@ -154,39 +157,39 @@ impl<'a> Search<'a> {
 
     /// Verifies a complete chain. Returns the time until which it is valid.
     fn accept(&self, chain: &[&Certificate]) -> Result<u64, InvalidCertificate> {
-        if chain[..chain.len() - 1].iter().any(|part| part.extensions.requires_policies) {
+        if chain[..chain.len() - 1].iter().any(|part| part.parsed.extensions.requires_policies) {
             return Err(InvalidCertificate::Policies);
         }
         if !chain.iter().all(|part| part.allows(self.purpose)) {
             return Err(InvalidCertificate::IncompatibleUsage);
         }
         for (at, part) in chain.iter().enumerate() {
-            let Some(names) = &part.extensions.names else { continue };
+            let Some(names) = &part.parsed.extensions.names else { continue };
             let mut above =
-                chain[at + 1..].iter().filter_map(|parent| parent.extensions.constraints.as_ref());
-            above.try_for_each(|constraints| constraints.check(names))?;
+                chain[at + 1..].iter().filter_map(|parent| parent.parsed.extensions.constraints.as_ref());
+            above.try_for_each(|constraints| names::check_constraints(constraints, names))?;
         }
-        let until = chain.iter().map(|part| part.not_after).min().unwrap_or_default();
+        let until = chain.iter().map(|part| part.not_after()).min().unwrap_or_default();
         Ok(until.try_into().unwrap_or_default())
     }
 }
 
 /// Whether two certificates have the same subject, key and names, so that a chain needs only one of them.
 fn is_same_holder(one: &Certificate, other: &Certificate) -> bool {
-    one.subject_der == other.subject_der
-        && one.key.der == other.key.der
-        && one.extensions.names == other.extensions.names
+    one.parsed.subject_der == other.parsed.subject_der
+        && one.parsed.key == other.parsed.key
+        && one.parsed.extensions.names == other.parsed.extensions.names
 }
 
 /// Upstream: x509.Certificate.CheckSignatureFrom
 fn check_signed(child: &Certificate, parent: &Certificate) -> Result<(), InvalidCertificate> {
-    let is_authority = match &parent.extensions.basic_constraints {
-        Some(constraints) => constraints.ca,
+    let is_authority = match &parent.parsed.extensions.basic_constraints {
+        Some(constraints) => constraints.is_ca,
         // Before version 3 there was no extension for it.
-        None => !parent.is_version_3,
+        None => parent.parsed.version < 3,
     };
-    if !is_authority || parent.extensions.may_sign_certificates == Some(false) {
+    if !is_authority || parent.parsed.extensions.forbids_signing_certificates {
         return Err(InvalidCertificate::NotAnAuthority);
     }
-    child.signature.as_ref().ok_or(InvalidCertificate::Algorithm)?.verify(&parent.key, &child.signed)
+    Ok(child.parsed.check_signature(&parent.parsed.key)?)
 }

@@ -7,13 +7,9 @@
 use super::settings;
 use crate::request::write::loopback;
 use crate::server::Server;
-use base64::Engine;
-use base64::prelude::BASE64_STANDARD;
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Map, Status, Value};
-use pintle_tls::Certificate;
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject;
+use pintle_x509::{Certificate, pem};
 use std::sync::Arc;
 
 /// Keys with CA bundles.
@@ -75,32 +71,27 @@ fn combine(old: &Map, wanted: &Map, now: i64) -> Map {
     data
 }
 
-/// Certificates of both bundles. The text of the first one stays if it has all of them.
+/// Certificates of both bundles. The text of the first one stays if it has all of them, and no private key.
 fn bundle([old, wanted]: [&str; 2], now: i64) -> String {
-    let read = |text: &str| CertificateDer::pem_slice_iter(text.as_bytes()).filter_map(Result::ok).collect();
-    let (has, wants): (Vec<CertificateDer<'static>>, Vec<_>) = (read(old), read(wanted));
-    let is_valid = |der: &CertificateDer<'static>| {
-        Certificate::parse(der.clone()).is_ok_and(|found| found.not_after() > now - EXPIRY_SLACK)
-    };
-    let mut all: Vec<CertificateDer<'static>> = Vec::new();
-    for der in has.iter().chain(&wants).filter(|der| is_valid(der)) {
-        if !all.contains(der) {
-            all.push(der.clone());
+    let has = certificates(old);
+    let wants = certificates(wanted);
+    let mut all: Vec<&[u8]> = Vec::new();
+    for certificate in has.iter().chain(&wants) {
+        if certificate.not_after > now - EXPIRY_SLACK && !all.contains(&certificate.der.as_slice()) {
+            all.push(&certificate.der);
         }
     }
-    if all == has { old.to_owned() } else { all.iter().map(pem).collect() }
+
+    let is_complete = all.iter().copied().eq(has.iter().map(|certificate| certificate.der.as_slice()));
+    if is_complete && !old.contains("PRIVATE KEY") {
+        return old.to_owned();
+    }
+    all.iter().map(|der| pem::encode(pem::CERTIFICATE, der)).collect()
 }
 
-fn pem(der: &CertificateDer<'_>) -> String {
-    let text = BASE64_STANDARD.encode(der);
-    let (mut pem, mut rest) = ("-----BEGIN CERTIFICATE-----\n".to_owned(), text.as_str());
-    while !rest.is_empty() {
-        let (line, after) = rest.split_at(rest.len().min(64));
-        pem.push_str(line);
-        pem.push('\n');
-        rest = after;
-    }
-    pem + "-----END CERTIFICATE-----\n"
+/// Certificates that extension API servers read. One that they cannot parse would make them reject the bundle.
+fn certificates(text: &str) -> Vec<Certificate> {
+    pintle_x509::root_certificates(text.as_bytes()).unwrap_or_default()
 }
 
 /// JSON list of the names of both lists.
@@ -130,7 +121,7 @@ mod tests {
         let mut params = CertificateParams::default();
         (params.not_before, params.not_after) = (date_time_ymd(2020, 1, 1), date_time_ymd(last_year, 1, 1));
         let certificate = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
-        pem(certificate.der())
+        pem::encode(pem::CERTIFICATE, certificate.der())
     }
 
     fn map<const N: usize>(entries: [(&str, &str); N]) -> Map {
@@ -156,6 +147,15 @@ mod tests {
         assert_eq!(text("requestheader-client-ca-file"), first);
         assert_eq!(text("requestheader-allowed-names"), r#"["a","b"]"#);
         assert_eq!(text("other"), "x");
+    }
+
+    #[test]
+    fn published_private_key_is_removed() {
+        let authority = authority(2030);
+        let key = KeyPair::generate().unwrap().serialize_pem();
+        let old = map([("client-ca-file", &format!("{authority}{key}"))]);
+        let wanted = map([("client-ca-file", &authority)]);
+        assert_eq!(combine(&old, &wanted, NOW), wanted);
     }
 
     #[test]

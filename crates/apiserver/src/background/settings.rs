@@ -6,6 +6,7 @@ use crate::config::{Cidr, Config};
 use pintle_meta::time::Time;
 use pintle_meta::value::to_json;
 use pintle_meta::{Map, Str, Value};
+use pintle_x509::CertificateFile;
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -127,10 +128,11 @@ pub(super) fn authentication(config: &Config) -> Value {
     object
 }
 
-/// Text of a CA bundle; `None` if the file can't be read any more.
+/// Certificates of a CA bundle, without a private key that its file may have; `None` if it can't be read any more.
 fn readable(path: &Path) -> Option<String> {
-    match std::fs::read_to_string(path) {
-        Ok(text) => Some(text),
+    let text = std::fs::read(path).map_err(|error| error.to_string());
+    match text.and_then(|text| CertificateFile::bundle(&text).map_err(|error| error.to_string())) {
+        Ok(file) => Some(file.to_pem()),
         Err(error) => {
             tracing::warn!(
                 path = %path.display(), %error,

@@ -6,7 +6,7 @@
 use super::User;
 use aws_lc_rs::digest::{SHA256, digest};
 use parking_lot::Mutex;
-use pintle_tls::{CaBundle, Certificate, InvalidCertificate, Purpose};
+use pintle_tls::{CaBundle, Certificate, InvalidCertificate, Purpose, Subject};
 use rustls::pki_types::CertificateDer;
 use std::fmt::Write;
 use std::ops::Range;
@@ -118,16 +118,7 @@ fn user(leaf: &Certificate) -> Result<Option<User>, InvalidCertificate> {
     if subject.common_name.is_empty() {
         return Ok(None);
     }
-    let mut uids = subject.attributes.iter().filter(|(id, _)| id == UID).map(|(_, value)| value);
-    let uid = match (uids.next(), uids.next()) {
-        (None, _) => String::new(),
-        (Some(Some(uid)), None) if !uid.is_empty() => uid.clone(),
-        _ => {
-            return Err(InvalidCertificate::Malformed(
-                "the subject must have one UID, which must be a text that is not empty",
-            ));
-        }
-    };
+    let uid = uid(subject).map_err(InvalidCertificate::Malformed)?;
     let digest = digest(&SHA256, leaf.der());
     let fingerprint = digest.as_ref().iter().fold(String::with_capacity(64), |mut hex, byte| {
         let _ = write!(hex, "{byte:02x}");
@@ -142,6 +133,20 @@ fn user(leaf: &Certificate) -> Result<Option<User>, InvalidCertificate> {
             vec![format!("X509SHA256={fingerprint}")],
         )],
     }))
+}
+
+/// UID in a subject, or "".
+///
+/// Upstream: x509.parseUIDFromCert
+fn uid(subject: &Subject) -> Result<String, String> {
+    let uids = subject.attributes.iter().filter(|(oid, _)| oid == UID);
+    let uids: Vec<&str> = uids.map(|(_, value)| value.as_str()).collect();
+    match uids[..] {
+        [] => Ok(String::new()),
+        [""] => Err("UID cannot be an empty string".to_owned()),
+        [uid] => Ok(uid.to_owned()),
+        _ => Err(format!("expected 1 UID, but found multiple: [{}]", uids.join(" "))),
+    }
 }
 
 #[cfg(test)]

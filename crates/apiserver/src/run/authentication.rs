@@ -69,7 +69,8 @@ pub(super) fn authentication(
 
 fn issuer_of_flags(config: &OidcConfig, own_issuers: &[String]) -> Result<JwtIssuer, StartError> {
     let certificates = config.ca_file.as_ref().map(|path| {
-        let text = std::fs::read_to_string(path);
+        // Comments between the blocks may have any encoding.
+        let text = std::fs::read(path).map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
         text.map_err(|error| StartError::Oidc(format!("--oidc-ca-file {}: {error}", path.display())))
     });
     let certificates = certificates.transpose()?.unwrap_or_default();

@@ -34,7 +34,7 @@ mod testing;
 mod webhook;
 
 pub use addresses::is_endpoint_ip;
-pub use certificates::certificate_request_der;
+pub use certificates::parse_certificate_request;
 pub(crate) use core::cluster_ips;
 
 use pintle_schema::{MetadataValidation, Validation};

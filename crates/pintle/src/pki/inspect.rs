@@ -1,13 +1,9 @@
 //! Contents of certificates, for people.
 
-use std::io::Cursor;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
-use x509_parser::certificate::X509Certificate;
-use x509_parser::extensions::GeneralName;
-use x509_parser::pem::Pem;
-
-/// Label of certificates in PEM.
-const CERTIFICATE: &str = "CERTIFICATE";
+use pintle_x509::{Certificate, CertificateFile};
+use std::net::IpAddr;
+use x509_parser::prelude::FromDer;
+use x509_parser::x509::X509Name;
 
 /// Contents of one certificate.
 #[derive(Debug)]
@@ -31,35 +27,29 @@ pub(crate) struct CertificateInfo {
 /// # Errors
 /// If the file contains no certificate, or one that can't be parsed.
 pub(crate) fn certificates(pem: &[u8]) -> Result<Vec<CertificateInfo>, String> {
-    let mut found = Vec::new();
-    for section in Pem::iter_from_reader(Cursor::new(pem)) {
-        let section = section.map_err(|error| format!("not a PEM file: {error}"))?;
-        if section.label == CERTIFICATE {
-            let certificate =
-                section.parse_x509().map_err(|error| format!("invalid certificate: {error}"))?;
-            found.push(info(&certificate));
-        }
+    let file = CertificateFile::chain(pem).map_err(|error| error.to_string())?;
+    if let Some(error) = file.invalid {
+        return Err(format!("invalid certificate: {error}"));
     }
-    if found.is_empty() { Err("the file contains no certificate".to_owned()) } else { Ok(found) }
+    file.certificates.iter().map(info).collect()
 }
 
-fn info(certificate: &X509Certificate<'_>) -> CertificateInfo {
-    let names = certificate.subject_alternative_name().ok().flatten();
-    let names = names.map_or(&[][..], |names| names.value.general_names.as_slice());
-    CertificateInfo {
-        subject: printable(&certificate.subject().to_string()),
-        issuer: printable(&certificate.issuer().to_string()),
-        is_authority: certificate.is_ca(),
-        not_before: certificate.validity().not_before.timestamp(),
-        not_after: certificate.validity().not_after.timestamp(),
-        addresses: names.iter().filter_map(address).collect(),
-    }
+fn info(certificate: &Certificate) -> Result<CertificateInfo, String> {
+    let extensions = &certificate.extensions;
+    Ok(CertificateInfo {
+        subject: name(&certificate.subject_der)?,
+        issuer: name(&certificate.issuer_der)?,
+        is_authority: extensions.basic_constraints.is_some_and(|constraints| constraints.is_ca),
+        not_before: certificate.not_before,
+        not_after: certificate.not_after,
+        addresses: extensions.names.as_ref().map(|names| names.addresses.clone()).unwrap_or_default(),
+    })
 }
 
-fn address(name: &GeneralName<'_>) -> Option<IpAddr> {
-    let GeneralName::IPAddress(bytes) = name else { return None };
-    let v4 = <[u8; 4]>::try_from(*bytes).map(|bytes| Ipv4Addr::from(bytes).into());
-    v4.or_else(|_| <[u8; 16]>::try_from(*bytes).map(|bytes| Ipv6Addr::from(bytes).into())).ok()
+/// Text of a subject or an issuer, with the usual abbreviations.
+fn name(der: &[u8]) -> Result<String, String> {
+    let (_, name) = X509Name::from_der(der).map_err(|error| format!("invalid certificate: {error}"))?;
+    Ok(printable(&name.to_string()))
 }
 
 /// A name may contain characters that control a terminal.

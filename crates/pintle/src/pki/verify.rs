@@ -6,7 +6,6 @@ use std::net::IpAddr;
 use time::{Duration, OffsetDateTime};
 use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
-use x509_parser::pem::{Pem, parse_x509_pem};
 
 /// Certificates are renewed when they expire within this time.
 const RENEW_WITHIN: Duration = Duration::days(30);
@@ -43,8 +42,8 @@ pub(super) fn is_reusable_certificate(
 }
 
 fn read<T>(pem: &str, check: impl FnOnce(&X509Certificate<'_>) -> T) -> Option<T> {
-    let (_, pem): (_, Pem) = parse_x509_pem(pem.as_bytes()).ok()?;
-    let certificate = pem.parse_x509().ok()?;
+    let block = pintle_x509::pem::blocks(pem.as_bytes()).next()?;
+    let (_, certificate) = x509_parser::parse_x509_certificate(&block.bytes).ok()?;
     Some(check(&certificate))
 }
 

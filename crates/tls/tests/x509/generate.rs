@@ -3,6 +3,7 @@
 use aws_lc_rs::rand::SystemRandom;
 use aws_lc_rs::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, KeyPair};
 use pintle_tls::Certificate;
+pub(crate) use pintle_x509::pem::encode as pem;
 use rsa::pkcs1::EncodeRsaPublicKey;
 use rsa::pkcs8::EncodePrivateKey;
 use rsa::sha2::Sha256;
@@ -189,23 +190,6 @@ impl Identity {
         };
         tlv(SEQUENCE, &[tlv(SEQUENCE, &algorithm), bits(&key)].concat())
     }
-}
-
-/// Certificate or key in PEM.
-pub(crate) fn pem(label: &str, der: &[u8]) -> String {
-    const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let mut text = String::new();
-    for (at, three) in der.chunks(3).enumerate() {
-        let bits = three.iter().chain(&[0, 0]).take(3).fold(0_u32, |bits, byte| bits << 8 | u32::from(*byte));
-        for digit in 0..4 {
-            let character = DIGITS[(bits >> (18 - 6 * digit)) as usize & 63];
-            text.push(if digit <= three.len() { character.into() } else { '=' });
-        }
-        if at % 16 == 15 {
-            text.push('\n');
-        }
-    }
-    format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", text.trim_end())
 }
 
 /// DER element.

@@ -1,7 +1,9 @@
 //! Handshakes between server and client: unusual certificates, reloaded files, and errors.
 
 use crate::generate::{CLIENT, Identity, SERVER, Template, pem};
-use pintle_tls::{AllowedClients, ClientAuth, ClientFiles, ClientTls, DefaultTrust, ServerFiles, ServerTls};
+use pintle_tls::{
+    AllowedClients, ClientAuth, ClientFiles, ClientTls, DefaultTrust, Pem, ServerFiles, ServerTls,
+};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -119,6 +121,38 @@ async fn unusual_certificates_work_for_servers_and_clients() {
         ClientTls::load(files, DefaultTrust::SkipVerify, "h2").unwrap()
     };
     connect_and_echo(&server(old.clone(), &ca_file), &without_verification(&old)).await.unwrap();
+}
+
+#[tokio::test]
+async fn damaged_blocks_and_wrong_labels_do_not_prevent_connections() {
+    let folder = Folder::new();
+    let ca = Identity::new("ca");
+    let (ca_file, _) = folder.issue("ca", &ca, &ca, &long_lived(Template::authority()));
+    let both = for_server(Template { usages: &[SERVER, CLIENT], ..Template::client() });
+    let pair = folder.issue("server", &Identity::new("server"), &ca, &both);
+    for path in [&ca_file, &pair.0, &pair.1] {
+        let text = std::fs::read_to_string(path).unwrap().replace("PRIVATE KEY", "RSA PRIVATE KEY");
+        let cut = &text[..100];
+        std::fs::write(path, format!("{cut}\n{text}{cut}")).unwrap();
+    }
+    connect_and_echo(&server(pair.clone(), &ca_file), &client(&folder, Some(&pair))).await.unwrap();
+}
+
+#[tokio::test]
+async fn invalid_certificate_is_only_skipped_in_bundles_for_servers() {
+    let folder = Folder::new();
+    let ca = Identity::new("ca");
+    let (certificate, key) = folder.issue("ca", &ca, &ca, &long_lived(Template::authority()));
+    let text = pem("CERTIFICATE", b"abc") + &std::fs::read_to_string(&certificate).unwrap();
+    let bundle = folder.write("bundle.crt", &text);
+
+    for source in [Pem::File(bundle.clone()), Pem::CaBundle(text.into())] {
+        let files = ClientFiles { ca: Some(source), ..ClientFiles::default() };
+        assert!(ClientTls::load(files, DefaultTrust::SystemRoots, "h2").is_ok());
+    }
+    let files = ServerFiles { certificate, key, client_ca: Some(bundle), ..ServerFiles::default() };
+    let error = ServerTls::load(files).unwrap_err().to_string();
+    assert!(error.ends_with("bundle.crt: x509: malformed certificate"), "{error}");
 }
 
 #[tokio::test]

@@ -232,5 +232,5 @@ fn subject_has_common_name_and_organizations() {
         (common_name.as_str(), organizations),
         ("admin", vec!["dev".to_owned(), "system:masters".to_owned()])
     );
-    assert_eq!(attributes[2], ("2.5.4.3".to_owned(), Some("admin".to_owned())));
+    assert_eq!(attributes[2], ("2.5.4.3".to_owned(), "admin".to_owned()));
 }

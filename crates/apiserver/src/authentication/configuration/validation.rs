@@ -6,9 +6,7 @@ use pintle_meta::Value;
 use pintle_meta::field::FieldError;
 use pintle_meta::names::domain_prefixed_path;
 use pintle_meta::url::Url;
-use pintle_tls::Certificate;
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject;
+use pintle_x509::CertificateFile;
 
 /// Maximum number of issuers.
 const ISSUERS_MAX: usize = 64;
@@ -158,16 +156,13 @@ fn audiences(issuer: &Value, path: &str, errors: &mut Vec<FieldError>) {
 
 /// Upstream: cert.NewPoolFromBytes
 fn check_certificates(pem: &str) -> Result<(), String> {
-    let mut count = 0;
-    for der in CertificateDer::pem_slice_iter(pem.as_bytes()) {
-        let der = der.map_err(|error| error.to_string())?;
-        Certificate::parse(der).map_err(|error| error.to_string())?;
-        count += 1;
+    if pem.is_empty() {
+        return Ok(());
     }
-    if count == 0 && !pem.is_empty() {
-        return Err("data does not contain any valid RSA or ECDSA certificates".to_owned());
-    }
-    Ok(())
+    let file = CertificateFile::bundle(pem.as_bytes()).map_err(|error| {
+        format!("data does not contain any valid RSA or ECDSA certificates{}", error.cause)
+    })?;
+    file.invalid.map_or(Ok(()), |error| Err(error.to_string()))
 }
 
 /// Upstream: validation.validateClaimValidationRules

@@ -1,23 +1,22 @@
 //! Public keys in PEM files.
 
-use super::{PublicKey, SigningKey};
-use rustls::pki_types::pem::{PemObject, SectionKind};
+use super::PublicKey;
+use pintle_x509::{Certificate, PrivateKey, pem};
 
-/// Public keys of a PEM text with public keys, private keys and certificates. Other sections are ignored.
+/// Public keys of a PEM file with public keys, private keys and certificates, whatever their labels. Other blocks
+/// are ignored.
 ///
 /// Upstream: keyutil.ParsePublicKeysPEM
-pub fn keys_from_pem(pem: &[u8]) -> Vec<PublicKey> {
-    let sections = <(SectionKind, Vec<u8>)>::pem_slice_iter(pem).map_while(Result::ok);
-    sections.filter_map(|(kind, der)| public_key(kind, &der)).collect()
+pub fn keys_from_pem(text: &[u8]) -> Vec<PublicKey> {
+    pem::file_blocks(text).iter().filter_map(|block| public_key(&block.bytes)).collect()
 }
 
-fn public_key(kind: SectionKind, der: &[u8]) -> Option<PublicKey> {
-    match kind {
-        SectionKind::PublicKey => PublicKey::from_der(der),
-        SectionKind::Certificate => {
-            let (_, certificate) = x509_parser::parse_x509_certificate(der).ok()?;
-            PublicKey::from_der(certificate.public_key().raw)
-        }
-        _ => SigningKey::from_der(kind, der).map(|key| key.public_key().clone()),
+fn public_key(der: &[u8]) -> Option<PublicKey> {
+    if let Some(private) = PrivateKey::parse(der) {
+        return PublicKey::new(private.public);
     }
+    if let Ok(certificate) = Certificate::parse_tolerantly(der) {
+        return PublicKey::new(certificate.key);
+    }
+    PublicKey::from_der(der)
 }

@@ -4,12 +4,6 @@ use super::{Algorithm, decode, encode};
 use aws_lc_rs::digest::{SHA256, digest};
 use aws_lc_rs::signature::{self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey};
 use pintle_meta::{Map, Value};
-use x509_parser::oid_registry::{
-    OID_EC_P256, OID_KEY_TYPE_EC_PUBLIC_KEY, OID_NIST_EC_P384, OID_NIST_EC_P521, OID_PKCS1_RSAENCRYPTION,
-};
-use x509_parser::prelude::FromDer;
-use x509_parser::public_key::PublicKey as Parsed;
-use x509_parser::x509::SubjectPublicKeyInfo;
 
 /// Key length in bytes from which RSA keys are not weak.
 const STRONG_RSA: usize = 2048 / 8;
@@ -39,6 +33,15 @@ pub(super) enum Curve {
 
 impl Curve {
     pub(super) const ALL: [Curve; 3] = [Curve::P256, Curve::P384, Curve::P521];
+
+    pub(super) fn of(curve: pintle_x509::Curve) -> Option<Curve> {
+        match curve {
+            pintle_x509::Curve::P224 => None,
+            pintle_x509::Curve::P256 => Some(Curve::P256),
+            pintle_x509::Curve::P384 => Some(Curve::P384),
+            pintle_x509::Curve::P521 => Some(Curve::P521),
+        }
+    }
 
     pub(super) fn algorithm(self) -> Algorithm {
         match self {
@@ -72,28 +75,22 @@ impl Curve {
 }
 
 impl PublicKey {
-    /// Key of a SubjectPublicKeyInfo in DER. Its ID is the one that Kubernetes computes.
+    /// Key of a SubjectPublicKeyInfo in DER.
+    pub fn from_der(der: &[u8]) -> Option<PublicKey> {
+        PublicKey::new(pintle_x509::PublicKey::parse(der).ok()?)
+    }
+
+    /// The key with the ID that Kubernetes computes; `None` if it can't verify tokens.
     ///
     /// Upstream: serviceaccount.keyIDFromPublicKey
-    pub fn from_der(der: &[u8]) -> Option<PublicKey> {
-        let (rest, info) = SubjectPublicKeyInfo::from_der(der).ok()?;
-        let (oid, parameters) = (&info.algorithm.algorithm, info.algorithm.parameters.as_ref());
-        let key = if *oid == OID_PKCS1_RSAENCRYPTION {
-            let Ok(Parsed::RSA(key)) = info.parsed() else { return None };
-            rsa(key.modulus, key.exponent)?
-        } else if *oid == OID_KEY_TYPE_EC_PUBLIC_KEY {
-            let curve = parameters?.as_oid().ok()?;
-            let curves = [
-                (OID_EC_P256, Curve::P256),
-                (OID_NIST_EC_P384, Curve::P384),
-                (OID_NIST_EC_P521, Curve::P521),
-            ];
-            let (_, curve) = curves.into_iter().find(|(oid, _)| *oid == curve)?;
-            curve.key(info.subject_public_key.data.to_vec())?
-        } else {
-            return None;
+    pub(super) fn new(key: pintle_x509::PublicKey) -> Option<PublicKey> {
+        let id = encode(digest(&SHA256, &key.to_der()?).as_ref());
+        let key = match key {
+            pintle_x509::PublicKey::Rsa { modulus, exponent } => Key::Rsa { modulus, exponent },
+            pintle_x509::PublicKey::Ecdsa { curve, point } => Key::Ec { curve: Curve::of(curve)?, point },
+            _ => return None,
         };
-        rest.is_empty().then(|| PublicKey { id: encode(digest(&SHA256, der).as_ref()), key })
+        Some(PublicKey { id, key })
     }
 
     /// Key of a JSON Web Key (RFC 7517). `None` if it can't verify signatures.

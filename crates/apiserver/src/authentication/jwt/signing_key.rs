@@ -2,14 +2,13 @@
 
 use super::public_key::Curve;
 use super::{Algorithm, PublicKey, encode};
-use aws_lc_rs::encoding::AsDer;
 use aws_lc_rs::error::Unspecified;
 use aws_lc_rs::rand::SystemRandom;
 use aws_lc_rs::rsa::KeyPair as RsaKeyPair;
-use aws_lc_rs::signature::{self, EcdsaKeyPair, EcdsaSigningAlgorithm, KeyPair};
+use aws_lc_rs::signature::{self, EcdsaKeyPair, EcdsaSigningAlgorithm};
 use pintle_meta::Value;
 use pintle_meta::value::to_json;
-use rustls::pki_types::pem::{PemObject, SectionKind};
+use pintle_x509::{Hash, KeyEncoding, PrivateKey, SmallRsaKey};
 use std::fmt;
 
 /// Private key, with its public key.
@@ -20,6 +19,7 @@ pub struct SigningKey {
 
 enum Pair {
     Rsa(RsaKeyPair),
+    SmallRsa(SmallRsaKey),
     Ec(EcdsaKeyPair),
 }
 
@@ -28,27 +28,21 @@ impl SigningKey {
     ///
     /// Upstream: keyutil.ParsePrivateKeyPEM
     pub fn from_pem(pem: &[u8]) -> Option<SigningKey> {
-        let sections = <(SectionKind, Vec<u8>)>::pem_slice_iter(pem).map_while(Result::ok);
-        sections.into_iter().find_map(|(kind, der)| SigningKey::from_der(kind, &der))
+        PrivateKey::of_file(pem).ok()?.into_iter().find_map(SigningKey::new)
     }
 
-    /// Key of a PEM section.
-    pub(super) fn from_der(kind: SectionKind, der: &[u8]) -> Option<SigningKey> {
-        let rsa = match kind {
-            SectionKind::RsaPrivateKey => RsaKeyPair::from_der(der).ok(),
-            SectionKind::PrivateKey => RsaKeyPair::from_pkcs8(der).ok(),
-            SectionKind::EcPrivateKey => None,
-            _ => return None,
+    fn new(key: PrivateKey) -> Option<SigningKey> {
+        let pair = match (&key.encoding, &key.public) {
+            (KeyEncoding::Pkcs1(der), _) => match SmallRsaKey::of(&key) {
+                Some(small) => Pair::SmallRsa(small),
+                None => Pair::Rsa(RsaKeyPair::from_der(der).ok()?),
+            },
+            (KeyEncoding::Pkcs8(der), pintle_x509::PublicKey::Ecdsa { curve, .. }) => {
+                Pair::Ec(EcdsaKeyPair::from_pkcs8(signing_algorithm(Curve::of(*curve)?), der).ok()?)
+            }
+            (KeyEncoding::Pkcs8(_), _) => return None,
         };
-        if let Some(pair) = rsa {
-            let public = PublicKey::from_der(pair.public_key().as_der().ok()?.as_ref())?;
-            return Some(SigningKey { pair: Pair::Rsa(pair), public });
-        }
-        Curve::ALL.into_iter().find_map(|curve| {
-            let pair = EcdsaKeyPair::from_private_key_der(signing_algorithm(curve), der).ok()?;
-            let public = PublicKey::from_der(pair.public_key().as_der().ok()?.as_ref())?;
-            Some(SigningKey { pair: Pair::Ec(pair), public })
-        })
+        Some(SigningKey { pair, public: PublicKey::new(key.public)? })
     }
 
     /// Public key.
@@ -71,6 +65,9 @@ impl SigningKey {
                 pair.sign(&signature::RSA_PKCS1_SHA256, &random, token.as_bytes(), &mut signature)?;
                 signature
             }
+            Pair::SmallRsa(key) => key
+                .sign(pintle_x509::Algorithm::RsaPkcs1(Hash::Sha256), token.as_bytes())
+                .ok_or(Unspecified)?,
             Pair::Ec(pair) => pair.sign(&random, token.as_bytes())?.as_ref().to_vec(),
         };
         token.push('.');

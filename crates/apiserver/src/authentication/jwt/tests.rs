@@ -171,3 +171,34 @@ fn ec_keys_of_openssl_are_read() {
     let token = SigningKey::from_pem(pem.as_bytes()).unwrap().sign(&claims()).unwrap();
     assert_eq!(verify(&keys, &token), Ok(claims()));
 }
+
+#[test]
+fn labels_of_keys_are_ignored_and_damaged_blocks_are_skipped() {
+    let cut = "-----BEGIN PUBLIC KEY-----\nAA!A\n-----END PUBLIC KEY-----\n";
+    let text = format!("{cut}{}", RSA.0.replace("PUBLIC KEY", "RSA PUBLIC KEY"));
+    assert_eq!(keys_from_pem(text.as_bytes()), keys_from_pem(RSA.0.as_bytes()));
+
+    let text = format!("{cut}{}", pem(&rcgen::PKCS_RSA_SHA256).replace("PRIVATE KEY", "RSA PRIVATE KEY"));
+    let key = SigningKey::from_pem(text.as_bytes()).unwrap();
+    assert_eq!(keys_from_pem(text.as_bytes()), [key.public_key().clone()]);
+}
+
+#[test]
+fn rsa_key_of_1024_bits_signs() {
+    let key = "MIICXAIBAAKBgQDBibKC36VJRJqbNnRLoQt0VSSxhzYaYu9LvfE36tcOi2oyaRYe\
+        EScJ+eK99VLMkRcOnDnPnT07wIcFXzM8BCjTdJudzt5OOdDIabHvT+EP7WpZAX5e\
+        Fz4c9vYJgPc9FpQUypHgxXfZgapoA/NOaTPOr2Y/5z6kt1NwjdQfyqiO4wIDAQAB\
+        AoGAB7dqw6cRGwO+OlQIfP91ynSemuluMc0iB14SYQ1e97h9SndAJ4C9krtA3BwM\
+        6hUa2z1FXM7DIz/A4mjyTQFJc1sgwkNWgoWYlL/a60R8i/wogHfA9dOtEbj6giG4\
+        E7oJK9w3pxnIN6WkVkOxHkOtbpln36jypDHyV69IMVhiSwkCQQDjsQHqIQVK7A8E\
+        09moqk0+bHrsw+tFv595e7VgDnuxqLi1zVfbiXrqRCLf5HrfTlKTtGRczS7nv4xy\
+        LqPZYC5tAkEA2ZmlYyUmC3243IX++2PIAMAVggXUbwrxSbnmxRbbP2f9ZwN/25ia\
+        LAYrRgQ/6lSOvRsSnk1LbfH638w4MAUgjwJAIDIgVi3zJKP6f7FBHtNt9ry6KQ6P\
+        Dx7IexIeFIYXwYhdDgAKQ1XOVp/p2oThRwA5Nv+UDXdKAaUZQ/AKZStvhQJBALq+\
+        tcVkuEXcW65GARJWC+s47jxsLGgwB+ux827psrez0zF5O12Glal6keDA/OlqMCXy\
+        +gOJalas+RTf+sibXdkCQF8+FMf6Bb3t/2ODwsq2hBuC+BeQzVI45qOmTQb0ywna\
+        YCy+UenF+doHco1UGxRrrBwoJGgqNt6nvwsR9903XUU=";
+    let text = format!("-----BEGIN RSA PRIVATE KEY-----\n{key}\n-----END RSA PRIVATE KEY-----\n");
+    let token = SigningKey::from_pem(text.as_bytes()).unwrap().sign(&claims()).unwrap();
+    assert_eq!(verify(&KeySet::new(keys_from_pem(text.as_bytes())), &token), Ok(claims()));
+}

@@ -1,7 +1,8 @@
 //! Keys that sign and verify the tokens of service accounts.
 
-use crate::authentication::jwt::{KeySet, SigningKey, keys_from_pem};
+use crate::authentication::jwt::{KeySet, PublicKey, SigningKey, keys_from_pem};
 use crate::config::ServiceAccountConfig;
+use pintle_x509::{PrivateKey, pem};
 use std::path::{Path, PathBuf};
 
 /// Keys of the settings.
@@ -25,10 +26,10 @@ pub struct KeyFileError {
 enum KeyProblem {
     #[error("cannot be read: {0}")]
     Unreadable(#[from] std::io::Error),
-    #[error("does not contain any valid RSA or ECDSA public keys")]
-    NoPublicKey,
-    #[error("does not contain a valid RSA or ECDSA private key")]
-    NoPrivateKey,
+    #[error("does not contain any valid RSA or ECDSA public keys: {0}")]
+    NoPublicKey(&'static str),
+    #[error("does not contain a valid RSA or ECDSA private key: {0}")]
+    NoPrivateKey(&'static str),
 }
 
 impl ServiceAccountKeys {
@@ -41,22 +42,19 @@ impl ServiceAccountKeys {
         config: &ServiceAccountConfig,
         serving_key: &Path,
     ) -> Result<ServiceAccountKeys, KeyFileError> {
-        let read = |path: &Path| std::fs::read(path).map_err(KeyProblem::from);
-        let signing = config.signing_key_file.as_deref().map(|path| {
-            let key = read(path).and_then(|pem| SigningKey::from_pem(&pem).ok_or(KeyProblem::NoPrivateKey));
-            key.map_err(|problem| KeyFileError { path: path.to_owned(), problem })
-        });
-        let signing = signing.transpose()?;
+        let invalid = |path: &Path, problem| KeyFileError { path: path.to_owned(), problem };
+        let signing = config.signing_key_file.as_deref();
+        let signing =
+            signing.map(|path| signing_key(path).map_err(|problem| invalid(path, problem))).transpose()?;
+
         let mut public = Vec::new();
         for path in &config.key_files {
-            let keys = read(path).map(|pem| keys_from_pem(&pem));
-            match keys.and_then(|keys| if keys.is_empty() { Err(KeyProblem::NoPublicKey) } else { Ok(keys) })
-            {
+            match public_keys(path) {
                 Ok(keys) => public.extend(keys),
                 Err(problem) if path == serving_key => {
                     tracing::warn!(%problem, "the serving key can't verify service account tokens; rejecting them");
                 }
-                Err(problem) => return Err(KeyFileError { path: path.clone(), problem }),
+                Err(problem) => return Err(invalid(path, problem)),
             }
         }
         if config.key_files.is_empty() {
@@ -64,6 +62,29 @@ impl ServiceAccountKeys {
         }
         Ok(ServiceAccountKeys { public: KeySet::new(public), signing })
     }
+}
+
+fn signing_key(path: &Path) -> Result<SigningKey, KeyProblem> {
+    let text = std::fs::read(path)?;
+    SigningKey::from_pem(&text).ok_or_else(|| KeyProblem::NoPrivateKey(PrivateKey::why_unusable(&text)))
+}
+
+fn public_keys(path: &Path) -> Result<Vec<PublicKey>, KeyProblem> {
+    let text = std::fs::read(path)?;
+    let keys = keys_from_pem(&text);
+    if keys.is_empty() {
+        return Err(KeyProblem::NoPublicKey(PrivateKey::why_unusable(&text)));
+    }
+
+    let markers = pem::count_markers(&text, "KEY") + pem::count_markers(&text, pem::CERTIFICATE);
+    let skipped = markers.saturating_sub(keys.len());
+    if skipped > 0 {
+        tracing::warn!(
+            file = %path.display(), skipped,
+            "service account key file has PEM blocks that are damaged or not RSA or ECDSA keys; skipping them"
+        );
+    }
+    Ok(keys)
 }
 
 #[cfg(test)]
@@ -92,9 +113,9 @@ mod tests {
         assert_eq!(load(&[], Some(&one), ""), Ok(1));
         assert_eq!(load(&[&none], None, "none"), Ok(0));
         let error = load(&[&one, &none], None, "").unwrap_err();
-        assert!(error.ends_with("does not contain any valid RSA or ECDSA public keys"), "{error}");
+        assert!(error.contains("does not contain any valid RSA or ECDSA public keys"), "{error}");
         let error = load(&[], Some(&none), "").unwrap_err();
-        assert!(error.ends_with("does not contain a valid RSA or ECDSA private key"), "{error}");
+        assert!(error.contains("does not contain a valid RSA or ECDSA private key"), "{error}");
         assert!(load(&[&folder.join("missing")], None, "").unwrap_err().contains("cannot be read"));
         std::fs::remove_dir_all(&folder).unwrap();
     }

@@ -9,6 +9,7 @@ use crate::request::write::loopback::named;
 use crate::server::Server;
 use pintle_meta::{Status, Str, Value};
 use pintle_watchcache::Freshness;
+use pintle_x509::CertificateFile;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -46,11 +47,12 @@ async fn sync(
     let config = &client.server.config;
     let path =
         config.controllers.as_ref().and_then(|own| own.root_ca.as_ref()).unwrap_or(&config.tls.certificate);
-    let text = tokio::fs::read_to_string(path)
-        .await
-        .map_err(|error| Status::internal(format!("{}: {error}", path.display())))?;
+    let unusable = |reason: String| Status::internal(format!("{}: {reason}", path.display()));
+    let text = tokio::fs::read(path).await.map_err(|error| unusable(error.to_string()))?;
+    // The file may also have a private key.
+    let bundle = CertificateFile::chain(&text).map_err(|error| unusable(error.to_string()))?.to_pem();
     let fill = |config_map: &mut Value| {
-        let data = Value::from([("ca.crt", certificates(&text).into())]);
+        let data = Value::from([("ca.crt", bundle.as_str().into())]);
         for (path, value) in [
             (&["metadata", "annotations", "kubernetes.io/description"][..], DESCRIPTION.into()),
             (&["data"], data),
@@ -69,25 +71,4 @@ async fn sync(
         }
     }
     Ok(Some(INTERVAL))
-}
-
-/// The certificates of a PEM file, which may also have a private key.
-fn certificates(pem: &str) -> String {
-    const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
-    const END: &str = "-----END CERTIFICATE-----";
-    let bodies = pem.split(BEGIN).skip(1).filter_map(|rest| Some(rest.split_once(END)?.0));
-    bodies.filter(|body| !body.contains("-----")).map(|body| format!("{BEGIN}{body}{END}\n")).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn private_keys_are_never_published() {
-        let block = |label: &str| format!("-----BEGIN {label}-----\nAAAA\n-----END {label}-----\n");
-        let (certificate, key) = (block("CERTIFICATE"), block("PRIVATE KEY"));
-        let pem = format!(
-            "{key}{certificate}-----BEGIN CERTIFICATE-----\n{key}-----END CERTIFICATE-----\n{certificate}{key}"
-        );
-        assert_eq!(super::certificates(&pem), certificate.repeat(2));
-    }
 }

@@ -1,12 +1,9 @@
 //! Conversion between the versions of a definition.
 
 use super::options::Options;
-use crate::validation::certificates::pem;
 use crate::validation::webhook;
 use pintle_meta::{Value, base64};
 use pintle_schema::validation::{ErrorList, FieldValue};
-use x509_parser::certificate::X509Certificate;
-use x509_parser::prelude::FromDer;
 
 /// Upstream: apiextensions-apiserver/apis/apiextensions.validateCustomResourceConversion
 pub(super) fn conversion(conversion: &FieldValue<'_>, options: &Options<'_>, errors: &mut ErrorList) {
@@ -70,26 +67,10 @@ pub(super) fn has_invalid_ca_bundle(conversion: Option<&Value>) -> bool {
 /// Error of a bundle in base64 without a certificate; an empty one is valid.
 ///
 /// See upstream: webhook.ValidateCABundle
-fn ca_bundle_error(bundle: &str) -> Option<&'static str> {
+fn ca_bundle_error(bundle: &str) -> Option<String> {
     let text = base64::decode(bundle.as_bytes()).unwrap_or_default();
     if text.is_empty() {
         return None;
     }
-    let (mut has_block, mut is_malformed) = (false, false);
-    for block in pem::blocks(&text) {
-        has_block = true;
-        if block.kind == "CERTIFICATE" && !block.has_headers {
-            match X509Certificate::from_der(&block.bytes) {
-                Ok(_) => return None,
-                Err(_) => is_malformed = true,
-            }
-        }
-    }
-    Some(match (has_block, is_malformed) {
-        (false, _) => "unable to load root certificates: unable to parse bytes as PEM block",
-        (true, true) => {
-            "unable to load root certificates: failed to parse certificate: x509: malformed certificate"
-        }
-        (true, false) => "unable to load root certificates: no valid certificate authority data seen",
-    })
+    pintle_x509::root_certificates(&text).err().map(|error| error.to_string())
 }

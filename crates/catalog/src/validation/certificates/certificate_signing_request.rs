@@ -1,13 +1,13 @@
 //! CertificateSigningRequest. An update may keep errors of the old object.
 
 use super::signer_name::signer_name;
-use super::{conditions, pem, pkcs10};
+use super::{conditions, pkcs10};
 use crate::validation::lookup::Lookup;
+use pintle_meta::field::go_quote;
 use pintle_meta::{Value, base64};
 use pintle_schema::validation::object_meta;
 use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext, metadata_update};
-use x509_parser::certificate::X509Certificate;
-use x509_parser::prelude::FromDer;
+use pintle_x509::{Certificate, pem};
 
 /// Known key usages.
 const USAGES: [&str; 23] = [
@@ -151,8 +151,11 @@ fn certificate_problem(certificates: &[u8]) -> Option<String> {
     }
     let mut count = 0;
     for block in pem::blocks(certificates) {
-        if block.kind != "CERTIFICATE" {
-            return Some(format!("only CERTIFICATE PEM blocks are allowed, found {:?}", block.kind));
+        if block.label != pem::CERTIFICATE {
+            return Some(format!(
+                "only CERTIFICATE PEM blocks are allowed, found {}",
+                go_quote(&block.label)
+            ));
         }
         if block.has_headers {
             return Some("no PEM block headers are permitted".to_owned());
@@ -160,14 +163,18 @@ fn certificate_problem(certificates: &[u8]) -> Option<String> {
         if block.bytes.is_empty() {
             return Some("found CERTIFICATE PEM block containing 0 certificates".to_owned());
         }
-        let mut rest = &block.bytes[..];
-        while !rest.is_empty() {
-            let Ok((behind, _)) = X509Certificate::from_der(rest) else {
-                return Some("x509: malformed certificate".to_owned());
-            };
-            rest = behind;
+        if let Err(problem) = check_certificates(&block.bytes) {
+            return Some(problem);
         }
         count += 1;
     }
     (count == 0).then(|| "must contain at least one CERTIFICATE PEM block".to_owned())
+}
+
+fn check_certificates(der: &[u8]) -> Result<(), String> {
+    let certificates = Certificate::parse_all(der).map_err(|error| error.to_string())?;
+    certificates
+        .iter()
+        .filter_map(|certificate| certificate.extensions.names.as_ref())
+        .try_for_each(pkcs10::check_uris)
 }

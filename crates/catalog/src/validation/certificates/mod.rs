@@ -2,14 +2,12 @@
 
 mod certificate_signing_request;
 mod conditions;
-mod der;
-pub(super) mod pem;
 mod pkcs10;
 mod signer_name;
 #[cfg(test)]
 mod tests;
 
-pub use pkcs10::certificate_request_der;
+pub use pkcs10::parse_certificate_request;
 
 use pintle_schema::Validation;
 

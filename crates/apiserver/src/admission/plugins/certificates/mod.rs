@@ -13,10 +13,10 @@ pub(in crate::admission) use trust_bundle_attest::ClusterTrustBundleAttest;
 
 use crate::admission::{AccessCheck, Attributes, Lister, Rejection};
 use crate::authorization::Decision;
-use pintle_catalog::validation::certificate_request_der;
+use pintle_catalog::validation::parse_certificate_request;
 use pintle_meta::field::go_quote;
 use pintle_meta::{Value, base64};
-use pintle_tls::Subject;
+use pintle_x509::Subject;
 
 /// Whether the user may `verb` for a signer.
 ///
@@ -59,6 +59,5 @@ fn authorize(
 /// Why the request can't be parsed, in kube-apiserver's words.
 pub(super) fn request_subject(object: &Value) -> Result<Subject, String> {
     let request = base64::decode(object.text_at(&["spec", "request"]).as_bytes()).unwrap_or_default();
-    let der = certificate_request_der(&request).map_err(|error| error.into_owned())?;
-    Subject::of_request(&der).map_err(|error| error.to_string())
+    Ok(parse_certificate_request(&request)?.subject)
 }

@@ -1,15 +1,8 @@
 //! Whether a certificate and a private key match, in the words of Go's crypto/tls.
 
-use aws_lc_rs::signature::{
-    ECDSA_P256_SHA256_ASN1_SIGNING, ECDSA_P384_SHA384_ASN1_SIGNING, ECDSA_P521_SHA512_ASN1_SIGNING,
-    EcdsaKeyPair, Ed25519KeyPair, KeyPair,
-};
-use x509_parser::der_parser::ber::BerObjectContent;
-use x509_parser::der_parser::parse_der;
-use x509_parser::oid_registry::OID_SIG_ED25519;
-use x509_parser::pem::Pem;
-use x509_parser::prelude::{FromDer, X509Certificate};
-use x509_parser::public_key::PublicKey;
+use pintle_x509::pem::{self, blocks};
+use pintle_x509::{Certificate, PrivateKey, PublicKey};
+use std::mem::discriminant;
 
 /// Error of a certificate and its key in PEM.
 pub(super) fn mismatch(certificate: &[u8], key: &[u8]) -> Option<String> {
@@ -17,25 +10,28 @@ pub(super) fn mismatch(certificate: &[u8], key: &[u8]) -> Option<String> {
 }
 
 fn check(certificate: &[u8], key: &[u8]) -> Result<(), String> {
-    let (certificate, key) = (first_certificate(certificate)?, private_key(key)?);
-    let (_, certificate) =
-        X509Certificate::from_der(&certificate).map_err(|_| "x509: malformed certificate".to_owned())?;
-    let public = Key::of_certificate(&certificate).ok_or("tls: unknown public key algorithm")?;
-    let private = Key::of_private(&key).ok_or("tls: failed to parse private key")?;
-    match (public, private) {
-        (public, private) if public == private => Ok(()),
-        (Key::Rsa(_), Key::Rsa(_)) | (Key::Curve(_), Key::Curve(_)) | (Key::Ed25519(_), Key::Ed25519(_)) => {
-            Err("tls: private key does not match public key".to_owned())
-        }
-        _ => Err("tls: private key type does not match public key type".to_owned()),
+    let certificate = first_certificate(certificate)?;
+    let key = private_key(key)?;
+    let expected = Certificate::parse(&certificate).map_err(|error| error.to_string())?.key;
+    let found = PrivateKey::parse(&key).ok_or("tls: failed to parse private key")?.public;
+
+    if expected == PublicKey::Unsupported {
+        return Err("tls: unknown public key algorithm".to_owned());
     }
+    if discriminant(&expected) != discriminant(&found) {
+        return Err("tls: private key type does not match public key type".to_owned());
+    }
+    if expected != found {
+        return Err("tls: private key does not match public key".to_owned());
+    }
+    Ok(())
 }
 
 fn first_certificate(text: &[u8]) -> Result<Vec<u8>, String> {
     let mut skipped = Vec::new();
     for block in blocks(text) {
-        if block.label == "CERTIFICATE" {
-            return Ok(block.contents);
+        if block.label == pem::CERTIFICATE {
+            return Ok(block.bytes);
         }
         skipped.push(block.label);
     }
@@ -55,7 +51,7 @@ fn private_key(text: &[u8]) -> Result<Vec<u8>, String> {
     let mut skipped = Vec::new();
     for block in blocks(text) {
         if block.label == "PRIVATE KEY" || block.label.ends_with(" PRIVATE KEY") {
-            return Ok(block.contents);
+            return Ok(block.bytes);
         }
         skipped.push(block.label);
     }
@@ -69,76 +65,6 @@ fn private_key(text: &[u8]) -> Result<Vec<u8>, String> {
             all.join(" ")
         ),
     })
-}
-
-fn blocks(text: &[u8]) -> impl Iterator<Item = Pem> {
-    Pem::iter_from_buffer(text).map_while(Result::ok)
-}
-
-/// Public part of a key.
-#[derive(PartialEq, Eq)]
-enum Key {
-    /// Modulus.
-    Rsa(Vec<u8>),
-    /// Point on an elliptic curve.
-    Curve(Vec<u8>),
-    Ed25519(Vec<u8>),
-}
-
-impl Key {
-    fn of_certificate(certificate: &X509Certificate<'_>) -> Option<Key> {
-        let info = certificate.public_key();
-        match info.parsed().ok()? {
-            PublicKey::RSA(key) => Some(Key::Rsa(without_sign(key.modulus))),
-            PublicKey::EC(point) => Some(Key::Curve(point.data().to_vec())),
-            _ if info.algorithm.algorithm == OID_SIG_ED25519 => {
-                Some(Key::Ed25519(info.subject_public_key.data.to_vec()))
-            }
-            _ => None,
-        }
-    }
-
-    /// Private key in PKCS#1, PKCS#8 or SEC 1 form.
-    fn of_private(key: &[u8]) -> Option<Key> {
-        let curves = [
-            &ECDSA_P256_SHA256_ASN1_SIGNING,
-            &ECDSA_P384_SHA384_ASN1_SIGNING,
-            &ECDSA_P521_SHA512_ASN1_SIGNING,
-        ];
-        let on_curve = || {
-            let pair =
-                curves.into_iter().find_map(|curve| EcdsaKeyPair::from_private_key_der(curve, key).ok())?;
-            Some(Key::Curve(pair.public_key().as_ref().to_vec()))
-        };
-        let ed25519 = || {
-            let pair = Ed25519KeyPair::from_pkcs8_maybe_unchecked(key).ok()?;
-            Some(Key::Ed25519(pair.public_key().as_ref().to_vec()))
-        };
-        modulus(key).map(Key::Rsa).or_else(on_curve).or_else(ed25519)
-    }
-}
-
-/// Modulus of an RSA key: the second member of PKCS#1, which PKCS#8 has in its third.
-fn modulus(key: &[u8]) -> Option<Vec<u8>> {
-    let (_, key) = parse_der(key).ok()?;
-    let members = key.as_sequence().ok()?;
-    match (&members.get(1)?.content, members.get(2).map(|member| &member.content)) {
-        (BerObjectContent::Integer(modulus), _) => Some(without_sign(modulus)),
-        (BerObjectContent::Sequence(_), Some(BerObjectContent::OctetString(inner))) => {
-            let (_, inner) = parse_der(inner).ok()?;
-            match &inner.as_sequence().ok()?.get(1)?.content {
-                BerObjectContent::Integer(modulus) => Some(without_sign(modulus)),
-                _ => None,
-            }
-        }
-        _ => None,
-    }
-}
-
-/// Positive integers may have a leading zero byte.
-fn without_sign(number: &[u8]) -> Vec<u8> {
-    let first = number.iter().position(|byte| *byte != 0).unwrap_or(number.len());
-    number[first..].to_vec()
 }
 
 #[cfg(test)]

@@ -1,15 +1,13 @@
-//! Kubeconfig files of webhooks.
+//! Kubeconfig files of webhooks. Errors name fields, never their values, except for names and paths.
+
+mod file;
 
 use crate::transport::{AllowedAddresses, Dialer, Resolver};
-use base64::Engine;
-use base64::prelude::BASE64_STANDARD;
+use file::{File, User};
 use http::uri::PathAndQuery;
 use http::{HeaderValue, Uri};
-use pintle_meta::value::to_json;
-use pintle_meta::{Map, Value};
-use pintle_schema::yaml;
+use pintle_meta::base64;
 use pintle_tls::{ClientFiles, ClientTls, DefaultTrust, Pem, TlsError};
-use serde::Deserialize;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -60,58 +58,6 @@ pub enum KubeconfigError {
     /// Its certificates or keys cannot be used.
     #[error(transparent)]
     Tls(#[from] TlsError),
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "kebab-case", default)]
-struct File {
-    current_context: String,
-    clusters: Vec<Named>,
-    contexts: Vec<Named>,
-    users: Vec<Named>,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-struct Named {
-    name: String,
-    cluster: Option<Cluster>,
-    context: Option<Context>,
-    user: Option<User>,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(rename_all = "kebab-case", default)]
-struct Cluster {
-    server: String,
-    certificate_authority: String,
-    certificate_authority_data: String,
-    insecure_skip_tls_verify: bool,
-    tls_server_name: String,
-    proxy_url: String,
-}
-
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
-struct Context {
-    cluster: String,
-    user: String,
-}
-
-#[derive(Clone, Default, Deserialize)]
-#[serde(rename_all = "kebab-case", default)]
-struct User {
-    client_certificate: String,
-    client_certificate_data: String,
-    client_key: String,
-    client_key_data: String,
-    token: String,
-    #[serde(rename = "tokenFile")]
-    token_file: String,
-    username: String,
-    password: String,
-    exec: Option<serde::de::IgnoredAny>,
-    auth_provider: Option<serde::de::IgnoredAny>,
 }
 
 impl Kubeconfig {
@@ -166,7 +112,7 @@ impl Kubeconfig {
     /// Verifies the server with these certificates in PEM.
     #[must_use]
     pub fn with_authorities(mut self, pem: Vec<u8>) -> Kubeconfig {
-        self.files.ca = Some(Pem::text("caBundle", pem));
+        self.files.ca = Some(Pem::CaBundle(pem));
         self
     }
 
@@ -181,18 +127,17 @@ impl Kubeconfig {
 
     fn parse(text: &[u8], folder: &Path) -> Result<Kubeconfig, String> {
         let file = File::parse(text)?;
-        let find = |list: &[Named], name: &str| list.iter().position(|named| named.name == name);
         let missing = |what: &str, name: &str| format!("{what} {name:?} does not exist");
-        let context =
-            find(&file.contexts, &file.current_context).and_then(|at| file.contexts[at].context.clone());
+        let context = file.contexts.get(&file.current_context);
         let context = context.ok_or_else(|| missing("the current context", &file.current_context))?;
-        let cluster = find(&file.clusters, &context.cluster).and_then(|at| file.clusters[at].cluster.clone());
-        let cluster = cluster.ok_or_else(|| missing("the cluster", &context.cluster))?;
-        let user = match find(&file.users, &context.user).and_then(|at| file.users[at].user.clone()) {
+        let cluster =
+            file.clusters.get(&context.cluster).ok_or_else(|| missing("the cluster", &context.cluster))?;
+        let user = match file.users.get(&context.user) {
             Some(user) => user,
-            None if context.user.is_empty() => User::default(),
+            None if context.user.is_empty() => &User::default(),
             None => return Err(missing("the user", &context.user)),
         };
+
         let trust = if cluster.insecure_skip_tls_verify {
             DefaultTrust::SkipVerify
         } else {
@@ -213,12 +158,12 @@ impl Kubeconfig {
             return Err("proxy-url is not supported for webhooks".to_owned());
         }
         let config = Kubeconfig {
-            server_name: Some(cluster.tls_server_name).filter(|name| !name.is_empty()),
+            server_name: Some(cluster.tls_server_name.clone()).filter(|name| !name.is_empty()),
             files: ClientFiles { ca, ..ClientFiles::default() },
             trust,
             ..Kubeconfig::for_server(server(&cluster.server)?)
         };
-        config.with_user(folder, &user)
+        config.with_user(folder, user)
     }
 
     /// Opens connections to the server, each within `timeout`.
@@ -232,15 +177,6 @@ impl Kubeconfig {
         // A URL without TLS needs no certificates, which the system may lack.
         let trust = if is_https { self.trust } else { DefaultTrust::SkipVerify };
         ClientTls::load(self.files.clone(), trust, "http/1.1")
-    }
-}
-
-impl File {
-    fn parse(text: &[u8]) -> Result<File, String> {
-        let mut document = yaml::parse(text).map_err(|error| error.to_string())?.value;
-        remove_nulls(&mut document);
-        check_users(&document)?;
-        serde_json::from_slice(&to_json(&document)).map_err(|error| error.to_string())
     }
 }
 
@@ -262,64 +198,44 @@ impl KubeconfigUsers {
         let hosts: Vec<String> = std::iter::once(host.to_owned()).chain(wildcards).collect();
         let with_port = hosts.iter().map(|host| format!("{host}:{port}"));
         let without_port = hosts.iter().filter(|_| port == 443).cloned();
-        let current = self.file.contexts.iter().find(|named| named.name == self.file.current_context);
-        let current = current.and_then(|named| Some(named.context.as_ref()?.user.clone()));
+        let current = self.file.contexts.get(&self.file.current_context).map(|context| context.user.clone());
         let mut names = with_port.chain(without_port).chain(["*".to_owned()]).chain(current);
-        names.find_map(|name| self.file.users.iter().find(|named| named.name == name)?.user.as_ref())
+        names.find_map(|name| self.file.users.get(&name))
     }
 }
 
-/// Removes fields that are null, which means that they are absent: `users: null` is common.
-fn remove_nulls(value: &mut Value) {
-    match value {
-        Value::Map(map) => map.retain(|_, value| {
-            remove_nulls(value);
-            !value.is_null()
-        }),
-        Value::List(list) => list.make_mut().iter_mut().for_each(remove_nulls),
-        _ => {}
-    }
-}
-
-/// Checks the types of credentials. The error of the decoder would contain a password that is a number.
-fn check_users(document: &Value) -> Result<(), String> {
-    let users = document.get("users").and_then(Value::as_list).into_iter().flatten();
-    for (field, value) in users.filter_map(|named| named.get("user")?.as_map()).flat_map(Map::iter) {
-        if !matches!(value, Value::String(_) | Value::Map(_) | Value::List(_)) {
-            return Err(format!("the field {field} of a user must be a string; put its value in quotes"));
-        }
-    }
-    Ok(())
-}
-
+/// Parses the URL of a server. Errors do not quote it, as it may have a password.
 fn server(url: &str) -> Result<Uri, String> {
     let url = if url.contains("://") { url.to_owned() } else { format!("http://{url}") };
-    let host = url.split("://").nth(1).and_then(|rest| rest.split(['/', '?', '#']).next());
-    // Errors contain the URL.
-    if host.is_some_and(|host| host.contains('@')) {
+    let parsed: Uri = url.parse().map_err(|error| format!("the server URL is invalid: {error}"))?;
+    let authority = parsed.authority().map_or("", |authority| authority.as_str());
+    let host = parsed.host().unwrap_or_default();
+
+    // Errors of requests contain the URL. A password with a slash looks like a port and a path.
+    let has_invalid_port = parsed.port().is_none() && authority.len() > host.len();
+    if authority.contains('@') || (has_invalid_port && url.contains('@')) {
         return Err(
             "the server URL must not contain credentials; set username and password of the user".to_owned()
         );
     }
-    let parsed: Uri = url.parse().map_err(|error| format!("the server URL {url:?} is invalid: {error}"))?;
-    match (parsed.scheme_str(), parsed.host()) {
-        (Some("http" | "https"), Some(host)) if !host.is_empty() => Ok(parsed),
-        _ => Err(format!("the server URL {url:?} must be an http or https URL")),
+    if !matches!(parsed.scheme_str(), Some("http" | "https")) || host.is_empty() {
+        return Err("the server URL must be an http or https URL".to_owned());
     }
+    Ok(parsed)
 }
 
 /// Certificate or key of a file, or of the field with the suffix `-data`, which has precedence.
 fn pem(folder: &Path, field: &str, path: &str, data: &str) -> Result<Option<Pem>, String> {
     if !data.is_empty() {
-        let text =
-            BASE64_STANDARD.decode(data).map_err(|error| format!("{field}-data is not base64: {error}"))?;
+        let text = base64::decode(data.as_bytes())
+            .map_err(|error| format!("{field}-data is not base64: {error}"))?;
         return Ok(Some(Pem::text(&format!("{field}-data"), text)));
     }
     Ok((!path.is_empty()).then(|| Pem::File(folder.join(path))))
 }
 
 fn credentials(folder: &Path, user: &User) -> Result<Credentials, String> {
-    if user.exec.is_some() || user.auth_provider.is_some() {
+    if user.has_plugin {
         return Err(
             "exec and auth-provider are not supported for webhooks; use a client certificate or a token"
                 .to_owned(),
@@ -336,7 +252,7 @@ fn credentials(folder: &Path, user: &User) -> Result<Credentials, String> {
     } else if !user.token.is_empty() {
         fixed(format!("Bearer {}", user.token))
     } else if !user.username.is_empty() {
-        fixed(format!("Basic {}", BASE64_STANDARD.encode(format!("{}:{}", user.username, user.password))))
+        fixed(format!("Basic {}", base64::encode(format!("{}:{}", user.username, user.password).as_bytes())))
     } else {
         Ok(Credentials::None)
     }
@@ -352,7 +268,8 @@ impl Credentials {
             Credentials::None => Ok(None),
             Credentials::Fixed(value) => Ok(Some(value.clone())),
             Credentials::TokenFile(path) => {
-                let invalid = |reason: String| format!("token file {}: {reason}", path.display());
+                // Clients see this error, and the path may be a token in the wrong field.
+                let invalid = |reason: String| format!("tokenFile of the kubeconfig: {reason}");
                 let token =
                     tokio::fs::read_to_string(path).await.map_err(|error| invalid(error.to_string()))?;
                 let value = HeaderValue::try_from(format!("Bearer {}", token.trim()));
@@ -372,13 +289,6 @@ impl fmt::Debug for Credentials {
             Credentials::Fixed(_) => "Fixed",
             Credentials::TokenFile(_) => "TokenFile",
         })
-    }
-}
-
-/// Prints no secrets.
-impl fmt::Debug for User {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("User").finish_non_exhaustive()
     }
 }
 
@@ -408,6 +318,45 @@ mod tests {
         assert_eq!(config.credentials.header().await.unwrap().unwrap(), "Basic dTpw");
     }
 
+    #[tokio::test]
+    async fn errors_show_no_secrets() {
+        let users = [
+            "password: *s3cret",
+            "password: !!int s3cret",
+            "password: &s3cret [*s3cret]",
+            "token: {{s3cret}}",
+            "token: [s3cret]",
+            "token: {~: s3cret}",
+            "token: \"s3cret\\n\"",
+            "client-key-data: s3cret%",
+            "client-key-data: czNjcmV0, client-certificate-data: czNjcmV0",
+            "client-certificate: '-----BEGIN s3cret', client-key: '-----BEGIN s3cret'",
+            "tokenFile: s3cret",
+        ];
+        let servers = ["'https://u:s3cret/x@a'", "'https://u:s3cret x@a'", "'ftp://a/?t=s3cret'", "[s3cret]"];
+        let files = ["s3cret", "s3cret,bob,1", "users: s3cret", "users: [s3cret]", "users: [{user: s3cret}]"];
+
+        let mut configs = Vec::from(users.map(|user| parse("server: a", user)));
+        configs.extend(servers.map(|server| parse(&format!("server: {server}"), "")));
+        configs.extend(files.map(|text| Kubeconfig::parse(text.as_bytes(), Path::new(""))));
+        for config in configs {
+            let error = match config {
+                Err(error) => error,
+                Ok(config) => match config.tls() {
+                    Err(error) => error.to_string(),
+                    Ok(_) => config.credentials.header().await.unwrap_err(),
+                },
+            };
+            assert!(!error.contains("s3cret") && !error.contains("czNjcmV0"), "{error}");
+        }
+    }
+
+    #[test]
+    fn data_may_have_line_breaks() {
+        let config = parse("server: a, certificate-authority-data: \"YW\\nJj\\n\"", "").unwrap();
+        assert_eq!(config.files.ca, Some(Pem::text("certificate-authority-data", b"abc".to_vec())));
+    }
+
     #[test]
     fn invalid_files_are_errors() {
         for (cluster, user, error) in [
@@ -418,7 +367,7 @@ mod tests {
             (
                 "server: a",
                 "username: u, password: 12345",
-                "password of a user must be a string; put its value in quotes",
+                "users[0].user.password must be a string; put its value in quotes",
             ),
             ("server: a", "exec: {command: b}", "exec and auth-provider are not supported"),
             ("server: a, certificate-authority: b, insecure-skip-tls-verify: true", "", "can't have both"),

@@ -1,0 +1,111 @@
+//! Certificates in PEM: the CA bundles of API objects, and files with bundles or chains.
+
+use crate::certificate::Certificate;
+use crate::error::Error;
+use crate::pem::{self, Block, CERTIFICATE};
+
+/// Certificates of the `caBundle` of an API object. Those that cannot be parsed are skipped.
+///
+/// Upstream: transport.rootCertPool
+///
+/// # Errors
+/// client-go's error if none is left.
+pub fn root_certificates(bundle: &[u8]) -> Result<Vec<Certificate>, Error> {
+    let mut certificates = Vec::new();
+    let mut first_error = None;
+    let mut rest = bundle;
+    while let Some((block, after)) = pem::decode(rest) {
+        rest = after;
+        if is_plain_certificate(&block) {
+            match Certificate::parse(&block.bytes) {
+                Ok(certificate) => certificates.push(certificate),
+                Err(error) => first_error = first_error.or(Some(error)),
+            }
+        }
+    }
+    if !certificates.is_empty() {
+        return Ok(certificates);
+    }
+
+    let reason = match first_error {
+        Some(error) => format!("failed to parse certificate: {error}"),
+        None if rest.is_empty() => "no valid certificate authority data seen".to_owned(),
+        None => "unable to parse bytes as PEM block".to_owned(),
+    };
+    Err(format!("unable to load root certificates: {reason}").into())
+}
+
+fn is_plain_certificate(block: &Block) -> bool {
+    block.label == CERTIFICATE && !block.has_headers
+}
+
+/// Certificates of a PEM file.
+#[derive(Debug)]
+pub struct CertificateFile {
+    /// Certificates in order. There is at least one.
+    pub certificates: Vec<Certificate>,
+    /// Error of the first intact block whose certificate cannot be parsed. Some of Go's readers reject such a file.
+    pub invalid: Option<Error>,
+    /// Number of blocks that begin like a certificate, but are not in `certificates`.
+    pub skipped: usize,
+}
+
+/// Error of a file without certificates. It quotes nothing of the file, which may have a private key.
+#[derive(Debug, thiserror::Error)]
+#[error("the file contains no certificate{cause}")]
+pub struct NoCertificate {
+    /// A colon and the likely cause; "" if the file just has other content.
+    pub cause: String,
+}
+
+impl CertificateFile {
+    /// Reads a CA bundle. Blocks with headers or another label are only used if it has no usual ones: etcd trusts
+    /// them, kube-apiserver does not.
+    ///
+    /// # Errors
+    /// [`NoCertificate`].
+    pub fn bundle(text: &[u8]) -> Result<CertificateFile, NoCertificate> {
+        CertificateFile::read(text, is_plain_certificate)
+    }
+
+    /// Reads a certificate and its intermediates. Their blocks may have headers.
+    ///
+    /// # Errors
+    /// [`NoCertificate`].
+    pub fn chain(text: &[u8]) -> Result<CertificateFile, NoCertificate> {
+        CertificateFile::read(text, |block| block.label == CERTIFICATE)
+    }
+
+    /// The certificates in PEM, without anything else of the file.
+    pub fn to_pem(&self) -> String {
+        self.certificates.iter().map(|certificate| pem::encode(CERTIFICATE, &certificate.der)).collect()
+    }
+
+    fn read(text: &[u8], is_usual: fn(&Block) -> bool) -> Result<CertificateFile, NoCertificate> {
+        let blocks = pem::file_blocks(text);
+        let has_usual = blocks.iter().any(is_usual);
+
+        let mut certificates = Vec::new();
+        let mut invalid = None;
+        for block in blocks.iter().filter(|block| is_usual(block) || !has_usual) {
+            match Certificate::parse_tolerantly(&block.bytes) {
+                Ok(certificate) => certificates.push(certificate),
+                Err(error) if is_usual(block) && !block.is_repaired => invalid = invalid.or(Some(error)),
+                Err(_) => {}
+            }
+        }
+
+        if certificates.is_empty() {
+            let reason = match &invalid {
+                Some(error) => Some(error.to_string()),
+                None if has_usual => Some("a PEM block is cut short".to_owned()),
+                None => pem::flaw(text).map(str::to_owned),
+            };
+            return Err(NoCertificate {
+                cause: reason.map(|reason| format!(": {reason}")).unwrap_or_default(),
+            });
+        }
+        let skipped = pem::count_markers(text, CERTIFICATE).saturating_sub(certificates.len());
+        Ok(CertificateFile { certificates, invalid, skipped })
+    }
+}
