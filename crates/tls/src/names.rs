@@ -71,8 +71,8 @@ fn matches(pattern: &str, host: &str) -> bool {
     }
 }
 
-/// Checks names against the constraints of a CA. URIs, e-mail addresses and IPv4 addresses in the form of IPv6 are
-/// rejected below any constraint, which is stricter than Go.
+/// Checks names against the constraints of a CA. URIs, e-mail addresses and IPv4 addresses in the form of
+/// IPv6 are rejected below any constraint, which is stricter than Go.
 ///
 /// Upstream: x509.checkChainConstraints
 pub(crate) fn check_constraints(

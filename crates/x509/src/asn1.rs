@@ -1,5 +1,5 @@
-//! The reader with which Go parses certificate requests. Unlike that for certificates, it accepts high tag numbers
-//! and names what is wrong. Both ignore elements after the last field of a structure.
+//! The reader with which Go parses certificate requests. Unlike that for certificates, it accepts high tag
+//! numbers and names what is wrong. Both ignore elements after the last field of a structure.
 
 use crate::der::{self, BIT_STRING, Bits, Element, Header, INTEGER, OID, Rules, SEQUENCE};
 use crate::error::Error;

@@ -44,7 +44,8 @@ fn is_plain_certificate(block: &Block) -> bool {
 pub struct CertificateFile {
     /// Certificates in order. There is at least one.
     pub certificates: Vec<Certificate>,
-    /// Error of the first intact block whose certificate cannot be parsed. Some of Go's readers reject such a file.
+    /// Error of the first intact block whose certificate cannot be parsed. Some of Go's readers reject such a
+    /// file.
     pub invalid: Option<Error>,
     /// Number of blocks that begin like a certificate, but are not in `certificates`.
     pub skipped: usize,
@@ -59,8 +60,8 @@ pub struct NoCertificate {
 }
 
 impl CertificateFile {
-    /// Reads a CA bundle. Blocks with headers or another label are only used if it has no usual ones: etcd trusts
-    /// them, kube-apiserver does not.
+    /// Reads a CA bundle. Blocks with headers or another label are only used if it has no usual ones: etcd
+    /// trusts them, kube-apiserver does not.
     ///
     /// # Errors
     /// [`NoCertificate`].

@@ -48,8 +48,8 @@ impl Certificate {
         Certificate::parse_whole(Reader::new(der, Rules::Go))
     }
 
-    /// Parses a certificate of a file. It may have flaws that change nothing of what it allows, such as a name
-    /// attribute that is not a string, or a serial number with leading zeros.
+    /// Parses a certificate of a file. It may have flaws that change nothing of what it allows, such as a
+    /// name attribute that is not a string, or a serial number with leading zeros.
     ///
     /// # Errors
     /// Go's error.

@@ -31,7 +31,8 @@ pub(crate) const fn constructed(number: u8) -> u8 {
 pub(crate) enum Rules {
     /// Exactly Go's.
     Go,
-    /// For files of the operator: also lengths, integers and booleans in BER, and flaws in parts that are not used.
+    /// For files of the operator: also lengths, integers and booleans in BER, and flaws in parts that are not
+    /// used.
     Tolerant,
 }
 
@@ -250,7 +251,8 @@ pub(crate) fn encode(tag: u8, content: &[u8]) -> Vec<u8> {
     element
 }
 
-/// Reader of consecutive elements. Its methods return `None` for anything unexpected; the caller names the error.
+/// Reader of consecutive elements. Its methods return `None` for anything unexpected; the caller names the
+/// error.
 ///
 /// Upstream: cryptobyte.String
 #[derive(Clone, Copy)]

@@ -152,8 +152,8 @@ fn requires_policies(mut value: Reader<'_>) -> Option<bool> {
     Some(is_required)
 }
 
-/// Checks an extension whose value is not used, as Go rejects a certificate if it is malformed. Returns whether Go
-/// knows it.
+/// Checks an extension whose value is not used, as Go rejects a certificate if it is malformed. Returns
+/// whether Go knows it.
 fn check_unused(extension: &Extension<'_>) -> Result<bool, Error> {
     let mut value = extension.value;
     let not_critical = |name: &str| {

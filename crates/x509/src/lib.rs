@@ -1,8 +1,9 @@
-//! PEM, certificates, certificate requests and keys, read as Go's standard library reads them, with its errors.
+//! PEM, certificates, certificate requests and keys, read as Go's standard library reads them, with its
+//! errors.
 //!
-//! Go programs act on the bytes that Pintle has judged: a signer issues a certificate for the subject that Go finds
-//! in a request. So this is the only reader of these formats. It does no I/O, knows no clock and verifies no
-//! chains. Its errors never quote a private key.
+//! Go programs act on the bytes that Pintle has judged: a signer issues a certificate for the subject that Go
+//! finds in a request. So this is the only reader of these formats. It does no I/O, knows no clock and
+//! verifies no chains. Its errors never quote a private key.
 
 mod algorithm;
 mod alt_names;

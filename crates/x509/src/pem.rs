@@ -122,8 +122,8 @@ fn decode_base64(text: &[u8]) -> Option<Vec<u8>> {
     BASE64.decode(digits).ok()
 }
 
-/// Blocks of a file in order: those that Go reads, and those that it skips for one of these flaws: lines that end
-/// with CR, text after the END marker, missing padding, unusual white space.
+/// Blocks of a file in order: those that Go reads, and those that it skips for one of these flaws: lines that
+/// end with CR, text after the END marker, missing padding, unusual white space.
 pub fn file_blocks(text: &[u8]) -> Vec<Block> {
     let intact: HashSet<Block> = blocks(text).collect();
     let repaired = repair(text);

@@ -1,5 +1,5 @@
-//! Private keys in the formats of PKCS #1, PKCS #8 and SEC 1. As in Go, the content decides the format, not the
-//! label of its PEM block.
+//! Private keys in the formats of PKCS #1, PKCS #8 and SEC 1. As in Go, the content decides the format, not
+//! the label of its PEM block.
 
 use crate::asn1::Fields;
 use crate::der::{INTEGER, OCTET_STRING, Reader, Rules, SEQUENCE};
@@ -9,7 +9,8 @@ use crate::public_key::{self, Curve, PublicKey, RSA};
 use aws_lc_rs::signature::{self, EcdsaKeyPair, Ed25519KeyPair, KeyPair};
 use std::fmt;
 
-/// RSA, ECDSA or Ed25519 private key. Whether the numbers of an RSA key fit together is checked by its signer.
+/// RSA, ECDSA or Ed25519 private key. Whether the numbers of an RSA key fit together is checked by its
+/// signer.
 #[derive(Clone, Debug)]
 pub struct PrivateKey {
     /// Public key that belongs to it.

@@ -1,5 +1,5 @@
-//! Subjects and issuers. Go has two parsers for them: in a request, values that are not strings are ignored; in a
-//! certificate, they are errors.
+//! Subjects and issuers. Go has two parsers for them: in a request, values that are not strings are ignored;
+//! in a certificate, they are errors.
 
 use crate::asn1::{self, Fields};
 use crate::der::{self, BIT_STRING, BOOLEAN, Bits, Element, INTEGER, OID, Reader, Rules, SEQUENCE, SET};

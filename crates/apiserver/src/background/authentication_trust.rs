@@ -89,7 +89,8 @@ fn bundle([old, wanted]: [&str; 2], now: i64) -> String {
     all.iter().map(|der| pem::encode(pem::CERTIFICATE, der)).collect()
 }
 
-/// Certificates that extension API servers read. One that they cannot parse would make them reject the bundle.
+/// Certificates that extension API servers read. One that they cannot parse would make them reject the
+/// bundle.
 fn certificates(text: &str) -> Vec<Certificate> {
     pintle_x509::root_certificates(text.as_bytes()).unwrap_or_default()
 }

@@ -128,7 +128,8 @@ pub(super) fn authentication(config: &Config) -> Value {
     object
 }
 
-/// Certificates of a CA bundle, without a private key that its file may have; `None` if it can't be read any more.
+/// Certificates of a CA bundle, without a private key that its file may have; `None` if it can't be read any
+/// more.
 fn readable(path: &Path) -> Option<String> {
     let text = std::fs::read(path).map_err(|error| error.to_string());
     match text.and_then(|text| CertificateFile::bundle(&text).map_err(|error| error.to_string())) {

@@ -3,8 +3,8 @@
 use super::PublicKey;
 use pintle_x509::{Certificate, PrivateKey, pem};
 
-/// Public keys of a PEM file with public keys, private keys and certificates, whatever their labels. Other blocks
-/// are ignored.
+/// Public keys of a PEM file with public keys, private keys and certificates, whatever their labels. Other
+/// blocks are ignored.
 ///
 /// Upstream: keyutil.ParsePublicKeysPEM
 pub fn keys_from_pem(text: &[u8]) -> Vec<PublicKey> {
