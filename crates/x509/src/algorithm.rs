@@ -1,7 +1,7 @@
 //! Signature algorithms and their identifiers.
 
 use crate::asn1::{AlgorithmIdentifier, Fields};
-use crate::der::{self, NULL};
+use crate::der::{INTEGER, NULL};
 use crate::public_key::ED25519;
 
 const MGF1: &str = "1.2.840.113549.1.1.8";
@@ -64,7 +64,8 @@ fn pss_hash(parameters: &[u8]) -> Option<Hash> {
     let hash = fields.explicit(0).and_then(Fields::algorithm).ok()?;
     let mask = fields.explicit(1).and_then(Fields::algorithm).ok()?;
     let salt_length = fields.explicit(2).and_then(Fields::integer).ok()?;
-    if fields.has(der::constructed(3)).ok()? && fields.explicit(3).and_then(Fields::integer) != Ok(1) {
+    let has_trailer = fields.optional_explicit(3).ok()? && fields.has(INTEGER).ok()?;
+    if has_trailer && fields.integer() != Ok(1) {
         return None;
     }
 

@@ -77,12 +77,30 @@ impl<'a> Fields<'a> {
 
     /// Steps into an explicit tag, whose length Go ignores.
     pub(crate) fn explicit(&mut self, number: u8) -> Result<&mut Fields<'a>, Error> {
-        let header = self.header()?;
-        if header.tag != der::constructed(number) || header.length == 0 {
+        if !self.optional_explicit(number)? {
             return Err(Error::structure("explicitly tagged member didn't match"));
         }
-        self.offset += header.size;
         Ok(self)
+    }
+
+    /// Steps into an explicit tag if it is next. Returns whether it was.
+    pub(crate) fn optional_explicit(&mut self, number: u8) -> Result<bool, Error> {
+        if self.is_empty() {
+            return Ok(false);
+        }
+        let header = self.header()?;
+        if self.offset + header.size == self.bytes.len() {
+            return Err(Error::structure("explicit tag has no child"));
+        }
+        if header.length == 0 && [der::implicit(number), der::constructed(number)].contains(&header.tag) {
+            return Err(Error::structure("zero length explicit tag was not an asn1.Flag"));
+        }
+
+        let is_next = header.tag == der::constructed(number);
+        if is_next {
+            self.offset += header.size;
+        }
+        Ok(is_next)
     }
 
     /// Reader of the next field, which is a structure.

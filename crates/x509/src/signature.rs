@@ -27,7 +27,7 @@ pub enum SignatureError {
     /// The RSA key has only this many bits.
     #[error("crypto/rsa: {0}-bit keys are insecure (see https://go.dev/pkg/crypto/rsa#hdr-Minimum_key_size)")]
     ShortKey(usize),
-    /// The signature is wrong.
+    /// The signature is wrong, or no signature can be right for the key.
     #[error("{0}")]
     Wrong(&'static str),
 }
@@ -88,6 +88,7 @@ fn verify_rsa(
     if bits < RSA_MIN_GO {
         return Err(SignatureError::ShortKey(bits));
     }
+    check_rsa_key(modulus, exponent).map_err(SignatureError::Wrong)?;
 
     let parameters = match algorithm {
         Algorithm::RsaPkcs1(Hash::Sha1) => &signature::RSA_PKCS1_1024_8192_SHA1_FOR_LEGACY_USE_ONLY,
@@ -106,6 +107,22 @@ fn verify_rsa(
     RsaPublicKeyComponents { n: modulus, e: exponent }
         .verify(parameters, message, signature)
         .map_err(|_| wrong)
+}
+
+/// Upstream: rsa.checkPublicKey
+fn check_rsa_key(modulus: &[u8], exponent: &[u8]) -> Result<(), &'static str> {
+    let is_even = |number: &[u8]| number.last().is_none_or(|last| last & 1 == 0);
+    if is_even(modulus) {
+        Err("crypto/rsa: public modulus is even")
+    } else if exponent == [1] {
+        Err("crypto/rsa: public exponent too small or negative")
+    } else if is_even(exponent) {
+        Err("crypto/rsa: public exponent is even")
+    } else if public_key::bit_length(exponent) > 31 {
+        Err("crypto/rsa: public exponent too large")
+    } else {
+        Ok(())
+    }
 }
 
 fn ecdsa(curve: Curve, hash: Hash) -> Result<&'static dyn VerificationAlgorithm, SignatureError> {
