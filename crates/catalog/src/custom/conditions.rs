@@ -1,7 +1,7 @@
 //! Conditions of definitions.
 
-use crate::cells::condition;
-use crate::validation::apiextensions::approval_condition;
+use crate::cells::{condition, flag_at};
+use crate::validation::apiextensions::{approval_condition, non_structural_condition};
 use pintle_meta::Value;
 
 /// Whether the condition of this type is true.
@@ -17,21 +17,32 @@ pub fn has_condition(definition: &Value, kind: &str) -> bool {
 /// Type of the condition about the approval of an API in a group of the Kubernetes project.
 const APPROVAL: &str = "KubernetesAPIApprovalPolicyConformant";
 
-/// Whether the condition about the approval of the API is current.
-pub fn has_current_approval(definition: &Value) -> bool {
-    approval_condition(definition).is_none_or(|(status, reason, message)| {
-        condition(definition, APPROVAL).is_some_and(|found| {
-            [("status", status), ("reason", reason), ("message", &message)]
-                .into_iter()
-                .all(|(key, text)| found.text_at(&[key]) == text)
-        })
-    })
+/// Type of the condition about schemas that only v1beta1 accepted.
+const NON_STRUCTURAL: &str = "NonStructuralSchema";
+
+/// Whether [`set_spec_conditions`] would change nothing.
+pub fn has_current_spec_conditions(definition: &Value) -> bool {
+    let mut current = definition.clone();
+    set_spec_conditions(&mut current, "");
+    current.get("status") == definition.get("status")
 }
 
-/// Sets the condition about the approval of the API, if its group needs one.
-pub fn set_approval(definition: &mut Value, now: &str) {
+/// Sets the conditions that follow from the CRD alone: about the approval of the API, if its group needs one,
+/// and about non-structural schemas.
+pub fn set_spec_conditions(definition: &mut Value, now: &str) {
     if let Some((status, reason, message)) = approval_condition(definition) {
         set_condition(definition, APPROVAL, (status, reason, &message), now);
+    }
+
+    // Validation requires structural schemas of all other CRDs, so theirs are not compiled at each start.
+    if !flag_at(definition, &["spec", "preserveUnknownFields"]) && !has_condition(definition, NON_STRUCTURAL)
+    {
+        return;
+    }
+    if let Some((status, reason, message)) = non_structural_condition(definition) {
+        set_condition(definition, NON_STRUCTURAL, (status, reason, &message), now);
+    } else if let Some(Value::List(conditions)) = definition.entry_at(&["status", "conditions"]) {
+        conditions.retain(|condition| condition.text_at(&["type"]) != NON_STRUCTURAL);
     }
 }
 

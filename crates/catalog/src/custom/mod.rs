@@ -12,7 +12,9 @@ mod validation;
 mod version_order;
 
 pub use answers::answers_hash;
-pub use conditions::{has_condition, has_current_approval, is_true, set_approval, set_condition};
+pub use conditions::{
+    has_condition, has_current_spec_conditions, is_true, set_condition, set_spec_conditions,
+};
 pub use openapi::{WithCustom, published};
 pub use version_order::compare_versions;
 

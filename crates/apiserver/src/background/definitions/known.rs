@@ -78,7 +78,7 @@ impl Known {
             names: part(&["spec", "names"]),
             accepted: part(&["status", "acceptedNames"]),
             is_reviewed: custom::has_condition(definition, "NamesAccepted")
-                && custom::has_current_approval(definition),
+                && custom::has_current_spec_conditions(definition),
             is_deleted: definition.deletion_timestamp().is_some() && has_cleanup,
             resource: custom::resource(definition, generation, &source).map(Arc::new),
             answers,

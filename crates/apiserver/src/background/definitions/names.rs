@@ -2,7 +2,7 @@
 //!
 //! Upstream: status.NamingConditionController
 
-use pintle_catalog::custom::{is_true, set_approval, set_condition};
+use pintle_catalog::custom::{is_true, set_condition, set_spec_conditions};
 use pintle_meta::field::{aggregate, go_quote};
 use pintle_meta::{Map, Value};
 use std::collections::BTreeSet;
@@ -32,7 +32,7 @@ pub(super) fn reviewed(definition: &Value, accepted: &[&Value], now: &str) -> Op
         };
         set_condition(&mut reviewed, "Established", established, now);
     }
-    set_approval(&mut reviewed, now);
+    set_spec_conditions(&mut reviewed, now);
     (reviewed != *definition).then_some(reviewed)
 }
 
@@ -201,10 +201,10 @@ mod tests {
         let wanted =
             "KubernetesAPIApprovalPolicyConformant True ApprovedAnnotation approved in https://example.com/1";
         assert_eq!(approval(&definition), wanted);
-        assert!(pintle_catalog::custom::has_current_approval(&definition));
+        assert!(pintle_catalog::custom::has_current_spec_conditions(&definition));
         let changed = "unapproved, experimental".into();
         *definition.entry_at(&["metadata", "annotations", "api-approved.kubernetes.io"]).unwrap() = changed;
-        assert!(!pintle_catalog::custom::has_current_approval(&definition));
+        assert!(!pintle_catalog::custom::has_current_spec_conditions(&definition));
         let again = approval(&reviewed(&definition, &[], NOW).unwrap());
         assert!(again.contains(r#"False UnapprovedAnnotation not approved: "unapproved, experimental""#));
     }

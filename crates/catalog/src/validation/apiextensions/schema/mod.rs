@@ -1,6 +1,7 @@
 //! `openAPIV3Schema` of a definition.
 
 mod completeness;
+mod condition;
 mod defaults;
 mod expressions;
 mod keywords;
@@ -9,6 +10,8 @@ mod root;
 mod rules;
 mod structural;
 pub(super) mod walk;
+
+pub(crate) use condition::non_structural_condition;
 
 use super::options::Options;
 use crate::cells::is_set;
