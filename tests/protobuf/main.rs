@@ -6,6 +6,7 @@
 
 mod client;
 mod life;
+mod old_objects;
 #[path = "../../crates/catalog/tests/shared/mod.rs"]
 mod shared;
 mod watched;

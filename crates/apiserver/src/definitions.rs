@@ -1,11 +1,11 @@
 //! CustomResourceDefinitions in the watch cache, and how far the served resources follow them.
 
-use crate::cached_resource::CachedResource;
-use crate::storage_errors::{cache_status, stored_status};
+use crate::cached_resource::{CachedResource, decode_entry};
+use crate::storage_errors::cache_status;
 use parking_lot::Mutex;
 use pintle_catalog::custom::{has_condition, is_true};
 use pintle_meta::{Status, Str, Value};
-use pintle_schema::{Resource, form};
+use pintle_schema::Resource;
 use pintle_storage::{Compare, Revision};
 use pintle_watchcache::{Entry, Freshness, WatchCache};
 use std::collections::{HashMap, VecDeque};
@@ -150,9 +150,6 @@ impl Definitions {
 /// # Errors
 /// 500 if the stored bytes are not a definition.
 pub(crate) fn read(definitions: &Resource, entry: &Entry) -> Result<Value, Status> {
-    let storage = definitions.storage.as_ref().ok_or_else(Status::method_not_allowed)?;
     let version = definitions.version(VERSION).ok_or_else(Status::method_not_allowed)?;
-    let bytes = entry.value().map_err(Status::internal)?;
-    let definition = form::from_stored(definitions, storage, version, bytes, entry.mod_revision().get());
-    definition.map_err(|error| stored_status(&error))
+    decode_entry(definitions, version, entry)
 }

@@ -35,7 +35,16 @@ pub(crate) fn storage_status(error: &pintle_storage::Error) -> Status {
     }
 }
 
-/// Status for a stored object that cannot be read.
+/// Status for the stored object at `key` that cannot be decoded. Like kube-apiserver's, it has no reason.
+pub(crate) fn undecodable_status(key: &[u8], error: &StoredError) -> Status {
+    match error {
+        // Clients know this text.
+        StoredError::UnknownVersion(_) => stored_status(error),
+        other => Status::unclassified(format!("cannot decode {}: {other}", String::from_utf8_lossy(key))),
+    }
+}
+
+/// Status for an object that cannot be read back in the requested version.
 pub(crate) fn stored_status(error: &StoredError) -> Status {
     match error {
         StoredError::UnknownVersion(_) => Status::unclassified(error.to_string()),

@@ -1,17 +1,18 @@
 //! Conversion between stored bytes and the served versions of a resource.
 //!
-//! Stored bytes are JSON or protobuf with the prefix `k8s\0`. They have no resourceVersion, may be of another version,
-//! and lack newer defaults. So the served form is always computed.
+//! Stored bytes are JSON or protobuf with the prefix `k8s\0`. They have no resourceVersion, may be of another
+//! version, even a removed one, and lack newer defaults. So the served form is always computed. As in
+//! kube-apiserver, an object has the defaults of the version in which it is stored, and no others.
 
 use crate::decode::{self, DecodeError, set_field};
 use crate::defaults;
 use crate::protobuf::wire::ReverseWriter;
 use crate::protobuf::{self, Envelope, EnvelopeError, MAGIC, ProtobufError, TooDeep};
-use crate::resource::{Resource, Storage, Version};
+use crate::resource::{RemovedVersion, Resource, Storage, Version};
 use crate::types::{Field, Omit, Struct, Type};
 use bytes::Bytes;
 use pintle_meta::value::{parse, to_json, write_json};
-use pintle_meta::{GroupVersion, GroupVersionKind, Map, Object, Str, Value};
+use pintle_meta::{GroupVersionKind, Map, Object, ObjectMut, Str, Value};
 use std::borrow::Cow;
 
 /// Prefix of the JSON of an object that a webhook has converted to the version of the request. It is never stored.
@@ -45,12 +46,32 @@ pub enum StoredError {
     /// Custom object in a version that its definition does not have any more.
     #[error("request to convert CR from an invalid group/version: {0}")]
     UnknownVersion(Str),
+    /// Object of a built-in resource whose kind or version kube-apiserver does not decode for this resource.
+    #[error("no kind {kind:?} is registered for version {api_version:?} of this resource")]
+    UnknownKind {
+        /// The stored `apiVersion`, or "".
+        api_version: Str,
+        /// The stored `kind`, or "".
+        kind: Str,
+    },
+    /// Object of a removed version that can't be converted.
+    #[error("{0}")]
+    Conversion(String),
+}
+
+/// Version in which an object of a built-in resource is stored.
+#[derive(Clone, Copy)]
+enum StoredVersion<'a> {
+    /// The storage version, or another one of the resource.
+    Current { kind: &'a GroupVersionKind, schema: &'a Struct },
+    /// A version that is only decoded.
+    Removed(&'a RemovedVersion),
 }
 
 /// Object in the form of `version`, with the resourceVersion `revision`.
 ///
 /// # Errors
-/// [`StoredError`] if the bytes are not an object of the storage kind.
+/// [`StoredError`] if the bytes are not an object of the resource, in a version that it has or had.
 pub fn from_stored(
     resource: &Resource,
     storage: &Storage,
@@ -72,18 +93,107 @@ pub fn from_stored(
         let object = decode::stored(document, &from.schema)?;
         return Ok(serve_from(resource, (&from.kind, &from.schema), version, object, revision));
     }
-    if !bytes.starts_with(MAGIC) {
-        let object = decode::json(bytes, &storage.schema)?.value;
-        return Ok(serve(resource, storage, version, object, revision));
+
+    let (stored, object) = decode_built_in(resource, storage, bytes)?;
+    match stored {
+        StoredVersion::Current { kind, schema } => {
+            Ok(serve_from(resource, (kind, schema), version, object, revision))
+        }
+        StoredVersion::Removed(removed) => {
+            let object = from_removed_version(resource, storage, removed, object)?;
+            Ok(serve_defaulted(resource, &storage.kind, version, object, revision))
+        }
     }
-    let envelope = Envelope::read(bytes)?;
-    // An older server may have stored another version, with another message type.
-    let says =
-        GroupVersion::parse(&envelope.api_version).ok().filter(|says| *says != storage.kind.group_version());
-    let older = says
-        .and_then(|says| resource.version(&says.version).filter(|version| version.kind.group == says.group));
-    let (kind, schema) = older.map_or((&storage.kind, &storage.schema), |older| (&older.kind, &older.schema));
-    Ok(serve_from(resource, (kind, schema), version, envelope.document(schema)?, revision))
+}
+
+/// Decodes an object with the type of the version in which it is stored: the names and numbers of fields
+/// differ between versions.
+fn decode_built_in<'a>(
+    resource: &'a Resource,
+    storage: &'a Storage,
+    bytes: &[u8],
+) -> Result<(StoredVersion<'a>, Value), StoredError> {
+    if bytes.starts_with(MAGIC) {
+        let envelope = Envelope::read(bytes)?;
+        let stored = StoredVersion::find(resource, storage, &envelope.api_version, &envelope.kind)?;
+        return Ok((stored, envelope.document(stored.schema())?));
+    }
+
+    // Nearly all JSON is in the storage version, and is parsed only once.
+    if let Ok(decoded) = decode::json(bytes, &storage.schema)
+        && is_kind(&storage.kind, decoded.value.api_version(), decoded.value.kind())
+    {
+        return Ok((StoredVersion::Current { kind: &storage.kind, schema: &storage.schema }, decoded.value));
+    }
+
+    let type_meta = decode::type_meta(bytes)?;
+    let stored = StoredVersion::find(resource, storage, &type_meta.api_version, &type_meta.kind)?;
+    Ok((stored, decode::json(bytes, stored.schema())?.value))
+}
+
+impl<'a> StoredVersion<'a> {
+    fn find(
+        resource: &'a Resource,
+        storage: &'a Storage,
+        api_version: &str,
+        kind: &str,
+    ) -> Result<StoredVersion<'a>, StoredError> {
+        let matches = |known: &GroupVersionKind| is_kind(known, api_version, kind);
+        if matches(&storage.kind) {
+            return Ok(StoredVersion::Current { kind: &storage.kind, schema: &storage.schema });
+        }
+        if let Some(version) = resource.versions.iter().find(|version| matches(&version.kind)) {
+            return Ok(StoredVersion::Current { kind: &version.kind, schema: &version.schema });
+        }
+
+        match resource.removed_versions().iter().find(|removed| matches(&removed.kind)) {
+            Some(removed) => Ok(StoredVersion::Removed(removed)),
+            None => Err(StoredError::UnknownKind { api_version: api_version.into(), kind: kind.into() }),
+        }
+    }
+
+    fn schema(self) -> &'a Struct {
+        match self {
+            StoredVersion::Current { schema, .. } => schema,
+            StoredVersion::Removed(removed) => &removed.schema,
+        }
+    }
+}
+
+fn is_kind(known: &GroupVersionKind, api_version: &str, kind: &str) -> bool {
+    let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
+    known.kind == kind && known.version == version && known.group == group
+}
+
+/// Sets the defaults of a removed version, and converts the object to the storage version.
+fn from_removed_version(
+    resource: &Resource,
+    storage: &Storage,
+    removed: &RemovedVersion,
+    mut object: Value,
+) -> Result<Value, StoredError> {
+    defaults::apply(&removed.schema, &mut object);
+    (removed.convert)(&mut object);
+    object.set_group_version_kind(&storage.kind);
+    let mut object = restore(&storage.schema, object);
+
+    if let Some(error) = resource.strategy.conversion_error(&object) {
+        return Err(StoredError::Conversion(error));
+    }
+    resource.strategy.set_defaults(&storage.kind.version, &mut object);
+    Ok(object)
+}
+
+/// Whether stored bytes begin with the kind and apiVersion of the storage version, as those that a current
+/// server writes do. Nothing is decoded.
+pub fn begins_with_storage_kind(storage: &Storage, bytes: &[u8]) -> bool {
+    if bytes.starts_with(MAGIC) {
+        let envelope = Envelope::read(bytes);
+        return envelope.is_ok_and(|envelope| is_kind(&storage.kind, &envelope.api_version, &envelope.kind));
+    }
+    let start =
+        format!(r#"{{"kind":"{}","apiVersion":"{}""#, storage.kind.kind, storage.kind.group_version());
+    bytes.starts_with(start.as_bytes())
 }
 
 /// Object that a webhook has converted, for [`from_stored`].
@@ -111,16 +221,22 @@ fn serve_from(
     mut object: Value,
     revision: u64,
 ) -> Value {
-    let is_converted = kind.version != version.name || kind.group != version.kind.group;
-    if is_converted {
-        defaults::apply(schema, &mut object);
-        resource.strategy.set_defaults(&kind.version, &mut object);
+    defaults::apply(schema, &mut object);
+    resource.strategy.set_defaults(&kind.version, &mut object);
+    serve_defaulted(resource, kind, version, object, revision)
+}
+
+/// [`serve`] for an object of `kind` that has its defaults.
+fn serve_defaulted(
+    resource: &Resource,
+    kind: &GroupVersionKind,
+    version: &Version,
+    mut object: Value,
+    revision: u64,
+) -> Value {
+    if kind.version != version.name || kind.group != version.kind.group {
         resource.strategy.convert(&kind.version, &version.name, &mut object);
         object = restore(&version.schema, object);
-    }
-    // A converted custom object has only the defaults of the version in which it is stored.
-    if !is_converted || !version.schema.is_open() {
-        default(resource, version, &mut object);
     }
     resource.strategy.default_on_read(&mut object);
     stamp(version, &mut object, revision);

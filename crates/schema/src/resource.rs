@@ -4,7 +4,7 @@ use crate::json_path::JsonPath;
 use crate::strategy::Strategy;
 use crate::types::Struct;
 use crate::validation::Validation;
-use pintle_meta::{GroupResource, GroupVersion, GroupVersionKind, Str};
+use pintle_meta::{GroupResource, GroupVersion, GroupVersionKind, Str, Value};
 use std::sync::Arc;
 
 /// API resource with everything that is needed to serve it.
@@ -18,6 +18,9 @@ pub struct Resource {
     pub scope: Scope,
     /// Versions, preferred first.
     pub versions: Vec<Version>,
+    /// Looks up the removed versions of a kind, which are loaded on first use. See
+    /// [`Resource::removed_versions`].
+    pub removed_versions_of: fn(&str) -> &'static [RemovedVersion],
     /// Storage; `None` for resources without storage (reviews).
     pub storage: Option<Storage>,
     /// Incremented on each change of the definition, which invalidates cached encodings. 0 for built-in resources.
@@ -77,6 +80,18 @@ pub struct Version {
     pub subresources: Vec<Subresource>,
     /// Deprecation warning.
     pub deprecated: Option<String>,
+}
+
+/// Version that the resource does not serve, but in which an older server may have stored its objects.
+#[derive(Debug)]
+pub struct RemovedVersion {
+    /// Kind with group and version. The group may be another one than that of the resource.
+    pub kind: GroupVersionKind,
+    /// Schema of its objects, with the defaults of this version.
+    pub schema: Arc<Struct>,
+    /// Converts an object with the defaults of `schema` to the fields of the storage version, in any order.
+    /// [`Strategy::set_defaults`] follows, so this sets the dependent defaults only where they differ.
+    pub convert: fn(&mut Value),
 }
 
 /// Subresource.
@@ -306,6 +321,11 @@ impl Resource {
     /// Version of this name.
     pub fn version(&self, name: &str) -> Option<&Version> {
         self.versions.iter().find(|version| version.name == name)
+    }
+
+    /// Versions that are only decoded from storage.
+    pub fn removed_versions(&self) -> &'static [RemovedVersion] {
+        (self.removed_versions_of)(&self.names.kind)
     }
 }
 

@@ -17,6 +17,17 @@ pub struct ConversionWebhook {
     pub review_versions: Vec<Str>,
 }
 
+/// Labels that an object gets by default, and that its stored bytes may lack.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LabelDefault {
+    /// The label with this key has the name of the object.
+    Name(&'static str),
+    /// An object without labels gets those of its pod template.
+    Template,
+    /// The same, but only if it is stored in a removed version.
+    TemplateInRemovedVersions,
+}
+
 /// Functions of a kind. The default of each method changes nothing.
 pub trait Strategy: Debug + Send + Sync {
     /// Error of kube-apiserver if it cannot convert a request to its internal version. A few conversions parse
@@ -48,6 +59,11 @@ pub trait Strategy: Debug + Send + Sync {
     /// either.
     fn defaulting_inputs(&self) -> FieldMask {
         FieldMask::PRESENCE
+    }
+
+    /// How defaults change `metadata.labels`. Label selectors read the stored labels unless this applies.
+    fn label_default(&self) -> Option<LabelDefault> {
+        None
     }
 
     /// Clears and sets fields that a create cannot choose: status, generated fields.

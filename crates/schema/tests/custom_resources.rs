@@ -100,6 +100,7 @@ fn tabs(strategy: Arc<dyn Strategy>, validation: Arc<dyn Validation>) -> Arc<Res
             categories: Vec::new(),
         },
         scope: Scope::Namespaced,
+        removed_versions_of: |_| &[],
         versions: vec![Version {
             name: "v1".into(),
             served: true,

@@ -7,7 +7,7 @@ mod object_in_use;
 pub use entry_memo::EntryMemo;
 pub use object_in_use::ObjectInUse;
 
-use crate::storage_errors::{cache_status, stored_status};
+use crate::storage_errors::{cache_status, undecodable_status};
 use pintle_catalog::catalog;
 use pintle_meta::{Status, Value};
 use pintle_schema::resource::{Scope, Version};
@@ -21,12 +21,12 @@ const DECODED_MAX: usize = 8 * 1024 * 1024;
 /// The object of an entry of any stored resource, in `version`.
 ///
 /// # Errors
-/// 500 if the stored bytes are not an object of this resource.
+/// 500 with the key if the stored bytes are not an object of this resource.
 pub fn decode_entry(resource: &Resource, version: &Version, entry: &Entry) -> Result<Value, Status> {
     let storage = resource.storage.as_ref().expect("only stored resources have entries");
     let bytes = entry.value().map_err(Status::internal)?;
     form::from_stored(resource, storage, version, bytes, entry.mod_revision().get())
-        .map_err(|error| stored_status(&error))
+        .map_err(|error| undecodable_status(entry.key(), &error))
 }
 
 /// Built-in resource, and its objects in the watch cache.

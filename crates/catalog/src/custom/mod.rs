@@ -93,6 +93,7 @@ pub fn resource(definition: &Value, generation: u64, source: &DefinitionSource) 
         names,
         scope,
         versions,
+        removed_versions_of: |_| &[],
         storage: Some(storage),
         generation,
         flags: StrategyFlags {

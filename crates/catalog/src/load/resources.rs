@@ -62,6 +62,7 @@ fn resource(heading: &str, body: &[&str], definitions: &Definitions) -> Resource
         },
         scope: if scope == "namespaced" { Scope::Namespaced } else { Scope::Cluster },
         versions: Vec::new(),
+        removed_versions_of: strategy::removed_versions,
         storage: None,
         generation: 0,
         flags: StrategyFlags::default(),

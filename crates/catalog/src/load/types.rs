@@ -41,16 +41,22 @@ struct Lines<'a> {
 impl Definitions {
     /// Parses the data of all packages and the overlay.
     pub(crate) fn read(text: &str, overlay: &str) -> Definitions {
+        Definitions::read_with(HashMap::new(), text, overlay)
+    }
+
+    /// [`Definitions::read`] for types that refer to those in `structs`. `kinds` has only the new ones.
+    pub(crate) fn read_with(
+        mut structs: HashMap<Str, Arc<Struct>>,
+        text: &str,
+        overlay: &str,
+    ) -> Definitions {
         let mut overlay = Overlay::read(overlay);
         let all = split(text);
-        let structs: HashMap<Str, Arc<Struct>> = all
-            .iter()
-            .map(|lines| {
-                let openapi_name = Str::from(format!("{}.{}", lines.package, lines.name));
-                let go_type = format!("{}.{}", go_package(lines.package), lines.name);
-                (openapi_name.clone(), Arc::new(Struct::new(lines.name, go_type, openapi_name, lines.atomic)))
-            })
-            .collect();
+        structs.extend(all.iter().map(|lines| {
+            let openapi_name = Str::from(format!("{}.{}", lines.package, lines.name));
+            let go_type = format!("{}.{}", go_package(lines.package), lines.name);
+            (openapi_name.clone(), Arc::new(Struct::new(lines.name, go_type, openapi_name, lines.atomic)))
+        }));
         let mut kinds = HashMap::new();
         for lines in &all {
             let ty = &structs[format!("{}.{}", lines.package, lines.name).as_str()];
@@ -256,7 +262,7 @@ fn group_version(package: &str) -> Option<GroupVersion> {
     let (version, name) = (parts.next()?, parts.next()?);
     let group = match name {
         "core" | "meta" => "",
-        "apps" | "autoscaling" | "batch" | "policy" => name,
+        "apps" | "autoscaling" | "batch" | "extensions" | "policy" => name,
         "rbac" => "rbac.authorization.k8s.io",
         "flowcontrol" => "flowcontrol.apiserver.k8s.io",
         "apiserverinternal" => "internal.apiserver.k8s.io",

@@ -20,12 +20,14 @@ mod pod_features;
 mod pod_template;
 mod policy;
 mod rbac;
+mod removed_versions;
 mod resource;
 mod scheduling;
 mod storage;
 mod storagemigration;
 
 pub use core::service_allocation;
+pub(crate) use removed_versions::removed_versions;
 
 use pintle_schema::{DefaultStrategy, Strategy};
 

@@ -26,8 +26,11 @@ pub trait Versions {
 }
 
 impl Versions for Resource {
+    /// kube-apiserver has the types of all versions of a CRD, but of a built-in resource only those that it
+    /// serves.
     fn schema(&self, api_version: &str) -> Option<Arc<Struct>> {
-        self.version_of(api_version).map(|version| version.schema.clone())
+        let version = self.version_of(api_version).filter(|version| version.served || self.is_custom())?;
+        Some(Arc::clone(&version.schema))
     }
 
     /// A webhook would have to convert each document several times, and a failure would lose fields.

@@ -1,4 +1,5 @@
-//! Struct types: converts go-fields.tsv to one file per Go package.
+//! Struct types: converts go-fields.tsv to one file per Go package, and one for the removed versions of
+//! stored kinds.
 
 use super::openapi::Published;
 use super::printed::Printed;
@@ -8,51 +9,79 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fmt::Write;
 use std::path::Path;
 
-/// Generates the tables, by file name.
+/// Rows of each struct, by OpenAPI name.
+type Structs<'a> = BTreeMap<&'a str, Vec<Row<'a>>>;
+
+/// Types that are stored as JSON in annotations of other types.
+const HELD_AS_TEXT: [&str; 2] =
+    ["io.k8s.api.autoscaling.v1.MetricSpec", "io.k8s.api.autoscaling.v1.MetricStatus"];
+
+/// Generates the tables, by their path in the data directory.
 pub(crate) fn make(facts: &Path, published: &Published) -> Result<BTreeMap<String, String>, Failure> {
     let table = Table::read(&facts.join("go-fields.tsv"))?;
-    let mut structs: BTreeMap<&str, Vec<Row<'_>>> = BTreeMap::new();
+    let mut structs = Structs::new();
     for row in table.rows() {
         structs.entry(row.get("openapi_name")).or_default().push(row);
     }
-    let wanted = reachable(&structs);
+
+    let in_use = reachable(&structs, types_in_use(&structs));
+    let resources = Table::read(&facts.join("resources.tsv"))?;
+    let of_stored_kinds = reachable(&structs, stored_kinds(&structs, &resources));
+
     let printed = Printed::read(facts)?;
     let mut files: BTreeMap<String, String> = BTreeMap::new();
-    for (name, rows) in structs.iter().filter(|(name, _)| wanted.contains(*name)) {
+    for (name, rows) in &structs {
         let (package, bare) = split(name)?;
-        let text = files.entry(file_name(package)).or_default();
+        let path = if in_use.contains(name) {
+            format!("types/{}.facts", file_name(package))
+        } else if of_stored_kinds.contains(name) {
+            "removed/types.facts".to_owned()
+        } else {
+            continue;
+        };
+
+        let text = files.entry(path).or_default();
         let heading = format!("package {package}\n");
         if !text.contains(&heading) {
             text.push_str(&heading);
         }
         write_struct(text, published, package, name, bare, rows);
-        if let Some(names) = printed.unlike(package, bare, rows) {
+
+        // Objects of removed versions are converted before anything validates them.
+        if in_use.contains(name)
+            && let Some(names) = printed.unlike(package, bare, rows)
+        {
             let _ = writeln!(text, "  printed {names}");
         }
     }
     Ok(files)
 }
 
-/// Types that are stored as JSON in annotations of other types.
-const HELD_AS_TEXT: [&str; 2] =
-    ["io.k8s.api.autoscaling.v1.MetricSpec", "io.k8s.api.autoscaling.v1.MetricStatus"];
+/// Types that are served, written to storage or sent.
+fn types_in_use<'a>(structs: &Structs<'a>) -> Vec<&'a str> {
+    let in_use = structs.iter().filter(|(_, rows)| rows.iter().any(|row| row.get("tier") != "scheme"));
+    in_use.map(|(name, _)| *name).chain(HELD_AS_TEXT).collect()
+}
 
-/// All types that are served, stored or sent, and the types they refer to.
-fn reachable<'a>(structs: &BTreeMap<&'a str, Vec<Row<'a>>>) -> HashSet<&'a str> {
-    let mut wanted: HashSet<&str> = HashSet::new();
-    let mut pending: Vec<&str> = structs
-        .iter()
-        .filter(|(_, rows)| rows.iter().any(|row| row.get("tier") != "scheme"))
-        .map(|(name, _)| *name)
-        .chain(HELD_AS_TEXT)
-        .collect();
+/// Kinds of the stored resources, in all versions and groups that kube-apiserver decodes.
+fn stored_kinds<'a>(structs: &Structs<'a>, resources: &Table) -> Vec<&'a str> {
+    let stored = resources.rows().filter(|row| row.get("storageVersion") != "-");
+    let kinds: HashSet<&str> = stored.map(|row| row.get("kind")).collect();
+    let is_stored = |row: &&Row<'_>| row.get("go_field") == "TypeMeta" && kinds.contains(row.get("go_type"));
+    structs.values().flatten().filter(is_stored).map(|row| row.get("openapi_name")).collect()
+}
+
+/// The types in `pending`, and all that they refer to.
+fn reachable<'a>(structs: &Structs<'a>, mut pending: Vec<&'a str>) -> HashSet<&'a str> {
+    let mut found = HashSet::new();
     while let Some(name) = pending.pop() {
-        if let Some((name, rows)) = structs.get_key_value(name).filter(|_| wanted.insert(name)) {
-            let _ = name;
+        if found.insert(name)
+            && let Some(rows) = structs.get(name)
+        {
             pending.extend(rows.iter().map(|row| row.get("elem_type")));
         }
     }
-    wanted
+    found
 }
 
 fn write_struct(

@@ -1,7 +1,7 @@
 //! `cargo xtask catalog`: converts the published tables of the Kubernetes API to the tables of this project.
 //!
 //! ```text
-//! go-fields.tsv, openapi-v3/*.json ----> fields.rs ----> data/types/<package>.facts
+//! go-fields.tsv, openapi-v3/*.json ----> fields.rs ----> data/types/<package>.facts, data/removed/
 //! internal-fields.tsv -----------------> printed.rs ----/
 //! openapi-v2.json ---------------------> openapi.rs ---> data/openapi.facts
 //! resources.tsv, strategies.tsv,   \
@@ -48,8 +48,8 @@ fn make(facts: &Path) -> Result<BTreeMap<PathBuf, String>, Failure> {
     let published = openapi::Published::read(facts)?;
     let data = Path::new(DATA);
     let mut files = BTreeMap::new();
-    for (package, text) in fields::make(facts, &published)? {
-        files.insert(data.join(format!("types/{package}.facts")), text);
+    for (path, text) in fields::make(facts, &published)? {
+        files.insert(data.join(path), text);
     }
     files.insert(data.join("resources.facts"), resources::make(facts, &published)?);
     files.insert(data.join("openapi.facts"), published.facts());

@@ -3,14 +3,14 @@
 use super::list_options::{self, ListOptions};
 use super::list_query::ListQuery;
 use crate::authorization::Authorized;
+use crate::cached_resource::decode_entry;
 use crate::context::{Query, check_object_name};
 use crate::request::reply::{Negotiated, ResponseEncoder};
 use crate::served::ResourceEndpoint;
 use crate::server::Server;
-use crate::storage_errors::{cache_status, stored_status};
+use crate::storage_errors::cache_status;
 use crate::transport::Response;
 use pintle_meta::{ResourceVersion, Status, Value};
-use pintle_schema::form;
 use pintle_storage::Revision;
 use pintle_watchcache::{Entry, Freshness};
 use std::sync::Arc;
@@ -89,8 +89,5 @@ pub async fn objects(
 }
 
 fn decode(target: &ResourceEndpoint, entry: &Entry) -> Result<Value, Status> {
-    let storage = target.resource.storage.as_ref().ok_or_else(Status::method_not_allowed)?;
-    let (bytes, revision) = (entry.value().map_err(Status::internal)?, entry.mod_revision().get());
-    let object = form::from_stored(&target.resource, storage, target.version(), bytes, revision);
-    object.map_err(|error| stored_status(&error))
+    decode_entry(&target.resource, target.version(), entry)
 }

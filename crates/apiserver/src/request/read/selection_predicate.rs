@@ -1,5 +1,8 @@
 //! Label and field selectors for cached entries. Labels and indexed fields are scanned, names come from the key, other
 //! fields are extracted from an object once.
+//!
+//! An object that has to be decoded for a selector, and can't be, matches: the request then fails with its
+//! error, as in kube-apiserver, instead of leaving it out.
 
 use super::list_options::ListOptions;
 use crate::served::ResourceEndpoint;
@@ -7,7 +10,9 @@ use pintle_meta::selector::{FieldSelector, LabelSelector};
 use pintle_meta::{Str, Value};
 use pintle_schema::form;
 use pintle_schema::resource::Version;
+use pintle_schema::strategy::LabelDefault;
 use pintle_watchcache::{DefinitionId, Entry, Filter, IndexedField, ResourceView, WatchScope};
+use std::cell::Cell;
 use std::sync::Arc;
 
 /// Label and field selectors of a list or watch.
@@ -54,21 +59,51 @@ impl SelectionPredicate {
         })
     }
 
+    fn labels_match(&self, entry: &Entry) -> bool {
+        if self.labels.is_everything() {
+            return true;
+        }
+        if self.lacks_default_labels(entry) {
+            return self.decode(entry).is_none_or(|object| self.labels.matches_object(&object));
+        }
+        let labels = entry.labels();
+        self.labels.matches_by(|key| labels.get(key))
+    }
+
+    /// Whether the object may get labels that its stored bytes do not have, because an old server wrote them.
+    fn lacks_default_labels(&self, entry: &Entry) -> bool {
+        let resource = &self.target.resource;
+        match resource.strategy.label_default() {
+            None => false,
+            Some(LabelDefault::Name(key)) => entry.labels().get(key) != Some(entry.name()),
+            Some(LabelDefault::Template) => entry.labels().is_empty(),
+            Some(LabelDefault::TemplateInRemovedVersions) => {
+                let (Some(storage), Ok(bytes)) = (&resource.storage, entry.value()) else { return false };
+                entry.labels().is_empty() && !form::begins_with_storage_kind(storage, bytes)
+            }
+        }
+    }
+
     fn fields_match(&self, entry: &Entry) -> bool {
         if self.fields.is_everything() {
             return true;
         }
-        self.fields.matches(|label| match label {
+        let is_undecodable = Cell::new(false);
+        let matches = self.fields.matches(|label| match label {
             "metadata.name" => Str::from(entry.name()),
             "metadata.namespace" => Str::from(entry.namespace()),
             label => {
                 let member = self.member(label);
                 match self.indexed.iter().find(|indexed| indexed.name == *member) {
                     Some(indexed) => indexed.value(entry),
-                    None => self.text(entry, member),
+                    None => self.text(entry, member).unwrap_or_else(|| {
+                        is_undecodable.set(true);
+                        Str::new()
+                    }),
                 }
             }
-        })
+        });
+        matches || is_undecodable.get()
     }
 
     /// Path of the field that a field label selects by.
@@ -77,14 +112,16 @@ impl SelectionPredicate {
         selectable.iter().find(|field| field.label == label).map_or(label, |field| &field.field)
     }
 
-    /// Text of a selectable field; "" if the object can't be decoded.
-    fn text(&self, entry: &Entry, member: &str) -> Str {
-        let texts = entry.field_texts(&self.definition, || {
-            let object = self.decode(entry).unwrap_or_default();
-            self.members().map(|member| self.text_in(&object, member)).collect()
+    /// Text of a selectable field; `None` if the object can't be decoded.
+    fn text(&self, entry: &Entry, member: &str) -> Option<Str> {
+        let Some(index) = self.members().position(|selectable| selectable == member) else {
+            return Some(Str::new());
+        };
+        let texts = entry.field_texts(&self.definition, || match self.decode(entry) {
+            Some(object) => self.members().map(|member| self.text_in(&object, member)).collect(),
+            None => Arc::default(),
         });
-        let index = self.members().position(|selectable| selectable == member);
-        index.and_then(|index| texts.get(index)).cloned().unwrap_or_default()
+        texts.get(index).cloned()
     }
 
     /// Selectable fields of all versions, always in the same order.
@@ -127,8 +164,6 @@ fn field_version(target: &ResourceEndpoint) -> &Version {
 
 impl Filter for SelectionPredicate {
     fn matches(&self, entry: &Entry) -> bool {
-        let labels = entry.labels();
-        (self.labels.is_everything() || self.labels.matches_by(|key| labels.get(key)))
-            && self.fields_match(entry)
+        self.labels_match(entry) && self.fields_match(entry)
     }
 }

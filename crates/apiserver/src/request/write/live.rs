@@ -4,7 +4,7 @@
 //! starts again if the object has changed.
 
 use super::WriteContext;
-use crate::storage_errors::{cache_status, storage_status, stored_status};
+use crate::storage_errors::{cache_status, storage_status, undecodable_status};
 use bytes::Bytes;
 use pintle_meta::{Status, Value};
 use pintle_schema::form;
@@ -55,7 +55,7 @@ pub(super) async fn get_cached(ctx: &WriteContext, name: &str) -> Result<Option<
     ctx.workload.expect(stored.len()).await;
     let (revision, stale) = (entry.mod_revision(), entry.is_stale());
     let entry = ctx.server.conversions.entry(&ctx.target.resource, ctx.target.version(), entry).await?;
-    let object = read_object(ctx, entry.value().map_err(Status::internal)?, revision)?;
+    let object = read_object(ctx, entry.key(), entry.value().map_err(Status::internal)?, revision)?;
     Ok(Some(LiveObject { stored, object, revision, stale, cached: true }))
 }
 
@@ -79,7 +79,8 @@ pub(super) async fn from_storage(ctx: &WriteContext, kv: &KeyValue) -> Result<Li
     let (resource, version) = (&ctx.target.resource, ctx.target.version());
     let readable = ctx.server.conversions.stored(resource, version, stored.clone()).await?;
     let (revision, stale) = (kv.mod_revision, kv.stale);
-    Ok(LiveObject { stored, object: read_object(ctx, &readable, revision)?, revision, stale, cached: false })
+    let object = read_object(ctx, &kv.key, &readable, revision)?;
+    Ok(LiveObject { stored, object, revision, stale, cached: false })
 }
 
 /// Reads the object from storage, and compares it with `version`.
@@ -98,11 +99,11 @@ pub(super) async fn refresh(
     })
 }
 
-fn read_object(ctx: &WriteContext, bytes: &[u8], revision: Revision) -> Result<Value, Status> {
+fn read_object(ctx: &WriteContext, key: &[u8], bytes: &[u8], revision: Revision) -> Result<Value, Status> {
     let storage = ctx.storage()?;
     let (resource, version) = (&ctx.target.resource, ctx.target.version());
     form::from_stored(resource, storage, version, bytes, revision.get())
-        .map_err(|error| stored_status(&error))
+        .map_err(|error| undecodable_status(key, &error))
 }
 
 /// Outcome of [`refresh`].

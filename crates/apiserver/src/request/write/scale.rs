@@ -55,10 +55,14 @@ pub(super) fn to_object(
 
 /// Where the replicas of a Scale are in each version of the object.
 fn replicas<'a>(ctx: &'a WriteContext, paths: &'a ScalePaths) -> Replicas<'a> {
-    let versions = ctx.target.resource.versions.iter();
+    let resource = &ctx.target.resource;
+    let current = resource.versions.iter().map(|version| &version.kind);
+    // A write of the Scale keeps the managers of removed versions, unless they are of another group.
+    let removed = resource.removed_versions().iter().map(|removed| &removed.kind);
+    let kinds = current.chain(removed.filter(|kind| kind.group == resource.group));
     Replicas {
         version: ctx.target.version().group_version().to_string(),
-        versions: versions.map(|version| version.group_version().to_string()).collect(),
+        versions: kinds.map(|kind| kind.group_version().to_string()).collect(),
         path: &paths.spec_replicas,
         shown_version: ctx.target.document_kind().group_version().to_string(),
     }

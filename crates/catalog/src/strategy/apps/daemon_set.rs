@@ -6,11 +6,13 @@ use crate::fields::{definition, set_at};
 use crate::strategy::pod_features::drop_disabled;
 use crate::strategy::pod_template::{self, default_template, names_and_images};
 use pintle_meta::Value;
+use pintle_schema::strategy::LabelDefault;
 use pintle_schema::validation::FieldValue;
 use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext};
 
 /// Annotation with the template generation. It is always set.
-const GENERATION: [&str; 3] = ["metadata", "annotations", "deprecated.daemonset.template.generation"];
+pub(in crate::strategy) const GENERATION: [&str; 3] =
+    ["metadata", "annotations", "deprecated.daemonset.template.generation"];
 
 /// Path of the pod spec.
 const POD_SPEC: [&str; 3] = ["spec", "template", "spec"];
@@ -36,6 +38,10 @@ impl Strategy for DaemonSet {
 
     fn conversion_annotations(&self) -> &'static [&'static str] {
         &[GENERATION[2]]
+    }
+
+    fn label_default(&self) -> Option<LabelDefault> {
+        Some(LabelDefault::TemplateInRemovedVersions)
     }
 
     fn defaulting_inputs(&self) -> FieldMask {

@@ -6,13 +6,14 @@ use crate::fields::{at_mut, definition, set_at};
 use crate::strategy::pod_features::drop_disabled;
 use crate::strategy::pod_template::{self, default_template, names_and_images};
 use pintle_meta::{LabelSelector, Value};
+use pintle_schema::strategy::LabelDefault;
 use pintle_schema::{FieldMask, Strategy, ValidationContext};
 
 /// Defaults of a rolling update.
 const ROLLING: [(&str, &str); 2] = [("maxUnavailable", "25%"), ("maxSurge", "25%")];
 
 /// Annotation that replaced `rollbackTo` of older API versions.
-const ROLLBACK: &str = "deprecated.deployment.rollback.to";
+pub(in crate::strategy) const ROLLBACK: &str = "deprecated.deployment.rollback.to";
 
 /// Path of the pod spec.
 const POD_SPEC: [&str; 3] = ["spec", "template", "spec"];
@@ -34,6 +35,10 @@ impl Strategy for Deployment {
                 set_at(ty, object, &path, default);
             }
         }
+    }
+
+    fn label_default(&self) -> Option<LabelDefault> {
+        Some(LabelDefault::TemplateInRemovedVersions)
     }
 
     fn defaulting_inputs(&self) -> FieldMask {

@@ -7,6 +7,8 @@ mod deployment;
 mod replica_set;
 mod stateful_set;
 
+pub(super) use daemon_set::GENERATION;
+pub(super) use deployment::ROLLBACK;
 use pintle_schema::Strategy;
 
 /// Strategy of a kind in this group; `None` for the default one.

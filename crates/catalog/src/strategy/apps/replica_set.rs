@@ -3,6 +3,7 @@
 use crate::strategy::pod_features::drop_disabled;
 use crate::strategy::pod_template::{self, default_template, names_and_images};
 use pintle_meta::Value;
+use pintle_schema::strategy::LabelDefault;
 use pintle_schema::{FieldMask, Strategy, ValidationContext};
 
 /// Path of the pod spec.
@@ -15,6 +16,10 @@ pub(super) struct ReplicaSet;
 impl Strategy for ReplicaSet {
     fn set_defaults(&self, _version: &str, object: &mut Value) {
         default_template(object, &["spec", "template"]);
+    }
+
+    fn label_default(&self) -> Option<LabelDefault> {
+        Some(LabelDefault::TemplateInRemovedVersions)
     }
 
     fn defaulting_inputs(&self) -> FieldMask {

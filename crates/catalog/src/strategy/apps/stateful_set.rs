@@ -5,6 +5,7 @@ use crate::fields::{definition, items_mut, set, set_at};
 use crate::strategy::pod_features::drop_disabled;
 use crate::strategy::pod_template::{self, default_template, names_and_images};
 use pintle_meta::Value;
+use pintle_schema::strategy::LabelDefault;
 use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext};
 
 /// Path of the pod spec.
@@ -23,6 +24,10 @@ impl Strategy for StatefulSet {
         default_template(object, &["spec", "template"]);
         default_strategy(object);
         default_claims(object);
+    }
+
+    fn label_default(&self) -> Option<LabelDefault> {
+        Some(LabelDefault::TemplateInRemovedVersions)
     }
 
     fn defaulting_inputs(&self) -> FieldMask {

@@ -1,6 +1,7 @@
 //! HorizontalPodAutoscaler.
 
 use super::{annotations, behavior, convert, metrics, targets};
+use crate::cells::is_set;
 use crate::fields;
 use pintle_meta::Value;
 use pintle_schema::{FieldMask, Strategy, decode};
@@ -14,6 +15,17 @@ impl Strategy for HorizontalPodAutoscaler {
         match version {
             "v1" => default_v1(object),
             _ => default_v2(object),
+        }
+    }
+
+    /// kube-apiserver converts an object that is stored in v1 even if v1 is requested, which adds the
+    /// annotation.
+    fn default_on_read(&self, object: &mut Value) {
+        let has_utilization = is_set(object, &["status", "currentCPUUtilizationPercentage"]);
+        if has_utilization && annotations::get(object, annotations::CURRENT_METRICS).is_none() {
+            convert::to_v2(object);
+            convert::to_v1(object);
+            restore_v1(object);
         }
     }
 
@@ -58,6 +70,11 @@ fn default_v1(object: &mut Value) {
         // Computed from the percentage alone, it would have a value of zero, which must not be stored.
         annotations::drop_one(object, annotations::CURRENT_METRICS);
     }
+    restore_v1(object);
+}
+
+/// Restores the canonical form after a conversion.
+fn restore_v1(object: &mut Value) {
     let ty = fields::definition("io.k8s.api.autoscaling.v1.HorizontalPodAutoscaler");
     if let Ok(restored) = decode::value(object.clone(), ty) {
         *object = restored.value;

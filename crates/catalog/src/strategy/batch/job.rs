@@ -8,6 +8,7 @@ use crate::strategy::pod_features::drop_disabled;
 use crate::strategy::pod_template::{self, default_template, names_and_images};
 use pintle_meta::field::go_quote;
 use pintle_meta::{GroupVersionKind, Object, Value};
+use pintle_schema::strategy::LabelDefault;
 use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext};
 
 /// Path of the pod spec.
@@ -31,6 +32,10 @@ impl Strategy for Job {
         default_template(object, &["spec", "template"]);
         default_spec(object);
         take_labels(object);
+    }
+
+    fn label_default(&self) -> Option<LabelDefault> {
+        Some(LabelDefault::Template)
     }
 
     fn defaulting_inputs(&self) -> FieldMask {

@@ -2,6 +2,7 @@
 
 use crate::fields::{definition, set_at};
 use pintle_meta::{Object, Value};
+use pintle_schema::strategy::LabelDefault;
 use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext};
 
 /// Label with the name, which each namespace has.
@@ -22,6 +23,10 @@ impl Strategy for Namespace {
             let name = name.to_owned();
             set_at(ty(), object, &NAME_LABEL, name);
         }
+    }
+
+    fn label_default(&self) -> Option<LabelDefault> {
+        Some(LabelDefault::Name(NAME_LABEL[2]))
     }
 
     fn defaulting_inputs(&self) -> FieldMask {

@@ -5,6 +5,7 @@ use crate::fields::{definition, set_at};
 use crate::strategy::pod_features::drop_disabled;
 use crate::strategy::pod_template::{self, default_template, names_and_images};
 use pintle_meta::Value;
+use pintle_schema::strategy::LabelDefault;
 use pintle_schema::{FieldMask, Strategy, ValidationContext};
 
 const TEMPLATE_LABELS: [&str; 4] = ["spec", "template", "metadata", "labels"];
@@ -26,6 +27,10 @@ impl Strategy for ReplicationController {
                 set_at(ty, object, &path, labels);
             }
         }
+    }
+
+    fn label_default(&self) -> Option<LabelDefault> {
+        Some(LabelDefault::Template)
     }
 
     fn defaulting_inputs(&self) -> FieldMask {

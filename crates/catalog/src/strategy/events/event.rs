@@ -61,7 +61,8 @@ fn is_new(object: &Value) -> bool {
     object.text_at(&["apiVersion"]).starts_with("events.k8s.io/")
 }
 
-fn to_core(object: &mut Value) {
+/// Renames the fields of an event of events.k8s.io to those of core/v1.
+pub(in crate::strategy) fn to_core(object: &mut Value) {
     NAMES.iter().for_each(|(core, new)| rename(object, new, core));
 }
 

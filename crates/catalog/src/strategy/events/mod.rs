@@ -2,7 +2,7 @@
 
 mod event;
 
-pub(super) use event::CoreEvent;
+pub(super) use event::{CoreEvent, to_core};
 use pintle_schema::Strategy;
 
 /// Strategy of a kind in this group; `None` for the default one.

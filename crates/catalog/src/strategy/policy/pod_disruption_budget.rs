@@ -1,16 +1,65 @@
-//! PodDisruptionBudget.
+//! PodDisruptionBudget. An empty selector selects all pods in v1, and none in v1beta1. Each version expresses
+//! the meaning of the other one by a requirement on a label that no pod has.
 
+use crate::fields::at_mut;
 use pintle_meta::Value;
-use pintle_schema::Strategy;
+use pintle_schema::{FieldMask, Strategy};
+
+/// The label that no pod has.
+const MARKER: &str = "pdb.kubernetes.io/deprecated-v1beta1-empty-selector-match";
+const SELECTOR: [&str; 2] = ["spec", "selector"];
 
 /// policy PodDisruptionBudget.
 #[derive(Debug)]
 pub(super) struct PodDisruptionBudget;
 
 impl Strategy for PodDisruptionBudget {
+    /// Upstream: v1.Convert_v1_PodDisruptionBudget_To_policy_PodDisruptionBudget
+    fn set_defaults(&self, _version: &str, object: &mut Value) {
+        let has_marker = object.items_at(&["spec", "selector", "matchExpressions"]).iter().any(is_on_marker);
+        if has_marker
+            && let Some(selector) = at_mut(object, &SELECTOR)
+            && *selector != selector_of_no_pods()
+        {
+            remove_marker(selector);
+        }
+    }
+
+    fn defaulting_inputs(&self) -> FieldMask {
+        FieldMask::At(&[("spec", FieldMask::At(&[("selector", FieldMask::Whole)]))])
+    }
+
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
         ["minAvailable", "maxUnavailable"].map(|bound| bound_text(object.at(&["spec", bound])).into()).into()
     }
+}
+
+/// Upstream: v1beta1.Convert_v1beta1_PodDisruptionBudget_To_policy_PodDisruptionBudget
+pub(in crate::strategy) fn from_v1beta1(object: &mut Value) {
+    let Some(selector) = at_mut(object, &SELECTOR) else { return };
+    if selector.is_empty() {
+        *selector = selector_of_no_pods();
+    } else {
+        remove_marker(selector);
+    }
+}
+
+fn selector_of_no_pods() -> Value {
+    let requirement = Value::from([("key", MARKER.into()), ("operator", "Exists".into())]);
+    Value::from([("matchExpressions", Value::from_iter([requirement]))])
+}
+
+/// Upstream: policy.StripPDBV1beta1Label
+fn remove_marker(selector: &mut Value) {
+    let Some(Value::List(requirements)) = at_mut(selector, &["matchExpressions"]) else { return };
+    requirements.retain(|requirement| !is_on_marker(requirement));
+    if requirements.is_empty() {
+        selector.take_at(&["matchExpressions"]);
+    }
+}
+
+fn is_on_marker(requirement: &Value) -> bool {
+    requirement.text_at(&["key"]) == MARKER
 }
 
 fn bound_text(bound: Option<&Value>) -> String {

@@ -3,11 +3,10 @@
 //! Upstream: generic.CollectParams
 
 use crate::admission::dynamic::subject::Subject;
-use crate::cached_resource::EntryMemo;
+use crate::cached_resource::{EntryMemo, decode_entry};
 use crate::served::ResourceEndpoint;
-use crate::storage_errors::{cache_status, stored_status};
+use crate::storage_errors::cache_status;
 use pintle_meta::{GroupVersion, GroupVersionKind, LabelSelector, Status, Str, Value};
-use pintle_schema::form;
 use pintle_schema::resource::Storage;
 use pintle_watchcache::{Entry, Freshness, ListRequest};
 use std::sync::Arc;
@@ -100,8 +99,7 @@ impl ParamKind {
         }
         let mut objects = Vec::with_capacity(found.len());
         for entry in found {
-            objects
-                .push(self.object(endpoint, storage, entry, subject).await.map_err(|status| status.message)?);
+            objects.push(self.object(endpoint, entry, subject).await.map_err(|status| status.message)?);
         }
         Ok(objects)
     }
@@ -109,7 +107,6 @@ impl ParamKind {
     async fn object(
         &self,
         endpoint: &ResourceEndpoint,
-        storage: &Storage,
         entry: Arc<Entry>,
         subject: &Subject<'_>,
     ) -> Result<Arc<Value>, Status> {
@@ -119,14 +116,7 @@ impl ParamKind {
         }
         let (resource, version) = (&endpoint.resource, endpoint.version());
         let entry = subject.request.conversions.entry(resource, version, entry).await?;
-        let object = form::from_stored(
-            resource,
-            storage,
-            version,
-            entry.value().map_err(Status::internal)?,
-            entry.mod_revision().get(),
-        );
-        let object = Arc::new(object.map_err(|error| stored_status(&error))?);
+        let object = Arc::new(decode_entry(resource, version, &entry)?);
         if let Some(id) = id {
             self.decoded.keep(id, size, Arc::clone(&object));
         }

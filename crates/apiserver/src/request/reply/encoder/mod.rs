@@ -17,7 +17,7 @@ use super::negotiate::{As, Format, Negotiated};
 use crate::context::Query;
 use crate::served::ResourceEndpoint;
 use crate::server::Server;
-use crate::storage_errors::stored_status;
+use crate::storage_errors::undecodable_status;
 use crate::transport::{Response, response};
 use bytes::Bytes;
 use objects::Objects;
@@ -278,7 +278,7 @@ impl ResponseEncoder {
         let (resource, version) = (&self.target.resource, self.target.version());
         let storage = resource.storage.as_ref().ok_or_else(Status::method_not_allowed)?;
         form::from_stored(resource, storage, version, bytes, revision.get())
-            .map_err(|error| stored_status(&error))
+            .map_err(|error| undecodable_status(entry.key(), &error))
     }
 
     fn partial(&self, object: &Value, version: &str) -> Value {

@@ -1,0 +1,116 @@
+//! A server on the storage of an old cluster, which has objects in removed versions and without newer
+//! defaults.
+
+use pintle_catalog::catalog;
+use pintle_meta::{Object, Value};
+use pintle_schema::{decode, protobuf, yaml};
+use pintle_storage::{Op, Storage, Txn};
+use pintle_tests::member::{self, Plan};
+use pintle_tests::{Cluster, Folder, TOKEN};
+
+const DEPLOYMENTS: &str = "/apis/apps/v1/namespaces/default/deployments";
+
+#[tokio::test]
+async fn objects_of_removed_versions_are_selected_served_and_updated() {
+    let folder = Folder::new();
+    let (plan, _member) = member::one(&folder).await;
+    let deployment = "{apiVersion: extensions/v1beta1, kind: Deployment,
+        metadata: {name: old, namespace: default, uid: u, managedFields: [
+          {manager: a, operation: Apply, apiVersion: apps/v1beta2, fieldsType: FieldsV1, fieldsV1: {'f:spec': {'f:paused': {}}}},
+          {manager: b, operation: Apply, apiVersion: extensions/v1beta1, fieldsType: FieldsV1, fieldsV1: {'f:spec': {'f:paused': {}}}}]},
+        spec: {template: {metadata: {labels: {app: a}}, spec: {containers: [{name: c, image: i}]}}}}";
+    put(&plan, "deployments/default/old", in_protobuf(deployment)).await;
+    put(
+        &plan,
+        "namespaces/old",
+        br#"{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"old"}}"#.into(),
+    )
+    .await;
+    let mut cluster = start(&plan).await;
+
+    // Neither object has the label in storage.
+    assert_eq!(cluster.names(&format!("{DEPLOYMENTS}?labelSelector=app%3Da")).await, ["old"]);
+    let by_name = "/api/v1/namespaces?labelSelector=kubernetes.io/metadata.name%3Dold";
+    assert_eq!(cluster.names(by_name).await, ["old"]);
+
+    let path = format!("{DEPLOYMENTS}/old");
+    let headers = [("authorization", TOKEN), ("accept", "application/vnd.kubernetes.protobuf")];
+    let served = crate::client::opened(&cluster.client.get(&path, &headers).await.body);
+    assert_eq!(served.api_version(), "apps/v1");
+    assert_eq!(served.text_at(&["spec", "selector", "matchLabels", "app"]), "a");
+
+    cluster.ok("PATCH", &format!("{path}/scale"), r#"{"spec":{"replicas":2}}"#).await;
+    let scaled = cluster.ok("GET", &path, "").await;
+    assert_eq!(scaled["spec"]["replicas"], Value::Int(2));
+    assert_eq!(scaled["spec"]["strategy"], served["spec"]["strategy"]);
+    let managers = scaled.items_at(&["metadata", "managedFields"]);
+    let versions: Vec<&str> = managers.iter().map(|entry| entry.text_at(&["apiVersion"])).collect();
+    assert_eq!(versions, ["apps/v1beta2"]);
+}
+
+#[tokio::test]
+async fn object_of_an_unknown_version_is_an_error_that_names_it() {
+    let folder = Folder::new();
+    let (plan, _member) = member::one(&folder).await;
+    let job =
+        br#"{"apiVersion":"batch/v2alpha1","kind":"Job","metadata":{"name":"old","namespace":"default"}}"#;
+    put(&plan, "jobs/default/old", job.into()).await;
+    let mut cluster = start(&plan).await;
+
+    let wanted = r#"cannot decode /registry/jobs/default/old: no kind "Job" is registered for version "batch/v2alpha1" of this resource"#;
+    for (method, path) in [
+        ("GET", "jobs/old"),
+        ("GET", "jobs"),
+        ("GET", "jobs?fieldSelector=status.successful%3D1"),
+        ("DELETE", "jobs/old"),
+    ] {
+        let path = format!("/apis/batch/v1/namespaces/default/{path}");
+        assert_eq!(cluster.error(500, method, &path, "").await, wanted, "{method} {path}");
+    }
+}
+
+#[tokio::test]
+async fn crd_of_v1beta1_is_marked_as_non_structural_until_it_is_repaired() {
+    let folder = Folder::new();
+    let (plan, _member) = member::one(&folder).await;
+    let crd = br#"{"apiVersion":"apiextensions.k8s.io/v1beta1","kind":"CustomResourceDefinition",
+        "metadata":{"name":"tabs.example.com","uid":"u"},"spec":{"group":"example.com","version":"v1",
+        "names":{"plural":"tabs","kind":"Tab"},"validation":{"openAPIV3Schema":{"required":["a"]}}}}"#;
+    put(&plan, "apiextensions.k8s.io/customresourcedefinitions/tabs.example.com", crd.into()).await;
+    let mut cluster = start(&plan).await;
+
+    let path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/tabs.example.com";
+    let violations = |crd: &Value| {
+        let mut conditions = crd.items_at(&["status", "conditions"]).iter();
+        let found = conditions.find(|condition| condition.text_at(&["type"]) == "NonStructuralSchema")?;
+        Some(found.text_at(&["message"]).to_owned())
+    };
+    let marked = cluster.until(path, |crd| violations(crd).is_some()).await;
+    assert_eq!(
+        violations(&marked).unwrap(),
+        "[spec.preserveUnknownFields: Invalid value: true: must be false, \
+         spec.versions[0].schema.openAPIV3Schema.type: Required value: must not be empty at the root]"
+    );
+
+    let repair = r#"{"spec":{"preserveUnknownFields":false,
+        "versions":[{"name":"v1","served":true,"storage":true,"schema":{"openAPIV3Schema":{"type":"object"}}}]}}"#;
+    cluster.ok("PATCH", path, repair).await;
+    cluster.until(path, |crd| violations(crd).is_none()).await;
+}
+
+async fn start(plan: &Plan) -> Cluster {
+    Cluster::start_with(&[&format!("--etcd-servers={}", plan.clients.join(","))]).await
+}
+
+async fn put(plan: &Plan, key: &str, value: Vec<u8>) {
+    plan.storage().txn(Txn::new().then(Op::put(format!("/registry/{key}"), value))).await.unwrap();
+}
+
+/// Encodes an object of a removed version, which is given in YAML.
+fn in_protobuf(text: &str) -> Vec<u8> {
+    let object = yaml::parse(text.as_bytes()).unwrap().value;
+    let kind = object.group_version_kind().unwrap();
+    let mut versions = catalog().resources().iter().flat_map(|resource| resource.removed_versions());
+    let schema = &versions.find(|removed| removed.kind == kind).unwrap().schema;
+    protobuf::enveloped(schema, &decode::value(object, schema).unwrap().value).unwrap().to_vec()
+}
