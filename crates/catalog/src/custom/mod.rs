@@ -12,7 +12,9 @@ mod validation;
 mod version_order;
 
 pub use answers::answers_hash;
-pub use conditions::{has_condition, has_current_approval, is_true, set_approval, set_condition};
+pub use conditions::{
+    has_condition, has_current_spec_conditions, is_true, set_condition, set_spec_conditions,
+};
 pub use openapi::{WithCustom, published};
 pub use version_order::compare_versions;
 
@@ -91,6 +93,7 @@ pub fn resource(definition: &Value, generation: u64, source: &DefinitionSource) 
         names,
         scope,
         versions,
+        removed_versions_of: |_| &[],
         storage: Some(storage),
         generation,
         flags: StrategyFlags {
