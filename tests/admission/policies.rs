@@ -32,6 +32,36 @@ async fn validating_policy_requires_a_label_once_it_is_bound() {
 }
 
 #[tokio::test]
+async fn variable_that_fails_is_not_missing() {
+    let mut cluster = start(&[]).await;
+    let spec = json!({
+        "variables": [
+            {"name": "small", "expression": "int(object.data.size) < 10"},
+            {"name": "unused", "expression": "object.data.other"},
+        ],
+        "validations": [{"expression": "variables.?small.orValue(true)"}],
+    });
+    policy(&mut cluster, "validating", "configmaps", &spec).await;
+    bind(&mut cluster, "validating", &json!({"validationActions": ["Deny"]})).await;
+
+    for (size, status) in [("99", 422), ("1e9", 422), ("1", 201)] {
+        let object = json!({"metadata": {"name": "a"}, "data": {"size": size}}).to_string();
+        assert_eq!(cluster.status("POST", CONFIG_MAPS, &object).await, status, "{size}");
+    }
+}
+
+#[tokio::test]
+async fn validations_see_the_namespace_without_its_kind_and_managed_fields() {
+    let mut cluster = start(&[]).await;
+    let expression = "namespaceObject.metadata.name == 'default' && !has(dyn(namespaceObject).kind) \
+                      && !has(dyn(namespaceObject).metadata.managedFields)";
+    policy(&mut cluster, "validating", "configmaps", &json!({"validations": [{"expression": expression}]}))
+        .await;
+    bind(&mut cluster, "validating", &json!({"validationActions": ["Deny"]})).await;
+    cluster.ok("POST", CONFIG_MAPS, &named("a")).await;
+}
+
+#[tokio::test]
 async fn mutating_policy_adds_a_missing_label() {
     let mut cluster = start(&[]).await;
     let expression = "Object{metadata: Object.metadata{labels: {'team': 'default'}}}";

@@ -145,6 +145,22 @@ async fn each_webhook_gets_the_version_of_its_rule() {
 }
 
 #[tokio::test]
+async fn match_condition_sees_the_resource_of_the_request_and_the_kind_of_the_rule() {
+    let mut cluster = start(&[]).await;
+    let rule =
+        json!({"apiGroups": ["autoscaling"], "apiVersions": ["v2"], "operations": ["*"], "resources": ["*"]});
+    let expression = "request.resource.version == 'v1' && request.kind.version == 'v2'";
+    let settings = json!({"rules": [rule], "matchConditions": [{"name": "a", "expression": expression}]});
+    configure(&mut cluster, "validating", "a", dead_webhook("", &settings)).await;
+
+    let spec = json!({"maxReplicas": 2, "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "d"}});
+    let scaler = json!({"metadata": {"name": "h"}, "spec": spec}).to_string();
+    let path = |version| format!("/apis/autoscaling/{version}/namespaces/default/horizontalpodautoscalers");
+    cluster.error(500, "POST", &path("v1"), &scaler).await;
+    cluster.ok("POST", &path("v2"), &scaler).await;
+}
+
+#[tokio::test]
 async fn dead_webhook_rejects_what_it_matches_and_nothing_else() {
     let mut cluster = start(&[]).await;
     let selector =

@@ -28,6 +28,13 @@ pub enum Map<'a> {
         /// Name of the type, if it was written as an object: `Object{...}`.
         object_type: Option<&'a Str>,
     },
+    /// Values or their errors, which only an expression that reads them gets.
+    Results {
+        /// Entries.
+        entries: Arc<BTreeMap<Str, Result<Val<'a>, EvalError>>>,
+        /// Levels of lists and maps, this one included.
+        depth: u32,
+    },
 }
 
 /// Key of a map. Numbers are equal if their values are.
@@ -55,11 +62,18 @@ impl<'a> Map<'a> {
         Map::Entries { entries: Arc::new(entries), depth, object_type }
     }
 
+    /// Map of values or their errors.
+    pub fn of_results(entries: BTreeMap<Str, Result<Val<'a>, EvalError>>) -> Map<'a> {
+        let depth = entries.values().flatten().map(Val::depth).max().unwrap_or_default() + 1;
+        Map::Results { entries: Arc::new(entries), depth }
+    }
+
     /// Number of entries.
     pub fn len(&self) -> usize {
         match self {
             Map::Json { map, .. } => map.len(),
             Map::Entries { entries, .. } => entries.len(),
+            Map::Results { entries, .. } => entries.len(),
         }
     }
 
@@ -71,12 +85,12 @@ impl<'a> Map<'a> {
     /// Value of a key or field. Undeclared fields do not exist, and fields that are null are missing.
     ///
     /// # Errors
-    /// If the value does not have its declared type.
+    /// If the value is an error, or does not have its declared type.
     pub fn get(&self, key: &Key) -> Result<Option<Val<'a>>, EvalError> {
         match (self, key) {
             (Map::Entries { entries, .. }, key) => Ok(entries.get(key).cloned()),
-            (Map::Json { map, ty }, Key::String(name)) => get_json(map, *ty, name),
-            (Map::Json { .. }, _) => Ok(None),
+            (_, Key::String(name)) => self.get_str(name),
+            (Map::Json { .. } | Map::Results { .. }, _) => Ok(None),
         }
     }
 
@@ -84,15 +98,17 @@ impl<'a> Map<'a> {
     pub(crate) fn get_str(&self, name: &Str) -> Result<Option<Val<'a>>, EvalError> {
         match self {
             Map::Entries { entries, .. } => Ok(entries.get(&Key::String(name.clone())).cloned()),
+            Map::Results { entries, .. } => entries.get(name).cloned().transpose(),
             Map::Json { map, ty } => get_json(map, *ty, name),
         }
     }
 
     /// All keys.
     pub fn keys(&self) -> impl Iterator<Item = Key> + '_ {
-        let (members, entries) = match self {
-            Map::Json { map, ty } => (Some((*map, *ty)), None),
-            Map::Entries { entries, .. } => (None, Some(entries.keys().cloned())),
+        let (members, entries, results) = match self {
+            Map::Json { map, ty } => (Some((*map, *ty)), None, None),
+            Map::Entries { entries, .. } => (None, Some(entries.keys().cloned()), None),
+            Map::Results { entries, .. } => (None, None, Some(entries.keys().cloned().map(Key::String))),
         };
         let members = members.into_iter().flat_map(|(map, ty)| {
             map.keys().filter_map(move |name| match ty.map(|ty| &ty.kind) {
@@ -100,7 +116,7 @@ impl<'a> Map<'a> {
                 _ => Some(Key::String(name.clone())),
             })
         });
-        members.chain(entries.into_iter().flatten())
+        members.chain(entries.into_iter().flatten()).chain(results.into_iter().flatten())
     }
 }
 

@@ -105,7 +105,8 @@ impl<'a> Val<'a> {
     /// Levels of lists and maps that an expression made. Parts of objects have none.
     pub(crate) fn depth(&self) -> u32 {
         match self {
-            Val::List(List::Items { depth, .. }) | Val::Map(Map::Entries { depth, .. }) => *depth,
+            Val::List(List::Items { depth, .. })
+            | Val::Map(Map::Entries { depth, .. } | Map::Results { depth, .. }) => *depth,
             Val::Optional(Some(value)) => value.depth(),
             _ => 0,
         }

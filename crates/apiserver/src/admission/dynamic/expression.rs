@@ -5,7 +5,7 @@
 use super::subject::{Subject, Versioned};
 use crate::metrics::dynamic_admission::ConditionMetrics;
 use pintle_catalog::admission_expressions::{Compiler, Purpose, VARIABLE_PREFIX};
-use pintle_cel::{CALL_COST_MAX, EvalError, Extension, Program, ResourceAttributes, Val, Variables};
+use pintle_cel::{CALL_COST_MAX, EvalError, Extension, Map, Program, ResourceAttributes, Val, Variables};
 use pintle_meta::field::aggregate;
 use pintle_meta::{Str, Value};
 use std::cell::{Cell, RefCell};
@@ -41,6 +41,7 @@ pub(super) struct Inputs<'a> {
     pub(super) namespace: &'a Value,
     pub(super) variables: &'a [(Str, Expression)],
     pub(super) has_authorizer: bool,
+    pub(super) is_condition: bool,
 }
 
 /// Evaluation of several expressions, which share a budget and the values of variables.
@@ -77,6 +78,7 @@ impl<'a> Inputs<'a> {
             namespace: &Value::Null,
             variables: &[],
             has_authorizer: true,
+            is_condition: false,
         }
     }
 
@@ -104,7 +106,8 @@ impl<'a> Inputs<'a> {
         }
         let begun = Instant::now();
         let evaluate = || {
-            let evaluation = Inputs { namespace: &Value::Null, ..self }.evaluation(CONDITIONS_BUDGET);
+            let inputs = Inputs { namespace: &Value::Null, is_condition: true, ..self };
+            let evaluation = inputs.evaluation(CONDITIONS_BUDGET);
             let mut errors = Vec::new();
             for condition in conditions {
                 match evaluation.run(condition).map_err(|OutOfBudget| OUT_OF_BUDGET)? {
@@ -200,15 +203,18 @@ impl<'a> Variables<'a> for Evaluation<'a> {
             "oldObject" => Val::from_json(&versioned.old),
             "params" => Val::from_json(params),
             "namespaceObject" => Val::from_json(namespace),
+            "request" if self.inputs.is_condition => Val::from_json(subject.condition_description(versioned)),
             "request" => Val::from_json(subject.description(versioned)),
             "authorizer" if has_authorizer => extension(Extension::Authorizer(subject.checks.authorizer())),
             "authorizer.requestResource" if has_authorizer => {
                 extension(Extension::ResourceCheck(subject.checks.authorizer(), self.request_resource()))
             }
-            // For `has(variables.a)` and `variables.?a`, to which a variable that fails is missing.
+            // For `has(variables.a)` and `variables.?a`, which fail if the variable does.
             "variables" => {
                 let all = self.visible().iter().enumerate();
-                Val::map(all.filter_map(|(at, (name, _))| Some((name.clone(), self.variable(at).ok()?))))
+                Val::Map(Map::of_results(
+                    all.map(|(at, (name, _))| (name.clone(), self.variable(at))).collect(),
+                ))
             }
             _ => {
                 let name = name.strip_prefix(VARIABLE_PREFIX)?;

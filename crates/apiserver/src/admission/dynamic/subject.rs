@@ -22,6 +22,7 @@ pub(super) struct Subject<'a> {
     pub(super) checks: AuthorizerChecks,
     /// The stored Namespace; `None` for cluster-scoped objects, and for a Namespace that is being written.
     stored_namespace: Result<Option<Arc<Value>>, Status>,
+    reduced_namespace: OnceLock<Value>,
     /// The objects in the version of the request, and in those that they were converted to.
     versions: Vec<Arc<Versioned>>,
 }
@@ -35,6 +36,7 @@ pub(super) struct Versioned {
     /// Null for creates and connections.
     pub(super) old: Value,
     description: OnceLock<Value>,
+    condition_description: OnceLock<Value>,
 }
 
 impl<'a> Subject<'a> {
@@ -59,6 +61,7 @@ impl<'a> Subject<'a> {
             namespace,
             checks: AuthorizerChecks::default(),
             stored_namespace,
+            reduced_namespace: OnceLock::new(),
             versions: vec![own],
         }
     }
@@ -74,6 +77,22 @@ impl<'a> Subject<'a> {
             _ if self.request.attributes.namespace.is_empty() => Ok(None),
             stored => stored.as_ref().map(Option::as_deref),
         }
+    }
+
+    /// The Namespace with the fields that validations see; null if there is none.
+    ///
+    /// Upstream: cel.CreateNamespaceObject
+    pub(super) fn reduced_namespace(&self) -> &Value {
+        self.reduced_namespace.get_or_init(|| {
+            let Ok(Some(namespace)) = self.namespace_object() else { return Value::Null };
+            let mut namespace = namespace.clone();
+            if let Value::Map(members) = &mut namespace {
+                members.remove_all(["kind", "apiVersion"]);
+            }
+            namespace.remove_meta("managedFields");
+            namespace.remove_meta("ownerReferences");
+            namespace
+        })
     }
 
     /// Whether a namespace selector matches. Upstream: namespace.Matcher
@@ -169,20 +188,53 @@ impl<'a> Subject<'a> {
             Value::Map(request)
         })
     }
+
+    /// [`description`](Self::description) for match conditions: its `resource` is that of the request, even if the objects
+    /// are converted.
+    ///
+    /// Upstream: matchconditions.matcher.Match
+    pub(super) fn condition_description<'v>(&self, versioned: &'v Versioned) -> &'v Value {
+        versioned.condition_description.get_or_init(|| {
+            let mut description = self.description(versioned).clone();
+            let resource = description["requestResource"].clone();
+            if let Value::Map(members) = &mut description {
+                members.insert("resource", resource);
+            }
+            description
+        })
+    }
 }
 
 impl Versioned {
     fn new(endpoint: &ResourceEndpoint, object: Value, old: Value) -> Arc<Versioned> {
-        Arc::new(Versioned { endpoint: endpoint.clone(), object, old, description: OnceLock::new() })
+        Arc::new(Versioned {
+            endpoint: endpoint.clone(),
+            object,
+            old,
+            description: OnceLock::new(),
+            condition_description: OnceLock::new(),
+        })
     }
 
     /// Decodes what a patch has made of the object, and sets its defaults. Also returns the errors of a strict decoding.
     ///
     /// # Errors
     /// If a value has a wrong type, or the kind has changed.
-    pub(super) fn decode(&self, patched: Value) -> Result<(Value, Vec<String>), String> {
+    pub(super) fn decode(&self, mut patched: Value) -> Result<(Value, Vec<String>), String> {
         let kind = self.endpoint.document_kind();
         let schema = pintle_catalog::catalog().kind(kind).unwrap_or(self.endpoint.document_schema());
+
+        // A built-in type implies them. Webhooks remove them if they compare with an object that a decoder has stripped.
+        if !schema.is_open()
+            && let Value::Map(members) = &mut patched
+        {
+            for field in ["kind", "apiVersion"] {
+                if members.get(field).is_none_or(|value| value.is_null() || value.as_str() == Some("")) {
+                    members.insert(field, self.object[field].clone());
+                }
+            }
+        }
+
         let decode::Decoded { value: mut object, strict } =
             decode::value(patched, schema).map_err(|error| error.to_string())?;
         if (object.kind(), object.api_version()) != (self.object.kind(), self.object.api_version()) {

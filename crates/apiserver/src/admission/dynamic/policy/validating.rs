@@ -133,7 +133,10 @@ pub(in crate::admission::dynamic) async fn validate(
 }
 
 fn evaluate<'a>(policy: &'a Policy, inputs: Inputs<'a>) -> Result<Outcome, OutOfBudget> {
-    let (mut outcome, evaluation) = (Outcome::default(), inputs.evaluation(BUDGET));
+    let whole_namespace = inputs.namespace;
+    let inputs = Inputs { namespace: inputs.subject.reduced_namespace(), ..inputs };
+    let evaluation = inputs.evaluation(BUDGET);
+    let mut outcome = Outcome::default();
     let mut false_ones = Vec::new();
     for (position, validation) in policy.validations.iter().enumerate() {
         match evaluation.run(&validation.expression)? {
@@ -155,7 +158,7 @@ fn evaluate<'a>(policy: &'a Policy, inputs: Inputs<'a>) -> Result<Outcome, OutOf
         });
     }
     outcome.failures.sort_by_key(|failure| failure.position);
-    let annotating = inputs.evaluation(BUDGET);
+    let annotating = Inputs { namespace: whole_namespace, ..inputs }.evaluation(BUDGET);
     for (position, (_, expression)) in policy.annotations.iter().enumerate() {
         let value = annotating.run(expression)?.map(|value| {
             let text = value.as_str().unwrap_or_default().trim();
