@@ -70,7 +70,11 @@ pub(super) fn started<T>(
     text: &str,
     start: fn(&PluginSettings<'_>) -> Result<T, String>,
 ) -> Result<T, String> {
-    start(&PluginSettings { flags: &AdmissionConfig::default(), text: Some(text.into()) })
+    start(&PluginSettings {
+        flags: &AdmissionConfig::default(),
+        text: Some(text.into()),
+        path: "settings.yaml".into(),
+    })
 }
 
 /// CertificateSigningRequest `c` with this subject.

@@ -1,4 +1,4 @@
-//! Configuration files in the format of Kubernetes objects. Unknown and duplicate fields are errors.
+//! Configuration files in the format of Kubernetes objects. For most kinds, unknown and duplicate fields are errors.
 
 use pintle_meta::Value;
 use pintle_schema::decode::{self, Decoded};
@@ -16,7 +16,7 @@ pub struct ConfigurationKind {
 }
 
 impl ConfigurationKind {
-    /// Decodes a file in YAML or JSON to canonical form.
+    /// Decodes a file in YAML or JSON to canonical form: its first document that is not empty.
     ///
     /// Upstream: runtime.Decode with a strict codec
     ///
@@ -31,7 +31,16 @@ impl ConfigurationKind {
     /// # Errors
     /// The text of kube-apiserver.
     pub fn decode_as(&self, text: &[u8], type_name: &str) -> Result<Value, String> {
-        let parsed = yaml::parse(text).map_err(|error| error.to_string())?;
+        let Decoded { value, strict } = self.decode_leniently(text, type_name)?;
+        if !strict.is_empty() {
+            return Err(format!("strict decoding error: {}", strict.join(", ")));
+        }
+        Ok(value)
+    }
+
+    /// Like [`decode_as`](Self::decode_as), but returns the errors about unknown and duplicate fields beside the document.
+    pub(crate) fn decode_leniently(&self, text: &[u8], type_name: &str) -> Result<Decoded, String> {
+        let parsed = yaml::first_document(text).map_err(|error| error.to_string())?.parsed;
         let found = decode::type_meta_of(&parsed.value).map_err(|error| error.to_string())?;
         if found.kind.is_empty() {
             return Err("Object 'Kind' is missing".to_owned());
@@ -50,12 +59,7 @@ impl ConfigurationKind {
         let Decoded { value, strict } = decode::value(parsed.value, ty).map_err(|error| error.to_string())?;
         let duplicates = parsed.duplicates.join("\n  ");
         let duplicates = (!duplicates.is_empty()).then(|| format!("yaml: unmarshal errors:\n  {duplicates}"));
-        let errors: Vec<String> = duplicates.into_iter().chain(strict).collect();
-        if errors.is_empty() {
-            Ok(value)
-        } else {
-            Err(format!("strict decoding error: {}", errors.join(", ")))
-        }
+        Ok(Decoded { value, strict: duplicates.into_iter().chain(strict).collect() })
     }
 }
 

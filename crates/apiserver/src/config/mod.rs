@@ -6,6 +6,7 @@ mod authentication;
 mod authorization;
 mod document;
 mod expiry;
+mod ignored;
 mod membership;
 
 pub use audit::{
@@ -17,6 +18,7 @@ pub use authentication::{
 pub use authorization::{AuthorizationConfig, AuthorizationMode, AuthorizationWebhookConfig, FailurePolicy};
 pub use document::ConfigurationKind;
 pub use expiry::ExpiryConfig;
+pub(crate) use ignored::{after_json_object, check_single_document, unknown_fields, warn_ignored};
 pub use membership::{EndpointReconciler, MembershipConfig};
 pub use pintle_schema::form::StoredAs;
 pub use pintle_tls::NamedCertificate;

@@ -6,6 +6,7 @@ use crate::span_export::{CollectorAddress, SpanExportOptions};
 use pintle_apiserver::config::ConfigurationKind;
 use pintle_meta::Value;
 use pintle_meta::field::{FieldError, aggregate};
+use pintle_schema::yaml;
 
 const FLAG: &str = "tracing-config-file";
 /// Attribute `service.name`, as in kube-apiserver.
@@ -18,9 +19,19 @@ const CONFIGURATION: ConfigurationKind = ConfigurationKind {
 };
 
 /// Reads the file; `None` if there is none.
-pub(super) fn read(flags: &FlagValues, errors: &mut OptionErrors) -> Option<SpanExportOptions> {
+pub(super) fn read(
+    flags: &FlagValues,
+    errors: &mut OptionErrors,
+    warnings: &mut Vec<String>,
+) -> Option<SpanExportOptions> {
     let path = flags.path(FLAG)?;
     let text = std::fs::read(&path).map_err(|error| error.to_string());
+    if let Ok(text) = &text
+        && let Some(warning) = yaml::first_document(text).ok().and_then(|first| first.warning)
+    {
+        warnings.push(format!("--{FLAG}: {}: {warning}", path.display()));
+    }
+
     match text.and_then(|text| parse(&text)) {
         Ok(options) => Some(options),
         Err(error) => {

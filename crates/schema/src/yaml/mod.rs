@@ -3,10 +3,11 @@
 //! `bytes -> text -> scan (tokens) -> grammar (events) -> tree (nodes, anchors) -> build (Value)`
 //!
 //! The result and the errors must be exactly those of kube-apiserver, so there is no library for this. No stage
-//! recurses; depth, aliases and expanded text are limited. Only the first document is read.
+//! recurses; depth, aliases and expanded text are limited. Of a request body, only the first document is read.
 
 mod budget;
 mod build;
+mod documents;
 mod emit;
 mod error;
 mod flow_json;
@@ -20,14 +21,15 @@ mod text;
 mod timestamp;
 mod tree;
 
+pub use documents::{Document, Documents, FirstDocument, documents, first_document};
 pub use emit::emit;
 pub use error::YamlError;
 pub(crate) use number::general;
 
 use pintle_meta::Value;
 
-/// First document of a body.
-#[derive(Debug)]
+/// Content of a document.
+#[derive(Debug, Default)]
 pub struct Parsed {
     /// Value of the document. Maps are sorted by key, because kube-apiserver converts YAML to JSON first.
     pub value: Value,
@@ -49,7 +51,7 @@ pub fn parse(bytes: &[u8]) -> Result<Parsed, YamlError> {
 
 fn by_stages(bytes: &[u8]) -> Result<Parsed, YamlError> {
     let text = text::read(bytes);
-    let tree = tree::compose(&text)?;
+    let tree = tree::compose(&mut grammar::Grammar::new(&text))?;
     build::build(&tree)
 }
 

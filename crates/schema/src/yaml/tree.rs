@@ -1,8 +1,7 @@
-//! Events to nodes: the first document as a table of nodes, anchors resolved to the nodes they name.
+//! Events to nodes: a document as a table of nodes, anchors resolved to the nodes they name.
 
 use super::YamlError;
 use super::grammar::{Event, EventKind, Grammar, Scalar};
-use super::text::Text;
 use pintle_meta::value::DEPTH_MAX;
 use std::collections::HashMap;
 
@@ -36,12 +35,11 @@ pub(super) struct Tree<'a> {
     pub(super) root: Option<NodeId>,
 }
 
-/// Parses the first document.
+/// Parses the current document.
 ///
 /// # Errors
 /// Syntax errors, nesting deeper than [`DEPTH_MAX`], and aliases of unknown anchors.
-pub(super) fn compose<'a>(text: &'a Text<'a>) -> Result<Tree<'a>, YamlError> {
-    let mut grammar = Grammar::new(text);
+pub(super) fn compose<'a>(grammar: &mut Grammar<'a>) -> Result<Tree<'a>, YamlError> {
     let mut composer = Composer::default();
     loop {
         let event = grammar.next()?;

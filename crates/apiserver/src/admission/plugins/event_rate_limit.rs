@@ -38,7 +38,7 @@ struct Limit {
 
 impl EventRateLimit {
     pub(in crate::admission) fn new(settings: &PluginSettings<'_>) -> Result<EventRateLimit, String> {
-        let configuration = settings.decode(&[KIND], "EventRateLimitConfiguration")?;
+        let configuration = settings.decode_leniently(KIND, "EventRateLimitConfiguration")?;
         let limits = configuration.items_at(&["limits"]);
         if limits.is_empty() {
             return Err("limits must not be empty; set them in the file of --admission-control-config-file"

@@ -2,6 +2,7 @@
 
 use super::rule::{GroupResources, Rule};
 use super::{AuditDetail, Level, Policy, Stage, Stages, items, schema, validation};
+use crate::config::check_single_document;
 use pintle_meta::{Str, Value};
 use pintle_schema::{decode, yaml};
 use std::path::{Path, PathBuf};
@@ -28,7 +29,7 @@ impl Policy {
     pub(crate) fn load(path: &Path) -> Result<Policy, PolicyError> {
         let text = std::fs::read(path).map_err(|error| format!("failed to read file: {error}"));
         let (policy, ignored) = text
-            .and_then(|text| Policy::parse(&text))
+            .and_then(|text| check_single_document(path, &text).and_then(|()| Policy::parse(&text)))
             .map_err(|reason| PolicyError { path: path.to_owned(), reason })?;
         if !ignored.is_empty() {
             let fields = ignored.join(", ");
@@ -40,7 +41,7 @@ impl Policy {
     /// Parses a policy. Returns the errors of strict decoding beside it.
     fn parse(text: &[u8]) -> Result<(Policy, Vec<String>), String> {
         let failed = |reason: String| format!("failed decoding: {reason}");
-        let parsed = yaml::parse(text).map_err(|error| failed(error.to_string()))?;
+        let parsed = yaml::first_document(text).map_err(|error| failed(error.to_string()))?.parsed;
         let types = decode::type_meta_of(&parsed.value).map_err(|error| failed(error.to_string()))?;
         match (types.api_version.as_str(), types.kind.as_str()) {
             (API_VERSION, KIND) => {}

@@ -2,6 +2,7 @@
 
 use super::AuthenticationConfiguration;
 use crate::authentication::JwtAuthenticators;
+use crate::config::check_single_document;
 use std::path::{Path, PathBuf};
 
 /// Invalid AuthenticationConfiguration, a file that can't be read, or an issuer that does not answer.
@@ -34,6 +35,7 @@ impl AuthenticationFile {
     ) -> Result<AuthenticationFile, AuthenticationFileError> {
         let read = || {
             let text = std::fs::read(path).map_err(|error| error.to_string())?;
+            check_single_document(path, &text)?;
             let configuration = AuthenticationConfiguration::read(&text, disallowed_issuers)?;
             Ok((text, configuration))
         };
@@ -65,7 +67,8 @@ impl AuthenticationFile {
         if text == self.text {
             return Ok(false);
         }
-        let read = AuthenticationConfiguration::read(&text, &self.disallowed_issuers).and_then(|found| {
+        let read = check_single_document(&self.path, &text).and_then(|()| {
+            let found = AuthenticationConfiguration::read(&text, &self.disallowed_issuers)?;
             if found.anonymous == self.configuration.anonymous {
                 Ok(found)
             } else {

@@ -2,7 +2,7 @@
 
 use super::{ConfiguredAuthorizer, read};
 use crate::authorization::{Authorizer, AuthorizerFactory};
-use crate::config::AuthorizationMode;
+use crate::config::{AuthorizationMode, check_single_document};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -34,6 +34,7 @@ impl AuthorizationFile {
     pub fn load(path: &Path) -> Result<AuthorizationFile, AuthorizationFileError> {
         let failed = |reason| AuthorizationFileError { path: path.to_owned(), reason };
         let text = std::fs::read(path).map_err(|error| failed(error.to_string()))?;
+        check_single_document(path, &text).map_err(failed)?;
         let configured = read(&text, &[]).map_err(failed)?;
         let built_in = configured.iter().map(ConfiguredAuthorizer::mode);
         let required = built_in.filter(|mode| *mode != AuthorizationMode::Webhook).collect();
@@ -60,7 +61,7 @@ impl AuthorizationFile {
         if text == self.text {
             return Ok(None);
         }
-        let configured = read(&text, &self.required);
+        let configured = check_single_document(&self.path, &text).and_then(|()| read(&text, &self.required));
         self.text = text;
         let configured = configured.map_err(|reason| failed(&self.path, reason))?;
         if configured == self.configured {

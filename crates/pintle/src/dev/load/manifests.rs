@@ -98,24 +98,23 @@ fn read_path(path: &Path, depth: usize, all: &mut Vec<Manifest>) -> Result<(), S
 }
 
 fn documents(file: &str, bytes: &[u8], all: &mut Vec<Manifest>) -> Result<(), String> {
-    let text = decoded(bytes).ok_or_else(|| format!("{file}: the file is neither UTF-8 nor UTF-16"))?;
-    // YAML allows three kinds of line ends, and turns them all into one.
-    let text = text.replace("\r\n", "\n").replace('\r', "\n");
-    let lines: Vec<&str> = text.split_inclusive('\n').collect();
-    let is_separator = |line: &&str| {
-        line.strip_prefix("---").is_some_and(|rest| rest.is_empty() || rest.starts_with(char::is_whitespace))
-    };
-    let mut first = 0;
-    for document in lines.chunk_by(|_, next| !is_separator(next)) {
-        // With the empty lines, errors have the line numbers of the file.
-        let parsed = yaml::parse(("\n".repeat(first) + &document.concat()).as_bytes())
-            .map_err(|error| format!("{file}: {error}"))?;
-        let (place, value) = (format!("{file}:{}", first + 1), parsed.value);
-        first += document.len();
-        let objects = if value.kind().ends_with("List") && value.get("items").is_some() {
-            value.items_at(&["items"]).to_vec()
-        } else {
-            vec![value]
+    let documents = yaml::documents(bytes);
+    if let Some(error) = documents.error {
+        return Err(format!("{file}: {error}"));
+    }
+
+    for document in documents.valid {
+        let place = format!("{file}:{}", document.line);
+        for duplicate in &document.parsed.duplicates {
+            tracing::warn!("{file}: {duplicate}; the last value counts");
+        }
+
+        let value = document.parsed.value;
+        let objects = match value.get("items") {
+            Some(Value::List(_) | Value::Null) if value.kind().ends_with("List") => {
+                value.items_at(&["items"]).to_vec()
+            }
+            _ => vec![value],
         };
         for object in objects.into_iter().filter(|object| !object.is_null()) {
             let required = [
@@ -130,18 +129,6 @@ fn documents(file: &str, bytes: &[u8], all: &mut Vec<Manifest>) -> Result<(), St
         }
     }
     Ok(())
-}
-
-/// PowerShell writes UTF-16, and other programs of Windows a byte order mark.
-fn decoded(bytes: &[u8]) -> Option<String> {
-    let wide = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
-        String::from_utf16(&rest.as_chunks().0.iter().copied().map(unit).collect::<Vec<_>>()).ok()
-    };
-    match bytes {
-        [0xff, 0xfe, rest @ ..] => wide(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => wide(rest, u16::from_be_bytes),
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => String::from_utf8(rest.to_vec()).ok(),
-    }
 }
 
 #[cfg(test)]
@@ -166,6 +153,16 @@ mod tests {
         for bytes in [text.as_bytes(), marked.as_bytes(), &wide, text.replace('\n', "").as_bytes()] {
             assert_eq!(read(bytes), expected);
         }
+    }
+
+    #[test]
+    fn objects_without_a_separator_are_all_read() {
+        let object = |name| format!(r#"{{"apiVersion":"v1","kind":"A","metadata":{{"name":"{name}"}}}}"#);
+        let found =
+            read(format!("{}\n{}\n...\n{}", object("a"), object("b"), object("c")).as_bytes()).unwrap();
+        let names: Vec<&str> = found.iter().map(|(_, name)| name.as_str()).collect();
+        assert_eq!(names, ["a", "b", "c"]);
+        assert!(read(b"kind: List\nitems: {a: b}").is_err());
     }
 
     #[test]

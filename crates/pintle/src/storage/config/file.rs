@@ -27,7 +27,13 @@ pub(super) fn read(flags: &EtcdFlags, path: &Path) -> Result<Vec<Setting>, Failu
 }
 
 fn parse(flags: &EtcdFlags, bytes: &[u8], file: &str) -> Result<Vec<Setting>, Failure> {
-    let parsed = yaml::parse(bytes).map_err(|error| usage(format!("{file}: {error}")))?;
+    let first = yaml::first_document(bytes).map_err(|error| usage(format!("{file}: {error}")))?;
+    if let Some(warning) = &first.warning {
+        // The log starts later: this file configures it.
+        eprintln!("warning: {file}: {warning}");
+    }
+
+    let parsed = first.parsed;
     if let Some(duplicate) = parsed.duplicates.first() {
         return Err(usage(format!("{file}: {duplicate}")));
     }
@@ -124,6 +130,7 @@ peer-transport-security:
             "watch-progress-notify-interval=5000000000ns",
         ];
         assert_eq!(settings, expected);
+        assert_eq!(read("---\n# licence\n---\nname: one").unwrap(), ["name=one"]);
         assert_eq!(read("").unwrap(), [""; 0]);
     }
 

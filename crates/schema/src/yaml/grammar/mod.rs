@@ -85,7 +85,7 @@ impl<'a> Grammar<'a> {
         }
     }
 
-    /// Next event of the first document; `StreamEnd` after its end.
+    /// Next event of the current document; `StreamEnd` after its end.
     ///
     /// # Errors
     /// The first syntax error.
@@ -107,6 +107,24 @@ impl<'a> Grammar<'a> {
             State::FlowValue { empty } => self.flow_value(empty),
             State::End => Ok(Event { kind: EventKind::StreamEnd, line: 0 }),
         }
+    }
+
+    /// Goes to the next document, before the first or after the end of one. Returns its line, counted from 0; `None` at the
+    /// end of the text.
+    ///
+    /// # Errors
+    /// A syntax error before the document.
+    pub(super) fn next_document(&mut self) -> Result<Option<usize>, YamlError> {
+        while *self.peek()? == TokenKind::DocumentEnd {
+            self.scanner.take()?;
+        }
+        if *self.peek()? == TokenKind::StreamEnd {
+            return Ok(None);
+        }
+
+        self.state = State::DocumentStart;
+        self.directives = Directives::default();
+        self.line().map(Some)
     }
 
     fn document_start(&mut self) -> Next<'a> {
@@ -138,7 +156,7 @@ impl<'a> Grammar<'a> {
         self.node(true, false)
     }
 
-    /// Ends the document before the next token, because only the first document is read.
+    /// Ends the document before the next token, which is not read unless [`Grammar::next_document`] is called.
     fn document_end(&mut self) -> Next<'a> {
         self.state = State::End;
         self.event(EventKind::DocumentEnd)

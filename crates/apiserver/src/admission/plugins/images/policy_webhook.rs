@@ -17,6 +17,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 const ANNOTATION_PREFIX: &str = "imagepolicywebhook.image-policy.k8s.io/";
+/// Fields of the settings.
+const FIELDS: [&str; 5] = ["kubeConfigFile", "allowTTL", "denyTTL", "retryBackoff", "defaultAllow"];
 const TIMEOUT: Duration = Duration::from_secs(30);
 const CACHE_SIZE: NonZero<usize> = NonZero::new(1024).expect("it is not zero");
 /// Maximum size of an answer that is cached, in bytes.
@@ -42,7 +44,7 @@ struct Backend {
 
 impl ImagePolicyWebhook {
     pub(in crate::admission) fn new(settings: &PluginSettings<'_>) -> Result<ImagePolicyWebhook, String> {
-        let policy = settings.unversioned("imagePolicy")?;
+        let policy = image_policy(settings)?;
         let file = policy.text_at(&["kubeConfigFile"]);
         if file.is_empty() {
             return Err("imagePolicy.kubeConfigFile is missing; set it in the file of --admission-control-config-file".to_owned());
@@ -74,6 +76,21 @@ impl ImagePolicyWebhook {
             default_allow: policy["defaultAllow"] == Value::Bool(true),
         })
     }
+}
+
+/// The settings, with the names of [`FIELDS`]. Go's decoder ignores their case.
+fn image_policy(settings: &PluginSettings<'_>) -> Result<Value, String> {
+    let mut policy = Map::new();
+    for (name, value) in settings.unversioned("imagePolicy")?.iter() {
+        let Some(field) = FIELDS.into_iter().find(|field| field.eq_ignore_ascii_case(name)) else {
+            settings.warn(&format!("unknown field \"imagePolicy.{name}\""));
+            continue;
+        };
+        if policy.insert(field, value.clone()).is_some() {
+            settings.warn(&format!("imagePolicy.{field} is set in two spellings; {name} counts"));
+        }
+    }
+    Ok(Value::Map(policy))
 }
 
 impl Backend {

@@ -14,7 +14,11 @@ const KIND: ConfigurationKind = ConfigurationKind {
 
 impl PodSecurity {
     pub(in crate::admission) fn new(settings: &PluginSettings<'_>) -> Result<PodSecurity, String> {
-        let configuration = settings.decode(&[KIND], KIND.kind)?;
+        let configuration = match settings.text.as_deref() {
+            // Only this plugin accepts an empty file. Upstream: load.LoadFromData
+            Some([]) => Value::Null,
+            _ => settings.decode(&[KIND], KIND.kind)?,
+        };
         let mut defaults = Policy::default();
         for mode in Mode::ALL {
             let level = default(&configuration, mode.as_str(), Level::parse)?;

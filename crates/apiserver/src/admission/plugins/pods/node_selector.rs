@@ -8,6 +8,8 @@ use pintle_meta::{Map, Object, Status, Str, Value, names};
 use std::collections::HashMap;
 
 const ANNOTATION: &str = "scheduler.alpha.kubernetes.io/node-selector";
+/// Key of the settings.
+const SETTINGS: &str = "podNodeSelectorPluginConfig";
 /// Key of the selector for namespaces without the annotation.
 const CLUSTER_DEFAULT: &str = "clusterDefaultNodeSelector";
 
@@ -19,15 +21,23 @@ pub(in crate::admission) struct PodNodeSelector {
 }
 
 impl PodNodeSelector {
+    /// Upstream: podnodeselector.readConfig
     pub(in crate::admission) fn new(settings: &PluginSettings<'_>) -> Result<PodNodeSelector, String> {
-        let configuration = settings.unversioned("podNodeSelectorPluginConfig")?;
-        let read = |(key, selector): (&Str, &Value)| {
-            let parsed =
-                selector.as_str().ok_or_else(|| "must be a text such as a=b,c=d".to_owned()).and_then(labels);
-            Ok((key.clone(), parsed.map_err(|error| format!("podNodeSelectorPluginConfig.{key}: {error}"))?))
-        };
-        let configured = configuration.as_map().into_iter().flat_map(Map::iter).map(read);
-        Ok(PodNodeSelector { configured: configured.collect::<Result<_, String>>()? })
+        let mut configured = HashMap::new();
+        for (key, selector) in settings.unversioned_of_all_documents(SETTINGS)?.iter() {
+            if key != CLUSTER_DEFAULT && !names::name_is_dns_label(key, false).is_empty() {
+                settings.warn(&format!(
+                    "{SETTINGS}.{key} is neither {CLUSTER_DEFAULT} nor the name of a namespace"
+                ));
+            }
+            let parsed = match selector {
+                Value::Null => Ok(Map::new()),
+                Value::String(text) => labels(text),
+                _ => Err("must be a text such as a=b,c=d".to_owned()),
+            };
+            configured.insert(key.clone(), parsed.map_err(|error| format!("{SETTINGS}.{key}: {error}"))?);
+        }
+        Ok(PodNodeSelector { configured })
     }
 
     /// Checks the selector of the pod. Returns it merged with that of the namespace if `merges`.
@@ -108,4 +118,20 @@ fn labels(text: &str) -> Result<Map, String> {
         labels.insert(key, value);
     }
     Ok(labels)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::admission::testing::started;
+
+    #[test]
+    fn all_documents_are_read_whatever_the_case_of_their_key() {
+        let text = "---\n# licence\n---\npodNodeSelectorPluginConfig: {a: zone=a, b: zone=old}\n\
+                    ---\nPodNodeSelectorPluginConfig: {b: zone=b, c: null}\n";
+        let configured = started(text, PodNodeSelector::new).unwrap().configured;
+        for (namespace, selector) in [("a", "zone=a"), ("b", "zone=b"), ("c", "")] {
+            assert_eq!(configured[namespace], labels(selector).unwrap());
+        }
+    }
 }

@@ -30,8 +30,11 @@ impl PodTolerationRestriction {
     pub(in crate::admission) fn new(
         settings: &PluginSettings<'_>,
     ) -> Result<PodTolerationRestriction, String> {
-        let configuration = settings.decode(&[KIND], "PodTolerationRestrictionConfiguration")?;
-        let read = |field: &str| decoded(&configuration[field]).map_err(|error| format!("{field}: {error}"));
+        let configuration = settings.decode_leniently(KIND, "PodTolerationRestrictionConfiguration")?;
+        let read = |field: &str| {
+            let ignore = |error: &str| settings.warn(&format!("toleration in {field}: {error}"));
+            decoded(&configuration[field], ignore).map_err(|error| format!("{field}: {error}"))
+        };
         Ok(PodTolerationRestriction { defaults: read("default")?, allowed: read("whitelist")? })
     }
 }
@@ -93,7 +96,7 @@ fn of_namespace(
 ) -> Result<Option<Vec<Value>>, Rejection> {
     let read = |text: &str| match text {
         "" => Ok(Vec::new()),
-        text => decoded(&parse(text.as_bytes()).map_err(|error| error.to_string())?),
+        text => decoded(&parse(text.as_bytes()).map_err(|error| error.to_string())?, |_| {}),
     };
     let namespace = namespace_of(attributes, known)?;
     let listed =
@@ -101,13 +104,20 @@ fn of_namespace(
     listed.map_err(|error| Status::unclassified(format!("annotation {key} of the namespace: {error}")).into())
 }
 
-fn decoded(list: &Value) -> Result<Vec<Value>, String> {
+/// Decodes a list of tolerations, and passes the errors about unknown fields to `ignore`.
+fn decoded(list: &Value, ignore: impl Fn(&str)) -> Result<Vec<Value>, String> {
     if !matches!(list, Value::List(_) | Value::Null) {
         return Err("must be a list of tolerations".to_owned());
     }
-    let decode = |item: &Value| decode::value(item.clone(), definition("io.k8s.api.core.v1.Toleration"));
-    list.items_at(&[])
-        .iter()
-        .map(|item| decode(item).map(|decoded| decoded.value).map_err(|error| error.to_string()))
-        .collect()
+
+    let schema = definition("io.k8s.api.core.v1.Toleration");
+    let mut tolerations = Vec::new();
+    for item in list.items_at(&[]) {
+        let decoded = decode::value(item.clone(), schema).map_err(|error| error.to_string())?;
+        for error in &decoded.strict {
+            ignore(error);
+        }
+        tolerations.push(decoded.value);
+    }
+    Ok(tolerations)
 }
