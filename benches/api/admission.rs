@@ -4,14 +4,10 @@ use crate::client::Client;
 
 use crate::failure::Failure;
 
-use std::time::Duration;
-
 const GROUP: &str = "/apis/admissionregistration.k8s.io/v1";
 const POLICIES: &str = "validatingadmissionpolicies";
 const BINDINGS: &str = "validatingadmissionpolicybindings";
 const WEBHOOKS: &str = "validatingwebhookconfigurations";
-/// Time after the first failed call in which a circuit breaker opens.
-const BREAKER_OPENS: Duration = Duration::from_secs(2);
 
 /// What exists during a benchmark.
 #[derive(Clone, Copy, Debug)]
@@ -21,7 +17,7 @@ pub(crate) enum Extensions {
     Policies,
     /// A webhook for Secrets.
     UnmatchedWebhook,
-    /// A webhook for Pods that refuses connections, with the failure policy Ignore and an open circuit breaker.
+    /// A webhook for Pods that refuses connections, with the failure policy Ignore.
     DeadWebhook,
 }
 
@@ -48,11 +44,7 @@ impl Extensions {
                 }
             }
             Extensions::UnmatchedWebhook => create(client, WEBHOOKS, "w", &dead_webhook("secrets")).await?,
-            Extensions::DeadWebhook => {
-                create(client, WEBHOOKS, "w", &dead_webhook("pods")).await?;
-                crate::pod::try_create(client).await?;
-                tokio::time::sleep(BREAKER_OPENS).await;
-            }
+            Extensions::DeadWebhook => create(client, WEBHOOKS, "w", &dead_webhook("pods")).await?,
         }
         Ok(())
     }

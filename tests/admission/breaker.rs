@@ -1,9 +1,11 @@
-//! Webhooks that refuse connections or hang, with and without the circuit breaker.
+//! Webhooks that are unreachable, refuse connections or hang, with and without the circuit breaker.
 
-use crate::{Backend, CONFIG_MAPS, allow, configure, dead_webhook, named, start};
+use crate::responses::{RawBackend, deny, response};
+use crate::{Backend, configure, dead_webhook, named, start};
 use pintle_meta::Value;
-use pintle_tests::{Cluster, Planned};
+use pintle_tests::Planned;
 use serde_json::json;
+use std::time::Duration;
 
 const STATES: &str = "/debug/admission/webhooks";
 const DRY_RUN: &str = "/api/v1/namespaces/default/configmaps?dryRun=All";
@@ -12,34 +14,20 @@ fn is_open(page: &Value) -> bool {
     page.items_at(&["webhooks"])[0].text_at(&["circuitBreaker"]) == "Open"
 }
 
-/// Sends requests until the breaker is in this state.
-async fn call_until(cluster: &mut Cluster, path: &str, open: bool) {
-    for _ in 0..600 {
-        cluster.send("POST", path, &named("probe")).await;
-        if is_open(&cluster.ok("GET", STATES, "").await) == open {
-            return;
-        }
-        tokio::time::sleep(std::time::Duration::from_millis(100)).await;
-    }
-    panic!("the circuit breaker did not change: {}", cluster.server.log());
-}
-
 #[tokio::test]
-async fn unreachable_webhook_opens_the_breaker_and_its_failure_policy_decides() {
+async fn unreachable_webhook_opens_the_breaker_until_a_probe_succeeds() {
     let mut cluster = start(&[]).await;
-    configure(
-        &mut cluster,
-        "validating",
-        "a",
-        dead_webhook("configmaps", &json!({"failurePolicy": "Ignore"})),
-    )
-    .await;
-    configure(&mut cluster, "validating", "b", dead_webhook("secrets", &json!({}))).await;
-    cluster.ok("POST", CONFIG_MAPS, &named("first")).await;
-    let page = cluster.until(STATES, is_open).await;
-    assert!(page.items_at(&["webhooks"])[0].text_at(&["lastError"]).contains("refused"), "{page:?}");
+    let mut backend = RawBackend::bind().await;
+    configure(&mut cluster, "validating", "a", backend.webhook("", &json!({"timeoutSeconds": 2}))).await;
+    let strict = json!({"timeoutSeconds": 2, "failurePolicy": "Fail", "rules": crate::rules("secrets")});
+    configure(&mut cluster, "validating", "b", backend.webhook("", &strict)).await;
 
-    let reply = cluster.send("POST", CONFIG_MAPS, &named("second")).await;
+    // As the renewal of a Lease: the request's time ends before the webhook's.
+    cluster.error(504, "POST", &format!("{DRY_RUN}&timeout=1s"), &named("a")).await;
+    let page = cluster.until(STATES, is_open).await;
+    assert_eq!(page.items_at(&["webhooks"])[0].text_at(&["lastError"]), "no connection within 2s");
+
+    let reply = cluster.send("POST", DRY_RUN, &named("a")).await;
     assert_eq!(reply.status, 201);
     assert!(reply.header("warning").contains("was skipped: circuit breaker open"), "{reply:?}");
     let message = cluster.error(500, "POST", "/api/v1/namespaces/default/secrets", &named("s")).await;
@@ -50,29 +38,36 @@ async fn unreachable_webhook_opens_the_breaker_and_its_failure_policy_decides() 
         .lines()
         .filter(|line| line.starts_with("pintle_admission_webhook_circuit_breaker_open{"));
     assert!(gauges.next().unwrap().ends_with(" 1"));
+
+    backend.serve(|_, review| response("200 OK", "", deny(review)));
+    cluster.until(STATES, |page| !is_open(page)).await;
+    cluster.error(403, "POST", DRY_RUN, &named("a")).await;
 }
 
 #[tokio::test]
-async fn hanging_webhook_stops_delaying_requests_with_a_short_timeout_and_recovers() {
-    let (mut cluster, backend) = (start(&[]).await, Backend::start(Planned::Never).await);
-    configure(
-        &mut cluster,
-        "validating",
-        "a",
-        backend.webhook("configmaps", &json!({"failurePolicy": "Ignore"})),
-    )
-    .await;
-    // As the renewal of a Lease: the request's time ends before the webhook's.
-    let hurried = format!("{DRY_RUN}&timeout=4s");
-    cluster.error(504, "POST", &hurried, &named("a")).await;
-    call_until(&mut cluster, &hurried, true).await;
+async fn webhook_that_accepts_connections_is_called_however_many_calls_time_out() {
+    let mut cluster = start(&[]).await;
+    let backend = Backend::start(Planned::Never).await;
+    let settings = json!({"failurePolicy": "Ignore", "timeoutSeconds": 2});
+    configure(&mut cluster, "validating", "a", backend.webhook("configmaps", &settings)).await;
     for _ in 0..3 {
-        cluster.ok("POST", &hurried, &named("a")).await;
+        assert_eq!(cluster.send("POST", DRY_RUN, &named("slow")).await.header("warning"), "");
     }
 
-    backend.server.plan(&[Planned::Made(allow)]);
-    call_until(&mut cluster, DRY_RUN, false).await;
-    assert_eq!(cluster.send("POST", DRY_RUN, &named("a")).await.header("warning"), "");
+    backend.server.plan(&[Planned::Made(deny)]);
+    cluster.error(403, "POST", DRY_RUN, &named("forbidden")).await;
+}
+
+#[tokio::test]
+async fn webhook_that_refuses_connections_is_always_called() {
+    let mut cluster = start(&[]).await;
+    configure(&mut cluster, "validating", "a", dead_webhook("configmaps", &json!({"timeoutSeconds": 1})))
+        .await;
+    for _ in 0..6 {
+        let message = cluster.error(500, "POST", DRY_RUN, &named("a")).await;
+        assert!(message.ends_with("connection refused") && !message.contains("breaker"), "{message}");
+        tokio::time::sleep(Duration::from_millis(500)).await;
+    }
 }
 
 #[tokio::test]
@@ -88,11 +83,10 @@ async fn webhook_that_answers_with_errors_is_always_called() {
 
 #[tokio::test]
 async fn flag_turns_the_breaker_off() {
-    let (mut cluster, backend) =
-        (start(&["--webhook-circuit-breaker=false"]).await, Backend::start(Planned::Never).await);
-    let settings = json!({"failurePolicy": "Ignore", "timeoutSeconds": 1});
-    configure(&mut cluster, "validating", "a", backend.webhook("configmaps", &settings)).await;
-    for _ in 0..7 {
+    let mut cluster = start(&["--webhook-circuit-breaker=false"]).await;
+    let backend = RawBackend::bind().await;
+    configure(&mut cluster, "validating", "a", backend.webhook("", &json!({"timeoutSeconds": 1}))).await;
+    for _ in 0..6 {
         assert_eq!(cluster.send("POST", DRY_RUN, &named("a")).await.header("warning"), "");
     }
     assert!(!is_open(&cluster.ok("GET", STATES, "").await));

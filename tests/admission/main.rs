@@ -7,9 +7,11 @@
 )]
 
 mod breaker;
+mod configuration_files;
 mod plugins;
 mod policies;
 mod quota;
+mod responses;
 mod webhooks;
 
 use pintle_meta::value::parse;

@@ -4,13 +4,14 @@
 use crate::cached_resource::CachedResource;
 use crate::sources::Sources;
 use crate::transport::Resolver;
-use crate::webhook_client::{Kubeconfig, KubeconfigUsers, WebhookClient};
+use crate::webhook_client::{Kubeconfig, KubeconfigUsers, WebhookClient, clean_path};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use pintle_meta::url::Url;
 use pintle_meta::{Str, Value};
-use pintle_watchcache::{Freshness, WatchCache};
+use pintle_watchcache::{Entry, Freshness, Start, WatchCache, WatchRequest, WatchScope};
 use std::sync::Arc;
 
 /// Label of an EndpointSlice that names its Service.
@@ -43,6 +44,10 @@ impl Resolver for ServiceResolver {
     fn resolve(&self) -> BoxFuture<'_, Result<(String, u16), String>> {
         self.0.address(&self.1).boxed()
     }
+
+    fn resolve_all(&self) -> BoxFuture<'_, Result<Vec<(String, u16)>, String>> {
+        self.0.addresses(&self.1).boxed()
+    }
 }
 
 impl ServicePort {
@@ -62,7 +67,7 @@ impl ServicePort {
     }
 
     /// Whether an EndpointSlice of its namespace belongs to the Service.
-    pub fn owns(&self, slice: &pintle_watchcache::Entry) -> bool {
+    pub fn owns(&self, slice: &Entry) -> bool {
         slice.labels().get(SERVICE_NAME) == Some(self.name.as_str())
     }
 
@@ -99,10 +104,13 @@ impl ClusterServices {
         let service = ServicePort::of(&config["service"]);
         let url = match &service {
             Some(service) => {
-                let path = config.text_at(&["service", "path"]).trim_start_matches('/');
-                format!("https://{}:{}/{path}", service.host(), service.port)
+                let path = clean_path(config.text_at(&["service", "path"]));
+                format!("https://{}:{}{path}", service.host(), service.port)
             }
-            None => config.text_at(&["url"]).to_owned(),
+            None => {
+                let url = Url::parse(config.text_at(&["url"]))?;
+                format!("{}://{}{}", url.scheme, url.host, clean_path(&url.path))
+            }
         };
         let server = url.parse().map_err(|error| format!("invalid URL {url:?}: {error}"))?;
         let mut kubeconfig = Kubeconfig::for_server(server).with_user_of(users)?;
@@ -148,6 +156,28 @@ impl ClusterServices {
         own.map(|entry| self.slices.object(entry).map_err(|status| status.message)).collect()
     }
 
+    /// Returns a future that completes at the next change of the Service or its EndpointSlices; never if they can't be
+    /// watched, so callers also poll.
+    pub async fn next_change(&self, at: &ServicePort) -> impl Future<Output = ()> + Send + use<> {
+        let request = |scope| WatchRequest::new(Start::Live(Freshness::Any)).scope(scope);
+        let in_namespace = WatchScope::namespace(at.namespace.clone());
+        let of_service = request(in_namespace.clone().named(at.name.clone()));
+        let service = at.clone();
+        let of_slices = request(in_namespace).filter(move |slice: &Entry| service.owns(slice));
+
+        let services = self.services.view().watch(of_service).await;
+        let slices = self.slices.view().watch(of_slices).await;
+        async move {
+            let (Ok(mut services), Ok(mut slices)) = (services, slices) else {
+                return std::future::pending().await;
+            };
+            tokio::select! {
+                _ = services.next() => {}
+                _ = slices.next() => {}
+            }
+        }
+    }
+
     /// Host and port to connect to.
     ///
     /// Upstream: proxy.ResolveCluster, proxy.ResolveEndpoint
@@ -155,24 +185,31 @@ impl ClusterServices {
     /// # Errors
     /// kube-apiserver's text.
     pub async fn address(&self, at: &ServicePort) -> Result<(String, u16), String> {
+        let mut addresses = self.addresses(at).await?;
+        let chosen = usize::try_from(Sources.below(addresses.len() as u64)).unwrap_or_default();
+        Ok(addresses.swap_remove(chosen))
+    }
+
+    /// All hosts and ports that a connection may go to: at least one.
+    async fn addresses(&self, at: &ServicePort) -> Result<Vec<(String, u16)>, String> {
         let service = self.service(at).await?.ok_or_else(|| format!("service {:?} not found", at.name))?;
         let cluster_ip = service.text_at(&["spec", "clusterIP"]);
         if service.text_at(&["spec", "type"]) == "ExternalName" {
-            return Ok((service.text_at(&["spec", "externalName"]).to_owned(), at.port));
+            return Ok(vec![(service.text_at(&["spec", "externalName"]).to_owned(), at.port)]);
         }
         let port = at
             .find_in(&service)
             .ok_or_else(|| format!("no service port {} found for service {:?}", at.port, at.name))?;
         if !self.routes_to_endpoints && cluster_ip != "None" {
-            return Ok((cluster_ip.to_owned(), at.port));
+            return Ok(vec![(cluster_ip.to_owned(), at.port)]);
         }
         let slices = self.slices(at).await?;
-        let ready: Vec<(&str, u16)> =
-            slices.iter().flat_map(|slice| ready_endpoints(slice, port.text_at(&["name"]))).collect();
-        let chosen = usize::try_from(Sources.below(ready.len().max(1) as u64)).unwrap_or_default();
-        let (host, port) =
-            ready.get(chosen).ok_or_else(|| format!("no endpoints available for service {:?}", at.name))?;
-        Ok(((*host).to_owned(), *port))
+        let ready = slices.iter().flat_map(|slice| ready_endpoints(slice, port.text_at(&["name"])));
+        let ready: Vec<_> = ready.map(|(host, port)| (host.to_owned(), port)).collect();
+        if ready.is_empty() {
+            return Err(format!("no endpoints available for service {:?}", at.name));
+        }
+        Ok(ready)
     }
 }
 

@@ -58,6 +58,11 @@ impl Aggregation {
         Ok(Aggregation { config: config.clone(), services: Arc::clone(services), known: RwLock::default() })
     }
 
+    /// The Services behind which extension servers run.
+    pub fn services(&self) -> &ClusterServices {
+        &self.services
+    }
+
     /// The APIServices now; `None` shortly after the start.
     pub fn api_services(&self) -> Option<Arc<ApiServices>> {
         self.known.read().clone()

@@ -12,7 +12,7 @@ use metrics::counter;
 use pintle_catalog::custom::set_condition;
 use pintle_meta::{Object, Status, Value};
 use pintle_storage::Revision;
-use pintle_watchcache::{Freshness, Start, WatchRequest, WatchScope};
+use pintle_watchcache::Freshness;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch::{Receiver, Sender};
@@ -92,7 +92,7 @@ async fn check(server: &Server, extension: Arc<Extension>, news: &Sender<()>) {
     let mut last: Option<Availability> = None;
     let mut fetched: Option<Instant> = None;
     loop {
-        let moved = service_changes(server, &extension).await;
+        let moved = server.aggregation.services().next_change(&extension.service).await;
         let now = extension.check(Duration::ZERO).await;
         if last.as_ref().is_none_or(|last| last.reason != now.reason) {
             tracing::info!(api_service = %extension.name, reason = now.reason, detail = now.message, "availability changed");
@@ -113,30 +113,6 @@ async fn check(server: &Server, extension: Arc<Extension>, news: &Sender<()>) {
         if timeout(interval, moved).await.is_ok() {
             extension.close_idle_connections();
             sleep(CHECK_INTERVAL_MIN).await;
-        }
-    }
-}
-
-/// Returns a future that completes at the next change of the Service or its EndpointSlices.
-async fn service_changes(server: &Server, extension: &Extension) -> impl Future<Output = ()> + use<> {
-    let service = extension.service.clone();
-    let request = |scope| WatchRequest::new(Start::Live(Freshness::Any)).scope(scope);
-    let in_namespace = WatchScope::namespace(service.namespace.clone());
-    let of_service = request(in_namespace.clone().named(service.name.clone()));
-    let of_slices = request(in_namespace).filter(move |slice: &pintle_watchcache::Entry| service.owns(slice));
-    let services = CachedResource::new(&server.cache, "", "services").view().watch(of_service).await;
-    let slices = CachedResource::new(&server.cache, "discovery.k8s.io", "endpointslices")
-        .view()
-        .watch(of_slices)
-        .await;
-    async move {
-        // Without a watch, the interval of the checks still applies.
-        let (Ok(mut services), Ok(mut slices)) = (services, slices) else {
-            return std::future::pending().await;
-        };
-        tokio::select! {
-            _ = services.next() => {}
-            _ = slices.next() => {}
         }
     }
 }

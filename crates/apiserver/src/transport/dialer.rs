@@ -2,7 +2,8 @@
 //! are those of Go's net package.
 
 use super::tcp_keepalive;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, select_ok};
+use futures_util::stream::{FuturesUnordered, StreamExt};
 use http::Uri;
 use hyper_util::client::legacy::connect::{Connected, Connection};
 use hyper_util::rt::TokioIo;
@@ -17,10 +18,12 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpStream, lookup_host};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 /// Idle time before TCP keepalive probes are sent.
 const KEEPALIVE_TIME: Duration = Duration::from_secs(30);
+/// Wait for a connection after which the next address of a host is tried, too. Upstream: net.Dialer.FallbackDelay
+const FALLBACK_DELAY: Duration = Duration::from_millis(300);
 
 /// Connector of a hyper client.
 #[derive(Clone, Debug)]
@@ -37,6 +40,9 @@ pub(crate) struct Dialer {
 pub(crate) trait Resolver: std::fmt::Debug + Send + Sync {
     /// Host and port to connect to, or why there is none.
     fn resolve(&self) -> BoxFuture<'_, Result<(String, u16), String>>;
+
+    /// All that [`resolve`](Self::resolve) may choose: at least one.
+    fn resolve_all(&self) -> BoxFuture<'_, Result<Vec<(String, u16)>, String>>;
 }
 
 /// Text of the innermost error of a request: the outer ones say only that it failed.
@@ -88,33 +94,60 @@ impl Dialer {
         Dialer { server_name, ..self }
     }
 
+    /// Dialer for other servers that the one of `url` redirects to. Those of a Service need its name in their certificate.
+    pub(crate) fn for_redirects_from(&self, url: &Uri) -> Dialer {
+        let mut dialer = self.clone();
+        if dialer.resolver.take().is_some() {
+            dialer.server_name.get_or_insert_with(|| host_and_port(url).0);
+        }
+        dialer
+    }
+
     /// Opens a connection to the server of a URL.
     pub(crate) async fn dial(self, to: Uri) -> io::Result<TokioIo<Stream>> {
-        let encrypted = to.scheme_str() == Some("https");
-        let host = to.host().unwrap_or_default().trim_matches(['[', ']']).to_owned();
-        let port = to.port_u16().unwrap_or(if encrypted { 443 } else { 80 });
+        let (host, port) = host_and_port(&to);
         let place = authority(&host, &port.to_string());
-        let opened = timeout(self.limit, self.open(host, port, encrypted)).await;
+        let open = async {
+            let address = match &self.resolver {
+                Some(resolver) => resolver.resolve().await.map_err(io::Error::other)?,
+                None => (host, port),
+            };
+            self.open(&to, address).await
+        };
+
+        let opened = timeout(self.limit, open).await;
         opened.map_err(|_late| io::Error::other(format!("dial tcp {place}: i/o timeout")))?
     }
 
-    async fn open(&self, host: String, port: u16, encrypted: bool) -> io::Result<TokioIo<Stream>> {
-        let tcp = match &self.resolver {
-            Some(resolver) => {
-                let (host, port) = resolver.resolve().await.map_err(io::Error::other)?;
-                self.reach.connect(&host, port).await?
-            }
-            None => self.reach.connect(&host, port).await?,
+    /// Connects to all servers that [`dial`](Self::dial) may choose, without a timeout. Succeeds with the first connection.
+    pub(crate) async fn probe(&self, to: &Uri) -> io::Result<()> {
+        let addresses = match &self.resolver {
+            Some(resolver) => resolver.resolve_all().await.map_err(io::Error::other)?,
+            None => vec![host_and_port(to)],
         };
+        let attempts = addresses.into_iter().map(|address| Box::pin(self.open(to, address)));
+        select_ok(attempts).await.map(drop)
+    }
+
+    async fn open(&self, to: &Uri, address: (String, u16)) -> io::Result<TokioIo<Stream>> {
+        let tcp = self.reach.connect(&address.0, address.1).await?;
         tcp.set_nodelay(true)?;
         // A followed log may send nothing for days, and ends when its node fails.
         tcp_keepalive::ask_after(KEEPALIVE_TIME, &tcp);
-        if !encrypted {
+        if to.scheme_str() != Some("https") {
             return Ok(TokioIo::new(Stream::Plain(tcp)));
         }
+
+        let (host, _) = host_and_port(to);
         let tls = self.tls.connect(self.server_name.as_deref().unwrap_or(&host), tcp).await?;
         Ok(TokioIo::new(Stream::Tls(Box::new(tls))))
     }
+}
+
+fn host_and_port(url: &Uri) -> (String, u16) {
+    let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
+    let default_port = if url.scheme_str() == Some("https") { 443 } else { 80 };
+    (host.to_owned(), url.port_u16().unwrap_or(default_port))
 }
 
 impl AllowedAddresses {
@@ -129,14 +162,29 @@ impl AllowedAddresses {
         if !addresses.iter().all(|address| self.allows(address.ip())) {
             return Err(io::Error::other("address not allowed"));
         }
-        let mut last = unknown();
-        for address in addresses {
-            match TcpStream::connect(address).await {
-                Ok(stream) => return Ok(stream),
-                Err(error) => last = dial_error(address, &error),
-            }
+        connect_to_any(addresses).await.map_err(|error| error.unwrap_or_else(unknown))
+    }
+}
+
+/// Tries the addresses in their order, without waiting long for one that drops packets. Fails with the last error, if any.
+async fn connect_to_any(addresses: Vec<SocketAddr>) -> Result<TcpStream, Option<io::Error>> {
+    let connect = |address: SocketAddr| async move {
+        TcpStream::connect(address).await.map_err(|error| dial_error(address, &error))
+    };
+    let mut untried = addresses.into_iter();
+    let mut attempts = FuturesUnordered::new();
+    let mut last_error = None;
+
+    loop {
+        attempts.extend(untried.next().map(connect));
+        tokio::select! {
+            result = attempts.next() => match result {
+                Some(Ok(stream)) => return Ok(stream),
+                Some(Err(error)) => last_error = Some(error),
+                None => return Err(last_error),
+            },
+            () = sleep(FALLBACK_DELAY), if untried.len() > 0 => {}
         }
-        Err(last)
     }
 }
 
@@ -182,7 +230,13 @@ impl AsyncRead for Stream {
     ) -> Poll<io::Result<()>> {
         match self.get_mut() {
             Stream::Plain(stream) => Pin::new(stream).poll_read(cx, buffer),
-            Stream::Tls(stream) => Pin::new(stream).poll_read(cx, buffer),
+            Stream::Tls(stream) => match Pin::new(stream).poll_read(cx, buffer) {
+                // As in Go, a server may close without TLS' close_notify. HTTP still notices a cut body that has a length.
+                Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => {
+                    Poll::Ready(Ok(()))
+                }
+                other => other,
+            },
         }
     }
 }
@@ -213,6 +267,7 @@ impl AsyncWrite for Stream {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use pintle_tls::{ClientFiles, DefaultTrust};
     use tokio::net::TcpListener;
 
     #[tokio::test]
@@ -223,6 +278,51 @@ mod tests {
         let rejected = AllowedAddresses::Proxyable.connect("localhost", port).await.unwrap_err();
         assert_eq!(rejected.to_string(), "address not allowed");
         assert!(AllowedAddresses::Anywhere.connect("localhost", port).await.is_ok());
+    }
+
+    #[tokio::test]
+    async fn address_that_drops_packets_does_not_hide_the_next() {
+        // A listener drops packets while its queue is full.
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let full = socket.listen(1).unwrap();
+        let silent = full.local_addr().unwrap();
+        let mut queued = Vec::new();
+        while let Ok(Ok(stream)) = timeout(FALLBACK_DELAY, TcpStream::connect(silent)).await {
+            queued.push(stream);
+        }
+
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        let connected = timeout(Duration::from_secs(30), connect_to_any(vec![silent, address])).await;
+        assert_eq!(connected.unwrap().unwrap().peer_addr().unwrap(), address);
+    }
+
+    #[derive(Debug)]
+    struct Endpoints(Vec<(String, u16)>);
+
+    impl Resolver for Endpoints {
+        fn resolve(&self) -> BoxFuture<'_, Result<(String, u16), String>> {
+            Box::pin(std::future::ready(Ok(self.0[0].clone())))
+        }
+
+        fn resolve_all(&self) -> BoxFuture<'_, Result<Vec<(String, u16)>, String>> {
+            Box::pin(std::future::ready(Ok(self.0.clone())))
+        }
+    }
+
+    #[tokio::test]
+    async fn probe_needs_only_one_of_the_endpoints() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let ports = [1, listener.local_addr().unwrap().port()];
+        let endpoints = Endpoints(ports.map(|port| ("127.0.0.1".to_owned(), port)).into());
+        let tls = ClientTls::load(ClientFiles::default(), DefaultTrust::SkipVerify, "http/1.1").unwrap();
+        let dialer = Dialer::new(tls, Duration::from_secs(30), AllowedAddresses::Anywhere)
+            .with_resolver(Some(Arc::new(endpoints)));
+
+        let url = Uri::from_static("http://webhook.default.svc/");
+        assert!(dialer.probe(&url).await.is_ok());
+        assert!(dialer.dial(url).await.is_err());
     }
 
     #[test]

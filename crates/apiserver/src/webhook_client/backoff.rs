@@ -84,7 +84,7 @@ mod tests {
                     std::future::ready(Err(WebhookError::Rejected {
                         code,
                         text: String::new(),
-                        asks_for_retry: false,
+                        retry_after: None,
                         reported: String::new(),
                     }))
                 })

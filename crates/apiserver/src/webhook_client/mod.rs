@@ -5,34 +5,46 @@
 
 mod backoff;
 mod kubeconfig;
+mod kubeconfig_document;
+mod redirect;
+mod response;
 
 pub use backoff::Backoff;
 pub use kubeconfig::{Kubeconfig, KubeconfigError, KubeconfigUsers};
+pub use kubeconfig_document::read_kubeconfig_text;
+pub use redirect::clean_path;
 
 use crate::transport::{Dialer, innermost_error};
 use bytes::Bytes;
-use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, RETRY_AFTER, USER_AGENT};
-use http::{HeaderValue, Method, Request, StatusCode, Uri};
-use http_body_util::{BodyExt, Collected, Full, Limited};
+use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
+use http::{HeaderValue, Method, Request, Response, StatusCode, Uri};
+use http_body_util::Full;
+use hyper::body::Incoming;
 use hyper_util::client::legacy::Client;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use kubeconfig::Credentials;
 use metrics::{counter, histogram};
 use parking_lot::RwLock;
+use pintle_meta::Value;
 use pintle_meta::value::{parse, to_json};
-use pintle_meta::{Status, Value};
 use std::time::Duration;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep, timeout_at};
 
 const JSON: &str = "application/json";
-/// Maximum size of a response, in bytes.
+/// Maximum size of a response, in bytes, besides what it repeats of the request.
 const RESPONSE_MAX: usize = 3 * 1024 * 1024;
+/// Factor by which a request may grow when a response repeats it, with other escapes and with indentation.
+const ECHO_GROWTH: usize = 8;
+/// Maximum number of header fields in a response.
+const HEADERS_MAX: usize = 1000;
+/// Maximum number of requests in a chain of redirects. Upstream: http.defaultCheckRedirect
+const REDIRECTS_MAX: usize = 10;
+/// Maximum number of times that a call is repeated after `Retry-After`. Upstream: rest.NewRequest
+const RETRIES_MAX: usize = 10;
 /// Timeout of a connection attempt.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum time that an idle connection stays in the pool.
 const IDLE_MAX: Duration = Duration::from_secs(90);
-/// Maximum length of a server's text in an error, in characters.
-const TEXT_MAX: usize = 1024;
 
 /// Client of one webhook.
 #[derive(Debug)]
@@ -67,12 +79,18 @@ pub enum WebhookError {
         code: StatusCode,
         /// Message of the response.
         text: String,
-        /// Whether the server asks for a retry, with a `Retry-After` header.
-        asks_for_retry: bool,
+        /// Delay in the `Retry-After` header, with which the server asks for a retry.
+        retry_after: Option<Duration>,
         /// What client-go reports for the response.
         reported: String,
     },
-    /// The response is too large or not JSON.
+    /// The response is too large.
+    #[error("the response has more than {limit} bytes")]
+    TooLarge {
+        /// Maximum size, in bytes.
+        limit: usize,
+    },
+    /// The response is incomplete or no document.
     #[error("invalid response: {0}")]
     Invalid(String),
 }
@@ -84,9 +102,9 @@ impl WebhookError {
     pub fn is_transient(&self) -> bool {
         match self {
             WebhookError::Unreachable { reason, .. } => reason.to_lowercase().contains("connection reset"),
-            WebhookError::TimedOut { .. } | WebhookError::Invalid(_) => false,
-            WebhookError::Rejected { code, asks_for_retry, .. } => {
-                *asks_for_retry || matches!(code.as_u16(), 429 | 500 | 504)
+            WebhookError::TimedOut { .. } | WebhookError::TooLarge { .. } | WebhookError::Invalid(_) => false,
+            WebhookError::Rejected { code, retry_after, .. } => {
+                retry_after.is_some() || matches!(code.as_u16(), 429 | 500 | 504)
             }
         }
     }
@@ -108,13 +126,13 @@ impl WebhookClient {
         &self.url
     }
 
-    /// Opens a connection, with its TLS handshake, and closes it again.
+    /// Opens a connection, with its TLS handshake, and closes it again. Of several endpoints, one is enough.
     ///
     /// # Errors
     /// Why there is none within `timeout`.
-    pub async fn test_connection(&self, timeout: Duration) -> Result<(), String> {
-        match tokio::time::timeout(timeout, self.dialer.clone().dial(self.url.clone())).await {
-            Ok(opened) => opened.map(drop).map_err(|error| innermost_error(&error)),
+    pub async fn probe(&self, timeout: Duration) -> Result<(), String> {
+        match tokio::time::timeout(timeout, self.dialer.probe(&self.url)).await {
+            Ok(opened) => opened.map_err(|error| innermost_error(&error)),
             Err(_late) => Err(format!("no connection within {timeout:?}")),
         }
     }
@@ -124,7 +142,10 @@ impl WebhookClient {
         *self.client.write() = connection_pool(self.dialer.clone());
     }
 
-    /// Like [`read_response`](Self::read_response), and tells the server the timeout in the query, in whole seconds.
+    /// Like [`read_response`](Self::read_response), and tells the server the timeout in the query, in whole seconds. Repeats
+    /// the request within that time if the server asks for it.
+    ///
+    /// Upstream: rest.checkWait
     ///
     /// # Errors
     /// [`WebhookError`].
@@ -133,7 +154,20 @@ impl WebhookClient {
         let url = format!("{}?timeout={seconds}s", self.url);
         let parsed =
             url.parse().map_err(|error| WebhookError::Unreachable { url, reason: format!("{error}") })?;
-        self.send(&parsed, body, timeout).await
+
+        let deadline = Instant::now() + timeout;
+        for _ in 0..RETRIES_MAX {
+            match self.send(&parsed, body.clone(), deadline).await {
+                Err(WebhookError::Rejected { code, retry_after: Some(delay), .. })
+                    if code == StatusCode::TOO_MANY_REQUESTS || code.as_u16() >= 500 =>
+                {
+                    let waited = timeout_at(deadline, sleep(delay)).await;
+                    waited.map_err(|_late| WebhookError::TimedOut { url: parsed.to_string() })?;
+                }
+                result => return result,
+            }
+        }
+        self.send(&parsed, body, deadline).await
     }
 
     /// Posts a document, and returns that of the response; null for an empty response.
@@ -149,11 +183,7 @@ impl WebhookClient {
     /// # Errors
     /// [`WebhookError`].
     pub async fn post_bytes(&self, body: Bytes, timeout: Duration) -> Result<Value, WebhookError> {
-        let response = self.read_response(body, timeout).await?;
-        if response.iter().all(u8::is_ascii_whitespace) {
-            return Ok(Value::Null);
-        }
-        parse(&response).map_err(|error| WebhookError::Invalid(error.to_string()))
+        response::document(&self.read_response(body, timeout).await?)
     }
 
     /// Like [`post_bytes`](Self::post_bytes), for a caller that parses the response.
@@ -161,7 +191,7 @@ impl WebhookClient {
     /// # Errors
     /// [`WebhookError`].
     pub async fn read_response(&self, body: Bytes, timeout: Duration) -> Result<Bytes, WebhookError> {
-        self.send(&self.url, body, timeout).await
+        self.send(&self.url, body, Instant::now() + timeout).await
     }
 
     /// Sends any request to a path of the same server, and returns the document of the response.
@@ -189,9 +219,9 @@ impl WebhookClient {
             .map_err(|error| WebhookError::Invalid(error.to_string()))
     }
 
-    async fn send(&self, url: &Uri, body: Bytes, timeout: Duration) -> Result<Bytes, WebhookError> {
+    async fn send(&self, url: &Uri, body: Bytes, deadline: Instant) -> Result<Bytes, WebhookError> {
         let begun = Instant::now();
-        let answer = match tokio::time::timeout(timeout, self.exchange(Method::POST, url, JSON, body)).await {
+        let answer = match timeout_at(deadline, self.exchange(Method::POST, url, JSON, body)).await {
             Ok(answer) => answer,
             Err(_late) => Err(WebhookError::TimedOut { url: url.to_string() }),
         };
@@ -202,10 +232,10 @@ impl WebhookClient {
     /// Posts an encoded document to a webhook whose response has no meaning besides its status code.
     ///
     /// # Errors
-    /// [`WebhookError`], except `Invalid`.
+    /// [`WebhookError`], except `Invalid` and `TooLarge`.
     pub async fn notify(&self, body: Bytes, timeout: Duration) -> Result<(), WebhookError> {
         match self.post_bytes(body, timeout).await {
-            Ok(_) | Err(WebhookError::Invalid(_)) => Ok(()),
+            Ok(_) | Err(WebhookError::Invalid(_) | WebhookError::TooLarge { .. }) => Ok(()),
             Err(error) => Err(error),
         }
     }
@@ -214,7 +244,7 @@ impl WebhookClient {
     fn record(&self, answer: &Result<Bytes, WebhookError>, duration: Duration) {
         let host = self.url.authority().map(ToString::to_string).unwrap_or_default();
         let code = match answer {
-            Ok(_) | Err(WebhookError::Invalid(_)) => "200".to_owned(),
+            Ok(_) | Err(WebhookError::Invalid(_) | WebhookError::TooLarge { .. }) => "200".to_owned(),
             Err(WebhookError::Rejected { code, .. }) => code.as_str().to_owned(),
             Err(WebhookError::Unreachable { .. } | WebhookError::TimedOut { .. }) => "<error>".to_owned(),
         };
@@ -223,34 +253,58 @@ impl WebhookClient {
         histogram!("rest_client_request_duration_seconds", "verb" => "POST", "host" => host).record(duration);
     }
 
+    /// Sends a request, follows redirects, and returns the body of the last response.
     async fn exchange(
+        &self,
+        mut method: Method,
+        url: &Uri,
+        content_type: &'static str,
+        mut body: Bytes,
+    ) -> Result<Bytes, WebhookError> {
+        let limit = RESPONSE_MAX + ECHO_GROWTH * body.len();
+        let unreachable = |reason| WebhookError::Unreachable { url: url.to_string(), reason };
+
+        let mut next = url.clone();
+        for _ in 0..REDIRECTS_MAX {
+            let response = self.round_trip(method.clone(), &next, content_type, body.clone()).await;
+            let (head, content) = response.map_err(unreachable)?.into_parts();
+            let Some(target) = redirect::target(&next, &head).map_err(unreachable)? else {
+                return response::read(&head, content, limit).await;
+            };
+
+            next = target;
+            if !redirect::keeps_request(head.status) {
+                method = Method::GET;
+                body = Bytes::new();
+            }
+        }
+        Err(unreachable(format!("stopped after {REDIRECTS_MAX} redirects")))
+    }
+
+    async fn round_trip(
         &self,
         method: Method,
         url: &Uri,
         content_type: &'static str,
         body: Bytes,
-    ) -> Result<Bytes, WebhookError> {
-        let unreachable = |reason| WebhookError::Unreachable { url: url.to_string(), reason };
+    ) -> Result<Response<Incoming>, String> {
         let mut request = Request::new(Full::new(body));
         *request.method_mut() = method;
         *request.uri_mut() = url.clone();
         request.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
         request.headers_mut().insert(ACCEPT, HeaderValue::from_static(JSON));
         request.headers_mut().insert(USER_AGENT, HeaderValue::from_static("kube-apiserver-webhook"));
-        if let Some(value) = self.credentials.header().await.map_err(unreachable)? {
+        // Also after a redirect, as in client-go.
+        if let Some(value) = self.credentials.header().await? {
             request.headers_mut().insert(AUTHORIZATION, value);
         }
-        let response = self.client.read().request(request);
-        let response = response.await.map_err(|error| unreachable(innermost_error(&error)))?;
-        let (head, body) = response.into_parts();
-        let body = Limited::new(body, RESPONSE_MAX).collect().await.map(Collected::to_bytes);
-        if !head.status.is_success() {
-            let asks_for_retry = head.headers.contains_key(RETRY_AFTER);
-            let body = body.unwrap_or_default();
-            let (text, reported) = (text_of(&body), reported(&head, &body));
-            return Err(WebhookError::Rejected { code: head.status, text, asks_for_retry, reported });
-        }
-        body.map_err(|error| WebhookError::Invalid(innermost_error(&*error)))
+
+        let client = if redirect::is_same_server(url, &self.url) {
+            self.client.read().clone()
+        } else {
+            connection_pool(self.dialer.for_redirects_from(&self.url))
+        };
+        client.request(request).await.map_err(|error| innermost_error(&error))
     }
 }
 
@@ -258,27 +312,11 @@ fn connection_pool(dialer: Dialer) -> Client<Dialer, Full<Bytes>> {
     Client::builder(TokioExecutor::new())
         .pool_idle_timeout(IDLE_MAX)
         .pool_timer(TokioTimer::new())
+        // Go's client reads such responses.
+        .http1_allow_obsolete_multiline_headers_in_responses(true)
+        .http1_allow_spaces_after_header_name_in_responses(true)
+        .http1_max_headers(HEADERS_MAX)
         .build(dialer)
-}
-
-/// Upstream: rest.Request.newUnstructuredResponseError, rest.Result.Error
-fn reported(head: &http::response::Parts, body: &[u8]) -> String {
-    let is_failure =
-        |status: &Value| status.text_at(&["kind"]) == "Status" && status.text_at(&["status"]) == "Failure";
-    if parse(body).is_ok_and(|status| is_failure(&status)) {
-        return text_of(body);
-    }
-    let is_text = head.headers.get(CONTENT_TYPE).is_none_or(|ty| ty.as_bytes().starts_with(b"text/"));
-    let text: String = String::from_utf8_lossy(body).trim().chars().take(TEXT_MAX).collect();
-    Status::of_response(head.status.as_u16(), if is_text { &text } else { "unknown" }).message
-}
-
-/// Message of a Status, or the beginning of another text.
-fn text_of(body: &[u8]) -> String {
-    let message = parse(body).ok().map(|status| status.text_at(&["message"]).to_owned());
-    let text = message.filter(|text| !text.is_empty());
-    let text = text.unwrap_or_else(|| String::from_utf8_lossy(body).trim().to_owned());
-    text.chars().take(TEXT_MAX).collect()
 }
 
 #[cfg(test)]
@@ -314,6 +352,9 @@ mod tests {
     async fn responses_are_documents_or_errors() {
         let answer = post(response("200 OK", "", r#"{"kind":"Answer"}"#)).await;
         assert_eq!(answer.unwrap().text_at(&["kind"]), "Answer");
+        let answer = post(response("200 OK", "a: b\r\n c\r\nd : e\r\n", "kind: Answer")).await;
+        assert_eq!(answer.unwrap().text_at(&["kind"]), "Answer");
+        assert!(matches!(post(response("207 Multi", "", "{}")).await, Err(WebhookError::Rejected { .. })));
         assert_eq!(post(response("200 OK", "", "")).await, Ok(Value::Null));
         let rejected = post(response("403 Forbidden", "", r#"{"message":"no"}"#)).await.unwrap_err();
         assert_eq!(rejected.to_string(), "the server responded with the status code 403 Forbidden: no");
@@ -327,7 +368,8 @@ mod tests {
 
     #[tokio::test]
     async fn responses_are_bounded() {
-        let large = "x".repeat(RESPONSE_MAX + 1);
-        assert!(matches!(post(response("200 OK", "", &large)).await, Err(WebhookError::Invalid(_))));
+        let limit = RESPONSE_MAX + ECHO_GROWTH * r#"{"kind":"Question"}"#.len();
+        let large = "x".repeat(limit + 1);
+        assert_eq!(post(response("200 OK", "", &large)).await, Err(WebhookError::TooLarge { limit }));
     }
 }

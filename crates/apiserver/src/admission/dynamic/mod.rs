@@ -25,6 +25,7 @@ use super::configuration_file::{AdmissionConfigError, ConfigurationFile};
 use crate::authorization::Authorization;
 use crate::cached_resource::CachedResource;
 use crate::cluster_services::ClusterServices;
+use crate::config::ConfigurationKind;
 use crate::metrics::{AdmissionDurations, AdmissionPhase};
 use configurations::Candidates;
 use futures_util::FutureExt;
@@ -44,6 +45,8 @@ const GROUP: &str = "admissionregistration.k8s.io";
 #[derive(Debug)]
 struct PhaseNames {
     policy_plugin: &'static str,
+    /// Kind of the settings of the policy plugin.
+    policy_settings: &'static str,
     webhook_plugin: &'static str,
     /// Resources of policies, their bindings, and webhook configurations.
     resources: [&'static str; 3],
@@ -51,6 +54,7 @@ struct PhaseNames {
 
 const MUTATING: PhaseNames = PhaseNames {
     policy_plugin: "MutatingAdmissionPolicy",
+    policy_settings: "MutatingAdmissionPolicyConfiguration",
     webhook_plugin: "MutatingAdmissionWebhook",
     resources: [
         "mutatingadmissionpolicies",
@@ -60,6 +64,7 @@ const MUTATING: PhaseNames = PhaseNames {
 };
 const VALIDATING: PhaseNames = PhaseNames {
     policy_plugin: "ValidatingAdmissionPolicy",
+    policy_settings: "ValidatingAdmissionPolicyConfiguration",
     webhook_plugin: "ValidatingAdmissionWebhook",
     resources: [
         "validatingadmissionpolicies",
@@ -94,10 +99,18 @@ impl DynamicAdmission {
         services: &Arc<ClusterServices>,
     ) -> Result<DynamicAdmission, AdmissionConfigError> {
         let names = if phase == AdmissionPhase::Admit { &MUTATING } else { &VALIDATING };
+        let kind = ConfigurationKind {
+            group: "apiserver.config.k8s.io",
+            versions: &["v1"],
+            kind: names.policy_settings,
+        };
+        let policies = file.start(names.policy_plugin, |settings| {
+            reject_static_manifests(&settings.decode(&[kind], "AdmissionPolicyConfiguration")?)
+        })?;
         let clients =
             file.start(names.webhook_plugin, |settings| webhook::Clients::new(settings, services))?;
         Ok(DynamicAdmission {
-            source: Source::new(phase, names.resources, cache, file.is_enabled(names.policy_plugin), clients),
+            source: Source::new(phase, names.resources, cache, policies.is_some(), clients),
             cluster: Cluster {
                 cache: Arc::clone(cache),
                 namespaces: CachedResource::new(cache, "", "namespaces"),
@@ -183,6 +196,15 @@ impl DynamicAdmission {
             self.source.wrote(revision);
         }
     }
+}
+
+/// Rejects the settings of a plugin if they name a directory of policies or webhooks, which would not be enforced.
+fn reject_static_manifests(settings: &Value) -> Result<(), String> {
+    if settings.text_at(&["staticManifestsDir"]).is_empty() {
+        return Ok(());
+    }
+    Err("staticManifestsDir is not supported, so its manifests would not be enforced; create them through the API instead"
+        .to_owned())
 }
 
 async fn measure(

@@ -1,167 +1,316 @@
-//! Circuit breaker of a webhook's server: decides when requests stop waiting for it. It does no I/O and reads no clock.
+//! Circuit breaker of a webhook's server. It changes when the result of a call comes, never what it is, so only probes open
+//! it: new connections, which no client can influence. A call without a response merely starts them.
 //!
 //! ```text
-//!           two failed tests in a row                 a test succeeds, or any HTTP answer
-//! closed ------------------------------> unreachable --------------------------------------> closed
-//!        \-----------------------------> hanging -------- any HTTP answer to a trial call --/
-//!           three unanswered calls in 5 s or more
+//!        call without a response           two failed probes in a row
+//! closed -----------------------> probing ----------------------------> open
+//!    ^-------------------------------+------------------------------------+
+//!        a response, or a probe that succeeds or fails at once
 //! ```
 
+use futures_util::stream::{FuturesUnordered, StreamExt};
+use parking_lot::Mutex;
+use std::pin::pin;
 use std::time::Duration;
-use tokio::time::Instant;
+use tokio::sync::Notify;
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
-/// Failed tests in a row that open the breaker.
-const FAILED_TESTS: u32 = 2;
-/// Unanswered calls in a row that open the breaker, if the first was sent [`UNANSWERED_FOR`] ago.
-const UNANSWERED_CALLS: u32 = 3;
-const UNANSWERED_FOR: Duration = Duration::from_secs(5);
-/// Time between two trial calls of a server that hangs.
-const TRIAL_INTERVAL: Duration = Duration::from_secs(1);
+/// Time between the starts of two probes. They overlap, so that a recovery does not wait for the timeout of one.
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+/// Time from which a failed probe counts. Calls that fail sooner, as after a refused connection, have nothing to save.
+const SLOW_FAILURE: Duration = Duration::from_secs(1);
 
-/// State of a circuit breaker.
-#[derive(Debug, Default)]
+/// Server that a breaker guards.
+pub(super) trait Probed: Sync {
+    /// Opens and closes a connection, without a review, which could have side effects.
+    fn probe(&self, timeout: Duration) -> impl Future<Output = Result<(), String>> + Send;
+
+    /// Returns a future that completes when the endpoints of the server change.
+    fn endpoint_change(&self) -> impl Future<Output = impl Future<Output = ()> + Send> + Send;
+}
+
+/// Circuit breaker. [`Breaker::run`] drives it.
+#[derive(Debug)]
 pub(super) struct Breaker {
-    /// Why and since when it is open.
-    open: Option<(Cause, Instant)>,
-    last_error: String,
-    /// When the first of the unanswered calls was sent, and their number.
-    unanswered: Option<(Instant, u32)>,
-    /// Time of the last sign of life. Calls from before it say nothing about the present.
-    recovered: Option<Instant>,
-    failed_tests: u32,
-    is_testing: bool,
+    /// URL of the server, for the log.
+    url: String,
+    state: Mutex<State>,
+    /// Longest timeout of the webhooks that use the server.
+    probe_timeout: Mutex<Duration>,
+    probes_due: Notify,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Cause {
-    /// Connections fail.
-    Unreachable,
-    /// Connections succeed, but calls get no answer.
-    Hanging { last_trial: Instant },
+#[derive(Debug)]
+enum State {
+    Closed,
+    /// A call got no response, and probes are about to start.
+    Suspect,
+    Probing,
+    Open(Outage),
 }
 
-/// Whether a request may call the server. Those of an open breaker have its last error.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum Permission {
-    Granted,
-    /// The breaker is open, and this call finds out whether it can close.
-    Trial(String),
-    Denied(String),
+/// Time in which a breaker is open.
+#[derive(Clone, Debug)]
+pub(super) struct Outage {
+    pub(super) since: Instant,
+    pub(super) last_error: String,
 }
 
 impl Breaker {
-    pub(super) fn permission(&mut self, now: Instant) -> Permission {
-        match &mut self.open {
-            None => Permission::Granted,
-            // A time instead of a flag, so that a trial whose request is cancelled blocks no other.
-            Some((Cause::Hanging { last_trial }, _)) if now >= *last_trial + TRIAL_INTERVAL => {
-                *last_trial = now;
-                Permission::Trial(self.last_error.clone())
+    pub(super) fn new(url: String) -> Breaker {
+        Breaker {
+            url,
+            state: Mutex::new(State::Closed),
+            probe_timeout: Mutex::default(),
+            probes_due: Notify::new(),
+        }
+    }
+
+    /// Adds a webhook with this timeout. Probes with a shorter one say nothing about its calls.
+    pub(super) fn add_webhook(&self, timeout: Duration) {
+        let mut probe_timeout = self.probe_timeout.lock();
+        if timeout > *probe_timeout {
+            *probe_timeout = timeout;
+            self.close();
+        }
+    }
+
+    /// The current outage; `None` if calls are made.
+    pub(super) fn outage(&self) -> Option<Outage> {
+        match &*self.state.lock() {
+            State::Open(outage) => Some(outage.clone()),
+            State::Closed | State::Suspect | State::Probing => None,
+        }
+    }
+
+    /// Starts probes, unless they run already.
+    pub(super) fn suspect(&self) {
+        let mut state = self.state.lock();
+        if matches!(*state, State::Closed) {
+            *state = State::Suspect;
+            self.probes_due.notify_one();
+        }
+    }
+
+    /// Closes the breaker, and ends its probes.
+    pub(super) fn close(&self) {
+        let previous = std::mem::replace(&mut *self.state.lock(), State::Closed);
+        if matches!(previous, State::Open(_)) {
+            tracing::info!(url = %self.url, "admission webhook is called again; circuit breaker closed");
+        }
+    }
+
+    /// Probes the server whenever it is suspect. Never returns.
+    pub(super) async fn run(&self, server: &impl Probed) {
+        loop {
+            self.probes_due.notified().await;
+            if self.begin_probing() {
+                self.probe_until_closed(server).await;
+                // Calls that keep failing at once must not cause a probe each.
+                sleep(PROBE_INTERVAL).await;
             }
-            Some(_) => Permission::Denied(self.last_error.clone()),
         }
     }
 
-    /// The server has sent an HTTP response, with whatever status.
-    pub(super) fn answered(&mut self) {
-        (self.open, self.unanswered, self.failed_tests) = (None, None, 0);
-    }
-
-    /// A call has ended without a response.
-    pub(super) fn unanswered(&mut self, sent: Instant, error: String, now: Instant) {
-        if self.recovered.is_some_and(|recovered| sent < recovered) {
-            return;
+    fn begin_probing(&self) -> bool {
+        let mut state = self.state.lock();
+        let is_due = matches!(*state, State::Suspect);
+        if is_due {
+            *state = State::Probing;
         }
-        let (first, calls) = self.unanswered.get_or_insert((sent, 0));
-        (*first, *calls) = (sent.min(*first), calls.saturating_add(1));
-        if self.open.is_none() && *calls >= UNANSWERED_CALLS && now >= *first + UNANSWERED_FOR {
-            self.open = Some((Cause::Hanging { last_trial: now }, now));
-        }
-        self.last_error = error;
+        is_due
     }
 
-    /// Returns whether the caller must start to test the connection, because nobody does yet.
-    pub(super) fn begin_tests(&mut self) -> bool {
-        !std::mem::replace(&mut self.is_testing, true)
-    }
+    async fn probe_until_closed(&self, server: &impl Probed) {
+        let timeout = *self.probe_timeout.lock();
+        let probe = |started: Instant| async move { (started, server.probe(timeout).await) };
+        let mut probes = FuturesUnordered::new();
+        let mut ticks = interval(PROBE_INTERVAL);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut endpoint_change = pin!(server.endpoint_change().await);
+        let mut may_probe_early = true;
+        let mut first_failure = None;
 
-    /// Takes the outcome of a test. Returns whether another one must follow.
-    pub(super) fn tested(&mut self, outcome: Result<(), String>, now: Instant) -> bool {
-        self.is_testing = outcome.is_err();
-        match outcome {
-            Ok(()) if matches!(self.open, Some((Cause::Unreachable, _))) => {
-                self.answered();
-                self.recovered = Some(now);
-            }
-            Ok(()) => self.failed_tests = 0,
-            Err(error) => {
-                (self.failed_tests, self.last_error) = (self.failed_tests.saturating_add(1), error);
-                if self.failed_tests >= FAILED_TESTS {
-                    self.open = Some((Cause::Unreachable, self.open.map_or(now, |(_, since)| since)));
+        while matches!(*self.state.lock(), State::Probing | State::Open(_)) {
+            tokio::select! {
+                _ = ticks.tick() => {
+                    probes.push(probe(Instant::now()));
+                    may_probe_early = true;
                 }
+                // At most once between two ticks, which bounds the number of probes.
+                () = &mut endpoint_change, if may_probe_early => {
+                    endpoint_change.set(server.endpoint_change().await);
+                    probes.push(probe(Instant::now()));
+                    may_probe_early = false;
+                }
+                Some((started, result)) = probes.next() => match result {
+                    Err(error) if started.elapsed() >= SLOW_FAILURE => {
+                        // Probes that overlap may fail for one passing reason.
+                        if started >= *first_failure.get_or_insert_with(Instant::now) {
+                            self.open(error);
+                        }
+                    }
+                    Ok(()) | Err(_) => self.close(),
+                },
             }
         }
-        self.is_testing
     }
 
-    pub(super) fn is_open(&self) -> bool {
-        self.open.is_some()
-    }
-
-    /// For how long it has been open, and the last error.
-    pub(super) fn open_since(&self, now: Instant) -> Option<(Duration, String)> {
-        self.open.map(|(_, since)| (now.saturating_duration_since(since), self.last_error.clone()))
+    fn open(&self, error: String) {
+        let mut state = self.state.lock();
+        match &mut *state {
+            State::Probing => {
+                tracing::warn!(url = %self.url, error, "admission webhook is unreachable; circuit breaker open");
+                *state = State::Open(Outage { since: Instant::now(), last_error: error });
+            }
+            State::Open(outage) => outage.last_error = error,
+            // A response has arrived since the probe began.
+            State::Closed | State::Suspect => {}
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::sync::atomic::{AtomicUsize, Ordering};
 
-    fn clock() -> impl Fn(u64) -> Instant {
-        let start = Instant::now();
-        move |millis| start + Duration::from_millis(millis)
+    const TIMEOUT: Duration = Duration::from_secs(10);
+
+    /// What happens to a new connection.
+    #[derive(Clone, Copy)]
+    enum Network {
+        ConnectsAfter(Duration),
+        Refuses,
+        DropsPackets,
     }
 
-    #[test]
-    fn two_failed_tests_open_it_and_one_success_closes_it() {
-        let (mut breaker, at) = (Breaker::default(), clock());
-        assert!(breaker.begin_tests() && !breaker.begin_tests());
-        assert!(breaker.tested(Err("refused".to_owned()), at(0)));
-        assert_eq!(breaker.permission(at(1)), Permission::Granted);
-        assert!(breaker.tested(Err("refused".to_owned()), at(1000)));
-        assert_eq!(breaker.permission(at(9000)), Permission::Denied("refused".to_owned()));
-        assert!(!breaker.tested(Ok(()), at(9000)));
-        // These were sent during the outage.
-        (0..3).for_each(|_| breaker.unanswered(at(0), "late".to_owned(), at(10_000)));
-        assert_eq!(breaker.permission(at(10_000)), Permission::Granted);
-        assert!(breaker.begin_tests());
+    struct FakeServer {
+        network: Mutex<Network>,
+        probes: AtomicUsize,
+        endpoints_changed: Notify,
     }
 
-    #[test]
-    fn hanging_server_gets_one_trial_a_second() {
-        let (mut breaker, at) = (Breaker::default(), clock());
-        for sent in [0, 0, 0, 3000] {
-            breaker.unanswered(at(sent), "late".to_owned(), at(sent + 1000));
-            assert!(!breaker.is_open(), "less than 5 s");
+    impl Probed for FakeServer {
+        async fn probe(&self, timeout: Duration) -> Result<(), String> {
+            self.probes.fetch_add(1, Ordering::Relaxed);
+            let network = *self.network.lock();
+            match network {
+                Network::Refuses => Err("refused".to_owned()),
+                Network::ConnectsAfter(delay) if delay < timeout => {
+                    sleep(delay).await;
+                    Ok(())
+                }
+                Network::ConnectsAfter(_) | Network::DropsPackets => {
+                    sleep(timeout).await;
+                    Err("timeout".to_owned())
+                }
+            }
         }
-        breaker.unanswered(at(4000), "late".to_owned(), at(5000));
-        assert!(!breaker.tested(Ok(()), at(5000)) && breaker.is_open(), "a connection is no answer");
-        let permissions =
-            [5999, 6000, 6001, 7000].map(|now| matches!(breaker.permission(at(now)), Permission::Trial(_)));
-        assert_eq!(permissions, [false, true, false, true]);
-        breaker.answered();
-        assert_eq!(breaker.permission(at(7001)), Permission::Granted);
+
+        async fn endpoint_change(&self) -> impl Future<Output = ()> + Send {
+            self.endpoints_changed.notified()
+        }
     }
 
-    #[test]
-    fn any_answer_resets_the_counts() {
-        let (mut breaker, at) = (Breaker::default(), clock());
-        for round in 0..10 {
-            breaker.unanswered(at(round * 9000), "late".to_owned(), at(round * 9000 + 8000));
-            breaker.tested(Err("refused".to_owned()), at(round * 9000));
-            assert!(!breaker.is_open());
-            breaker.answered();
+    /// Runs `test` beside a breaker whose server has just left a call without a response.
+    async fn after_failed_call(network: Network, test: impl AsyncFnOnce(&Breaker, &FakeServer)) {
+        let server = FakeServer {
+            network: Mutex::new(network),
+            probes: AtomicUsize::new(0),
+            endpoints_changed: Notify::new(),
+        };
+        let breaker = Breaker::new(String::new());
+        breaker.add_webhook(TIMEOUT);
+        breaker.suspect();
+
+        tokio::select! {
+            () = breaker.run(&server) => unreachable!("it never returns"),
+            () = test(&breaker, &server) => {}
         }
+    }
+
+    async fn wait(milliseconds: u64) {
+        sleep(Duration::from_millis(milliseconds)).await;
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn two_failed_probes_in_a_row_open_it_and_the_first_success_closes_it() {
+        after_failed_call(Network::DropsPackets, async |breaker, server| {
+            wait(19_500).await;
+            assert!(breaker.outage().is_none());
+            wait(2_000).await;
+            assert_eq!(breaker.outage().unwrap().last_error, "timeout");
+
+            *server.network.lock() = Network::ConnectsAfter(Duration::ZERO);
+            wait(1_000).await;
+            assert!(breaker.outage().is_none());
+
+            let probes = server.probes.load(Ordering::Relaxed);
+            wait(60_000).await;
+            assert!(breaker.outage().is_none());
+            assert_eq!(server.probes.load(Ordering::Relaxed), probes);
+        })
+        .await;
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn failed_calls_never_open_it_if_connections_succeed_or_fail_at_once() {
+        for network in [Network::ConnectsAfter(Duration::from_secs(9)), Network::Refuses] {
+            after_failed_call(network, async |breaker, server| {
+                for _ in 0..6_000 {
+                    breaker.suspect();
+                    wait(10).await;
+                    assert!(breaker.outage().is_none());
+                }
+                assert!(server.probes.load(Ordering::Relaxed) <= 61);
+            })
+            .await;
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn response_outweighs_earlier_probes() {
+        after_failed_call(Network::DropsPackets, async |breaker, _| {
+            wait(15_500).await;
+            breaker.close();
+            breaker.suspect();
+            wait(15_000).await;
+            assert!(breaker.outage().is_none());
+            wait(10_000).await;
+            assert!(breaker.outage().is_some());
+        })
+        .await;
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn change_of_endpoints_causes_a_probe() {
+        after_failed_call(Network::DropsPackets, async |breaker, server| {
+            wait(30_100).await;
+            assert!(breaker.outage().is_some());
+
+            *server.network.lock() = Network::ConnectsAfter(Duration::ZERO);
+            server.endpoints_changed.notify_one();
+            wait(10).await;
+            assert!(breaker.outage().is_none());
+        })
+        .await;
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn probes_have_the_longest_timeout_of_all_webhooks() {
+        after_failed_call(Network::ConnectsAfter(Duration::from_secs(15)), async |breaker, _| {
+            wait(30_500).await;
+            assert!(breaker.outage().is_some());
+
+            breaker.add_webhook(2 * TIMEOUT);
+            breaker.add_webhook(TIMEOUT);
+            for _ in 0..100 {
+                breaker.suspect();
+                assert!(breaker.outage().is_none());
+                wait(1_000).await;
+            }
+        })
+        .await;
     }
 }

@@ -9,17 +9,47 @@ use crate::webhook_client::WebhookError;
 use pintle_meta::Status;
 use tokio::time::Instant;
 
+/// First bytes of an object in protobuf.
+const PROTOBUF_PREFIX: &[u8] = b"k8s\0";
+
 /// Call without a valid response.
 struct Failure {
     why: String,
     /// HTTP status code for metrics.
     code: u16,
-    is_breaker_open: bool,
+    cause: Cause,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Cause {
+    /// The call fails in kube-apiserver, too.
+    Webhook,
+    BreakerOpen,
+    /// kube-apiserver would read the response, which may be a denial, so no failure policy ignores it.
+    UnsupportedResponse,
 }
 
 impl Failure {
     fn new(code: u16, why: String) -> Failure {
-        Failure { why, code, is_breaker_open: false }
+        Failure { why, code, cause: Cause::Webhook }
+    }
+}
+
+impl From<CallError> for Failure {
+    fn from(error: CallError) -> Failure {
+        let (code, cause, why) = match error {
+            CallError::Failed(WebhookError::Rejected { code, reported, .. }) => {
+                (code.as_u16(), Cause::Webhook, reported)
+            }
+            CallError::Failed(error @ WebhookError::TooLarge { .. }) => {
+                (503, Cause::UnsupportedResponse, error.to_string())
+            }
+            CallError::Failed(error) => (503, Cause::Webhook, error.to_string()),
+            CallError::BreakerOpen(last) => {
+                (503, Cause::BreakerOpen, format!("circuit breaker open: {last}"))
+            }
+        };
+        Failure { why: format!("failed to call webhook: {why}"), code, cause }
     }
 }
 
@@ -51,18 +81,19 @@ impl Webhook {
             }
             Err(failure) => failure,
         };
-        self.metrics.failed(operation, failure.code, self.ignores_failures, begun.elapsed());
+        let is_ignored = self.ignores_failures && failure.cause != Cause::UnsupportedResponse;
+        self.metrics.failed(operation, failure.code, is_ignored, begun.elapsed());
         if request.deadline.is_some_and(|deadline| Instant::now() >= deadline) {
             return Err(Status::timeout("request did not complete within requested timeout", 0));
         }
-        if !self.ignores_failures {
+        if !is_ignored {
             return Err(Status::internal(format!("failed calling webhook {name:?}: {}", failure.why)));
         }
         let phase = if self.is_mutating { "mutation" } else { "validating" };
         request
             .annotations
             .add(&format!("failed-open.{phase}.webhook.admission.k8s.io/{call}"), || name.as_str());
-        if failure.is_breaker_open {
+        if failure.cause == Cause::BreakerOpen {
             request.warnings.add(format!("admission webhook {name:?} was skipped: circuit breaker open"));
         } else {
             tracing::warn!(webhook = %name, error = failure.why, "admission webhook failed; its failure policy is Ignore");
@@ -77,25 +108,19 @@ impl Webhook {
             .server
             .as_ref()
             .map_err(|why| Failure::new(500, format!("could not get REST client: {why}")))?;
-        let left =
-            subject.request.deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()));
+        let timeout = match subject.request.deadline {
+            Some(deadline) => self.timeout.min(deadline.saturating_duration_since(Instant::now())),
+            None => self.timeout,
+        };
+
         let uid = Sources.uuid();
         let body = || review::request(version, &uid, subject, versioned);
-        let answer =
-            server.call(body, self.timeout, left, !self.ignores_failures).await.map_err(|error| {
-                let (code, why) = match &error {
-                    CallError::Failed(WebhookError::Rejected { code, reported, .. }) => {
-                        (code.as_u16(), reported.clone())
-                    }
-                    CallError::Failed(error) => (503, error.to_string()),
-                    CallError::BreakerOpen(last) => (503, format!("circuit breaker open: {last}")),
-                };
-                Failure {
-                    why: format!("failed to call webhook: {why}"),
-                    code,
-                    is_breaker_open: matches!(error, CallError::BreakerOpen(_)),
-                }
-            })?;
-        Response::read(self, version, &uid, &answer).map_err(|why| Failure::new(503, why))
+        let response = server.call(body, timeout).await?;
+        if response.starts_with(PROTOBUF_PREFIX) {
+            let why = "failed to call webhook: the response is protobuf, but JSON was requested".to_owned();
+            return Err(Failure { why, code: 503, cause: Cause::UnsupportedResponse });
+        }
+
+        Response::read(self, version, &uid, &response).map_err(|why| Failure::new(503, why))
     }
 }

@@ -71,6 +71,8 @@ impl Webhook {
         let read = |webhook: &Value| {
             let name = webhook.text_at(&["name"]);
             let mut versions = webhook.texts_at(&["admissionReviewVersions"]);
+            let timeout =
+                Duration::from_secs(webhook["timeoutSeconds"].as_int().map_or(10, i64::unsigned_abs));
             Arc::new(Webhook {
                 name: name.into(),
                 configuration: configuration.name().into(),
@@ -80,12 +82,10 @@ impl Webhook {
                 ignores_failures: webhook.text_at(&["failurePolicy"]) == "Ignore",
                 supports_dry_run: matches!(webhook.text_at(&["sideEffects"]), "None" | "NoneOnDryRun"),
                 is_reinvocable: webhook.text_at(&["reinvocationPolicy"]) == "IfNeeded",
-                timeout: Duration::from_secs(
-                    webhook["timeoutSeconds"].as_int().map_or(10, i64::unsigned_abs),
-                ),
+                timeout,
                 review_version: versions
                     .find_map(|version| review::VERSIONS.into_iter().find(|known| *known == version)),
-                server: clients.server(&webhook["clientConfig"]),
+                server: clients.server(&webhook["clientConfig"], timeout),
                 metrics: WebhookMetrics::new(name, phase),
                 condition_metrics: ConditionMetrics::of_webhook(name, phase),
             })
@@ -94,12 +94,13 @@ impl Webhook {
     }
 
     pub(super) fn state(&self) -> WebhookState {
+        let outage = self.server.as_ref().ok().and_then(|server| server.outage());
         WebhookState {
             configuration: self.configuration.clone(),
             name: self.name.clone(),
             is_mutating: self.is_mutating,
             ignores_failures: self.ignores_failures,
-            open: self.server.as_ref().ok().and_then(|server| server.open_since()),
+            open: outage.map(|outage| (outage.since.elapsed(), outage.last_error)),
         }
     }
 
@@ -191,8 +192,8 @@ fn apply(webhook: &Webhook, patch: &Patch, versioned: &Versioned) -> Result<Valu
         );
         return Err(Status::internal(why));
     }
-    let patched = patch.operations.apply(&versioned.object).map_err(|error| error.to_string());
-    patched
+    patch
+        .apply(&versioned.object)
         .and_then(|patched| versioned.decode(patched))
         .map(|(object, _unknown_fields)| object)
         .map_err(Status::internal)

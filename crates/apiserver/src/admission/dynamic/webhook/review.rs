@@ -16,6 +16,8 @@ use pintle_schema::{decode, yaml};
 pub(super) const VERSIONS: [&str; 2] = ["v1", "v1beta1"];
 const GROUP: &str = "admission.k8s.io";
 const KIND: &str = "AdmissionReview";
+/// Number of operations that are applied at once: the limit of a client's patch, which does not hold for a webhook's.
+const OPERATIONS_PER_STEP: usize = 10_000;
 
 /// Valid response of a webhook.
 pub(super) struct Response {
@@ -27,7 +29,6 @@ pub(super) struct Response {
 
 /// JSON patch with at least one operation.
 pub(super) struct Patch {
-    pub(super) operations: JsonPatch,
     document: Value,
 }
 
@@ -90,6 +91,9 @@ impl Response {
 }
 
 impl Patch {
+    /// Only checks that the patch is a list of objects. Invalid operations fail the request when they are applied.
+    ///
+    /// Upstream: jsonpatch.DecodePatch
     fn read(encoded: &str) -> Result<Option<Patch>, String> {
         let bytes = base64::decode(encoded.as_bytes()).map_err(|error| error.to_string())?;
         let document =
@@ -100,8 +104,27 @@ impl Patch {
                 document.json_kind()
             ));
         }
-        let operations = JsonPatch::from_document(&document).map_err(|error| error.to_string())?;
-        Ok((!document.items_at(&[]).is_empty()).then_some(Patch { operations, document }))
+
+        let operations = document.items_at(&[]);
+        if let Some(other) = operations.iter().find(|item| !matches!(item, Value::Map(_) | Value::Null)) {
+            let kind = other.json_kind();
+            return Err(format!("json: cannot unmarshal {kind} into Go value of type jsonpatch.Operation"));
+        }
+        if operations.is_empty() {
+            return Ok(None);
+        }
+        Ok(Some(Patch { document }))
+    }
+
+    /// The patched object.
+    pub(super) fn apply(&self, object: &Value) -> Result<Value, String> {
+        let mut patched = object.clone();
+        for operations in self.document.items_at(&[]).chunks(OPERATIONS_PER_STEP) {
+            let operations: Value = operations.iter().cloned().collect();
+            let step = JsonPatch::from_document(&operations).map_err(|error| error.to_string())?;
+            patched = step.apply(&patched).map_err(|error| error.to_string())?;
+        }
+        Ok(patched)
     }
 
     /// The patch as audit annotations show it: the members of each operation are sorted.
@@ -119,18 +142,18 @@ fn decoded(body: &[u8]) -> Result<Value, String> {
     if body.is_empty() {
         return Err("0-length response with status code: 200".to_owned());
     }
-    let document = match parse(body) {
-        Ok(document) => document,
-        Err(error) if body.trim_ascii_start().starts_with(b"{") => {
-            let why = syntax_error(body).unwrap_or_else(|| error.to_string());
-            return Err(format!("couldn't get version/kind; json parse error: {why}"));
-        }
-        Err(_) => yaml::parse(body).map_err(|error| error.to_string())?.value,
-    };
-    decode::type_meta_of(&document)
-        .map_err(|why| format!("couldn't get version/kind; json parse error: {why}"))?;
+
     let schema = pintle_catalog::configuration(KIND).expect("the catalog has the type");
-    Ok(decode::value(document, schema).map_err(|error| error.to_string())?.value)
+    let no_kind = |why| format!("couldn't get version/kind; json parse error: {why}");
+    let decoded = if body.trim_ascii_start().starts_with(b"{") {
+        decode::type_meta(body).map_err(no_kind)?;
+        decode::json(body, schema)
+    } else {
+        let document = yaml::parse(body).map_err(|error| error.to_string())?.value;
+        decode::type_meta_of(&document).map_err(no_kind)?;
+        decode::value(document, schema)
+    };
+    Ok(decoded.map_err(|error| error.to_string())?.value)
 }
 
 fn verify(review: &Value, version: &str, uid: &str, is_mutating: bool) -> Result<(), String> {

@@ -1,0 +1,100 @@
+//! Parts of a kubeconfig file that have no effect. client-go ignores most of them, too.
+
+use crate::config::{unknown_fields, warn_ignored};
+use pintle_schema::yaml;
+use std::path::Path;
+
+const FILE_FIELDS: [&str; 8] =
+    ["apiVersion", "kind", "preferences", "current-context", "clusters", "contexts", "users", "extensions"];
+
+/// List of named entries.
+struct Section {
+    list: &'static str,
+    /// Field of an entry that has its settings.
+    entry: &'static str,
+    /// Settings that are read, or that are not meant for this client.
+    fields: &'static [&'static str],
+}
+
+const SECTIONS: [Section; 3] = [
+    Section {
+        list: "clusters",
+        entry: "cluster",
+        fields: &[
+            "server",
+            "certificate-authority",
+            "certificate-authority-data",
+            "insecure-skip-tls-verify",
+            "tls-server-name",
+            "proxy-url",
+            "disable-compression",
+            "extensions",
+        ],
+    },
+    Section { list: "contexts", entry: "context", fields: &["cluster", "user", "namespace", "extensions"] },
+    Section {
+        list: "users",
+        entry: "user",
+        fields: &[
+            "client-certificate",
+            "client-certificate-data",
+            "client-key",
+            "client-key-data",
+            "token",
+            "tokenFile",
+            "username",
+            "password",
+            "exec",
+            "auth-provider",
+            "extensions",
+        ],
+    },
+];
+
+/// Reads a kubeconfig file, and logs the documents and fields in it that have no effect.
+///
+/// # Errors
+/// If the file can't be read.
+pub fn read_kubeconfig_text(path: &Path) -> std::io::Result<Vec<u8>> {
+    let text = std::fs::read(path)?;
+    for what in ignored_parts(&text) {
+        warn_ignored(path, &what);
+    }
+    Ok(text)
+}
+
+fn ignored_parts(text: &[u8]) -> Vec<String> {
+    // The decoder reports a syntax error.
+    let Ok(first) = yaml::first_document(text) else { return Vec::new() };
+    let document = first.parsed.value;
+    let mut ignored = first.parsed.duplicates;
+    ignored.extend(first.warning);
+    ignored.extend(unknown_fields(&document, "", &FILE_FIELDS));
+
+    for Section { list, entry, fields } in SECTIONS {
+        for (at, item) in document.items_at(&[list]).iter().enumerate() {
+            ignored.extend(unknown_fields(item, &format!("{list}[{at}]."), &["name", entry]));
+            ignored.extend(unknown_fields(&item[entry], &format!("{list}[{at}].{entry}."), fields));
+        }
+    }
+    ignored
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ignored_parts_are_named_without_their_content() {
+        let text = "clusters:\n- name: a\n  cluster: {server: b, server: c}\n  certificate-authority: d\n\
+                    users: [{name: u, user: {token:hunter2, tokenfile: hunter2}}]\n---\nusers: []";
+        let expected = [
+            "line 3: key \"server\" already set in map",
+            "only the first document is read; ignoring all from line 6",
+            "unknown field \"clusters[0].certificate-authority\"",
+            "unknown field without a value at \"users[0].user.*\"",
+            "unknown field \"users[0].user.tokenfile\"",
+        ];
+        assert_eq!(ignored_parts(text.as_bytes()), expected);
+    }
+}
