@@ -194,8 +194,25 @@ fn changed_fields(old: &Value, new: &Value) -> Vec<String> {
     paths
 }
 
-/// Whether two objects have the same value at `path`. A missing value equals an empty one.
+/// Whether two objects have the same value at `path`.
 fn is_equal(old: &Value, new: &Value, path: &[&str]) -> bool {
-    let value = |object: &'_ Value| object.at(path).filter(|value| !value.is_empty()).cloned();
-    value(old) == value(new)
+    is_same(old.at(path).unwrap_or(&Value::Null), new.at(path).unwrap_or(&Value::Null))
+}
+
+/// Compares values in canonical form. There, an empty string, 0, false or `{}` in an optional field is a
+/// pointer that is not nil, and differs from an absent one. Only an empty list equals null.
+///
+/// Upstream: equality.Semantic.DeepEqual
+fn is_same(old: &Value, new: &Value) -> bool {
+    match (old, new) {
+        (Value::Null, Value::List(list)) | (Value::List(list), Value::Null) => list.is_empty(),
+        (Value::List(old), Value::List(new)) => {
+            old.len() == new.len() && old.iter().zip(new.iter()).all(|(old, new)| is_same(old, new))
+        }
+        (Value::Map(before), Value::Map(after)) if old != new => {
+            before.len() == after.len()
+                && before.iter().zip(after.iter()).all(|(old, new)| old.0 == new.0 && is_same(old.1, new.1))
+        }
+        _ => old == new,
+    }
 }

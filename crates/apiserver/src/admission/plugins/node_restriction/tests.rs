@@ -221,6 +221,33 @@ fn kubelets_update_only_capacity_and_conditions_of_claims() {
 }
 
 #[test]
+fn empty_values_differ_from_absent_ones_if_go_has_a_pointer() {
+    let object = |members: &str| format!(r#"{{"metadata":{{"name":"n1"}},{members}}}"#);
+    let is_admitted = |kind: &str, old: &str, new: &str| {
+        let request = TestRequest::update(kind, &object(old), &object(new)).through("status");
+        admit(request, &FakeLister::default()).is_ok()
+    };
+
+    assert!(!is_admitted("v1/Node", r#""spec":{}"#, r#""spec":{"configSource":{}}"#));
+    assert!(is_admitted("v1/Node", r#""spec":{}"#, r#""spec":{"configSource":null,"taints":[]}"#));
+
+    for (new, expected) in [
+        (r#""status":{"currentVolumeAttributesClassName":""}"#, false),
+        (r#""spec":{"storageClassName":""}"#, false),
+        (r#""spec":{"selector":{}}"#, false),
+        (r#""spec":{"volumeName":"","accessModes":[]},"status":{"phase":""}"#, true),
+    ] {
+        assert_eq!(is_admitted("v1/PersistentVolumeClaim", r#""spec":{}"#, new), expected, "{new}");
+    }
+
+    let pod = |mappings: &str| {
+        format!(r#""spec":{{"nodeName":"n1"}},"status":{{"extendedResourceClaimStatus":{{{mappings}}}}}"#)
+    };
+    assert!(is_admitted("v1/Pod", &pod(""), &pod(r#""requestMappings":[]"#)));
+    assert!(!is_admitted("v1/Pod", r#""spec":{"nodeName":"n1"}"#, &pod("")));
+}
+
+#[test]
 fn kubelets_create_leases_csi_nodes_and_slices_of_their_node() {
     let lister = FakeLister::default();
     let lease = |name: &str| {
