@@ -1,6 +1,7 @@
 //! Registered claims (RFC 7519, section 4.1).
 
 use pintle_meta::Value;
+use pintle_meta::time::Time;
 use std::time::Duration;
 
 /// Registered claims. Absent texts are "".
@@ -39,7 +40,7 @@ pub enum TimeError {
 }
 
 impl Claims {
-    /// Reads the registered claims.
+    /// Reads the registered claims as go-jose does.
     ///
     /// # Errors
     /// [`InvalidClaim`].
@@ -89,7 +90,7 @@ impl Claims {
 fn audiences(claim: Option<&Value>) -> Result<Vec<String>, InvalidClaim> {
     let invalid = InvalidClaim("aud");
     match claim {
-        None | Some(Value::Null) => Ok(Vec::new()),
+        None => Ok(Vec::new()),
         Some(Value::String(one)) => Ok(vec![one.to_string()]),
         Some(Value::List(list)) => {
             list.iter().map(|one| one.as_str().map(str::to_owned).ok_or(invalid)).collect()
@@ -98,14 +99,28 @@ fn audiences(claim: Option<&Value>) -> Result<Vec<String>, InvalidClaim> {
     }
 }
 
-/// Unix time in seconds. Fractions are cut off.
+/// Unix time in seconds.
+///
+/// Upstream: jwt.NumericDate.UnmarshalJSON
 pub(crate) fn time(claims: &Value, name: &'static str) -> Result<Option<i64>, InvalidClaim> {
     match claims.get(name) {
         None | Some(Value::Null) => Ok(None),
-        Some(Value::Int(seconds)) => Ok(Some(*seconds)),
-        Some(Value::Float(seconds)) => Ok(Some(*seconds as i64)),
-        Some(_) => Err(InvalidClaim(name)),
+        Some(number) => go_seconds(number).map(Some).ok_or(InvalidClaim(name)),
     }
+}
+
+/// Unix time of a number, without its fraction. Go counts seconds from the year 1, so that a number which
+/// overflows then is in the distant past.
+///
+/// Upstream: time.Unix
+pub(crate) fn go_seconds(number: &Value) -> Option<i64> {
+    let seconds = match number {
+        Value::Int(seconds) => *seconds,
+        Value::Float(seconds) => *seconds as i64,
+        _ => return None,
+    };
+    let overflows = seconds.checked_sub(Time::ZERO.unix()).is_none();
+    Some(if overflows { i64::MIN } else { seconds })
 }
 
 #[cfg(test)]
@@ -127,10 +142,24 @@ mod tests {
             (r#"{"iss":1}"#, "iss"),
             (r#"{"aud":["a",1]}"#, "aud"),
             (r#"{"aud":{}}"#, "aud"),
+            (r#"{"aud":null}"#, "aud"),
             (r#"{"exp":"1"}"#, "exp"),
         ] {
             assert_eq!(read(text), Err(InvalidClaim(name)), "{text}");
         }
+    }
+
+    #[test]
+    fn expiry_that_overflows_in_go_has_passed() {
+        for expiry in ["1e19", "9223372036854775807", "9223372036800000000"] {
+            let claims = read(&format!(r#"{{"exp":{expiry}}}"#)).unwrap();
+            assert_eq!(
+                claims.check_times(Duration::ZERO, Duration::ZERO),
+                Err(TimeError::Expired),
+                "{expiry}"
+            );
+        }
+        assert_eq!(read(r#"{"exp":9e18}"#).unwrap().expires, Some(9_000_000_000_000_000_000));
     }
 
     #[test]

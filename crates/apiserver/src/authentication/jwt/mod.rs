@@ -17,6 +17,7 @@
 mod algorithm;
 mod claims;
 mod key_set;
+mod members;
 mod pem;
 mod public_key;
 mod signing_key;
@@ -25,9 +26,10 @@ mod tests;
 mod token;
 
 pub use algorithm::Algorithm;
-pub(crate) use claims::time;
 pub use claims::{Claims, InvalidClaim, TimeError};
+pub(crate) use claims::{go_seconds, time};
 pub use key_set::{KeySet, SignatureError};
+pub(crate) use members::Json;
 pub use pem::keys_from_pem;
 pub use public_key::PublicKey;
 pub use signing_key::SigningKey;

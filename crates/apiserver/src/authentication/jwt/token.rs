@@ -1,8 +1,7 @@
 //! Parts of a token in compact serialization.
 
-use super::{Algorithm, decode};
-use pintle_meta::Value;
-use pintle_meta::value::parse;
+use super::{Algorithm, Json, PublicKey, decode};
+use pintle_meta::{Value, base64};
 
 /// Maximum length of a token in bytes: that of all request headers in kube-apiserver.
 const LENGTH_MAX: usize = 1 << 20;
@@ -15,6 +14,7 @@ pub struct Jwt<'a> {
     pub(super) signature: Vec<u8>,
     header: Value,
     pub(super) claims: Value,
+    payload: Json,
 }
 
 impl Jwt<'_> {
@@ -28,8 +28,21 @@ impl Jwt<'_> {
         if payload.contains('.') {
             return None;
         }
-        let object = |text: &str| parse(&decode(text)?).ok().filter(|value| value.as_map().is_some());
-        Some(Jwt { signed, signature: decode(signature)?, header: object(header)?, claims: object(payload)? })
+
+        let object = |text: &str| Json::parse(&decode(text)?).filter(|json| matches!(json, Json::Object(_)));
+        let header = object(header).filter(is_valid_header)?.to_value();
+        let payload = object(payload)?;
+        Some(Jwt { signed, signature: decode(signature)?, header, claims: payload.to_value(), payload })
+    }
+
+    /// Issuer that selects an authenticator, read as encoding/json does. `None` if it is no string.
+    pub(crate) fn unverified_issuer(&self) -> Option<&str> {
+        self.payload.text_field("iss")
+    }
+
+    /// Claims with their duplicates.
+    pub(crate) fn unverified_payload(&self) -> &Json {
+        &self.payload
     }
 
     /// Claims. Anybody can write them: no decision may follow from them except which authenticator is asked.
@@ -47,16 +60,56 @@ impl Jwt<'_> {
         Algorithm::parse(self.header.text_at(&["alg"]))
     }
 
-    /// Whether the header requires extensions (RFC 7515, section 4.1.11). None are supported.
+    /// Whether the header requires extensions (RFC 7515, section 4.1.11), or says that the payload is signed
+    /// without encoding (RFC 7797). None are supported.
     pub(super) fn requires_extensions(&self) -> bool {
-        self.header.get("crit").is_some()
+        !self.header["crit"].is_null() || self.header["b64"].as_bool() == Some(false)
     }
+}
+
+/// Whether go-jose can parse the header. Keys in it are never used.
+///
+/// Upstream: jose.rawHeader.sanitized
+fn is_valid_header(header: &Json) -> bool {
+    let is_valid = |name: &str, value: &Json| match name {
+        _ if value.is_null() => true,
+        "alg" | "kid" | "nonce" => value.as_text().is_some(),
+        "jwk" => value.get("d").is_none() && PublicKey::from_jwk(&value.to_value()).is_some(),
+        "x5c" => matches!(value, Json::List(chain) if chain.iter().all(is_certificate)),
+        _ => true,
+    };
+    !header.contains_duplicates() && header.members().iter().all(|(name, value)| is_valid(name, value))
+}
+
+fn is_certificate(encoded: &Json) -> bool {
+    let der = encoded.as_text().and_then(|text| base64::decode(text.as_bytes()).ok());
+    der.is_some_and(|der| x509_parser::parse_x509_certificate(&der).is_ok_and(|(rest, _)| rest.is_empty()))
 }
 
 #[cfg(test)]
 mod tests {
     use super::super::encode;
     use super::*;
+
+    #[test]
+    fn headers_that_go_jose_rejects_are_rejected() {
+        let token = |members: &str| {
+            format!("{}.{}.c2ln", encode(format!(r#"{{"alg":"ES256",{members}}}"#).as_bytes()), encode(b"{}"))
+        };
+        for members in [
+            r#""alg":"ES256""#,
+            r#""other":[{"a":1,"a":1}]"#,
+            r#""kid":1"#,
+            r#""nonce":{}"#,
+            r#""jwk":{"kty":"oct","k":"AA"}"#,
+            r#""x5c":"AA==""#,
+            r#""x5c":["AA=="]"#,
+        ] {
+            assert!(Jwt::parse(&token(members)).is_none(), "{members}");
+        }
+        assert!(Jwt::parse(&token(r#""kid":null,"jwk":null,"x5c":[],"ALG":1"#)).is_some());
+        assert!(Jwt::parse(&token(r#""b64":false"#)).unwrap().requires_extensions());
+    }
 
     #[test]
     fn only_three_parts_with_two_json_objects_are_a_token() {

@@ -8,7 +8,7 @@
 use super::issuer;
 use super::provider::{Provider, Verifiers};
 use super::verifier::Verifier;
-use crate::authentication::jwt::Jwt;
+use crate::authentication::jwt::{Json, Jwt};
 use parking_lot::Mutex;
 use pintle_meta::Value;
 use pintle_meta::field::go_quote;
@@ -40,14 +40,19 @@ impl DistributedClaims {
         DistributedClaims { claim, verifiers, by_issuer: Mutex::default() }
     }
 
-    /// Adds the claim to `claims` if these say where it is.
+    /// Adds the claim to `claims` if `payload`, from which they were read, says where it is.
     ///
     /// Upstream: oidc.claimResolver.expand
-    pub(super) async fn resolve(&self, claims: &mut Value, now: Duration) -> Result<(), String> {
+    pub(super) async fn resolve(
+        &self,
+        payload: &Json,
+        claims: &mut Value,
+        now: Duration,
+    ) -> Result<(), String> {
         if claims.get(&self.claim).is_some() {
             return Ok(());
         }
-        let Some(Source { url, access_token }) = source(claims, &self.claim) else { return Ok(()) };
+        let Some(Source { url, access_token }) = source(payload, &self.claim)? else { return Ok(()) };
         let claim = go_quote(&self.claim);
         let token = self.verifiers.client.get(url, access_token).await;
         let token = token.map_err(|error| format!("while getting distributed claim {claim}: {error}"))?;
@@ -91,49 +96,35 @@ impl DistributedClaims {
     }
 }
 
-/// Checks that every claim name has a source.
-///
-/// Upstream: oidc.IDTokenVerifier.Verify
-pub(super) fn check_sources(claims: &Value) -> Result<(), String> {
-    let names = match claims.get("_claim_names") {
-        None | Some(Value::Null) => return Ok(()),
-        Some(names) => names.as_map().ok_or("oidc: failed to unmarshal claims: invalid _claim_names")?,
-    };
-    for name in names.values() {
-        match name.as_str() {
-            None | Some("") => return Err("oidc: failed to obtain source from claim name".to_owned()),
-            Some(name) if claims.at(&["_claim_sources", name]).and_then(Value::as_map).is_some() => {}
-            Some(_) => return Err("oidc: source does not exist".to_owned()),
-        }
+/// Source of a claim; `None` if the token does not name one. A source without an endpoint has the claim in a
+/// token of its own (`JWT`), which is not supported. Verification has checked the other types.
+fn source<'a>(claims: &'a Json, claim: &str) -> Result<Option<Source<'a>>, String> {
+    let Some(names) = claims.get("_claim_names") else { return Ok(None) };
+    let sources = claims.get("_claim_sources").ok_or("oidc: no claim sources")?;
+    if sources.members().iter().any(|(_, source)| source.text_field("jwt").is_none()) {
+        return Err("oidc: could not parse claim sources: JWT is not a string".to_owned());
     }
-    Ok(())
-}
 
-/// Source of a claim; `None` if the token does not name one. A source without an endpoint has the claim in a token of its
-/// own (`JWT`), which is not supported.
-fn source<'a>(claims: &'a Value, claim: &str) -> Option<Source<'a>> {
-    let name = claims.at(&["_claim_names", claim])?.as_str()?;
-    let text = |field| Some(claims.text_at(&["_claim_sources", name, field])).filter(|text| !text.is_empty());
-    Some(Source { url: text("endpoint")?, access_token: text("access_token") })
+    let Some(name) = names.get(claim).and_then(Json::as_text) else { return Ok(None) };
+    let source = sources.get(name).ok_or_else(|| {
+        format!("id token _claim_names contained a source {name} missing in _claims_sources")
+    })?;
+    let text = |field: &'static str| source.text_field(field).filter(|text| !text.is_empty());
+    Ok(text("endpoint").map(|url| Source { url, access_token: text("access_token") }))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pintle_meta::value::parse;
 
     #[test]
-    fn every_claim_name_needs_a_source() {
-        let check = |text: &str| check_sources(&parse(text.as_bytes()).unwrap());
-        assert_eq!(check("{}"), Ok(()));
-        assert_eq!(check(r#"{"_claim_names":{"g":"a"},"_claim_sources":{"a":{}}}"#), Ok(()));
+    fn names_need_valid_sources() {
         for claims in [
-            r#"{"_claim_names":["g"]}"#,
-            r#"{"_claim_names":{"g":""}}"#,
-            r#"{"_claim_names":{"g":"a"}}"#,
-            r#"{"_claim_names":{"g":"a"},"_claim_sources":{"b":{}}}"#,
+            r#"{"_claim_names":{}}"#,
+            r#"{"_claim_names":{},"_claim_sources":{"a":{"JWT":1}}}"#,
+            r#"{"_claim_names":{"g":"a"},"_claim_sources":{},"_CLAIM_SOURCES":{"a":{}}}"#,
         ] {
-            assert!(check(claims).is_err(), "{claims}");
+            assert!(source(&Json::parse(claims.as_bytes()).unwrap(), "g").is_err(), "{claims}");
         }
     }
 
@@ -141,8 +132,8 @@ mod tests {
     fn source_can_have_an_access_token() {
         let claims = r#"{"_claim_names":{"g":"a","h":"b","i":"c"},"_claim_sources":{"a":{"endpoint":"https://x",
             "access_token":"t"},"b":{"endpoint":"https://y"},"c":{"JWT":"z"}}}"#;
-        let claims = parse(claims.as_bytes()).unwrap();
-        let found = |claim| source(&claims, claim).map(|source| (source.url, source.access_token));
+        let claims = Json::parse(claims.as_bytes()).unwrap();
+        let found = |claim| source(&claims, claim).unwrap().map(|source| (source.url, source.access_token));
         assert_eq!(found("g"), Some(("https://x", Some("t"))));
         assert_eq!(found("h"), Some(("https://y", None)));
         assert_eq!((found("i"), found("j")), (None, None));

@@ -75,7 +75,7 @@ impl JwtAuthenticator {
         let claims = verifier.verify(jwt, now).await;
         let mut claims = claims.map_err(|error| format!("oidc: verify token: {error}"))?.clone();
         if let Some(distributed) = &self.distributed_claims {
-            let resolved = distributed.resolve(&mut claims, now).await;
+            let resolved = distributed.resolve(jwt.unverified_payload(), &mut claims, now).await;
             resolved.map_err(|error| format!("oidc: could not expand distributed claims: {error}"))?;
         }
         user(&self.issuer, &claims)

@@ -5,6 +5,7 @@
 //!   JwtAuthenticator     one issuer
 //!     provider           discovery document, with the URL of the keys
 //!     verifier           claims of a valid token
+//!       id_token         claims that decide whether it is valid
 //!       remote_keys      keys of the issuer, fetched again when a token has an unknown one
 //!     distributed_claims groups that another server of the issuer knows
 //!     user               user that the claims describe
@@ -17,6 +18,7 @@
 mod client;
 mod distributed_claims;
 mod expression;
+mod id_token;
 mod jwt_authenticator;
 mod provider;
 mod remote_keys;
@@ -108,7 +110,7 @@ impl TokenAuthenticator for JwtAuthenticators {
 ///
 /// Upstream: oidc.untrustedIssuer
 fn issuer<'a>(jwt: &'a Jwt<'_>) -> &'a str {
-    match jwt.unverified_claims().text_at(&["iss"]) {
+    match jwt.unverified_issuer().unwrap_or_default() {
         "accounts.google.com" => GOOGLE,
         issuer => issuer,
     }

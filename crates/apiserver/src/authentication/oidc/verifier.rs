@@ -1,9 +1,9 @@
 //! Verification of tokens.
 
-use super::distributed_claims::check_sources;
+use super::id_token::IdToken;
 use super::issuer;
 use super::remote_keys::RemoteKeys;
-use crate::authentication::jwt::{Algorithm, Claims, Jwt};
+use crate::authentication::jwt::{Algorithm, Jwt};
 use pintle_meta::field::go_quote;
 use pintle_meta::{Value, time};
 use std::time::Duration;
@@ -27,21 +27,21 @@ impl Verifier {
     ///
     /// Upstream: oidc.IDTokenVerifier.Verify
     pub(super) async fn verify<'a>(&self, jwt: &'a Jwt<'_>, now: Duration) -> Result<&'a Value, String> {
-        let claims = Claims::read(&with_expected_types(jwt.unverified_claims()))
+        let claims = IdToken::read(jwt.unverified_payload())
             .map_err(|error| format!("oidc: failed to unmarshal claims: {error}"))?;
-        check_sources(jwt.unverified_claims())?;
+        claims.check_sources()?;
         if issuer(jwt) != self.issuer {
             return Err(format!(
                 "oidc: id token issued by a different provider, expected {} got {}",
                 go_quote(&self.issuer),
-                go_quote(&claims.issuer)
+                go_quote(claims.issuer)
             ));
         }
-        if !claims.audiences.iter().any(|audience| self.audiences.contains(audience)) {
+        if !self.audiences.iter().any(|audience| claims.audiences.contains(&audience.as_str())) {
             let (expected, found) = (quoted(&self.audiences), quoted(&claims.audiences));
             return Err(format!("oidc: expected audience in {expected} got {found}"));
         }
-        check_times(&claims, now)?;
+        check_times(claims.expires, claims.not_before, now)?;
         if !jwt.algorithm().is_some_and(|algorithm| self.algorithms.contains(&algorithm)) {
             let names: Vec<String> =
                 self.algorithms.iter().map(|algorithm| algorithm.name().to_owned()).collect();
@@ -53,38 +53,22 @@ impl Verifier {
     }
 }
 
-/// Accepts what Go's decoder does: times as texts, and an ID of any type.
-fn with_expected_types(claims: &Value) -> Value {
-    let mut claims = claims.clone();
-    let Some(map) = claims.as_map_mut() else { return claims };
-    for name in ["exp", "nbf", "iat"] {
-        let seconds = map.get(name).and_then(Value::as_str).and_then(|text| text.parse::<f64>().ok());
-        if let Some(seconds) = seconds {
-            map.insert(name, seconds as i64);
-        }
-    }
-    if map.get("jti").is_some_and(|id| id.as_str().is_none()) {
-        map.remove("jti");
-    }
-    claims
-}
-
-fn check_times(claims: &Claims, now: Duration) -> Result<(), String> {
+fn check_times(expires: Option<i64>, not_before: Option<i64>, now: Duration) -> Result<(), String> {
     let seconds = |time: Duration| i64::try_from(time.as_secs()).unwrap_or(i64::MAX);
-    let expires = claims.expires.unwrap_or_else(|| time::Time::ZERO.unix());
+    let expires = expires.unwrap_or_else(|| time::Time::ZERO.unix());
     if expires < seconds(now) || (expires == seconds(now) && now.subsec_nanos() > 0) {
         let expires = time::Time::from_unix(expires);
         return Err(format!("oidc: token is expired (Token Expiry: {expires})"));
     }
-    if claims.not_before.is_some_and(|start| seconds(now + LEEWAY) < start) {
+    if not_before.is_some_and(|start| seconds(now + LEEWAY) < start) {
         return Err("oidc: current time before the nbf (not before) time".to_owned());
     }
     Ok(())
 }
 
 /// List as Go prints it with `%q`.
-fn quoted(texts: &[String]) -> String {
-    let texts: Vec<String> = texts.iter().map(|text| go_quote(text)).collect();
+fn quoted(texts: &[impl AsRef<str>]) -> String {
+    let texts: Vec<String> = texts.iter().map(|text| go_quote(text.as_ref())).collect();
     format!("[{}]", texts.join(" "))
 }
 
@@ -93,17 +77,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_can_be_texts() {
-        let claims = pintle_meta::value::parse(br#"{"exp":"12","nbf":"x","jti":7}"#).unwrap();
-        let expected = pintle_meta::value::parse(br#"{"exp":12,"nbf":"x"}"#).unwrap();
-        assert_eq!(with_expected_types(&claims), expected);
-    }
-
-    #[test]
     fn leeway_is_for_tokens_that_are_not_valid_yet() {
         let check = |expires, not_before, milliseconds| {
-            let claims = Claims { expires, not_before, ..Claims::default() };
-            check_times(&claims, Duration::from_millis(milliseconds))
+            check_times(expires, not_before, Duration::from_millis(milliseconds))
         };
         assert_eq!(check(Some(1000), None, 1_000_000), Ok(()));
         assert_eq!(

@@ -3,11 +3,10 @@
 use super::legacy_token_uses::LegacyTokenUses;
 use super::objects::TokenObjects;
 use super::{bound, legacy};
-use crate::authentication::jwt::{Algorithm, Claims, Jwt, KeySet};
+use crate::authentication::jwt::{Algorithm, Claims, Json, Jwt, KeySet};
 use crate::authentication::{TokenAuthenticator, TokenError, TokenUser};
 use crate::sources::Sources;
 use futures_util::future::BoxFuture;
-use pintle_meta::Value;
 use pintle_meta::field::go_quote;
 use std::sync::Arc;
 
@@ -30,6 +29,19 @@ enum Kind {
     Bound,
     /// The uses are `None` if tokens need not exist in a Secret.
     Legacy(Option<Arc<LegacyTokenUses>>),
+}
+
+impl Kind {
+    /// Whether an object that go-jose decodes has a name twice.
+    fn has_duplicate_claims(&self, claims: &Json) -> bool {
+        if claims.has_duplicates() {
+            return true;
+        }
+        let (Kind::Bound, Some(private)) = (self, claims.get("kubernetes.io")) else { return false };
+        let references = ["serviceaccount", "pod", "secret", "node"];
+        private.has_duplicates()
+            || references.iter().filter_map(|name| private.get(name)).any(Json::has_duplicates)
+    }
 }
 
 impl ServiceAccountTokens {
@@ -63,12 +75,21 @@ impl ServiceAccountTokens {
     }
 
     async fn find(&self, token: &str, audiences: &[String]) -> Result<Option<TokenUser>, TokenError> {
-        let Some(jwt) = Jwt::parse(token).filter(|jwt| self.is_issuer(jwt.unverified_claims())) else {
+        let Some(jwt) = Jwt::parse(token).filter(|jwt| self.is_issuer(jwt.unverified_issuer())) else {
             return Ok(None);
         };
         let claims =
             self.keys.verify(&jwt, &Algorithm::ALL).map_err(|invalid| TokenError(invalid.to_string()))?;
+        if self.kind.has_duplicate_claims(jwt.unverified_payload()) {
+            return Err(TokenError("json: duplicate key in object".to_owned()));
+        }
+
         let registered = Claims::read(claims).map_err(|invalid| TokenError(invalid.to_string()))?;
+        // Unlike the first reading of the issuer, this one respects the case of the name.
+        if !self.is_issuer(Some(&registered.issuer)) {
+            return Err(TokenError(format!("token issuer {} is invalid", go_quote(&registered.issuer))));
+        }
+
         let shared = self.shared_audiences(&registered.audiences, audiences)?;
         let now = self.sources.since_epoch();
         let mut found = match &self.kind {
@@ -85,8 +106,7 @@ impl ServiceAccountTokens {
         Ok(Some(TokenUser { audiences: shared, ..found }))
     }
 
-    fn is_issuer(&self, claims: &Value) -> bool {
-        let issuer = claims.get("iss").and_then(Value::as_str);
+    fn is_issuer(&self, issuer: Option<&str>) -> bool {
         issuer.is_some_and(|issuer| self.issuers.iter().any(|accepted| accepted == issuer))
     }
 
@@ -118,5 +138,23 @@ impl TokenAuthenticator for ServiceAccountTokens {
         audiences: &'a [String],
     ) -> BoxFuture<'a, Result<Option<TokenUser>, TokenError>> {
         Box::pin(self.find(token, audiences))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn duplicates_count_in_the_claims_that_are_decoded() {
+        for (claims, expected) in [
+            (r#"{"exp":1,"exp":2}"#, true),
+            (r#"{"kubernetes.io":{"pod":{},"pod":null}}"#, true),
+            (r#"{"kubernetes.io":{"pod":{"uid":"a","uid":"b"}}}"#, true),
+            (r#"{"exp":1,"EXP":2,"other":{"a":1,"a":2}}"#, false),
+        ] {
+            let parsed = Json::parse(claims.as_bytes()).unwrap();
+            assert_eq!(Kind::Bound.has_duplicate_claims(&parsed), expected, "{claims}");
+        }
     }
 }
