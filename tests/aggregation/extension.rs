@@ -73,6 +73,7 @@ async fn answer(
     let resources =
         |entries: Json| json!({"kind": "APIResourceList", "apiVersion": "v1", "resources": entries});
     let widget = json!({"metadata": {"name": "w", "uid": "widget"}});
+    let is_master = request.headers().get_all("x-remote-group").iter().any(|group| group == "system:masters");
     let document = match path.split('/').skip(1).collect::<Vec<_>>()[..] {
         ["apis", "metrics.k8s.io", "v1beta1"] => resources(
             json!([{"name": "pods", "kind": "PodMetrics", "namespaced": true, "verbs": ["get", "list"]}]),
@@ -87,6 +88,10 @@ async fn answer(
         ),
         ["apis", .., "widgets"] => {
             json!({"items": if *has_widget.lock() { vec![widget] } else { Vec::new() }})
+        }
+        // Only controllers ask for a widget, and they have no privileged group.
+        ["apis", .., "widgets", _] if is_master => {
+            json!({"kind": "Status", "apiVersion": "v1", "status": "Failure", "code": 403})
         }
         ["apis", .., "widgets", "w"] if *has_widget.lock() => {
             *has_widget.lock() = !is_delete;

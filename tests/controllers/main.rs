@@ -8,6 +8,7 @@
 
 mod election;
 mod garbage;
+mod identity;
 mod namespaces;
 mod upkeep;
 

@@ -62,7 +62,7 @@ pub struct Attributes<'a> {
     pub user: &'a User,
     /// Whether the request is a dry run: nothing is stored.
     pub is_dry_run: bool,
-    /// Whether the server itself writes, for its own records.
+    /// Whether this is one of the few writes of the server itself that skip policies and webhooks.
     pub is_own: bool,
 }
 

@@ -4,6 +4,7 @@
 
 use super::Extension;
 use crate::cluster_services::{ServicePort, ready_endpoints};
+use crate::identity::{MASTERS, User};
 use crate::transport::authority;
 use futures_util::FutureExt;
 use futures_util::future::select_ok;
@@ -96,7 +97,9 @@ impl Extension {
     }
 
     async fn discover(&self) -> Result<(), String> {
-        let why = match self.read(Method::GET, &self.path(), None, TIMEOUT).await {
+        let groups = vec![MASTERS.to_owned()];
+        let user = User { name: "system:kube-aggregator".to_owned(), groups, ..User::default() };
+        let why = match self.read(&user, Method::GET, &self.path(), None, TIMEOUT).await {
             Ok(response) if response.status().is_success() => {
                 self.discovered(response.body());
                 return Ok(());

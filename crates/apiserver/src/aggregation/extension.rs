@@ -4,7 +4,7 @@ use super::openapi::OpenApi;
 use super::{Aggregation, Availability, discovery};
 use crate::cluster_services::{ClusterServices, ServicePort};
 use crate::config::AggregationConfig;
-use crate::identity::{AUTHENTICATED, MASTERS, User};
+use crate::identity::User;
 use crate::transport::{AllowedAddresses, Dialer, innermost_error};
 use crate::transport::{Body, response};
 use bytes::Bytes;
@@ -167,9 +167,10 @@ impl Extension {
         *self.pool.write() = None;
     }
 
-    /// Sends a request of this server without a body, and reads the response.
+    /// Sends a request without a body as `user`, and reads the response.
     pub(super) async fn read(
         &self,
+        user: &User,
         method: Method,
         path: &str,
         etag: Option<&HeaderValue>,
@@ -181,10 +182,8 @@ impl Extension {
             request = request.header(header::IF_NONE_MATCH, etag);
         }
         let request = request.body(response::whole(Bytes::new())).map_err(|error| error.to_string())?;
-        let groups = [MASTERS, AUTHENTICATED].map(str::to_owned).into();
-        let user = User { name: "system:kube-aggregator".to_owned(), groups, ..User::default() };
         let exchange = async {
-            let (head, body) = self.send(&user, request).await?.into_parts();
+            let (head, body) = self.send(user, request).await?.into_parts();
             let body =
                 Limited::new(body, RESPONSE_MAX).collect().await.map_err(|error| innermost_error(&*error))?;
             Ok(Response::from_parts(head, body.to_bytes()))
@@ -198,12 +197,12 @@ impl Extension {
     ///
     /// # Errors
     /// The Status of the extension server; 503 if there is none. So a 404 is never that of a proxy in between.
-    pub async fn request(&self, method: Method, path: &str) -> Result<Value, Status> {
+    pub async fn request(&self, user: &User, method: Method, path: &str) -> Result<Value, Status> {
         let unavailable = |why: String| Status::service_unavailable(format!("{}: {why}", self.name));
         if !self.is_available() {
             return Err(unavailable("service unavailable".to_owned()));
         }
-        let response = self.read(method, path, None, REQUEST_TIMEOUT).await.map_err(unavailable)?;
+        let response = self.read(user, method, path, None, REQUEST_TIMEOUT).await.map_err(unavailable)?;
         match parse(response.body()) {
             Ok(document) if response.status().is_success() => Ok(document),
             Ok(document) if document.kind() == "Status" => Err(Status::from_document(&document)),

@@ -1,6 +1,7 @@
 //! Fetches the OpenAPI documents of an extension server. The last good ones stay while it fails.
 
 use super::Extension;
+use crate::identity::User;
 use crate::served::{Document, ExtensionDocuments};
 use bytes::Bytes;
 use http::{HeaderValue, Method, StatusCode, header};
@@ -53,7 +54,9 @@ impl Extension {
         make: impl FnOnce(Value) -> T + Send + 'static,
     ) -> Option<Arc<T>> {
         let fetched = async {
-            let (head, body) = self.read(Method::GET, path, last.etag.as_ref(), TIMEOUT).await?.into_parts();
+            let user = User { name: "system:aggregator".to_owned(), ..User::default() };
+            let (head, body) =
+                self.read(&user, Method::GET, path, last.etag.as_ref(), TIMEOUT).await?.into_parts();
             match head.status {
                 // Many extension servers have no documents.
                 StatusCode::NOT_MODIFIED | StatusCode::NOT_FOUND => return Ok(None),

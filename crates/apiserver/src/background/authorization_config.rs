@@ -2,6 +2,7 @@
 
 use crate::authorization::{AuthorizationFile, AuthorizerFactory};
 use crate::metrics::ConfigReloads;
+use crate::request::write::controller::ControllerAuthorizer;
 use crate::server::Server;
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,7 +37,7 @@ pub(crate) async fn run(server: Arc<Server>, mut file: AuthorizationFile, factor
             Ok(Some(authorizers)) => {
                 tracing::info!(authorizers = authorizers.len(), "authorization config reloaded");
                 reloads.record(true, server.sources.since_epoch());
-                server.authorization.replace(authorizers);
+                server.authorization.replace(ControllerAuthorizer::before(authorizers));
                 failure = None;
             }
             Err(error) => {

@@ -2,7 +2,7 @@
 //! the Service `kubernetes`. Existing objects are not changed, except that roles and bindings are reconciled, and a status
 //! is added that an interrupted start did not write.
 
-use super::rbac_policy::{Reconciliation, reconcile};
+use super::rbac_policy::{PREDECESSORS, Predecessor, Reconciliation, reconcile, successor};
 use super::{authentication_trust, repair, service_ranges, settings};
 use crate::authorization::rbac::GROUP as RBAC;
 use crate::metrics::WorkQueue;
@@ -16,6 +16,9 @@ use std::time::Duration;
 
 /// Backoff after a failure: initial and maximum.
 const RETRY: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
+
+/// Wait after a failure to copy a role or binding.
+const PRIME_RETRY: Duration = Duration::from_secs(1);
 
 /// Resources whose bootstrap objects are recreated after a deletion.
 const RECREATED: [&str; 3] = ["namespaces", "servicecidrs", "services"];
@@ -69,31 +72,76 @@ pub(super) fn run(server: Arc<Server>) -> impl Future<Output = ()> {
 }
 
 async fn make_all(server: Arc<Server>, wanted: Vec<BootstrapObject>) {
+    let queue = WorkQueue::new("bootstrap_objects");
+    write::loopback::without_webhooks(start(&server, &wanted, &queue)).await;
+    tracing::debug!("all bootstrap objects exist");
+
+    loop {
+        tokio::time::sleep(RECREATED_EVERY).await;
+        for wanted in wanted.iter().filter(|wanted| RECREATED.contains(&wanted.resource.as_str())) {
+            // A webhook that is down for one object must not hold up the others.
+            if let Err(status) = queue.run(make(&server, wanted)).await {
+                let name = wanted.object.name();
+                tracing::warn!(resource = %wanted.resource, name, %status, "bootstrap object creation failed; retrying");
+            }
+        }
+        authentication_trust::update(&server).await;
+        service_ranges::extend(&server).await;
+    }
+}
+
+/// Creates all bootstrap objects, and passes their start hooks.
+async fn start(server: &Arc<Server>, wanted: &[BootstrapObject], queue: &WorkQueue) {
     server.cache.wait_ready().await;
     server.start_hooks.pass(StartHook::Informers);
     server.start_hooks.pass(StartHook::StorageReadiness);
-    let queue = WorkQueue::new("bootstrap_objects");
+
+    // The defaults must not be created before this has succeeded: they may grant more.
+    for predecessor in &PREDECESSORS {
+        while let Err(status) = prime(server, predecessor, wanted).await {
+            tracing::warn!(name = predecessor.name, %status, "copy of a default role or binding failed; retrying");
+            tokio::time::sleep(PRIME_RETRY).await;
+        }
+    }
+
     for (at, object) in wanted.iter().enumerate() {
-        queue.run(make_with_retries(&server, object, &queue)).await;
+        queue.run(make_with_retries(server, object, queue)).await;
         let hooks = object.start_hooks();
         if wanted[at + 1..].iter().all(|later| later.start_hooks() != hooks) {
             hooks.iter().for_each(|hook| server.start_hooks.pass(*hook));
         }
     }
-    authentication_trust::update(&server).await;
-    service_ranges::extend(&server).await;
+    authentication_trust::update(server).await;
+    service_ranges::extend(server).await;
     // Before the first allocation: Services of older versions may have ClusterIPs that are not allocated yet.
-    repair::look(&server).await;
+    repair::look(server).await;
     server.start_hooks.pass(StartHook::ServiceIpRepair);
     server.start_hooks.pass(StartHook::BootstrapObjects);
-    tracing::debug!("all bootstrap objects exist");
-    loop {
-        tokio::time::sleep(RECREATED_EVERY).await;
-        for wanted in wanted.iter().filter(|wanted| RECREATED.contains(&wanted.resource.as_str())) {
-            queue.run(make_with_retries(&server, wanted, &queue)).await;
-        }
-        authentication_trust::update(&server).await;
-        service_ranges::extend(&server).await;
+}
+
+/// Creates a missing role or binding from the one that it was split from, if that exists.
+async fn prime(
+    server: &Arc<Server>,
+    predecessor: &Predecessor,
+    wanted: &[BootstrapObject],
+) -> Result<(), Status> {
+    let Some(endpoint) = server.served().preferred(RBAC, predecessor.resource) else { return Ok(()) };
+    let is_successor = |default: &&BootstrapObject| {
+        default.resource == predecessor.resource && default.object.name() == predecessor.successor
+    };
+    let Some(default) = wanted.iter().find(is_successor) else { return Ok(()) };
+    if write::loopback::get_stored(server, &endpoint, &default.object).await?.is_some() {
+        return Ok(());
+    }
+
+    let named = write::loopback::named("", predecessor.name);
+    let existing = write::loopback::get_stored(server, &endpoint, &named).await?;
+    let Some(copy) = existing.and_then(|existing| successor(&existing, &default.object)) else {
+        return Ok(());
+    };
+    match write::loopback::create(server, &endpoint, copy).await {
+        Err(status) if status.code != 409 => Err(status),
+        Ok(_) | Err(_) => Ok(()),
     }
 }
 

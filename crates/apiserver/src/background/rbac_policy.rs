@@ -9,6 +9,46 @@ use pintle_meta::{List, Map, Object, Value};
 
 const AUTO_UPDATE: &str = "rbac.authorization.kubernetes.io/autoupdate";
 
+/// Default role or binding from which another one was split.
+pub(super) struct Predecessor {
+    pub(super) resource: &'static str,
+    pub(super) name: &'static str,
+    pub(super) successor: &'static str,
+}
+
+/// Upstream: bootstrappolicy.ClusterRolesToAggregate, bootstrappolicy.ClusterRoleBindingsToSplit
+pub(super) const PREDECESSORS: [Predecessor; 4] = [
+    Predecessor { resource: "clusterroles", name: "admin", successor: "system:aggregate-to-admin" },
+    Predecessor { resource: "clusterroles", name: "edit", successor: "system:aggregate-to-edit" },
+    Predecessor { resource: "clusterroles", name: "view", successor: "system:aggregate-to-view" },
+    Predecessor {
+        resource: "clusterrolebindings",
+        name: "system:discovery",
+        successor: "system:public-info-viewer",
+    },
+];
+
+/// The missing role or binding `default`, with what the administrator has set in its predecessor `existing`.
+/// `None` if that is an aggregated role, which has no rules of its own.
+///
+/// Upstream: rest.primeAggregatedClusterRoles, rest.primeSplitClusterRoleBindings
+pub(super) fn successor(existing: &Value, default: &Value) -> Option<Value> {
+    if existing.get("aggregationRule").is_some() {
+        return None;
+    }
+
+    let mut copy = default.clone();
+    let paths: [&[&str]; 4] =
+        [&["metadata", "labels"], &["metadata", "annotations"], &["rules"], &["subjects"]];
+    for path in paths {
+        copy.take_at(path);
+        if let Some(value) = existing.at(path) {
+            *copy.entry_at(path)? = value.clone();
+        }
+    }
+    Some(copy)
+}
+
 /// What has to be done with an existing object.
 #[derive(Debug, PartialEq)]
 pub(super) enum Reconciliation {

@@ -1,5 +1,6 @@
 //! User names and groups of service accounts.
 
+use super::{AUTHENTICATED, User};
 use pintle_meta::names;
 
 const PREFIX: &str = "system:serviceaccount:";
@@ -16,6 +17,16 @@ pub fn user_name(namespace: &str, name: &str) -> String {
 /// Upstream: serviceaccount.MakeGroupNames
 pub fn groups(namespace: &str) -> Vec<String> {
     vec!["system:serviceaccounts".to_owned(), format!("system:serviceaccounts:{namespace}")]
+}
+
+/// User of a controller of kube-controller-manager, which has a service account in `kube-system`.
+///
+/// Upstream: clientbuilder.DynamicControllerClientBuilder
+pub fn controller(name: &str) -> User {
+    const NAMESPACE: &str = "kube-system";
+    let mut groups = groups(NAMESPACE);
+    groups.push(AUTHENTICATED.to_owned());
+    User { name: user_name(NAMESPACE, name), groups, ..User::default() }
 }
 
 /// Namespace and name of a service account; `None` for other user names.

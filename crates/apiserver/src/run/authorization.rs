@@ -6,6 +6,7 @@ use crate::authorization::{
     ConfiguredAuthorizer, NodeAuthorizer, Rbac,
 };
 use crate::config::{AuthorizationConfig, AuthorizationMode};
+use crate::request::write::controller::ControllerAuthorizer;
 use crate::sources::Sources;
 use pintle_watchcache::WatchCache;
 use std::sync::Arc;
@@ -54,7 +55,8 @@ impl ConfiguredAuthorizers {
         let lasting = |mode| lasting(mode, rbac, cache, policies.as_ref());
         let lasting = modes.filter_map(|mode| Some((mode, lasting(mode)?))).collect();
         let factory = AuthorizerFactory::new(lasting, Sources);
-        let authorization = Authorization::new(factory.authorizers(&configured)?);
+        let authorization =
+            Authorization::new(ControllerAuthorizer::before(factory.authorizers(&configured)?));
         Ok(Authorizers { authorization, factory, file })
     }
 }

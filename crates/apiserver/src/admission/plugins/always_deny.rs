@@ -1,4 +1,4 @@
-//! AlwaysDeny: rejects all writes and connections of clients.
+//! AlwaysDeny: rejects all writes and connections, except the writes that the server needs to start.
 
 use crate::admission::{Attributes, Lister, Mutates, Rejection};
 use pintle_meta::Value;

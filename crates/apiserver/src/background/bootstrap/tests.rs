@@ -82,6 +82,38 @@ async fn concurrent_bootstraps_both_finish() {
     assert_eq!(everything(&memory).await, everything(&whole).await);
 }
 
+#[tokio::test]
+async fn restart_keeps_hardened_roles_and_bindings_closed() {
+    const PROTECTED: &str = r#""annotations":{"rbac.authorization.kubernetes.io/autoupdate":"false"}"#;
+    const SUBJECTS: &str = r#"[{"kind":"Group","apiGroup":"rbac.authorization.k8s.io","name":"staff"}]"#;
+    const RULES: &str = r#"[{"verbs":["get"],"apiGroups":[""],"resources":["pods"]}]"#;
+    let binding = format!(
+        r#"{{"metadata":{{"name":"system:discovery",{PROTECTED}}},"subjects":{SUBJECTS},
+            "roleRef":{{"apiGroup":"rbac.authorization.k8s.io","kind":"ClusterRole","name":"system:discovery"}}}}"#
+    );
+    let role = format!(r#"{{"metadata":{{"name":"edit",{PROTECTED}}},"rules":{RULES}}}"#);
+
+    let memory = Arc::new(Memory::new());
+    let tasks = TaskTracker::new();
+    let halt = CancellationToken::new();
+    let earlier = server(Arc::<Memory>::clone(&memory), &tasks, halt.clone());
+    earlier.cache.wait_ready().await;
+    for (resource, object) in [("clusterrolebindings", binding), ("clusterroles", role)] {
+        let endpoint = earlier.served().preferred(RBAC, resource).unwrap();
+        let creation = write::loopback::create(&earlier, &endpoint, parse(object.as_bytes()).unwrap());
+        write::loopback::without_webhooks(creation).await.unwrap();
+    }
+    halt.cancel();
+
+    assert!(bootstraps(&memory, u64::MAX).await);
+    let all = everything(&memory).await;
+    let stored = |key: &str| parse(all[&format!("/registry/{key}")].as_bytes()).unwrap();
+    let binding = stored("clusterrolebindings/system:public-info-viewer");
+    assert_eq!(binding["subjects"], parse(SUBJECTS.as_bytes()).unwrap());
+    assert_eq!(binding.text_at(&["roleRef", "name"]), "system:public-info-viewer");
+    assert_eq!(stored("clusterroles/system:aggregate-to-edit")["rules"], parse(RULES.as_bytes()).unwrap());
+}
+
 /// Runs a server until all bootstrap objects exist, or until its first write after `writes` others. Returns whether it
 /// finished.
 pub(in crate::background) async fn bootstraps(memory: &Arc<Memory>, writes: u64) -> bool {

@@ -3,6 +3,7 @@
 //!
 //! Each has the same parts: watches add keys to a [`queue`], and a function brings the objects of a key into order.
 
+pub(super) mod cluster_role_aggregation;
 mod expiry;
 mod garbage_collector;
 mod namespace_deletion;
@@ -10,11 +11,11 @@ mod protection;
 mod queue;
 mod quota_status;
 mod root_ca;
+pub(super) mod service_accounts;
 mod stored;
 mod type_checking;
 
 use super::leader::{self, Observation};
-use super::{cluster_role_aggregation, service_accounts};
 use crate::cached_resource::CachedResource;
 use crate::server::Server;
 use futures_util::FutureExt;

@@ -100,7 +100,9 @@ async fn delete_objects(server: &Arc<Server>, resource: &Arc<Resource>) -> Resul
         for entry in left.iter() {
             // All others were deleted in the last round, and wait for their finalizers.
             if entry.mod_revision() > seen {
-                loopback::delete_named(server, &target, entry.namespace(), entry.name()).await?;
+                // kube-apiserver deletes them directly in storage.
+                let deletion = loopback::delete_named(server, &target, entry.namespace(), entry.name());
+                loopback::without_webhooks(deletion).await?;
             }
         }
         seen = left.revision();

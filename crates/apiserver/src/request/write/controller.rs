@@ -1,16 +1,38 @@
-//! Writes of the server's controllers. They pass all stages, and admission sees the users of kube-controller-manager,
-//! for which policies and webhooks often make exceptions.
+//! Writes of the server's controllers. They pass all stages as the service accounts of
+//! kube-controller-manager. [`ControllerAuthorizer`] answers the authorization checks of these stages,
+//! whatever the authorization mode is.
 
 use super::delete::{DeleteOptions, Deleted, delete_object};
 use super::{Origin, WriteContext, live, loopback};
+use crate::authorization::{Attributes, Authorizer, Evaluation, PolicyRule, UserRules};
+use crate::identity::{User, service_account};
 use crate::served::ResourceEndpoint;
 use crate::server::Server;
+use futures_util::future::BoxFuture;
 use http::HeaderValue;
 use pintle_meta::{Object, Status, Value};
 use pintle_storage::Compare;
-use std::sync::Arc;
+use std::collections::HashMap;
+use std::future::ready;
+use std::sync::{Arc, LazyLock};
 
 const MANAGER: &str = "kube-controller-manager";
+
+/// Rules of the default ClusterRole of each controller, by the name of its ServiceAccount.
+static DEFAULT_RULES: LazyLock<HashMap<String, Vec<PolicyRule>>> = LazyLock::new(|| {
+    let mut rules = HashMap::new();
+    for role in pintle_catalog::bootstrap().iter().filter(|default| default.resource == "clusterroles") {
+        if let Some(name) = role.object.name().strip_prefix("system:controller:") {
+            rules.insert(name.to_owned(), PolicyRule::of_role(&role.object));
+        }
+    }
+    rules
+});
+
+tokio::task_local! {
+    /// Controller whose write is running. The user name does not tell: a client can have the same.
+    static WRITER: &'static str;
+}
 
 /// Client of one controller.
 #[derive(Clone, Copy, Debug)]
@@ -27,7 +49,7 @@ impl ControllerClient<'_> {
     /// # Errors
     /// Those that a client would get.
     pub async fn create(&self, target: &ResourceEndpoint, object: Value) -> Result<Value, Status> {
-        Box::pin(loopback::create_in(&self.context(target, &object)?, object)).await
+        self.write(Box::pin(loopback::create_in(&self.context(target, &object)?, object))).await
     }
 
     /// Replaces an object, or the part of it that the subresource covers, if all conditions hold in storage.
@@ -41,7 +63,7 @@ impl ControllerClient<'_> {
         conditions: Vec<Compare>,
     ) -> Result<Value, Status> {
         let ctx = WriteContext { conditions, ..self.context(target, &object)? };
-        Box::pin(loopback::update_in(&ctx, object)).await
+        self.write(Box::pin(loopback::update_in(&ctx, object))).await
     }
 
     /// Applies `change` to the stored object with the name and UID of `object`, if it exists.
@@ -62,7 +84,7 @@ impl ControllerClient<'_> {
         if changed == stored {
             return Ok(());
         }
-        match Box::pin(loopback::update_in(&ctx, changed)).await {
+        match self.write(Box::pin(loopback::update_in(&ctx, changed))).await {
             Err(status) if status.code != 404 => Err(status),
             Ok(_) | Err(_) => Ok(()),
         }
@@ -104,11 +126,21 @@ impl ControllerClient<'_> {
             ("propagationPolicy", propagation.into()),
         ]));
         problem.map_or(Ok(()), Err)?;
-        match Box::pin(delete_object(&self.context(target, object)?, object.name(), &options)).await {
+        let ctx = self.context(target, object)?;
+        match self.write(Box::pin(delete_object(&ctx, object.name(), &options))).await {
             Ok(Deleted::Pending(object)) => Ok(Some(object)),
             Err(status) if status.code != 404 => Err(status),
             Ok(Deleted::Gone(_)) | Err(_) => Ok(None),
         }
+    }
+
+    /// User of the controller.
+    pub fn user(&self) -> User {
+        service_account::controller(self.name)
+    }
+
+    fn write<F: Future>(&self, stages: F) -> impl Future<Output = F::Output> + use<F> {
+        WRITER.scope(self.name, stages)
     }
 
     fn context(&self, target: &ResourceEndpoint, object: &Value) -> Result<WriteContext, Status> {
@@ -116,10 +148,44 @@ impl ControllerClient<'_> {
         Arc::make_mut(&mut ctx.head)
             .headers
             .insert(http::header::USER_AGENT, HeaderValue::from_static(MANAGER));
-        ctx.user.name = format!("system:serviceaccount:kube-system:{}", self.name);
-        ctx.user
-            .groups
-            .extend(["system:serviceaccounts", "system:serviceaccounts:kube-system"].map(str::to_owned));
-        Ok(WriteContext { origin: Origin::Controller, ..ctx })
+        Ok(WriteContext { user: self.user(), origin: Origin::Controller, ..ctx })
+    }
+}
+
+/// Authorizer that gives a built-in controller the rights of its default ClusterRole, during its own writes.
+/// It has no opinion on requests of clients.
+#[derive(Debug)]
+pub struct ControllerAuthorizer;
+
+impl ControllerAuthorizer {
+    /// This authorizer, followed by the configured ones.
+    pub fn before(mut configured: Vec<Arc<dyn Authorizer>>) -> Vec<Arc<dyn Authorizer>> {
+        configured.insert(0, Arc::new(ControllerAuthorizer));
+        configured
+    }
+
+    fn allows(attributes: &Attributes<'_>) -> bool {
+        let Ok(controller) = WRITER.try_with(|name| *name) else { return false };
+        // A policy may ask about another user.
+        if attributes.user.name != service_account::controller(controller).name {
+            return false;
+        }
+
+        let resource = match attributes.subresource {
+            "" => attributes.resource.to_owned(),
+            subresource => format!("{}/{subresource}", attributes.resource),
+        };
+        DEFAULT_RULES.get(controller).into_iter().flatten().any(|rule| rule.allows(attributes, &resource))
+    }
+}
+
+impl Authorizer for ControllerAuthorizer {
+    fn authorize<'a>(&'a self, attributes: &'a Attributes<'a>) -> BoxFuture<'a, Evaluation> {
+        let evaluation = if Self::allows(attributes) { Evaluation::allow("") } else { Evaluation::default() };
+        Box::pin(ready(evaluation))
+    }
+
+    fn rules<'a>(&'a self, _: &'a User, _: &'a str) -> BoxFuture<'a, UserRules> {
+        Box::pin(ready(UserRules::default()))
     }
 }

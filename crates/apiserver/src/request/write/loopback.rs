@@ -1,5 +1,5 @@
 //! Loopback: writes and reads that the server makes itself, through the same stages as those of clients. Bootstrap
-//! objects and background loops use it.
+//! objects and background loops use it. Policies and webhooks see them, except in [`without_webhooks`].
 //!
 //! Upstream: the loopback client (genericapiserver.Config.LoopbackClientConfig)
 
@@ -12,19 +12,41 @@ use crate::identity::{AUTHENTICATED, MASTERS, User};
 use crate::request::reply::{As, Format, Negotiated};
 use crate::served::ResourceEndpoint;
 use crate::server::{LoopbackClient, Server};
+use crate::sources::Sources;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use http::HeaderValue;
 use pintle_meta::{Object, Status, Str, Value};
 use pintle_schema::decode;
 use pintle_schema::{form, object_meta};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use tokio::time::Instant;
 
 /// User name of the server's own writes, for admission and validation.
 const SERVER: &str = "system:apiserver";
 /// Field manager of the server's own writes: kube-apiserver's name, because both may run in one cluster.
 const MANAGER: &str = "kube-apiserver";
+
+/// User of the server's own writes.
+///
+/// Upstream: server.AuthorizeClientBearerToken
+static USER: LazyLock<User> = LazyLock::new(|| User {
+    name: SERVER.to_owned(),
+    uid: Sources.uuid(),
+    groups: vec![AUTHENTICATED.to_owned(), MASTERS.to_owned()],
+    ..User::default()
+});
+
+tokio::task_local! {
+    /// Set in [`without_webhooks`].
+    static SKIPS_WEBHOOKS: ();
+}
+
+/// Runs `work`, whose loopback writes skip policies and webhooks. It is for the start of the server, which a
+/// dead webhook must not block, and for what kube-apiserver deletes directly in storage.
+pub async fn without_webhooks<T>(work: impl Future<Output = T>) -> T {
+    SKIPS_WEBHOOKS.scope((), work).await
+}
 
 /// An object that has only a name, for a request about it.
 pub fn named(namespace: &str, name: &str) -> Value {
@@ -60,6 +82,10 @@ impl LoopbackClient for Loopback {
         endpoint: &'a ResourceEndpoint,
         object: &'a Value,
     ) -> BoxFuture<'a, Result<(), Status>> {
+        // kube-apiserver deletes the Endpoints of a Service directly in storage.
+        if endpoint.resource.names.plural == "endpoints" {
+            return without_webhooks(delete(server, endpoint, object)).boxed();
+        }
         delete(server, endpoint, object).boxed()
     }
 }
@@ -160,15 +186,15 @@ impl WriteContext {
         let (mut head, ()) = http::Request::new(()).into_parts();
         head.headers.insert(http::header::USER_AGENT, HeaderValue::from_static(MANAGER));
         let namespace = if target.is_namespaced() { Str::from(object.namespace()) } else { Str::new() };
-        let groups = [MASTERS, AUTHENTICATED].map(str::to_owned).into();
+        let skips_webhooks = SKIPS_WEBHOOKS.try_with(|()| ()).is_ok();
         Ok(WriteContext {
             view: Some(server.cache.resource(&prefix)),
             query: Query::default(),
             head: Arc::new(head),
             deadline: Some(Instant::now() + server.config.request_timeout),
             name: object.name().into(),
-            user: User { name: SERVER.to_owned(), groups, ..User::default() },
-            origin: Origin::Loopback,
+            user: USER.clone(),
+            origin: if skips_webhooks { Origin::Loopback } else { Origin::Controller },
             conditions: Vec::new(),
             info: RequestInfo { namespace: namespace.clone(), ..RequestInfo::default() },
             negotiated: Negotiated { format: Format::Json, pretty: false, shape: As::Object },
@@ -183,7 +209,7 @@ impl WriteContext {
         })
     }
 
-    /// Whether the server itself writes.
+    /// Whether the server itself writes, in [`without_webhooks`].
     pub(super) fn is_loopback(&self) -> bool {
         self.origin == Origin::Loopback
     }

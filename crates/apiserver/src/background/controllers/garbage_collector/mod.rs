@@ -145,7 +145,7 @@ impl Collector<'_> {
             let state = if was_deleted {
                 OwnerState::Absent
             } else {
-                owner::state(self.client.server, reference, object.namespace()).await?
+                owner::state(self.client, reference, object.namespace()).await?
             };
             lost.extend(matches!(state, OwnerState::Absent | OwnerState::WaitsForDependents).then_some(uid));
             states.push(state);

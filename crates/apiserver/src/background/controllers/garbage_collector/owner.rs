@@ -5,7 +5,8 @@
 use super::super::stored::Stored;
 use super::FOREGROUND;
 use crate::aggregation::Extension;
-use crate::server::Server;
+use crate::identity::User;
+use crate::request::write::controller::ControllerClient;
 use http::Method;
 use pintle_meta::{GroupVersion, Object, Status, Value};
 use pintle_watchcache::Freshness;
@@ -26,13 +27,18 @@ pub(super) enum OwnerState {
 ///
 /// # Errors
 /// If the kind is unknown, or its objects can't be read: the owner may exist.
-pub(super) async fn state(server: &Server, reference: &Value, namespace: &str) -> Result<OwnerState, Status> {
+pub(super) async fn state(
+    client: ControllerClient<'_>,
+    reference: &Value,
+    namespace: &str,
+) -> Result<OwnerState, Status> {
+    let server = client.server;
     let text = |key: &str| reference.text_at(&[key]);
     let kind = GroupVersion::parse(text("apiVersion")).map_err(Status::bad_request)?.with_kind(text("kind"));
     let unknown = || Status::bad_request(format!("the kind of the owner is not served: {kind}"));
     let api_services = server.aggregation.api_services().ok_or_else(unknown)?;
     if let Some(extension) = api_services.extension(&kind.group, &kind.version) {
-        return of_extension(extension, reference, namespace).await?.ok_or_else(unknown);
+        return of_extension(&client.user(), extension, reference, namespace).await?.ok_or_else(unknown);
     }
     let stored = server
         .served()
@@ -56,6 +62,7 @@ pub(super) async fn state(server: &Server, reference: &Value, namespace: &str) -
 
 /// `None` if the extension server has no such kind.
 async fn of_extension(
+    user: &User,
     extension: &Extension,
     reference: &Value,
     namespace: &str,
@@ -69,7 +76,7 @@ async fn of_extension(
         return Ok(Some(OwnerState::Unresolvable));
     }
     let path = extension.path_of(resource, namespace, Some(reference.text_at(&["name"])));
-    Ok(Some(match extension.request(Method::GET, &path).await {
+    Ok(Some(match extension.request(user, Method::GET, &path).await {
         Ok(owner) if owner.uid() == reference.text_at(&["uid"]) => OwnerState::AliveElsewhere,
         Err(status) if status.code != 404 => return Err(status),
         Ok(_) | Err(_) => OwnerState::Absent,

@@ -7,6 +7,7 @@ mod conditions;
 use super::queue::{Queue, Synced};
 use super::stored::{Stored, follow_all};
 use crate::aggregation::{Extension, ExtensionResource};
+use crate::identity::User;
 use crate::request::write::controller::ControllerClient;
 use crate::request::write::loopback::named;
 use crate::server::Server;
@@ -187,7 +188,8 @@ impl Deleter<'_> {
             match extension.resources().map(|all| all.into_iter().filter(is_content).collect::<Vec<_>>()) {
                 Some(resources) if resources.is_empty() || extension.is_available() => {
                     for resource in resources {
-                        match delete_on_extension(&extension, &resource, namespace).await {
+                        match delete_on_extension(&self.client.user(), &extension, &resource, namespace).await
+                        {
                             Ok(left) => left.items_at(&["items"]).iter().for_each(|object| {
                                 progress.remains(resource.plural(), &extension.group, object)
                             }),
@@ -204,12 +206,13 @@ impl Deleter<'_> {
 
 /// Returns the list of the objects that are left.
 async fn delete_on_extension(
+    user: &User,
     extension: &Extension,
     resource: &ExtensionResource,
     namespace: &str,
 ) -> Result<Value, Status> {
     let collection = extension.path_of(resource, namespace, None);
-    let listed = extension.request(Method::GET, &collection).await?;
+    let listed = extension.request(user, Method::GET, &collection).await?;
     let alive: Vec<Value> = listed
         .items_at(&["items"])
         .iter()
@@ -224,10 +227,10 @@ async fn delete_on_extension(
             "{}?propagationPolicy=Background",
             extension.path_of(resource, namespace, Some(object.name()))
         );
-        match extension.request(Method::DELETE, &path).await {
+        match extension.request(user, Method::DELETE, &path).await {
             Err(status) if status.code != 404 => return Err(status),
             Ok(_) | Err(_) => {}
         }
     }
-    extension.request(Method::GET, &collection).await
+    extension.request(user, Method::GET, &collection).await
 }

@@ -1,70 +1,54 @@
-//! Fills the rules of ClusterRoles with an aggregationRule: those of all ClusterRoles that its selectors match. For clusters
-//! without a controller manager, which does this otherwise.
+//! Fills the rules of ClusterRoles with an aggregationRule: those of all ClusterRoles that its selectors
+//! match. For clusters without a controller manager, which does this otherwise.
 //!
 //! Upstream: clusterroleaggregation.ClusterRoleAggregationController
 
-use super::{changed, watch};
+use super::queue::{Queue, Synced};
+use super::stored::Stored;
 use crate::authorization::PolicyRule;
 use crate::authorization::rbac::GROUP;
 use crate::cached_resource::CachedResource;
-use crate::metrics::WorkQueue;
-use crate::request::write;
+use crate::request::write::controller::ControllerClient;
+use crate::served::ResourceEndpoint;
 use crate::server::Server;
 use pintle_meta::selector::LabelSelector;
-use pintle_meta::{Object, Status, Value};
+use pintle_meta::{Object, Value};
 use pintle_watchcache::Freshness;
 use std::sync::Arc;
-use std::time::Duration;
-
-/// Wait after a failure.
-const RETRY: Duration = Duration::from_secs(1);
 
 /// Fills the rules now and after each change of a ClusterRole.
-pub(super) async fn run(server: Arc<Server>) {
+pub(in crate::background) async fn run(server: Arc<Server>) {
+    server.cache.wait_ready().await;
+
+    let client = ControllerClient { server: &server, name: "clusterrole-aggregation-controller" };
+    let stored = Stored::built_in(&server, GROUP, "clusterroles");
     let roles = CachedResource::new(&server.cache, GROUP, "clusterroles");
-    let queue = WorkQueue::new("ClusterRoleAggregator");
-    loop {
-        server.cache.wait_ready().await;
-        if let Err(status) = follow(&server, &roles, &queue).await {
-            queue.retry();
-            tracing::debug!(%status, "aggregation of ClusterRoles failed; starting it again");
-        }
-        tokio::time::sleep(RETRY).await;
-    }
+    // Any change can affect every aggregated role, so there is only one key.
+    let queue = Queue::new("ClusterRoleAggregator");
+    tokio::join!(stored.follow(|_| queue.add(())), queue.run(|()| sync(client, &stored.endpoint, &roles)));
 }
 
-/// Runs until the watch ends or a write fails.
-async fn follow(server: &Arc<Server>, roles: &CachedResource, queue: &WorkQueue) -> Result<(), Status> {
-    let mut changes = watch(roles).await?;
-    loop {
-        queue.run(aggregate(server, roles)).await?;
-        if !changed(&mut changes).await {
-            return Ok(());
-        }
-    }
-}
-
-async fn aggregate(server: &Arc<Server>, roles: &CachedResource) -> Result<(), Status> {
+/// Updates all aggregated roles. One that admission rejects does not hold up the others.
+async fn sync(client: ControllerClient<'_>, endpoint: &ResourceEndpoint, roles: &CachedResource) -> Synced {
     let entries = roles.list("", Freshness::Any).await?;
     let all = entries.iter().map(|entry| roles.object(entry)).collect::<Result<Vec<_>, _>>()?;
-    let served = server.served();
-    let Some(endpoint) = served.preferred(GROUP, "clusterroles") else { return Ok(()) };
+
+    let mut outcome = Ok(None);
     for role in all.iter().filter(|role| role.get("aggregationRule").is_some()) {
         let rules = rules(role, &all);
         if rules == PolicyRule::of_role(role) {
             continue;
         }
+
         let mut changed = Value::clone(role);
-        if let Some(place) = changed.entry_at(&["rules"]) {
-            *place = rules.iter().map(PolicyRule::to_value).collect();
+        if let Some(field) = changed.entry_at(&["rules"]) {
+            *field = rules.iter().map(PolicyRule::to_value).collect();
         }
-        match write::loopback::update(server, &endpoint, changed).await {
-            // The next event brings the newer version, or the deletion.
-            Err(status) if matches!(status.code, 404 | 409) => {}
-            outcome => drop(outcome?),
+        if let Err(status) = client.update_if(endpoint, changed, Vec::new()).await {
+            outcome = Err(status);
         }
     }
-    Ok(())
+    outcome
 }
 
 /// Rules of all roles that the selectors of `role` match, without duplicates. `all` is sorted by name.

@@ -1,0 +1,136 @@
+//! Users and admission of the writes that the server makes on its own.
+
+use crate::{CONFIG_MAPS, create, reference, start};
+use pintle_meta::{Object, Value};
+use pintle_tests::{Cluster, TOKEN, request};
+use serde_json::{Value as Json, json};
+
+const ADMISSION: &str = "/apis/admissionregistration.k8s.io/v1";
+const CLUSTER_ROLES: &str = "/apis/rbac.authorization.k8s.io/v1/clusterroles";
+const NAMESPACES: &str = "/api/v1/namespaces";
+
+/// Creates a policy that annotates the written objects with the name and groups of the user.
+async fn annotate_writes(cluster: &mut Cluster, resources: &[&str]) {
+    let rule = json!({"apiGroups": ["*"], "apiVersions": ["*"], "operations": ["CREATE", "UPDATE"], "resources": resources});
+    let expression = "Object{metadata: Object.metadata{annotations: \
+        {'writer': request.userInfo.username + ' ' + request.userInfo.groups.join(' ')}}}";
+    let mutation =
+        json!({"patchType": "ApplyConfiguration", "applyConfiguration": {"expression": expression}});
+    let policy = json!({"matchConstraints": {"resourceRules": [rule]}, "mutations": [mutation], "reinvocationPolicy": "Never"});
+    create(cluster, &format!("{ADMISSION}/mutatingadmissionpolicies"), json!({"name": "p"}), policy).await;
+
+    let binding = json!({"policyName": "p"});
+    create(cluster, &format!("{ADMISSION}/mutatingadmissionpolicybindings"), json!({"name": "b"}), binding)
+        .await;
+}
+
+fn writer(object: &Value) -> &str {
+    object.text_at(&["metadata", "annotations", "writer"])
+}
+
+fn controller(name: &str) -> String {
+    let groups = "system:serviceaccounts system:serviceaccounts:kube-system system:authenticated";
+    format!("system:serviceaccount:kube-system:{name} {groups}")
+}
+
+#[tokio::test]
+async fn controllers_write_as_their_service_accounts_in_every_authorization_mode() {
+    for mode in ["RBAC", "AlwaysDeny"] {
+        let mut cluster = Cluster::start_with(&[
+            "--embedded-storage=memory",
+            "--controllers",
+            "--enable-admission-plugins=OwnerReferencesPermissionEnforcement",
+            &format!("--authorization-mode={mode}"),
+        ])
+        .await;
+        annotate_writes(&mut cluster, &["serviceaccounts", "configmaps", "clusterroles"]).await;
+
+        create(&mut cluster, NAMESPACES, json!({"name": "shop"}), Json::Null).await;
+        for (object, name) in [
+            ("serviceaccounts/default", "service-account-controller"),
+            ("configmaps/kube-root-ca.crt", "root-ca-cert-publisher"),
+        ] {
+            let path = format!("{NAMESPACES}/shop/{object}");
+            let created = cluster.server.until(&path, 200).await;
+            assert!(
+                created.text().contains(&format!("\"{}\"", controller(name))),
+                "{mode}: {}",
+                created.text()
+            );
+        }
+
+        // Passes the escalation check.
+        let selectors = json!([{"matchLabels": {"rbac.authorization.k8s.io/aggregate-to-edit": "true"}}]);
+        let role =
+            json!({"metadata": {"name": "sum"}, "aggregationRule": {"clusterRoleSelectors": selectors}});
+        cluster.ok("POST", CLUSTER_ROLES, &role.to_string()).await;
+        let role = cluster
+            .until(&format!("{CLUSTER_ROLES}/sum"), |role| !role.items_at(&["rules"]).is_empty())
+            .await;
+        assert_eq!(writer(&role), controller("clusterrole-aggregation-controller"), "{mode}");
+
+        // Passes OwnerReferencesPermissionEnforcement.
+        let owner = create(&mut cluster, CONFIG_MAPS, json!({"name": "owner"}), Json::Null).await;
+        let dependent = json!({"name": "dependent", "ownerReferences": [reference(&owner)]});
+        create(&mut cluster, CONFIG_MAPS, dependent, Json::Null).await;
+        cluster.ok("DELETE", &format!("{CONFIG_MAPS}/owner?propagationPolicy=Orphan"), "").await;
+        let orphan = cluster
+            .until(&format!("{CONFIG_MAPS}/dependent"), |found| found.owner_references().is_empty())
+            .await;
+        assert_eq!(writer(&orphan), controller("generic-garbage-collector"), "{mode}");
+
+        cluster.ok("DELETE", &format!("{NAMESPACES}/shop"), "").await;
+        cluster.server.until(&format!("{NAMESPACES}/shop"), 404).await;
+
+        let headers = [
+            ("authorization", TOKEN),
+            ("impersonate-user", "system:serviceaccount:kube-system:generic-garbage-collector"),
+        ];
+        let as_client = cluster.client.send(request("GET", CONFIG_MAPS, &headers, "")).await.unwrap();
+        assert_eq!(as_client.status, if mode == "RBAC" { 200 } else { 403 });
+    }
+}
+
+#[tokio::test]
+async fn rejected_service_account_is_created_later_and_holds_up_no_other() {
+    let mut cluster = start().await;
+    let rule = json!({"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["serviceaccounts"]});
+    let validation = json!({"expression": "request.namespace != 'closed'"});
+    let policy = json!({"matchConstraints": {"resourceRules": [rule]}, "validations": [validation]});
+    create(&mut cluster, &format!("{ADMISSION}/validatingadmissionpolicies"), json!({"name": "p"}), policy)
+        .await;
+    let bindings = format!("{ADMISSION}/validatingadmissionpolicybindings");
+    let binding = json!({"policyName": "p", "validationActions": ["Deny"]});
+    create(&mut cluster, &bindings, json!({"name": "b"}), binding).await;
+
+    for name in ["closed", "open"] {
+        create(&mut cluster, NAMESPACES, json!({"name": name}), Json::Null).await;
+    }
+    let account = |namespace: &str| format!("{NAMESPACES}/{namespace}/serviceaccounts/default");
+    cluster.server.until(&account("open"), 200).await;
+    assert_eq!(cluster.status("GET", &account("closed"), "").await, 404);
+
+    cluster.ok("DELETE", &format!("{bindings}/b"), "").await;
+    cluster.server.until(&account("closed"), 200).await;
+}
+
+#[tokio::test]
+async fn policies_see_the_loopback_writes_of_a_request() {
+    let flags = [
+        "--embedded-storage=memory",
+        "--enable-admission-plugins=NamespaceAutoProvision",
+        "--disable-admission-plugins=NamespaceLifecycle",
+    ];
+    let mut cluster = Cluster::start_with(&flags).await;
+    annotate_writes(&mut cluster, &["namespaces", "ipaddresses"]).await;
+
+    let spec = json!({"ports": [{"port": 80}]});
+    let service =
+        create(&mut cluster, &format!("{NAMESPACES}/new/services"), json!({"name": "s"}), spec).await;
+    let address =
+        format!("/apis/networking.k8s.io/v1/ipaddresses/{}", service.text_at(&["spec", "clusterIP"]));
+    for path in [format!("{NAMESPACES}/new"), address] {
+        let created = cluster.ok("GET", &path, "").await;
+        assert_eq!(writer(&created), "system:apiserver system:authenticated system:masters", "{path}");
+    }
+}
