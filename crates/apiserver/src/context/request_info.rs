@@ -5,6 +5,7 @@
 use super::Query;
 use http::Method;
 use pintle_meta::Str;
+use pintle_meta::selector::{FieldSelector, LabelSelector};
 
 /// Action and resource of a request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -65,6 +66,13 @@ impl RequestInfo {
         info.refine_verb(query);
         info.read_selectors(query, rest[1]);
         Ok(info)
+    }
+
+    /// Whether `namespaces/NAME`, with any or an empty name, precedes the resource in the path.
+    pub fn has_namespace_segments(&self) -> bool {
+        let up_to_version = if self.prefix == "api" { 2 } else { 3 };
+        let segments = self.path.trim_matches('/').split('/').count();
+        segments >= up_to_version + 2 + self.parts.len()
     }
 
     /// Whether the request changes nothing.
@@ -147,10 +155,16 @@ fn method_verb(method: &Method) -> &'static str {
     }
 }
 
-/// Name in `fieldSelector=metadata.name=NAME`, so that a list can be authorized by `resourceNames`.
+/// Name in `fieldSelector=metadata.name=NAME`, so that a list can be authorized by `resourceNames`. A
+/// query with an invalid list option has none.
 fn selected_name(query: &Query) -> Option<Str> {
-    let selector = pintle_meta::selector::FieldSelector::parse(query.first("fieldSelector")?).ok()?;
+    let selector = FieldSelector::parse(query.first("fieldSelector")?).ok()?;
     let name = selector.exact("metadata.name")?;
+
+    query.integer("limit").ok()?;
+    query.integer("timeoutSeconds").ok()?;
+    LabelSelector::parse(query.first("labelSelector").unwrap_or_default()).ok()?;
+
     let usable = !name.is_empty() && pintle_meta::names::path_segment_name(name).is_empty();
     usable.then(|| Str::from(name))
 }

@@ -53,5 +53,9 @@ pub(super) fn locate(
     };
     let verbs = target.subresource().map_or(target.version().verbs, |sub| sub.verbs);
     let verb = Verb::parse(&info.verb).filter(|verb| verbs.has(*verb));
-    Some(verb.map(|verb| (target, verb)).ok_or_else(|| Status::verb_not_supported(&resource, &info.verb)))
+    Some(match verb {
+        None => Err(Status::verb_not_supported(&resource, &info.verb)),
+        Some(Verb::Update | Verb::Patch) if info.name.is_empty() => Err(super::missing_name()),
+        Some(verb) => Ok((target, verb)),
+    })
 }

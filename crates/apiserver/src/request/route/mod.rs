@@ -41,6 +41,10 @@ pub async fn route(
     if debug_flags::has(&request.received.info.path) {
         return debug_flags::answer(&server, request).await;
     }
+    // The core group has no path below `/apis`.
+    if request.received.info.path.starts_with("/apis//") {
+        return Ok(not_found());
+    }
     if let Some(extension) = aggregation::extension_of(&server, &request.received.info.path)? {
         return Box::pin(aggregation::proxy(server, extension, request)).await;
     }
@@ -94,16 +98,12 @@ fn find(served: &ServedResources, request: &Authorized) -> Option<Result<(Resour
 /// Checks that the path fits the scope of its resource, and that the resource supports the verb.
 fn locate(target: ResourceEndpoint, request: &Authorized) -> Result<(ResourceEndpoint, Verb), Status> {
     let (info, method) = (&request.received.info, &request.received.head.method);
-    let is_namespace_path = info.resource == "namespaces" && info.namespace == info.name;
-    let in_namespace = !info.namespace.is_empty() && !is_namespace_path;
+    let in_namespace = info.has_namespace_segments();
     let is_subresource_watch = info.verb == "watch" && !info.subresource.is_empty();
     if info.verb == "proxy" || is_subresource_watch || (in_namespace && !target.is_namespaced()) {
         return Err(Status::no_such_path());
     }
     let named = info.parts.len() > 1;
-    if target.is_namespaced() && info.path.contains("/namespaces//") {
-        return locate_without_namespace(target, method, info);
-    }
     if named && target.is_namespaced() && !in_namespace {
         return Err(Status::no_such_path());
     }
@@ -118,7 +118,11 @@ fn locate(target: ResourceEndpoint, request: &Authorized) -> Result<(ResourceEnd
     if let Access::Connect { .. } = access(&target) {
         let passes =
             matches!(*method, Method::GET | Method::POST) || (has_subpath && is_proxy_method(method));
-        return if passes { Ok((target, Verb::Get)) } else { Err(Status::method_not_allowed()) };
+        if !passes {
+            return Err(Status::method_not_allowed());
+        }
+        check_segments(info)?;
+        return Ok((target, Verb::Get));
     }
     let verbs = target.subresource().map_or(target.version().verbs, |sub| sub.verbs);
     let across_namespaces = target.is_namespaced() && !in_namespace;
@@ -137,21 +141,27 @@ fn locate(target: ResourceEndpoint, request: &Authorized) -> Result<(ResourceEnd
     if !verbs.has(verb) || (across_namespaces && only_in_namespace) {
         return Err(Status::method_not_allowed());
     }
+    // With an empty namespace, lists cover all namespaces, and validation rejects a create.
+    if !matches!(verb, Verb::List | Verb::Watch) && (named || verb != Verb::Create) {
+        check_segments(info)?;
+    }
     Ok((target, verb))
 }
 
-/// Handles a path with an empty namespace name, which clients send by mistake. Lists cover all namespaces; validation
-/// rejects a create.
-fn locate_without_namespace(
-    target: ResourceEndpoint,
-    method: &Method,
-    info: &RequestInfo,
-) -> Result<(ResourceEndpoint, Verb), Status> {
-    let verb = verb_of(method, info).filter(|verb| target.version().verbs.has(*verb));
-    match verb.ok_or_else(Status::method_not_allowed)? {
-        verb @ (Verb::List | Verb::Watch | Verb::Create) => Ok((target, verb)),
-        _ => Err(Status::bad_request("Namespace parameter required.")),
+/// Rejects an empty name or namespace in the path, which clients send by mistake.
+fn check_segments(info: &RequestInfo) -> Result<(), Status> {
+    if info.parts.get(1).is_some_and(|name| name.is_empty()) {
+        return Err(missing_name());
     }
+    if info.namespace.is_empty() && info.has_namespace_segments() {
+        return Err(Status::bad_request("Namespace parameter required."));
+    }
+    Ok(())
+}
+
+/// Upstream: handlers.errEmptyName
+fn missing_name() -> Status {
+    Status::bad_request("name must be provided")
 }
 
 /// Returns how clients access a target: as documents, text or a connection.
@@ -167,8 +177,12 @@ fn is_proxy_method(method: &Method) -> bool {
 /// Returns the verb of a request, if it fits the path: get, update, patch and delete need an object name, list and
 /// deletecollection a collection, and create a collection or a subresource.
 fn verb_of(method: &Method, info: &RequestInfo) -> Option<Verb> {
-    let verb = Verb::parse(&info.verb)?;
     let named = info.parts.len() > 1;
+    let verb = match Verb::parse(&info.verb)? {
+        // The name in the path is empty.
+        Verb::List if named => Verb::Get,
+        verb => verb,
+    };
     let fits = match verb {
         Verb::Get | Verb::Update | Verb::Patch | Verb::Delete => named,
         Verb::Create => !named || !info.subresource.is_empty(),
