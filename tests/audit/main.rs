@@ -3,6 +3,7 @@
 
 mod backends;
 mod contents;
+mod paths;
 mod routes;
 mod stages;
 

@@ -1,9 +1,11 @@
 //! Events of requests that do not end with a response as usual.
 
-use crate::{Audited, stages};
+use crate::{Audited, TIMEOUT, stages};
 use pintle_meta::Value;
-use pintle_tests::{Protocol, TOKEN, request};
+use pintle_tests::{Folder, Planned, Protocol, TOKEN, WebhookServer, request};
+use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::time::{sleep, timeout};
 
 const WATCH: &str = "/api/v1/namespaces?watch=1";
 const ALL: [&str; 3] = ["RequestReceived", "ResponseStarted", "ResponseComplete"];
@@ -78,5 +80,38 @@ async fn client_that_disconnects_before_the_response_is_recorded() {
     drop(client);
     let events = audited.until("gone", "ResponseComplete").await;
     assert_eq!(events.len(), 2, "{events:#?}");
+    assert_eq!(events[1].text_at(&["responseStatus", "status"]), "Failure");
+    audited.server.stop().await;
+}
+
+#[tokio::test]
+async fn request_that_ends_during_authentication_is_recorded() {
+    let hook = WebhookServer::start(Planned::Never).await;
+    let folder = Folder::new();
+    let config = hook.kubeconfig(folder.path(), "webhook.yaml");
+    let flag = format!("--authentication-token-webhook-config-file={}", config.display());
+    let audited = Audited::start("- level: Metadata", &[&flag]).await;
+
+    let headers = [("authorization", "Bearer unknown"), ("audit-id", "slow")];
+    let mut client = audited.server.connect(Protocol::H1).await;
+    let reply = client.send(request("GET", "/version?timeout=200ms", &headers, "")).await.unwrap();
+    assert_eq!(reply.status, 504);
+
+    let head =
+        "GET /version HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer other\r\naudit-id: gone\r\n\r\n";
+    let mut client = audited.server.tls("http/1.1").await;
+    client.write_all(head.as_bytes()).await.unwrap();
+    let is_reviewed = async {
+        while !hook.received().iter().any(|review| review.contains("other")) {
+            sleep(Duration::from_millis(20)).await;
+        }
+    };
+    timeout(TIMEOUT, is_reviewed).await.unwrap();
+    drop(client);
+
+    for id in ["slow", "gone"] {
+        let events = audited.until(id, "ResponseComplete").await;
+        assert_eq!(events[0].at(&["responseStatus", "code"]), Some(&Value::Int(504)), "{id}");
+    }
     audited.server.stop().await;
 }

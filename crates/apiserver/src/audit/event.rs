@@ -11,7 +11,7 @@ use bytes::Bytes;
 use http::HeaderMap;
 use http::header::USER_AGENT;
 use pintle_meta::time::MicroTime;
-use pintle_meta::value::{write_json, write_json_string};
+use pintle_meta::value::{DEPTH_MAX, check_depth, write_json, write_json_string};
 use pintle_meta::{Status, Str};
 use std::io::Write;
 
@@ -174,7 +174,7 @@ pub(super) fn encode(record: &AuditRecord, stage: Stage, now: MicroTime) -> Byte
     for (name, object) in ["requestObject", "responseObject"].into_iter().zip(objects) {
         if let Some(object) = object {
             key(&mut out, name);
-            out.extend_from_slice(object);
+            write_object(&mut out, object);
         }
     }
     drop(content);
@@ -183,6 +183,18 @@ pub(super) fn encode(record: &AuditRecord, stage: Stage, now: MicroTime) -> Byte
     record.annotations.read(|all| write_annotations(&mut out, all));
     out.extend_from_slice(b"}\n");
     out.into()
+}
+
+/// Appends the object of a request or response. One that would make an EventList too deep to parse is written
+/// as text: a receiver would reject the events of other requests with it.
+pub(super) fn write_object(out: &mut Vec<u8>, object: &[u8]) {
+    // EventList, its items, and the event.
+    const ENCLOSING: &[u8] = b"{[{";
+    if object.len() > DEPTH_MAX && check_depth(&[ENCLOSING, object].concat()).is_err() {
+        write_json_string(&String::from_utf8_lossy(object), out);
+    } else {
+        out.extend_from_slice(object);
+    }
 }
 
 fn write_annotations(out: &mut Vec<u8>, annotations: &[(String, String)]) {

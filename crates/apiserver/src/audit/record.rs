@@ -174,7 +174,9 @@ impl Drop for AuditRecord {
         }
         let mut stages = vec![Stage::ResponseComplete];
         if self.response.is_none() {
-            let status = Status::failure(200, Reason::Unknown, "Connection closed early");
+            // As after a timeout, a write may or may not be stored.
+            let status =
+                Status::timeout("request did not complete within requested timeout - context canceled", 0);
             self.response = Some(RecordedResponse::of(status));
             if self.is_long_running {
                 stages.insert(0, Stage::ResponseStarted);

@@ -5,7 +5,7 @@ use crate::config::{AuditDelivery, AuditLogConfig, AuditMode};
 use crate::context::{AuditAnnotations, Query, RequestInfo};
 use crate::transport::{ClientConnection, Incoming, response};
 use pintle_meta::Value;
-use pintle_meta::value::{parse, to_json};
+use pintle_meta::value::{DEPTH_MAX, parse, to_json};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -111,8 +111,30 @@ async fn request_without_a_response_has_all_events() {
     assert_eq!(stages, ["ResponseStarted", "ResponseComplete"]);
     assert_eq!(
         json(events[0].get("responseStatus")),
-        r#"{"metadata":{},"status":"Success","message":"Connection closed early","code":200}"#
+        r#"{"metadata":{},"status":"Failure","message":"Timeout: request did not complete within requested timeout - context canceled","reason":"Timeout","details":{},"code":504}"#
     );
+}
+
+#[test]
+fn object_that_is_too_deep_for_receivers_is_recorded_as_text() {
+    let recorded = |depth: usize| {
+        let mut out = Vec::new();
+        event::write_object(&mut out, ("[".repeat(depth) + &"]".repeat(depth)).as_bytes());
+        out[0]
+    };
+    assert_eq!(recorded(DEPTH_MAX - 3), b'[');
+    assert_eq!(recorded(DEPTH_MAX - 2), b'"');
+}
+
+#[tokio::test]
+async fn event_that_is_still_being_encoded_at_shutdown_is_stored() {
+    let log = Log::start("encoding", "{level: Metadata, omitStages: [RequestReceived]}");
+    let record = log.audit.open(&mut received("/version"), Some(&bob())).unwrap();
+    record.run_blocking(|record| {
+        std::thread::sleep(Duration::from_millis(100));
+        drop(record);
+    });
+    assert_eq!(log.events().await.len(), 1);
 }
 
 #[tokio::test]

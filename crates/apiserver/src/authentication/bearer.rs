@@ -2,12 +2,22 @@
 //!
 //! Upstream: bearertoken.AuthenticateRequest
 
+use crate::context::Warnings;
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
 
+const EXTRA_SPACE: &str =
+    "the provided Authorization header contains extra space before the bearer token, and is ignored";
+
 /// Bearer token of a request. Bytes that are not UTF-8 are replaced, so that no such token is valid.
-pub(super) fn token(headers: &HeaderMap) -> Option<String> {
-    let token = token_of(headers.get(AUTHORIZATION)?.as_bytes())?;
+pub(super) fn token(headers: &HeaderMap, warnings: &Warnings) -> Option<String> {
+    let value = headers.get(AUTHORIZATION)?.as_bytes().trim_ascii();
+    let extra_space = b"bearer  ";
+    if value.get(..extra_space.len()).is_some_and(|start| start.eq_ignore_ascii_case(extra_space)) {
+        warnings.add(EXTRA_SPACE);
+    }
+
+    let token = token_of(value)?;
     Some(String::from_utf8_lossy(token).into_owned())
 }
 

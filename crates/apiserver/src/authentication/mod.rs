@@ -59,7 +59,23 @@ pub struct Authentication {
     pub legacy_token_uses: Arc<LegacyTokenUses>,
 }
 
-/// Request with its user. Only [`authenticate`] creates it.
+/// User whose credential is valid. Only [`authenticate`] creates it.
+#[derive(Debug)]
+pub struct Identified(User);
+
+impl Identified {
+    /// The user.
+    pub fn user(&self) -> &User {
+        &self.0
+    }
+
+    /// Joins the user with the request that had the credential.
+    pub fn with_request(self, received: Box<Received>) -> Authenticated {
+        Authenticated { received, user: self.0, _proof: () }
+    }
+}
+
+/// Request with its user. Only [`Identified`] creates it.
 #[derive(Debug)]
 #[expect(clippy::manual_non_exhaustive, reason = "other modules of this crate must not create it either")]
 pub struct Authenticated {
@@ -99,19 +115,19 @@ enum Rejected {
 pub async fn authenticate(
     authentication: &Authentication,
     sources: Sources,
-    received: Box<Received>,
+    received: &Received,
     warnings: &Warnings,
-) -> Result<Authenticated, Box<Unauthenticated>> {
-    let identified = identify(authentication, sources, &received, warnings).await;
+) -> Result<Identified, Status> {
+    let identified = identify(authentication, sources, received, warnings).await;
     let duration = received.measured.arrived.elapsed();
     match identified {
         Ok(user) => {
             metrics::authenticated(AuthenticationResult::Success(&user.name), duration);
-            Ok(Authenticated { received, user, _proof: () })
+            Ok(Identified(user))
         }
         Err(failed) => {
             metrics::authenticated(failed, duration);
-            Err(Box::new(Unauthenticated { received, status: Status::unauthorized() }))
+            Err(Status::unauthorized())
         }
     }
 }
@@ -148,7 +164,7 @@ async fn identify(
     if let Some(user) = accept(user.map_err(Rejected::Certificate)) {
         return Ok(with_authenticated(user));
     }
-    for token in [Ok(bearer::token(headers)), websocket::token(headers)] {
+    for token in [Ok(bearer::token(headers, warnings)), websocket::token(headers)] {
         let outcome = match token {
             Ok(None) => Ok(None),
             Ok(Some(token)) => {

@@ -16,7 +16,8 @@ mod retry_after;
 pub mod route;
 pub mod write;
 
-use crate::authentication::{self, Authenticated, Unauthenticated};
+use crate::audit::Audit;
+use crate::authentication::{self, Authenticated, Identified, Unauthenticated};
 use crate::authorization::{self, Unauthorized, impersonation};
 use crate::context::{Received, RequestTrace, Warnings, handler_span};
 use crate::identity::{ANONYMOUS, UNAUTHENTICATED};
@@ -73,15 +74,18 @@ async fn respond(
     let mut trace = RequestTrace::start(&received);
     // The record is outside of the guarded work, so that it has an event for each outcome of that. If the client
     // disconnects, it is dropped with this future, and emits its last event.
-    let mut record = None;
+    let mut record;
     // Authentication comes before all expensive work, so that unauthenticated requests stay cheap.
-    let authenticated = {
+    let login = PendingLogin { audit: &server.audit, received: Some(received) };
+    let identified = {
         // Futures of stages are large: they are pinned, because each function that takes one would copy it.
-        let work = pin!(authenticate(&server, received, &warnings));
+        let work = pin!(authenticate(&server, login.request(), &warnings));
         guard(deadline, trace.stages.run_in("authentication", Span::none(), work)).await
     };
-    let outcome = match authenticated {
-        Outcome::Completed(Ok(mut authenticated)) => {
+    let mut received = login.finish();
+    let outcome = match identified {
+        Outcome::Completed(Ok(identified)) => {
+            let mut authenticated = identified.with_request(received);
             trace.authenticated(&head.headers, &authenticated.user);
             record = server.audit.open(&mut authenticated.received, Some(&authenticated.user));
             if let Some(record) = &mut record
@@ -95,13 +99,19 @@ async fn respond(
                 guard(deadline, processed.instrument(trace.span())).await
             }
         }
-        Outcome::Completed(Err(rejected)) => {
-            let response = reject(&server, *rejected, &warnings).await;
+        Outcome::Completed(Err(status)) => {
+            let response = reject(&server, Unauthenticated { received, status }, &warnings).await;
             trace.responded(&head, &audit_id, response.status(), &server.recent_requests);
             return response;
         }
-        Outcome::Panicked(message) => Outcome::Panicked(message),
-        Outcome::TimedOut => Outcome::TimedOut,
+        Outcome::Panicked(message) => {
+            record = server.audit.open(&mut received, None);
+            Outcome::Panicked(message)
+        }
+        Outcome::TimedOut => {
+            record = server.audit.open(&mut received, None);
+            Outcome::TimedOut
+        }
     };
     let mut response = match outcome {
         Outcome::Completed(Ok(response)) => response,
@@ -141,20 +151,45 @@ async fn reject(server: &Server, failed: Unauthenticated, warnings: &Warnings) -
     reply::finish(response, &received.audit_id, warnings)
 }
 
+/// Request during its authentication, when it has no audit record yet. If its client disconnects, it is
+/// dropped, and audited without a user.
+struct PendingLogin<'a> {
+    audit: &'a Audit,
+    /// `None` after [`finish`](Self::finish).
+    received: Option<Box<Received>>,
+}
+
+impl PendingLogin<'_> {
+    fn request(&self) -> &Received {
+        self.received.as_ref().expect("only `finish` takes the request")
+    }
+
+    fn finish(mut self) -> Box<Received> {
+        self.received.take().expect("only `finish` takes the request")
+    }
+}
+
+impl Drop for PendingLogin<'_> {
+    fn drop(&mut self) {
+        if let Some(received) = &mut self.received {
+            drop(self.audit.open(received, None));
+        }
+    }
+}
+
 async fn authenticate(
     server: &Server,
-    received: Box<Received>,
+    received: &Received,
     warnings: &Warnings,
-) -> Result<Authenticated, Box<Unauthenticated>> {
-    let (version, goaway) = (received.head.version, received.client.goaway.clone());
-    let authenticated =
+) -> Result<Identified, Status> {
+    let identified =
         authentication::authenticate(&server.authentication, server.sources, received, warnings).await;
     // CVE-2023-44487: over HTTP/2, unauthenticated clients could cause much work at little cost. They get one request
     // for each connection.
-    if version == http::Version::HTTP_2 && is_unauthenticated(&authenticated) {
-        goaway.cancel();
+    if received.head.version == http::Version::HTTP_2 && is_unauthenticated(&identified) {
+        received.client.goaway.cancel();
     }
-    authenticated
+    identified
 }
 
 async fn process(
@@ -191,10 +226,9 @@ async fn process(
 }
 
 /// Whether the request is anonymous, or its authentication failed.
-fn is_unauthenticated(authenticated: &Result<Authenticated, Box<Unauthenticated>>) -> bool {
-    authenticated
-        .as_ref()
-        .map_or(true, |Authenticated { user, .. }| user.name == ANONYMOUS || user.is_in(UNAUTHENTICATED))
+fn is_unauthenticated(identified: &Result<Identified, Status>) -> bool {
+    let Ok(identified) = identified else { return true };
+    identified.user().name == ANONYMOUS || identified.user().is_in(UNAUTHENTICATED)
 }
 
 /// Outcome of the work on a request.

@@ -42,7 +42,15 @@ pub(super) struct Batches {
 
 impl Batches {
     /// Stores all events, until the queue is closed and empty.
-    pub(super) async fn run(mut self) {
+    pub(super) async fn run(self) {
+        let lost = Arc::clone(&self.lost);
+        tokio::select! {
+            () = self.store_all() => {}
+            () = lost.log_periodically() => {}
+        }
+    }
+
+    async fn store_all(mut self) {
         // Lines of a log file keep their order.
         let at_once = if matches!(self.target, Target::Log(_)) { 1 } else { SENT_AT_ONCE };
         let mut storing = JoinSet::new();

@@ -1,61 +1,100 @@
-//! Counter of events that a backend did not store.
+//! Counter of events that a backend did not store. Every loss is in a log line, at once or with a later one.
 
 use parking_lot::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
-/// Minimum interval between two log lines about lost events.
+/// Minimum interval between two log lines about lost events, except at shutdown.
 const INTERVAL: Duration = Duration::from_secs(10);
 
 /// Lost events of one backend.
 #[derive(Debug)]
 pub(super) struct LostEvents {
     backend: &'static str,
-    count: AtomicU64,
-    last_line: Mutex<Option<Instant>>,
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    count: u64,
+    /// Reason of the last loss, until it is logged.
+    unlogged: Option<String>,
+    last_line: Option<Instant>,
 }
 
 impl LostEvents {
     pub(super) fn new(backend: &'static str) -> LostEvents {
-        LostEvents { backend, count: AtomicU64::new(0), last_line: Mutex::default() }
+        LostEvents { backend, state: Mutex::default() }
     }
 
     /// Number of events since the start.
     pub(super) fn count(&self) -> u64 {
-        self.count.load(Ordering::Relaxed)
+        self.state.lock().count
     }
 
     /// Counts lost events, and logs them, but not too often.
     pub(super) fn add(&self, events: usize, reason: &str) {
-        let total = self.count.fetch_add(events as u64, Ordering::Relaxed) + events as u64;
-        if events > 0 && self.may_log() {
-            tracing::error!(backend = self.backend, %reason, lost_since_start = total, "audit events are lost");
+        if events == 0 {
+            return;
+        }
+
+        let mut state = self.state.lock();
+        state.count += events as u64;
+        state.unlogged = Some(reason.to_owned());
+        drop(state);
+
+        self.log_after(INTERVAL);
+    }
+
+    /// Logs the losses that came too soon after a log line. Never returns.
+    pub(super) async fn log_periodically(&self) {
+        loop {
+            sleep(INTERVAL).await;
+            self.log_after(INTERVAL);
         }
     }
 
-    fn may_log(&self) -> bool {
-        let (now, mut last) = (Instant::now(), self.last_line.lock());
-        let is_due = last.is_none_or(|last| now.duration_since(last) >= INTERVAL);
-        if is_due {
-            *last = Some(now);
+    /// Logs the losses that no line has reported yet.
+    pub(super) fn flush(&self) {
+        self.log_after(Duration::ZERO);
+    }
+
+    fn log_after(&self, interval: Duration) {
+        let mut state = self.state.lock();
+        if state.last_line.is_some_and(|last| last.elapsed() < interval) {
+            return;
         }
-        is_due
+        let Some(reason) = state.unlogged.take() else { return };
+        state.last_line = Some(Instant::now());
+        let lost_since_start = state.count;
+        drop(state);
+
+        tracing::error!(backend = self.backend, %reason, lost_since_start, "audit events are lost");
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use tokio::time::timeout;
 
     #[tokio::test(start_paused = true)]
-    async fn log_lines_are_rare() {
+    async fn log_lines_are_rare_but_cover_every_loss() {
         let lost = LostEvents::new("log");
-        assert_eq!([lost.may_log(), lost.may_log()], [true, false]);
-        tokio::time::advance(INTERVAL).await;
-        assert_eq!([lost.may_log(), lost.may_log()], [true, false]);
+        let is_logged = || lost.state.lock().unlogged.is_none();
+
         lost.add(3, "why");
+        assert!(is_logged());
         lost.add(1, "why");
-        assert_eq!(lost.count(), 4);
+        assert!(!is_logged());
+
+        timeout(INTERVAL + Duration::from_secs(1), lost.log_periodically()).await.unwrap_err();
+        assert!(is_logged());
+
+        lost.add(1, "why");
+        assert!(!is_logged());
+        lost.flush();
+        assert!(is_logged());
+        assert_eq!(lost.count(), 5);
     }
 }

@@ -34,6 +34,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use throttle::Throttle;
+use tokio::time::{Instant, timeout};
 use tokio_util::task::TaskTracker;
 use webhook::Webhook;
 
@@ -44,7 +45,9 @@ const BATCH_BYTES: usize = 10 * 1024 * 1024;
 /// Wait before queued events are written to a log file, so that one write stores many.
 const LOG_WAIT: Duration = Duration::from_millis(50);
 /// Maximum duration of storing the remaining events on shutdown.
-const SHUTDOWN_MAX: Duration = Duration::from_secs(5);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30);
+/// Maximum time on shutdown in which no backend finishes a batch.
+const STALL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// All backends.
 #[derive(Debug)]
@@ -52,6 +55,8 @@ pub(super) struct Backends {
     log: Option<Backend>,
     webhook: Option<Backend>,
     tasks: TaskTracker,
+    /// Threads that encode large events.
+    encoders: TaskTracker,
     events: AtomicU64,
 }
 
@@ -87,7 +92,7 @@ impl Backends {
         let log = config.log.as_ref().map(|log| Backend::log(log, sources, &tasks)).transpose()?;
         let webhook =
             config.webhook.as_ref().map(|hook| Backend::webhook(hook, sources, &tasks)).transpose()?;
-        Ok(Backends { log, webhook, tasks, events: AtomicU64::new(0) })
+        Ok(Backends { log, webhook, tasks, encoders: TaskTracker::new(), events: AtomicU64::new(0) })
     }
 
     /// Passes events of one request to all backends, in order.
@@ -107,7 +112,7 @@ impl Backends {
 
     /// Runs `work` on a thread that may block. [`shutdown`](Self::shutdown) waits for it.
     pub(super) fn run_blocking(&self, work: impl FnOnce() + Send + 'static) {
-        drop(self.tasks.spawn_blocking(work));
+        drop(self.encoders.spawn_blocking(work));
     }
 
     pub(super) fn counts(&self) -> AuditCounts {
@@ -119,15 +124,34 @@ impl Backends {
         }
     }
 
-    /// Stores the queued events, as far as that is possible in [`SHUTDOWN_MAX`].
+    /// Stores the queued events, as long as the backends make progress, and counts the others as lost.
     pub(super) async fn shutdown(&self) {
+        let deadline = Instant::now() + SHUTDOWN_TIMEOUT;
         let backends = || [&self.log, &self.webhook].into_iter().flatten();
-        backends().for_each(|backend| backend.queue.close());
+        let unfinished = || backends().map(|backend| backend.queue.unfinished()).sum::<usize>();
+
+        self.encoders.close();
+        if timeout(STALL_TIMEOUT, self.encoders.wait()).await.is_err() {
+            for backend in backends() {
+                backend.lost.add(self.encoders.len(), "the server stops before they are encoded");
+            }
+        }
+
+        for backend in backends() {
+            backend.queue.close();
+        }
         self.tasks.close();
-        if tokio::time::timeout(SHUTDOWN_MAX, self.tasks.wait()).await.is_err() {
-            backends().for_each(|backend| {
-                backend.lost.add(backend.queue.unfinished(), "the server stops before they are stored");
-            });
+        loop {
+            let before = unfinished();
+            let is_done = timeout(STALL_TIMEOUT, self.tasks.wait()).await.is_ok();
+            if is_done || unfinished() == before || Instant::now() >= deadline {
+                break;
+            }
+        }
+
+        for backend in backends() {
+            backend.lost.add(backend.queue.unfinished(), "the server stops before they are stored");
+            backend.lost.flush();
         }
     }
 }

@@ -7,14 +7,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::{Notify, oneshot};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 /// Queue of one backend. Only one task reads it.
 #[derive(Debug)]
 pub(super) struct Queue {
     max_events: usize,
     max_bytes: usize,
-    /// Number of events at which a waiting reader is woken.
+    /// Maximum number of events in a batch.
     full_batch: usize,
     state: Mutex<State>,
     changed: Notify,
@@ -25,6 +25,7 @@ pub(super) struct Queue {
 #[derive(Debug, Default)]
 struct State {
     waiting: VecDeque<QueuedEvent>,
+    waiting_bytes: usize,
     /// Events and bytes, including those in batches that are being stored.
     events: usize,
     bytes: usize,
@@ -34,6 +35,7 @@ struct State {
 #[derive(Debug)]
 struct QueuedEvent {
     event: Bytes,
+    queued: Instant,
     /// Confirms the event to a request that waits for it.
     stored: Option<oneshot::Sender<()>>,
 }
@@ -53,22 +55,29 @@ impl Queue {
 
     /// Adds an event. Returns false if there is no room for it.
     pub(super) fn push(&self, event: Bytes, stored: Option<oneshot::Sender<()>>) -> bool {
-        let waiting = {
-            let mut state = self.state.lock();
-            let has_room = state.events < self.max_events && state.bytes + event.len() <= self.max_bytes;
-            if state.is_closed || !has_room {
-                return false;
-            }
-            state.events += 1;
-            state.bytes += event.len();
-            state.waiting.push_back(QueuedEvent { event, stored });
-            state.waiting.len()
-        };
-        // The reader waits for the first event, and then for a full batch.
-        if waiting == 1 || waiting == self.full_batch {
+        let mut state = self.state.lock();
+        let has_room = state.events < self.max_events && state.bytes + event.len() <= self.max_bytes;
+        if state.is_closed || !has_room {
+            return false;
+        }
+
+        state.events += 1;
+        state.bytes += event.len();
+        state.waiting_bytes += event.len();
+        state.waiting.push_back(QueuedEvent { event, queued: Instant::now(), stored });
+
+        // The reader waits for the first event, and then for a batch.
+        if state.waiting.len() == 1 || self.has_batch(&state) {
             self.changed.notify_one();
         }
         true
+    }
+
+    /// Whether the waiting events must be stored now: they fill a batch, or much of the queue. Events that
+    /// arrive while they are stored need room, too.
+    fn has_batch(&self, state: &State) -> bool {
+        let events = self.full_batch.min(self.max_events.div_ceil(2));
+        state.waiting.len() >= events || state.waiting_bytes > self.max_bytes / 8
     }
 
     /// Whether the backend is too slow for requests to wait for it.
@@ -97,12 +106,16 @@ impl Queue {
         self.changed.notify_one();
     }
 
-    /// Waits for a batch: until there are enough events for a full one, or for `wait` after the first event. Returns
-    /// `None` after the last event of a closed queue.
+    /// Waits for a batch: until there are enough events, or the oldest has waited for `wait`. Returns `None`
+    /// after the last event of a closed queue.
     pub(super) async fn next_batch(self: &Arc<Queue>, max_bytes: usize, wait: Duration) -> Option<Batch> {
-        self.until(1).await;
+        self.until(|state| !state.waiting.is_empty()).await;
+
+        let waited = self.state.lock().waiting.front()?.queued.elapsed();
         // A batch that is not full after this time is not an error.
-        let _full_or_late = timeout(wait, self.until(self.full_batch)).await;
+        let _full_or_late =
+            timeout(wait.saturating_sub(waited), self.until(|state| self.has_batch(state))).await;
+
         let mut state = self.state.lock();
         let (mut events, mut bytes) = (Vec::new(), 0);
         while let Some(next) = state.waiting.front() {
@@ -113,15 +126,16 @@ impl Queue {
             bytes += next.event.len();
             events.extend(state.waiting.pop_front());
         }
-        (!events.is_empty()).then(|| Batch { queue: Arc::clone(self), events })
+        state.waiting_bytes -= bytes;
+        Some(Batch { queue: Arc::clone(self), events })
     }
 
-    /// Waits until `events` are waiting, or until the queue is closed.
-    async fn until(&self, events: usize) {
+    /// Waits until the condition holds, or the queue is closed.
+    async fn until(&self, condition: impl Fn(&State) -> bool) {
         loop {
             {
                 let state = self.state.lock();
-                if state.is_closed || state.waiting.len() >= events {
+                if state.is_closed || condition(&state) {
                     return;
                 }
             }
@@ -163,7 +177,6 @@ impl Drop for Batch {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tokio::time::Instant;
 
     const MINUTE: Duration = Duration::from_secs(60);
 
@@ -187,6 +200,33 @@ mod tests {
         assert_eq!(queue.next_batch(100, MINUTE).await.unwrap().events(), ["d"]);
         assert!(queue.next_batch(100, MINUTE).await.is_none());
         assert_eq!(begun.elapsed(), MINUTE);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn batch_leaves_before_the_queue_is_full() {
+        let started = Instant::now();
+
+        let few_bytes = Arc::new(Queue::new(1000, 32, 400));
+        assert!(push(&few_bytes, "12345"));
+        assert_eq!(few_bytes.next_batch(100, MINUTE).await.unwrap().len(), 1);
+
+        let few_events = Arc::new(Queue::new(4, 1000, 400));
+        assert!(push(&few_events, "a") && push(&few_events, "b"));
+        assert_eq!(few_events.next_batch(100, MINUTE).await.unwrap().len(), 2);
+
+        assert_eq!(started.elapsed(), Duration::ZERO);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn events_that_do_not_fit_in_a_batch_do_not_wait_again() {
+        let queue = Arc::new(Queue::new(1000, 1000, 400));
+        let started = Instant::now();
+        assert!(push(&queue, "a") && push(&queue, "b"));
+
+        for event in ["a", "b"] {
+            assert_eq!(queue.next_batch(1, MINUTE).await.unwrap().events(), [event]);
+            assert_eq!(started.elapsed(), MINUTE);
+        }
     }
 
     /// kubernetes/kubernetes#85489: a slow webhook caused unlimited memory usage.
