@@ -64,6 +64,11 @@ impl LoopbackClient for Loopback {
         endpoint: &'a ResourceEndpoint,
         object: Value,
     ) -> BoxFuture<'a, Result<Value, Status>> {
+        // The IPAddress of the Service `kubernetes` belongs to the start, whichever task allocates it.
+        let parent = ["namespace", "name"].map(|field| object.text_at(&["spec", "parentRef", field]));
+        if parent == ["default", "kubernetes"] && !server.is_bootstrapped() {
+            return without_webhooks(create(server, endpoint, object)).boxed();
+        }
         create(server, endpoint, object).boxed()
     }
 
