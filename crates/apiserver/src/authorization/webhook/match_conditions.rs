@@ -98,36 +98,59 @@ pub(super) fn matches(
     }
 }
 
-/// `spec` of the review with all texts, so that conditions need not check whether they are set.
+/// `spec` of the review with the empty texts and lists that the review omits, so that conditions need not
+/// check whether they are set.
 ///
 /// Upstream: cel.convertObjectToUnstructured
 fn request(attributes: &Attributes<'_>) -> Value {
+    let empty_list = || std::iter::empty::<Value>().collect::<Value>();
     let mut spec = review::spec(attributes, "v1");
-    let set = |map: &mut pintle_meta::Map, name: &'static str, value: Value| {
-        if map.get(name).is_none() {
-            map.insert(name, value);
+    set_default(&mut spec, "user", "".into());
+    set_default(&mut spec, "uid", "".into());
+    set_default(&mut spec, "groups", empty_list());
+    set_default(&mut spec, "extra", Value::map());
+
+    if let Some(path) = member(&mut spec, "nonResourceAttributes") {
+        set_default(path, "path", "".into());
+        set_default(path, "verb", "".into());
+    }
+
+    if let Some(resource) = member(&mut spec, "resourceAttributes") {
+        for name in TEXTS {
+            set_default(resource, name, "".into());
         }
-    };
-    if let Value::Map(spec) = &mut spec {
-        for name in ["user", "uid"] {
-            set(spec, name, "".into());
-        }
-        set(spec, "groups", std::iter::empty::<Value>().collect());
-        set(spec, "extra", Value::map());
-        let texts = if attributes.is_resource { &TEXTS[..] } else { &["path", "verb"] };
-        let parent = if attributes.is_resource { "resourceAttributes" } else { "nonResourceAttributes" };
-        if let Some(Value::Map(attributes)) = spec.get_mut(parent) {
-            for name in texts {
-                set(attributes, name, "".into());
-            }
+
+        // Each requirement of a field selector has a value.
+        let requirements =
+            member(resource, "labelSelector").and_then(|selector| member(selector, "requirements"));
+        if let Some(requirements) = requirements {
+            let complete = |requirement: &Value| {
+                let mut requirement = requirement.clone();
+                set_default(&mut requirement, "values", empty_list());
+                requirement
+            };
+            *requirements = requirements.items_at(&[]).iter().map(complete).collect();
         }
     }
     spec
 }
 
+fn member<'a>(object: &'a mut Value, name: &str) -> Option<&'a mut Value> {
+    object.as_map_mut()?.get_mut(name)
+}
+
+fn set_default(object: &mut Value, name: &'static str, value: Value) {
+    if let Some(map) = object.as_map_mut()
+        && !map.contains_key(name)
+    {
+        map.insert(name, value);
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::context::RequestInfo;
     use crate::identity::User;
 
     fn check(conditions: &[&str], attributes: &Attributes<'_>) -> Result<bool, String> {
@@ -164,6 +187,23 @@ mod tests {
         }
         let path = Attributes { is_resource: false, path: "/metrics", ..pods };
         assert_eq!(check(&["request.nonResourceAttributes.path.startsWith('/m')"], &path), Ok(true));
+    }
+
+    #[test]
+    fn requirements_have_all_fields() {
+        let user = User::default();
+        let info = RequestInfo {
+            is_resource: true,
+            label_selector: "a,!b,c=".into(),
+            field_selector: "d=".into(),
+            ..RequestInfo::default()
+        };
+        let conditions = [
+            "request.resourceAttributes.labelSelector.requirements.map(r, r.values) == [[], [], ['']]",
+            "request.resourceAttributes.fieldSelector.requirements.map(r, r.values) == [['']]",
+            "!has(request.resourceAttributes.labelSelector.rawSelector)",
+        ];
+        assert_eq!(check(&conditions, &Attributes::of_request(&user, &info)), Ok(true));
     }
 
     #[test]
