@@ -6,6 +6,7 @@ use crate::identity::{User, unescaped_extra_key};
 use http::{HeaderMap, HeaderValue};
 use pintle_meta::Status;
 use pintle_meta::field::go_quote;
+use std::collections::BTreeMap;
 
 const EXTRA_PREFIX: &str = "impersonate-extra-";
 
@@ -16,21 +17,19 @@ const EXTRA_PREFIX: &str = "impersonate-extra-";
 pub fn wanted_user(headers: &HeaderMap) -> Result<Option<User>, Status> {
     let text = |value: &HeaderValue| String::from_utf8_lossy(value.as_bytes()).into_owned();
     let first = |name: &str| headers.get(name).map(text).unwrap_or_default();
-    let mut user = User {
+
+    let mut extra: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for name in headers.keys() {
+        let Some(key) = name.as_str().strip_prefix(EXTRA_PREFIX) else { continue };
+        extra.entry(unescaped_extra_key(key)).or_default().extend(headers.get_all(name).iter().map(text));
+    }
+    let user = User {
         name: first("impersonate-user"),
         uid: first("impersonate-uid"),
         groups: headers.get_all("impersonate-group").iter().map(text).collect(),
-        extra: Vec::new(),
+        extra: extra.into_iter().collect(),
     };
-    for (name, value) in headers {
-        let Some(key) = name.as_str().strip_prefix(EXTRA_PREFIX) else { continue };
-        let key = unescaped_extra_key(key);
-        match user.extra.iter_mut().find(|(present, _)| *present == key) {
-            Some((_, values)) => values.push(text(value)),
-            None => user.extra.push((key, vec![text(value)])),
-        }
-    }
-    user.extra.sort();
+
     let has_others = !user.uid.is_empty() || !user.groups.is_empty() || !user.extra.is_empty();
     match (user.name.is_empty(), has_others) {
         (true, false) => Ok(None),

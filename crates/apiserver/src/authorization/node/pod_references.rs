@@ -3,6 +3,7 @@
 use super::node_objects::ObjectKind;
 use pintle_catalog::references::{pod_config_maps, pod_secrets};
 use pintle_meta::{Object, Str, Value};
+use std::collections::HashMap;
 
 /// Annotation of mirror pods: the kubelet creates them for its static pods.
 const MIRROR: &str = "kubernetes.io/config.mirror";
@@ -58,7 +59,11 @@ fn objects(pod: &Value) -> Vec<(ObjectKind, Str)> {
         }
         _ => Str::new(),
     });
-    let resource_claims = list(&["spec", "resourceClaims"]).map(|claim| resource_claim(pod, claim));
+    // In reverse, so that the first entry of a name counts.
+    let statuses = pod.items_at(&["status", "resourceClaimStatuses"]).iter().rev();
+    let created =
+        statuses.map(|status| (status.text_at(&["name"]), status.text_at(&["resourceClaimName"]))).collect();
+    let resource_claims = list(&["spec", "resourceClaims"]).map(|claim| resource_claim(claim, &created));
     let extended = pod.text_at(&["status", "extendedResourceClaimStatus", "resourceClaimName"]);
     let secrets = pod_secrets(pod).map(|name| (ObjectKind::Secret, name.into()));
     let config_maps = pod_config_maps(pod).map(|name| (ObjectKind::ConfigMap, name.into()));
@@ -69,18 +74,15 @@ fn objects(pod: &Value) -> Vec<(ObjectKind, Str)> {
 }
 
 /// Name of the ResourceClaim of an entry in `spec.resourceClaims`; "" if it does not exist yet, or is not needed. The name
-/// of a claim that was created from a template is in the pod's status.
+/// of a claim that was created from a template is in the pod's status, which `created` has by the name of the entry.
 ///
 /// Upstream: resourceclaim.Name
-fn resource_claim<'a>(pod: &'a Value, claim: &'a Value) -> &'a str {
+fn resource_claim<'a>(claim: &'a Value, created: &HashMap<&str, &'a str>) -> &'a str {
     let name = claim.text_at(&["resourceClaimName"]);
     if !name.is_empty() || claim.text_at(&["resourceClaimTemplateName"]).is_empty() {
         return name;
     }
-    let created = pod.at(&["status", "resourceClaimStatuses"]).and_then(Value::as_list);
-    let mut created = created.into_iter().flatten();
-    let created = created.find(|status| status.text_at(&["name"]) == claim.text_at(&["name"]));
-    created.map(|status| status.text_at(&["resourceClaimName"])).unwrap_or_default()
+    created.get(claim.text_at(&["name"])).copied().unwrap_or_default()
 }
 
 #[cfg(test)]

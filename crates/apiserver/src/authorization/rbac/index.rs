@@ -5,11 +5,15 @@ use super::policy_rule::PolicyRule;
 use super::role::{Requested, Role};
 use crate::authorization::{Attributes, Evaluation};
 use crate::identity::{User, service_account};
+use foldhash::HashSet;
 use imbl::HashMap;
 use pintle_meta::field::{aggregate, go_quote};
 use pintle_meta::{Object, Str, Value};
 use pintle_storage::Revision;
 use std::sync::Arc;
+
+/// Maximum size of the rules that a rules review repeats for further bindings to the same role, in bytes.
+const REPEATED_SIZE_MAX: usize = 1024 * 1024;
 
 /// Roles and bindings at one revision.
 #[derive(Clone, Debug, Default)]
@@ -36,7 +40,7 @@ struct Scope {
 
 /// RoleBinding or ClusterRoleBinding.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Binding {
+struct Binding {
     namespace: Str,
     name: Str,
     role_kind: Str,
@@ -45,13 +49,17 @@ pub struct Binding {
 }
 
 /// Subject of a binding that can name a user.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Subject {
     User(Str),
     Group(Str),
     /// Name of the service account, its namespace, and the user name.
     ServiceAccount(Str, Str, Str),
 }
+
+/// Bindings of a user, each with its role if that exists.
+#[derive(Debug)]
+pub struct Grants<'a>(Vec<(&'a Arc<Binding>, Option<&'a Arc<Role>>)>);
 
 impl Binding {
     /// Reads a RoleBinding or ClusterRoleBinding.
@@ -72,12 +80,14 @@ impl Binding {
                 _ => None,
             }
         };
-        let subjects = binding.get("subjects").and_then(Value::as_list);
+        let mut seen = HashSet::default();
+        let mut subjects: Vec<Subject> = binding.items_at(&["subjects"]).iter().filter_map(subject).collect();
+        subjects.retain(|subject| seen.insert(subject.clone()));
         Binding {
             name: Str::from(binding.name()),
             role_kind: Str::from(binding.text_at(&["roleRef", "kind"])),
             role: Str::from(binding.text_at(&["roleRef", "name"])),
-            subjects: subjects.into_iter().flatten().filter_map(subject).collect(),
+            subjects,
             namespace,
         }
     }
@@ -85,11 +95,12 @@ impl Binding {
     /// Why the binding applies to a user, for audit events.
     ///
     /// Upstream: validation.clusterRoleBindingDescriber, validation.roleBindingDescriber
-    pub fn describe(&self, user: &User) -> String {
+    fn describe(&self, user: &User) -> String {
         let (kind, slash) =
             if self.namespace.is_empty() { ("ClusterRoleBinding", "") } else { ("RoleBinding", "/") };
         let name = go_quote(&format!("{}{slash}{}", self.name, self.namespace));
-        let subject = match self.subjects.iter().find(|subject| subject.is(user)) {
+        let groups: HashSet<&str> = user.groups.iter().map(String::as_str).collect();
+        let subject = match self.subjects.iter().find(|subject| subject.is(&user.name, &groups)) {
             Some(Subject::User(name)) => format!("User {}", go_quote(name)),
             Some(Subject::Group(name)) => format!("Group {}", go_quote(name)),
             Some(Subject::ServiceAccount(name, namespace, _)) => {
@@ -105,10 +116,10 @@ impl Subject {
     /// Whether the subject names this user.
     ///
     /// Upstream: validation.appliesToUser
-    fn is(&self, user: &User) -> bool {
+    fn is(&self, user: &str, groups: &HashSet<&str>) -> bool {
         match self {
-            Subject::User(name) | Subject::ServiceAccount(_, _, name) => *name == user.name,
-            Subject::Group(name) => user.is_in(name),
+            Subject::User(name) | Subject::ServiceAccount(_, _, name) => name == user,
+            Subject::Group(name) => groups.contains(name.as_str()),
         }
     }
 }
@@ -138,32 +149,37 @@ impl Index {
     }
 
     fn change(&mut self, namespace: &str, change: impl FnOnce(&mut Scope)) {
-        let mut scope = self.scopes.get(namespace).cloned().unwrap_or_default();
+        // Taken out, so that the parts which no published index shares are changed in place.
+        let mut scope = self.scopes.remove(namespace).unwrap_or_default();
         change(&mut scope);
-        if scope.roles.is_empty() && scope.bindings.is_empty() {
-            self.scopes.remove(namespace);
-        } else {
+        if !scope.roles.is_empty() || !scope.bindings.is_empty() {
             self.scopes.insert(Str::from(namespace), scope);
         }
     }
 
-    /// Bindings that apply to a user, and their roles: those of the cluster, then those of `namespace`. A binding that names
-    /// the user several times may be returned several times. `None` stands for a role that does not exist.
+    /// Bindings that apply to a user, each once, and their roles: those of the cluster, then those of
+    /// `namespace`. `None` stands for a role that does not exist.
     ///
     /// Upstream: validation.DefaultRuleResolver.VisitRulesFor
-    pub fn bindings<'a>(
+    fn bindings<'a>(
         &'a self,
         user: &'a User,
         namespace: &'a str,
     ) -> impl Iterator<Item = (&'a Arc<Binding>, Option<&'a Arc<Role>>)> {
         let scopes = [Some(""), Some(namespace).filter(|namespace| !namespace.is_empty())];
         let scopes = scopes.into_iter().flatten().filter_map(|scope| self.scopes.get(scope));
+
+        // A user can have a group many times, and a binding can name many of the user's groups.
+        let mut seen_lists = HashSet::default();
+        let mut seen_bindings = HashSet::default();
         scopes
             .flat_map(|scope| {
                 let groups = user.groups.iter().filter_map(|group| scope.of_group.get(group.as_str()));
                 scope.of_user.get(user.name.as_str()).into_iter().chain(groups)
             })
+            .filter(move |bindings| seen_lists.insert(Arc::as_ptr(bindings)))
             .flat_map(|bindings| bindings.iter())
+            .filter(move |binding| seen_bindings.insert(Arc::as_ptr(binding)))
             .map(|binding| (binding, self.role(&binding.namespace, &binding.role_kind, &binding.role)))
     }
 
@@ -185,9 +201,10 @@ impl Index {
     pub fn authorize(&self, attributes: &Attributes<'_>) -> Evaluation {
         let requested = Requested::new(attributes);
         let mut errors: Vec<String> = Vec::new();
+        let mut seen_roles = HashSet::default();
         for (binding, role) in self.bindings(attributes.user, attributes.namespace) {
             match role {
-                Some(role) if role.allows(&requested) => {
+                Some(role) if seen_roles.insert(Arc::as_ptr(role)) && role.allows(&requested) => {
                     return Evaluation::allow(format!(
                         "RBAC: allowed by {}",
                         binding.describe(attributes.user)
@@ -203,32 +220,68 @@ impl Index {
         })
     }
 
-    /// Rules that apply to a user, and the errors of bindings to missing roles.
+    /// Bindings that apply to a user in the order of storage: those of the cluster first, then by name.
     ///
     /// Upstream: validation.DefaultRuleResolver.RulesFor
-    pub fn rules(&self, user: &User, namespace: &str) -> (Vec<PolicyRule>, Vec<String>) {
-        let (mut rules, mut errors, mut seen) = (Vec::new(), Vec::new(), Vec::new());
-        for (binding, role) in self.bindings(user, namespace) {
-            if seen.iter().any(|seen| Arc::ptr_eq(seen, binding)) {
-                continue;
+    pub fn grants<'a>(&'a self, user: &'a User, namespace: &'a str) -> Grants<'a> {
+        let mut bindings: Vec<_> = self.bindings(user, namespace).collect();
+        bindings.sort_by_key(|&(binding, _)| (&binding.namespace, &binding.name));
+        Grants(bindings)
+    }
+}
+
+impl<'a> Grants<'a> {
+    /// Rules of each role, once.
+    pub fn rules(&self) -> Vec<&'a PolicyRule> {
+        let mut seen = HashSet::default();
+        let roles = self.roles().filter(|role| seen.insert(Arc::as_ptr(role)));
+        roles.flat_map(|role| role.rules()).collect()
+    }
+
+    /// Rules for a rules review. As in kube-apiserver, those of a role are repeated for each binding to it,
+    /// but only up to a size.
+    pub fn listed_rules(&self) -> Vec<PolicyRule> {
+        let mut rules = Vec::new();
+        let mut seen = HashSet::default();
+        let mut repeated_size = 0;
+        for role in self.roles() {
+            if !seen.insert(Arc::as_ptr(role)) {
+                if repeated_size > REPEATED_SIZE_MAX {
+                    continue;
+                }
+                repeated_size += role.rules().iter().map(PolicyRule::size).sum::<usize>();
             }
-            seen.push(Arc::clone(binding));
-            match role {
-                Some(role) => rules.extend(role.rules().iter().cloned()),
-                None => errors.push(missing_role(binding)),
-            }
+            rules.extend_from_slice(role.rules());
         }
-        (rules, errors)
+        rules
+    }
+
+    /// Names of the roles that do not exist.
+    pub fn missing_roles(&self) -> impl Iterator<Item = &str> {
+        self.dangling().map(|binding| binding.role.as_str())
+    }
+
+    /// Errors about the roles that do not exist, as the authorizer reports them.
+    pub fn errors(&self) -> Vec<String> {
+        self.dangling().map(missing_role).collect()
+    }
+
+    fn roles(&self) -> impl Iterator<Item = &'a Arc<Role>> {
+        self.0.iter().filter_map(|(_, role)| *role)
+    }
+
+    fn dangling(&self) -> impl Iterator<Item = &Binding> {
+        self.0.iter().filter(|(_, role)| role.is_none()).map(|(binding, _)| &***binding)
     }
 }
 
 impl Scope {
+    /// The subjects of a binding are linked one after another, so a repeated link is the last one.
     fn link(&mut self, subject: &Subject, binding: &Arc<Binding>) {
         let (bindings, key) = self.bindings_of(subject);
-        let mut list = bindings.get(key).cloned().unwrap_or_default();
-        if !list.iter().any(|linked| Arc::ptr_eq(linked, binding)) {
-            Arc::make_mut(&mut list).push(Arc::clone(binding));
-            bindings.insert(key.clone(), list);
+        let list = bindings.entry(key.clone()).or_default();
+        if !list.last().is_some_and(|linked| Arc::ptr_eq(linked, binding)) {
+            Arc::make_mut(list).push(Arc::clone(binding));
         }
     }
 
@@ -289,13 +342,34 @@ mod tests {
         bind(&mut index, "a", "s", "{kind: ServiceAccount, name: s}");
         bind(&mut index, "b", "t", "{kind: ServiceAccount, name: s, namespace: a}");
         let bob = User { name: "bob".to_owned(), groups: vec!["dev".to_owned()], ..User::default() };
-        assert_eq!(names(&index, &bob, "a"), ["c", "u", "u"]);
+        assert_eq!(names(&index, &bob, "a"), ["c", "u"]);
         assert_eq!(names(&index, &bob, ""), ["c"]);
-        assert_eq!(index.rules(&bob, "a").1.len(), 2, "each binding counts once");
+        assert_eq!(index.grants(&bob, "a").errors().len(), 2, "each binding counts once");
         let account = User { name: "system:serviceaccount:a:s".to_owned(), ..User::default() };
         assert_eq!(names(&index, &account, "a"), ["s"]);
         assert_eq!(names(&index, &account, "b"), ["t"]);
         assert_eq!(names(&index, &account, ""), [""; 0], "a ClusterRoleBinding has no namespace");
+    }
+
+    #[test]
+    fn rules_of_a_role_are_repeated_up_to_a_size() {
+        let mut index = Index::default();
+        let name = "x".repeat(REPEATED_SIZE_MAX / 10);
+        index.set_role("a", "r", Some(&read(&format!("{{rules: [{{resourceNames: [{name}]}}]}}"))));
+        for number in 0..100 {
+            bind(
+                &mut index,
+                "a",
+                &format!("b{number}"),
+                "{kind: Group, name: dev}, {kind: Group, name: ops}",
+            );
+        }
+
+        let groups = ["dev", "ops", "dev"].map(str::to_owned).to_vec();
+        let bob = User { name: "bob".to_owned(), groups, ..User::default() };
+        assert_eq!(names(&index, &bob, "a").len(), 100);
+        assert_eq!(index.grants(&bob, "a").rules().len(), 1);
+        assert_eq!(index.grants(&bob, "a").listed_rules().len(), 11);
     }
 
     #[test]
@@ -330,6 +404,9 @@ mod tests {
                 "RoleBinding \"s/a\" of Role \"r\" to ServiceAccount \"s/a\"",
             ]
         );
-        assert_eq!(index.rules(&account, "").1, ["clusterrole.rbac.authorization.k8s.io \"r\" not found"]);
+        assert_eq!(
+            index.grants(&account, "").errors(),
+            ["clusterrole.rbac.authorization.k8s.io \"r\" not found"]
+        );
     }
 }

@@ -5,13 +5,15 @@
 //!
 //! Upstream: rbac.RBACAuthorizer
 
+mod coverage;
 mod follower;
 mod index;
 mod policy_rule;
 mod role;
 
-pub use index::Index;
-pub use policy_rule::{PolicyRule, compact, missing};
+pub use coverage::{Missing, missing, missing_bounded};
+pub use index::{Grants, Index};
+pub use policy_rule::{PolicyRule, compact};
 
 use super::{Attributes, Authorizer, Evaluation, UserRules};
 use crate::cached_resource::CachedResource;
@@ -156,8 +158,8 @@ impl Authorizer for Rbac {
             };
             match index {
                 Ok(index) => {
-                    let (rules, errors) = index.rules(user, namespace);
-                    UserRules { rules, errors, is_incomplete: false }
+                    let grants = index.grants(user, namespace);
+                    UserRules { rules: grants.listed_rules(), errors: grants.errors(), is_incomplete: false }
                 }
                 Err(NotCurrent) => UserRules::incomplete("roles and role bindings are not loaded yet"),
             }

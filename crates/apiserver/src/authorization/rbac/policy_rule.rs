@@ -1,17 +1,18 @@
-//! Rules of roles: what a rule allows, and whether rules cover others.
+//! Rules of roles: what a rule allows.
 
 use crate::authorization::Attributes;
 use crate::context::path_matches;
+use foldhash::HashMap;
 use pintle_meta::field::go_quote;
 use pintle_meta::{Str, Value};
 
 /// Matches every verb, group, resource and path.
-const ALL: &str = "*";
+pub(super) const ALL: &str = "*";
 
 /// Rule of a role.
 ///
 /// Upstream: rbac.PolicyRule
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct PolicyRule {
     /// Allowed verbs.
     pub verbs: Vec<Str>,
@@ -82,82 +83,38 @@ impl PolicyRule {
             && (self.resource_names.is_empty() || has(&self.resource_names, attributes.name))
     }
 
-    /// Equivalent rules with one verb, and one resource and name or one path, each.
-    ///
-    /// Upstream: validation.BreakdownRule
-    fn break_down(&self) -> Vec<PolicyRule> {
-        let one = |text: &Str| vec![text.clone()];
-        let mut rules = Vec::new();
-        for group in &self.api_groups {
-            for resource in &self.resources {
-                for verb in &self.verbs {
-                    let rule = PolicyRule {
-                        verbs: one(verb),
-                        api_groups: one(group),
-                        resources: one(resource),
-                        ..PolicyRule::default()
-                    };
-                    let named = |name| PolicyRule { resource_names: one(name), ..rule.clone() };
-                    rules.extend(self.resource_names.iter().map(named));
-                    if self.resource_names.is_empty() {
-                        rules.push(rule);
-                    }
-                }
-            }
-        }
-        for url in &self.non_resource_urls {
-            let rule =
-                |verb| PolicyRule { verbs: one(verb), non_resource_urls: one(url), ..PolicyRule::default() };
-            rules.extend(self.verbs.iter().map(rule));
-        }
-        rules
+    /// Number of values in all fields.
+    pub(super) fn value_count(&self) -> usize {
+        self.values().count()
     }
 
-    /// Whether this rule covers `other`, which was broken down.
-    ///
-    /// Upstream: validation.ruleCovers
-    fn covers(&self, other: &PolicyRule) -> bool {
-        let covers_resource = |resource: &Str| {
-            has_or_all(&self.resources, resource)
-                || resource.split_once('/').is_some_and(|(_, sub)| has(&self.resources, &format!("*/{sub}")))
-        };
-        let covers_url = |url: &Str| self.non_resource_urls.iter().any(|own| path_matches(own, url));
-        let covers_names = self.resource_names.is_empty()
-            || (!other.resource_names.is_empty()
-                && other.resource_names.iter().all(|name| has(&self.resource_names, name)));
-        other.verbs.iter().all(|verb| has_or_all(&self.verbs, verb))
-            && other.api_groups.iter().all(|group| has_or_all(&self.api_groups, group))
-            && other.resources.iter().all(covers_resource)
-            && other.non_resource_urls.iter().all(covers_url)
-            && covers_names
+    /// Approximate size in memory, in bytes.
+    pub(super) fn size(&self) -> usize {
+        self.values().map(|value| size_of::<Str>() + value.len()).sum()
+    }
+
+    fn values(&self) -> impl Iterator<Item = &Str> {
+        let fields =
+            [&self.verbs, &self.api_groups, &self.resources, &self.resource_names, &self.non_resource_urls];
+        fields.into_iter().flatten()
     }
 }
 
-/// The parts of `wanted` that `owned` does not cover.
-///
-/// Upstream: validation.Covers
-pub fn missing(owned: &[PolicyRule], wanted: &[PolicyRule]) -> Vec<PolicyRule> {
-    let parts = wanted.iter().flat_map(PolicyRule::break_down);
-    parts.filter(|part| !owned.iter().any(|rule| rule.covers(part))).collect()
-}
-
-/// Combines rules that differ only in their verb.
+/// Combines rules for resources that differ only in their verb.
 ///
 /// Upstream: validation.CompactRules
-pub fn compact(rules: Vec<PolicyRule>) -> Vec<PolicyRule> {
-    let mut compacted: Vec<PolicyRule> = Vec::with_capacity(rules.len());
+pub fn compact(rules: &[PolicyRule]) -> Vec<PolicyRule> {
+    let mut compacted: Vec<PolicyRule> = Vec::new();
+    let mut indexes: HashMap<_, usize> = HashMap::default();
     for rule in rules {
-        let is_simple = rule.non_resource_urls.is_empty();
-        let same = compacted.iter_mut().find(|other| {
-            is_simple
-                && other.api_groups == rule.api_groups
-                && other.resources == rule.resources
-                && other.resource_names == rule.resource_names
-                && other.non_resource_urls.is_empty()
-        });
-        match same {
-            Some(same) => same.verbs.extend(rule.verbs),
-            None => compacted.push(rule),
+        let key = (&rule.api_groups, &rule.resources, &rule.resource_names);
+        if !rule.non_resource_urls.is_empty() {
+            compacted.push(rule.clone());
+        } else if let Some(&index) = indexes.get(&key) {
+            compacted[index].verbs.extend_from_slice(&rule.verbs);
+        } else {
+            indexes.insert(key, compacted.len());
+            compacted.push(rule.clone());
         }
     }
     compacted
@@ -201,6 +158,7 @@ fn resource_matches(allowed: &str, resource: &str, subresource: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::authorization::rbac::missing;
     use crate::identity::User;
     use pintle_schema::yaml;
 
@@ -261,7 +219,7 @@ mod tests {
             rule("{verbs: [get], nonResourceURLs: ['/a/*']}"),
         ];
         let lacks = |text: &str| -> Vec<String> {
-            compact(missing(&owned, &[rule(text)])).iter().map(ToString::to_string).collect()
+            compact(&missing(&owned, &[rule(text)])).iter().map(ToString::to_string).collect()
         };
         assert_eq!(lacks("{verbs: [get], apiGroups: [''], resources: [pods, x/scale]}"), [""; 0]);
         assert_eq!(

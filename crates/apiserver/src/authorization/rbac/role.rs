@@ -12,7 +12,7 @@ const FEW: usize = 8;
 #[derive(Debug, Default)]
 pub struct Role {
     rules: Vec<PolicyRule>,
-    /// Positions of the rules that name a resource, by group and resource. Empty if there are few rules.
+    /// Positions of the rules that name a resource, by the resource. Empty if there are few rules.
     by_resource: HashMap<Str, Vec<usize>>,
     /// Positions of all other rules.
     others: Vec<usize>,
@@ -23,19 +23,13 @@ pub struct Role {
 pub struct Requested<'a> {
     attributes: &'a Attributes<'a>,
     resource: String,
-    key: String,
 }
 
 impl<'a> Requested<'a> {
     /// Prepares a request for the comparison with many roles.
     pub fn new(attributes: &'a Attributes<'a>) -> Requested<'a> {
-        let resource = attributes.combined_resource();
-        Requested { key: key(attributes.group, &resource), resource, attributes }
+        Requested { resource: attributes.combined_resource(), attributes }
     }
-}
-
-fn key(group: &str, resource: &str) -> String {
-    [resource, ".", group].concat()
 }
 
 impl Role {
@@ -43,17 +37,16 @@ impl Role {
     pub fn new(rules: Vec<PolicyRule>) -> Role {
         let mut role = Role { rules, ..Role::default() };
         for (at, rule) in role.rules.iter().enumerate() {
-            let is_wildcard = |texts: &[Str]| texts.iter().any(|text| text.starts_with('*'));
-            if role.rules.len() <= FEW || is_wildcard(&rule.api_groups) || is_wildcard(&rule.resources) {
+            let has_wildcard = rule.resources.iter().any(|resource| resource.starts_with('*'));
+            if role.rules.len() <= FEW || has_wildcard || !rule.non_resource_urls.is_empty() {
                 role.others.push(at);
                 continue;
             }
-            if !rule.non_resource_urls.is_empty() {
-                role.others.push(at);
-            }
-            for group in &rule.api_groups {
-                for resource in &rule.resources {
-                    role.by_resource.entry(key(group, resource).into()).or_default().push(at);
+
+            for resource in &rule.resources {
+                let positions = role.by_resource.entry(resource.clone()).or_default();
+                if positions.last() != Some(&at) {
+                    positions.push(at);
                 }
             }
         }
@@ -67,7 +60,7 @@ impl Role {
 
     /// Whether a rule allows the request.
     pub fn allows(&self, requested: &Requested<'_>) -> bool {
-        let named = self.by_resource.get(requested.key.as_str());
+        let named = self.by_resource.get(requested.resource.as_str());
         let mut candidates = named.into_iter().flatten().chain(&self.others);
         candidates.any(|at| self.rules[*at].allows(requested.attributes, &requested.resource))
     }
@@ -86,6 +79,14 @@ mod tests {
             resources: one(resource),
             ..Default::default()
         }
+    }
+
+    #[test]
+    fn index_has_one_position_for_each_resource_of_a_rule() {
+        let texts = |prefix: &str| (0..100).map(|at| Str::from(format!("{prefix}{}", at % 50))).collect();
+        let wide = PolicyRule { api_groups: texts("g"), resources: texts("r"), ..PolicyRule::default() };
+        let role = Role::new(vec![wide; 10]);
+        assert_eq!(role.by_resource.values().map(Vec::len).sum::<usize>(), 10 * 50);
     }
 
     #[test]

@@ -8,6 +8,7 @@ use super::live::LiveObject;
 use super::scale;
 use crate::authorization::rbac::{self, Index, PolicyRule};
 use crate::authorization::{Attributes, Decision};
+use crate::context::check_object_name;
 use crate::identity::MASTERS;
 use pintle_meta::field::{aggregate, go_quote};
 use pintle_meta::{GroupResource, Object, Status, Str, Value};
@@ -17,7 +18,7 @@ use std::collections::BTreeSet;
 /// Checks that the user may store `object` instead of `live`.
 ///
 /// # Errors
-/// 403 if the object grants rights that the user does not have; 404 if a binding refers to a missing role; 429 if the
+/// 403 if the object grants rights that the user does not have; 400 or 404 if a binding refers to a missing role; 429 if the
 /// roles and bindings are not up to date.
 pub(super) async fn check(
     ctx: &WriteContext,
@@ -80,9 +81,18 @@ async fn binding(
     if is_allowed(ctx, &binds).await {
         return Ok(());
     }
+
+    // kube-apiserver reads the role from storage, whose errors name the resource of the request.
+    if role("kind") == "Role" && ctx.namespace.is_empty() {
+        return Err(Status::bad_request("Namespace parameter required."));
+    }
+    if role("name").is_empty() {
+        return Err(Status::bad_request("Name parameter required."));
+    }
+    check_object_name(role("name"))?;
     let found = index.role(&ctx.namespace, role("kind"), role("name"));
-    let found =
-        found.ok_or_else(|| Status::not_found(&GroupResource::new(rbac::GROUP, roles), role("name")))?;
+    let found = found.ok_or_else(|| Status::not_found(resource, role("name")))?;
+
     grants(ctx, index, found.rules()).map_err(|why| Status::forbidden(resource, object.name(), &why))
 }
 
@@ -101,24 +111,39 @@ async fn is_allowed(ctx: &WriteContext, attributes: &Attributes<'_>) -> bool {
 ///
 /// Upstream: validation.ConfirmNoEscalation
 fn grants(ctx: &WriteContext, index: &Index, rules: &[PolicyRule]) -> Result<(), String> {
-    let (owned, errors) = index.rules(&ctx.user, &ctx.namespace);
-    let missing = rbac::compact(rbac::missing(&owned, rules));
-    if missing.is_empty() {
+    let held = index.grants(&ctx.user, &ctx.namespace);
+    let missing = rbac::missing_bounded(&held.rules(), rules);
+    if missing.is_none() {
         return Ok(());
     }
-    let missing: BTreeSet<String> = missing.iter().map(ToString::to_string).collect();
-    let missing: Vec<String> = missing.into_iter().collect();
+
+    let user = go_quote(&ctx.user.name);
+    if missing.permissions.is_empty() {
+        return Err(format!(
+            "the rules are too complex to compare with the RBAC permissions of user {user}; split them into \
+             smaller roles, or use the verb \"escalate\" or \"bind\""
+        ));
+    }
+
     let groups: Vec<String> = ctx.user.groups.iter().map(|group| go_quote(group)).collect();
-    let errors = match &errors[..] {
-        [] => String::new(),
-        errors => format!("; resolution errors: [{}]", aggregate(errors)),
-    };
-    Err(format!(
-        "user {} (groups=[{}]) is attempting to grant RBAC permissions not currently held:\n{}{errors}",
-        go_quote(&ctx.user.name),
+    let lines: BTreeSet<String> =
+        rbac::compact(&missing.permissions).iter().map(ToString::to_string).collect();
+    let mut message = format!(
+        "user {user} (groups=[{}]) is attempting to grant RBAC permissions not currently held:\n{}",
         groups.join(" "),
-        missing.join("\n")
-    ))
+        Vec::from_iter(lines).join("\n")
+    );
+    if missing.is_incomplete {
+        message.push_str("\n(further permissions are not listed)");
+    }
+
+    let resource = ctx.group_resource();
+    let errors: Vec<String> =
+        held.missing_roles().map(|role| Status::not_found(&resource, role).message).collect();
+    if !errors.is_empty() {
+        message = format!("{message}; resolution errors: [{}]", aggregate(errors));
+    }
+    Err(message)
 }
 
 fn has_aggregation_rule(role: &Value) -> bool {

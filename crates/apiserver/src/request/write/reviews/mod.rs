@@ -64,7 +64,8 @@ pub async fn review(
     warnings: Arc<Warnings>,
 ) -> Result<Response, Status> {
     let (ctx, body) = begin(server, request, target, warnings)?;
-    Box::pin(respond(ctx, review, body)).await
+    let workload = Arc::clone(&ctx.workload);
+    workload.run(Box::pin(respond(ctx, review, body))).await
 }
 
 async fn respond(ctx: WriteContext, review: Review, body: Incoming) -> Result<Response, Status> {
