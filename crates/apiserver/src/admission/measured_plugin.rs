@@ -9,14 +9,12 @@ use tokio::time::Instant;
 #[derive(Debug)]
 pub(super) struct MeasuredPlugin<P: ?Sized> {
     plugin: Arc<P>,
-    /// `None` for the checks of a strategy, which have no name.
-    durations: Option<AdmissionDurations>,
+    durations: AdmissionDurations,
 }
 
 impl<P: ?Sized> MeasuredPlugin<P> {
     pub(super) fn new(name: &'static str, phase: AdmissionPhase, plugin: Arc<P>) -> MeasuredPlugin<P> {
-        let durations = (!name.is_empty()).then(|| AdmissionDurations::of_plugin(name, phase));
-        MeasuredPlugin { plugin, durations }
+        MeasuredPlugin { plugin, durations: AdmissionDurations::of_plugin(name, phase) }
     }
 
     /// Runs the plugin.
@@ -30,9 +28,7 @@ impl<P: ?Sized> MeasuredPlugin<P> {
     ) -> Result<(), Rejection> {
         let begun = Instant::now();
         let outcome = run(&self.plugin);
-        if let Some(durations) = &self.durations {
-            durations.record(attributes.operation.position(), outcome.is_err(), begun.elapsed());
-        }
+        self.durations.record(attributes.operation.position(), outcome.is_err(), begun.elapsed());
         outcome
     }
 }

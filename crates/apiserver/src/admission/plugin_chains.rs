@@ -2,7 +2,7 @@
 
 use super::configuration_file::{AdmissionConfigError, ConfigurationFile};
 use super::measured_plugin::MeasuredPlugin;
-use super::plugin_registry::{Audience, STRATEGIES};
+use super::plugin_registry::Audience;
 use super::watched_resources::WatchedResources;
 use super::{AdmissionRequest, Attributes, Mutates, PLUGINS, PluginEntry, PluginPhases, Validates};
 use crate::authorization::Authorization;
@@ -39,7 +39,7 @@ impl PluginChains {
         authorization: &Arc<Authorization>,
     ) -> Result<PluginChains, AdmissionConfigError> {
         let mut started: Vec<(&PluginEntry, PluginPhases)> = Vec::new();
-        for entry in STRATEGIES.iter().chain(&PLUGINS) {
+        for entry in &PLUGINS {
             started.extend(entry.start(file)?.map(|phases| (entry, phases)));
         }
         let chain = |audience: Audience<'_>| {

@@ -6,8 +6,8 @@ use super::configuration_file::{AdmissionConfigError, ConfigurationFile, PluginS
 use super::plugins::{
     AlwaysDeny, AlwaysPullImages, CertificateApproval, CertificateSigning, CertificateSubjectRestriction,
     ClusterTrustBundleAttest, DefaultIngressClass, DefaultStorageClass, DefaultTolerationSeconds,
-    DenyServiceExternalIps, DeviceAdminAccess, EventRateLimit, ExtendedResourceToleration,
-    ImagePolicyWebhook, LimitPodHardAntiAffinityTopology, LimitRanger, NamespaceExists, NamespaceLifecycle,
+    DenyServiceExternalIps, EventRateLimit, ExtendedResourceToleration, ImagePolicyWebhook,
+    LimitPodHardAntiAffinityTopology, LimitRanger, NamespaceExists, NamespaceLifecycle,
     NodeDeclaredFeatureValidator, NodeRestriction, OwnerReferencesPermissionEnforcement,
     PersistentVolumeClaimResize, PodNodeSelector, PodResizeValidator, PodSecurity, PodTolerationRestriction,
     PodTopologyLabels, Priority, RuntimeClass, ServiceAccount, StorageObjectInUseProtection,
@@ -160,13 +160,6 @@ pub static PLUGINS: [PluginEntry; 41] = [
     off("AlwaysDeny").is(About::All, |_| Ok(PluginPhases::mutating(AlwaysDeny))),
 ];
 
-/// Checks that kube-apiserver makes in the strategies of resources, before the validating plugins run, and that need
-/// other objects, as plugins do. They have no name, so no flag disables them.
-pub(super) static STRATEGIES: [PluginEntry; 1] = [on("").is(
-    About::Only(&[("resource.k8s.io", "resourceclaims"), ("resource.k8s.io", "resourceclaimtemplates")]),
-    |_| Ok(PluginPhases::validating(DeviceAdminAccess)),
-)];
-
 const fn on(name: &'static str) -> PluginEntry {
     PluginEntry { name, is_default: true, about: About::Only(&[]), start: None }
 }
@@ -228,13 +221,12 @@ mod tests {
         assert!(!is_on("Priority", &flags(&[], &["Priority"])));
         assert!(!is_on("NodeRestriction", &flags(&[], &[])));
         assert!(is_on("NodeRestriction", &flags(&["NodeRestriction"], &[])));
-        assert!(is_on("", &flags(&[], &[])), "the checks of strategies");
     }
 
     #[test]
     fn plugins_name_existing_resources() {
         let resources = pintle_catalog::catalog().resources();
-        for named in STRATEGIES.iter().chain(&PLUGINS).flat_map(PluginEntry::named) {
+        for named in PLUGINS.iter().flat_map(PluginEntry::named) {
             assert!(resources.iter().any(|resource| resource.group_resource() == named), "{named}");
         }
     }

@@ -3,6 +3,7 @@
 use super::{Attributes, PolicyRule};
 use crate::identity::User;
 use futures_util::future::BoxFuture;
+use pintle_meta::Status;
 
 /// Decision of an authorizer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -48,6 +49,19 @@ impl Evaluation {
     /// Has no opinion yet, because the authorizer is still loading.
     pub fn loading(what: impl Into<String>) -> Evaluation {
         Evaluation { is_loading: true, ..Evaluation::failed(what) }
+    }
+
+    /// The evaluation, if no authorizer is still loading.
+    ///
+    /// # Errors
+    /// 429, so that the client repeats the request.
+    pub fn loaded(self) -> Result<Evaluation, Status> {
+        match self {
+            Evaluation { error: Some(error), is_loading: true, .. } => {
+                Err(Status::too_many_requests(error, 1))
+            }
+            evaluation => Ok(evaluation),
+        }
     }
 }
 

@@ -97,14 +97,28 @@ impl Authorization {
     /// # Errors
     /// 403 with kube-apiserver's message; 500 if an authorizer failed and none allows the action.
     pub async fn check(&self, attributes: &Attributes<'_>) -> Result<(), Status> {
-        match self.evaluate(attributes).await {
+        match self.evaluate(attributes).await.loaded()? {
             Evaluation { decision: Decision::Allow, .. } => Ok(()),
-            Evaluation { error: Some(error), is_loading: true, .. } => {
-                Err(Status::too_many_requests(error, 1))
-            }
             Evaluation { error: Some(error), .. } => Err(Status::internal(error)),
             Evaluation { reason, .. } => Err(attributes.forbidden(&reason)),
         }
+    }
+
+    /// The 403 for an action that is not allowed. Unlike in [`check`](Self::check), the failure of an
+    /// authorizer is a part of its message.
+    ///
+    /// Upstream: impersonation.checkAuthorization, resource.checkAuthorization
+    ///
+    /// # Errors
+    /// 429 while an authorizer is loading.
+    pub async fn denial(&self, attributes: &Attributes<'_>) -> Result<Option<Status>, Status> {
+        let reason = match self.evaluate(attributes).await.loaded()? {
+            Evaluation { decision: Decision::Allow, .. } => return Ok(None),
+            Evaluation { error: Some(error), reason, .. } if reason.is_empty() => error,
+            Evaluation { error: Some(error), reason, .. } => format!("{error}: {reason}"),
+            Evaluation { reason, .. } => reason,
+        };
+        Ok(Some(attributes.forbidden(&reason)))
     }
 }
 

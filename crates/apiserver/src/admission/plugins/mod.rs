@@ -4,7 +4,6 @@ mod always_deny;
 mod amounts;
 mod certificates;
 mod default_class;
-mod device_admin_access;
 mod event_rate_limit;
 mod external_ips;
 mod images;
@@ -23,7 +22,6 @@ pub(super) use certificates::{
     CertificateApproval, CertificateSigning, CertificateSubjectRestriction, ClusterTrustBundleAttest,
 };
 pub(super) use default_class::{DefaultIngressClass, DefaultStorageClass};
-pub(super) use device_admin_access::DeviceAdminAccess;
 pub(super) use event_rate_limit::EventRateLimit;
 pub(super) use external_ips::DenyServiceExternalIps;
 pub(super) use images::{AlwaysPullImages, ImagePolicyWebhook};

@@ -11,6 +11,7 @@ mod mode;
 mod rights;
 
 pub use headers::wanted_user;
+pub use mode::associated_node;
 
 use super::{Attributes, Authorization};
 use crate::authentication::Authenticated;

@@ -67,13 +67,7 @@ impl Mode {
         let has_only_name = wanted.uid.is_empty() && wanted.groups.is_empty() && wanted.extra.is_empty();
         let (node, account) = (node_name(&wanted.name), service_account::split_user_name(&wanted.name));
         match self {
-            Mode::AssociatedNode => {
-                let own =
-                    client.extra.iter().find(|(key, _)| key == NODE_NAME).map(|(_, values)| &values[..]);
-                has_only_name
-                    && node.is_some_and(|node| matches!(own, Some([own]) if own == node))
-                    && service_account::split_user_name(&client.name).is_some()
-            }
+            Mode::AssociatedNode => has_only_name && node.is_some() && node == associated_node(client),
             Mode::ArbitraryNode => has_only_name && node.is_some(),
             Mode::ServiceAccount => has_only_name && account.is_some(),
             Mode::UserInfo => node.is_none() && account.is_none(),
@@ -112,6 +106,18 @@ impl Mode {
 /// Node name in the user name of a kubelet.
 pub(super) fn node_name(user: &str) -> Option<&str> {
     user.strip_prefix(NODE_PREFIX).filter(|name| names::name_is_dns_subdomain(name, false).is_empty())
+}
+
+/// Node of the pod whose service account token the user has.
+///
+/// Upstream: impersonation.requesterAssociatedWithRequestedNodeUsername, resource.saAssociatedWithAllocatedNode
+pub fn associated_node(user: &User) -> Option<&str> {
+    service_account::split_user_name(&user.name)?;
+    let (_, nodes) = user.extra.iter().find(|(key, _)| key == NODE_NAME)?;
+    match &nodes[..] {
+        [node] if names::name_is_dns_subdomain(node, false).is_empty() => Some(node),
+        _ => None,
+    }
 }
 
 /// Extra attributes with which a pod is authorized to act as its own node: the names of its own ones.

@@ -3,7 +3,7 @@
 //! Upstream: impersonation.impersonationModeState
 
 use super::mode::node_name;
-use crate::authorization::{Attributes, Authorization, Decision, Evaluation};
+use crate::authorization::{Attributes, Authorization};
 use crate::identity::{ANONYMOUS, AUTHENTICATED, MASTERS, NODES, UNAUTHENTICATED, User, service_account};
 use pintle_meta::field::go_quote;
 use pintle_meta::{Status, names};
@@ -28,14 +28,7 @@ pub(super) struct Rights<'a> {
 /// # Errors
 /// 403, also if an authorizer failed.
 pub(super) async fn check(authorization: &Authorization, attributes: &Attributes<'_>) -> Result<(), Status> {
-    let Evaluation { decision, reason, error, is_loading } = authorization.evaluate(attributes).await;
-    match (decision, error) {
-        (Decision::Allow, _) => Ok(()),
-        (_, Some(error)) if is_loading => Err(Status::too_many_requests(error, 1)),
-        (_, Some(error)) if reason.is_empty() => Err(attributes.forbidden(&error)),
-        (_, Some(error)) => Err(attributes.forbidden(&format!("{error}: {reason}"))),
-        (_, None) => Err(attributes.forbidden(&reason)),
-    }
+    authorization.denial(attributes).await?.map_or(Ok(()), Err)
 }
 
 impl Rights<'_> {

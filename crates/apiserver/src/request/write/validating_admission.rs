@@ -2,7 +2,7 @@
 //! time.
 
 use super::live::LiveObject;
-use super::validate::Valid;
+use super::validate::{Valid, Validation};
 use super::{WriteContext, mutating_admission, scale};
 use crate::admission::{AdmissionRequest, Operation, OperationOptions, QuotaCharge};
 use pintle_meta::{Status, Value};
@@ -45,21 +45,27 @@ impl Admitted {
 /// Admits a new object.
 ///
 /// # Errors
-/// Those of the plugins.
-pub(super) async fn create(ctx: &WriteContext, valid: Valid, is_dry_run: bool) -> Result<Admitted, Status> {
+/// Those of validation and of the plugins.
+pub(super) async fn create(
+    ctx: &WriteContext,
+    validation: Validation,
+    is_dry_run: bool,
+) -> Result<Admitted, Status> {
+    let valid = validation.finish(ctx, None).await?;
     validate(ctx, Operation::Create, valid, is_dry_run).await
 }
 
 /// Admits an update of `live`.
 ///
 /// # Errors
-/// Those of the plugins.
+/// Those of validation and of the plugins.
 pub(super) async fn update(
     ctx: &WriteContext,
-    valid: Valid,
+    validation: Validation,
     live: &LiveObject,
     is_dry_run: bool,
 ) -> Result<Admitted, Status> {
+    let valid = validation.finish(ctx, Some(&live.object)).await?;
     let old = scale::live_document(ctx, live);
     validate(ctx, Operation::Update { old: &old }, valid, is_dry_run).await
 }

@@ -1,0 +1,215 @@
+//! Validation of objects: that of their kind and that of metadata. For admission policies, their bindings and
+//! ResourceClaims it includes the rights of the user to some fields, as in kube-apiserver's strategies.
+
+mod policy_params;
+mod resource_claims;
+
+use super::WriteContext;
+use super::live::LiveObject;
+use super::prepare::Prepared;
+use pintle_meta::{FieldError, Object, Status, Value, names};
+use pintle_schema::form;
+use pintle_schema::resource::Storage;
+use pintle_schema::validation::object_meta;
+use pintle_schema::validation::{ErrorList, FieldValue};
+use std::borrow::Cow;
+
+/// Valid object. Only this stage makes one.
+#[derive(Clone, Debug)]
+pub(super) struct Valid {
+    pub(super) object: Value,
+    _proof: (),
+}
+
+/// Validation of an object, which [`Validation::finish`] ends.
+#[derive(Debug)]
+pub(super) enum Validation {
+    Done(Valid),
+    /// It has to wait for authorizers or storage.
+    Pending(Prepared, Guard),
+}
+
+/// Check of the rights of a user to fields of a kind.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Guard {
+    Policy,
+    /// With the resource of the policies.
+    PolicyBinding(&'static str),
+    Claim,
+    ClaimTemplate,
+}
+
+/// Fields to which the user has no right.
+#[derive(Debug, Default)]
+struct Denied {
+    /// Reported before the errors of the kind.
+    always: Vec<FieldError>,
+    /// Reported if the kind has no errors.
+    if_valid: Option<FieldError>,
+}
+
+/// Begins the validation of a new object.
+pub(super) fn create(ctx: &WriteContext, prepared: Prepared) -> Result<Validation, Status> {
+    match Guard::of(ctx) {
+        Some(guard) => Ok(Validation::Pending(prepared, guard)),
+        None => validate_create(ctx, prepared.object, Denied::default()).map(Validation::Done),
+    }
+}
+
+/// Begins the validation of an update of `live`.
+pub(super) fn update(
+    ctx: &WriteContext,
+    prepared: Prepared,
+    live: &LiveObject,
+) -> Result<Validation, Status> {
+    match Guard::of(ctx) {
+        Some(guard) => Ok(Validation::Pending(prepared, guard)),
+        None => validate_update(ctx, prepared.object, &live.object, Denied::default()).map(Validation::Done),
+    }
+}
+
+impl Validation {
+    /// The valid object. `old` is the object that an update replaces.
+    ///
+    /// # Errors
+    /// 422 with all errors; those of storage; 429 while an authorizer is loading.
+    pub(super) async fn finish(self, ctx: &WriteContext, old: Option<&Value>) -> Result<Valid, Status> {
+        let (object, guard) = match self {
+            Validation::Done(valid) => return Ok(valid),
+            Validation::Pending(prepared, guard) => (prepared.object, guard),
+        };
+
+        // Boxed, so that writes of other kinds don't reserve memory for it.
+        let denied = Box::pin(guard.check(ctx, &object, old)).await?;
+        match old {
+            Some(old) => validate_update(ctx, object, old, denied),
+            None => validate_create(ctx, object, denied),
+        }
+    }
+}
+
+impl Guard {
+    fn of(ctx: &WriteContext) -> Option<Guard> {
+        let resource = &ctx.target.resource;
+        match (resource.group.as_str(), resource.names.plural.as_str()) {
+            (policy_params::GROUP, "validatingadmissionpolicies" | "mutatingadmissionpolicies") => {
+                Some(Guard::Policy)
+            }
+            (policy_params::GROUP, "validatingadmissionpolicybindings") => {
+                Some(Guard::PolicyBinding("validatingadmissionpolicies"))
+            }
+            (policy_params::GROUP, "mutatingadmissionpolicybindings") => {
+                Some(Guard::PolicyBinding("mutatingadmissionpolicies"))
+            }
+            (resource_claims::GROUP, "resourceclaims") => Some(Guard::Claim),
+            (resource_claims::GROUP, "resourceclaimtemplates") => Some(Guard::ClaimTemplate),
+            _ => None,
+        }
+    }
+
+    async fn check(self, ctx: &WriteContext, object: &Value, old: Option<&Value>) -> Result<Denied, Status> {
+        let mut denied = Denied::default();
+        match (self, old) {
+            (Guard::Policy, _) => denied.if_valid = policy_params::check_policy(ctx, object, old).await?,
+            (Guard::PolicyBinding(policies), _) => {
+                denied.if_valid = policy_params::check_binding(ctx, object, policies).await?;
+            }
+            (Guard::Claim, None) => denied.always = resource_claims::check_spec(ctx, &object["spec"]).await?,
+            (Guard::ClaimTemplate, None) => {
+                denied.always = resource_claims::check_spec(ctx, &object["spec"]["spec"]).await?;
+            }
+            (Guard::Claim, Some(old)) if ctx.target.subresource().is_some() => {
+                denied.always = resource_claims::check_status(ctx, object, old).await?;
+            }
+            // The spec is immutable, and the status is restored.
+            (Guard::Claim | Guard::ClaimTemplate, Some(_)) => {}
+        }
+        Ok(denied)
+    }
+}
+
+/// Validates a new object: metadata is validated only if the validation of the kind succeeds.
+fn validate_create(ctx: &WriteContext, object: Value, denied: Denied) -> Result<Valid, Status> {
+    let storage = ctx.storage()?;
+    let mut errors = ErrorList::new();
+    errors.extend(denied.always);
+    {
+        let hub = hub_form(ctx, storage, &object);
+        let root = FieldValue::root(&hub, form::hub_schema(storage, ctx.target.version()));
+        ctx.target.resource.validation.validate(&root, &ctx.validation_context(), &mut errors);
+        if errors.is_empty() {
+            errors.extend(denied.if_valid);
+        }
+        if errors.is_empty() {
+            errors.extend(object_meta::validate(&object, ctx.target.is_namespaced(), path_segment));
+        }
+        if errors.is_empty() {
+            warn(ctx, &root, None);
+        }
+    }
+    accept(ctx, object, &errors)
+}
+
+/// Validates an update: metadata first, then the kind. Returns the errors of both.
+fn validate_update(ctx: &WriteContext, object: Value, old: &Value, denied: Denied) -> Result<Valid, Status> {
+    let storage = ctx.storage()?;
+    let mut errors = ErrorList::new();
+    errors.extend(object_meta::validate(&object, ctx.target.is_namespaced(), path_segment));
+    errors.extend(object_meta::validate_update(&object, old));
+    let metadata_errors = errors.len();
+    errors.extend(denied.always);
+    {
+        let (hub, old_hub) = (hub_form(ctx, storage, &object), hub_form(ctx, storage, old));
+        let schema = form::hub_schema(storage, ctx.target.version());
+        let (root, old) = (FieldValue::root(&hub, schema), FieldValue::root(&old_hub, schema));
+        ctx.target.resource.validation.validate_update(&root, &old, &ctx.validation_context(), &mut errors);
+        if errors.len() == metadata_errors {
+            errors.extend(denied.if_valid);
+        }
+        if errors.is_empty() {
+            warn(ctx, &root, Some(&old));
+        }
+    }
+    accept(ctx, object, &errors)
+}
+
+/// Validates a document that is answered and not stored. As in kube-apiserver, the error does not name its kind.
+pub(super) fn review(ctx: &WriteContext, document: &Value) -> Result<(), Status> {
+    let mut errors = ErrorList::new();
+    let root = FieldValue::root(document, &ctx.target.version().schema);
+    ctx.target.resource.validation.validate(&root, &ctx.validation_context(), &mut errors);
+    if errors.is_empty() {
+        return Ok(());
+    }
+    Err(Status::invalid(&ctx.target.resource.group, "", "", &errors))
+}
+
+/// Converts the object to the version that its validation uses, whatever version the request has.
+fn hub_form<'a>(ctx: &WriteContext, storage: &Storage, object: &'a Value) -> Cow<'a, Value> {
+    form::hub(&ctx.target.resource, storage, ctx.target.version(), object)
+}
+
+/// Adds the warnings of the kind.
+fn warn(ctx: &WriteContext, object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) {
+    let validation = &ctx.target.resource.validation;
+    let warnings = match (ctx.target.subresource(), old) {
+        (Some(sub), Some(old)) => validation.subresource_warnings(object, old, &sub.name),
+        _ => validation.warnings(object, old),
+    };
+    warnings.into_iter().for_each(|text| ctx.warnings.add(text));
+}
+
+fn accept(ctx: &WriteContext, object: Value, errors: &ErrorList) -> Result<Valid, Status> {
+    errors.warnings().iter().for_each(|text| ctx.warnings.add(text.clone()));
+    if errors.is_empty() {
+        return Ok(Valid { object, _proof: () });
+    }
+    let kind = ctx.target.storage_kind();
+    // A custom object may have another kind than its resource, which is one of the errors.
+    let shown = if ctx.target.resource.is_custom() { object.kind() } else { &kind.kind };
+    Err(Status::invalid(&kind.group, shown, object.name(), errors))
+}
+
+pub(super) fn path_segment(name: &str, prefix: bool) -> Vec<String> {
+    if prefix { names::path_segment_prefix(name) } else { names::path_segment_name(name) }
+}
