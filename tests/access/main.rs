@@ -12,6 +12,7 @@ mod oidc;
 mod policy_file;
 mod provider;
 mod public;
+mod rights;
 mod routes;
 mod service_accounts;
 mod tls;
