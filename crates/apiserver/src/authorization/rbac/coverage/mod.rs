@@ -197,7 +197,46 @@ fn sorted(mut rules: RuleSet) -> RuleSet {
     rules
 }
 
-/// Field of a wanted rule, with the owned rules that match its values.
+/// Field of a wanted rule, looked up in the owned rules.
+struct Lookup<'a> {
+    field: Field,
+    /// Each value with the index of its result.
+    values: Vec<(&'a Str, usize)>,
+    /// The different results of [`OwnedRules::matching`]. Values that only a wildcard matches share one.
+    results: Vec<Vec<&'a RuleSet>>,
+}
+
+impl<'a> Lookup<'a> {
+    fn new(
+        owned: &'a OwnedRules<'_>,
+        field: Field,
+        values: &'a [Str],
+        budget: &mut Budget,
+    ) -> Result<Lookup<'a>, Exhausted> {
+        let mut lookup = Lookup { field, values: Vec::new(), results: Vec::new() };
+        let mut known: HashMap<Vec<*const RuleSet>, usize> = HashMap::default();
+        for value in values {
+            let sets = owned.matching(field, value, budget)?;
+            let addresses = sets.iter().copied().map(std::ptr::from_ref).collect();
+            let index = *known.entry(addresses).or_insert(lookup.results.len());
+            if index == lookup.results.len() {
+                lookup.results.push(sets);
+            }
+            lookup.values.push((value, index));
+        }
+        Ok(lookup)
+    }
+
+    fn sets(&self) -> impl Iterator<Item = &'a RuleSet> {
+        self.results.iter().flatten().copied()
+    }
+
+    fn size(&self) -> usize {
+        self.sets().map(Vec::len).sum()
+    }
+}
+
+/// Field of a wanted rule, with the candidates that match its values.
 struct Dimension<'a> {
     field: Field,
     /// Each value with the index of its class.
@@ -235,16 +274,15 @@ impl Comparison {
             return Ok(());
         }
 
-        let mut matches: Vec<Vec<Vec<&RuleSet>>> = Vec::new();
-        for (field, values) in fields {
-            let sets = values.iter().map(|value| owned.matching(*field, value, &mut self.budget));
-            matches.push(sets.collect::<Result<_, _>>()?);
+        let mut lookups = Vec::new();
+        for &(field, values) in fields {
+            lookups.push(Lookup::new(owned, field, values, &mut self.budget)?);
         }
-        let candidates = self.candidates(&matches)?;
+        let candidates = self.candidates(&lookups)?;
 
         let mut dimensions: Vec<Dimension<'_>> = Vec::new();
-        for ((field, values), matches) in fields.iter().zip(&matches).rev() {
-            let mut dimension = self.classify(*field, values, matches, &candidates)?;
+        for lookup in lookups.iter().rev() {
+            let mut dimension = self.classify(lookup, &candidates)?;
             if let Some(next) = dimensions.first() {
                 dimension.covering_rest =
                     self.budget.intersect(&dimension.covering_rest, &next.covering_rest)?;
@@ -259,39 +297,38 @@ impl Comparison {
     }
 
     /// Rules that can cover a part of the product: those that match in its most selective field.
-    fn candidates(&mut self, matches: &[Vec<Vec<&RuleSet>>]) -> Result<RuleSet, Exhausted> {
-        let size = |values: &[Vec<&RuleSet>]| values.iter().flatten().map(|rules| rules.len()).sum::<usize>();
-        let Some(values) = matches.iter().min_by_key(|values| size(values)) else { return Ok(Vec::new()) };
-        self.budget.spend(size(values))?;
-        Ok(sorted(values.iter().flatten().flat_map(|rules| rules.iter().copied()).collect()))
+    fn candidates(&mut self, lookups: &[Lookup<'_>]) -> Result<RuleSet, Exhausted> {
+        let Some(lookup) = lookups.iter().min_by_key(|lookup| lookup.size()) else { return Ok(Vec::new()) };
+        self.budget.spend(lookup.size())?;
+        Ok(sorted(lookup.sets().flatten().copied().collect()))
     }
 
     fn classify<'a>(
         &mut self,
-        field: Field,
-        values: &'a [Str],
-        matches: &[Vec<&RuleSet>],
-        candidates: &RuleSet,
+        lookup: &Lookup<'a>,
+        candidates: &[usize],
     ) -> Result<Dimension<'a>, Exhausted> {
-        let mut dimension =
-            Dimension { field, values: Vec::new(), classes: Vec::new(), covering_rest: candidates.clone() };
+        let mut classes: Vec<RuleSet> = Vec::new();
         let mut known: HashMap<RuleSet, usize> = HashMap::default();
-        for (value, sets) in values.iter().zip(matches) {
+        let mut class_of_result = Vec::new();
+        let mut covering_rest = candidates.to_vec();
+        for sets in &lookup.results {
             let mut rules = Vec::new();
             for set in sets {
                 rules.extend(self.budget.intersect(set, candidates)?);
             }
             let rules = sorted(rules);
 
-            let class = known.get(&rules).copied().unwrap_or(dimension.classes.len());
-            if class == dimension.classes.len() {
-                dimension.covering_rest = self.budget.intersect(&dimension.covering_rest, &rules)?;
-                known.insert(rules.clone(), class);
-                dimension.classes.push(rules);
+            let class = *known.entry(rules.clone()).or_insert(classes.len());
+            if class == classes.len() {
+                covering_rest = self.budget.intersect(&covering_rest, &rules)?;
+                classes.push(rules);
             }
-            dimension.values.push((value, class));
+            class_of_result.push(class);
         }
-        Ok(dimension)
+
+        let values = lookup.values.iter().map(|&(value, result)| (value, class_of_result[result])).collect();
+        Ok(Dimension { field: lookup.field, values, classes, covering_rest })
     }
 
     /// Whether one of `rules` matches each combination of values of these dimensions.
