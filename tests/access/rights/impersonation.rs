@@ -13,7 +13,8 @@ const AS_JANE: [(&str, &str); 5] = [
     ("impersonate-extra-a.test%2fkey", "x"),
 ];
 
-/// Grants the rights to the parts of `jane` one by one. `position` is that of the mode among those that apply.
+/// Grants the rights to the parts of `jane` one by one.
+/// `position` is that of the mode among those that apply.
 async fn needs_each_right(cluster: &Cluster, verb: &str, group_of_users: &str, position: usize) {
     for (group, resource, name) in [
         (group_of_users, "users/", "jane"),

@@ -110,7 +110,8 @@ pub(super) fn node_name(user: &str) -> Option<&str> {
 
 /// Node of the pod whose service account token the user has.
 ///
-/// Upstream: impersonation.requesterAssociatedWithRequestedNodeUsername, resource.saAssociatedWithAllocatedNode
+/// Upstream: impersonation.requesterAssociatedWithRequestedNodeUsername
+/// Upstream: resource.saAssociatedWithAllocatedNode
 pub fn associated_node(user: &User) -> Option<&str> {
     service_account::split_user_name(&user.name)?;
     let (_, nodes) = user.extra.iter().find(|(key, _)| key == NODE_NAME)?;

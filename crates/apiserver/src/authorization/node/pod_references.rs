@@ -73,8 +73,8 @@ fn objects(pod: &Value) -> Vec<(ObjectKind, Str)> {
     secrets.chain(config_maps).chain(others).filter(|(_, name)| !name.is_empty()).collect()
 }
 
-/// Name of the ResourceClaim of an entry in `spec.resourceClaims`; "" if it does not exist yet, or is not needed. The name
-/// of a claim that was created from a template is in the pod's status, which `created` has by the name of the entry.
+/// Name of the ResourceClaim of an entry in `spec.resourceClaims`; "" if it does not exist yet, or is not
+/// needed. `created` has the claims that were created from templates, by the name of their entry.
 ///
 /// Upstream: resourceclaim.Name
 fn resource_claim<'a>(claim: &'a Value, created: &HashMap<&str, &'a str>) -> &'a str {

@@ -18,8 +18,8 @@ use std::collections::BTreeSet;
 /// Checks that the user may store `object` instead of `live`.
 ///
 /// # Errors
-/// 403 if the object grants rights that the user does not have; 400 or 404 if a binding refers to a missing role; 429 if the
-/// roles and bindings are not up to date.
+/// 403 if the object grants rights that the user does not have; 400 or 404 if a binding refers to a missing
+/// role; 429 if the roles and bindings are not up to date.
 pub(super) async fn check(
     ctx: &WriteContext,
     object: &Value,
