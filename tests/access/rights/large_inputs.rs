@@ -33,6 +33,29 @@ async fn wide_roles_are_rejected_with_a_short_message_or_stored() {
 }
 
 #[tokio::test]
+async fn each_of_many_blocking_owners_is_checked() {
+    let cluster = Cluster::start(&["--enable-admission-plugins=OwnerReferencesPermissionEnforcement"]).await;
+    cluster.grant(&rule("create", "", "configmaps", "")).await;
+    cluster.grant(&rule("update", "", "configmaps/finalizers", "")).await;
+    let create = async |last_kind: &str| {
+        let owner = |kind: &str, name: &str| {
+            format!(
+                r#"{{"apiVersion":"v1","kind":"{kind}","name":"{name}","uid":"{name}","blockOwnerDeletion":true}}"#
+            )
+        };
+        let mut owners: Vec<String> =
+            values("o", 4000).split(',').map(|name| owner("ConfigMap", name)).collect();
+        owners.push(owner(last_kind, "last"));
+        let object = format!(r#"{{"metadata":{{"name":"c","ownerReferences":[{}]}}}}"#, owners.join(","));
+        cluster.as_bob("POST /api/v1/namespaces/default/configmaps", &object).await
+    };
+
+    assert_fails(&create("Secret").await, 403, "you can't set finalizers on: , <nil>");
+    assert_succeeds(&create("ConfigMap").await);
+    cluster.server.stop().await;
+}
+
+#[tokio::test]
 async fn user_with_many_groups_and_extra_attributes_can_be_impersonated() {
     const COUNT: usize = 5000;
     let cluster = Cluster::start(&[]).await;

@@ -2,13 +2,14 @@
 //! evaluated, and the plugins run again.
 
 use super::Rejection;
-use crate::authorization::{Attributes, Authorization, Evaluation};
+use crate::authorization::{Attributes, Authorization, Decision, Evaluation};
 use crate::identity::User;
 use pintle_meta::{Status, Str};
 use std::cell::RefCell;
+use std::collections::HashMap;
 
 /// Action that the user of the request must be authorized for, besides the request itself.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct AccessCheck {
     /// Verb.
     pub verb: &'static str,
@@ -31,37 +32,47 @@ pub struct AccessCheck {
 pub(super) struct AccessChecks<'a> {
     authorization: &'a Authorization,
     user: &'a User,
-    evaluated: Vec<(AccessCheck, Evaluation)>,
-    /// The check that interrupted the plugins.
-    pending: RefCell<Option<AccessCheck>>,
+    evaluated: HashMap<AccessCheck, Evaluation>,
+    /// The checks that interrupted the plugins, in order.
+    pending: RefCell<Vec<AccessCheck>>,
 }
 
 impl<'a> AccessChecks<'a> {
     pub(super) fn new(authorization: &'a Authorization, user: &'a User) -> AccessChecks<'a> {
-        AccessChecks { authorization, user, evaluated: Vec::new(), pending: RefCell::default() }
+        AccessChecks { authorization, user, evaluated: HashMap::new(), pending: RefCell::default() }
     }
 
     /// Result of a check. The error interrupts the plugins.
     pub(super) fn get(&self, check: &AccessCheck) -> Result<Evaluation, Rejection> {
-        if let Some((_, evaluation)) = self.evaluated.iter().find(|(known, _)| known == check) {
+        if let Some(evaluation) = self.evaluated.get(check) {
             return Ok(evaluation.clone());
         }
-        *self.pending.borrow_mut() = Some(check.clone());
+        self.pending.borrow_mut().push(check.clone());
         Err(Status::internal("an authorization check has no result yet").into())
     }
 
-    /// Evaluates the check that interrupted the plugins. Returns whether there was one.
+    /// Evaluates the checks that interrupted the plugins, until one is not allowed. Returns whether there were any.
     pub(super) async fn evaluate_pending(&mut self) -> bool {
-        let Some(check) = self.pending.get_mut().take() else { return false };
-        let attributes = Attributes {
-            version: &check.version,
-            subresource: &check.subresource,
-            namespace: &check.namespace,
-            name: &check.name,
-            ..Attributes::of_resource(self.user, check.verb, &check.group, &check.resource)
-        };
-        let evaluation = self.authorization.evaluate(&attributes).await;
-        self.evaluated.push((check, evaluation));
+        let pending = std::mem::take(self.pending.get_mut());
+        if pending.is_empty() {
+            return false;
+        }
+
+        for check in pending {
+            let attributes = Attributes {
+                version: &check.version,
+                subresource: &check.subresource,
+                namespace: &check.namespace,
+                name: &check.name,
+                ..Attributes::of_resource(self.user, check.verb, &check.group, &check.resource)
+            };
+            let evaluation = self.authorization.evaluate(&attributes).await;
+            let is_allowed = evaluation.decision == Decision::Allow;
+            self.evaluated.insert(check, evaluation);
+            if !is_allowed {
+                break;
+            }
+        }
         true
     }
 }

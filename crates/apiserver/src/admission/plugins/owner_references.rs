@@ -2,7 +2,7 @@
 //! a user who blocks the deletion of an owner must be allowed to update its finalizers.
 
 use crate::admission::{AccessCheck, Attributes, Lister, Operation, Rejection, Validates};
-use crate::authorization::Decision;
+use crate::authorization::{Decision, Evaluation};
 use pintle_meta::{Object, Value};
 use std::collections::HashSet;
 
@@ -24,8 +24,7 @@ impl Validates for OwnerReferencesPermissionEnforcement {
         if matches!(attributes.operation, Operation::Delete { .. }) || is_pod_status || owners == before {
             return Ok(());
         }
-        let require = |check: &AccessCheck, what: &str| {
-            let evaluation = known.evaluate(check)?;
+        let require = |evaluation: Evaluation, what: &str| {
             if evaluation.decision == Decision::Allow {
                 return Ok(());
             }
@@ -33,7 +32,7 @@ impl Validates for OwnerReferencesPermissionEnforcement {
             Err(attributes.forbid(object, format!("cannot set {what}: {}, {error}", evaluation.reason)))
         };
         if !attributes.is_create() {
-            require(&deletion(attributes), "an ownerRef on a resource you can't delete")?;
+            require(known.evaluate(&deletion(attributes))?, "an ownerRef on a resource you can't delete")?;
         }
         let is_blocking = |owner: &&Value| owner["blockOwnerDeletion"].as_bool() == Some(true);
         let blocked: HashSet<&str> =
@@ -49,6 +48,9 @@ impl Validates for OwnerReferencesPermissionEnforcement {
         {
             return Ok(());
         }
+
+        // All checks are requested in one run of the plugins, because each run takes linear time.
+        let mut interruption = None;
         for owner in added {
             let (api_version, kind) = (owner.api_version(), owner.kind());
             let Some(endpoint) = owner.group_version_kind().and_then(|kind| known.resource_of(&kind)) else {
@@ -56,18 +58,20 @@ impl Validates for OwnerReferencesPermissionEnforcement {
                     "cannot set blockOwnerDeletion in this case because cannot find RESTMapping for APIVersion {api_version} \
                      Kind {kind}: no matches for kind {kind:?} in version {api_version:?}"
                 );
-                return Err(attributes.forbid(object, why));
+                return Err(interruption.unwrap_or_else(|| attributes.forbid(object, why)));
             };
             let resource =
                 [&endpoint.resource.group, &endpoint.version().name, &endpoint.resource.names.plural];
             let namespace = if endpoint.is_namespaced() { attributes.namespace } else { "" };
             let check = finalizing(resource.map(|name| name.as_str()), namespace, owner.text_at(&["name"]));
-            require(
-                &check,
-                "blockOwnerDeletion if an ownerReference refers to a resource you can't set finalizers on",
-            )?;
+            let what =
+                "blockOwnerDeletion if an ownerReference refers to a resource you can't set finalizers on";
+            match known.evaluate(&check) {
+                Ok(evaluation) => require(evaluation, what)?,
+                Err(rejection) => interruption = Some(rejection),
+            }
         }
-        Ok(())
+        interruption.map_or(Ok(()), Err)
     }
 }
 
