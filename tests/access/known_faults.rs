@@ -45,7 +45,7 @@ async fn exec_needs_the_verb_create() {
         let path = format!("/api/v1/namespaces/default/pods/p/{subresource}?command=id&stdout=true&ports=1");
         let refused = send(&server, "GET", &path, &[("authorization", JANE)], "").await;
         assert_eq!(refused.status, 403, "{}", refused.text());
-        assert!(refused.text().contains("cannot create resource"), "{}", refused.text());
+        assert!(refused.text().contains(r#"pods \"p\" is forbidden: ","#), "{}", refused.text());
     }
     server.stop().await;
 }

@@ -39,7 +39,7 @@ async fn streams_need_the_verb_create() {
         let line =
             format!("GET /api/v1/namespaces/default/pods/p/{subresource}?command=id&stdout=true&ports=1");
         cluster.grant(&rule("get", "", &resource, "")).await;
-        assert_eq!(cluster.as_bob(&line, "").await.status, 403);
+        assert_fails(&cluster.as_bob(&line, "").await, 403, "pods \"p\" is forbidden: ");
         assert_eq!(cluster.denied_checks(), [format!("create /v1 {resource} default/p")]);
 
         cluster.grant(&rule("create", "", &resource, "")).await;

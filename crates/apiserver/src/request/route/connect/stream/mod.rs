@@ -15,11 +15,11 @@ mod upgrade;
 pub(in crate::request::route) use upgrade::join;
 
 use super::{Connect, container, headers};
-use crate::authorization::Attributes;
+use crate::authorization::{Attributes, Decision};
 use crate::kubelet::Backend;
 use crate::transport::Response;
 use http::{Method, Uri};
-use pintle_meta::{Object, Status, Value};
+use pintle_meta::{GroupResource, Object, Status, Value};
 use upgrade::Upgrade;
 
 /// Option names, and the query parameters of the kubelet for them.
@@ -62,12 +62,22 @@ impl Connect {
 
     /// Requires the verb `create`. A WebSocket request is a GET, which authorization maps to `get`, but it does the
     /// same as a POST.
+    ///
+    /// Upstream: rest.ensureAuthorizedForVerb
     async fn authorize_create(&self) -> Result<(), Status> {
         if self.info.verb == "create" {
             return Ok(());
         }
         let attributes = Attributes { verb: "create", ..Attributes::of_request(&self.user, &self.info) };
-        self.server.authorization.check(&attributes).await
+        let evaluation = self.server.authorization.evaluate(&attributes).await.loaded()?;
+        if let Some(error) = evaluation.error {
+            return Err(Status::unclassified(error));
+        }
+        if evaluation.decision != Decision::Allow {
+            let resource = GroupResource::new(attributes.group, attributes.resource);
+            return Err(Status::forbidden(&resource, attributes.name, &evaluation.reason));
+        }
+        Ok(())
     }
 
     /// Returns whether a boolean option is true.
