@@ -203,7 +203,7 @@ async fn commit_create(
     allocation: &mut Allocation,
     options: CommitOptions,
 ) -> Result<CommitOutcome<Value>, Status> {
-    let valid = validate::create(ctx, prepare::create(ctx, mutated))?;
+    let valid = validate::create(ctx, prepare::create(ctx, mutated)).await?;
     if matches!(base, Base::CreateOnUpdate) {
         authorize_create(ctx).await?;
     }
@@ -225,7 +225,7 @@ async fn commit_update(
     allocation: &mut Allocation,
     options: CommitOptions,
 ) -> Result<CommitOutcome<Value>, Status> {
-    let valid = validate::update(ctx, prepare::update(ctx, mutated, live), live)?;
+    let valid = validate::update(ctx, prepare::update(ctx, mutated, live), live).await?;
     let admitted = validating_admission::update(ctx, valid, live, options.dry_run).await?;
     if finishes_deletion(ctx, &admitted.object, live) {
         return finish_deletion(ctx, admitted, live, options).await;

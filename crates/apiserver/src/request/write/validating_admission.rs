@@ -2,7 +2,7 @@
 //! time.
 
 use super::live::LiveObject;
-use super::validate::{Valid, Validation};
+use super::validate::Valid;
 use super::{WriteContext, mutating_admission, scale};
 use crate::admission::{AdmissionRequest, Operation, OperationOptions, QuotaCharge};
 use pintle_meta::{Status, Value};
@@ -45,27 +45,21 @@ impl Admitted {
 /// Admits a new object.
 ///
 /// # Errors
-/// Those of validation and of the plugins.
-pub(super) async fn create(
-    ctx: &WriteContext,
-    validation: Validation,
-    is_dry_run: bool,
-) -> Result<Admitted, Status> {
-    let valid = validation.finish(ctx, None).await?;
+/// Those of the plugins.
+pub(super) async fn create(ctx: &WriteContext, valid: Valid, is_dry_run: bool) -> Result<Admitted, Status> {
     validate(ctx, Operation::Create, valid, is_dry_run).await
 }
 
 /// Admits an update of `live`.
 ///
 /// # Errors
-/// Those of validation and of the plugins.
+/// Those of the plugins.
 pub(super) async fn update(
     ctx: &WriteContext,
-    validation: Validation,
+    valid: Valid,
     live: &LiveObject,
     is_dry_run: bool,
 ) -> Result<Admitted, Status> {
-    let valid = validation.finish(ctx, Some(&live.object)).await?;
     let old = scale::live_document(ctx, live);
     validate(ctx, Operation::Update { old: &old }, valid, is_dry_run).await
 }

@@ -21,17 +21,9 @@ pub(super) struct Valid {
     _proof: (),
 }
 
-/// Validation of an object, which [`Validation::finish`] ends.
-#[derive(Debug)]
-pub(super) enum Validation {
-    Done(Valid),
-    /// It has to wait for authorizers or storage.
-    Pending(Prepared, Guard),
-}
-
 /// Check of the rights of a user to fields of a kind.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Guard {
+enum Guard {
     Policy,
     /// With the resource of the policies.
     PolicyBinding(&'static str),
@@ -48,44 +40,11 @@ struct Denied {
     if_valid: Option<FieldError>,
 }
 
-/// Begins the validation of a new object.
-pub(super) fn create(ctx: &WriteContext, prepared: Prepared) -> Result<Validation, Status> {
-    match Guard::of(ctx) {
-        Some(guard) => Ok(Validation::Pending(prepared, guard)),
-        None => validate_create(ctx, prepared.object, Denied::default()).map(Validation::Done),
-    }
-}
-
-/// Begins the validation of an update of `live`.
-pub(super) fn update(
-    ctx: &WriteContext,
-    prepared: Prepared,
-    live: &LiveObject,
-) -> Result<Validation, Status> {
-    match Guard::of(ctx) {
-        Some(guard) => Ok(Validation::Pending(prepared, guard)),
-        None => validate_update(ctx, prepared.object, &live.object, Denied::default()).map(Validation::Done),
-    }
-}
-
-impl Validation {
-    /// The valid object. `old` is the object that an update replaces.
-    ///
-    /// # Errors
-    /// 422 with all errors; those of storage; 429 while an authorizer is loading.
-    pub(super) async fn finish(self, ctx: &WriteContext, old: Option<&Value>) -> Result<Valid, Status> {
-        let (object, guard) = match self {
-            Validation::Done(valid) => return Ok(valid),
-            Validation::Pending(prepared, guard) => (prepared.object, guard),
-        };
-
-        // Boxed, so that writes of other kinds don't reserve memory for it.
-        let denied = Box::pin(guard.check(ctx, &object, old)).await?;
-        match old {
-            Some(old) => validate_update(ctx, object, old, denied),
-            None => validate_create(ctx, object, denied),
-        }
-    }
+/// Fields of `object` to which the user has no right. `old` is the object that an update replaces.
+async fn denied(ctx: &WriteContext, object: &Value, old: Option<&Value>) -> Result<Denied, Status> {
+    let Some(guard) = Guard::of(ctx) else { return Ok(Denied::default()) };
+    // Boxed, so that writes of other kinds don't reserve memory for it.
+    Box::pin(guard.check(ctx, object, old)).await
 }
 
 impl Guard {
@@ -129,7 +88,10 @@ impl Guard {
 }
 
 /// Validates a new object: metadata is validated only if the validation of the kind succeeds.
-fn validate_create(ctx: &WriteContext, object: Value, denied: Denied) -> Result<Valid, Status> {
+pub(super) async fn create(ctx: &WriteContext, prepared: Prepared) -> Result<Valid, Status> {
+    let object = prepared.object;
+    let denied = denied(ctx, &object, None).await?;
+
     let storage = ctx.storage()?;
     let mut errors = ErrorList::new();
     errors.extend(denied.always);
@@ -151,7 +113,15 @@ fn validate_create(ctx: &WriteContext, object: Value, denied: Denied) -> Result<
 }
 
 /// Validates an update: metadata first, then the kind. Returns the errors of both.
-fn validate_update(ctx: &WriteContext, object: Value, old: &Value, denied: Denied) -> Result<Valid, Status> {
+pub(super) async fn update(
+    ctx: &WriteContext,
+    prepared: Prepared,
+    live: &LiveObject,
+) -> Result<Valid, Status> {
+    let object = prepared.object;
+    let old = &live.object;
+    let denied = denied(ctx, &object, Some(old)).await?;
+
     let storage = ctx.storage()?;
     let mut errors = ErrorList::new();
     errors.extend(object_meta::validate(&object, ctx.target.is_namespaced(), path_segment));
