@@ -4,6 +4,7 @@
 use super::{changed, leader, watch};
 use crate::aggregation::{Availability, Extension, GROUP};
 use crate::cached_resource::CachedResource;
+use crate::outage::{Outage, OutageChange};
 use crate::request::write::loopback;
 use crate::server::Server;
 use futures_util::future::{AbortHandle, abortable};
@@ -35,9 +36,11 @@ pub(super) async fn run(server: Arc<Server>) {
     // Tells of each change of the APIServices, and of each check.
     let news = Sender::new(());
     let following = async {
+        let mut outage = Outage::default();
         loop {
-            if let Err(status) = follow(&server, &api_services, &news).await {
-                tracing::warn!(%status, "APIServices not read; trying again");
+            let outcome = follow(&server, &api_services, &news).await;
+            if let (Some(OutageChange::Began), Err(status)) = (outage.record(&outcome), &outcome) {
+                tracing::warn!(%status, "APIService sync failed; retrying");
             }
             sleep(RETRY).await;
         }
@@ -140,15 +143,12 @@ async fn report(server: &Arc<Server>, api_services: &CachedResource, news: Recei
     };
     let write_all = || async {
         let mut news = news.clone();
+        let mut outage = Outage::default();
         loop {
-            for extension in server.aggregation.extensions() {
-                match write_condition(server, api_services, &extension, at_start).await {
-                    // The next check writes it again.
-                    Err(status) if !matches!(status.code, 404 | 409) => {
-                        tracing::warn!(api_service = %extension.name, %status, "condition Available not written");
-                    }
-                    Ok(()) | Err(_) => {}
-                }
+            // The next check writes them again.
+            let outcome = write_conditions(server, api_services, at_start).await;
+            if let (Some(OutageChange::Began), Err(status)) = (outage.record(&outcome), &outcome) {
+                tracing::warn!(%status, "update of the condition Available of an APIService failed; retrying");
             }
             if news.changed().await.is_err() {
                 return;
@@ -160,6 +160,23 @@ async fn report(server: &Arc<Server>, api_services: &CachedResource, news: Recei
             leader::lead(server, LEASE, write_all, until(false)).await;
         }
     }
+}
+
+/// Writes the conditions of all extensions. Returns the last error that is not caused by a change of an APIService.
+async fn write_conditions(
+    server: &Arc<Server>,
+    api_services: &CachedResource,
+    at_start: Revision,
+) -> Result<(), Status> {
+    let mut outcome = Ok(());
+    for extension in server.aggregation.extensions() {
+        if let Err(status) = write_condition(server, api_services, &extension, at_start).await
+            && !matches!(status.code, 404 | 409)
+        {
+            outcome = Err(status);
+        }
+    }
+    outcome
 }
 
 /// `at_start` is the revision up to which objects were stored before this server started.

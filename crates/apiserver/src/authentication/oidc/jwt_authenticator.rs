@@ -89,7 +89,10 @@ async fn fetch(issuer: String, verifiers: Verifiers, ready: watch::Sender<Result
         match Provider::discover(&verifiers, &issuer).await {
             Ok(provider) => break Arc::new(verifiers.verifier(provider)),
             Err(error) => {
-                tracing::warn!(issuer, error, "OpenID Connect discovery failed; retrying");
+                // Only the first failure of an outage is logged.
+                if wait == RETRY_MIN {
+                    tracing::warn!(issuer, error, "OpenID Connect discovery failed; retrying");
+                }
                 ready.send_modify(|verifier| *verifier = Err(error));
             }
         }

@@ -26,8 +26,12 @@ const OVERLAPPING: [&str; 2] =
 
 /// Deletes the objects of `resource` and removes the finalizer. Ends when the definition is gone.
 pub(super) async fn run(server: &Arc<Server>, name: &str, resource: Option<&Arc<Resource>>) {
+    let mut is_logged = false;
     while let Err(status) = finish(server, name, resource).await {
-        tracing::warn!(definition = name, %status, "objects of a deleted definition not deleted; trying again");
+        if !is_logged {
+            tracing::warn!(definition = name, %status, "deletion of the objects of a CRD failed; retrying");
+            is_logged = true;
+        }
         sleep(RETRY).await;
     }
 }

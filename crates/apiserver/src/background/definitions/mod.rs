@@ -17,6 +17,7 @@ use super::{changed, watch};
 use crate::cached_resource::CachedResource;
 use crate::definitions::{GROUP, PLURAL};
 use crate::metrics::WorkQueue;
+use crate::outage::Outage;
 use crate::request::write;
 use crate::served::{Group, ResourceEndpoint};
 use crate::server::Server;
@@ -42,11 +43,16 @@ const PATIENCE: Duration = Duration::from_secs(1);
 pub(super) async fn run(server: Arc<Server>) {
     let queue = WorkQueue::new("crd_naming_condition_controller");
     let mut follower = Follower::default();
+    let mut outage = Outage::default();
     loop {
         server.cache.wait_ready().await;
-        if let Err(status) = follower.follow(&server, &queue).await {
+        let outcome = follower.follow(&server, &queue).await;
+        let change = outage.record(&outcome);
+        if let Err(status) = outcome {
             queue.retry();
-            tracing::warn!(%status, "custom resource definitions not followed; trying again");
+            if change.is_some() {
+                tracing::warn!(%status, "CRD sync failed; retrying");
+            }
         }
         sleep(RETRY).await;
     }
