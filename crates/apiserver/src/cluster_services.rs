@@ -119,10 +119,7 @@ impl ClusterServices {
         }
         let authorities =
             BASE64_STANDARD.decode(config.text_at(&["caBundle"])).map_err(|error| error.to_string())?;
-        if !authorities.trim_ascii().is_empty() {
-            if !String::from_utf8_lossy(&authorities).contains("-----BEGIN ") {
-                return Err("unable to load root certificates: unable to parse bytes as PEM block".to_owned());
-            }
+        if !authorities.is_empty() {
             kubeconfig = kubeconfig.with_authorities(authorities);
         }
         WebhookClient::new(kubeconfig).map_err(|error| error.to_string())

@@ -79,7 +79,7 @@ impl Extension {
         let dialer = || {
             let bundle =
                 base64::decode(spec.text_at(&["caBundle"]).as_bytes()).map_err(|error| error.to_string())?;
-            let bundle = (!bundle.is_empty()).then(|| Pem::text("caBundle", bundle));
+            let bundle = if bundle.is_empty() { None } else { Some(Pem::CaBundle(bundle)) };
             let is_insecure = spec["insecureSkipTLSVerify"] == Value::Bool(true);
             let tls =
                 client_tls(&aggregation.config, bundle, is_insecure).map_err(|error| error.to_string())?;

@@ -83,7 +83,7 @@ fn is_valid_header(header: &Json) -> bool {
 
 fn is_certificate(encoded: &Json) -> bool {
     let der = encoded.as_text().and_then(|text| base64::decode(text.as_bytes()).ok());
-    der.is_some_and(|der| x509_parser::parse_x509_certificate(&der).is_ok_and(|(rest, _)| rest.is_empty()))
+    der.is_some_and(|der| pintle_x509::Certificate::parse(&der).is_ok())
 }
 
 #[cfg(test)]

@@ -1,14 +1,10 @@
-//! CertificateSigningRequest of certificates.k8s.io/v1beta1, whose signer follows from the request by
-//! default.
+//! CertificateSigningRequest of certificates.k8s.io/v1beta1, whose signer follows from the request by default.
 
 use super::put;
 use crate::cells::is_set;
-use crate::validation::certificate_request_der;
+use crate::validation::parse_certificate_request;
 use pintle_meta::{Value, base64};
 use std::collections::BTreeSet;
-use x509_parser::certification_request::X509CertificationRequest;
-use x509_parser::extensions::{GeneralName, ParsedExtension};
-use x509_parser::prelude::FromDer;
 
 const SIGNER_NAME: [&str; 2] = ["spec", "signerName"];
 
@@ -25,27 +21,17 @@ pub(super) fn default_signer_name(object: &mut Value) {
 /// Upstream: certificates.ValidateKubeletClientCSR, certificates.ValidateKubeletServingCSR
 fn kubelet_signer(spec: &Value) -> Option<&'static str> {
     let pem = base64::decode(spec.text_at(&["request"]).as_bytes()).ok()?;
-    let der = certificate_request_der(&pem).ok()?;
-    let (_, request) = X509CertificationRequest::from_der(&der).ok()?;
+    let request = parse_certificate_request(&pem).ok()?;
 
-    let subject = &request.certification_request_info.subject;
-    let organizations: Vec<_> = subject.iter_organization().map(|name| name.as_str().ok()).collect();
-    let common_name = subject.iter_common_name().last()?.as_str().ok()?;
-    if organizations != [Some("system:nodes")] || !common_name.starts_with("system:node:") {
+    let subject = &request.subject;
+    if subject.organizations != ["system:nodes"] || !subject.common_name.starts_with("system:node:") {
         return None;
     }
-
-    let mut has_host = false;
-    for extension in request.requested_extensions().into_iter().flatten() {
-        let ParsedExtension::SubjectAlternativeName(alternative) = extension else { continue };
-        for name in &alternative.general_names {
-            match name {
-                GeneralName::DNSName(_) | GeneralName::IPAddress(_) => has_host = true,
-                GeneralName::RFC822Name(_) | GeneralName::URI(_) => return None,
-                _ => {}
-            }
-        }
+    let names = &request.names;
+    if !names.emails.is_empty() || !names.uris.is_empty() {
+        return None;
     }
+    let has_host = !names.dns.is_empty() || !names.addresses.is_empty();
 
     // Only requests for RSA keys have this usage.
     let usages = spec.texts_at(&["usages"]).filter(|usage| *usage != "key encipherment");
