@@ -14,6 +14,7 @@ use crate::server::Server;
 use pintle_meta::selector::LabelSelector;
 use pintle_meta::{Object, Value};
 use pintle_watchcache::Freshness;
+use std::collections::HashSet;
 use std::sync::Arc;
 
 /// Fills the rules now and after each change of a ClusterRole.
@@ -54,18 +55,20 @@ async fn sync(client: ControllerClient<'_>, endpoint: &ResourceEndpoint, roles: 
 /// Rules of all roles that the selectors of `role` match, without duplicates. `all` is sorted by name.
 fn rules(role: &Value, all: &[Arc<Value>]) -> Vec<PolicyRule> {
     let selectors = role.at(&["aggregationRule", "clusterRoleSelectors"]).and_then(Value::as_list);
+    let mut seen_roles = HashSet::from([role.name()]);
     let mut rules: Vec<PolicyRule> = Vec::new();
     for selector in selectors.into_iter().flatten() {
         // Validation rejects invalid selectors.
         let Ok(selector) = LabelSelector::from_document(selector) else { continue };
-        let matching =
-            all.iter().filter(|other| other.name() != role.name() && selector.matches_object(&***other));
-        for rule in matching.flat_map(|other| PolicyRule::of_role(other)) {
-            if !rules.contains(&rule) {
-                rules.push(rule);
+        for other in all {
+            if selector.matches_object(&**other) && seen_roles.insert(other.name()) {
+                rules.extend(PolicyRule::of_role(other));
             }
         }
     }
+
+    let mut seen_rules = HashSet::new();
+    rules.retain(|rule| seen_rules.insert(rule.clone()));
     rules
 }
 
