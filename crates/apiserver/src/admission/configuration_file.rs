@@ -73,11 +73,10 @@ impl<'a> ConfigurationFile<'a> {
         Ok(file)
     }
 
-    /// Whether a plugin is enabled. Checks without a name always are.
+    /// Whether a plugin is enabled.
     pub(super) fn is_enabled(&self, plugin: &str) -> bool {
         let has = |names: &[String]| names.iter().any(|name| name == plugin);
-        let is_default =
-            PLUGINS.iter().find(|entry| entry.name == plugin).is_none_or(|entry| entry.is_default);
+        let is_default = PLUGINS.iter().any(|entry| entry.name == plugin && entry.is_default);
         has(&self.flags.enabled) || (is_default && !has(&self.flags.disabled))
     }
 

@@ -4,6 +4,7 @@
 
 use super::csv::{ParseError, Records};
 use super::{TokenAuthenticator, TokenError, TokenUser};
+use crate::config::warn_ignored;
 use crate::identity::User;
 use futures_util::future::BoxFuture;
 use std::collections::HashMap;
@@ -69,6 +70,9 @@ fn read(bytes: &[u8], path: &Path) -> Result<HashMap<Vec<u8>, User>, Problem> {
         let [token, name, uid, ..] = &columns[..] else {
             return Err(Problem::Columns { columns: columns.len(), record });
         };
+        if let Some(mistake) = likely_mistake(&columns) {
+            warn_ignored(path, &format!("record {record} {mistake}"));
+        }
         if token.is_empty() {
             tracing::warn!(
                 file = %path.display(), record,
@@ -94,6 +98,20 @@ fn read(bytes: &[u8], path: &Path) -> Result<HashMap<Vec<u8>, User>, Problem> {
         }
     }
     Ok(tokens)
+}
+
+/// Why a record, which is read as kube-apiserver reads it, does not have the effect that its author expects.
+fn likely_mistake(columns: &[Vec<u8>]) -> Option<&'static str> {
+    if columns.iter().any(|column| column.contains(&b'\r')) {
+        return Some("contains a carriage return, which does not end a record; use LF or CRLF line ends");
+    }
+    if columns.len() > 4 {
+        return Some("has more than 4 columns; put its groups in quotes");
+    }
+    if columns[0].starts_with("\u{feff}".as_bytes()) {
+        return Some("begins with a byte order mark, which is taken as a part of its token");
+    }
+    None
 }
 
 /// Prints the number of tokens, not the tokens.
@@ -129,6 +147,16 @@ mod tests {
             );
         }
         assert_eq!(file.user(b"t5").or(file.user(b"")), None);
+    }
+
+    #[test]
+    fn records_that_are_partly_without_effect_are_recognized() {
+        let mistake = |text: &str| likely_mistake(&Records::of(text.as_bytes()).next().unwrap().unwrap());
+
+        assert_eq!(mistake("t1,bob,u1,\"dev,ops\"\r\n"), None);
+        assert!(mistake("t1,bob,u1\rt2,eve,u2\r").unwrap().contains("carriage return"));
+        assert!(mistake("t1,bob,u1,dev,ops\n").unwrap().contains("more than 4 columns"));
+        assert!(mistake("\u{feff}t1,bob,u1\n").unwrap().contains("byte order mark"));
     }
 
     #[test]

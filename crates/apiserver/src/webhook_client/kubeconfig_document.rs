@@ -55,7 +55,7 @@ const SECTIONS: [Section; 3] = [
 ///
 /// # Errors
 /// If the file can't be read.
-pub fn read_kubeconfig_text(path: &Path) -> std::io::Result<Vec<u8>> {
+pub(super) fn read_kubeconfig_text(path: &Path) -> std::io::Result<Vec<u8>> {
     let text = std::fs::read(path)?;
     for what in ignored_parts(&text) {
         warn_ignored(path, &what);

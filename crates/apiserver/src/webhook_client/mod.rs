@@ -11,7 +11,6 @@ mod response;
 
 pub use backoff::Backoff;
 pub use kubeconfig::{Kubeconfig, KubeconfigError, KubeconfigUsers};
-pub use kubeconfig_document::read_kubeconfig_text;
 pub use redirect::clean_path;
 
 use crate::transport::{Dialer, innermost_error};

@@ -46,7 +46,7 @@ pub(super) struct User {
 
 impl File {
     pub(super) fn parse(text: &[u8]) -> Result<File, String> {
-        let document = yaml::parse(text).map_err(|error| without_content(&error))?.value;
+        let document = yaml::first_document(text).map_err(|error| without_content(&error))?.parsed.value;
         if document.as_map().is_none() {
             return Err("the file must be a YAML or JSON object".to_owned());
         }

@@ -2,6 +2,7 @@
 
 mod file;
 
+use super::kubeconfig_document::read_kubeconfig_text;
 use crate::transport::{AllowedAddresses, Dialer, Resolver};
 use file::{File, User};
 use http::uri::PathAndQuery;
@@ -66,7 +67,7 @@ impl Kubeconfig {
     /// # Errors
     /// [`KubeconfigError`] if the file can't be read, or has no valid current context.
     pub fn read(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
-        let text = std::fs::read(path).map_err(|error| error.to_string());
+        let text = read_kubeconfig_text(path).map_err(|error| error.to_string());
         let folder = path.parent().unwrap_or(Path::new(""));
         text.and_then(|text| Kubeconfig::parse(&text, folder))
             .map_err(|reason| KubeconfigError::File { path: path.to_owned(), reason })
@@ -186,7 +187,8 @@ impl KubeconfigUsers {
     /// # Errors
     /// [`KubeconfigError`] if the file can't be read or parsed.
     pub fn read(path: &Path) -> Result<KubeconfigUsers, KubeconfigError> {
-        let file = std::fs::read(path).map_err(|error| error.to_string()).and_then(|text| File::parse(&text));
+        let file =
+            read_kubeconfig_text(path).map_err(|error| error.to_string()).and_then(|text| File::parse(&text));
         let file = file.map_err(|reason| KubeconfigError::File { path: path.to_owned(), reason })?;
         Ok(KubeconfigUsers { file, folder: path.parent().unwrap_or(Path::new("")).to_owned() })
     }

@@ -1,7 +1,7 @@
 //! `--config-file`: YAML with flag names as keys. It replaces the command line and the environment, as in etcd.
 
 use super::etcd_flags::EtcdFlags;
-use super::{Setting, usage};
+use super::{LogLine, Setting, usage};
 use crate::failure::Failure;
 use pintle_meta::Value;
 use pintle_schema::yaml;
@@ -20,17 +20,25 @@ const RENAMED: [(&str, &str, &str); 3] = [
 ///
 /// # Errors
 /// If the file can't be read, a key is unknown, or a value has the wrong type.
-pub(super) fn read(flags: &EtcdFlags, path: &Path) -> Result<Vec<Setting>, Failure> {
+pub(super) fn read(
+    flags: &EtcdFlags,
+    path: &Path,
+    log_lines: &mut Vec<LogLine>,
+) -> Result<Vec<Setting>, Failure> {
     let help = "--config-file must be a YAML file with etcd's keys";
     let bytes = std::fs::read(path).map_err(|error| Failure::file(path, &error, help))?;
-    parse(flags, &bytes, &path.display().to_string())
+    parse(flags, &bytes, &path.display().to_string(), log_lines)
 }
 
-fn parse(flags: &EtcdFlags, bytes: &[u8], file: &str) -> Result<Vec<Setting>, Failure> {
+fn parse(
+    flags: &EtcdFlags,
+    bytes: &[u8],
+    file: &str,
+    log_lines: &mut Vec<LogLine>,
+) -> Result<Vec<Setting>, Failure> {
     let first = yaml::first_document(bytes).map_err(|error| usage(format!("{file}: {error}")))?;
     if let Some(warning) = &first.warning {
-        // The log starts later: this file configures it.
-        eprintln!("warning: {file}: {warning}");
+        log_lines.push(LogLine::Warning(format!("{file}: {warning}")));
     }
 
     let parsed = first.parsed;
@@ -85,8 +93,8 @@ mod tests {
     use super::*;
 
     fn read(text: &str) -> Result<Vec<String>, String> {
-        let settings =
-            parse(&EtcdFlags::load(), text.as_bytes(), "etcd.yaml").map_err(|error| error.to_string())?;
+        let settings = parse(&EtcdFlags::load(), text.as_bytes(), "etcd.yaml", &mut Vec::new())
+            .map_err(|error| error.to_string())?;
         Ok(settings.into_iter().map(|Setting { name, value, .. }| format!("{name}={value}")).collect())
     }
 

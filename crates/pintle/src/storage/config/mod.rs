@@ -91,7 +91,7 @@ impl Configuration {
                 configuration.log_lines = vec![LogLine::Info(format!(
                     "configuration read from {value}; all other flags and environment variables are ignored"
                 ))];
-                file::read(&flags, Path::new(value))?
+                file::read(&flags, Path::new(value), &mut configuration.log_lines)?
             }
             _ => settings,
         };
