@@ -96,3 +96,27 @@ async fn unreachable_endpoint_returns_an_error_with_help() {
     fails(&plan.ctl("endpoint health").await, "unhealthy cluster");
     fails(&plan.ctl("member remove xyz").await, "hexadecimal");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn member_with_data_starts_with_an_outdated_initial_cluster() {
+    let folder = Folder::new();
+    let data = folder.path().join("data");
+    let mut plan = Plan::new(1, "moving");
+    let first_address = plan.initial_cluster();
+    let member = plan.start(0, &data);
+    plan.healthy().await;
+
+    plan.peers = Plan::new(1, "moving").peers;
+    let own_id = id(&plan, 0).await;
+    good(plan.ctl(&format!("member update {own_id} --peer-urls {}", plan.peers[0])).await);
+    member.stop().await;
+
+    for initial_cluster in [&first_address, "other=http://127.0.0.1:1"] {
+        let member = plan.start_with(0, &data, &["--initial-cluster", initial_cluster]);
+        plan.healthy().await;
+
+        assert_eq!(id(&plan, 0).await, own_id, "{initial_cluster}");
+        assert!(member.log().contains("ignoring --initial-cluster"), "{}", member.log());
+        member.stop().await;
+    }
+}

@@ -92,7 +92,7 @@ pub(crate) struct StorageArgs {
     #[arg(long, value_name = "BYTES", default_value_t = ResourceLimits::default().log.segment_bytes,
           value_parser = clap::value_parser!(u64).range(64 << 10..=1 << 30))]
     pub(super) log_segment_bytes: u64,
-    /// Size of the Raft log that triggers a snapshot, in bytes; a larger state raises it
+    /// Growth of the Raft log between two snapshots, in bytes; a larger state raises it
     #[arg(long, value_name = "BYTES", default_value_t = 256 << 20)]
     pub(super) snapshot_log_bytes: u64,
     /// TLS certificate of the client URLs
@@ -213,14 +213,20 @@ impl StorageArgs {
         })
     }
 
-    /// Initial members. A member that has run before ignores changes of `--initial-cluster`, as in etcd: the cluster
-    /// stores its members.
+    /// Initial members. As in etcd, an outdated `--initial-cluster` does not stop a member that has run before: the
+    /// cluster stores its members.
     fn members(&self) -> Result<BTreeMap<String, Vec<String>>, Failure> {
-        let (name, own) = (&self.name, &self.initial_advertise_peer_urls);
-        if self.data_dir.join(MEMBER_FILE).exists() {
-            return named_members(name, own, &self.initial_cluster);
-        }
-        initial_members(name, own, &self.initial_cluster)
+        let own = &self.initial_advertise_peer_urls;
+        let error = match initial_members(&self.name, own, &self.initial_cluster) {
+            Err(error) if self.data_dir.join(MEMBER_FILE).exists() => error,
+            checked => return checked,
+        };
+
+        // The other members stay, so that one whose cluster is not initialized yet does not found its own.
+        let mut members = listed_members(&self.initial_cluster)?;
+        members.entry(self.name.clone()).or_insert_with(|| own.clone());
+        tracing::warn!(%error, "ignoring --initial-cluster, because the data directory has the members");
+        Ok(members)
     }
 
     /// Minimum log level.
@@ -293,8 +299,7 @@ fn named_members(
     if initial_cluster.is_empty() {
         return Ok(BTreeMap::from([(name.to_owned(), own.to_owned())]));
     }
-    let members = parse_members(initial_cluster)
-        .map_err(|part| permanent(format!("--initial-cluster: {part:?} is not of the form name=url")))?;
+    let members = listed_members(initial_cluster)?;
     match members.get(name) {
         None => Err(permanent(format!("--initial-cluster does not name this member, --name={name}"))),
         Some(urls) if sorted(urls) != sorted(own) => Err(permanent(format!(
@@ -304,6 +309,11 @@ fn named_members(
         ))),
         Some(_) => Ok(members),
     }
+}
+
+fn listed_members(initial_cluster: &str) -> Result<BTreeMap<String, Vec<String>>, Failure> {
+    parse_members(initial_cluster)
+        .map_err(|part| permanent(format!("--initial-cluster: {part:?} is not of the form name=url")))
 }
 
 fn sorted(urls: &[String]) -> Vec<&str> {
