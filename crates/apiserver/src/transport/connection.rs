@@ -145,6 +145,9 @@ fn http2(streams_max: u32) -> Builder<TokioExecutor> {
     builder
         .http2()
         .max_concurrent_streams(streams_max)
+        // Requests that are cancelled during a pause of this process all arrive at once. By default, the 21st
+        // closes the connection with its watches and writes.
+        .max_pending_accept_reset_streams(streams_max as usize)
         .max_header_list_size(HYPER_HEAD_MAX as u32)
         .max_send_buf_size(SEND_BUFFER_MAX)
         .initial_stream_window_size(STREAM_WINDOW)
