@@ -90,9 +90,9 @@ struct WriteContext {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Origin {
     Client,
-    /// This server itself: see [`loopback`].
+    /// A write of this server that policies and webhooks don't see: see [`loopback::without_webhooks`].
     Loopback,
-    /// A controller of this server. Policies and webhooks see its writes, like those of a controller manager.
+    /// Any other write of this server. Policies and webhooks see it, like one of a controller manager.
     Controller,
 }
 
