@@ -48,19 +48,22 @@ async fn constrained_mode_also_needs_a_right_to_the_request() {
     cluster.server.stop().await;
 }
 
-/// Only the constrained mode gives a node its group. The legacy mode never fails for an administrator, so it
-/// stays once a request has needed it.
+/// Only the constrained mode gives a node its group. The legacy mode never fails for a client with all rights,
+/// so it stays once a request has needed it. Members of `system:masters` begin with it.
 #[tokio::test]
 async fn groups_of_a_node_depend_on_the_last_mode() {
     let cluster = Cluster::start(&[]).await;
-    let groups = async |headers: &[(&str, &str)]| -> Vec<String> {
-        let reply = cluster.send(&[&[("authorization", TOKEN)], headers].concat(), WHO_AM_I, "{}").await;
+    cluster.grant(&rule("*", "*", "*", "")).await;
+    let groups = async |token: &str, headers: &[(&str, &str)]| -> Vec<String> {
+        let reply = cluster.send(&[&[("authorization", token)], headers].concat(), WHO_AM_I, "{}").await;
         body(&reply).texts_at(&["status", "userInfo", "groups"]).map(str::to_owned).collect()
     };
 
     let node = ("impersonate-user", "system:node:n1");
-    assert_eq!(groups(&[node]).await, ["system:nodes", "system:authenticated"]);
-    assert_eq!(groups(&[node, ("impersonate-group", "a")]).await, ["a", "system:authenticated"]);
-    assert_eq!(groups(&[node]).await, ["system:authenticated"]);
+    assert_eq!(groups(BOB, &[node]).await, ["system:nodes", "system:authenticated"]);
+    assert_eq!(groups(BOB, &[node, ("impersonate-group", "a")]).await, ["a", "system:authenticated"]);
+    assert_eq!(groups(BOB, &[node]).await, ["system:authenticated"]);
+
+    assert_eq!(groups(TOKEN, &[node]).await, ["system:authenticated"]);
     cluster.server.stop().await;
 }

@@ -16,7 +16,7 @@ pub use mode::associated_node;
 use super::{Attributes, Authorization};
 use crate::authentication::Authenticated;
 use crate::context::Received;
-use crate::identity::User;
+use crate::identity::{MASTERS, User};
 use mode::{MODES, Mode};
 use parking_lot::Mutex;
 use pintle_meta::Status;
@@ -45,7 +45,11 @@ pub struct LastModes {
 }
 
 impl LastModes {
+    /// Members of `system:masters` always use the legacy mode: docs/decisions/impersonation-by-masters.md.
     fn get(&self, client: &User) -> Option<Mode> {
+        if client.is_in(MASTERS) {
+            return Some(Mode::Legacy);
+        }
         self.modes.lock().get(&self.hasher.hash_one(&client.name)).copied()
     }
 
