@@ -2,7 +2,7 @@
 
 use crate::Victim;
 use crate::frames::{
-    CONTINUATION, END_HEADERS, END_STREAM, HEADERS, PING, PREFACE, RST_STREAM, SETTINGS, frame,
+    CONTINUATION, END_HEADERS, END_STREAM, GOAWAY, HEADERS, PING, PREFACE, RST_STREAM, SETTINGS, frame, next,
 };
 use pintle_tests::{Server, Who};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -42,6 +42,34 @@ async fn server_survives_http2_rapid_reset() {
             .concat()
     });
     flood(&victim.server, frames).await;
+    victim.stays_well().await;
+}
+
+/// A server reads the requests that were sent and cancelled during a pause of its process all at once.
+#[tokio::test]
+async fn some_cancelled_requests_leave_the_connection_open() {
+    const LAST_STREAM: u32 = 121;
+    const CANCEL: u32 = 8;
+    let victim = Victim::new().await;
+
+    let mut requests = [PREFACE, &frame(SETTINGS, 0, 0, &[])].concat();
+    for stream in (1..LAST_STREAM).step_by(2) {
+        requests.extend(frame(HEADERS, END_STREAM | END_HEADERS, stream, GET));
+        requests.extend(frame(RST_STREAM, 0, stream, &CANCEL.to_be_bytes()));
+    }
+    requests.extend(frame(HEADERS, END_STREAM | END_HEADERS, LAST_STREAM, GET));
+
+    let mut connection = victim.server.tls(Who::Admin, &["h2"]).await;
+    connection.write_all(&requests).await.unwrap();
+    loop {
+        let received = next(&mut connection).await.expect("the connection stays open");
+        assert_ne!(received.kind, GOAWAY, "{}", String::from_utf8_lossy(&received.payload));
+        if received.kind == HEADERS && received.stream == LAST_STREAM {
+            break;
+        }
+    }
+
+    drop(connection);
     victim.stays_well().await;
 }
 
