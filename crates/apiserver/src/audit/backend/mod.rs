@@ -40,6 +40,8 @@ use webhook::Webhook;
 
 /// Maximum size of the queued events of a backend, in bytes.
 const QUEUE_BYTES: usize = 64 * 1024 * 1024;
+/// Size up to which an event keeps its objects when the queue is nearly full, in bytes.
+const SMALL_EVENT: usize = 4 * 1024;
 /// Maximum size of a batch, in bytes, if truncation does not limit it.
 const BATCH_BYTES: usize = 10 * 1024 * 1024;
 /// Wait before queued events are written to a log file, so that one write stores many.
@@ -236,10 +238,19 @@ impl Backend {
         let mut last = Receipt::Done;
         for event in events {
             let (stored, receipt) = Receipt::new(self.mode, &self.queue);
-            let is_queued = self.queue.push(event.clone(), stored);
+            let is_queued = self.queue.push(self.fit(event), stored);
             last = if is_queued { receipt } else { self.lose(1, "the queue is full") };
         }
         last
+    }
+
+    /// The event, without its objects if the queue is nearly full. Otherwise a client could fill the queue with
+    /// a few large objects, and the next requests would leave no trace.
+    fn fit(&self, event: &Bytes) -> Bytes {
+        if event.len() <= SMALL_EVENT || self.queue.has_spare_room(event.len()) {
+            return event.clone();
+        }
+        truncate::without_objects(event, usize::MAX).unwrap_or_else(|| event.clone())
     }
 
     fn lose(&self, events: usize, reason: &str) -> Receipt {
@@ -251,4 +262,32 @@ impl Backend {
 /// Whether other requests can continue while one waits for a slow disk.
 fn has_several_threads() -> bool {
     tokio::runtime::Handle::current().metrics().num_workers() > 1
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn large_events_lose_their_objects_before_any_event_is_lost() {
+        let backend = Backend {
+            mode: AuditMode::Batch,
+            max_event_size: None,
+            direct: None,
+            queue: Arc::new(Queue::new(100, 10 * SMALL_EVENT, 100)),
+            lost: Arc::new(LostEvents::new("webhook")),
+        };
+        let large =
+            Bytes::from(format!(r#"{{"auditID":"a","requestObject":"{}"}}"#, "x".repeat(3 * SMALL_EVENT)));
+
+        for _ in 0..5 {
+            drop(backend.store(std::slice::from_ref(&large)));
+        }
+        assert_eq!(backend.lost.count(), 0);
+
+        let batch = backend.queue.next_batch(usize::MAX, Duration::ZERO).await.unwrap();
+        let truncated = concat!(r#"{"auditID":"a","annotations":{"audit.k8s.io/truncated":"true"}}"#, "\n");
+        assert_eq!(batch.events()[..2], [large.clone(), large]);
+        assert_eq!(batch.events()[2..], [truncated; 3]);
+    }
 }

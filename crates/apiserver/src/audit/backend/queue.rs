@@ -73,6 +73,11 @@ impl Queue {
         true
     }
 
+    /// Whether a quarter of the bytes stays free with an event of this size.
+    pub(super) fn has_spare_room(&self, size: usize) -> bool {
+        self.state.lock().bytes + size <= self.max_bytes / 4 * 3
+    }
+
     /// Whether the waiting events must be stored now: they fill a batch, or much of the queue. Events that
     /// arrive while they are stored need room, too.
     fn has_batch(&self, state: &State) -> bool {
