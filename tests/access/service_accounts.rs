@@ -133,6 +133,22 @@ async fn issued_tokens_name_their_service_account() {
     cluster.server.stop().await;
 }
 
+/// A comparison of all pairs would exceed the timeout of the request.
+#[tokio::test]
+async fn review_compares_long_lists_of_audiences() {
+    let cluster = Cluster::start().await;
+    let list = |numbers: std::ops::Range<u32>| {
+        let audiences: Vec<String> = numbers.map(|number| format!(r#""{number:06}""#)).collect();
+        audiences.join(",")
+    };
+
+    let token = cluster.token("default", &format!(r#"{{"audiences":[{}]}}"#, list(0..80_000))).await;
+    let review = format!(r#"{{"spec":{{"token":"{token}","audiences":[{}]}}}}"#, list(79_999..280_000));
+    let found = cluster.send("POST", "/apis/authentication.k8s.io/v1/tokenreviews", &review).await;
+    assert_eq!(to_json(&found["status"]["audiences"]), br#"["079999"]"#);
+    cluster.server.stop().await;
+}
+
 #[tokio::test]
 async fn keys_and_issuers_can_be_rotated_and_nothing_else_is_accepted() {
     let cluster = Cluster::start().await;

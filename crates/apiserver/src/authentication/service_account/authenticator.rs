@@ -4,6 +4,7 @@ use super::legacy_token_uses::LegacyTokenUses;
 use super::objects::TokenObjects;
 use super::{bound, legacy};
 use crate::authentication::jwt::{Algorithm, Claims, Json, Jwt, KeySet};
+use crate::authentication::token::intersect_audiences;
 use crate::authentication::{TokenAuthenticator, TokenError, TokenUser};
 use crate::sources::Sources;
 use futures_util::future::BoxFuture;
@@ -116,7 +117,7 @@ impl ServiceAccountTokens {
         let or_own =
             |given: &[String]| if given.is_empty() { self.audiences.clone() } else { given.to_vec() };
         let (token, requested) = (or_own(token), or_own(requested));
-        let shared: Vec<String> = requested.iter().filter(|one| token.contains(one)).cloned().collect();
+        let shared = intersect_audiences(&requested, &token);
         if shared.is_empty() && !self.audiences.is_empty() {
             let quoted = |audiences: &[String]| {
                 audiences.iter().map(|one| go_quote(one)).collect::<Vec<_>>().join(" ")

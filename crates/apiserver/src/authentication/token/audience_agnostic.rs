@@ -2,7 +2,7 @@
 //!
 //! Upstream: authenticator.WrapAudienceAgnosticToken
 
-use super::{TokenAuthenticator, TokenError, TokenUser};
+use super::{TokenAuthenticator, TokenError, TokenUser, intersect_audiences};
 use futures_util::future::BoxFuture;
 
 /// Authenticator whose tokens have no audiences.
@@ -27,8 +27,7 @@ impl<A: TokenAuthenticator> TokenAuthenticator for AudienceAgnostic<A> {
         audiences: &'a [String],
     ) -> BoxFuture<'a, Result<Option<TokenUser>, TokenError>> {
         Box::pin(async move {
-            let shared: Vec<String> =
-                audiences.iter().filter(|audience| self.implicit.contains(audience)).cloned().collect();
+            let shared = intersect_audiences(audiences, &self.implicit);
             if !audiences.is_empty() && shared.is_empty() {
                 return Ok(None);
             }

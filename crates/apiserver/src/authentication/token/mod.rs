@@ -14,8 +14,17 @@ use crate::identity::User;
 use cache::TokenCache;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use std::collections::HashSet;
 use std::fmt::Debug;
 use std::sync::Arc;
+
+/// The `requested` audiences that are among the `valid` ones, in order. A client can make both lists long.
+///
+/// Upstream: authenticator.Audiences.Intersect
+pub(super) fn intersect_audiences(requested: &[String], valid: &[String]) -> Vec<String> {
+    let valid: HashSet<&String> = valid.iter().collect();
+    requested.iter().filter(|audience| valid.contains(audience)).cloned().collect()
+}
 
 /// Authenticator for one kind of token.
 ///

@@ -1,5 +1,6 @@
 //! TokenReview: the question to a webhook, and its answer.
 
+use crate::authentication::token::intersect_audiences;
 use crate::authentication::{TokenError, TokenUser};
 use crate::identity::User;
 use pintle_meta::{Map, Value};
@@ -74,8 +75,7 @@ impl Answer {
         implicit: &[String],
     ) -> Result<Option<TokenUser>, TokenError> {
         let found = if self.audiences.is_empty() { implicit } else { &self.audiences };
-        let shared: Vec<String> =
-            audiences.iter().filter(|audience| found.contains(audience)).cloned().collect();
+        let shared = intersect_audiences(audiences, found);
         if !audiences.is_empty() && shared.is_empty() {
             return Ok(None);
         }
