@@ -60,7 +60,12 @@ async fn controllers_write_as_their_service_accounts_in_every_authorization_mode
         }
 
         // Passes the escalation check.
-        let selectors = json!([{"matchLabels": {"rbac.authorization.k8s.io/aggregate-to-edit": "true"}}]);
+        let labels = json!({"aggregate": "true"});
+        let rules = json!([{"apiGroups": [""], "resources": ["secrets"], "verbs": ["delete"]}]);
+        let part = json!({"metadata": {"name": "part", "labels": labels}, "rules": rules});
+        cluster.ok("POST", CLUSTER_ROLES, &part.to_string()).await;
+
+        let selectors = json!([{"matchLabels": labels}]);
         let role =
             json!({"metadata": {"name": "sum"}, "aggregationRule": {"clusterRoleSelectors": selectors}});
         cluster.ok("POST", CLUSTER_ROLES, &role.to_string()).await;
@@ -89,6 +94,17 @@ async fn controllers_write_as_their_service_accounts_in_every_authorization_mode
         let as_client = cluster.client.send(request("GET", CONFIG_MAPS, &headers, "")).await.unwrap();
         assert_eq!(as_client.status, if mode == "RBAC" { 200 } else { 403 });
     }
+}
+
+#[tokio::test]
+async fn default_roles_and_bindings_need_the_mode_rbac() {
+    let mut cluster = Cluster::start_with(&["--embedded-storage=memory", "--authorization-mode=Node"]).await;
+
+    for resource in ["clusterroles", "clusterrolebindings", "roles", "rolebindings"] {
+        let list = cluster.ok("GET", &format!("/apis/rbac.authorization.k8s.io/v1/{resource}"), "").await;
+        assert_eq!(list.items_at(&["items"]).len(), 0, "{resource}");
+    }
+    assert_eq!(cluster.server.get("/readyz/poststarthook/rbac/bootstrap-roles").await.status, 404);
 }
 
 #[tokio::test]

@@ -5,6 +5,7 @@
 use super::rbac_policy::{PREDECESSORS, Predecessor, Reconciliation, reconcile, successor};
 use super::{authentication_trust, repair, service_ranges, settings};
 use crate::authorization::rbac::GROUP as RBAC;
+use crate::config::AuthorizationMode;
 use crate::metrics::WorkQueue;
 use crate::request::write;
 use crate::served::ResourceEndpoint;
@@ -173,6 +174,12 @@ fn all(server: &Server) -> Vec<BootstrapObject> {
         .into_iter()
         .map(|made| BootstrapObject { group: made.group, resource: made.resource, object: made.object })
         .collect();
+
+    // Without its authorizer, the default policy would only widen what users pass in the escalation check.
+    if !server.config.authorization.modes.contains(&AuthorizationMode::Rbac) {
+        wanted.retain(|object| object.group != RBAC);
+    }
+
     wanted.extend(settings::objects(&server.config, server.sources.now()));
     wanted
 }

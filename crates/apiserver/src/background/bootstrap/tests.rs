@@ -3,7 +3,9 @@
 use super::*;
 use crate::authentication::Authentication;
 use crate::authorization::{Authorization, Rbac};
-use crate::config::{AdmissionConfig, Build, Cidr, Config, Connections, StoredAs, TlsFiles, TlsVersion};
+use crate::config::{
+    AdmissionConfig, AuthorizationConfig, Build, Cidr, Config, Connections, StoredAs, TlsFiles, TlsVersion,
+};
 use crate::kubelet::Kubelets;
 use crate::metrics::ServerMetrics;
 use crate::served::{Documents, ServedResources};
@@ -188,7 +190,7 @@ fn config() -> Config {
             cipher_suites: Vec::new(),
         },
         authentication: Default::default(),
-        authorization: Default::default(),
+        authorization: AuthorizationConfig { modes: vec![AuthorizationMode::Rbac], ..Default::default() },
         audit: Default::default(),
         admission: AdmissionConfig::default(),
         aggregated_cluster_roles: false,
