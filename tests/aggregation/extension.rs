@@ -74,6 +74,7 @@ async fn answer(
         |entries: Json| json!({"kind": "APIResourceList", "apiVersion": "v1", "resources": entries});
     let widget = json!({"metadata": {"name": "w", "uid": "widget"}});
     let is_master = request.headers().get_all("x-remote-group").iter().any(|group| group == "system:masters");
+    let is_controller = request.headers().contains_key("x-remote-extra-pintle-controller");
     let document = match path.split('/').skip(1).collect::<Vec<_>>()[..] {
         ["apis", "metrics.k8s.io", "v1beta1"] => resources(
             json!([{"name": "pods", "kind": "PodMetrics", "namespaced": true, "verbs": ["get", "list"]}]),
@@ -90,7 +91,7 @@ async fn answer(
             json!({"items": if *has_widget.lock() { vec![widget] } else { Vec::new() }})
         }
         // Only controllers ask for a widget, and they have no privileged group.
-        ["apis", .., "widgets", _] if is_master => {
+        ["apis", .., "widgets", _] if is_master || !is_controller => {
             json!({"kind": "Status", "apiVersion": "v1", "status": "Failure", "code": 403})
         }
         ["apis", .., "widgets", "w"] if *has_widget.lock() => {

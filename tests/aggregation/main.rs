@@ -254,6 +254,30 @@ async fn garbage_collector_asks_an_extension_for_an_owner() {
 }
 
 #[tokio::test]
+async fn reviews_of_an_extension_allow_the_controllers_without_rbac() {
+    let mut cluster = Cluster::start_with(&["--embedded-storage=memory", "--authorization-mode=Node"]).await;
+    let extension = Extension::start().await;
+    register(&mut cluster, &extension, "example.com", "v1").await;
+
+    let own = json!({"pintle-controller": ["namespace-controller"]});
+    for (account, extra, verb, group, is_allowed) in [
+        ("namespace-controller", &own, "delete", "example.com", true),
+        ("namespace-controller", &own, "create", "example.com", false),
+        ("namespace-controller", &own, "delete", "", false),
+        ("namespace-controller", &json!({}), "delete", "example.com", false),
+        ("default", &own, "delete", "example.com", false),
+    ] {
+        let user = format!("system:serviceaccount:kube-system:{account}");
+        let attributes = json!({"verb": verb, "group": group, "version": "v1", "resource": "widgets"});
+        let review = json!({"spec": {"user": user, "extra": extra, "resourceAttributes": attributes}});
+
+        let reviews = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
+        let answer = cluster.ok("POST", reviews, &review.to_string()).await;
+        assert_eq!(answer["status"]["allowed"].as_bool(), Some(is_allowed), "{review}");
+    }
+}
+
+#[tokio::test]
 async fn api_service_of_a_definition_is_restored_after_an_edit_or_a_delete() {
     let mut cluster = Cluster::start().await;
     let version = json!({"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": {"type": "object"}}});

@@ -1,6 +1,6 @@
 //! Writes of the server's controllers. They pass all stages as the service accounts of
 //! kube-controller-manager. [`ControllerAuthorizer`] answers the authorization checks of these stages,
-//! whatever the authorization mode is.
+//! whatever the authorization mode is, and [`is_allowed_on_extension`] those of extension servers.
 
 use super::delete::{DeleteOptions, Deleted, delete_object};
 use super::{Origin, WriteContext, live, loopback};
@@ -17,6 +17,10 @@ use std::future::ready;
 use std::sync::{Arc, LazyLock};
 
 const MANAGER: &str = "kube-controller-manager";
+
+/// Extra attribute that tells a controller from a client with the token of its ServiceAccount. The key has
+/// no domain, so that neither a claim mapping nor constrained impersonation can set it.
+const BUILT_IN: &str = "pintle-controller";
 
 /// Rules of the default ClusterRole of each controller, by the name of its ServiceAccount.
 static DEFAULT_RULES: LazyLock<HashMap<String, Vec<PolicyRule>>> = LazyLock::new(|| {
@@ -134,9 +138,10 @@ impl ControllerClient<'_> {
         }
     }
 
-    /// User of the controller.
-    pub fn user(&self) -> User {
-        service_account::controller(self.name)
+    /// User of the controller's requests to extension servers.
+    pub fn extension_user(&self) -> User {
+        let extra = vec![(BUILT_IN.to_owned(), vec![self.name.to_owned()])];
+        User { extra, ..service_account::controller(self.name) }
     }
 
     fn write<F: Future>(&self, stages: F) -> impl Future<Output = F::Output> + use<F> {
@@ -148,7 +153,7 @@ impl ControllerClient<'_> {
         Arc::make_mut(&mut ctx.head)
             .headers
             .insert(http::header::USER_AGENT, HeaderValue::from_static(MANAGER));
-        Ok(WriteContext { user: self.user(), origin: Origin::Controller, ..ctx })
+        Ok(WriteContext { user: service_account::controller(self.name), origin: Origin::Controller, ..ctx })
     }
 }
 
@@ -163,29 +168,41 @@ impl ControllerAuthorizer {
         configured.insert(0, Arc::new(ControllerAuthorizer));
         configured
     }
-
-    fn allows(attributes: &Attributes<'_>) -> bool {
-        let Ok(controller) = WRITER.try_with(|name| *name) else { return false };
-        // A policy may ask about another user.
-        if attributes.user.name != service_account::controller(controller).name {
-            return false;
-        }
-
-        let resource = match attributes.subresource {
-            "" => attributes.resource.to_owned(),
-            subresource => format!("{}/{subresource}", attributes.resource),
-        };
-        DEFAULT_RULES.get(controller).into_iter().flatten().any(|rule| rule.allows(attributes, &resource))
-    }
 }
 
 impl Authorizer for ControllerAuthorizer {
     fn authorize<'a>(&'a self, attributes: &'a Attributes<'a>) -> BoxFuture<'a, Evaluation> {
-        let evaluation = if Self::allows(attributes) { Evaluation::allow("") } else { Evaluation::default() };
+        let is_allowed = WRITER.try_with(|controller| has_default_right(controller, attributes));
+        let evaluation =
+            if is_allowed.unwrap_or(false) { Evaluation::allow("") } else { Evaluation::default() };
         Box::pin(ready(evaluation))
     }
 
     fn rules<'a>(&'a self, _: &'a User, _: &'a str) -> BoxFuture<'a, UserRules> {
         Box::pin(ready(UserRules::default()))
     }
+}
+
+/// Whether a SubjectAccessReview is about a request of a controller to an extension server, and the default
+/// ClusterRole of the controller allows it.
+pub(super) fn is_allowed_on_extension(server: &Server, attributes: &Attributes<'_>) -> bool {
+    let Some((_, names)) = attributes.user.extra.iter().find(|(key, _)| key == BUILT_IN) else {
+        return false;
+    };
+    let [controller] = &names[..] else { return false };
+    let Some(api_services) = server.aggregation.api_services() else { return false };
+
+    api_services.extension(attributes.group, attributes.version).is_some()
+        && has_default_right(controller, attributes)
+}
+
+/// Whether the user is this controller, and its default ClusterRole allows the action.
+fn has_default_right(controller: &str, attributes: &Attributes<'_>) -> bool {
+    // A policy may ask about another user.
+    if attributes.user.name != service_account::controller(controller).name {
+        return false;
+    }
+
+    let resource = attributes.combined_resource();
+    DEFAULT_RULES.get(controller).into_iter().flatten().any(|rule| rule.allows(attributes, &resource))
 }

@@ -38,7 +38,9 @@ pub(super) async fn state(
     let unknown = || Status::bad_request(format!("the kind of the owner is not served: {kind}"));
     let api_services = server.aggregation.api_services().ok_or_else(unknown)?;
     if let Some(extension) = api_services.extension(&kind.group, &kind.version) {
-        return of_extension(&client.user(), extension, reference, namespace).await?.ok_or_else(unknown);
+        return of_extension(&client.extension_user(), extension, reference, namespace)
+            .await?
+            .ok_or_else(unknown);
     }
     let stored = server
         .served()

@@ -188,7 +188,13 @@ impl Deleter<'_> {
             match extension.resources().map(|all| all.into_iter().filter(is_content).collect::<Vec<_>>()) {
                 Some(resources) if resources.is_empty() || extension.is_available() => {
                     for resource in resources {
-                        match delete_on_extension(&self.client.user(), &extension, &resource, namespace).await
+                        match delete_on_extension(
+                            &self.client.extension_user(),
+                            &extension,
+                            &resource,
+                            namespace,
+                        )
+                        .await
                         {
                             Ok(left) => left.items_at(&["items"]).iter().for_each(|object| {
                                 progress.remains(resource.plural(), &extension.group, object)

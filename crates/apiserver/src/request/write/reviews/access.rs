@@ -5,6 +5,7 @@
 use super::{WriteContext, with_status};
 use crate::authorization::{Attributes, Decision, Evaluation};
 use crate::identity::User;
+use crate::request::write::controller;
 use pintle_meta::selector::{
     FieldRequirement, FieldSelector, LabelOperator, LabelRequirement, LabelSelector,
 };
@@ -27,17 +28,20 @@ pub(super) async fn subject(ctx: &WriteContext, document: Value) -> Value {
             .map(|(key, value)| (key.to_string(), texts(value)))
             .collect(),
     };
-    review(ctx, &user, &spec, document).await
+
+    let (attributes, selector_errors) = attributes(&user, &spec);
+    let evaluation = if controller::is_allowed_on_extension(&ctx.server, &attributes) {
+        Evaluation::allow("default rights of a built-in controller")
+    } else {
+        ctx.server.authorization.evaluate(&attributes).await
+    };
+    with_status(document, status(evaluation, selector_errors))
 }
 
 /// Whether the client may do something.
 pub(super) async fn self_subject(ctx: &WriteContext, document: Value) -> Value {
     let spec = document.get("spec").cloned().unwrap_or_default();
-    review(ctx, &ctx.user, &spec, document).await
-}
-
-async fn review(ctx: &WriteContext, user: &User, spec: &Value, document: Value) -> Value {
-    let (attributes, selector_errors) = attributes(user, spec);
+    let (attributes, selector_errors) = attributes(&ctx.user, &spec);
     let evaluation = ctx.server.authorization.evaluate(&attributes).await;
     with_status(document, status(evaluation, selector_errors))
 }
