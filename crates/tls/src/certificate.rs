@@ -1,4 +1,4 @@
-//! Parsed certificates. Those of peers are rejected if Go cannot parse them.
+//! Parsed certificates. [`Certificate::parse`] rejects those that Go cannot parse.
 
 use crate::invalid_certificate::InvalidCertificate;
 use pintle_x509::Subject;

@@ -2,7 +2,7 @@
 
 use crate::error_text::tls_error_text;
 use crate::first_bytes::FirstBytes;
-use crate::handshake::{parse_all, verify_signature};
+use crate::handshake::{PeerRules, verify_signature};
 use crate::key_pair::load_key_pair;
 use crate::reload::Reloaded;
 use crate::verify::CaBundle;
@@ -56,6 +56,24 @@ impl ClientTls {
         default_trust: DefaultTrust,
         protocol: &'static str,
     ) -> Result<ClientTls, TlsError> {
+        ClientTls::load_with(files, default_trust, protocol, PeerRules::Go)
+    }
+
+    /// Like [`load`](Self::load), for gRPC to members of storage. Their certificates may have the flaws that
+    /// are accepted in files.
+    ///
+    /// # Errors
+    /// [`TlsError`].
+    pub fn load_for_storage(files: ClientFiles) -> Result<ClientTls, TlsError> {
+        ClientTls::load_with(files, DefaultTrust::SystemRoots, "h2", PeerRules::Tolerant)
+    }
+
+    fn load_with(
+        files: ClientFiles,
+        default_trust: DefaultTrust,
+        protocol: &'static str,
+        rules: PeerRules,
+    ) -> Result<ClientTls, TlsError> {
         let ClientFiles { ca, certificate, key } = files;
         let pair = match (certificate, key) {
             (Some(certificate), Some(key)) => Some((certificate, key)),
@@ -73,7 +91,7 @@ impl ClientTls {
                 (_, _, DefaultTrust::SkipVerify) => None,
             };
             let schemes = provider.signature_verification_algorithms.supported_schemes();
-            let verifier = Arc::new(ServerVerifier { authorities, schemes });
+            let verifier = Arc::new(ServerVerifier { authorities, rules, schemes });
             let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
                 .with_safe_default_protocol_versions()
                 .map_err(|error| TlsError::Config(error.to_string()))?
@@ -146,6 +164,7 @@ fn system() -> Result<CaBundle, TlsError> {
 struct ServerVerifier {
     /// `None` accepts all server certificates.
     authorities: Option<CaBundle>,
+    rules: PeerRules,
     schemes: Vec<SignatureScheme>,
 }
 
@@ -159,9 +178,9 @@ impl ServerCertVerifier for ServerVerifier {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         if let Some(authorities) = &self.authorities {
-            let certificate = Certificate::parse(certificate.clone().into_owned())?;
+            let certificate = self.rules.parse(certificate)?;
             let now = Duration::from_secs(now.as_secs());
-            authorities.verify_server(&certificate, &parse_all(intermediates)?, name, now)?;
+            authorities.verify_server(&certificate, &self.rules.parse_all(intermediates)?, name, now)?;
         }
         Ok(ServerCertVerified::assertion())
     }
@@ -172,7 +191,7 @@ impl ServerCertVerifier for ServerVerifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_signature(certificate, signed, false, message)
+        verify_signature(&self.rules.parse(certificate)?, signed, false, message)
     }
 
     fn verify_tls13_signature(
@@ -181,7 +200,7 @@ impl ServerCertVerifier for ServerVerifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_signature(certificate, signed, true, message)
+        verify_signature(&self.rules.parse(certificate)?, signed, true, message)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

@@ -1,8 +1,8 @@
 //! Verification of client certificates by a server.
 
 use crate::AllowedClients;
-use crate::certificate::{Certificate, Purpose};
-use crate::handshake::{parse_all, verify_signature};
+use crate::certificate::Purpose;
+use crate::handshake::{PeerRules, verify_signature};
 use crate::verify::CaBundle;
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::pki_types::{CertificateDer, UnixTime};
@@ -15,6 +15,7 @@ use std::time::Duration;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ClientAuth {
     /// During the handshake. With `client_ca` every client must have a certificate, as in etcd.
+    /// It may have the flaws that are accepted in files.
     #[default]
     Handshake,
     /// With each request, by [`ServerTls::authorities`](crate::ServerTls::authorities), as in kube-apiserver. The handshake only verifies that the
@@ -61,6 +62,15 @@ pub(crate) struct ClientVerifier {
     pub(crate) schemes: Vec<SignatureScheme>,
 }
 
+impl ClientVerifier {
+    fn rules(&self) -> PeerRules {
+        match self.client_auth {
+            ClientAuth::Handshake => PeerRules::Tolerant,
+            ClientAuth::Request => PeerRules::Go,
+        }
+    }
+}
+
 impl ClientCertVerifier for ClientVerifier {
     fn client_auth_mandatory(&self) -> bool {
         self.client_auth == ClientAuth::Handshake
@@ -79,8 +89,8 @@ impl ClientCertVerifier for ClientVerifier {
         if self.client_auth == ClientAuth::Request {
             return Ok(ClientCertVerified::assertion());
         }
-        let certificate = Certificate::parse(certificate.clone().into_owned())?;
-        let intermediates = parse_all(intermediates)?;
+        let certificate = self.rules().parse(certificate)?;
+        let intermediates = self.rules().parse_all(intermediates)?;
         let now = Duration::from_secs(now.as_secs());
         self.authorities.verify(&certificate, &intermediates, Purpose::ClientAuth, now)?;
         if !self.allowed.allows(&certificate) {
@@ -95,7 +105,7 @@ impl ClientCertVerifier for ClientVerifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_signature(certificate, signed, false, message)
+        verify_signature(&self.rules().parse(certificate)?, signed, false, message)
     }
 
     fn verify_tls13_signature(
@@ -104,7 +114,7 @@ impl ClientCertVerifier for ClientVerifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_signature(certificate, signed, true, message)
+        verify_signature(&self.rules().parse(certificate)?, signed, true, message)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

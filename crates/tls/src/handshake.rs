@@ -7,19 +7,40 @@ use rustls::client::danger::HandshakeSignatureValid;
 use rustls::pki_types::CertificateDer;
 use rustls::{DigitallySignedStruct, Error, PeerIncompatible, SignatureScheme};
 
-/// Parses the intermediate certificates that the other side sent.
-pub(crate) fn parse_all(certificates: &[CertificateDer<'_>]) -> Result<Vec<Certificate>, InvalidCertificate> {
-    certificates.iter().map(|der| Certificate::parse(der.clone().into_owned())).collect()
+/// Rules by which the certificates of the other side are parsed.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum PeerRules {
+    /// Exactly Go's.
+    Go,
+    /// Those of files, so that members of storage can connect with each certificate that they load.
+    Tolerant,
+}
+
+impl PeerRules {
+    pub(crate) fn parse(self, der: &CertificateDer<'_>) -> Result<Certificate, InvalidCertificate> {
+        let parsed = match self {
+            PeerRules::Go => pintle_x509::Certificate::parse(der),
+            PeerRules::Tolerant => pintle_x509::Certificate::parse_tolerantly(der),
+        };
+        parsed.map(Certificate::new).map_err(|error| InvalidCertificate::Malformed(error.to_string()))
+    }
+
+    /// Parses the intermediate certificates that the other side sent.
+    pub(crate) fn parse_all(
+        self,
+        certificates: &[CertificateDer<'_>],
+    ) -> Result<Vec<Certificate>, InvalidCertificate> {
+        certificates.iter().map(|der| self.parse(der)).collect()
+    }
 }
 
 /// Verifies that the other side has the private key of its certificate.
 pub(crate) fn verify_signature(
-    certificate: &CertificateDer<'_>,
+    certificate: &Certificate,
     signed: &DigitallySignedStruct,
     is_tls13: bool,
     message: &[u8],
 ) -> Result<HandshakeSignatureValid, Error> {
-    let certificate = Certificate::parse(certificate.clone().into_owned())?;
     let key = &certificate.parsed.key;
 
     let algorithm = algorithm(signed.scheme).filter(|algorithm| !is_tls13 || fits_tls13(*algorithm, key));

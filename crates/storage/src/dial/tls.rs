@@ -1,7 +1,7 @@
 //! Client TLS for connections to members.
 
 use super::error::ConfigError;
-use pintle_tls::{ClientFiles, ClientTls, DefaultTrust, Stream};
+use pintle_tls::{ClientFiles, ClientTls, Stream};
 use std::io;
 use tokio::net::TcpStream;
 
@@ -15,7 +15,7 @@ impl MemberTls {
     /// # Errors
     /// [`ConfigError::Tls`].
     pub fn load(files: ClientFiles) -> Result<MemberTls, ConfigError> {
-        Ok(MemberTls(ClientTls::load(files, DefaultTrust::SystemRoots, "h2")?))
+        Ok(MemberTls(ClientTls::load_for_storage(files)?))
     }
 
     pub(super) async fn connect(&self, host: &str, socket: TcpStream) -> io::Result<Stream<TcpStream>> {

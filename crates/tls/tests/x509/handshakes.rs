@@ -1,6 +1,6 @@
 //! Handshakes between server and client: unusual certificates, reloaded files, and errors.
 
-use crate::generate::{CLIENT, Identity, SERVER, Template, pem};
+use crate::generate::{CLIENT, Identity, SERVER, Template, pem, tlv};
 use pintle_tls::{
     AllowedClients, ClientAuth, ClientFiles, ClientTls, DefaultTrust, Pem, ServerFiles, ServerTls,
 };
@@ -121,6 +121,40 @@ async fn unusual_certificates_work_for_servers_and_clients() {
         ClientTls::load(files, DefaultTrust::SkipVerify, "h2").unwrap()
     };
     connect_and_echo(&server(old.clone(), &ca_file), &without_verification(&old)).await.unwrap();
+}
+
+#[tokio::test]
+async fn only_storage_accepts_flaws_in_unused_parts_of_certificates() {
+    let folder = Folder::new();
+    let ca = Identity::new("ca");
+    let (ca_file, _) = folder.issue("ca", &ca, &ca, &long_lived(Template::authority()));
+    let good = for_server(Template { usages: &[SERVER, CLIENT], ..Template::client() });
+    let repeated_policy = tlv(0x30, &tlv(0x30, &tlv(6, &[0x2a, 3])).repeat(2));
+    let flawed = Template { others: vec![(32, false, repeated_policy)], ..good.clone() };
+    let good = folder.issue("good", &Identity::new("server"), &ca, &good);
+    let flawed = folder.issue("flawed", &Identity::new("server"), &ca, &flawed);
+
+    let member = server(flawed.clone(), &ca_file);
+    let files = ClientFiles {
+        ca: Some(ca_file.clone().into()),
+        certificate: Some(flawed.0.clone().into()),
+        key: Some(flawed.1.clone().into()),
+    };
+    connect_and_echo(&member, &ClientTls::load_for_storage(files).unwrap()).await.unwrap();
+
+    let error = connect_and_echo(&member, &client(&folder, Some(&good))).await.unwrap_err();
+    assert!(error.to_string().ends_with("x509: invalid certificate policies"), "{error}");
+
+    let files = ServerFiles {
+        certificate: good.0.clone(),
+        key: good.1.clone(),
+        client_ca: Some(ca_file),
+        client_auth: ClientAuth::Request,
+        ..ServerFiles::default()
+    };
+    let api_server = ServerTls::load(files).unwrap();
+    connect_and_echo(&api_server, &client(&folder, Some(&good))).await.unwrap();
+    assert!(connect_and_echo(&api_server, &client(&folder, Some(&flawed))).await.is_err());
 }
 
 #[tokio::test]
