@@ -86,8 +86,8 @@ pub(crate) fn read(value: Value, ty: &Struct) -> Option<Value> {
     decode::value(canonical_names(value, ty), ty).ok().map(|decoded| decoded.value)
 }
 
-/// Object with the field names of its type.
-fn canonical_names(value: Value, ty: &Struct) -> Value {
+/// Object with the field names of its type, which Go's encoding/json reads in any case.
+pub fn canonical_names(value: Value, ty: &Struct) -> Value {
     let Value::Map(mut members) = value else { return value };
     let mut made = Map::with_capacity(members.len());
     for (key, value) in members.take() {

@@ -5,7 +5,7 @@ use crate::admission::configuration_file::PluginSettings;
 use crate::admission::plugins::namespace_lifecycle::namespace_of;
 use crate::admission::{Attributes, Lister, Mutates, Rejection, Validates};
 use crate::config::ConfigurationKind;
-use pintle_catalog::fields::{definition, set_at};
+use pintle_catalog::fields::{canonical_names, definition, set_at};
 use pintle_catalog::quality_of_service;
 use pintle_meta::value::parse;
 use pintle_meta::{Status, Value};
@@ -16,6 +16,7 @@ const KIND: ConfigurationKind = ConfigurationKind {
     versions: &["v1alpha1"],
     kind: "Configuration",
 };
+const TOLERATION: &str = "io.k8s.api.core.v1.Toleration";
 const DEFAULTS: &str = "scheduler.alpha.kubernetes.io/defaultTolerations";
 const ALLOWED: &str = "scheduler.alpha.kubernetes.io/tolerationsWhitelist";
 
@@ -94,14 +95,29 @@ fn of_namespace(
     known: &dyn Lister,
     key: &str,
 ) -> Result<Option<Vec<Value>>, Rejection> {
-    let read = |text: &str| match text {
-        "" => Ok(Vec::new()),
-        text => decoded(&parse(text.as_bytes()).map_err(|error| error.to_string())?, |_| {}),
-    };
     let namespace = namespace_of(attributes, known)?;
-    let listed =
-        namespace.at(&["metadata", "annotations", key]).and_then(Value::as_str).map(read).transpose();
+    let listed = namespace
+        .at(&["metadata", "annotations", key])
+        .and_then(Value::as_str)
+        .map(of_annotation)
+        .transpose();
     listed.map_err(|error| Status::unclassified(format!("annotation {key} of the namespace: {error}")).into())
+}
+
+/// Unlike in the settings, names of fields may have any case. Without its key, a toleration would match all
+/// taints.
+///
+/// Upstream: podtolerationrestriction.extractNSTolerations
+fn of_annotation(text: &str) -> Result<Vec<Value>, String> {
+    if text.is_empty() {
+        return Ok(Vec::new());
+    }
+
+    let mut list = parse(text.as_bytes()).map_err(|error| error.to_string())?;
+    if let Value::List(items) = &mut list {
+        list = items.take().map(|item| canonical_names(item, definition(TOLERATION))).collect();
+    }
+    decoded(&list, |_| {})
 }
 
 /// Decodes a list of tolerations, and passes the errors about unknown fields to `ignore`.
@@ -110,7 +126,7 @@ fn decoded(list: &Value, ignore: impl Fn(&str)) -> Result<Vec<Value>, String> {
         return Err("must be a list of tolerations".to_owned());
     }
 
-    let schema = definition("io.k8s.api.core.v1.Toleration");
+    let schema = definition(TOLERATION);
     let mut tolerations = Vec::new();
     for item in list.items_at(&[]) {
         let decoded = decode::value(item.clone(), schema).map_err(|error| error.to_string())?;
@@ -120,4 +136,26 @@ fn decoded(list: &Value, ignore: impl Fn(&str)) -> Result<Vec<Value>, String> {
         tolerations.push(decoded.value);
     }
     Ok(tolerations)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::admission::WatchedResource;
+    use crate::admission::testing::{FakeLister, TestRequest};
+
+    #[test]
+    fn fields_in_annotations_may_have_any_case() {
+        let allowed = r#"[{"Key":"a","operator":"Exists"},{"KEY":"b","Operator":"Exists"}]"#;
+        let namespace =
+            format!(r#"{{"metadata":{{"name":"ns","annotations":{{"{ALLOWED}":{allowed:?}}}}}}}"#);
+        let known = FakeLister::default().with(WatchedResource::Namespaces, &namespace);
+        let plugin = PodTolerationRestriction { defaults: Vec::new(), allowed: Vec::new() };
+
+        for (key, is_allowed) in [("a", true), ("b", true), ("c", false)] {
+            let pod = format!(r#"{{"spec":{{"tolerations":[{{"key":"{key}","operator":"Exists"}}]}}}}"#);
+            let result = TestRequest::create("v1/Pod", &pod).validated(&plugin, &known);
+            assert_eq!(result.is_ok(), is_allowed, "{key}: {result:?}");
+        }
+    }
 }
