@@ -36,6 +36,8 @@ const RESPONSE_MAX: usize = 3 * 1024 * 1024;
 const ECHO_GROWTH: usize = 8;
 /// Maximum number of header fields in a response.
 const HEADERS_MAX: usize = 1000;
+/// Maximum size of the header of a response, in bytes. Upstream: http.Transport.maxHeaderResponseSize
+const HEADER_BYTES_MAX: usize = 10 * 1024 * 1024;
 /// Maximum number of requests in a chain of redirects. Upstream: http.defaultCheckRedirect
 const REDIRECTS_MAX: usize = 10;
 /// Maximum number of times that a call is repeated after `Retry-After`. Upstream: rest.NewRequest
@@ -315,6 +317,7 @@ fn connection_pool(dialer: Dialer) -> Client<Dialer, Full<Bytes>> {
         .http1_allow_obsolete_multiline_headers_in_responses(true)
         .http1_allow_spaces_after_header_name_in_responses(true)
         .http1_max_headers(HEADERS_MAX)
+        .http1_max_buf_size(HEADER_BYTES_MAX)
         .build(dialer)
 }
 
@@ -363,6 +366,14 @@ mod tests {
         );
         assert!(post(response("500 Oh", "", "no")).await.unwrap_err().is_transient());
         assert!(matches!(post(response("200 OK", "", "<html>")).await, Err(WebhookError::Invalid(_))));
+    }
+
+    /// A webhook may repeat a part of the object there. With the failure policy Ignore, an error would lose
+    /// its denial.
+    #[tokio::test]
+    async fn headers_may_be_large() {
+        let header = format!("x-object: {}\r\n", "a".repeat(1 << 20));
+        assert_eq!(post(response("200 OK", &header, "{}")).await, Ok(Value::map()));
     }
 
     #[tokio::test]
