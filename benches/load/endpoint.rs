@@ -51,7 +51,8 @@ impl Endpoint {
 
 /// Authority (`host:port`) of a URL, and the host name for the verification of the certificate.
 fn address(url: &str) -> Result<(String, ServerName<'static>), Failure> {
-    let bad = |why: &str| Failure::Server(format!("{url}: {why}"));
+    // The URL may have a password.
+    let bad = |why: &str| Failure::Server(format!("invalid URL of the server: {why}"));
     let uri: Uri = url.parse().map_err(|error: http::uri::InvalidUri| bad(&error.to_string()))?;
     if uri.scheme_str() != Some("https") || !matches!(uri.path(), "" | "/") {
         return Err(bad("expected https://HOST:PORT"));
@@ -84,7 +85,9 @@ fn kubeconfig(given: &EndpointArgs) -> Result<PathBuf, Failure> {
 
 fn by_kubeconfig(path: &Path, context: Option<&str>) -> Result<Settings, Failure> {
     let bad = |why: String| Failure::File { path: path.to_owned(), why };
-    let config = yaml::parse(&contents(path)?).map_err(|error| bad(error.to_string()))?.value;
+    // The parser's error may quote a token.
+    let invalid = |_| bad("invalid YAML; `kubectl config view` shows the cause".to_owned());
+    let config = yaml::parse(&contents(path)?).map_err(invalid)?.value;
     let named = |list: &str, name: &str| {
         let found = config[list]
             .as_list()
@@ -202,6 +205,18 @@ mod tests {
             ["", "127.0.0.1:6443", "http://127.0.0.1", "https://host/prefix", "https://", "https://a b"]
         {
             assert!(read(url).is_err(), "{url}");
+        }
+    }
+
+    #[test]
+    fn errors_show_no_secrets() {
+        let path = std::env::temp_dir().join(format!("pintle-load-kubeconfig-{}", std::process::id()));
+        fs::write(&path, "users: [{name: u, user: {token: *s3cret}}]").unwrap();
+        let of_file = by_kubeconfig(&path, None).err().unwrap();
+        fs::remove_file(&path).unwrap();
+
+        for error in [of_file, address("https://u:s3cret@host/prefix").unwrap_err()] {
+            assert!(!error.to_string().contains("s3cret"), "{error}");
         }
     }
 }

@@ -105,6 +105,9 @@ fn likely_mistake(columns: &[Vec<u8>]) -> Option<&'static str> {
     if columns.iter().any(|column| column.contains(&b'\r')) {
         return Some("contains a carriage return, which does not end a record; use LF or CRLF line ends");
     }
+    if columns.iter().any(|column| column.contains(&b'\n')) {
+        return Some("continues on further lines, which are no records; check its quotes");
+    }
     if columns.len() > 4 {
         return Some("has more than 4 columns; put its groups in quotes");
     }
@@ -155,6 +158,7 @@ mod tests {
 
         assert_eq!(mistake("t1,bob,u1,\"dev,ops\"\r\n"), None);
         assert!(mistake("t1,bob,u1\rt2,eve,u2\r").unwrap().contains("carriage return"));
+        assert!(mistake("t1,bob,u1,\"dev\nt2,eve,u2,ops\"\n").unwrap().contains("further lines"));
         assert!(mistake("t1,bob,u1,dev,ops\n").unwrap().contains("more than 4 columns"));
         assert!(mistake("\u{feff}t1,bob,u1\n").unwrap().contains("byte order mark"));
     }

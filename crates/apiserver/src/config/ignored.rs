@@ -44,6 +44,9 @@ pub(crate) fn unknown_fields(object: &Value, prefix: &str, known: &[&str]) -> Ve
     let text = |(name, value): (&Str, &Value)| match value {
         // Without a space after the colon, `{token:secret}` is one name.
         Value::Null => format!("unknown field without a value at \"{prefix}*\""),
+        _ if name.contains([':', '=', ' ']) => {
+            format!("unknown field with a malformed name at \"{prefix}*\"")
+        }
         _ => format!("unknown field \"{prefix}{name}\""),
     };
     unknown.map(text).collect()

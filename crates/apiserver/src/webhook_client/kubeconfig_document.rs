@@ -1,6 +1,7 @@
 //! Parts of a kubeconfig file that have no effect. client-go ignores most of them, too.
 
 use crate::config::{unknown_fields, warn_ignored};
+use pintle_meta::Value;
 use pintle_schema::yaml;
 use std::path::Path;
 
@@ -51,6 +52,16 @@ const SECTIONS: [Section; 3] = [
     },
 ];
 
+/// Settings of an entry, each with one that takes precedence over it.
+const OVERRIDDEN: [(&str, &str); 6] = [
+    ("certificate-authority", "certificate-authority-data"),
+    ("client-certificate", "client-certificate-data"),
+    ("client-key", "client-key-data"),
+    ("token", "tokenFile"),
+    ("username", "tokenFile"),
+    ("username", "token"),
+];
+
 /// Reads a kubeconfig file, and logs the documents and fields in it that have no effect.
 ///
 /// # Errors
@@ -74,10 +85,29 @@ fn ignored_parts(text: &[u8]) -> Vec<String> {
     for Section { list, entry, fields } in SECTIONS {
         for (at, item) in document.items_at(&[list]).iter().enumerate() {
             ignored.extend(unknown_fields(item, &format!("{list}[{at}]."), &["name", entry]));
-            ignored.extend(unknown_fields(&item[entry], &format!("{list}[{at}].{entry}."), fields));
+
+            let prefix = format!("{list}[{at}].{entry}.");
+            ignored.extend(unknown_fields(&item[entry], &prefix, fields));
+            ignored.extend(unused_settings(&item[entry], &prefix));
         }
     }
     ignored
+}
+
+/// One text for each known setting that is not used, because another one is set or missing.
+fn unused_settings(settings: &Value, prefix: &str) -> Vec<String> {
+    let has = |field: &str| !settings.text_at(&[field]).is_empty();
+
+    let mut unused = Vec::new();
+    for (field, other) in OVERRIDDEN {
+        if has(field) && has(other) {
+            unused.push(format!("field \"{prefix}{field}\", because {other} is set"));
+        }
+    }
+    if has("password") && !has("username") {
+        unused.push(format!("field \"{prefix}password\", because username is not set"));
+    }
+    unused
 }
 
 #[cfg(test)]
@@ -94,6 +124,25 @@ mod tests {
             "unknown field \"clusters[0].certificate-authority\"",
             "unknown field without a value at \"users[0].user.*\"",
             "unknown field \"users[0].user.tokenfile\"",
+        ];
+        assert_eq!(ignored_parts(text.as_bytes()), expected);
+    }
+
+    #[test]
+    fn name_that_has_swallowed_a_value_is_not_shown() {
+        let text = "users:\n- user:\n    token:hunter2 username: bob\n    password hunter2: x";
+        let expected = "unknown field with a malformed name at \"users[0].user.*\"";
+        assert_eq!(ignored_parts(text.as_bytes()), [expected; 2]);
+    }
+
+    #[test]
+    fn overridden_settings_are_named() {
+        let text = "clusters: [{cluster: {certificate-authority: a, certificate-authority-data: b}}]\n\
+                    users: [{user: {token: a, username: b, password: c}}, {user: {password: c}}]";
+        let expected = [
+            "field \"clusters[0].cluster.certificate-authority\", because certificate-authority-data is set",
+            "field \"users[0].user.username\", because token is set",
+            "field \"users[1].user.password\", because username is not set",
         ];
         assert_eq!(ignored_parts(text.as_bytes()), expected);
     }
