@@ -54,14 +54,15 @@ impl NameConstraints {
 
 impl Subtrees {
     fn parse(mut list: Reader<'_>) -> Result<Subtrees, Error> {
+        let rules = list.rules;
         let mut subtrees = Subtrees::default();
         while !list.is_empty() {
             let base = list.enter(SEQUENCE).and_then(|mut subtree| subtree.any()).ok_or(INVALID)?;
             match base.tag {
                 DNS => subtrees.dns.push(text(base.content, "dnsName", is_domain_constraint)?),
                 IP => subtrees.networks.push(network(base.content)?),
-                EMAIL => drop(text(base.content, "rfc822Name", is_email_constraint)?),
-                URI => drop(text(base.content, "URI", is_uri_constraint)?),
+                EMAIL => drop(rules.excuse(text(base.content, "rfc822Name", is_email_constraint))?),
+                URI => drop(rules.excuse(text(base.content, "URI", is_uri_constraint))?),
                 _ => subtrees.has_unhandled = true,
             }
         }

@@ -299,8 +299,12 @@ impl<'a> Reader<'a> {
         if self.has(tag) { self.enter(tag) } else { Some(Reader::new(&[], self.rules)) }
     }
 
+    /// An object identifier. Go cannot read those with numbers above 31 bits, such as UUIDs. In a file, they
+    /// get a text that equals no known identifier.
     pub(crate) fn oid(&mut self) -> Option<String> {
-        oid(self.element(OID)?.content).ok()
+        let content = self.element(OID)?.content;
+        let text = self.rules.excuse(oid(content)).ok()?;
+        Some(text.unwrap_or_else(|| format!("{content:02x?}")))
     }
 
     /// A BOOLEAN that is false if it is absent.
@@ -315,7 +319,11 @@ impl<'a> Reader<'a> {
     }
 
     pub(crate) fn integer(&mut self, tag: u8) -> Option<i64> {
-        integer(self.element(tag)?.content).ok()
+        let mut content = self.element(tag)?.content;
+        while self.rules == Rules::Tolerant && matches!(content, [0, ..0x80, ..]) {
+            content = &content[1..];
+        }
+        integer(content).ok()
     }
 
     /// An INTEGER of any size, in two's complement.

@@ -224,3 +224,43 @@ fn check_policies(value: Reader<'_>) -> Option<()> {
         if is_valid && seen.insert(oid) { Some(()) } else { None }
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::alt_names::EMAIL;
+    use crate::der::{Rules, encode};
+
+    /// Object identifier below 2.25 with a number of 43 bits.
+    const LARGE_OID: &[u8] = &[0x69, 0x81, 0x80, 0x80, 0x80, 0x80, 0x80, 0x01];
+
+    /// Parses one extension of a file, which Go must reject. Its value is a sequence of `fields`.
+    fn tolerated(oid: &[u8], fields: &[u8]) -> Extensions {
+        let value = encode(OCTET_STRING, &encode(SEQUENCE, fields));
+        let list = encode(SEQUENCE, &[encode(OID, oid), value].concat());
+
+        assert!(Extensions::parse(Reader::new(&list, Rules::Go)).is_err());
+        Extensions::parse(Reader::new(&list, Rules::Tolerant)).unwrap()
+    }
+
+    #[test]
+    fn files_may_have_large_object_identifiers() {
+        assert!(!tolerated(LARGE_OID, &[]).has_unhandled_critical);
+        // An unknown usage still excludes all others.
+        assert_eq!(tolerated(&[0x55, 29, 37], &encode(OID, LARGE_OID)).usages.len(), 1);
+    }
+
+    #[test]
+    fn files_may_have_integers_with_leading_zeros() {
+        let constraints = tolerated(&[0x55, 29, 19], &encode(INTEGER, &[0, 0, 1])).basic_constraints;
+        assert_eq!(constraints.unwrap().max_path_length, Some(1));
+    }
+
+    #[test]
+    fn files_may_have_malformed_constraints_that_are_not_applied() {
+        for base in [encode(EMAIL, b"@example.com"), encode(URI, b"10.0.0.1")] {
+            let permitted = encode(constructed(0), &encode(SEQUENCE, &base));
+            assert!(tolerated(&[0x55, 29, 30], &permitted).constraints.is_some());
+        }
+    }
+}
