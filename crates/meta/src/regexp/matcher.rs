@@ -9,10 +9,24 @@ use super::parse::{Assertion, Repetition};
 use super::program::{Operation, Program};
 use super::unicode;
 use std::cell::LazyCell;
+use std::collections::HashMap;
 use std::ops::Range;
+use std::rc::Rc;
 
 /// States whose marks are allocated in one step.
 const STATES_PER_STEP: usize = 512;
+
+/// Bytes of a text from which on it pays to remember transitions.
+const LONG_TEXT: usize = 2_048;
+
+/// Steps to look up a transition.
+const LOOKUP: usize = 2;
+
+/// Steps to remember a transition, besides one for each thread.
+const REMEMBER: usize = 8;
+
+/// Steps to remember transitions after which they are forgotten. It limits their memory to a few megabytes.
+const REMEMBERED_MAX: usize = 1_000_000;
 
 /// A search has used up its steps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -25,7 +39,11 @@ impl Program {
     /// # Errors
     /// [`OutOfSteps`]; `steps` is 0 then.
     pub fn is_match(&self, text: &str, steps: &mut u64) -> Result<bool, OutOfSteps> {
-        Ok(Matcher::new(self, text, steps)?.search(0, Wanted::Any)?.is_some())
+        let mut matcher = Matcher::new(self, text, steps)?;
+        if text.len() >= LONG_TEXT {
+            return matcher.search_remembering();
+        }
+        Ok(matcher.search(0, Wanted::Any)?.is_some())
     }
 
     /// The first `most` matches that do not overlap. Subtracts the steps from `steps`.
@@ -72,12 +90,58 @@ enum Wanted {
 }
 
 /// State of the automaton, and where its match started.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 struct Thread {
     instruction: usize,
     /// Turns of the repetitions around the instruction.
     turns: u32,
     start: usize,
+}
+
+/// Sets of waiting threads that a search has met, and the sets that followed them: the part of a
+/// deterministic automaton that the text needs.
+#[derive(Default)]
+struct Transitions {
+    sets: Vec<Rc<[Thread]>>,
+    /// Index of each set in `sets`.
+    indexes: HashMap<Rc<[Thread]>, usize>,
+    /// Index of the next set, by that of a set, the kind of the character before it, and the next character.
+    next: HashMap<(usize, Before, char), usize>,
+    /// Steps that it took to remember all this.
+    size: usize,
+}
+
+/// What assertions can tell about the text before a position.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Before {
+    Nothing,
+    Newline,
+    Word,
+    Other,
+}
+
+impl Transitions {
+    /// Index of a set, which is added if it is new.
+    fn index(&mut self, threads: &[Thread]) -> usize {
+        if let Some(index) = self.indexes.get(threads) {
+            return *index;
+        }
+        let set: Rc<[Thread]> = threads.into();
+        self.indexes.insert(Rc::clone(&set), self.sets.len());
+        self.sets.push(set);
+        self.sets.len() - 1
+    }
+}
+
+impl Before {
+    fn of(text: &str) -> Before {
+        match text.chars().next_back() {
+            None => Before::Nothing,
+            Some('\n') => Before::Newline,
+            Some(last) if is_word(last) => Before::Word,
+            Some(_) => Before::Other,
+        }
+    }
 }
 
 struct Matcher<'a> {
@@ -111,8 +175,7 @@ impl<'a> Matcher<'a> {
     /// Match that starts at `position` or later.
     fn search(&mut self, mut position: usize, wanted: Wanted) -> Result<Option<Range<usize>>, OutOfSteps> {
         let start = self.program.start;
-        let is_anchored =
-            matches!(self.program.instructions[start].operation, Operation::Assert(Assertion::TextStart));
+        let is_anchored = self.is_anchored();
         let mut found = None;
 
         loop {
@@ -134,6 +197,62 @@ impl<'a> Matcher<'a> {
             let Some(character) = character else { return Ok(found) };
             position += character.len_utf8();
         }
+    }
+
+    /// Whether a part of the text matches. Threads only run for a character that their set has not read
+    /// before, so `[a-f]{256}` takes no more steps in a long text than `a`.
+    fn search_remembering(&mut self) -> Result<bool, OutOfSteps> {
+        let text = self.text;
+        let mut known = Transitions::default();
+        let mut current = known.index(&[]);
+
+        for (position, character) in text.char_indices() {
+            spend(self.steps, LOOKUP)?;
+            let transition = (current, Before::of(&text[..position]), character);
+            if let Some(next) = known.next.get(&transition) {
+                current = *next;
+                continue;
+            }
+
+            if self.matches_from(&known.sets[current], position, Some(character))? {
+                return Ok(true);
+            }
+            if self.waiting.is_empty() && self.is_anchored() {
+                return Ok(false);
+            }
+
+            let size = REMEMBER + self.waiting.len();
+            spend(self.steps, size)?;
+            known.size += size;
+            if known.size > REMEMBERED_MAX {
+                known = Transitions::default();
+                current = known.index(&self.waiting);
+            } else {
+                current = known.index(&self.waiting);
+                known.next.insert(transition, current);
+            }
+        }
+        self.matches_from(&known.sets[current], text.len(), None)
+    }
+
+    /// [`Matcher::advance`] for these threads and a new one. Returns whether a match ends at `position`.
+    fn matches_from(
+        &mut self,
+        threads: &[Thread],
+        position: usize,
+        character: Option<char>,
+    ) -> Result<bool, OutOfSteps> {
+        self.waiting.clear();
+        self.waiting.extend(threads);
+        // Threads that differ only in their start would make all sets different.
+        self.waiting.push(Thread { instruction: self.program.start, turns: 0, start: 0 });
+        Ok(self.advance(position, character)?.is_some())
+    }
+
+    /// Whether matches can only start at the start of the text.
+    fn is_anchored(&self) -> bool {
+        let first = &self.program.instructions[self.program.start];
+        matches!(first.operation, Operation::Assert(Assertion::TextStart))
     }
 
     /// Runs the waiting threads until they have read `character`, which is at `position`. Returns the start

@@ -149,6 +149,37 @@ fn searches_stop_without_steps() {
     assert_eq!(compile("a.*b|a").unwrap().find_all(&text, usize::MAX, &mut 100_000), Err(OutOfSteps));
 }
 
+#[test]
+fn long_texts_take_a_few_steps_for_each_character() {
+    for (pattern, part, end) in [
+        ("[A-Z]{100,}=", "A".to_owned(), "="),
+        ("[a-f]{256}", "a".repeat(255) + " ", "b".repeat(256).as_str()),
+        ("(?i)key.{0,200}secret", "key".to_owned(), "SECRET"),
+    ] {
+        let program = compile(pattern).unwrap();
+        let text = part.repeat(100_000 / part.len());
+        assert_eq!(program.is_match(&text, &mut 1_000_000), Ok(false), "{pattern}");
+        assert_eq!(program.is_match(&(text + end), &mut 1_000_000), Ok(true), "{pattern}");
+    }
+}
+
+/// Only `is_match` remembers transitions.
+#[test]
+fn remembered_transitions_do_not_change_results() {
+    let counting: String = (0..1_500).map(|number| format!("{number:b}")).collect();
+    let starts = ["ab ".repeat(700), "xa\n".repeat(700), "-é".repeat(700), counting];
+    for pattern in [r"\bb", r"\Ba\b", "(?m)^a", "(?m)b$", "^x", "^(ab )*$", "a$", "^b|é{2}", "1.{300}a$"] {
+        let program = compile(pattern).unwrap();
+        for (start, end) in
+            starts.iter().flat_map(|start| ["", "a", "b", "é", " b\n"].map(|end| (start, end)))
+        {
+            let text = format!("{start}{end}");
+            let found = program.find_all(&text, 1, &mut 100_000_000).unwrap();
+            assert_eq!(program.is_match(&text, &mut 100_000_000), Ok(!found.is_empty()), "{pattern} {end:?}");
+        }
+    }
+}
+
 /// The parts mean the same to the `regex` crate.
 #[test]
 fn random_expressions_match_as_in_the_regex_crate() {
