@@ -4,7 +4,7 @@
 use super::PatchError;
 use super::draft::{Draft, MISSING, Node, Refusal, Target};
 use pintle_meta::Value;
-use pintle_meta::value::{parse, syntax_error, to_json};
+use pintle_meta::value::{check_depth, parse, syntax_error, to_json};
 
 /// Operations of a patch.
 const OPERATIONS_MAX: usize = 10_000;
@@ -30,7 +30,8 @@ impl JsonPatch {
     /// # Errors
     /// [`PatchError::Malformed`] if it is not a list of operations, [`PatchError::TooLarge`] if it has too many.
     pub fn parse(bytes: &[u8]) -> Result<JsonPatch, PatchError> {
-        let document = parse(bytes)
+        let document = check_depth(bytes)
+            .and_then(|()| parse(bytes))
             .map_err(|error| malformed(syntax_error(bytes).unwrap_or_else(|| error.to_string())))?;
         JsonPatch::from_document(&document)
     }
@@ -245,6 +246,17 @@ mod tests {
         });
         let patch = format!("[{}]", copies.collect::<Vec<_>>().join(","));
         assert!(matches!(patched(r#"{"a":[]}"#, &patch), Err(PatchError::DoesNotApply(_))));
+    }
+
+    #[test]
+    fn rejects_patches_that_are_too_deep_for_go() {
+        let patch =
+            format!(r#"[{{"op":"add","path":"/a","value":{}{}}}]"#, "[".repeat(9_999), "]".repeat(9_999));
+        let is_malformed =
+            move || matches!(JsonPatch::parse(patch.as_bytes()), Err(PatchError::Malformed(_)));
+        assert!(
+            std::thread::Builder::new().stack_size(STACK_SIZE).spawn(is_malformed).unwrap().join().unwrap()
+        );
     }
 
     /// Moves can create deep documents from wide ones without copies.
