@@ -24,6 +24,24 @@ pub struct Program {
     pub(crate) checked: Checked,
 }
 
+/// What an evaluation has used.
+#[derive(Clone, Copy, Debug)]
+pub struct Usage {
+    /// Kubernetes' cost.
+    pub cost: u64,
+    /// Cost that the actual work counts for.
+    pub cost_of_steps: u64,
+    /// Whether the limit on the actual work stopped the evaluation. Kubernetes has no such limit.
+    pub is_out_of_steps: bool,
+}
+
+impl Usage {
+    /// What is subtracted from a budget.
+    pub fn spent(self) -> u64 {
+        self.cost.max(self.cost_of_steps)
+    }
+}
+
 impl Program {
     pub(crate) fn new(text: &str, checked: Checked) -> Program {
         Program { text: text.into(), checked }
@@ -116,9 +134,18 @@ impl Program {
         variables: &dyn Variables<'a>,
         budget: &mut u64,
     ) -> Result<Val<'a>, EvalError> {
-        let (result, cost) = Evaluation::run(self, variables, (*budget).min(CALL_COST_MAX));
-        *budget = budget.saturating_sub(cost);
+        let (result, usage) = self.evaluate_within(variables, *budget);
+        *budget = budget.saturating_sub(usage.spent());
         result
+    }
+
+    /// Evaluates the expression with a cost of at most `limit` and [`CALL_COST_MAX`].
+    pub fn evaluate_within<'a>(
+        &'a self,
+        variables: &dyn Variables<'a>,
+        limit: u64,
+    ) -> (Result<Val<'a>, EvalError>, Usage) {
+        Evaluation::run(self, variables, limit.min(CALL_COST_MAX))
     }
 }
 

@@ -1,5 +1,6 @@
 //! Type checker: determines the type of each expression, and the functions and variables behind its names.
 
+mod constants;
 mod literals;
 mod unify;
 
@@ -10,6 +11,7 @@ use crate::declarations::{Function, Overload};
 use crate::environment::{Environment, is_mixed_comparison};
 use crate::source::{CompileError, Problem};
 use crate::types::{ObjectType, Type};
+use constants::Constants;
 use pintle_meta::Str;
 use std::sync::Arc;
 use unify::{Substitutions, most_general};
@@ -23,6 +25,7 @@ pub(crate) struct Checked {
     types: Vec<Type>,
     references: Vec<Option<Reference>>,
     pub(crate) patterns: Patterns,
+    pub(crate) constants: Constants,
 }
 
 /// What a name stands for.
@@ -98,7 +101,8 @@ pub(crate) fn check(text: &str, ast: Ast, environment: &Environment) -> Result<C
         return Err(CompileError::new(text, problems));
     }
     let patterns = Patterns::new(&ast);
-    let checked = Checked { ast, types, references, patterns };
+    let constants = Constants::new(&ast);
+    let checked = Checked { ast, types, references, patterns, constants };
     let checks_literals = options.checks_literals && !options.unchecked;
     let problems = if checks_literals { literals::check(&checked) } else { Vec::new() };
     if problems.is_empty() { Ok(checked) } else { Err(CompileError::new(text, problems)) }

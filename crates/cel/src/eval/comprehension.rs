@@ -71,8 +71,6 @@ impl<'a> Evaluation<'_, 'a> {
         first: Val<'a>,
         second: Option<Val<'a>>,
     ) -> Result<bool, EvalError> {
-        self.context.decode(second.as_ref().unwrap_or(&first))?;
-
         let accumulator = self.locals.len() - 1;
         self.locals.push((&loop_.variable, Ok(first)));
         if let (Some(name), Some(value)) = (&loop_.second_variable, second) {

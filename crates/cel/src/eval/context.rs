@@ -2,7 +2,7 @@
 
 use super::EvalError;
 use crate::check::Patterns;
-use crate::value::Val;
+use crate::value::{Val, take_parsed_bytes};
 use pintle_meta::Str;
 use pintle_meta::regexp::{self, OutOfSteps};
 use std::cell::{Cell, RefCell};
@@ -22,6 +22,8 @@ const SEARCHED: u64 = 8;
 const READ: usize = 256;
 /// Bytes that are written in one step.
 const WRITTEN: usize = 8;
+/// Bytes of base64, of a duration or of a time that are parsed in one step.
+const PARSED: usize = 8;
 
 /// State of one evaluation for its functions.
 pub(crate) struct Context<'a> {
@@ -37,6 +39,7 @@ pub(crate) struct Context<'a> {
 impl<'a> Context<'a> {
     /// Context with as many steps as count for at most `cost_limit`.
     pub(crate) fn new(patterns: &'a Patterns, cost_limit: u64) -> Context<'a> {
+        take_parsed_bytes();
         let steps_max = cost_limit.saturating_add(1).saturating_mul(STEPS_PER_COST) - 1;
         Context { patterns, last_pattern: RefCell::new(None), steps: Cell::new(steps_max), steps_max }
     }
@@ -46,11 +49,17 @@ impl<'a> Context<'a> {
         (self.steps_max - self.steps.get()) / STEPS_PER_COST
     }
 
-    /// Counts steps.
+    /// Whether no steps are left.
+    pub(super) fn is_out_of_steps(&self) -> bool {
+        self.steps.get() == 0
+    }
+
+    /// Counts steps, and those of the texts that were parsed since the last call.
     ///
     /// # Errors
     /// [`EvalError::CostLimit`] if none are left.
     pub(crate) fn work(&self, steps: u64) -> Result<(), EvalError> {
+        let steps = steps.saturating_add((take_parsed_bytes() / PARSED) as u64);
         let left = self.steps.get().checked_sub(steps);
         self.steps.set(left.unwrap_or_default());
         left.map(|_| ()).ok_or(EvalError::CostLimit)
@@ -75,14 +84,6 @@ impl<'a> Context<'a> {
     pub(super) fn read_texts(&self, arguments: &[Val<'_>]) -> Result<(), EvalError> {
         let length = |value: &Val<'_>| if let Val::String(text) = value { text.len() } else { 0 };
         self.read(arguments.iter().map(length).sum())
-    }
-
-    /// Counts the steps to decode a value that is read from an object: bytes are stored in base64.
-    pub(super) fn decode(&self, value: &Val<'_>) -> Result<(), EvalError> {
-        match value {
-            Val::Bytes(bytes) => self.write(bytes.len()),
-            _ => Ok(()),
-        }
     }
 
     /// Runs a search with a regular expression, and counts its steps.

@@ -10,7 +10,7 @@ pub use error::EvalError;
 use crate::ast::{Call, ExprId, ExprKind, Literal, operator};
 use crate::check::Reference;
 use crate::cost::runtime;
-use crate::program::Program;
+use crate::program::{Program, Usage};
 use crate::value::{Key, Map, Val};
 use pintle_meta::Str;
 use smallvec::SmallVec;
@@ -53,7 +53,7 @@ impl<'v, 'a> Evaluation<'v, 'a> {
         program: &'a Program,
         variables: &'v dyn Variables<'a>,
         limit: u64,
-    ) -> (Evaluated<'a>, u64) {
+    ) -> (Evaluated<'a>, Usage) {
         Evaluation::run_part(program, program.checked.ast.root, variables, limit)
     }
 
@@ -63,11 +63,18 @@ impl<'v, 'a> Evaluation<'v, 'a> {
         id: ExprId,
         variables: &'v dyn Variables<'a>,
         limit: u64,
-    ) -> (Evaluated<'a>, u64) {
+    ) -> (Evaluated<'a>, Usage) {
         let context = Context::new(&program.checked.patterns, limit);
         let mut evaluation = Evaluation { program, variables, locals: Vec::new(), cost: 0, limit, context };
         let result = evaluation.expression(id);
-        (result, evaluation.cost.max(evaluation.context.cost_of_steps()))
+
+        let usage = Usage {
+            cost: evaluation.cost,
+            cost_of_steps: evaluation.context.cost_of_steps(),
+            is_out_of_steps: matches!(result, Err(EvalError::CostLimit))
+                && evaluation.context.is_out_of_steps(),
+        };
+        (result, usage)
     }
 
     fn charge(&mut self, cost: u64) -> Result<(), EvalError> {
@@ -82,7 +89,7 @@ impl<'v, 'a> Evaluation<'v, 'a> {
         let checked = &self.program.checked;
         match checked.ast.kind(id) {
             ExprKind::Missing => Err(EvalError::NoOverload),
-            ExprKind::Literal(literal) => Ok(literal_value(literal)),
+            ExprKind::Literal(literal) => Ok(Val::from(literal)),
             ExprKind::Ident(name) => {
                 self.charge(runtime::IDENT)?;
                 self.named(checked.reference(id), name)
@@ -97,11 +104,12 @@ impl<'v, 'a> Evaluation<'v, 'a> {
                     return has_field(&operand, field).map(Val::Bool);
                 }
                 self.charge(runtime::SELECT)?;
-                let value = select(&operand, field)?;
-                self.context.decode(&value)?;
-                Ok(value)
+                select(&operand, field)
             }
             ExprKind::Call(call) => self.call(id, call),
+            ExprKind::List(_) | ExprKind::Map(_) if let Some(value) = checked.constants.get(id) => {
+                Ok(value.clone())
+            }
             ExprKind::List(elements) => {
                 let mut items = Vec::with_capacity(elements.len());
                 for element in elements {
@@ -172,6 +180,10 @@ impl<'v, 'a> Evaluation<'v, 'a> {
                 let condition = self.expression(*condition)?.as_bool().ok_or(EvalError::NoOverload)?;
                 return self.expression(if condition { *yes } else { *no });
             }
+            (operator::IN, [value, list]) if let Some(set) = self.program.checked.constants.set(*list) => {
+                let value = self.expression(*value)?;
+                return Ok(Val::Bool(Key::of(&value).is_some_and(|key| set.contains(&key))));
+            }
             (operator::NOT_STRICTLY_FALSE, [value]) => {
                 let value = self.expression(*value);
                 self.charge(1)?;
@@ -226,11 +238,7 @@ impl<'v, 'a> Evaluation<'v, 'a> {
                 self.charge(runtime::SELECT)?;
                 return match operand {
                     Val::Optional(_) => optional(operand, |value| element(value, index)),
-                    _ => {
-                        let value = element(operand, index)?.ok_or_else(|| missing(operand, index))?;
-                        self.context.decode(&value)?;
-                        Ok(value)
-                    }
+                    _ => element(operand, index)?.ok_or_else(|| missing(operand, index)),
                 };
             }
             (operator::OPTIONAL_INDEX, [operand, index]) => {
@@ -273,18 +281,6 @@ impl<'v, 'a> Evaluation<'v, 'a> {
 /// New list or map, unless it has too many levels.
 fn nested(value: Val<'_>) -> Evaluated<'_> {
     value.check_depth().map(|()| value)
-}
-
-fn literal_value<'a>(literal: &'a Literal) -> Val<'a> {
-    match literal {
-        Literal::Null => Val::Null,
-        Literal::Bool(flag) => Val::Bool(*flag),
-        Literal::Int(number) => Val::Int(*number),
-        Literal::Uint(number) => Val::Uint(*number),
-        Literal::Double(number) => Val::Double(*number),
-        Literal::String(text) => Val::String(text.clone()),
-        Literal::Bytes(bytes) => Val::Bytes(Arc::clone(bytes)),
-    }
 }
 
 fn insert<'a>(entries: &mut BTreeMap<Key, Val<'a>>, key: &Val<'a>, value: Val<'a>) -> Result<(), EvalError> {

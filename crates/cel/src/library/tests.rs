@@ -158,17 +158,31 @@ fn patterns_that_are_built_in_a_loop_are_cheap() {
     assert_eq!(evaluate(r"lists.range(5000).all(i, !'a'.matches('\\pL{200}' + string(i)))").unwrap(), "true");
 }
 
+fn spent(text: &str) -> u64 {
+    let none: [(&str, Val<'_>); 0] = [];
+    let mut budget = 1_000_000;
+    Environment::kubernetes().compile(text).unwrap().evaluate(&none, &mut budget).unwrap();
+    1_000_000 - budget
+}
+
+#[test]
+fn lists_and_maps_of_literals_have_no_cost() {
+    assert_eq!(spent("[[1], [2]].size()"), 1);
+    assert_eq!(spent("{'a': {'b': 1}}.size()"), 1);
+    assert_eq!(spent("'a' in ['a', 'b']"), 0);
+    assert!(evaluate("{'a': 1, 'a': 2}").unwrap_err().contains("already exists"));
+
+    let list: Vec<String> = (1..=500).map(|number| format!("-{number}")).collect();
+    let list = list.join(",");
+    assert_eq!(evaluate(&format!("lists.range(50000).all(i, !(i in [{list}]))")).unwrap(), "true");
+    assert_eq!(evaluate(&format!("-7 in [{list}] && dyn(-7.0) in [{list}]")).unwrap(), "true");
+}
+
 /// Otherwise each of many evaluations for one object could take all the steps that one may take.
 #[test]
 fn work_without_cost_is_subtracted_from_the_budget() {
-    let spent = |text: &str| {
-        let none: [(&str, Val<'_>); 0] = [];
-        let mut budget = 1_000_000;
-        Environment::kubernetes().compile(text).unwrap().evaluate(&none, &mut budget).unwrap();
-        1_000_000 - budget
-    };
-    assert_eq!(spent("[1, 1].size()"), 11);
-    assert_eq!(spent(&format!("[{}1].size()", "1,".repeat(20_000))), 1_000);
+    assert_eq!(spent("[1, 1 + 1].size()"), 12);
+    assert_eq!(spent(&format!("[{}1 + 1].size()", "1,".repeat(20_000))), 1_000);
     assert!(spent(&format!("[[1]]{}.size()", ".map(x, x + x)".repeat(15))) > 20_000);
 }
 

@@ -8,11 +8,18 @@ use crate::types::{Fields, ObjectType, Type};
 use pintle_meta::time::Duration;
 use pintle_meta::{Str, Value, base64};
 use std::borrow::Cow;
+use std::cell::Cell;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
 /// Bytes of the name of an object type. Names repeat the fields above them, and errors repeat names.
 const NAME_MAX: usize = 512;
+
+thread_local! {
+    /// Bytes of texts with a format that this thread has parsed. Each access to a list or map of an object
+    /// may parse one again, and only the evaluation around it, which never leaves its thread, has a limit.
+    static PARSED_BYTES: Cell<usize> = const { Cell::new(0) };
+}
 
 /// Declared type of a part of an object.
 ///
@@ -269,7 +276,13 @@ impl DeclaredKind {
     }
 }
 
+/// Bytes of texts with a format that this thread has parsed since the last call.
+pub(crate) fn take_parsed_bytes() -> usize {
+    PARSED_BYTES.take()
+}
+
 fn read_text<'a>(kind: &DeclaredKind, text: &Str) -> Result<Val<'a>, EvalError> {
+    PARSED_BYTES.set(PARSED_BYTES.get().saturating_add(text.len()));
     match kind {
         DeclaredKind::Bytes => base64::decode(text.as_bytes())
             .map(|bytes| Val::Bytes(bytes.into()))

@@ -9,6 +9,7 @@ mod list;
 mod map;
 mod time;
 
+pub(crate) use declared::take_parsed_bytes;
 pub use declared::{DeclaredKind, DeclaredObject, DeclaredType, ListKind, escape};
 pub use extension::{
     Attributes, Authorize, Authorizer, Decision, Extension, NamedFormat, ResourceAttributes,

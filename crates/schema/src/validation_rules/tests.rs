@@ -93,6 +93,24 @@ fn expensive_rules_are_stopped() {
 }
 
 #[test]
+fn texts_that_a_loop_parses_in_each_turn_count_as_steps() {
+    let object = format!(r#"{{"text":"{}","list":[{}1]}}"#, "0s0s".repeat(100_000), "1,".repeat(450));
+    for (format, condition) in [
+        ("duration", "self.text == duration('0s')"),
+        ("byte", "has(self.text)"),
+        ("byte", "self.?text.hasValue()"),
+    ] {
+        let schema = schema(&format!(
+            r#"{{"type":"object","x-kubernetes-validations":[{{"rule":"self.list.all(i, {condition})"}}],
+                "properties":{{"text":{{"type":"string","format":"{format}"}},
+                "list":{{"type":"array","items":{{"type":"integer"}}}}}}}}"#
+        ));
+        let (errors, _) = check(&schema, &object, None);
+        assert!(errors.concat().contains("call cost exceeds limit for rule"), "{condition}: {errors:?}");
+    }
+}
+
+#[test]
 fn field_paths_lead_to_fields() {
     let schema = schema(
         r#"{"type":"object","properties":{"a.b":{"type":"object","additionalProperties":{"type":"string"}},
