@@ -32,6 +32,33 @@ async fn validating_policy_requires_a_label_once_it_is_bound() {
 }
 
 #[tokio::test]
+async fn policy_that_ignores_failures_is_not_skipped_for_the_limit_of_steps() {
+    // Lists double in each step, at almost no cost.
+    let many_steps = format!("[[1]]{}.size() == 1", ".map(x, x + x)".repeat(22));
+    let conditions = json!([{"name": "c", "expression": format!("object.metadata.name == 'cost' ? \
+        lists.range(2000000).size() > 0 : {many_steps}")}]);
+    let patch = "[JSONPatch{op: 'add', path: '/data', value: {'a': 'b'}}]";
+    let mutation = json!({"patchType": "JSONPatch", "jsonPatch": {"expression": patch}});
+
+    for (phase, spec, binding) in [
+        (
+            "validating",
+            json!({"validations": [{"expression": "true"}]}),
+            json!({"validationActions": ["Deny"]}),
+        ),
+        ("mutating", json!({"reinvocationPolicy": "Never", "mutations": [mutation]}), json!({})),
+    ] {
+        let mut cluster = start(&[]).await;
+        let spec = with(spec, &json!({"failurePolicy": "Ignore", "matchConditions": conditions}));
+        policy(&mut cluster, phase, "configmaps", &spec).await;
+        bind(&mut cluster, phase, &binding).await;
+
+        assert_eq!(cluster.status("POST", CONFIG_MAPS, &named("cost")).await, 201, "{phase}");
+        assert!(cluster.status("POST", CONFIG_MAPS, &named("steps")).await >= 400, "{phase}");
+    }
+}
+
+#[tokio::test]
 async fn variable_that_fails_is_not_missing() {
     let mut cluster = start(&[]).await;
     let spec = json!({

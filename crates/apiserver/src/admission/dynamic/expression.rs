@@ -10,6 +10,7 @@ use pintle_meta::field::aggregate;
 use pintle_meta::{Str, Value};
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use tokio::time::Instant;
 
 /// Cost of all validations of a policy, of all its audit annotations, or of one mutation.
@@ -49,6 +50,8 @@ pub(super) struct Evaluation<'a> {
     inputs: Inputs<'a>,
     budget: u64,
     spent: Cell<u64>,
+    /// The part of `spent` that kube-apiserver counts, too.
+    cost: Cell<u64>,
     /// Values of the variables that were read, by their position.
     values: RefCell<Vec<(usize, Result<Val<'a>, EvalError>)>>,
     /// Positions of the variables that are being computed, innermost last.
@@ -87,12 +90,14 @@ impl<'a> Inputs<'a> {
             inputs: self,
             budget,
             spent: Cell::new(0),
+            cost: Cell::new(0),
             values: RefCell::default(),
             computing: RefCell::default(),
         }
     }
 
-    /// Whether all match conditions are true. One that is false outweighs others that fail.
+    /// Whether all match conditions are true. One that is false outweighs others that fail. Each policy and
+    /// webhook begins with this.
     ///
     /// # Errors
     /// The errors of all conditions.
@@ -101,6 +106,7 @@ impl<'a> Inputs<'a> {
         conditions: &[Expression],
         metrics: &ConditionMetrics,
     ) -> Result<bool, String> {
+        self.subject.is_out_of_steps.store(false, Ordering::Relaxed);
         if conditions.is_empty() {
             return Ok(true);
         }
@@ -143,15 +149,26 @@ impl<'a> Evaluation<'a> {
         self.spent.get()
     }
 
+    /// Kubernetes' cost so far, without the steps that it does not cover.
+    pub(super) fn cost(&self) -> u64 {
+        self.cost.get()
+    }
+
     fn evaluate(&self, program: &'a Program) -> Result<Val<'a>, EvalError> {
         if self.spent.get() > self.budget {
             return Err(EvalError::CostLimit);
         }
-        let mut left = CALL_COST_MAX;
-        let value = program.evaluate(self, &mut left);
+        let (value, usage) = program.evaluate_within(self, CALL_COST_MAX);
+
         // An expression that was stopped has cost more than its limit.
         let excess = u64::from(matches!(value, Err(EvalError::CostLimit)));
-        self.spent.set(self.spent.get() + (CALL_COST_MAX - left) + excess);
+        self.spent.set(self.spent.get() + usage.spent().min(CALL_COST_MAX) + excess);
+        self.cost.set(self.cost.get() + usage.cost.min(CALL_COST_MAX) + excess);
+
+        let steps_exceed_budget = self.spent.get() > self.budget && self.cost.get() <= self.budget;
+        if usage.is_out_of_steps || steps_exceed_budget {
+            self.inputs.subject.is_out_of_steps.store(true, Ordering::Relaxed);
+        }
         value
     }
 

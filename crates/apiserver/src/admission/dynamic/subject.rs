@@ -9,6 +9,7 @@ use pintle_meta::{GroupResource, LabelSelector, Map, Object, ObjectMut, Status, 
 use pintle_schema::resource::View;
 use pintle_schema::{decode, form, object_meta};
 use pintle_watchcache::Freshness;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 /// Request under review.
@@ -20,6 +21,8 @@ pub(super) struct Subject<'a> {
     /// Namespace of the object. That of a Namespace is its own name.
     pub(super) namespace: Str,
     pub(super) checks: AuthorizerChecks,
+    /// Whether the limit of steps has stopped an expression of the current policy or webhook.
+    pub(super) is_out_of_steps: AtomicBool,
     /// The stored Namespace; `None` for cluster-scoped objects, and for a Namespace that is being written.
     stored_namespace: Result<Option<Arc<Value>>, Status>,
     reduced_namespace: OnceLock<Value>,
@@ -60,10 +63,17 @@ impl<'a> Subject<'a> {
             name,
             namespace,
             checks: AuthorizerChecks::default(),
+            is_out_of_steps: AtomicBool::new(false),
             stored_namespace,
             reduced_namespace: OnceLock::new(),
             versions: vec![own],
         }
+    }
+
+    /// Whether the failure policy applies to the errors of the current expressions. kube-apiserver has no
+    /// limit of steps and may deny the request, so a client must not get past a policy by a large object.
+    pub(super) fn may_ignore_errors(&self) -> bool {
+        !self.is_out_of_steps.load(Ordering::Relaxed)
     }
 
     /// The object in the version of the request.

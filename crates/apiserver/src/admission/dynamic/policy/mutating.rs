@@ -68,7 +68,7 @@ async fn run(
     };
     let is_met =
         invocation.inputs(subject, &versioned)?.meets(&policy.conditions, &policy.condition_metrics).await;
-    if !is_met.inspect_err(|why| errors.add(policy, Some(binding), Reason::Invalid, why)).unwrap_or(false) {
+    if !is_met.inspect_err(|why| errors.add_of_expression(invocation, subject, why)).unwrap_or(false) {
         return Ok(false);
     }
     for (purpose, expression) in &policy.mutations {
@@ -87,7 +87,7 @@ async fn run(
         match outcome {
             Ok(object) if object == versioned.object => {}
             Ok(object) => subject.replace(&versioned, object).await?,
-            Err(PatchFailure::Policy(why)) => errors.add(policy, Some(binding), Reason::Invalid, &why),
+            Err(PatchFailure::Policy(why)) => errors.add_of_expression(invocation, subject, &why),
             Err(PatchFailure::Object(why)) => return Err(Status::internal(why)),
         }
         yield_after(cost).await;
@@ -107,8 +107,20 @@ fn key(invocation: &Invocation<'_>) -> [Str; 4] {
 
 impl Errors {
     fn add(&mut self, policy: &Policy, binding: Option<&Binding>, reason: Reason, why: &str) {
+        if !policy.ignores_failures {
+            self.deny(policy, binding, reason, why);
+        }
+    }
+
+    fn add_of_expression(&mut self, invocation: &Invocation<'_>, subject: &Subject<'_>, why: &str) {
+        let is_ignored = invocation.policy.ignores_failures && subject.may_ignore_errors();
+        if !is_ignored {
+            self.deny(invocation.policy, Some(invocation.binding), Reason::Invalid, why);
+        }
+    }
+
+    fn deny(&mut self, policy: &Policy, binding: Option<&Binding>, reason: Reason, why: &str) {
         let who = match binding {
-            _ if policy.ignores_failures => return,
             Some(binding) => format!("'{}' with binding '{}'", policy.name, binding.name),
             None => format!("{:?}", policy.name),
         };

@@ -148,7 +148,7 @@ fn evaluate<'a>(policy: &'a Policy, inputs: Inputs<'a>) -> Result<Outcome, OutOf
     outcome.cost = evaluation.spent();
     // Messages and annotations must not show what an authorizer says.
     let inputs = Inputs { has_authorizer: false, ..inputs };
-    let evaluation = inputs.evaluation(BUDGET - outcome.cost);
+    let evaluation = inputs.evaluation(BUDGET - evaluation.cost());
     for (position, validation) in false_ones {
         outcome.failures.push(match validation.message(&evaluation) {
             Ok(message) => Failure { position, message, reason: validation.reason, is_error: false },
@@ -202,7 +202,7 @@ impl<'a> Verdict<'a> {
         };
         for failure in outcome.failures {
             let message = &failure.message;
-            if failure.is_error && policy.ignores_failures {
+            if failure.is_error && policy.ignores_failures && subject.may_ignore_errors() {
                 count("allow", message);
                 continue;
             }

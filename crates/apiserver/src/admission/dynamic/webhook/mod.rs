@@ -178,7 +178,7 @@ async fn matched(
     let versioned = subject.in_version(endpoint).await.map_err(|status| Status::internal(status.message))?;
     match Inputs::new(subject, &versioned).meets(&webhook.conditions, &webhook.condition_metrics).await {
         Ok(is_met) => Ok(is_met.then_some(versioned)),
-        Err(_) if webhook.ignores_failures => Ok(None),
+        Err(_) if webhook.ignores_failures && subject.may_ignore_errors() => Ok(None),
         Err(why) => Err(Status::forbidden(&subject.request.attributes.resource, &subject.name, &why)),
     }
 }
