@@ -5,7 +5,9 @@
 use super::local_data_dir::BootstrapState;
 use super::{Inner, Node, StartError};
 use crate::raft::{PeerError, Rejection};
+use futures_util::future::join_all;
 use std::sync::Arc;
+use tokio::time::{Instant, sleep_until, timeout_at};
 
 impl Node {
     /// Checks the recipient that a request of another member names, before any other check of that request. A
@@ -28,6 +30,26 @@ impl Node {
         }
         bootstrap.report_loss();
         Err(PeerError::Rejected(Rejection::Unavailable("it has lost its data directory".to_owned())))
+    }
+}
+
+/// Contacts the other members twice per election timeout while no leader is heard. One of them may be a founder
+/// with an empty data directory, which would found a second cluster before the first vote request reaches it.
+pub(super) async fn contact_members_without_leader(inner: Arc<Inner>) {
+    let interval = inner.settings.election / 2;
+    loop {
+        let next = Instant::now() + interval;
+        if !inner.consensus.leadership().is_leader && !inner.consensus.has_heard_leader_within(interval) {
+            let others =
+                inner.consensus.members().into_iter().filter(|other| other.id != inner.identity.member);
+            let requests = others.map(|other| {
+                let peer = inner.peers.peer(other.id, &other.member);
+                async move { peer.members().await }
+            });
+            // Only the arrival of a request matters. Its response needs a quorum.
+            let _ = timeout_at(next, join_all(requests)).await;
+        }
+        sleep_until(next).await;
     }
 }
 

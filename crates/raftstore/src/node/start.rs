@@ -252,8 +252,8 @@ impl Node {
             opened => opened?,
         };
         record_log(&*data_dir, &mut log).await?;
-        // Leaders send heartbeats more often, and members without one request votes once per election
-        // timeout.
+        // Leaders send heartbeats more often, and other members make contact within one election timeout
+        // after the last heartbeat.
         let founder_delay =
             if transport.is_networked() { options.settings.election * 3 / 2 } else { Duration::ZERO };
         let parts = Components { data_dir, identity, log, store, peers, founder_delay };
@@ -325,6 +325,7 @@ impl Node {
             node.run(complete_bootstrap(Arc::clone(&inner), founder_delay));
         }
         node.run(data_loss::stop_on_loss(Arc::clone(&inner)));
+        node.run(data_loss::contact_members_without_leader(Arc::clone(&inner)));
         node.run(disk_stall::watch(Arc::clone(&inner)));
         let consensus = inner.consensus.clone();
         node.run(async move { consensus.permit_log_reversions().await });

@@ -71,7 +71,12 @@ impl LeaderContact {
 
     /// Whether a message has arrived within the [`timeout`](Self::timeout).
     pub(super) fn is_recent(&self) -> bool {
-        self.contact.lock().is_some_and(|contact| contact.last_message.elapsed() < self.timeout())
+        self.is_within(self.timeout())
+    }
+
+    /// Whether a message has arrived within this time.
+    pub(super) fn is_within(&self, time: Duration) -> bool {
+        self.contact.lock().is_some_and(|contact| contact.last_message.elapsed() < time)
     }
 
     /// Lag of this member at `applied`.

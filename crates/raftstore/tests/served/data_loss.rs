@@ -79,6 +79,34 @@ async fn a_wiped_founder_does_not_found_a_second_cluster() {
     assert!(matches!(start_error(&members, 0, as_founder).await, StartError::LostDataDir { .. }));
 }
 
+/// The first vote request can come later than the founder waits, and a learner sends none.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_wiped_founder_is_contacted_before_any_election() {
+    const ELECTION: Duration = Duration::from_secs(2);
+    let mut members = grown(1).await;
+    let socket = Listener::bind("http://127.0.0.1:0").await.unwrap();
+    members.node(0).add_member(vec![socket.url.clone()], true).await.unwrap();
+    let learner = members.join(socket).await;
+    announce(&members, learner).await;
+    members.stop(learner).await;
+    let with_long_timeout = |options: &mut Options| {
+        options.existing = true;
+        options.settings.election = ELECTION;
+    };
+    members.restart_with(learner, with_long_timeout).await;
+    members.node(learner).linearize().await.unwrap();
+
+    wipe(&mut members, 0).await;
+    let with_same_timeout = |options: &mut Options| {
+        as_founder(options);
+        options.settings.election = ELECTION;
+    };
+    members.restart_with(0, with_same_timeout).await;
+
+    assert!(failure(&members, 0).await.contains("has been in this cluster before"));
+    assert_eq!(members.node(0).progress().last, 0);
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_second_cluster_stops_when_the_first_one_contacts_it() {
     let mut members = grown(2).await;

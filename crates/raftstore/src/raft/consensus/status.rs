@@ -86,6 +86,11 @@ impl Consensus {
         }
     }
 
+    /// Whether a message of a leader has arrived within this time.
+    pub fn has_heard_leader_within(&self, time: Duration) -> bool {
+        self.leader_contact.is_within(time)
+    }
+
     /// How far this member is behind a leader that it is in contact with. A member without disk space does
     /// not count as behind: it still forwards the writes that free space.
     pub fn lag(&self) -> Lag {
