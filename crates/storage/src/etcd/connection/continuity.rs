@@ -7,6 +7,7 @@
 //!
 //! A member that fails is not used. If most endpoints fail, storage was replaced, and the client ends.
 
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
@@ -35,6 +36,15 @@ pub(in crate::etcd) struct Continuity {
     /// For each endpoint, whether its member failed its last verification.
     diverged: Mutex<Vec<bool>>,
     is_broken: watch::Sender<bool>,
+    /// Set when it breaks.
+    next: OnceLock<Expected>,
+}
+
+/// What a new client expects of the members.
+#[derive(Clone, Copy, Debug, Default)]
+struct Expected {
+    cluster: u64,
+    revision: Revision,
 }
 
 /// Latest changes that watches have delivered. The put is kept beside a later delete, because a missing key
@@ -66,19 +76,22 @@ impl Continuity {
             last_changes: Mutex::default(),
             diverged: Mutex::new(vec![false; options.endpoints.len()]),
             is_broken: watch::Sender::new(false),
+            next: OnceLock::new(),
         }
     }
 
-    /// Starts anew, with the ID of the cluster that has replaced the known one.
+    /// Starts anew after a break.
     pub(super) fn successor(&self) -> Continuity {
+        let expected = self.next.get().copied().unwrap_or_default();
         Continuity {
             is_enabled: self.is_enabled,
             probe_key: self.probe_key.clone(),
-            cluster: AtomicU64::new(self.cluster.load(Ordering::SeqCst)),
-            revision: AtomicU64::new(0),
+            cluster: AtomicU64::new(expected.cluster),
+            revision: AtomicU64::new(expected.revision.get()),
             last_changes: Mutex::default(),
             diverged: Mutex::new(vec![false; self.diverged.lock().len()]),
             is_broken: watch::Sender::new(false),
+            next: OnceLock::new(),
         }
     }
 
@@ -128,11 +141,20 @@ impl Continuity {
             && let Some(header) = header
         {
             match self.compare_header(header, seen) {
-                Some(divergence) => self.mark_broken(header.cluster_id, divergence),
+                Some(divergence) => self.mark_broken(self.expected_after_response(header), divergence),
                 None => self.advance(header),
             }
         }
         self.check()
+    }
+
+    /// One response does not speak for several endpoints. The next client verifies them against what is known,
+    /// or else it could accept the same member, and break on it again.
+    fn expected_after_response(&self, header: &wire::ResponseHeader) -> Expected {
+        if self.diverged.lock().len() == 1 {
+            return Expected { cluster: header.cluster_id, revision: Revision::ZERO };
+        }
+        Expected { cluster: self.cluster.load(Ordering::SeqCst), revision: self.revision() }
     }
 
     /// Verifies the member of a new connection.
@@ -159,7 +181,7 @@ impl Continuity {
             return Ok(());
         };
         if is_majority {
-            self.mark_broken(header.cluster_id, divergence);
+            self.mark_broken(Expected { cluster: header.cluster_id, revision: Revision::ZERO }, divergence);
         } else if !was_diverged {
             tracing::error!(
                 %endpoint, %divergence,
@@ -207,8 +229,8 @@ impl Continuity {
         self.revision.fetch_max(revision.get(), Ordering::SeqCst);
     }
 
-    fn mark_broken(&self, cluster: u64, divergence: Divergence) {
-        self.cluster.store(cluster, Ordering::SeqCst);
+    fn mark_broken(&self, next: Expected, divergence: Divergence) {
+        self.next.get_or_init(|| next);
         if !self.is_broken.send_replace(true) {
             tracing::error!(%divergence, "storage was restored or replaced; nothing that was read from it is valid");
         }
@@ -246,5 +268,33 @@ async fn read(session: &Session, request: RangeRequest) -> Result<wire::RangeRes
     match kv.range(new_request(range_request(request), true)).await {
         Ok(response) => Ok(response.into_inner()),
         Err(status) => Err(Effect::Read.call_error(&status).error),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn header(revision: i64) -> wire::ResponseHeader {
+        wire::ResponseHeader { cluster_id: 7, revision, ..wire::ResponseHeader::default() }
+    }
+
+    /// Whether the client that follows a response from revision 5, after one from 100, accepts revision 5.
+    fn successor_accepts_lower_revision(endpoints: &[&str]) -> bool {
+        let mut options = Options::new(endpoints.iter().copied());
+        options.verify_continuity = true;
+        let continuity = Continuity::new(&options);
+        continuity.observe_response(Some(&header(100)), continuity.revision()).unwrap();
+        continuity.observe_response(Some(&header(5)), continuity.revision()).unwrap_err();
+
+        let successor = continuity.successor();
+        assert!(successor.compare_header(&header(100), successor.revision()).is_none());
+        successor.compare_header(&header(5), successor.revision()).is_none()
+    }
+
+    #[test]
+    fn one_of_several_endpoints_that_went_back_stays_rejected() {
+        assert!(!successor_accepts_lower_revision(&["http://a", "http://b", "http://c"]));
+        assert!(successor_accepts_lower_revision(&["http://a"]));
     }
 }
