@@ -33,8 +33,8 @@ impl Node {
     }
 }
 
-/// Contacts the other members twice per election timeout while no leader is heard. One of them may be a founder
-/// with an empty data directory, which would found a second cluster before the first vote request reaches it.
+/// Contacts the other members twice per election timeout while no leader is heard. One of them may be a
+/// founder with an empty data directory, which would found a second cluster before a vote request reaches it.
 pub(super) async fn contact_members_without_leader(inner: Arc<Inner>) {
     let interval = inner.settings.election / 2;
     loop {

@@ -148,8 +148,8 @@ impl Continuity {
         self.check()
     }
 
-    /// One response does not speak for several endpoints. The next client verifies them against what is known,
-    /// or else it could accept the same member, and break on it again.
+    /// One response does not speak for several endpoints. The next client verifies them against what is
+    /// known, or else it could accept the same member, and break on it again.
     fn expected_after_response(&self, header: &wire::ResponseHeader) -> Expected {
         if self.diverged.lock().len() == 1 {
             return Expected { cluster: header.cluster_id, revision: Revision::ZERO };
