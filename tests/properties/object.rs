@@ -3,7 +3,7 @@
 use super::documents::{self, Choices};
 use pintle_catalog::catalog;
 use pintle_meta::Value;
-use pintle_schema::managed_fields::{self, FieldSet};
+use pintle_schema::managed_fields::{self, FieldSet, Versions};
 use pintle_schema::object_meta::set_meta;
 use pintle_schema::resource::{Scope, Version};
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -156,7 +156,7 @@ impl Kind {
         let api_version = self.version().group_version().to_string();
         let ignored = FieldSet::of_names(self.resource.flags.resets.iter().map(|name| name.as_str()));
         write(&managed_fields::Write {
-            versions: &*self.resource,
+            versions: &AllVersionsServed(&self.resource),
             schema: self.schema(),
             api_version: &api_version,
             manager,
@@ -164,5 +164,18 @@ impl Kind {
             ignored: &ignored,
             now: NOW,
         })
+    }
+}
+
+/// Versions of a resource as if all were served, so that those that are off by default can be written, too.
+struct AllVersionsServed<'a>(&'a Resource);
+
+impl Versions for AllVersionsServed<'_> {
+    fn schema(&self, api_version: &str) -> Option<Arc<Struct>> {
+        self.0.version_of(api_version).map(|version| Arc::clone(&version.schema))
+    }
+
+    fn convert(&self, document: Value, from: &str, to: &str) -> Result<Value, String> {
+        Versions::convert(self.0, document, from, to)
     }
 }

@@ -9,7 +9,8 @@ use pintle_schema::patch::strategic::go_map_text;
 use pintle_schema::structural::{Scope, validate_embedded_metadata, validate_lists, validate_values};
 use pintle_schema::types::OpenSchema;
 use pintle_schema::validation::{
-    ErrorList, FieldValue, ValidationContext, metadata_update_with_any_finalizer, metadata_with_any_finalizer,
+    ErrorList, FieldValue, ValidationContext, metadata_update_with_any_finalizer,
+    metadata_with_any_finalizer, nesting,
 };
 use std::collections::BTreeSet;
 
@@ -94,6 +95,8 @@ impl CustomValidation {
         errors_before: usize,
         errors: &mut ErrorList,
     ) {
+        nesting(object, old, errors);
+
         let open =
             object.api_version().split_once('/').and_then(|(_, version)| schema_of(&self.schemas, version));
         let schema = open.and_then(OpenSchema::structural);
