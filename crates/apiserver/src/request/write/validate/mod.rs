@@ -11,7 +11,7 @@ use pintle_meta::{FieldError, Object, Status, Value, names};
 use pintle_schema::form;
 use pintle_schema::resource::Storage;
 use pintle_schema::validation::object_meta;
-use pintle_schema::validation::{ErrorList, FieldValue, nesting};
+use pintle_schema::validation::{ErrorList, FieldValue};
 use std::borrow::Cow;
 
 /// Valid object. Only this stage makes one.
@@ -105,7 +105,6 @@ pub(super) async fn create(ctx: &WriteContext, prepared: Prepared) -> Result<Val
         if errors.is_empty() {
             errors.extend(object_meta::validate(&object, ctx.target.is_namespaced(), path_segment));
         }
-        nesting(&object, None, &mut errors);
         if errors.is_empty() {
             warn(ctx, &root, None);
         }
@@ -127,7 +126,6 @@ pub(super) async fn update(
     let mut errors = ErrorList::new();
     errors.extend(object_meta::validate(&object, ctx.target.is_namespaced(), path_segment));
     errors.extend(object_meta::validate_update(&object, old));
-    nesting(&object, Some(old), &mut errors);
     let metadata_errors = errors.len();
     errors.extend(denied.always);
     {
