@@ -33,7 +33,9 @@ pub fn clean_path(escaped: &str) -> String {
     for segment in path.split(|byte| *byte == b'/') {
         match segment {
             b"" | b"." => {}
-            b".." => drop(segments.pop()),
+            b".." => {
+                segments.pop();
+            }
             name => segments.push(percent_encode(name, PATH).to_string()),
         }
     }
@@ -99,7 +101,9 @@ fn without_dot_segments(path: &str) -> String {
     for segment in path.split('/').skip(1) {
         match segment {
             "." => {}
-            ".." => drop(segments.pop()),
+            ".." => {
+                segments.pop();
+            }
             name => segments.push(name),
         }
     }

@@ -80,7 +80,7 @@ impl Continuity {
         }
     }
 
-    /// Starts anew after a break.
+    /// Starts again after a break.
     pub(super) fn successor(&self) -> Continuity {
         let expected = self.next.get().copied().unwrap_or_default();
         Continuity {
