@@ -1,6 +1,6 @@
 //! Membership changes and leadership transfer.
 
-use super::super::types::Member;
+use super::super::types::{LogId, Member};
 use super::error::{not_written, stopped};
 use super::{Consensus, ConsensusError};
 use openraft::ChangeMembers;
@@ -65,8 +65,23 @@ impl Consensus {
         let at = || *self.metrics.borrow_watched().membership_config.log_id();
         let before = at();
         match self.raft.change_membership(change, false).await.map_err(not_written) {
+            Ok(written) => {
+                self.membership_published(written.log_id).await;
+                Ok(())
+            }
             Err(_) if at() != before => Err(ConsensusError::LeaderChanged),
-            changed => changed.map(drop),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Waits until [`members`](Self::members) has the change in this entry, or consensus stops. openraft may
+    /// respond to a change before it updates its metrics, and the next change is checked against those.
+    async fn membership_published(&self, entry: LogId) {
+        let mut metrics = self.raft.metrics();
+        while *metrics.borrow_watched().membership_config.log_id() < Some(entry) {
+            if metrics.changed().await.is_err() {
+                return;
+            }
         }
     }
 
