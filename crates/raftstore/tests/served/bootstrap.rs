@@ -24,6 +24,11 @@ async fn announce_all(members: &Members) {
         let node = &member.as_ref().unwrap().node;
         node.announce(&place.to_string(), vec![format!("http://client-{place}")]).await.unwrap();
     }
+
+    // A majority suffices for an announcement, but each member must know all of them.
+    for member in members.running.iter().flatten() {
+        member.node.linearize().await.unwrap();
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
