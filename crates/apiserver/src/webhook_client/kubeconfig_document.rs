@@ -78,7 +78,7 @@ fn ignored_parts(text: &[u8]) -> Vec<String> {
     // The decoder reports a syntax error.
     let Ok(first) = yaml::first_document(text) else { return Vec::new() };
     let document = first.parsed.value;
-    let mut ignored = first.parsed.duplicates;
+    let mut ignored: Vec<String> = first.parsed.duplicates.into_iter().map(without_malformed_key).collect();
     ignored.extend(first.warning);
     ignored.extend(unknown_fields(&document, "", &FILE_FIELDS));
 
@@ -92,6 +92,18 @@ fn ignored_parts(text: &[u8]) -> Vec<String> {
         }
     }
     ignored
+}
+
+/// Removes a key that may hold a secret from the text of a duplicate. Without a space after the colon,
+/// `{token:secret}` is one key.
+fn without_malformed_key(duplicate: String) -> String {
+    let Some((line, rest)) = duplicate.split_once(": key ") else { return duplicate };
+    let key = rest.trim_end_matches(" already set in map");
+    if key.contains([':', '=', ' ']) {
+        format!("{line}: malformed key already set in map")
+    } else {
+        duplicate
+    }
 }
 
 /// One text for each known setting that is not used, because another one is set or missing.
@@ -133,6 +145,15 @@ mod tests {
         let text = "users:\n- user:\n    token:hunter2 username: bob\n    password hunter2: x";
         let expected = "unknown field with a malformed name at \"users[0].user.*\"";
         assert_eq!(ignored_parts(text.as_bytes()), [expected; 2]);
+    }
+
+    #[test]
+    fn repeated_name_that_has_swallowed_a_value_is_not_shown() {
+        let expected = [
+            "line 1: malformed key already set in map",
+            "unknown field without a value at \"users[0].user.*\"",
+        ];
+        assert_eq!(ignored_parts(b"users: [{user: {token:hunter2, token:hunter2}}]"), expected);
     }
 
     #[test]
