@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Creates the certificates of a cluster with openssl. Files have the names that kubeadm gives them.
 #
-#     deploy/certificates.sh FOLDER HOST...
+#     deploy/certificates.sh DIRECTORY HOST...
 #
-# HOST is an IP address or DNS name of a storage member, an API server or their load balancer. FOLDER gets `pki/`, and
+# HOST is an IP address or DNS name of a storage member, an API server or their load balancer. DIRECTORY gets `pki/`, and
 # `admin.conf`: the kubeconfig of an administrator, who connects to the first HOST. Existing certificates are kept. To renew
 # one, delete its file and repeat the command.
 #
@@ -14,9 +14,9 @@ if [ $# -lt 2 ]; then
     sed -n '2,/^set/{/^set/d;s/^# \{0,1\}//;p;}' "$0" >&2
     exit 2
 fi
-folder=$1
+directory=$1
 shift
-pki=$folder/pki
+pki=$directory/pki
 umask 077
 mkdir -p "$pki/etcd"
 scratch=$(mktemp -d)
@@ -109,7 +109,7 @@ case $1 in
     *:*) server="[$1]" ;;
     *) server=$1 ;;
 esac
-cat >"$folder/admin.conf" <<END
+cat >"$directory/admin.conf" <<END
 apiVersion: v1
 kind: Config
 clusters:

@@ -7,13 +7,13 @@ use std::collections::HashMap;
 use std::path::Path;
 use std::sync::LazyLock;
 
-/// Folder beside the repository.
-const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../shared/kubernetes/roundtrip");
+/// Directory beside the repository.
+const DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../shared/kubernetes/roundtrip");
 /// Maximum number of modifications.
 const CHANGES_MAX: usize = 12;
 
 static FIXTURES: LazyLock<HashMap<String, Value>> = LazyLock::new(|| {
-    let Ok(files) = Path::new(FOLDER).read_dir() else { return HashMap::new() };
+    let Ok(files) = Path::new(DIRECTORY).read_dir() else { return HashMap::new() };
     let json = files.flatten().filter(|file| file.path().extension().is_some_and(|ending| ending == "json"));
     let read = |file: std::fs::DirEntry| {
         Some((file.file_name().to_str()?.to_owned(), parse(&std::fs::read(file.path()).ok()?).ok()?))

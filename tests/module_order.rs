@@ -37,21 +37,21 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 15] = [
 const PRIVATE_LIBRARIES: [(&str, &str); 2] = [("sled", "raftstore"), ("openraft", "raftstore")];
 
 struct Manifest {
-    folder: String,
+    directory: String,
     table: Table,
 }
 
 impl Manifest {
     fn all() -> Vec<Manifest> {
         let crates = fs::read_dir(top().join("crates")).unwrap();
-        let folders = crates.map(|entry| entry.unwrap().path()).filter(|path| path.is_dir());
-        folders.map(|path| Manifest::read(&path)).collect()
+        let directories = crates.map(|entry| entry.unwrap().path()).filter(|path| path.is_dir());
+        directories.map(|path| Manifest::read(&path)).collect()
     }
 
     fn read(path: &Path) -> Manifest {
         let text = fs::read_to_string(path.join("Cargo.toml")).unwrap();
-        let folder = path.file_name().unwrap().to_str().unwrap().to_owned();
-        Manifest { folder, table: text.parse().unwrap() }
+        let directory = path.file_name().unwrap().to_str().unwrap().to_owned();
+        Manifest { directory, table: text.parse().unwrap() }
     }
 
     /// Names of dependencies in the tables `kinds`, including those for single platforms; renamed packages by their
@@ -80,13 +80,13 @@ fn top() -> PathBuf {
 fn crates_use_only_allowed_crates() {
     let dependencies: BTreeMap<_, _> = ALLOWED_DEPENDENCIES.into_iter().collect();
     for manifest in Manifest::all() {
-        let folder = manifest.folder.as_str();
+        let directory = manifest.directory.as_str();
         let allowed = dependencies
-            .get(folder)
-            .unwrap_or_else(|| panic!("crates/{folder} has no line in ALLOWED_DEPENDENCIES"));
+            .get(directory)
+            .unwrap_or_else(|| panic!("crates/{directory} has no line in ALLOWED_DEPENDENCIES"));
         for used in manifest.dependencies(&["dependencies", "build-dependencies"]) {
             let Some(used) = used.strip_prefix("pintle-") else { continue };
-            assert!(allowed.contains(&used), "crates/{folder} may not use crates/{used}");
+            assert!(allowed.contains(&used), "crates/{directory} may not use crates/{used}");
         }
     }
 }
@@ -95,12 +95,12 @@ fn crates_use_only_allowed_crates() {
 fn tests_of_crates_use_only_allowed_crates() {
     let dependencies: BTreeMap<_, _> = ALLOWED_DEPENDENCIES.into_iter().collect();
     for manifest in Manifest::all() {
-        let folder = manifest.folder.as_str();
+        let directory = manifest.directory.as_str();
         for used in manifest.dependencies(&["dev-dependencies"]) {
             let Some(used) = used.strip_prefix("pintle-") else { continue };
             assert!(
-                dependencies[folder].contains(&used),
-                "the tests of crates/{folder} may not use crates/{used}"
+                dependencies[directory].contains(&used),
+                "the tests of crates/{directory} may not use crates/{used}"
             );
         }
     }
@@ -114,9 +114,9 @@ fn private_libraries_are_used_by_one_crate() {
         for (library, owner) in PRIVATE_LIBRARIES {
             let names_it = used.contains(library);
             assert!(
-                !names_it || manifest.folder == owner,
+                !names_it || manifest.directory == owner,
                 "crates/{} may not use {library}",
-                manifest.folder
+                manifest.directory
             );
         }
     }
@@ -125,28 +125,28 @@ fn private_libraries_are_used_by_one_crate() {
 #[test]
 fn crates_have_the_expected_name_publish_and_lint_settings() {
     for manifest in Manifest::all() {
-        let folder = manifest.folder.as_str();
-        let name = if folder == "pintle" { folder.to_owned() } else { format!("pintle-{folder}") };
+        let directory = manifest.directory.as_str();
+        let name = if directory == "pintle" { directory.to_owned() } else { format!("pintle-{directory}") };
         assert_eq!(manifest.at("package", "name").and_then(Value::as_str), Some(name.as_str()));
         let published = manifest.at("package", "publish");
-        assert_eq!(published.and_then(Value::as_bool), Some(false), "crates/{folder}: publish");
+        assert_eq!(published.and_then(Value::as_bool), Some(false), "crates/{directory}: publish");
         let lints = manifest.at("lints", "workspace");
-        assert_eq!(lints.and_then(Value::as_bool), Some(true), "crates/{folder}: lints");
+        assert_eq!(lints.and_then(Value::as_bool), Some(true), "crates/{directory}: lints");
     }
 }
 
-/// The order of the modules in one folder. A module may use those of lower levels, and none of its own level or above.
+/// The order of the modules in one directory. A module may use those of lower levels, and none of its own level or above.
 /// Unit tests may use all of them.
 struct ModuleOrder {
-    /// Folder of the modules, below `crates/`.
-    folder: &'static str,
+    /// Directory of the modules, below `crates/`.
+    directory: &'static str,
     /// From the highest level to the lowest.
     levels: &'static [&'static [&'static str]],
 }
 
 const MODULE_ORDERS: [ModuleOrder; 8] = [
     ModuleOrder {
-        folder: "apiserver/src",
+        directory: "apiserver/src",
         levels: &[
             &["run"],
             &["background"],
@@ -176,11 +176,11 @@ const MODULE_ORDERS: [ModuleOrder; 8] = [
         ],
     },
     ModuleOrder {
-        folder: "apiserver/src/request",
+        directory: "apiserver/src/request",
         levels: &[&["route"], &["write"], &["read", "receive"], &["measure", "reply", "retry_after"]],
     },
     ModuleOrder {
-        folder: "raftstore/src",
+        directory: "raftstore/src",
         levels: &[
             &["etcd_api", "serve"],
             &["embedded", "peers", "backup"],
@@ -195,7 +195,7 @@ const MODULE_ORDERS: [ModuleOrder; 8] = [
         ],
     },
     ModuleOrder {
-        folder: "watchcache/src",
+        directory: "watchcache/src",
         levels: &[
             &["cache"],
             &["read"],
@@ -209,7 +209,7 @@ const MODULE_ORDERS: [ModuleOrder; 8] = [
         ],
     },
     ModuleOrder {
-        folder: "storage/src",
+        directory: "storage/src",
         levels: &[
             &["etcd", "memory", "suite"],
             &["dial", "limits", "storage"],
@@ -220,7 +220,7 @@ const MODULE_ORDERS: [ModuleOrder; 8] = [
         ],
     },
     ModuleOrder {
-        folder: "tls/src",
+        directory: "tls/src",
         levels: &[
             &["client", "server"],
             &["server_config"],
@@ -234,7 +234,7 @@ const MODULE_ORDERS: [ModuleOrder; 8] = [
         ],
     },
     ModuleOrder {
-        folder: "x509/src",
+        directory: "x509/src",
         levels: &[
             &["bundle"],
             &["certificate", "request"],
@@ -248,7 +248,7 @@ const MODULE_ORDERS: [ModuleOrder; 8] = [
         ],
     },
     ModuleOrder {
-        folder: "meta/src",
+        directory: "meta/src",
         levels: &[
             &["selector"],
             &["names", "object", "status", "url"],
@@ -266,17 +266,17 @@ impl ModuleOrder {
 
     /// Imports that go to the same level or to a higher one, and modules without a level.
     fn violations(&self) -> Vec<String> {
-        let (krate, folder) = self.folder.split_once("/src").unwrap();
-        let folder: Vec<&str> = folder.split('/').filter(|name| !name.is_empty()).collect();
+        let (krate, directory) = self.directory.split_once("/src").unwrap();
+        let directory: Vec<&str> = directory.split('/').filter(|name| !name.is_empty()).collect();
         let mut violations = Vec::new();
         for (module, text) in sources(&top().join("crates").join(krate).join("src")) {
-            let Some(own) = below(&folder, &module) else { continue };
+            let Some(own) = below(&directory, &module) else { continue };
             let Some(level) = self.level(own) else {
-                violations.push(format!("{}: {own} has no level in MODULE_ORDERS", self.folder));
+                violations.push(format!("{}: {own} has no level in MODULE_ORDERS", self.directory));
                 continue;
             };
             for path in imports(&module, &text) {
-                let used = below(&folder, &path).filter(|used| *used != own);
+                let used = below(&directory, &path).filter(|used| *used != own);
                 if let Some(used) = used.filter(|used| self.level(used).is_some_and(|used| used <= level)) {
                     violations.push(format!(
                         "{krate}/src/{} uses {used}, which is not below {own}",
@@ -289,24 +289,25 @@ impl ModuleOrder {
     }
 }
 
-/// The module of `folder` that a path is in, or names.
-fn below<'a>(folder: &[&str], path: &'a [String]) -> Option<&'a str> {
-    let rest =
-        path.get(folder.len()..).filter(|_| path.iter().zip(folder).all(|(name, wanted)| name == wanted));
+/// The module of `directory` that a path is in, or names.
+fn below<'a>(directory: &[&str], path: &'a [String]) -> Option<&'a str> {
+    let rest = path
+        .get(directory.len()..)
+        .filter(|_| path.iter().zip(directory).all(|(name, wanted)| name == wanted));
     rest?.first().map(String::as_str)
 }
 
-/// All modules below `folder`, as paths from the root of their crate, with their code but without unit tests.
-fn sources(folder: &Path) -> Vec<(Vec<String>, String)> {
+/// All modules below `directory`, as paths from the root of their crate, with their code but without unit tests.
+fn sources(directory: &Path) -> Vec<(Vec<String>, String)> {
     let mut found = Vec::new();
-    let mut folders = vec![(folder.to_owned(), Vec::new())];
-    while let Some((folder, module)) = folders.pop() {
-        for entry in fs::read_dir(folder).unwrap() {
+    let mut directories = vec![(directory.to_owned(), Vec::new())];
+    while let Some((directory, module)) = directories.pop() {
+        for entry in fs::read_dir(directory).unwrap() {
             let path = entry.unwrap().path();
             let name = path.file_stem().unwrap().to_str().unwrap().to_owned();
             let inner = [module.as_slice(), std::slice::from_ref(&name)].concat();
             if path.is_dir() {
-                folders.push((path, inner));
+                directories.push((path, inner));
             } else if path.extension().is_some_and(|extension| extension == "rs") && name != "tests" {
                 let text = fs::read_to_string(&path).unwrap();
                 let code = text.split("#[cfg(test)]\nmod ").next().unwrap();

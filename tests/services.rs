@@ -3,7 +3,7 @@
 
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
-use pintle_tests::{Apiserver, Connection, Folder, Protocol, TOKEN, request};
+use pintle_tests::{Apiserver, Connection, Directory, Protocol, TOKEN, request};
 use std::collections::BTreeSet;
 
 const SERVICES: &str = "/api/v1/namespaces/default/services";
@@ -16,20 +16,20 @@ const PORT_RANGE: &str = "--service-node-port-range=30000-30039";
 struct Cluster {
     storage: Apiserver,
     frontends: [Apiserver; 2],
-    _folder: Folder,
+    _directory: Directory,
 }
 
 impl Cluster {
     async fn start() -> Cluster {
-        let folder = Folder::new();
-        let flags = [&format!("--embedded-storage={}", folder.path().display()), PORT_RANGE];
+        let directory = Directory::new();
+        let flags = [&format!("--embedded-storage={}", directory.path().display()), PORT_RANGE];
         let storage = Apiserver::start(&flags);
-        let servers = format!("--etcd-servers=unix://{}", folder.path().join("etcd.sock").display());
+        let servers = format!("--etcd-servers=unix://{}", directory.path().join("etcd.sock").display());
         let frontends = [0, 1].map(|_| Apiserver::start(&[&servers, PORT_RANGE]));
         for frontend in &frontends {
             frontend.until("/readyz", 200).await;
         }
-        Cluster { storage, frontends, _folder: folder }
+        Cluster { storage, frontends, _directory: directory }
     }
 
     /// Six connections, half of them to each of the two API servers.
@@ -182,8 +182,8 @@ async fn rejected_service_releases_its_address_and_port() {
 
 #[tokio::test]
 async fn existing_cluster_can_become_dual_stack() {
-    let folder = Folder::new();
-    let storage = format!("--embedded-storage={}", folder.path().display());
+    let directory = Directory::new();
+    let storage = format!("--embedded-storage={}", directory.path().display());
     let prefers = |name: &str| {
         format!(
             r#"{{"metadata":{{"name":"{name}"}},"spec":{{"ipFamilyPolicy":"PreferDualStack","ports":[{{"port":80}}]}}}}"#

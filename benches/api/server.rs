@@ -10,7 +10,7 @@ use std::process::{Child, Command, Stdio};
 #[derive(Debug)]
 pub(crate) struct Server {
     child: Child,
-    folder: PathBuf,
+    directory: PathBuf,
 }
 
 impl Server {
@@ -22,12 +22,12 @@ impl Server {
         if !program.exists() {
             return Err(Failure::NoProgram(program.to_owned()));
         }
-        let folder = std::env::temp_dir().join(format!("pintle-api-bench-{}", std::process::id()));
+        let directory = std::env::temp_dir().join(format!("pintle-api-bench-{}", std::process::id()));
         let mut command = Command::new(program);
-        command.args(["dev", "--port=0", "--data-dir"]).arg(&folder);
+        command.args(["dev", "--port=0", "--data-dir"]).arg(&directory);
         let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
         let stdout = child.stdout.take();
-        let server = Server { child, folder };
+        let server = Server { child, directory };
         let mut line = String::new();
         let read = stdout.map(|stdout| BufReader::new(stdout).read_line(&mut line)).transpose()?;
         match read {
@@ -45,12 +45,12 @@ impl Server {
     /// # Errors
     /// If the connection fails.
     pub(crate) async fn client(&self) -> Result<Client, Failure> {
-        let kubeconfig = std::fs::read_to_string(self.folder.join("kubeconfig"))?;
+        let kubeconfig = std::fs::read_to_string(self.directory.join("kubeconfig"))?;
         let address = kubeconfig.lines().find_map(|line| line.trim().strip_prefix("server: https://"));
         let address = address.and_then(|address| address.trim_matches('"').parse().ok());
         let address =
             address.ok_or_else(|| Failure::Server("the kubeconfig has no server address".to_owned()))?;
-        Client::connect(address, &self.folder.join("pki")).await
+        Client::connect(address, &self.directory.join("pki")).await
     }
 }
 
@@ -59,6 +59,6 @@ impl Drop for Server {
         // Cleanup is best effort.
         let _ = self.child.kill();
         let _ = self.child.wait();
-        let _ = std::fs::remove_dir_all(&self.folder);
+        let _ = std::fs::remove_dir_all(&self.directory);
     }
 }

@@ -97,12 +97,12 @@ fn by_kubeconfig(path: &Path, context: Option<&str>) -> Result<Settings, Failure
     let context = named("contexts", context.unwrap_or(config.text_at(&["current-context"])))?;
     let cluster = named("clusters", context.text_at(&["context", "cluster"]))?;
     let user = named("users", context.text_at(&["context", "user"]))?;
-    let folder = path.parent().unwrap_or(Path::new("."));
+    let directory = path.parent().unwrap_or(Path::new("."));
     let (cluster, user) = (&cluster["cluster"], &user["user"]);
     let bytes = |of: &Value, name: &str| -> Result<Option<Vec<u8>>, Failure> {
         match (of.text_at(&[&format!("{name}-data")]), of.text_at(&[name])) {
             ("", "") => Ok(None),
-            ("", file) => contents(&folder.join(file)).map(Some),
+            ("", file) => contents(&directory.join(file)).map(Some),
             (data, _) => base64::decode(data.as_bytes())
                 .map(Some)
                 .map_err(|_| bad(format!("{name}-data is not valid base64"))),

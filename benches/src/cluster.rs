@@ -48,7 +48,7 @@ pub(crate) struct Programs {
 pub(crate) struct Cluster {
     kind: Kind,
     programs: Programs,
-    folder: PathBuf,
+    directory: PathBuf,
     members: Vec<Member>,
 }
 
@@ -74,14 +74,14 @@ impl Cluster {
     pub(crate) async fn start(
         kind: Kind,
         programs: &Programs,
-        folder: &Path,
+        directory: &Path,
         nodes: usize,
     ) -> Result<Cluster, Failure> {
-        let folder = folder.join(kind.to_string());
-        if folder.exists() {
-            std::fs::remove_dir_all(&folder)?;
+        let directory = directory.join(kind.to_string());
+        if directory.exists() {
+            std::fs::remove_dir_all(&directory)?;
         }
-        std::fs::create_dir_all(&folder)?;
+        std::fs::create_dir_all(&directory)?;
         let members = free_ports(3 * nodes)?;
         let members = members.chunks(3).map(|ports| Member {
             client: ports[0],
@@ -90,7 +90,7 @@ impl Cluster {
             process: None,
         });
         let members = members.collect();
-        let mut cluster = Cluster { kind, programs: programs.clone(), folder, members };
+        let mut cluster = Cluster { kind, programs: programs.clone(), directory, members };
         cluster.run().await?;
         Ok(cluster)
     }
@@ -107,7 +107,7 @@ impl Cluster {
         for member in &self.members {
             while !is_available(member.client).await {
                 if begun.elapsed() > START_MAX {
-                    let text = format!("{} does not respond; see {}", self.kind, self.folder.display());
+                    let text = format!("{} does not respond; see {}", self.kind, self.directory.display());
                     return Err(Failure::Server(text));
                 }
                 tokio::time::sleep(ASK_EVERY).await;
@@ -138,11 +138,11 @@ impl Cluster {
                 command
             }
         };
-        let log = self.folder.join(format!("m{place}.log"));
+        let log = self.directory.join(format!("m{place}.log"));
         command
             .args(["--name", &format!("m{place}")])
             .arg("--data-dir")
-            .arg(self.folder.join(format!("m{place}")))
+            .arg(self.directory.join(format!("m{place}")))
             .args(["--listen-client-urls", &url(member.client)])
             .args(["--advertise-client-urls", &url(member.client)])
             .args(["--listen-peer-urls", &url(member.peer)])
@@ -183,7 +183,7 @@ impl Cluster {
 
     /// Disk usage of all members, in bytes.
     pub(crate) fn disk(&self) -> u64 {
-        usage::disk(&self.folder)
+        usage::disk(&self.directory)
     }
 
     /// Number of fsync calls of all members, according to their metrics.
@@ -224,7 +224,7 @@ impl Cluster {
     /// Stops all members, and removes their data directories.
     pub(crate) async fn remove(mut self) -> Result<(), Failure> {
         self.end(false).await?;
-        Ok(std::fs::remove_dir_all(&self.folder)?)
+        Ok(std::fs::remove_dir_all(&self.directory)?)
     }
 }
 

@@ -80,9 +80,9 @@ struct Args {
     /// Additional flag for `pintle storage`
     #[arg(long, value_name = "FLAG", allow_hyphen_values = true)]
     pintle_flag: Vec<String>,
-    /// Folder for data directories, on the disk to measure; removed afterwards
-    #[arg(long, value_name = "FOLDER")]
-    folder: Option<PathBuf>,
+    /// Directory for data directories, on the disk to measure; removed afterwards
+    #[arg(long = "folder", value_name = "DIR")]
+    directory: Option<PathBuf>,
 }
 
 fn main() -> ExitCode {
@@ -101,10 +101,11 @@ fn main() -> ExitCode {
 
 async fn run(args: &Args) -> Result<(), Failure> {
     let programs = programs(args)?;
-    let folder = args.folder.clone().unwrap_or_else(|| std::env::temp_dir().join("pintle-storage-bench"));
+    let directory =
+        args.directory.clone().unwrap_or_else(|| std::env::temp_dir().join("pintle-storage-bench"));
     let wanted = |name: &str| args.rows.is_empty() || args.rows.iter().any(|row| row == name);
     let rows: Vec<Row> = ROWS.into_iter().filter(|row| wanted(row.name)).collect();
-    let bench = Bench { args, programs, folder: &folder };
+    let bench = Bench { args, programs, directory: &directory };
     println!("{} member(s); {} measurements of {} s each\n", args.nodes, args.repeats, args.seconds);
     if !rows.is_empty() {
         println!("{}", report::load(&bench.load(&rows).await?));
@@ -113,13 +114,13 @@ async fn run(args: &Args) -> Result<(), Failure> {
         println!("{} keys of {} bytes, {} updates", args.keys, content::VALUE_BYTES, args.churn);
         println!("\n{}", report::state(&bench.state().await?));
     }
-    Ok(std::fs::remove_dir_all(&folder)?)
+    Ok(std::fs::remove_dir_all(&directory)?)
 }
 
 struct Bench<'a> {
     args: &'a Args,
     programs: Programs,
-    folder: &'a Path,
+    directory: &'a Path,
 }
 
 impl Bench<'_> {
@@ -133,7 +134,7 @@ impl Bench<'_> {
                 for kind in self.kinds() {
                     bar.set_message(format!("{}: {kind}", row.name));
                     let measured =
-                        row.measure(kind, &self.programs, self.folder, self.args.nodes, time).await?;
+                        row.measure(kind, &self.programs, self.directory, self.args.nodes, time).await?;
                     match kind {
                         Kind::Etcd => pair.etcd.add(measured),
                         Kind::Pintle => pair.pintle.add(measured),
@@ -154,7 +155,7 @@ impl Bench<'_> {
         for kind in self.kinds() {
             bar.set_message(format!("{STATE}: {kind}"));
             let state =
-                rows::measure_state(kind, &self.programs, self.folder, self.args.nodes, volume).await?;
+                rows::measure_state(kind, &self.programs, self.directory, self.args.nodes, volume).await?;
             match kind {
                 Kind::Etcd => pair.etcd = state,
                 Kind::Pintle => pair.pintle = state,

@@ -43,9 +43,9 @@ pub(crate) fn memory(process: u32) -> Result<Memory, Failure> {
     Ok(Memory { resident: bytes("VmRSS:").unwrap_or_default(), peak: bytes("VmHWM:").unwrap_or_default() })
 }
 
-/// Disk usage of a folder, in bytes. Files may be created and removed in the meantime.
-pub(crate) fn disk(folder: &Path) -> u64 {
-    let Ok(entries) = fs::read_dir(folder) else { return 0 };
+/// Disk usage of a directory, in bytes. Files may be created and removed in the meantime.
+pub(crate) fn disk(directory: &Path) -> u64 {
+    let Ok(entries) = fs::read_dir(directory) else { return 0 };
     let size = |entry: fs::DirEntry| match entry.metadata() {
         Ok(metadata) if metadata.is_dir() => disk(&entry.path()),
         Ok(metadata) => metadata.blocks() * 512,

@@ -42,9 +42,9 @@ pub(crate) struct Args {
     /// Program of the members; by default the one that was built with this command
     #[arg(long, value_name = "FILE")]
     pub(crate) binary: Option<PathBuf>,
-    /// Folder of logs and data directories; by default a temporary one that is removed after a successful run
-    #[arg(long, value_name = "FOLDER")]
-    pub(crate) folder: Option<PathBuf>,
+    /// Directory of logs and data directories; by default a temporary one that is removed after a successful run
+    #[arg(long = "folder", value_name = "DIR")]
+    pub(crate) directory: Option<PathBuf>,
 }
 
 impl Args {

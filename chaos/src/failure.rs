@@ -24,12 +24,12 @@ pub(crate) enum Failure {
     #[error("{0}")]
     Client(#[from] pintle_storage::dial::ConfigError),
     /// The cluster did not recover.
-    #[error("{what}; the logs of the members are in {}", folder.display())]
+    #[error("{what}; the logs of the members are in {}", directory.display())]
     Unwell {
         /// The awaited condition.
         what: String,
-        /// Folder of logs and data directories.
-        folder: PathBuf,
+        /// Directory of logs and data directories.
+        directory: PathBuf,
     },
     /// A watch, read or lease failed with an error that can't be retried.
     #[error("client failed: {0}")]

@@ -35,8 +35,8 @@ pub(crate) async fn run(args: &Args, why_not: Option<String>) -> Result<Report, 
     let seed = args.seed.unwrap_or_else(rand::random);
     let (nodes, clients, minutes) = (args.nodes, args.clients, args.minutes);
     println!("chaos: seed {seed}, {nodes} members, {clients} clients, {minutes} minutes");
-    let (binary, folder) = (args.binary.as_deref(), args.folder.as_deref());
-    let mut cluster = Cluster::start(nodes.into(), binary, folder, why_not).await?;
+    let (binary, directory) = (args.binary.as_deref(), args.directory.as_deref());
+    let mut cluster = Cluster::start(nodes.into(), binary, directory, why_not).await?;
     for left_out in &cluster.environment.left_out {
         println!("skipped: {left_out}");
     }

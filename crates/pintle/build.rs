@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::process::Command;
 
-/// Top folder of the sources. Build scripts run in the folder of their crate.
+/// Top directory of the sources. Build scripts run in the directory of their crate.
 const TOP: &str = "../..";
 
 fn main() {

@@ -2,7 +2,7 @@
 #
 #   ca.crt                          CA of the API servers' certificates
 #   monitoring.crt, monitoring.key  client certificate of the group system:monitoring, which may read metrics
-#   rules.yaml                      from this folder
+#   rules.yaml                      from this directory
 global:
   scrape_interval: 30s
 

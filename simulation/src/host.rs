@@ -162,7 +162,7 @@ impl Host {
     fn options(&self) -> Options {
         let member = |address: &Address| (address.to_string(), vec![url(*address)]);
         Options {
-            folder: PathBuf::new(),
+            directory: PathBuf::new(),
             name: self.address.to_string(),
             members: self.flags.members.iter().map(member).collect::<BTreeMap<_, _>>(),
             existing: self.flags.existing,

@@ -2,7 +2,7 @@
 
 use crate::authorization_webhook::{TOKENS, get};
 use crate::{MEMORY, ready};
-use pintle_tests::{Apiserver, Folder};
+use pintle_tests::{Apiserver, Directory};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -14,9 +14,9 @@ const RBAC: &str = "authorizers: [{type: RBAC, name: rbac}]";
 
 #[tokio::test]
 async fn authorizers_follow_the_file() {
-    let folder = Folder::new();
-    let tokens = format!("--token-auth-file={}", folder.write("tokens.csv", TOKENS).display());
-    let write = |text: &str| folder.write("config.yaml", &format!("{HEAD}{text}"));
+    let directory = Directory::new();
+    let tokens = format!("--token-auth-file={}", directory.write("tokens.csv", TOKENS).display());
+    let write = |text: &str| directory.write("config.yaml", &format!("{HEAD}{text}"));
     let file = write(RBAC);
     let server = ready(&[&format!("--authorization-config={}", file.display()), &tokens]).await;
     assert_eq!(get(&server, "/api/v1/nodes").await.status, 403);
@@ -48,7 +48,7 @@ async fn authorizers_follow_the_file() {
 
 #[tokio::test]
 async fn server_exits_on_an_invalid_configuration() {
-    let folder = Folder::new();
+    let directory = Directory::new();
     for (text, error) in [
         (
             "authorizers: [{type: Webhook, name: a}]",
@@ -60,7 +60,7 @@ async fn server_exits_on_an_invalid_configuration() {
         ),
         ("authorizers: []", "at least one authorization mode must be defined"),
     ] {
-        let file = folder.write("config.yaml", &format!("{HEAD}{text}"));
+        let file = directory.write("config.yaml", &format!("{HEAD}{text}"));
         let ended = Apiserver::run(&[MEMORY, &format!("--authorization-config={}", file.display())]).await;
         assert_eq!(ended.code, Some(1), "{ended:?}");
         assert!(ended.stderr.contains(error), "{ended:?}");

@@ -1,7 +1,7 @@
 //! `--authorization-mode=Webhook` and webhooks of an AuthorizationConfiguration: decisions, caches, and failures.
 
 use crate::{MEMORY, ready};
-use pintle_tests::{Apiserver, Folder, Planned, Protocol, Reply, WebhookServer};
+use pintle_tests::{Apiserver, Directory, Planned, Protocol, Reply, WebhookServer};
 use std::path::Path;
 
 /// Users besides the administrator.
@@ -26,11 +26,12 @@ fn flag(name: &str, path: &Path) -> String {
 
 #[tokio::test]
 async fn webhook_decides_and_its_answers_are_cached() {
-    let folder = Folder::new();
-    let tokens = flag("token-auth-file", &folder.write("tokens.csv", TOKENS));
+    let directory = Directory::new();
+    let tokens = flag("token-auth-file", &directory.write("tokens.csv", TOKENS));
     for (version, groups) in [("v1", "groups"), ("v1beta1", "group")] {
         let webhook = WebhookServer::start(review(version, r#""allowed":true"#)).await;
-        let config = flag("authorization-webhook-config-file", &webhook.kubeconfig(folder.path(), version));
+        let config =
+            flag("authorization-webhook-config-file", &webhook.kubeconfig(directory.path(), version));
         let version_flag = format!("--authorization-webhook-version={version}");
         let server = ready(&["--authorization-mode=Webhook", &config, &version_flag, &tokens]).await;
         let pods = "/api/v1/namespaces/default/pods?labelSelector=app%3Dweb";
@@ -73,13 +74,13 @@ async fn webhook_decides_and_its_answers_are_cached() {
 
 #[tokio::test]
 async fn failure_policy_decides_when_the_webhook_fails() {
-    let folder = Folder::new();
-    let tokens = flag("token-auth-file", &folder.write("tokens.csv", TOKENS));
+    let directory = Directory::new();
+    let tokens = flag("token-auth-file", &directory.write("tokens.csv", TOKENS));
     let failing = WebhookServer::start(Planned::Never).await;
     let allowing = WebhookServer::start(review("v1", r#""allowed":true"#)).await;
-    let closed = WebhookServer::start(Planned::Never).await.kubeconfig(folder.path(), "closed");
+    let closed = WebhookServer::start(Planned::Never).await.kubeconfig(directory.path(), "closed");
     let files =
-        [failing.kubeconfig(folder.path(), "failing"), allowing.kubeconfig(folder.path(), "allowing")];
+        [failing.kubeconfig(directory.path(), "failing"), allowing.kubeconfig(directory.path(), "allowing")];
     let entry = |name: &str, file: &Path, policy: &str| {
         format!(
             "- {{type: Webhook, name: {name}, webhook: {{timeout: 1s, subjectAccessReviewVersion: v1, \
@@ -97,7 +98,7 @@ async fn failure_policy_decides_when_the_webhook_fails() {
     ];
     for (policy, status) in [("NoOpinion", 200), ("Deny", 500)] {
         for (name, file) in [("failing", &files[0]), ("closed", &closed)] {
-            let config = folder.write(
+            let config = directory.write(
                 "config.yaml",
                 &format!(
                     "apiVersion: apiserver.config.k8s.io/v1\nkind: AuthorizationConfiguration\nauthorizers:\n{}{}",

@@ -1,7 +1,7 @@
 //! Rotation of the serving certificate and of the client CA while the server runs.
 
 use crate::MEMORY;
-use pintle_tests::{Apiserver, Connection, Folder, Protocol, issue};
+use pintle_tests::{Apiserver, Connection, Directory, Protocol, issue};
 use std::path::Path;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -10,11 +10,11 @@ use tokio::time::{Instant, sleep};
 const RELOAD_MAX: Duration = Duration::from_secs(30);
 
 /// Two directories, each with a CA and the certificates `server` and `client` signed by it, with their keys.
-fn authorities() -> [Folder; 2] {
+fn authorities() -> [Directory; 2] {
     [0, 1].map(|_| {
-        let folder = Folder::new();
-        issue(folder.path(), &["server", "client"]);
-        folder
+        let directory = Directory::new();
+        issue(directory.path(), &["server", "client"]);
+        directory
     })
 }
 
@@ -28,7 +28,7 @@ fn start(files: &Path) -> Apiserver {
     ])
 }
 
-fn copy(from: &Folder, to: &Folder, names: &[&str]) {
+fn copy(from: &Directory, to: &Directory, names: &[&str]) {
     for name in names {
         std::fs::copy(from.path().join(name), to.path().join(name)).unwrap();
     }

@@ -1,14 +1,14 @@
 //! Faults that API servers and proxies had: a test for each.
 
 use crate::ready;
-use pintle_tests::{Apiserver, Folder, Protocol, Reply, TOKEN, request};
+use pintle_tests::{Apiserver, Directory, Protocol, Reply, TOKEN, request};
 
 const ROLES: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/default/roles";
 const BINDINGS: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings";
 const JANE: &str = "Bearer jane";
 
 /// Server with the user `jane`, who has these rules in the namespace `default`.
-async fn with_rights(files: &Folder, rules: &str, flags: &[&str]) -> Apiserver {
+async fn with_rights(files: &Directory, rules: &str, flags: &[&str]) -> Apiserver {
     let tokens = files.write("tokens.csv", "a-token-for-tests,admin,1,system:masters\njane,jane,2\n");
     let tokens = format!("--token-auth-file={}", tokens.display());
     let server = ready(&[&[tokens.as_str()], flags].concat()).await;
@@ -37,7 +37,7 @@ async fn send(server: &Apiserver, method: &str, path: &str, headers: &[(&str, &s
 /// kubernetes/kubernetes#78741: a WebSocket is opened by GET, so the verb `get` was sufficient to run commands.
 #[tokio::test]
 async fn exec_needs_the_verb_create() {
-    let files = Folder::new();
+    let files = Directory::new();
     let rules =
         r#"{"apiGroups":[""],"resources":["pods/exec","pods/attach","pods/portforward"],"verbs":["get"]}"#;
     let server = with_rights(&files, rules, &[]).await;
@@ -53,7 +53,7 @@ async fn exec_needs_the_verb_create() {
 /// CVE-2019-11247, CVE-2022-3162: rights in a namespace gave access to cluster-scoped objects and to other resources.
 #[tokio::test]
 async fn rights_in_a_namespace_do_not_reach_other_objects() {
-    let files = Folder::new();
+    let files = Directory::new();
     let rules = r#"{"apiGroups":["*"],"resources":["*"],"verbs":["*"]}"#;
     let server = with_rights(&files, rules, &[]).await;
     create(&server, "/api/v1/nodes", r#"{"metadata":{"name":"n"}}"#).await;
@@ -76,7 +76,7 @@ async fn rights_in_a_namespace_do_not_reach_other_objects() {
 /// header removed those that name the user.
 #[tokio::test]
 async fn impersonation_headers_can_not_be_hidden() {
-    let files = Folder::new();
+    let files = Directory::new();
     let server = with_rights(&files, r#"{"apiGroups":[""],"resources":["pods"],"verbs":["get"]}"#, &[]).await;
     let path = "/api/v1/namespaces/default/configmaps";
     for headers in [
@@ -102,7 +102,7 @@ async fn impersonation_headers_can_not_be_hidden() {
 /// owner could not be deleted.
 #[tokio::test]
 async fn finalizers_of_powerful_roles_can_be_removed() {
-    let files = Folder::new();
+    let files = Directory::new();
     let rules =
         r#"{"apiGroups":["rbac.authorization.k8s.io"],"resources":["roles"],"verbs":["get","patch"]}"#;
     let server = with_rights(&files, rules, &[]).await;
@@ -124,7 +124,7 @@ async fn finalizers_of_powerful_roles_can_be_removed() {
 #[tokio::test]
 async fn users_keep_their_rights_while_the_server_starts() {
     const COUNT: usize = 300;
-    let files = Folder::new();
+    let files = Directory::new();
     let storage = format!("--embedded-storage={}", files.path().join("storage").display());
     let tokens = files.write("tokens.csv", "a-token-for-tests,admin,1,system:masters\njane,jane,2\n");
     let flags = [storage, format!("--token-auth-file={}", tokens.display())];

@@ -1,7 +1,7 @@
 //! Kubelets: what their certificates allow under `--authorization-mode=Node,RBAC`, and who signs them.
 
 use crate::ready;
-use pintle_tests::{Apiserver, Folder, Protocol, Reply, issue_clients, request};
+use pintle_tests::{Apiserver, Directory, Protocol, Reply, issue_clients, request};
 
 const PODS: &str = "/api/v1/namespaces/default/pods";
 const SECRETS: &str = "/api/v1/namespaces/default/secrets";
@@ -10,12 +10,12 @@ const REQUESTS: &str = "/apis/certificates.k8s.io/v1/certificatesigningrequests"
 /// Server with two kubelets, and a user without rights.
 struct Cluster {
     server: Apiserver,
-    files: Folder,
+    files: Directory,
 }
 
 impl Cluster {
     async fn start() -> Cluster {
-        let files = Folder::new();
+        let files = Directory::new();
         let nodes = "system:nodes";
         issue_clients(
             files.path(),

@@ -3,7 +3,7 @@
 use crate::provider::{Provider, forged, new_key};
 use crate::{MEMORY, ready, user};
 use pintle_apiserver::sources::Sources;
-use pintle_tests::{Apiserver, Folder, Protocol};
+use pintle_tests::{Apiserver, Directory, Protocol};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -106,7 +106,7 @@ async fn groups_can_be_distributed_claims() {
 }
 
 /// Writes an AuthenticationConfiguration with one provider. It replaces the file at once.
-fn write(folder: &Folder, provider: &Provider, more: &str) -> PathBuf {
+fn write(directory: &Directory, provider: &Provider, more: &str) -> PathBuf {
     let ca = std::fs::read_to_string(provider.ca()).unwrap().replace('\n', "\n      ");
     let text = format!(
         "apiVersion: apiserver.config.k8s.io/v1beta1\nkind: AuthenticationConfiguration\n\
@@ -114,11 +114,11 @@ fn write(folder: &Folder, provider: &Provider, more: &str) -> PathBuf {
          certificateAuthority: |\n      {ca}\n  claimMappings:\n    username: {{claim: sub, prefix: 'sso:'}}\n{more}",
         provider.url()
     );
-    replace(folder, &text)
+    replace(directory, &text)
 }
 
-fn replace(folder: &Folder, text: &str) -> PathBuf {
-    let (path, new) = (folder.path().join("authentication.yaml"), folder.write("new.yaml", text));
+fn replace(directory: &Directory, text: &str) -> PathBuf {
+    let (path, new) = (directory.path().join("authentication.yaml"), directory.write("new.yaml", text));
     std::fs::rename(new, &path).unwrap();
     path
 }
@@ -137,21 +137,21 @@ async fn until_logged(server: &Apiserver, text: &str) {
 
 #[tokio::test]
 async fn authentication_configuration_is_reloaded_when_its_issuers_answer() {
-    let (folder, key) = (Folder::new(), new_key());
+    let (directory, key) = (Directory::new(), new_key());
     let (first, second) = (Provider::start(Some(&[&key])).await, Provider::start(None).await);
     let anonymous = "anonymous: {enabled: true, conditions: [{path: /livez}, {path: /readyz}]}\n";
-    let path = write(&folder, &first, anonymous);
+    let path = write(&directory, &first, anonymous);
     let server = ready(&[&flag(&path)]).await;
     until(&server, &first.token(&key, ""), "sso:me").await;
     for (path, status) in [("/livez", 200), ("/version", 401), ("/livez/ping", 401)] {
         assert_eq!(server.connect(Protocol::H1).await.get(path, &[]).await.status, status, "{path}");
     }
     // An invalid file, then one with other conditions, then an issuer that does not answer.
-    replace(&folder, "kind: Other");
+    replace(&directory, "kind: Other");
     until_logged(&server, "Object 'apiVersion' is missing").await;
-    write(&folder, &second, "");
+    write(&directory, &second, "");
     until_logged(&server, "anonymous: Forbidden: changed from initial configuration file").await;
-    write(&folder, &second, anonymous);
+    write(&directory, &second, anonymous);
     until_logged(&server, "OpenID Connect discovery failed").await;
     assert_eq!(user(&server, &first.token(&key, r#","jti":"second""#)).await, "sso:me");
     second.publish(&[&key]);
@@ -162,7 +162,7 @@ async fn authentication_configuration_is_reloaded_when_its_issuers_answer() {
 
 #[tokio::test]
 async fn server_exits_on_an_invalid_authentication_configuration() {
-    let (folder, provider) = (Folder::new(), Provider::start(None).await);
+    let (directory, provider) = (Directory::new(), Provider::start(None).await);
     let expression = "  userValidationRules: [{expression: user.name == 'a'}]\n";
     for (more, flags, error) in [
         (
@@ -173,7 +173,7 @@ async fn server_exits_on_an_invalid_authentication_configuration() {
         ("others: []\n", &[], "strict decoding error: unknown field \"others\""),
         ("anonymous: {enabled: true}\n", &["--anonymous-auth=true"], "--anonymous-auth flag cannot be set"),
     ] {
-        let flag = flag(&write(&folder, &provider, more));
+        let flag = flag(&write(&directory, &provider, more));
         let ended = Apiserver::run(&[&[MEMORY, flag.as_str()], flags].concat()).await;
         assert_eq!(ended.code, Some(1), "{ended:?}");
         assert!(ended.stderr.contains(error), "{ended:?}");

@@ -1,11 +1,11 @@
 //! `--authorization-mode=ABAC` with a policy file.
 
 use crate::{MEMORY, ready};
-use pintle_tests::{Apiserver, Folder, Protocol, issue_clients, request};
+use pintle_tests::{Apiserver, Directory, Protocol, issue_clients, request};
 
 #[tokio::test]
 async fn policies_of_the_file_allow_requests() {
-    let files = Folder::new();
+    let files = Directory::new();
     issue_clients(files.path(), &[("alice", "alice", "dev")]);
     let policies = files.write(
         "policies.jsonl",
@@ -39,7 +39,7 @@ async fn policies_of_the_file_allow_requests() {
 
 #[tokio::test]
 async fn server_exits_on_an_invalid_policy_file() {
-    let files = Folder::new();
+    let files = Directory::new();
     let policies = files.write("policies.jsonl", "{}\n{\"user\":1}\n");
     let flag = format!("--authorization-policy-file={}", policies.display());
     let ended = Apiserver::run(&[MEMORY, "--authorization-mode=ABAC", &flag]).await;

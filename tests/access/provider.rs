@@ -12,7 +12,7 @@ use pintle_apiserver::authentication::jwt::{KeySet, SigningKey};
 use pintle_apiserver::sources::Sources;
 use pintle_meta::Value;
 use pintle_meta::value::{parse, to_json};
-use pintle_tests::{Folder, acceptor, issue};
+use pintle_tests::{Directory, acceptor, issue};
 use std::convert::Infallible;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ const ACCESS_TOKEN: &str = "an-access-token";
 /// its tokens (`/groups`). Stops on drop.
 pub(crate) struct Provider {
     url: String,
-    folder: Folder,
+    directory: Directory,
     state: Arc<Mutex<State>>,
     _work: JoinSet<()>,
 }
@@ -43,15 +43,15 @@ struct State {
 impl Provider {
     /// Starts a provider on a free port, which publishes `keys` or is down.
     pub(crate) async fn start(keys: Option<&[&SigningKey]>) -> Provider {
-        let folder = Folder::new();
-        issue(folder.path(), &["server"]);
+        let directory = Directory::new();
+        issue(directory.path(), &["server"]);
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("https://{}", listener.local_addr().unwrap());
         let state = State { url: url.clone(), keys: keys.map(key_set), groups: String::new() };
         let state = Arc::new(Mutex::new(state));
         let mut work = JoinSet::new();
-        work.spawn(accept(listener, acceptor(folder.path(), "server"), Arc::clone(&state)));
-        Provider { url, folder, state, _work: work }
+        work.spawn(accept(listener, acceptor(directory.path(), "server"), Arc::clone(&state)));
+        Provider { url, directory, state, _work: work }
     }
 
     pub(crate) fn url(&self) -> &str {
@@ -60,7 +60,7 @@ impl Provider {
 
     /// CA that signed the certificate of the server.
     pub(crate) fn ca(&self) -> PathBuf {
-        self.folder.path().join("ca.crt")
+        self.directory.path().join("ca.crt")
     }
 
     /// Replaces the published keys.

@@ -1,7 +1,7 @@
 //! Every route is refused to a user without rights, before anything is read or changed.
 
 use crate::ready;
-use pintle_tests::{Folder, Protocol, TOKEN};
+use pintle_tests::{Directory, Protocol, TOKEN};
 
 /// What the default roles allow to every authenticated user.
 const FOR_ALL_USERS: [&str; 4] =
@@ -11,8 +11,8 @@ const FOR_ADMINISTRATORS: [&str; 2] = ["/", "/metrics"];
 
 #[tokio::test]
 async fn user_without_rights_is_refused_on_every_route() {
-    let folder = Folder::new();
-    let tokens = folder.write("tokens.csv", "a-token-for-tests,admin,1,system:masters\nnobody,nobody,2\n");
+    let directory = Directory::new();
+    let tokens = directory.write("tokens.csv", "a-token-for-tests,admin,1,system:masters\nnobody,nobody,2\n");
     let server = ready(&[&format!("--token-auth-file={}", tokens.display())]).await;
     let routes = server.routes().await;
     assert!(routes.len() > 500, "{}", routes.len());

@@ -4,7 +4,7 @@ use crate::ready;
 use pintle_apiserver::authentication::jwt::{Algorithm, Jwt, KeySet, SigningKey};
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Object, Value, base64};
-use pintle_tests::{Apiserver, Folder, Protocol, Reply, TOKEN, request};
+use pintle_tests::{Apiserver, Directory, Protocol, Reply, TOKEN, request};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -18,12 +18,12 @@ struct Cluster {
     server: Apiserver,
     key: SigningKey,
     old_key: SigningKey,
-    _files: Folder,
+    _files: Directory,
 }
 
 impl Cluster {
     async fn start() -> Cluster {
-        let files = Folder::new();
+        let files = Directory::new();
         let key = |name: &str| {
             let pem = rcgen::KeyPair::generate().unwrap().serialize_pem();
             let path = files.write(name, &pem);
@@ -388,8 +388,8 @@ async fn bootstrap_token_is_valid_until_its_secret_is_deleted() {
 
 #[tokio::test]
 async fn server_exits_on_a_key_file_without_keys() {
-    let folder = Folder::new();
-    let file = folder.write("sa.pub", "no key");
+    let directory = Directory::new();
+    let file = directory.write("sa.pub", "no key");
     let flag = format!("--service-account-key-file={}", file.display());
     let ended = Apiserver::run(&[crate::MEMORY, &flag]).await;
     assert_eq!(ended.code, Some(1), "{ended:?}");

@@ -1,7 +1,7 @@
 //! Certificates by server name, TLS versions and cipher suites.
 
 use crate::MEMORY;
-use pintle_tests::{Apiserver, Folder, issue};
+use pintle_tests::{Apiserver, Directory, issue};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{CipherSuite, ClientConfig, ProtocolVersion, RootCertStore, SupportedProtocolVersion};
@@ -39,9 +39,9 @@ async fn handshake(
 
 #[tokio::test]
 async fn certificate_is_chosen_by_the_server_name() {
-    let folder = Folder::new();
-    issue(folder.path(), &["main", "a", "b", "c"]);
-    let file = |name: &str| folder.path().join(name).display().to_string();
+    let directory = Directory::new();
+    issue(directory.path(), &["main", "a", "b", "c"]);
+    let file = |name: &str| directory.path().join(name).display().to_string();
     let pair = |name: &str| format!("{},{}", file(&format!("{name}.crt")), file(&format!("{name}.key")));
     let flags = [
         format!("--tls-cert-file={}", file("main.crt")),
@@ -51,8 +51,9 @@ async fn certificate_is_chosen_by_the_server_name() {
         format!("--tls-sni-cert-key={}", pair("c")),
     ];
     let server = Apiserver::start(&[&[MEMORY], &flags.each_ref().map(String::as_str)[..]].concat());
-    let trusted = folder.path().join("ca.crt");
-    let of = |name: &str| CertificateDer::from_pem_file(folder.path().join(format!("{name}.crt"))).unwrap();
+    let trusted = directory.path().join("ca.crt");
+    let of =
+        |name: &str| CertificateDer::from_pem_file(directory.path().join(format!("{name}.crt"))).unwrap();
     for (name, certificate) in
         [("main.local", "main"), ("a.local", "a"), ("A.local", "a"), ("127.0.0.1", "b")]
     {
@@ -68,14 +69,14 @@ async fn certificate_is_chosen_by_the_server_name() {
 #[tokio::test]
 async fn versions_and_cipher_suites_are_limited() {
     let (old, new) = (&[&rustls::version::TLS12][..], &[&rustls::version::TLS13][..]);
-    let folder = Folder::new();
-    issue(folder.path(), &["main"]);
-    let file = |name: &str| folder.path().join(name).display().to_string();
+    let directory = Directory::new();
+    issue(directory.path(), &["main"]);
+    let file = |name: &str| directory.path().join(name).display().to_string();
     let files = [
         format!("--tls-cert-file={}", file("main.crt")),
         format!("--tls-private-key-file={}", file("main.key")),
     ];
-    let trusted = folder.path().join("ca.crt");
+    let trusted = directory.path().join("ca.crt");
     let start = |flag: &'static str| Apiserver::start(&[MEMORY, &files[0], &files[1], flag]);
     let server = start("--tls-min-version=VersionTLS13");
     assert!(handshake(&server, &trusted, "main.local", old).await.is_err());

@@ -1,12 +1,12 @@
 //! Webhook that reviews tokens.
 
 use crate::{ready, user};
-use pintle_tests::{Apiserver, Folder, Planned, WebhookServer};
+use pintle_tests::{Apiserver, Directory, Planned, WebhookServer};
 use std::time::Duration;
 use tokio::time::sleep;
 
-async fn start(folder: &Folder, webhook: &WebhookServer, flags: &[&str]) -> Apiserver {
-    let config = webhook.kubeconfig(folder.path(), "webhook.yaml");
+async fn start(directory: &Directory, webhook: &WebhookServer, flags: &[&str]) -> Apiserver {
+    let config = webhook.kubeconfig(directory.path(), "webhook.yaml");
     let flag = format!("--authentication-token-webhook-config-file={}", config.display());
     ready(&[&[flag.as_str()], flags].concat()).await
 }
@@ -21,9 +21,9 @@ const JANE: &str = r#""authenticated":true,"user":{"username":"jane"}"#;
 
 #[tokio::test]
 async fn only_valid_answers_accept_a_token() {
-    let (folder, webhook) = (Folder::new(), WebhookServer::start(review("v1", JANE)).await);
+    let (directory, webhook) = (Directory::new(), WebhookServer::start(review("v1", JANE)).await);
     let flags = ["--authentication-token-webhook-version=v1", "--api-audiences=kubernetes"];
-    let server = start(&folder, &webhook, &flags).await;
+    let server = start(&directory, &webhook, &flags).await;
     assert_eq!(user(&server, "good").await, "jane");
     let question = r#""spec":{"token":"good","audiences":["kubernetes"]}"#;
     let received = webhook.received();
@@ -48,8 +48,8 @@ async fn only_valid_answers_accept_a_token() {
 
 #[tokio::test]
 async fn answers_are_cached_but_errors_are_not() {
-    let (folder, webhook) = (Folder::new(), WebhookServer::start(review("v1beta1", "")).await);
-    let server = start(&folder, &webhook, &[]).await;
+    let (directory, webhook) = (Directory::new(), WebhookServer::start(review("v1beta1", "")).await);
+    let server = start(&directory, &webhook, &[]).await;
     for _ in 0..2 {
         assert_eq!(user(&server, "refused").await, "");
     }
@@ -66,8 +66,8 @@ async fn answers_are_cached_but_errors_are_not() {
 
 #[tokio::test]
 async fn webhook_without_an_answer_delays_no_other_credentials() {
-    let (folder, webhook) = (Folder::new(), WebhookServer::start(Planned::Never).await);
-    let server = start(&folder, &webhook, &[]).await;
+    let (directory, webhook) = (Directory::new(), WebhookServer::start(Planned::Never).await);
+    let server = start(&directory, &webhook, &[]).await;
     let others = async {
         while webhook.received().is_empty() {
             sleep(Duration::from_millis(20)).await;

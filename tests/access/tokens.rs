@@ -1,7 +1,7 @@
 //! Token files, and tokens together with other credentials.
 
 use crate::{MEMORY, ready};
-use pintle_tests::{Apiserver, Folder, Protocol, Reply, TOKEN, issue, request};
+use pintle_tests::{Apiserver, Directory, Protocol, Reply, TOKEN, issue, request};
 
 const NAMESPACES: &str = "/api/v1/namespaces";
 
@@ -14,8 +14,8 @@ async fn send(server: &Apiserver, token: &str, method: &str, path: &str, body: &
 
 #[tokio::test]
 async fn groups_in_a_token_file_are_not_trimmed() {
-    let folder = Folder::new();
-    let tokens = folder.write(
+    let directory = Directory::new();
+    let tokens = directory.write(
         "tokens.csv",
         "a-token-for-tests,admin,1,system:masters\nt1,bob,2,\"dev, system:masters\"\nt2,eve,3,\"dev,system:masters\"\n",
     );
@@ -28,8 +28,8 @@ async fn groups_in_a_token_file_are_not_trimmed() {
 
 #[tokio::test]
 async fn server_exits_on_a_malformed_token_file() {
-    let folder = Folder::new();
-    let tokens = folder.write("tokens.csv", "t1,bob,2, \"dev,ops\"\n");
+    let directory = Directory::new();
+    let tokens = directory.write("tokens.csv", "t1,bob,2, \"dev,ops\"\n");
     let ended = Apiserver::run(&[MEMORY, &format!("--token-auth-file={}", tokens.display())]).await;
     assert_eq!(ended.code, Some(1), "{ended:?}");
     assert!(
@@ -40,7 +40,7 @@ async fn server_exits_on_a_malformed_token_file() {
 
 #[tokio::test]
 async fn token_is_accepted_beside_an_untrusted_client_certificate() {
-    let (ours, strangers) = (Folder::new(), Folder::new());
+    let (ours, strangers) = (Directory::new(), Directory::new());
     issue(ours.path(), &[]);
     issue(strangers.path(), &["stranger"]);
     let server = ready(&[&format!("--client-ca-file={}", ours.path().join("ca.crt").display())]).await;
@@ -82,8 +82,8 @@ async fn websocket_subprotocol_can_carry_the_token() {
 /// The server adopts an IPAddress that an earlier start left behind without its Service; clients must not.
 #[tokio::test]
 async fn client_with_the_server_s_user_name_can_not_adopt_an_ip_address() {
-    let folder = Folder::new();
-    let tokens = folder.write(
+    let directory = Directory::new();
+    let tokens = directory.write(
         "tokens.csv",
         "a-token-for-tests,admin,1,system:masters\nt1,system:apiserver,2,system:masters\n",
     );

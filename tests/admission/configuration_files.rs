@@ -1,7 +1,7 @@
 //! No part of a configuration file is dropped silently: it applies, stops the start, or is named in a warning.
 
 use crate::{PODS, pod, start};
-use pintle_tests::{Apiserver, Folder, member};
+use pintle_tests::{Apiserver, Directory, member};
 use serde_json::json;
 
 const ADMISSION: &str = "apiVersion: apiserver.config.k8s.io/v1\nkind: AdmissionConfiguration\n";
@@ -9,8 +9,8 @@ const EMPTY_DOCUMENT: &str = "---\n# Licence\n---\n";
 const SECOND_DOCUMENT: &str = "\n---\npassword: hunter2\n";
 
 /// Writes a file that is named after its flag, and returns the flag.
-fn file_flag(folder: &Folder, flag: &str, text: &str) -> String {
-    format!("--{flag}={}", folder.write(flag, text).display())
+fn file_flag(directory: &Directory, flag: &str, text: &str) -> String {
+    format!("--{flag}={}", directory.write(flag, text).display())
 }
 
 fn assert_warning(log: &str, file: &str, text: &str) {
@@ -19,10 +19,10 @@ fn assert_warning(log: &str, file: &str, text: &str) {
 
 #[tokio::test]
 async fn ignored_admission_settings_are_named_and_the_others_apply() {
-    let folder = Folder::new();
+    let directory = Directory::new();
     let selectors =
         "PodNodeSelectorPluginConfig: {clusterDefaultNodeSelector: zone=a, clusterDefault: zone=b}";
-    folder.write("selectors.yaml", &format!("{EMPTY_DOCUMENT}{selectors}\nother: hunter2"));
+    directory.write("selectors.yaml", &format!("{EMPTY_DOCUMENT}{selectors}\nother: hunter2"));
     let limits = json!({
         "apiVersion": "eventratelimit.admission.k8s.io/v1alpha1", "kind": "Configuration", "metadata": {},
         "limits": [{"type": "Server", "qps": 50, "burst": 50}],
@@ -42,7 +42,7 @@ async fn ignored_admission_settings_are_named_and_the_others_apply() {
     ]);
     let text = format!("{ADMISSION}plugins: {plugins}{SECOND_DOCUMENT}");
     let enabled = "--enable-admission-plugins=PodNodeSelector,EventRateLimit,PodTolerationRestriction";
-    let mut cluster = start(&[&file_flag(&folder, "admission-control-config-file", &text), enabled]).await;
+    let mut cluster = start(&[&file_flag(&directory, "admission-control-config-file", &text), enabled]).await;
 
     let created = cluster.ok("POST", PODS, &pod("p")).await;
     assert_eq!(created.text_at(&["spec", "nodeSelector", "zone"]), "a");
@@ -67,7 +67,7 @@ async fn ignored_admission_settings_are_named_and_the_others_apply() {
 
 #[tokio::test]
 async fn first_document_that_is_not_empty_is_read_and_later_ones_are_named() {
-    let folder = Folder::new();
+    let directory = Directory::new();
     let head = "apiVersion: apiserver.config.k8s.io/v1\nkind: ";
     let files = [
         ("authentication-config", format!("{head}AuthenticationConfiguration")),
@@ -80,7 +80,7 @@ async fn first_document_that_is_not_empty_is_read_and_later_ones_are_named() {
     ];
     let flags = files
         .each_ref()
-        .map(|(flag, text)| file_flag(&folder, flag, &format!("{EMPTY_DOCUMENT}{text}{SECOND_DOCUMENT}")));
+        .map(|(flag, text)| file_flag(&directory, flag, &format!("{EMPTY_DOCUMENT}{text}{SECOND_DOCUMENT}")));
     let mut flags: Vec<&str> = flags.iter().map(String::as_str).collect();
     flags.push("--audit-log-path=-");
 
@@ -120,8 +120,8 @@ async fn restrictions_that_would_not_apply_stop_the_start() {
         ),
         (format!("{object}, \"plugins\": []}}"), "more settings follow the end of the JSON object"),
     ] {
-        let folder = Folder::new();
-        let flag = file_flag(&folder, "admission-control-config-file", &text);
+        let directory = Directory::new();
+        let flag = file_flag(&directory, "admission-control-config-file", &text);
         member::fails(&Apiserver::run(&["--embedded-storage=memory", &flag]).await, problem);
     }
 }

@@ -16,7 +16,7 @@ mod webhooks;
 
 use pintle_meta::value::parse;
 use pintle_meta::{Value, base64};
-use pintle_tests::{Cluster, Folder, Planned, WebhookServer};
+use pintle_tests::{Cluster, Directory, Planned, WebhookServer};
 use serde_json::{Value as Json, json};
 use std::net::SocketAddr;
 
@@ -57,21 +57,21 @@ fn with(mut base: Json, more: &Json) -> Json {
     base
 }
 
-/// Server of a webhook, with the folder of its certificates.
+/// Server of a webhook, with the directory of its certificates.
 struct Backend {
     server: WebhookServer,
-    folder: Folder,
+    directory: Directory,
 }
 
 impl Backend {
     async fn start(planned: Planned) -> Backend {
-        let folder = Folder::new();
-        Backend { server: WebhookServer::start_with_tls(planned, folder.path()).await, folder }
+        let directory = Directory::new();
+        Backend { server: WebhookServer::start_with_tls(planned, directory.path()).await, directory }
     }
 
     /// Entry of a webhook configuration that calls this server for a resource.
     fn webhook(&self, resource: &str, more: &Json) -> Json {
-        let authorities = base64::encode(&std::fs::read(self.folder.path().join("ca.crt")).unwrap());
+        let authorities = base64::encode(&std::fs::read(self.directory.path().join("ca.crt")).unwrap());
         let client = json!({"url": format!("https://{}/", self.server.address()), "caBundle": authorities});
         with(with(webhook_at(self.server.address(), resource), &json!({"clientConfig": client})), more)
     }

@@ -1,15 +1,18 @@
 //! Plugins that read the file of `--admission-control-config-file`, and the errors of that file.
 
 use crate::{PODS, pod, start};
-use pintle_tests::{Apiserver, Folder, Planned, Protocol, TOKEN, WebhookServer, request};
+use pintle_tests::{Apiserver, Directory, Planned, Protocol, TOKEN, WebhookServer, request};
 use serde_json::{Value as Json, json};
 use std::path::Path;
 
 /// Writes the file with the settings of one plugin, and returns its flag.
-fn settings(folder: &Folder, plugin: &str, configuration: &Json) -> String {
+fn settings(directory: &Directory, plugin: &str, configuration: &Json) -> String {
     let plugins = json!([{"name": plugin, "configuration": configuration}]);
     let file = json!({"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AdmissionConfiguration", "plugins": plugins});
-    format!("--admission-control-config-file={}", folder.write("admission.json", &file.to_string()).display())
+    format!(
+        "--admission-control-config-file={}",
+        directory.write("admission.json", &file.to_string()).display()
+    )
 }
 
 fn pod_security(more: &Json) -> Json {
@@ -21,11 +24,11 @@ fn pod_security(more: &Json) -> Json {
 
 #[tokio::test]
 async fn pod_security_has_defaults_and_exemptions() {
-    let folder = Folder::new();
+    let directory = Directory::new();
     let configuration = pod_security(
         &json!({"defaults": {"enforce": "restricted"}, "exemptions": {"namespaces": ["kube-system"]}}),
     );
-    let mut cluster = start(&[&settings(&folder, "PodSecurity", &configuration)]).await;
+    let mut cluster = start(&[&settings(&directory, "PodSecurity", &configuration)]).await;
     let message = cluster.error(403, "POST", PODS, &pod("p")).await;
     assert!(
         message.contains(r#"violates PodSecurity "restricted:latest": allowPrivilegeEscalation != false"#),
@@ -88,9 +91,10 @@ async fn image_policy_sees_every_list_of_containers() {
         json!({"apiVersion": "imagepolicy.k8s.io/v1alpha1", "kind": "ImageReview", "status": status})
             .to_string()
     };
-    let (folder, backend) = (Folder::new(), WebhookServer::start(Planned::Made(deny_bad)).await);
-    let policy = json!({"imagePolicy": {"kubeConfigFile": backend.kubeconfig(folder.path(), "kubeconfig")}});
-    let flag = settings(&folder, "ImagePolicyWebhook", &policy);
+    let (directory, backend) = (Directory::new(), WebhookServer::start(Planned::Made(deny_bad)).await);
+    let policy =
+        json!({"imagePolicy": {"kubeConfigFile": backend.kubeconfig(directory.path(), "kubeconfig")}});
+    let flag = settings(&directory, "ImagePolicyWebhook", &policy);
     let mut cluster = start(&[&flag, "--enable-admission-plugins=ImagePolicyWebhook"]).await;
     cluster.ok("POST", PODS, &pod("good")).await;
     let bad = json!([{"name": "other", "image": "bad:1"}]);
@@ -108,7 +112,7 @@ async fn image_policy_sees_every_list_of_containers() {
 
 #[tokio::test]
 async fn invalid_settings_stop_the_start() {
-    let (first, second) = (Folder::new(), Folder::new());
+    let (first, second) = (Directory::new(), Directory::new());
     for (flag, problem) in [
         ("--enable-admission-plugins=Nothing".to_owned(), "Nothing"),
         ("--admission-control-config-file=missing.yaml".to_owned(), "cannot read missing.yaml"),

@@ -2,7 +2,7 @@
 
 use crate::{CONFIG_MAPS, named, start};
 use futures_util::future::join_all;
-use pintle_tests::{Cluster, Folder, Protocol, TOKEN, member, request};
+use pintle_tests::{Cluster, Directory, Protocol, TOKEN, member, request};
 use serde_json::json;
 
 const QUOTAS: &str = "/api/v1/namespaces/default/resourcequotas";
@@ -46,8 +46,8 @@ async fn clients_of_three_servers_create_exactly_as_many_objects_as_the_limit_al
     const CLIENTS: usize = 50;
     const CREATES: usize = 10_000;
     const LIMIT: usize = 1_000;
-    let folder = Folder::new();
-    let (storage, _member) = member::one(&folder).await;
+    let directory = Directory::new();
+    let (storage, _member) = member::one(&directory).await;
     let flag = format!("--etcd-servers={}", storage.clients[0]);
     let mut clusters = Vec::new();
     for _ in 0..3 {

@@ -3,7 +3,7 @@
 
 use crate::{CONFIG_MAPS, answer, configure, named, patch, start, webhook_at, with};
 use pintle_meta::base64;
-use pintle_tests::{Folder, acceptor, issue};
+use pintle_tests::{Directory, acceptor, issue};
 use serde_json::{Value as Json, json};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,22 +15,22 @@ use tokio_rustls::TlsAcceptor;
 /// Server of a webhook whose responses are raw bytes. Until it serves, TLS handshakes hang.
 pub(crate) struct RawBackend {
     listener: Arc<TcpListener>,
-    folder: Folder,
+    directory: Directory,
     work: JoinSet<()>,
 }
 
 impl RawBackend {
     pub(crate) async fn bind() -> RawBackend {
-        let folder = Folder::new();
-        issue(folder.path(), &["webhook"]);
+        let directory = Directory::new();
+        issue(directory.path(), &["webhook"]);
         let listener = Arc::new(TcpListener::bind("127.0.0.1:0").await.unwrap());
-        RawBackend { listener, folder, work: JoinSet::new() }
+        RawBackend { listener, directory, work: JoinSet::new() }
     }
 
     /// Responds with what `respond` makes of a path and a review. Connections end without TLS' close_notify.
     pub(crate) fn serve(&mut self, respond: impl Fn(&str, &str) -> Vec<u8> + Send + Sync + 'static) {
         let listener = Arc::clone(&self.listener);
-        let tls = acceptor(self.folder.path(), "webhook");
+        let tls = acceptor(self.directory.path(), "webhook");
         self.work.spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 // Probes and abandoned calls end early.
@@ -42,7 +42,7 @@ impl RawBackend {
     /// Entry of a webhook configuration with the failure policy Ignore that calls `path` for ConfigMaps.
     pub(crate) fn webhook(&self, path: &str, more: &Json) -> Json {
         let address = self.listener.local_addr().unwrap();
-        let authorities = base64::encode(&std::fs::read(self.folder.path().join("ca.crt")).unwrap());
+        let authorities = base64::encode(&std::fs::read(self.directory.path().join("ca.crt")).unwrap());
         let client = json!({"url": format!("https://{address}{path}"), "caBundle": authorities});
         let own = json!({"clientConfig": client, "failurePolicy": "Ignore"});
         with(with(webhook_at(address, "configmaps"), &own), more)

@@ -5,7 +5,7 @@ use crate::{
     patch, pod, start,
 };
 use pintle_meta::Value;
-use pintle_tests::{Cluster, Folder, Planned, member};
+use pintle_tests::{Cluster, Directory, Planned, member};
 use serde_json::{Value as Json, json};
 
 fn containers(pod: &Value) -> Vec<&str> {
@@ -175,8 +175,8 @@ async fn dead_webhook_rejects_what_it_matches_and_nothing_else() {
 
 #[tokio::test]
 async fn server_starts_with_a_dead_webhook_on_everything_and_follows_other_servers() {
-    let folder = Folder::new();
-    let (storage, _member) = member::one(&folder).await;
+    let directory = Directory::new();
+    let (storage, _member) = member::one(&directory).await;
     let flag = format!("--etcd-servers={}", storage.clients[0]);
     let mut first = Cluster::start_with(&[&flag]).await;
     first.ok("DELETE", "/apis/rbac.authorization.k8s.io/v1/clusterroles/view", "").await;

@@ -13,7 +13,7 @@ use hyper::service::service_fn;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
-use pintle_tests::{Folder, acceptor, issue};
+use pintle_tests::{Directory, acceptor, issue};
 use serde_json::{Value as Json, json};
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -32,9 +32,9 @@ pub(crate) struct Extension {
 
 impl Extension {
     pub(crate) async fn start() -> Extension {
-        let (folder, listener) = (Folder::new(), TcpListener::bind("127.0.0.1:0").await.unwrap());
-        issue(folder.path(), &["extension"]);
-        let (tls, port) = (acceptor(folder.path(), "extension"), listener.local_addr().unwrap().port());
+        let (directory, listener) = (Directory::new(), TcpListener::bind("127.0.0.1:0").await.unwrap());
+        issue(directory.path(), &["extension"]);
+        let (tls, port) = (acceptor(directory.path(), "extension"), listener.local_addr().unwrap().port());
         let (has_widget, mut work) = (Arc::new(Mutex::new(true)), JoinSet::new());
         let shared = Arc::clone(&has_widget);
         work.spawn(async move {

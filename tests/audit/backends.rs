@@ -3,7 +3,7 @@
 use crate::{Audited, policy};
 use pintle_meta::Value;
 use pintle_meta::value::parse;
-use pintle_tests::{Apiserver, Folder, Planned, WebhookServer};
+use pintle_tests::{Apiserver, Directory, Planned, WebhookServer};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -15,10 +15,10 @@ fn answer(code: u16) -> Planned {
 
 /// Starts a server that sends its events to `hook`, with these policy rules.
 async fn start(hook: &WebhookServer, rules: &str, flags: &[&str]) -> Apiserver {
-    let folder = Folder::new();
-    let config = hook.kubeconfig(folder.path(), "webhook.yaml");
+    let directory = Directory::new();
+    let config = hook.kubeconfig(directory.path(), "webhook.yaml");
     let config = format!("--audit-webhook-config-file={}", config.display());
-    let common = ["--embedded-storage=memory", &policy(&folder, rules), &config];
+    let common = ["--embedded-storage=memory", &policy(&directory, rules), &config];
     let server = Apiserver::start(&[&common, flags].concat());
     server.until("/readyz", 200).await;
     server
@@ -79,7 +79,7 @@ async fn log_is_written_in_batches_and_in_the_legacy_format() {
     let audited = Audited::start("- {level: Metadata, verbs: [list]}", &flags).await;
     assert_eq!(audited.send("legacy", "GET", MAPS, &[], "").await.status, 200);
     let begun = Instant::now();
-    let log = || std::fs::read_to_string(audited.folder.path().join("audit.log")).unwrap();
+    let log = || std::fs::read_to_string(audited.directory.path().join("audit.log")).unwrap();
     let line = "id=\"legacy\" stage=\"ResponseComplete\" ip=\"127.0.0.1\" method=\"list\" user=\"admin\"";
     while !log().contains(line) {
         assert!(begun.elapsed() < crate::TIMEOUT, "{}", log());
@@ -90,9 +90,9 @@ async fn log_is_written_in_batches_and_in_the_legacy_format() {
 
 #[tokio::test]
 async fn server_exits_on_an_invalid_policy() {
-    let folder = Folder::new();
-    let policy = policy(&folder, "- {level: Everything}");
-    let log = format!("--audit-log-path={}", folder.path().join("audit.log").display());
+    let directory = Directory::new();
+    let policy = policy(&directory, "- {level: Everything}");
+    let log = format!("--audit-log-path={}", directory.path().join("audit.log").display());
     let ended = Apiserver::run(&["--embedded-storage=memory", &policy, &log]).await;
     assert_eq!(ended.code, Some(1), "{ended:?}");
     let error = "loading audit policy file: rules[0].level: Unsupported value: \"Everything\"";

@@ -9,7 +9,7 @@ mod stages;
 
 use pintle_meta::Value;
 use pintle_meta::value::parse;
-use pintle_tests::{Apiserver, Folder, Protocol, Reply, TOKEN, request};
+use pintle_tests::{Apiserver, Directory, Protocol, Reply, TOKEN, request};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -19,23 +19,23 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// Server with an audit log.
 struct Audited {
     server: Apiserver,
-    folder: Folder,
+    directory: Directory,
 }
 
 impl Audited {
     /// Starts a server with these policy rules, as YAML, and waits until it is ready.
     async fn start(rules: &str, flags: &[&str]) -> Audited {
-        let folder = Folder::new();
-        let policy = policy(&folder, rules);
-        let log = format!("--audit-log-path={}", folder.path().join("audit.log").display());
+        let directory = Directory::new();
+        let policy = policy(&directory, rules);
+        let log = format!("--audit-log-path={}", directory.path().join("audit.log").display());
         let server = Apiserver::start(&[&["--embedded-storage=memory", &policy, &log], flags].concat());
         server.until("/readyz", 200).await;
-        Audited { server, folder }
+        Audited { server, directory }
     }
 
     /// Events of the request with this audit ID, in the order of the log.
     fn events(&self, id: &str) -> Vec<Value> {
-        let log = std::fs::read_to_string(self.folder.path().join("audit.log")).unwrap();
+        let log = std::fs::read_to_string(self.directory.path().join("audit.log")).unwrap();
         let events = log.lines().map(|line| parse(line.as_bytes()).unwrap());
         events.filter(|event| event.text_at(&["auditID"]) == id).collect()
     }
@@ -62,9 +62,9 @@ impl Audited {
 }
 
 /// Writes a policy with these rules, and returns the flag for it.
-fn policy(folder: &Folder, rules: &str) -> String {
+fn policy(directory: &Directory, rules: &str) -> String {
     let text = format!("apiVersion: audit.k8s.io/v1\nkind: Policy\nrules:\n{rules}\n");
-    format!("--audit-policy-file={}", folder.write("policy.yaml", &text).display())
+    format!("--audit-policy-file={}", directory.write("policy.yaml", &text).display())
 }
 
 fn stages(events: &[Value]) -> Vec<&str> {

@@ -16,7 +16,7 @@ async fn every_route_has_one_event_for_each_stage() {
         let id = format!("route-{at}");
         connection.send(route.request(&[("authorization", TOKEN), ("audit-id", &id)])).await.unwrap();
     }
-    let log = std::fs::read_to_string(audited.folder.path().join("audit.log")).unwrap();
+    let log = std::fs::read_to_string(audited.directory.path().join("audit.log")).unwrap();
     let mut events = std::collections::HashMap::<String, Vec<_>>::new();
     for line in log.lines() {
         let event = pintle_meta::value::parse(line.as_bytes()).unwrap();

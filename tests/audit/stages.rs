@@ -2,7 +2,7 @@
 
 use crate::{Audited, TIMEOUT, stages};
 use pintle_meta::Value;
-use pintle_tests::{Folder, Planned, Protocol, TOKEN, WebhookServer, request};
+use pintle_tests::{Directory, Planned, Protocol, TOKEN, WebhookServer, request};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{sleep, timeout};
@@ -87,8 +87,8 @@ async fn client_that_disconnects_before_the_response_is_recorded() {
 #[tokio::test]
 async fn request_that_ends_during_authentication_is_recorded() {
     let hook = WebhookServer::start(Planned::Never).await;
-    let folder = Folder::new();
-    let config = hook.kubeconfig(folder.path(), "webhook.yaml");
+    let directory = Directory::new();
+    let config = hook.kubeconfig(directory.path(), "webhook.yaml");
     let flag = format!("--authentication-token-webhook-config-file={}", config.display());
     let audited = Audited::start("- level: Metadata", &[&flag]).await;
 

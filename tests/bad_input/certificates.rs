@@ -1,7 +1,7 @@
 //! Unusual and damaged PEM, in certificate requests, CA bundles and the files of the server.
 
 use pintle_meta::base64;
-use pintle_tests::{Apiserver, Folder, Planned, WebhookServer, issue};
+use pintle_tests::{Apiserver, Directory, Planned, WebhookServer, issue};
 use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair, SigningKey};
 use std::fs;
 use std::time::Duration;
@@ -66,12 +66,12 @@ async fn admission_judges_the_subject_that_a_signer_reads() {
 
 #[tokio::test]
 async fn webhook_with_a_cut_certificate_in_its_bundle_is_called() {
-    let folder = Folder::new();
-    let webhook = WebhookServer::start_with_tls(Planned::Body(200, "{}".to_owned()), folder.path()).await;
+    let directory = Directory::new();
+    let webhook = WebhookServer::start_with_tls(Planned::Body(200, "{}".to_owned()), directory.path()).await;
     let server = Apiserver::start(&[MEMORY]);
     server.until("/readyz", 200).await;
 
-    let bundle = CUT.to_owned() + &fs::read_to_string(folder.path().join("ca.crt")).unwrap() + CUT;
+    let bundle = CUT.to_owned() + &fs::read_to_string(directory.path().join("ca.crt")).unwrap() + CUT;
     let configuration = format!(
         r#"{{"metadata":{{"name":"a"}},"webhooks":[{{"name":"a.example.com","failurePolicy":"Ignore",
             "sideEffects":"None","admissionReviewVersions":["v1"],
@@ -97,11 +97,11 @@ async fn webhook_with_a_cut_certificate_in_its_bundle_is_called() {
 
 #[tokio::test]
 async fn private_key_in_a_ca_file_is_not_published() {
-    let folder = Folder::new();
-    issue(folder.path(), &[]);
-    let certificate = fs::read_to_string(folder.path().join("ca.crt")).unwrap();
+    let directory = Directory::new();
+    issue(directory.path(), &[]);
+    let certificate = fs::read_to_string(directory.path().join("ca.crt")).unwrap();
     let key = KeyPair::generate().unwrap().serialize_pem();
-    let file = folder.write("bundle.pem", &format!("{certificate}{key}{CUT}"));
+    let file = directory.write("bundle.pem", &format!("{certificate}{key}{CUT}"));
     let server = Apiserver::start(&[MEMORY, &format!("--client-ca-file={}", file.display())]);
 
     let path = "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication";
@@ -113,11 +113,11 @@ async fn private_key_in_a_ca_file_is_not_published() {
 
 #[tokio::test]
 async fn error_of_a_key_file_names_the_cause_and_not_the_key() {
-    let folder = Folder::new();
-    issue(folder.path(), &["server"]);
-    let key = fs::read_to_string(folder.path().join("server.key")).unwrap();
-    let certificate = format!("--tls-cert-file={}", folder.path().join("server.crt").display());
-    let one_line = folder.write("one-line.key", &key.replace('\n', " "));
+    let directory = Directory::new();
+    issue(directory.path(), &["server"]);
+    let key = fs::read_to_string(directory.path().join("server.key")).unwrap();
+    let certificate = format!("--tls-cert-file={}", directory.path().join("server.crt").display());
+    let one_line = directory.write("one-line.key", &key.replace('\n', " "));
 
     let ended =
         Apiserver::run(&[MEMORY, &certificate, &format!("--tls-private-key-file={}", one_line.display())])

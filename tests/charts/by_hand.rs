@@ -3,7 +3,7 @@
 use crate::cluster::Cluster;
 use crate::kubectl_here;
 use crate::team::{OBJECTS, first, newer};
-use pintle_tests::{Folder, Kubectl};
+use pintle_tests::{Directory, Kubectl};
 
 #[tokio::test]
 async fn replace_and_edit_update_managed_fields() {
@@ -25,9 +25,9 @@ async fn replace_and_edit_update_managed_fields() {
     after.is_managed_by(&["kubectl*", "kubectl-replace"]);
     after.says_who_owns_what();
 
-    let folder = Folder::new();
+    let directory = Directory::new();
     let script =
-        folder.write("edit.sh", "sed -i 's/web:1.1.0/web:1.2.0/; s/replicas: 3/replicas: 5/' \"$1\"\n");
+        directory.write("edit.sh", "sed -i 's/web:1.1.0/web:1.2.0/; s/replicas: 3/replicas: 5/' \"$1\"\n");
     let editor = Kubectl::of(&server).with("KUBE_EDITOR", &format!("sh {}", script.display()));
     editor
         .run("edit deployment/web statefulset/database -n shop")

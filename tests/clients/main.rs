@@ -6,7 +6,7 @@
 #![allow(clippy::print_stdout, reason = "skipped tests print the reason")]
 
 use pintle_tests::program::{self, Ended};
-use pintle_tests::{Folder, Server};
+use pintle_tests::{Directory, Server};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -49,18 +49,18 @@ async fn python_client_lists_creates_watches_and_deletes() {
     if !program::exists("python3") {
         return println!("SKIPPED: no python3");
     }
-    let folder = Folder::kept("python");
+    let directory = Directory::kept("python");
     let mut make = Command::new("python3");
-    make.args(["-m", "venv"]).arg(&folder);
+    make.args(["-m", "venv"]).arg(&directory);
     if !fetched("a Python environment", &program::run(make, "", FETCH_MAX).await) {
         return;
     }
-    let mut install = Command::new(folder.join("bin/pip"));
+    let mut install = Command::new(directory.join("bin/pip"));
     install.args(["install", "--quiet", "--requirement"]).arg(sources("python").join("requirements.txt"));
     if !fetched("the Python client", &program::run(install, "", FETCH_MAX).await) {
         return;
     }
-    let mut python = Command::new(folder.join("bin/python"));
+    let mut python = Command::new(directory.join("bin/python"));
     python.arg(sources("python").join("walk.py"));
     walk(python, Server::start()).await;
 }
@@ -70,18 +70,18 @@ async fn node_client_lists_creates_watches_and_deletes() {
     if !(program::exists("node") && program::exists("npm")) {
         return println!("SKIPPED: no node, or no npm");
     }
-    let folder = Folder::kept("node");
+    let directory = Directory::kept("node");
     for file in ["package.json", "walk.mjs"] {
-        fs::copy(sources("node").join(file), folder.join(file)).unwrap();
+        fs::copy(sources("node").join(file), directory.join(file)).unwrap();
     }
     let mut install = Command::new("npm");
     install
         .args(["install", "--no-audit", "--no-fund", "--no-package-lock", "--silent"])
-        .current_dir(&folder);
+        .current_dir(&directory);
     if !fetched("the Node client", &program::run(install, "", FETCH_MAX).await) {
         return;
     }
     let mut node = Command::new("node");
-    node.arg("walk.mjs").current_dir(&folder);
+    node.arg("walk.mjs").current_dir(&directory);
     walk(node, Server::start()).await;
 }

@@ -5,7 +5,7 @@ use futures_util::StreamExt;
 use pintle_storage::{
     Error, KeyRange, KeyValue, Op, RangeRequest, Revision, Storage, Txn, WatchRequest, WatchUpdate,
 };
-use pintle_tests::Folder;
+use pintle_tests::Directory;
 use serde_json::Value;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -42,10 +42,10 @@ async fn load(storage: Arc<dyn Storage>, stop: Arc<AtomicBool>) -> Vec<(String, 
 }
 
 /// Restores a backup for each member of `plan`, and starts all members.
-pub(crate) async fn restored(backup: &Path, plan: &Plan, folder: &Folder) -> Vec<Member> {
+pub(crate) async fn restored(backup: &Path, plan: &Plan, directory: &Directory) -> Vec<Member> {
     let mut members = Vec::new();
     for place in 0..plan.peers.len() {
-        let target = folder.path().join(format!("restored-{place}"));
+        let target = directory.path().join(format!("restored-{place}"));
         let output = ctl(&[
             "snapshot",
             "restore",
@@ -74,11 +74,11 @@ pub(crate) async fn restored(backup: &Path, plan: &Plan, folder: &Folder) -> Vec
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn backup_during_writes_is_complete_and_restores_to_three_members() {
-    let folder = Folder::new();
-    let (plan, _member) = one(&folder).await;
+    let directory = Directory::new();
+    let (plan, _member) = one(&directory).await;
     let stop = Arc::new(AtomicBool::new(false));
     let loading = load(Arc::new(plan.storage()), Arc::clone(&stop));
-    let file = folder.path().join("backup.db");
+    let file = directory.path().join("backup.db");
     let saving = async {
         let storage = plan.storage();
         while everything(&storage).await.len() < 200 {}
@@ -89,14 +89,14 @@ async fn backup_during_writes_is_complete_and_restores_to_three_members() {
         before
     };
     let (acknowledged, before) = tokio::join!(loading, saving);
-    assert!(!folder.path().join("backup.db.part").exists());
+    assert!(!directory.path().join("backup.db.part").exists());
     let status = parsed(&good(ctl(&["snapshot", "status", file.to_str().unwrap(), "-w", "json"]).await));
     let revision = status["revision"].as_u64().unwrap();
     assert!(before <= revision && revision <= acknowledged.last().unwrap().2);
     assert_eq!((status["hashed"].as_bool(), status["members"]["member-0"].is_array()), (Some(true), true));
 
     let plan = Plan::new(3, "second");
-    let members = restored(&file, &plan, &folder).await;
+    let members = restored(&file, &plan, &directory).await;
     let storage = plan.storage();
     let found = everything(&storage).await;
     // Exactly the writes that were acknowledged up to the backup's revision, with their values and revisions.
@@ -140,9 +140,9 @@ async fn backup_during_writes_is_complete_and_restores_to_three_members() {
 /// Recovery from a permanent loss of quorum: the data of the last member starts a new cluster.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn new_cluster_is_restored_from_the_last_of_three_members() {
-    let folder = Folder::new();
+    let directory = Directory::new();
     let plan = Plan::new(3, "lost");
-    let start = |place: usize| plan.start(place, &folder.path().join(place.to_string()));
+    let start = |place: usize| plan.start(place, &directory.path().join(place.to_string()));
     let mut members: Vec<_> = (0..3).map(start).collect();
     plan.healthy().await;
     let storage = plan.storage();
@@ -156,31 +156,31 @@ async fn new_cluster_is_restored_from_the_last_of_three_members() {
     assert_eq!(before.len(), 20);
     members.truncate(1);
     assert!(good(last.ctl("endpoint status -w table").await).contains("RAFT APPLIED INDEX"));
-    let file = folder.path().join("last.db");
+    let file = directory.path().join("last.db");
     good(last.ctl(&format!("snapshot save {}", file.display())).await);
     drop(members);
     let plan = Plan::new(3, "begun-again");
-    let _members = restored(&file, &plan, &folder).await;
+    let _members = restored(&file, &plan, &directory).await;
     assert_eq!(everything(&plan.storage()).await, before);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn restore_of_damaged_backup_fails() {
-    let folder = Folder::new();
-    let (plan, _member) = one(&folder).await;
+    let directory = Directory::new();
+    let (plan, _member) = one(&directory).await;
     let storage = plan.storage();
     for number in 0..20 {
         storage.txn(put(format!("key-{number}"), vec![number; 5000])).await.unwrap();
     }
-    let file = folder.path().join("backup.db");
+    let file = directory.path().join("backup.db");
     good(plan.ctl(&format!("snapshot save {}", file.display())).await);
     let bytes = fs::read(&file).unwrap();
-    let target = folder.path().join("target");
+    let target = directory.path().join("target");
     let restore = async |file: PathBuf| {
         let (file, target) = (file.display().to_string(), target.display().to_string());
         ctl(&["snapshot", "restore", &file, "--data-dir", &target]).await
     };
-    let bad = folder.path().join("bad.db");
+    let bad = directory.path().join("bad.db");
     let mut flipped = bytes.clone();
     flipped[bytes.len() / 2] ^= 1;
     fs::write(&bad, flipped).unwrap();
@@ -189,7 +189,7 @@ async fn restore_of_damaged_backup_fails() {
     fails(&restore(bad.clone()).await, "damaged");
     fs::write(&bad, "something else").unwrap();
     fails(&restore(bad.clone()).await, "not a backup of Pintle");
-    fails(&restore(folder.path().join("none.db")).await, "No such file");
+    fails(&restore(directory.path().join("none.db")).await, "No such file");
     assert!(!target.exists());
     good(restore(file.clone()).await);
     fails(&restore(file).await, "not empty");

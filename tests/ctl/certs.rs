@@ -2,15 +2,15 @@
 
 use crate::backups::parsed;
 use crate::member::{ctl, fails, good};
-use pintle_tests::{Folder, Protocol, Server, Who, issue};
+use pintle_tests::{Directory, Protocol, Server, Who, issue};
 use std::sync::Arc;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn certificates_of_a_development_server_are_listed_and_renewed() {
-    let folder = Arc::new(Folder::new());
-    let path = folder.path().to_str().unwrap();
+    let directory = Arc::new(Directory::new());
+    let path = directory.path().to_str().unwrap();
     fails(&ctl(&["certs", "--data-dir", path]).await, "name a data directory of `pintle dev`");
-    let server = Server::start_in(Arc::clone(&folder));
+    let server = Server::start_in(Arc::clone(&directory));
     let list = async || parsed(&good(ctl(&["certs", "--data-dir", path, "-o", "json"]).await));
     let listed = list().await;
     let of = |listed: &serde_json::Value, name: &str| {
@@ -33,16 +33,16 @@ async fn certificates_of_a_development_server_are_listed_and_renewed() {
     good(ctl(&["certs", "--data-dir", path, "--renew"]).await);
     let after = read();
     assert!(before.0 != after.0 && before.1 == after.1, "certificates are new, their CA is not");
-    let server = Server::start_in(Arc::clone(&folder));
+    let server = Server::start_in(Arc::clone(&directory));
     assert_eq!(server.connect(Who::Admin, Protocol::H1).await.get("/api/v1/nodes", &[]).await.status, 200);
     server.stop().await;
 }
 
 #[tokio::test]
 async fn certificates_of_any_file_are_listed() {
-    let folder = Folder::new();
-    issue(folder.path(), &["web"]);
-    let path = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();
+    let directory = Directory::new();
+    issue(directory.path(), &["web"]);
+    let path = |name: &str| directory.path().join(name).to_str().unwrap().to_owned();
     let (ca, web) = (path("ca.crt"), path("web.crt"));
     let listed = parsed(&good(ctl(&["certs", &ca, &web, "--write-out=json"]).await));
     assert_eq!((listed[0]["isCa"].as_bool(), listed[1]["isCa"].as_bool()), (Some(true), Some(false)));

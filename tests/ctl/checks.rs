@@ -3,7 +3,7 @@
 use crate::backups::{parsed, put, restored};
 use crate::member::{Plan, ctl, fails, good, one};
 use pintle_storage::Storage;
-use pintle_tests::{Folder, pintle};
+use pintle_tests::{Directory, pintle};
 use std::fs::{self, File};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -12,24 +12,25 @@ use std::time::Duration;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn check_reports_damaged_files_and_the_effect_of_a_start() {
-    let folder = Folder::new();
-    let (plan, member) = one(&folder).await;
+    let directory = Directory::new();
+    let (plan, member) = one(&directory).await;
     plan.storage().txn(put("key".to_owned(), vec![7; 5000])).await.unwrap();
-    let path = folder.path().join("first");
-    let check =
-        async || ctl(&["check", path.to_str().unwrap(), "--scratch", folder.path().to_str().unwrap()]).await;
+    let path = directory.path().join("first");
+    let check = async || {
+        ctl(&["check", path.to_str().unwrap(), "--scratch", directory.path().to_str().unwrap()]).await
+    };
     fails(&check().await, "in use");
-    let backup = folder.path().join("backup.db");
+    let backup = directory.path().join("backup.db");
     good(plan.ctl(&format!("snapshot save {}", backup.display())).await);
     member.stop().await;
     let output = good(check().await);
     assert!(output.contains("starts: the state database is used"), "{output}");
 
     // A restored member has a snapshot.
-    for member in restored(&backup, &Plan::new(1, "restored"), &folder).await {
+    for member in restored(&backup, &Plan::new(1, "restored"), &directory).await {
         member.stop().await;
     }
-    let path = folder.path().join("restored-0");
+    let path = directory.path().join("restored-0");
     let snapshot = fs::read_dir(path.join("snapshots")).unwrap().next().unwrap().unwrap().path();
     let mut bytes = fs::read(&snapshot).unwrap();
     let middle = bytes.len() / 2;
@@ -47,26 +48,26 @@ async fn check_reports_damaged_files_and_the_effect_of_a_start() {
         .collect();
     let name = snapshot.file_name().unwrap().to_str().unwrap();
     assert_eq!(damaged, [format!("snapshots/{name}")]);
-    fails(&ctl(&["check", folder.path().to_str().unwrap()]).await, "not a data directory");
+    fails(&ctl(&["check", directory.path().to_str().unwrap()]).await, "not a data directory");
 }
 
 /// Size of a state file that takes a while to copy, in bytes.
 const LARGE: u64 = 64 << 30;
 
-/// All files and directories below `folder`.
-fn all_in(folder: &Path) -> Vec<PathBuf> {
+/// All files and directories below `directory`.
+fn all_in(directory: &Path) -> Vec<PathBuf> {
     // Entries may be removed at the same time.
-    let entries = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
+    let entries = fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
     entries.flat_map(|path| [vec![path.clone()], all_in(&path)].concat()).collect()
 }
 
 /// The copy contains every Secret: other users can't read it, and it does not outlive the command.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn check_removes_its_private_copy_of_the_state_on_a_signal() {
-    let folder = Folder::new();
-    let (_, member) = one(&folder).await;
+    let directory = Directory::new();
+    let (_, member) = one(&directory).await;
     member.stop().await;
-    let (path, scratch) = (folder.path().join("first"), folder.path().join("scratch"));
+    let (path, scratch) = (directory.path().join("first"), directory.path().join("scratch"));
     fs::create_dir(&scratch).unwrap();
     // Sparse file.
     File::create(path.join("state/large")).unwrap().set_len(LARGE).unwrap();

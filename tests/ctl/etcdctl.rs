@@ -4,7 +4,7 @@
 use crate::backups::{everything, put, restored};
 use crate::member::{Plan, good, one};
 use pintle_storage::Storage;
-use pintle_tests::Folder;
+use pintle_tests::Directory;
 use pintle_tests::program::{self, Ended};
 use std::ffi::OsString;
 use std::time::Duration;
@@ -41,17 +41,17 @@ async fn backup_saved_by_etcdctl_can_be_restored() {
     if !is_here().await {
         return;
     }
-    let folder = Folder::new();
-    let (plan, _member) = one(&folder).await;
+    let directory = Directory::new();
+    let (plan, _member) = one(&directory).await;
     let storage = plan.storage();
     for number in 0..50 {
         storage.txn(put(format!("key-{number:02}"), vec![number; 2000])).await.unwrap();
     }
     let before = everything(&storage).await;
-    let file = folder.path().join("etcdctl.db");
+    let file = directory.path().join("etcdctl.db");
     good(run(&plan, &["snapshot", "save", file.to_str().unwrap()]).await);
     let plan = Plan::new(1, "restored");
-    let _members = restored(&file, &plan, &folder).await;
+    let _members = restored(&file, &plan, &directory).await;
     assert_eq!(everything(&plan.storage()).await, before);
     let got = good(run(&plan, &["get", "--print-value-only", "--hex", "key-07"]).await);
     assert!(got.trim_end().ends_with(r"\x07\x07"), "{got}");
@@ -62,8 +62,8 @@ async fn member_commands_print_the_same_as_etcdctl() {
     if !is_here().await {
         return;
     }
-    let folder = Folder::new();
-    let (plan, _member) = one(&folder).await;
+    let directory = Directory::new();
+    let (plan, _member) = one(&directory).await;
     let lines = [
         "member list",
         "member list -w table",

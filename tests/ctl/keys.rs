@@ -5,7 +5,7 @@ use crate::etcdctl;
 use crate::member::{ctl, fails, good, one};
 use pintle_storage::Storage;
 use pintle_tests::program::{Ended, Following};
-use pintle_tests::{Folder, pintle};
+use pintle_tests::{Directory, pintle};
 
 /// Commands that print the same when they run again.
 const REPEATABLE: [&str; 38] = [
@@ -58,8 +58,8 @@ async fn key_and_lease_commands_print_the_same_as_etcdctl() {
     if !etcdctl::is_here().await {
         return;
     }
-    let folder = Folder::new();
-    let (plan, _member) = one(&folder).await;
+    let directory = Directory::new();
+    let (plan, _member) = one(&directory).await;
     let storage = plan.storage();
     storage.txn(put("bytes".to_owned(), b"k8s\0\n\xff\"\xc3\xa9".to_vec())).await.unwrap();
     for line in ["put a 1", "put a/b 3", "put a/c 2"] {
@@ -93,8 +93,8 @@ async fn watch_prints_the_same_as_etcdctl() {
     if !etcdctl::is_here().await {
         return;
     }
-    let folder = Folder::new();
-    let (plan, _member) = one(&folder).await;
+    let directory = Directory::new();
+    let (plan, _member) = one(&directory).await;
     for line in ["put a 1", "put b 1", "put a 2", "del a", "put a/last 1"] {
         good(plan.ctl(line).await);
     }

@@ -2,7 +2,7 @@
 
 use crate::backups::parsed;
 use crate::member::{Plan, ctl, fails, good};
-use pintle_tests::Folder;
+use pintle_tests::Directory;
 use serde_json::Value;
 use std::path::PathBuf;
 
@@ -21,12 +21,12 @@ async fn leader(plan: &Plan) -> u64 {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_can_be_listed_added_promoted_and_removed() {
-    let folder = Folder::new();
+    let directory = Directory::new();
     let all = Plan::new(4, "members");
     let mut plan = all.clone();
     plan.peers.truncate(3);
     plan.clients.truncate(3);
-    let path = |place: usize| -> PathBuf { folder.path().join(place.to_string()) };
+    let path = |place: usize| -> PathBuf { directory.path().join(place.to_string()) };
     let _members: Vec<_> = (0..3).map(|place| plan.start(place, &path(place))).collect();
     plan.healthy().await;
 
@@ -99,8 +99,8 @@ async fn unreachable_endpoint_returns_an_error_with_help() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn member_with_data_starts_with_an_outdated_initial_cluster() {
-    let folder = Folder::new();
-    let data = folder.path().join("data");
+    let directory = Directory::new();
+    let data = directory.path().join("data");
     let mut plan = Plan::new(1, "moving");
     let first_address = plan.initial_cluster();
     let member = plan.start(0, &data);

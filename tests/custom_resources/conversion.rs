@@ -4,13 +4,13 @@ use crate::{Cluster, DEFINITIONS, defined, text};
 use http_body_util::BodyExt;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
-use pintle_tests::{Folder, Planned, Protocol, TOKEN, WebhookServer, request};
+use pintle_tests::{Directory, Planned, Protocol, TOKEN, WebhookServer, request};
 
 const V1: &str = "/apis/example.com/v1/namespaces/default/tabs";
 const V2: &str = "/apis/example.com/v2/namespaces/default/tabs";
 
 /// Starts a server with the resource `tabs`: `spec.a` of v1, in which objects are stored, is `spec.b` in v2.
-async fn start(webhook: &WebhookServer, folder: &Folder) -> Cluster {
+async fn start(webhook: &WebhookServer, directory: &Directory) -> Cluster {
     let mut cluster = Cluster::start().await;
     let version = |name: &str, field: &str, is_stored: bool| {
         let schema = format!(
@@ -21,7 +21,7 @@ async fn start(webhook: &WebhookServer, folder: &Folder) -> Cluster {
         )
     };
     let versions = format!("{},{}", version("v1", "a", true), version("v2", "b", false));
-    let authorities = pintle_meta::base64::encode(&std::fs::read(folder.path().join("ca.crt")).unwrap());
+    let authorities = pintle_meta::base64::encode(&std::fs::read(directory.path().join("ca.crt")).unwrap());
     let conversion = format!(
         r#","conversion":{{"strategy":"Webhook","webhook":{{"conversionReviewVersions":["v1"],"clientConfig":{{"url":"https://{}/convert","caBundle":"{authorities}"}}}}}}"#,
         webhook.address()
@@ -59,9 +59,9 @@ fn converted(question: &str) -> String {
 
 #[tokio::test]
 async fn healthy_webhook_converts_reads_writes_and_watches() {
-    let folder = Folder::new();
-    let webhook = WebhookServer::start_with_tls(Planned::Made(converted), folder.path()).await;
-    let mut cluster = start(&webhook, &folder).await;
+    let directory = Directory::new();
+    let webhook = WebhookServer::start_with_tls(Planned::Made(converted), directory.path()).await;
+    let mut cluster = start(&webhook, &directory).await;
     cluster.ok("POST", V1, &tab("v1", "one", r#"{"a":"x"}"#)).await;
     assert!(webhook.received().is_empty(), "an object in the stored version needs no webhook");
     let one = cluster.ok("GET", &format!("{V2}/one"), "").await;
@@ -97,9 +97,9 @@ async fn healthy_webhook_converts_reads_writes_and_watches() {
 
 #[tokio::test]
 async fn failure_of_a_webhook_is_the_error_of_the_request() {
-    let folder = Folder::new();
-    let webhook = WebhookServer::start_with_tls(Planned::Made(converted), folder.path()).await;
-    let mut cluster = start(&webhook, &folder).await;
+    let directory = Directory::new();
+    let webhook = WebhookServer::start_with_tls(Planned::Made(converted), directory.path()).await;
+    let mut cluster = start(&webhook, &directory).await;
     cluster.ok("POST", V1, &tab("v1", "one", r#"{"a":"x"}"#)).await;
     let other_name = |question: &str| converted(question).replace(r#""name":"one""#, r#""name":"other""#);
     let nothing = |question: &str| {
@@ -144,9 +144,9 @@ async fn failure_of_a_webhook_is_the_error_of_the_request() {
 
 #[tokio::test]
 async fn slow_webhook_delays_only_requests_that_need_it() {
-    let folder = Folder::new();
-    let webhook = WebhookServer::start_with_tls(Planned::Never, folder.path()).await;
-    let mut cluster = start(&webhook, &folder).await;
+    let directory = Directory::new();
+    let webhook = WebhookServer::start_with_tls(Planned::Never, directory.path()).await;
+    let mut cluster = start(&webhook, &directory).await;
     cluster.ok("POST", V1, &tab("v1", "one", r#"{"a":"x"}"#)).await;
     let mut waiting = cluster.server.connect(Protocol::H2).await;
     let headers = [("authorization", TOKEN)];

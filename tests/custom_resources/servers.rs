@@ -1,7 +1,7 @@
 //! Two API servers on the same storage: each follows the definitions that the other stores.
 
 use crate::{Cluster, DEFINITIONS, definition};
-use pintle_tests::{Folder, member};
+use pintle_tests::{Directory, member};
 
 const FOOS: &str = "/apis/example.com/v1/namespaces/default/foos";
 const ROUNDS: usize = 5;
@@ -12,8 +12,8 @@ fn foo(name: &str) -> String {
 
 #[tokio::test]
 async fn definition_has_its_effect_on_all_servers_at_once() {
-    let folder = Folder::new();
-    let (storage, _member) = member::one(&folder).await;
+    let directory = Directory::new();
+    let (storage, _member) = member::one(&directory).await;
     let flag = format!("--etcd-servers={}", storage.clients[0]);
     let mut first = Cluster::start_with(&[&flag]).await;
     let mut second = Cluster::start_with(&[&flag]).await;

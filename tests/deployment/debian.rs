@@ -1,28 +1,28 @@
-//! Debian package: contents, lint, installation and removal in a folder of its own.
+//! Debian package: contents, lint, installation and removal in a directory of its own.
 
 use crate::{is_root, run, succeeds};
 use pintle_tests::program::exists;
-use pintle_tests::{Folder, xtask};
+use pintle_tests::{Directory, xtask};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 /// Packages a small program, since compressing the server takes seconds. Returns none, and prints `SKIPPED`, without dpkg.
-async fn package(folder: &Folder) -> Option<PathBuf> {
+async fn package(directory: &Directory) -> Option<PathBuf> {
     if !exists("dpkg-deb") {
         println!("SKIPPED: dpkg is not installed");
         return None;
     }
-    let output = folder.path().to_str().unwrap();
+    let output = directory.path().to_str().unwrap();
     succeeds(run(xtask(), &["package", "--binary", "/bin/true", "--output", output]).await);
-    let files = fs::read_dir(folder.path()).unwrap().map(|entry| entry.unwrap().path());
+    let files = fs::read_dir(directory.path()).unwrap().map(|entry| entry.unwrap().path());
     Some(files.into_iter().find(|path| path.extension().is_some_and(|end| end == "deb")).unwrap())
 }
 
 #[tokio::test]
 async fn package_has_no_lint() {
-    let folder = Folder::new();
-    let Some(package) = package(&folder).await else { return };
+    let directory = Directory::new();
+    let Some(package) = package(&directory).await else { return };
     let contents = succeeds(run("dpkg-deb", &["--contents", package.to_str().unwrap()]).await);
     for file in
         ["./usr/bin/pintle", "./lib/systemd/system/pintle-storage.service", "./etc/pintle/storage.env"]
@@ -42,7 +42,7 @@ async fn package_has_no_lint() {
     assert_eq!((ended.code, ended.stdout.as_str()), (Some(0), ""), "{ended:#?}");
 }
 
-/// Runs dpkg with another folder in place of `/`. Scripts run outside of it, because it has no shell.
+/// Runs dpkg with another directory in place of `/`. Scripts run outside of it, because it has no shell.
 async fn dpkg(root: &Path, words: &[&str]) {
     let root = format!("--root={}", root.display());
     let options = [root.as_str(), "--force-script-chrootless", "--force-depends", "--force-confold"];
@@ -51,12 +51,12 @@ async fn dpkg(root: &Path, words: &[&str]) {
 
 #[tokio::test]
 async fn package_is_installed_disabled_and_removal_keeps_data() {
-    let folder = Folder::new();
-    let Some(package) = package(&folder).await else { return };
+    let directory = Directory::new();
+    let Some(package) = package(&directory).await else { return };
     if !is_root().await {
         return;
     }
-    let root = folder.path().join("root");
+    let root = directory.path().join("root");
     for needed in ["var/lib/dpkg/info", "var/lib/dpkg/updates", "etc"] {
         fs::create_dir_all(root.join(needed)).unwrap();
     }

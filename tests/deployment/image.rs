@@ -4,7 +4,7 @@ use crate::{is_root, run, succeeds};
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_tests::member::Member;
-use pintle_tests::{Folder, pintle, xtask};
+use pintle_tests::{Directory, pintle, xtask};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -26,10 +26,10 @@ fn json(path: &Path) -> Value {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn program_runs_with_the_files_of_the_image_only() {
-    let folder = Folder::new();
-    let output = folder.path().to_str().unwrap();
+    let directory = Directory::new();
+    let output = directory.path().to_str().unwrap();
     succeeds(run(xtask(), &["image", "--binary", pintle().to_str().unwrap(), "--output", output]).await);
-    let layout = folder.path().join("image");
+    let layout = directory.path().join("image");
     assert_eq!(json(&layout.join("oci-layout")).text_at(&["imageLayoutVersion"]), "1.0.0");
     let index = json(&layout.join("index.json"));
     let manifests = index.get("manifests").and_then(Value::as_list).unwrap();
@@ -41,7 +41,7 @@ async fn program_runs_with_the_files_of_the_image_only() {
     if !is_root().await {
         return;
     }
-    let root = folder.path().join("root");
+    let root = directory.path().join("root");
     std::fs::create_dir(&root).unwrap();
     let (root, layer) = (root.to_str().unwrap(), layer.to_str().unwrap());
     succeeds(
@@ -62,7 +62,7 @@ async fn program_runs_with_the_files_of_the_image_only() {
     server.args(user).args(["/usr/bin/pintle", "apiserver", "--embedded-storage=/var/lib/pintle/storage"]);
     server.args(["--cert-dir=/var/lib/pintle/pki", "--bind-address=127.0.0.1", "--secure-port=0"]);
     server.arg("--advertise-address=127.0.0.1");
-    let server = Member::spawn(server, folder.path().join("server.log"));
+    let server = Member::spawn(server, directory.path().join("server.log"));
     let serves = async {
         while !server.log().contains("serving address=") {
             tokio::time::sleep(Duration::from_millis(50)).await;
@@ -75,12 +75,12 @@ async fn program_runs_with_the_files_of_the_image_only() {
 /// A small program is packaged twice, since compressing the server takes seconds.
 #[tokio::test]
 async fn packages_are_reproducible() {
-    let (one, other) = (Folder::new(), Folder::new());
-    for folder in [&one, &other] {
-        let output = folder.path().to_str().unwrap();
+    let (one, other) = (Directory::new(), Directory::new());
+    for directory in [&one, &other] {
+        let output = directory.path().to_str().unwrap();
         succeeds(run(xtask(), &["package", "--binary", "/bin/true", "--output", output]).await);
     }
-    let sums = |folder: &Folder| std::fs::read_to_string(folder.path().join("SHA256SUMS")).unwrap();
+    let sums = |directory: &Directory| std::fs::read_to_string(directory.path().join("SHA256SUMS")).unwrap();
     assert_eq!(sums(&one).lines().count(), 3);
     assert_eq!(sums(&one), sums(&other));
     let check = "cd \"$0\" && sha256sum --check --quiet SHA256SUMS";

@@ -5,7 +5,7 @@ use crate::{deploy, read, run, succeeds};
 use pintle_meta::Value;
 use pintle_meta::value::{parse, to_json};
 use pintle_schema::yaml;
-use pintle_tests::{Folder, Kubectl};
+use pintle_tests::{Directory, Kubectl};
 
 /// Address of the node, in place of that in the manifests. All of 127.0.0.0/8 is on this machine.
 const NODE: &str = "127.0.0.2";
@@ -83,8 +83,8 @@ async fn patches_turn_the_manifests_of_kubeadm_into_ours() {
     if !Kubectl::is_here().await {
         return;
     }
-    let folder = Folder::new();
-    let kubectl = Kubectl::with_config(&folder.path().join("none"));
+    let directory = Directory::new();
+    let kubectl = Kubectl::with_config(&directory.path().join("none"));
     for (name, image) in [
         ("etcd", "registry.k8s.io/etcd:3.6.5-0"),
         ("kube-apiserver", "registry.k8s.io/kube-apiserver:v1.36.2"),
@@ -98,7 +98,7 @@ async fn patches_turn_the_manifests_of_kubeadm_into_ours() {
         *changed.entry_at(&["livenessProbe", "httpGet", "path"]).unwrap() = "/livez".into();
         let started = if name == "etcd" { "/readyz" } else { "/livez" };
         *changed.entry_at(&["startupProbe", "httpGet", "path"]).unwrap() = started.into();
-        let file = folder.path().join(format!("{name}.json"));
+        let file = directory.path().join(format!("{name}.json"));
         std::fs::write(&file, to_json(&original)).unwrap();
         let patch = deploy(&format!("kubeadm/patches/{name}0+strategic.yaml"));
         let words = ["patch", "--local", "--type=strategic", "--output=json"].map(str::to_owned);
@@ -125,11 +125,11 @@ fn sorted(value: &Value) -> Value {
 /// An upgrade of a cluster with etcd must not begin with an empty store.
 #[tokio::test]
 async fn data_of_etcd_is_refused() {
-    let folder = Folder::new();
-    std::fs::create_dir_all(folder.path().join("member/wal")).unwrap();
-    std::os::unix::fs::symlink(pintle_tests::pintle(), folder.path().join("etcd")).unwrap();
-    let data = format!("--data-dir={}", folder.path().display());
-    let ended = run(folder.path().join("etcd"), &[&data]).await;
+    let directory = Directory::new();
+    std::fs::create_dir_all(directory.path().join("member/wal")).unwrap();
+    std::os::unix::fs::symlink(pintle_tests::pintle(), directory.path().join("etcd")).unwrap();
+    let data = format!("--data-dir={}", directory.path().display());
+    let ended = run(directory.path().join("etcd"), &[&data]).await;
     assert_eq!(ended.code, Some(1));
     assert!(ended.stderr.contains("is the data directory of an etcd"), "{ended:#?}");
     assert!(ended.stderr.contains("pintle ctl snapshot restore"), "{ended:#?}");
@@ -137,15 +137,15 @@ async fn data_of_etcd_is_refused() {
 
 #[tokio::test]
 async fn certificates_are_kept_when_the_script_runs_again() {
-    let folder = Folder::new();
-    let target = folder.path().to_str().unwrap();
-    let read = |name: &str| std::fs::read(folder.path().join("pki").join(name)).unwrap();
+    let directory = Directory::new();
+    let target = directory.path().to_str().unwrap();
+    let read = |name: &str| std::fs::read(directory.path().join("pki").join(name)).unwrap();
     succeeds(run(deploy("certificates.sh"), &[target, "10.0.0.1"]).await);
     let (authority, server) = (read("ca.crt"), read("apiserver.crt"));
-    std::fs::remove_file(folder.path().join("pki/apiserver.crt")).unwrap();
+    std::fs::remove_file(directory.path().join("pki/apiserver.crt")).unwrap();
     succeeds(run(deploy("certificates.sh"), &[target, "10.0.0.1"]).await);
     assert_eq!(read("ca.crt"), authority);
     assert_ne!(read("apiserver.crt"), server);
     let usage = run(deploy("certificates.sh"), &[target]).await;
-    assert!(usage.code == Some(2) && usage.stderr.contains("FOLDER HOST..."), "{usage:#?}");
+    assert!(usage.code == Some(2) && usage.stderr.contains("DIRECTORY HOST..."), "{usage:#?}");
 }

@@ -1,9 +1,9 @@
-//! Stand-in for the machines that files in `deploy/` are written for: other folders, addresses and ports replace theirs.
+//! Stand-in for the machines that files in `deploy/` are written for: other directories, addresses and ports replace theirs.
 
 use crate::{deploy, run, succeeds};
 use pintle_storage::suite::free_ports;
 use pintle_tests::member::Member;
-use pintle_tests::{Connection, Folder, Protocol, pintle, request};
+use pintle_tests::{Connection, Directory, Protocol, pintle, request};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -15,11 +15,11 @@ use tokio::time::{Instant, sleep};
 /// Time limit for a server to become ready.
 const READY_MAX: Duration = Duration::from_secs(120);
 
-/// Folder with certificates, and servers that run with it.
+/// Directory with certificates, and servers that run with it.
 pub(crate) struct Machine {
-    /// First, so that servers end before their folder is deleted.
+    /// First, so that servers end before their directory is deleted.
     running: Vec<Member>,
-    folder: Folder,
+    directory: Directory,
     ports: Ports,
 }
 
@@ -39,19 +39,19 @@ pub(crate) struct Ports {
 impl Machine {
     /// Creates certificates for these hosts.
     pub(crate) async fn new(hosts: &[&str]) -> Machine {
-        let folder = Folder::new();
-        let target = folder.path().to_str().unwrap().to_owned();
+        let directory = Directory::new();
+        let target = directory.path().to_str().unwrap().to_owned();
         succeeds(run(deploy("certificates.sh"), &[&[target.as_str()], hosts].concat()).await);
         let [client, peer, metrics, api] = free_ports(4).unwrap()[..] else { panic!("four ports") };
-        Machine { running: Vec::new(), folder, ports: Ports { client, peer, metrics, api } }
+        Machine { running: Vec::new(), directory, ports: Ports { client, peer, metrics, api } }
     }
 
-    /// Path in the folder.
+    /// Path in the directory.
     pub(crate) fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.directory.path().join(name)
     }
 
-    /// Path in the folder, as text.
+    /// Path in the directory, as text.
     pub(crate) fn text(&self, name: &str) -> String {
         self.path(name).to_str().unwrap().to_owned()
     }

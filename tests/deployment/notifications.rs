@@ -4,7 +4,7 @@ use crate::read;
 use pintle_storage::suite::free_ports;
 use pintle_tests::member::{Member, Plan, good};
 use pintle_tests::program::{self, Ended};
-use pintle_tests::{Folder, pintle};
+use pintle_tests::{Directory, pintle};
 use std::os::unix::net::UnixDatagram;
 use std::process::Command;
 use std::time::Duration;
@@ -16,22 +16,22 @@ const MESSAGE_MAX: Duration = Duration::from_secs(60);
 
 /// Socket of the service manager.
 struct Manager {
-    folder: Folder,
+    directory: Directory,
     socket: UnixDatagram,
 }
 
 impl Manager {
     fn new() -> Manager {
-        let folder = Folder::new();
-        let socket = UnixDatagram::bind(folder.path().join("notify")).unwrap();
+        let directory = Directory::new();
+        let socket = UnixDatagram::bind(directory.path().join("notify")).unwrap();
         socket.set_read_timeout(Some(MESSAGE_MAX)).unwrap();
-        Manager { folder, socket }
+        Manager { directory, socket }
     }
 
     /// The program, started as a service with these arguments.
     fn command(&self, words: &[&str]) -> Command {
         let mut command = Command::new(pintle());
-        command.args(words).env("NOTIFY_SOCKET", self.folder.path().join("notify"));
+        command.args(words).env("NOTIFY_SOCKET", self.directory.path().join("notify"));
         command
     }
 
@@ -56,14 +56,14 @@ async fn first_member_of_a_cluster_is_ready_before_the_others_start() {
     let command = manager.command(&[
         "storage",
         "--name=a",
-        &format!("--data-dir={}", manager.folder.path().join("data").display()),
+        &format!("--data-dir={}", manager.directory.path().join("data").display()),
         &format!("--initial-cluster=a={},b={},c={}", url(0), url(1), url(2)),
         &format!("--initial-advertise-peer-urls={}", url(0)),
         &format!("--listen-peer-urls={}", url(0)),
         &format!("--listen-client-urls={}", url(3)),
         &format!("--advertise-client-urls={}", url(3)),
     ]);
-    let member = Member::spawn(command, manager.folder.path().join("log"));
+    let member = Member::spawn(command, manager.directory.path().join("log"));
     assert_eq!(manager.message(), "READY=1\n");
     member.stop().await;
     assert_eq!(manager.message(), "STOPPING=1\n");
@@ -77,12 +77,12 @@ async fn api_server_is_ready_without_its_storage() {
     let command = manager.command(&[
         "apiserver",
         &format!("--etcd-servers=http://127.0.0.1:{unused}"),
-        &format!("--cert-dir={}", manager.folder.path().display()),
+        &format!("--cert-dir={}", manager.directory.path().display()),
         "--bind-address=127.0.0.1",
         "--advertise-address=127.0.0.1",
         "--secure-port=0",
     ]);
-    let server = Member::spawn(command, manager.folder.path().join("log"));
+    let server = Member::spawn(command, manager.directory.path().join("log"));
     assert_eq!(manager.message(), "READY=1\n");
     server.stop().await;
     assert_eq!(manager.message(), "STOPPING=1\n");
@@ -91,7 +91,7 @@ async fn api_server_is_ready_without_its_storage() {
 #[tokio::test]
 async fn errors_that_no_restart_can_fix_have_their_own_exit_status() {
     let manager = Manager::new();
-    let data = manager.folder.path().join("etcd");
+    let data = manager.directory.path().join("etcd");
     std::fs::create_dir_all(data.join("member/wal")).unwrap();
     let data = format!("--data-dir={}", data.display());
     let cluster = "--initial-cluster=b=http://localhost:2380";
@@ -111,7 +111,7 @@ async fn errors_that_no_restart_can_fix_have_their_own_exit_status() {
     // Another process can release the port.
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", taken.local_addr().unwrap());
-    let data = format!("--data-dir={}", manager.folder.path().join("new").display());
+    let data = format!("--data-dir={}", manager.directory.path().join("new").display());
     let ended = manager.run(&["storage", &data, "--listen-client-urls", &url]).await;
     assert_eq!(ended.code, Some(1), "{ended:#?}");
     for unit in ["pintle-storage.service", "pintle-apiserver.service"] {
@@ -125,7 +125,7 @@ async fn errors_that_no_restart_can_fix_have_their_own_exit_status() {
 async fn removed_member_ends_with_that_exit_status() {
     let manager = Manager::new();
     let plan = Plan::new(2, "removed");
-    let data = [0, 1].map(|place| manager.folder.path().join(place.to_string()));
+    let data = [0, 1].map(|place| manager.directory.path().join(place.to_string()));
     let _first = plan.start(0, &data[0]);
     let second = plan.start(1, &data[1]);
     plan.healthy().await;

@@ -3,7 +3,7 @@
 use crate::machine::Machine;
 use crate::{read, run};
 use pintle_tests::program::exists;
-use pintle_tests::{Folder, pintle};
+use pintle_tests::{Directory, pintle};
 use std::collections::BTreeMap;
 
 const UNITS: [&str; 2] = ["pintle-storage.service", "pintle-apiserver.service"];
@@ -14,12 +14,12 @@ async fn units_are_valid() {
         println!("SKIPPED: systemd-analyze is not installed");
         return;
     }
-    let folder = Folder::new();
+    let directory = Directory::new();
     for unit in UNITS {
         let text = read(&format!("systemd/{unit}"));
         let text = text.replace("/usr/bin/pintle", pintle().to_str().unwrap());
         let ended =
-            run("systemd-analyze", &["verify", "--man=no", folder.write(unit, &text).to_str().unwrap()])
+            run("systemd-analyze", &["verify", "--man=no", directory.write(unit, &text).to_str().unwrap()])
                 .await;
         assert_eq!((ended.code, ended.stdout.as_str(), ended.stderr.as_str()), (Some(0), "", ""), "{unit}");
     }

@@ -6,7 +6,7 @@
 )]
 
 use futures_util::{SinkExt, StreamExt};
-use pintle_tests::{Folder, program};
+use pintle_tests::{Directory, program};
 use serde_json::{Value as Json, json};
 use std::process::Stdio;
 use std::time::Duration;
@@ -26,7 +26,7 @@ pub(crate) struct Browser {
     /// Exceptions of scripts.
     pub(crate) exceptions: Vec<String>,
     _process: Child,
-    _profile: Folder,
+    _profile: Directory,
 }
 
 impl Browser {
@@ -36,7 +36,7 @@ impl Browser {
             println!("SKIPPED: {PROGRAM} is not installed");
             return None;
         }
-        let (profile, mut command) = (Folder::new(), Command::new(PROGRAM));
+        let (profile, mut command) = (Directory::new(), Command::new(PROGRAM));
         command.args([
             "--headless",
             "--no-sandbox",
@@ -108,12 +108,12 @@ impl Browser {
         self.key(json!({"key": name, "code": name, "windowsVirtualKeyCode": code, "text": if name == "Enter" { "\r" } else { "" }})).await;
     }
 
-    /// Saves a picture of the page in the folder `$PINTLE_SCREENSHOTS`, if that is set.
+    /// Saves a picture of the page in the directory `$PINTLE_SCREENSHOTS`, if that is set.
     pub(crate) async fn screenshot(&mut self, name: &str) {
-        if let Some(folder) = std::env::var_os("PINTLE_SCREENSHOTS") {
+        if let Some(directory) = std::env::var_os("PINTLE_SCREENSHOTS") {
             let picture = self.call("Page.captureScreenshot", json!({})).await;
             let bytes = pintle_meta::base64::decode(picture["data"].as_str().unwrap().as_bytes()).unwrap();
-            std::fs::write(std::path::Path::new(&folder).join(name), bytes).unwrap();
+            std::fs::write(std::path::Path::new(&directory).join(name), bytes).unwrap();
         }
     }
 

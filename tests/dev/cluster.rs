@@ -1,6 +1,6 @@
 //! Running cluster of processes, observed through its output.
 
-use pintle_tests::{Folder, Kubectl, Said, pintle};
+use pintle_tests::{Directory, Kubectl, Said, pintle};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{BufRead, BufReader};
@@ -22,25 +22,25 @@ const LINES: usize = 10_000;
 pub(crate) struct Cluster {
     parent: Child,
     lines: Receiver<String>,
-    folder: Arc<Folder>,
+    directory: Arc<Directory>,
     /// Process IDs by name, as last reported.
     pids: BTreeMap<String, u32>,
     /// Addresses by name.
     pub(crate) addresses: BTreeMap<String, String>,
 }
 
-/// Command that starts a cluster in `folder`.
-pub(crate) fn command(folder: &Folder, nodes: &str) -> Command {
+/// Command that starts a cluster in `directory`.
+pub(crate) fn command(directory: &Directory, nodes: &str) -> Command {
     let mut command = Command::new(pintle());
-    command.args(["dev", "--nodes", nodes, "--apiservers=2", "--port=0", "--data-dir"]).arg(folder.path());
+    command.args(["dev", "--nodes", nodes, "--apiservers=2", "--port=0", "--data-dir"]).arg(directory.path());
     command
 }
 
 impl Cluster {
     /// Starts three storage nodes and two API servers, and waits until all are ready.
-    pub(crate) fn start(folder: &Arc<Folder>) -> Cluster {
-        let log = File::options().create(true).append(true).open(folder.path().join("log")).unwrap();
-        let mut command = command(folder, "3");
+    pub(crate) fn start(directory: &Arc<Directory>) -> Cluster {
+        let log = File::options().create(true).append(true).open(directory.path().join("log")).unwrap();
+        let mut command = command(directory, "3");
         let mut parent = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(log).spawn().unwrap();
         let stdout = BufReader::new(parent.stdout.take().unwrap());
         let (sender, lines) = sync_channel(LINES);
@@ -53,7 +53,7 @@ impl Cluster {
                 .for_each(drop);
         });
         let (pids, addresses) = (BTreeMap::new(), BTreeMap::new());
-        let mut cluster = Cluster { parent, lines, folder: Arc::clone(folder), pids, addresses };
+        let mut cluster = Cluster { parent, lines, directory: Arc::clone(directory), pids, addresses };
         assert_eq!(cluster.line("export"), format!("export KUBECONFIG={}", cluster.kubeconfig().display()));
         cluster.line("  NAME ");
         while let Some((name, pid, address)) = row(&cluster.line("")) {
@@ -66,7 +66,7 @@ impl Cluster {
     }
 
     fn kubeconfig(&self) -> PathBuf {
-        self.folder.path().canonicalize().unwrap().join("kubeconfig")
+        self.directory.path().canonicalize().unwrap().join("kubeconfig")
     }
 
     /// kubectl with the first API server as its current context.
@@ -123,7 +123,7 @@ impl Cluster {
     }
 
     fn log(&self) -> String {
-        std::fs::read_to_string(self.folder.path().join("log")).unwrap_or_default()
+        std::fs::read_to_string(self.directory.path().join("log")).unwrap_or_default()
     }
 }
 

@@ -1,7 +1,7 @@
 //! The program under the names `etcd` and `kube-apiserver`, started as controller-runtime's envtest starts them.
 
 use pintle_tests::member::{Member, Plan, good};
-use pintle_tests::{Connection, Folder, Protocol, issue, pintle, program};
+use pintle_tests::{Connection, Directory, Protocol, issue, pintle, program};
 use std::process::Command;
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ async fn until(is_healthy: impl AsyncFn() -> Option<bool>, process: &Member) {
 
 #[tokio::test]
 async fn both_programs_get_healthy_with_the_flags_of_envtest() {
-    let (assets, data, certificates) = (Folder::new(), Folder::new(), Folder::new());
+    let (assets, data, certificates) = (Directory::new(), Directory::new(), Directory::new());
     let start = |name: &str, flags: String| {
         let mut command = Command::new(assets.path().join(name));
         command.args(flags.split_whitespace());
@@ -53,14 +53,14 @@ async fn both_programs_get_healthy_with_the_flags_of_envtest() {
     .await;
 
     issue(certificates.path(), &["apiserver", "sa-signer"]);
-    let (folder, (host, port)) = (certificates.path().display(), address.split_once(':').unwrap());
+    let (directory, (host, port)) = (certificates.path().display(), address.split_once(':').unwrap());
     let apiserver = start(
         "kube-apiserver",
         format!(
-            "--allow-privileged=true --authorization-mode=RBAC --bind-address={host} --secure-port={port} --cert-dir={folder}
-             --client-ca-file={folder}/ca.crt --disable-admission-plugins=ServiceAccount --etcd-servers={url}
-             --service-account-issuer=https://{address}/ --service-account-key-file={folder}/sa-signer.crt
-             --service-account-signing-key-file={folder}/sa-signer.key --service-cluster-ip-range=10.0.0.0/24"
+            "--allow-privileged=true --authorization-mode=RBAC --bind-address={host} --secure-port={port} --cert-dir={directory}
+             --client-ca-file={directory}/ca.crt --disable-admission-plugins=ServiceAccount --etcd-servers={url}
+             --service-account-issuer=https://{address}/ --service-account-key-file={directory}/sa-signer.crt
+             --service-account-signing-key-file={directory}/sa-signer.key --service-cluster-ip-range=10.0.0.0/24"
         ),
     );
     let trusted = certificates.path().join("ca.crt");

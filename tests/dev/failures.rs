@@ -1,7 +1,7 @@
 //! Availability while a process is down.
 
 use crate::cluster::{Cluster, until_good};
-use pintle_tests::{Folder, Kubectl};
+use pintle_tests::{Directory, Kubectl};
 use std::sync::Arc;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -9,7 +9,7 @@ async fn cluster_survives_the_loss_of_any_single_process() {
     if !Kubectl::is_here().await {
         return;
     }
-    let mut cluster = Cluster::start(&Arc::new(Folder::new()));
+    let mut cluster = Cluster::start(&Arc::new(Directory::new()));
     let kubectl = cluster.kubectl();
     // A write through one API server can be read through the other at once.
     kubectl.run("create configmap before --from-literal=a=1").await.good();

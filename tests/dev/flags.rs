@@ -2,7 +2,7 @@
 
 use pintle_tests::member::{fails, good};
 use pintle_tests::program::{self, Ended};
-use pintle_tests::{Folder, Protocol, Server, Who, pintle};
+use pintle_tests::{Directory, Protocol, Server, Who, pintle};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -40,57 +40,57 @@ async fn status(server: &Server, path: &str) -> u16 {
     server.connect(Who::Admin, Protocol::H2).await.get(path, &[]).await.status
 }
 
-async fn run(folder: &Folder, flags: &[&str]) -> Ended {
+async fn run(directory: &Directory, flags: &[&str]) -> Ended {
     let mut command = tokio::process::Command::new(pintle());
-    command.args(["dev", "--port=0", "--data-dir"]).arg(folder.path()).args(flags);
+    command.args(["dev", "--port=0", "--data-dir"]).arg(directory.path()).args(flags);
     program::run(command, "", Duration::from_secs(60)).await
 }
 
 #[tokio::test]
 async fn loaded_objects_stay_until_a_reset_with_valid_flags() {
-    let (folder, input) = (Arc::new(Folder::new()), Folder::new());
+    let (directory, input) = (Arc::new(Directory::new()), Directory::new());
     input.write("all.yaml", MANIFESTS);
     input.write("README.md", "not: [a manifest");
     let load = format!("--load={}", input.path().display());
     for _ in 0..2 {
-        let server = Server::start_with(Arc::clone(&folder), &[&load]);
+        let server = Server::start_with(Arc::clone(&directory), &[&load]);
         assert_eq!(
             [status(&server, FOO).await, status(&server, "/api/v1/namespaces/shop/pods/web").await],
             [200; 2]
         );
         server.stop().await;
     }
-    fails(&run(&folder, &["--reset", "--load=missing"]).await, "missing: No such file");
+    fails(&run(&directory, &["--reset", "--load=missing"]).await, "missing: No such file");
     for (flags, expected) in [(&[][..], 200), (&["--reset"], 404)] {
-        let server = Server::start_with(Arc::clone(&folder), flags);
+        let server = Server::start_with(Arc::clone(&directory), flags);
         assert_eq!(status(&server, FOO).await, expected);
         server.stop().await;
     }
-    assert!(good(run(&folder, &["--help"]).await).contains("--reset"));
+    assert!(good(run(&directory, &["--help"]).await).contains("--reset"));
 }
 
 #[tokio::test]
 async fn manifest_that_the_server_rejects_ends_the_start_with_its_place() {
-    let folder = Folder::new();
-    let file = folder.write("a.yaml", "---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: A}}\n---\n{apiVersion: a.io/v1, kind: A, metadata: {name: a}}");
-    let ended = run(&folder, &["--in-memory", &format!("--load={}", file.display())]).await;
+    let directory = Directory::new();
+    let file = directory.write("a.yaml", "---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: A}}\n---\n{apiVersion: a.io/v1, kind: A, metadata: {name: a}}");
+    let ended = run(&directory, &["--in-memory", &format!("--load={}", file.display())]).await;
     fails(&ended, r#"a.yaml:1: ConfigMap "A": ConfigMap "A" is invalid"#);
     fails(&ended, r#"a.yaml:3: A "a": a.io/v1 has no such kind"#);
 }
 
 #[tokio::test]
 async fn kubeconfig_flag_replaces_only_its_own_file() {
-    let (folder, home) = (Arc::new(Folder::new()), Folder::new());
+    let (directory, home) = (Arc::new(Directory::new()), Directory::new());
     let foreign = home.write("config", "kind: Config\n");
     fails(
-        &run(&folder, &[&format!("--kubeconfig={}", foreign.display())]).await,
+        &run(&directory, &[&format!("--kubeconfig={}", foreign.display())]).await,
         "was not written by `pintle dev`",
     );
     assert_eq!(std::fs::read_to_string(foreign).unwrap(), "kind: Config\n");
     let own = home.path().join("new/config");
     for _ in 0..2 {
         let server = Server::start_with(
-            Arc::clone(&folder),
+            Arc::clone(&directory),
             &["--in-memory", &format!("--kubeconfig={}", own.display())],
         );
         assert!(std::fs::read_to_string(&own).unwrap().contains(&server.address.to_string()));

@@ -5,7 +5,7 @@ use k8s_openapi::api::core::v1::{Namespace, Pod};
 use kube::runtime::wait::{await_condition, conditions};
 use kube::{Api, Client, config::Kubeconfig};
 use pintle_testing::Server;
-use pintle_tests::Folder;
+use pintle_tests::Directory;
 
 fn client(server: &Server) -> Client {
     Client::try_from(Kubeconfig::read_from(server.kubeconfig()).unwrap()).unwrap()
@@ -13,7 +13,7 @@ fn client(server: &Server) -> Client {
 
 #[tokio::test]
 async fn servers_of_one_process_are_independent_and_leave_nothing_behind() {
-    let input = Folder::new();
+    let input = Directory::new();
     let (loaded, empty) = (
         Server::builder().load(input.write("all.yaml", MANIFESTS)).start().unwrap(),
         Server::start().unwrap(),
@@ -29,9 +29,9 @@ async fn servers_of_one_process_are_independent_and_leave_nothing_behind() {
     await_condition(namespaces, "shop", conditions::is_deleted(&uid)).await.unwrap();
     assert_eq!(pods(&loaded).await, 0);
 
-    let folder = loaded.kubeconfig().parent().unwrap().to_owned();
+    let directory = loaded.kubeconfig().parent().unwrap().to_owned();
     drop(loaded);
-    assert!(!folder.exists());
+    assert!(!directory.exists());
     assert_eq!(pods(&empty).await, 0);
 }
 

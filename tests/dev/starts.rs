@@ -1,7 +1,7 @@
 //! Shutdown of a cluster, and restart on its data.
 
 use crate::cluster::{Cluster, command, is_there, until_gone};
-use pintle_tests::{Folder, Kubectl};
+use pintle_tests::{Directory, Kubectl};
 use std::sync::Arc;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -9,14 +9,14 @@ async fn processes_exit_with_the_parent_and_a_restart_has_all_data() {
     if !Kubectl::is_here().await {
         return;
     }
-    let folder = Arc::new(Folder::new());
-    let cluster = Cluster::start(&folder);
+    let directory = Arc::new(Directory::new());
+    let cluster = Cluster::start(&directory);
     let (children, addresses) = (cluster.children(), cluster.addresses.clone());
     cluster.kubectl().run("create configmap first --from-literal=a=1").await.good();
     // A killed parent can't stop its children; they exit by themselves.
     cluster.kill_parent();
     // The next start waits for the processes that are still exiting.
-    let cluster = Cluster::start(&folder);
+    let cluster = Cluster::start(&directory);
     until_gone(&children).await;
     assert_eq!(cluster.addresses, addresses, "ports stay the same");
     let kubectl = cluster.kubectl();
@@ -29,7 +29,7 @@ async fn processes_exit_with_the_parent_and_a_restart_has_all_data() {
     assert!(!children.iter().any(|pid| is_there(*pid)), "{children:?}");
 
     // A flag can't change the number of members.
-    let other = command(&folder, "5").output().unwrap();
+    let other = command(&directory, "5").output().unwrap();
     assert_eq!(other.status.code(), Some(1));
     let stderr = String::from_utf8(other.stderr).unwrap();
     assert!(
@@ -37,6 +37,6 @@ async fn processes_exit_with_the_parent_and_a_restart_has_all_data() {
         "{stderr}"
     );
 
-    let cluster = Cluster::start(&folder);
+    let cluster = Cluster::start(&directory);
     cluster.kubectl().run("get configmap second").await.good();
 }

@@ -47,11 +47,11 @@ async fn old_data_directories_get_what_is_missing() {
     admin.words(&[&object[..], &["--patch", patch]].concat(), "").await.good();
     admin.run("delete clusterrolebinding pintle-dev:viewer").await.good();
     let (front_proxy, viewer) = (server.pki("front-proxy"), server.pki("viewer.crt"));
-    let folder = server.kill();
+    let directory = server.kill();
     std::fs::remove_dir_all(&front_proxy).unwrap();
     std::fs::remove_file(viewer).unwrap();
 
-    let server = Server::start_in(folder);
+    let server = Server::start_in(directory);
     let admin = Kubectl::of(&server);
     admin.run(TRUST).await.prints(&["requestheader-client-ca-file", r#"[\"X-Remote-User\"]"#]);
     admin.run("get clusterrolebinding pintle-dev:viewer").await.good();

@@ -1,7 +1,7 @@
 //! The page `/ui`: who may see what, and its use with the keyboard.
 
 use crate::browser::Browser;
-use pintle_tests::{Cluster, Folder, Protocol, Server, Who};
+use pintle_tests::{Cluster, Directory, Protocol, Server, Who};
 use std::sync::Arc;
 
 const TAB: (&str, u8) = ("Tab", 9);
@@ -40,9 +40,9 @@ async fn only_the_files_of_a_development_server_are_public_and_its_token_only_li
 
 #[tokio::test]
 async fn page_works_with_the_keyboard_and_shows_markup_as_text() {
-    let folder = Arc::new(Folder::new());
-    let server = Server::start_with(Arc::clone(&folder), &[]);
-    let Some(mut browser) = Browser::open(&format!("file://{}/ui.html", folder.path().display())).await
+    let directory = Arc::new(Directory::new());
+    let server = Server::start_with(Arc::clone(&directory), &[]);
+    let Some(mut browser) = Browser::open(&format!("file://{}/ui.html", directory.path().display())).await
     else {
         return;
     };

@@ -4,7 +4,7 @@ use crate::{CONFIG_MAPS, config_map};
 use pintle_storage::Storage;
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_tests::member::{Member, Plan};
-use pintle_tests::{Apiserver, Connection, Folder, Protocol, TOKEN, request};
+use pintle_tests::{Apiserver, Connection, Directory, Protocol, TOKEN, request};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -25,9 +25,9 @@ struct Outcome {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn requests_wait_for_elections() {
-    let folder = Folder::new();
+    let directory = Directory::new();
     let plan = Plan::new(MEMBERS, "elections");
-    let data_dir = |place: usize| -> PathBuf { folder.path().join(Plan::name(place)) };
+    let data_dir = |place: usize| -> PathBuf { directory.path().join(Plan::name(place)) };
     let mut members: Vec<Option<Member>> =
         (0..MEMBERS).map(|place| Some(plan.start(place, &data_dir(place)))).collect();
     plan.healthy().await;

@@ -2,14 +2,14 @@
 //! server, which behaves differently from its plain listener.
 
 use crate::{CONFIG_MAPS, config_map, resource_version};
-use pintle_tests::{Apiserver, Etcd, Folder, issue};
+use pintle_tests::{Apiserver, Directory, Etcd, issue};
 
 #[tokio::test]
 async fn api_server_serves_from_etcd_with_mutual_tls() {
     if !Etcd::is_here() {
         return;
     }
-    let pki = Folder::new();
+    let pki = Directory::new();
     issue(pki.path(), &["server", "client"]);
     let etcd = Etcd::start_with_tls(pki.path());
     let start = |url: &str| {

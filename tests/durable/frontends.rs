@@ -1,7 +1,7 @@
 //! Two API servers on one storage: each serves the other's writes, and neither needs the other.
 
 use crate::{CONFIG_MAPS, config_map, resource_version};
-use pintle_tests::{Apiserver, Etcd, Folder};
+use pintle_tests::{Apiserver, Directory, Etcd};
 
 #[tokio::test]
 async fn two_api_servers_share_etcd() {
@@ -16,9 +16,9 @@ async fn two_api_servers_share_etcd() {
 /// The same on the embedded storage of a third API server.
 #[tokio::test]
 async fn two_api_servers_share_embedded_storage() {
-    let folder = Folder::new();
-    let owner = Apiserver::start(&[&format!("--embedded-storage={}", folder.path().display())]);
-    share(&format!("--etcd-servers=unix://{}", folder.path().join("etcd.sock").display())).await;
+    let directory = Directory::new();
+    let owner = Apiserver::start(&[&format!("--embedded-storage={}", directory.path().display())]);
+    share(&format!("--etcd-servers=unix://{}", directory.path().join("etcd.sock").display())).await;
     owner.stop().await;
 }
 

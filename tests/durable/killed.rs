@@ -4,7 +4,7 @@
 //! more often, with reproducible delays.
 
 use crate::{CONFIG_MAPS, config_map, resource_version};
-use pintle_tests::{Connection, Folder, Protocol, Server, Who, request};
+use pintle_tests::{Connection, Directory, Protocol, Server, Who, request};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeMap;
@@ -29,11 +29,11 @@ async fn acknowledged_writes_survive_every_kill() {
     let rounds = variable("PINTLE_TEST_ROUNDS").map_or(ROUNDS, |rounds| u32::try_from(rounds).unwrap());
     println!("PINTLE_TEST_SEED={seed} PINTLE_TEST_ROUNDS={rounds}");
     let mut chance = StdRng::seed_from_u64(seed);
-    let mut folder = Arc::new(Folder::new());
+    let mut directory = Arc::new(Directory::new());
     let mut expected = Acknowledged::new();
     let mut newest = 0;
     for round in 0..rounds {
-        let server = Server::start_in(folder);
+        let server = Server::start_in(directory);
         newest = check(&server, &expected, newest).await;
         let seen = Arc::new(AtomicU64::new(newest));
         let mut writers = JoinSet::new();
@@ -42,7 +42,7 @@ async fn acknowledged_writes_survive_every_kill() {
             writers.spawn(write(connection, format!("r{round}w{writer}"), Arc::clone(&seen)));
         }
         tokio::time::sleep(Duration::from_millis(chance.random_range(LIFE))).await;
-        folder = server.kill();
+        directory = server.kill();
         let before = expected.len();
         while let Some(written) = writers.join_next().await {
             expected.extend(written.unwrap());
@@ -50,7 +50,7 @@ async fn acknowledged_writes_survive_every_kill() {
         newest = seen.load(Ordering::Relaxed);
         println!("round {round}: {} acknowledged, up to {newest}", expected.len() - before);
     }
-    let server = Server::start_in(folder);
+    let server = Server::start_in(directory);
     check(&server, &expected, newest).await;
     // A graceful stop loses nothing either.
     server.stop().await;

@@ -2,9 +2,9 @@
 //! restores.
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
+mod directory;
 mod elections;
 mod etcd_tls;
-mod folder;
 mod frontends;
 mod killed;
 mod outage;

@@ -2,7 +2,7 @@
 
 use crate::{CONFIG_MAPS, config_map, resource_version, until_logged};
 use pintle_tests::member::Plan;
-use pintle_tests::{Apiserver, Etcd, Folder};
+use pintle_tests::{Apiserver, Directory, Etcd};
 
 #[tokio::test]
 async fn api_server_recovers_from_an_etcd_outage() {
@@ -33,10 +33,10 @@ async fn api_server_recovers_from_an_etcd_outage() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn retries_without_a_leader_are_not_logged() {
-    let folder = Folder::new();
+    let directory = Directory::new();
     let plan = Plan::new(2, "outage");
-    let _first = plan.start(0, &folder.path().join("first"));
-    let second = plan.start(1, &folder.path().join("second"));
+    let _first = plan.start(0, &directory.path().join("first"));
+    let second = plan.start(1, &directory.path().join("second"));
     let server = Apiserver::start(&[&format!("--etcd-servers={}", plan.clients[0])]);
     server.until("/readyz", 200).await;
 

@@ -4,35 +4,35 @@ use crate::{CONFIG_MAPS, config_map, resource_version, until_logged};
 use futures_util::future::join_all;
 use pintle_storage::{Op, Storage, Txn};
 use pintle_tests::member::{Member, Plan, one};
-use pintle_tests::{Apiserver, Folder};
+use pintle_tests::{Apiserver, Directory};
 
 const RESTARTING: &str = "restarting the API server";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn server_follows_storage_that_went_back() {
-    let folder = Folder::new();
-    let (plan, member) = one(&folder).await;
+    let directory = Directory::new();
+    let (plan, member) = one(&directory).await;
     let server = start_server(&plan.clients).await;
     grow_to(&plan, 1000).await;
     let lost = create(&server, "lost").await;
 
     // A restart with the same data is no reason.
     member.stop().await;
-    let member = plan.start(0, &folder.path().join("first"));
+    let member = plan.start(0, &directory.path().join("first"));
     plan.healthy().await;
     server.until(&format!("{CONFIG_MAPS}/lost"), 200).await;
     assert!(!server.log().contains(RESTARTING));
 
     member.stop().await;
-    let _member = plan.start(0, &folder.path().join("empty"));
+    let _member = plan.start(0, &directory.path().join("empty"));
     assert_restarts(&server, "the revision went back", lost).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn server_follows_storage_that_has_grown_past_its_revision() {
     for (token, divergence) in [("first", "has other changes than before"), ("second", "the cluster ID is")] {
-        let folder = Folder::new();
-        let (plan, member) = one(&folder).await;
+        let directory = Directory::new();
+        let (plan, member) = one(&directory).await;
         let server = start_server(&plan.clients).await;
         let lost = create(&server, "lost").await;
         server.until(&format!("{CONFIG_MAPS}/lost?resourceVersion=0"), 200).await;
@@ -42,11 +42,11 @@ async fn server_follows_storage_that_has_grown_past_its_revision() {
         // it.
         let mut other = Plan::new(1, token);
         other.peers.clone_from(&plan.peers);
-        let member = start_member(&other, &folder).await;
+        let member = start_member(&other, &directory).await;
         grow_to(&other, lost + 100).await;
         member.stop().await;
         other.clients.clone_from(&plan.clients);
-        let _member = start_member(&other, &folder).await;
+        let _member = start_member(&other, &directory).await;
 
         assert_restarts(&server, divergence, lost).await;
     }
@@ -54,12 +54,12 @@ async fn server_follows_storage_that_has_grown_past_its_revision() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn one_endpoint_of_another_cluster_is_not_used() {
-    let folder = Folder::new();
-    let (plan, _member) = one(&folder).await;
+    let directory = Directory::new();
+    let (plan, _member) = one(&directory).await;
     let other = Plan::new(1, "second");
     let server = start_server(&[plan.clients.clone(), other.clients.clone()].concat()).await;
 
-    let _other_member = start_member(&other, &folder).await;
+    let _other_member = start_member(&other, &directory).await;
     until_logged(&server, "etcd member has other data", 1).await;
 
     create(&server, "kept").await;
@@ -91,8 +91,8 @@ async fn start_server(endpoints: &[String]) -> Apiserver {
     server
 }
 
-async fn start_member(plan: &Plan, folder: &Folder) -> Member {
-    let member = plan.start(0, &folder.path().join("other"));
+async fn start_member(plan: &Plan, directory: &Directory) -> Member {
+    let member = plan.start(0, &directory.path().join("other"));
     plan.healthy().await;
     member
 }

@@ -17,7 +17,7 @@ impl Both {
         Both { sides: [Side::etcd().await, Side::pintle().await], differences: Vec::new() }
     }
 
-    /// Runs an etcdctl command line on both. `{client}` and `{peer}` stand for the member's addresses, `{folder}` for
+    /// Runs an etcdctl command line on both. `{client}` and `{peer}` stand for the member's addresses, `{directory}` for
     /// its directory.
     pub(crate) async fn say(&mut self, line: &str) {
         self.say_with(line, "").await;
@@ -100,10 +100,10 @@ impl Both {
 
 /// Splits a line at white space; `~` stands for a space within a word.
 fn words(side: &Side, line: &str) -> Vec<String> {
-    let folder = side.folder.path().to_str().unwrap();
+    let directory = side.directory.path().to_str().unwrap();
     let expanded = |word: &str| {
         let word = word.replace('~', " ").replace("{client}", &side.client).replace("{peer}", &side.peer);
-        word.replace("{folder}", folder)
+        word.replace("{directory}", directory)
     };
     line.split_whitespace().map(expanded).collect()
 }
@@ -147,7 +147,7 @@ fn masked(side: &Side, ended: &Ended) -> String {
         text = text.replace(address.as_str(), mask);
         text = text.replace(address.split_once("//").unwrap().1, mask);
     }
-    text = text.replace(side.folder.path().to_str().unwrap(), "FOLDER");
+    text = text.replace(side.directory.path().to_str().unwrap(), "DIRECTORY");
     for (mask, name) in MASKS.iter() {
         text = mask.replace_all(&text, *name).into_owned();
     }

@@ -1,16 +1,16 @@
 //! etcdctl over TLS, with an allowed client certificate and with another one.
 
 use crate::side::{Side, has_etcdctl};
-use pintle_tests::{Folder, issue};
+use pintle_tests::{Directory, issue};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_client_certificates_with_the_allowed_hostname_are_accepted() {
     if !has_etcdctl().await {
         return;
     }
-    let folder = Folder::new();
-    issue(folder.path(), &["server", "client", "other"]);
-    let file = |name: &str| folder.path().join(name).display().to_string();
+    let directory = Directory::new();
+    issue(directory.path(), &["server", "client", "other"]);
+    let file = |name: &str| directory.path().join(name).display().to_string();
     let (ca, certificate, key) = (file("ca.crt"), file("server.crt"), file("server.key"));
     let (mine, my_key) = (file("client.crt"), file("client.key"));
     let server = ["--cert-file", &certificate, "--key-file", &key, "--trusted-ca-file", &ca];

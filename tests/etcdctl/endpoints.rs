@@ -31,8 +31,8 @@ async fn commands_work_over_a_unix_socket() {
     if !has_etcdctl().await {
         return;
     }
-    let folder = pintle_tests::Folder::new();
-    let socket = format!("unix://{}", folder.path().join("etcd.sock").display());
+    let directory = pintle_tests::Directory::new();
+    let socket = format!("unix://{}", directory.path().join("etcd.sock").display());
     let side = Side::pintle_with("http", &["--listen-client-urls", &socket], &[]).await;
     for (line, part) in [
         ("put k v", "OK"),

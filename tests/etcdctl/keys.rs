@@ -162,7 +162,7 @@ async fn user_and_role_commands_match_etcd() {
 async fn snapshot_save_matches_etcd() {
     let Some(mut both) = crate::both().await else { return };
     both.say("put k v").await;
-    both.say("snapshot save {folder}/backup.db").await;
+    both.say("snapshot save {directory}/backup.db").await;
     both.say("snapshot save /nowhere/backup.db").await;
     both.end();
 }

@@ -2,7 +2,7 @@
 
 use pintle_storage::suite::free_ports;
 use pintle_tests::program::{self, Ended, Following};
-use pintle_tests::{Folder, pintle};
+use pintle_tests::{Directory, pintle};
 use std::ffi::OsString;
 use std::fs::File;
 use std::path::PathBuf;
@@ -20,7 +20,7 @@ pub(crate) struct Side {
     pub(crate) name: &'static str,
     pub(crate) client: String,
     pub(crate) peer: String,
-    pub(crate) folder: Folder,
+    pub(crate) directory: Directory,
     /// Flags for all etcdctl commands.
     flags: Vec<String>,
     member: Child,
@@ -52,12 +52,12 @@ impl Side {
     }
 
     async fn start_on(scheme: &str, name: &'static str, mut command: Command, etcdctl: &[&str]) -> Side {
-        let folder = Folder::new();
+        let directory = Directory::new();
         let ports = free_ports(2).unwrap();
         let [client, peer] = [ports[0], ports[1]].map(|port| format!("127.0.0.1:{port}"));
         let (client, peer) = (format!("{scheme}://{client}"), format!("http://{peer}"));
-        let log = File::options().create(true).append(true).open(folder.path().join("log")).unwrap();
-        command.current_dir(folder.path()).args(["--name", "one", "--data-dir", "data"]);
+        let log = File::options().create(true).append(true).open(directory.path().join("log")).unwrap();
+        command.current_dir(directory.path()).args(["--name", "one", "--data-dir", "data"]);
         command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
         command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
         command.args(["--initial-cluster", &format!("one={peer}")]);
@@ -65,14 +65,14 @@ impl Side {
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
         let member = command.spawn().unwrap();
         let flags = etcdctl.iter().map(|flag| (*flag).to_owned()).collect();
-        let side = Side { name, client, peer, folder, flags, member };
+        let side = Side { name, client, peer, directory, flags, member };
         side.healthy().await;
         side
     }
 
     /// Path of a file in the member's directory.
     pub(crate) fn path(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.directory.path().join(name)
     }
 
     /// Runs etcdctl with this standard input.

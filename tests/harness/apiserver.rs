@@ -1,7 +1,7 @@
 //! Runs `pintle apiserver` with the flags of the test, on a free port, with its own certificate and one static token.
 
 use crate::binary;
-use crate::folder::Folder;
+use crate::directory::Directory;
 use crate::http::{Connection, Protocol, Reply, request};
 use crate::program;
 use crate::tls::{Tls, dial};
@@ -28,7 +28,7 @@ const LISTENING: [&str; 2] = ["listening address=", r#""listening","address":""#
 #[derive(Debug)]
 pub struct Apiserver {
     child: Child,
-    folder: Folder,
+    directory: Directory,
     address: SocketAddr,
 }
 
@@ -40,24 +40,24 @@ impl Apiserver {
 
     /// Like `start`, with this program, which may be an earlier release.
     pub fn start_program(program: &Path, flags: &[&str]) -> Apiserver {
-        let folder = Folder::new();
-        let mut command = command(program, &folder, flags);
+        let directory = Directory::new();
+        let mut command = command(program, &directory, flags);
         let mut child =
             command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
-        let log = File::create(folder.path().join("log")).unwrap();
+        let log = File::create(directory.path().join("log")).unwrap();
         let stderr = child.stderr.take().unwrap();
         let (sender, receiver) = sync_channel(1);
         // Ends when the server closes its standard error.
         std::thread::spawn(move || copy_log(stderr, log, &sender));
-        let mut server = Apiserver { child, folder, address: ([127, 0, 0, 1], 0).into() };
+        let mut server = Apiserver { child, directory, address: ([127, 0, 0, 1], 0).into() };
         server.address = receiver.recv_timeout(TIMEOUT).expect("the server listens in time");
         server
     }
 
     /// Runs a server that is expected to exit by itself.
     pub async fn run(flags: &[&str]) -> program::Ended {
-        let folder = Folder::new();
-        program::run(command(binary::pintle(), &folder, flags).into(), "", TIMEOUT).await
+        let directory = Directory::new();
+        program::run(command(binary::pintle(), &directory, flags).into(), "", TIMEOUT).await
     }
 
     /// Listen address.
@@ -67,7 +67,7 @@ impl Apiserver {
 
     /// Self-signed certificate of the server.
     pub fn certificate(&self) -> PathBuf {
-        self.folder.path().join("apiserver.crt")
+        self.directory.path().join("apiserver.crt")
     }
 
     /// Opens a connection without a client certificate.
@@ -155,7 +155,7 @@ impl Apiserver {
 
     /// Log written so far.
     pub fn log(&self) -> String {
-        std::fs::read_to_string(self.folder.path().join("log")).unwrap()
+        std::fs::read_to_string(self.directory.path().join("log")).unwrap()
     }
 }
 
@@ -170,8 +170,8 @@ impl Drop for Apiserver {
     }
 }
 
-fn command(program: &Path, folder: &Folder, flags: &[&str]) -> std::process::Command {
-    let tokens = folder.write("tokens.csv", TOKENS);
+fn command(program: &Path, directory: &Directory, flags: &[&str]) -> std::process::Command {
+    let tokens = directory.write("tokens.csv", TOKENS);
     let mut command = std::process::Command::new(program);
     command.args(["apiserver", "--bind-address=127.0.0.1", "--secure-port=0", "--v=4"]);
     let sets_authorizers = |flag: &&str| {
@@ -180,7 +180,7 @@ fn command(program: &Path, folder: &Folder, flags: &[&str]) -> std::process::Com
     if !flags.iter().any(sets_authorizers) {
         command.arg("--authorization-mode=RBAC");
     }
-    command.arg("--advertise-address=127.0.0.1").arg(format!("--cert-dir={}", folder.path().display()));
+    command.arg("--advertise-address=127.0.0.1").arg(format!("--cert-dir={}", directory.path().display()));
     command.arg(format!("--token-auth-file={}", tokens.display())).args(flags);
     command
 }

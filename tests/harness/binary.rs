@@ -37,7 +37,7 @@ fn target() -> PathBuf {
 
 /// Creates a directory below the target directory that outlives the test, for downloads.
 pub(crate) fn kept(name: &str) -> PathBuf {
-    let folder = target().join("clients").join(name);
-    std::fs::create_dir_all(&folder).unwrap();
-    folder
+    let directory = target().join("clients").join(name);
+    std::fs::create_dir_all(&directory).unwrap();
+    directory
 }

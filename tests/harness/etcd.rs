@@ -1,7 +1,7 @@
 //! Runs a real etcd, `$PINTLE_TEST_ETCD` or the one in `$PATH`: one member, on a unix socket or with TLS,
 //! that can be killed and restarted on its data.
 
-use crate::folder::Folder;
+use crate::directory::Directory;
 use crate::program;
 use pintle_storage::suite::free_ports;
 use std::ffi::OsString;
@@ -13,7 +13,7 @@ use std::process::{Child, Command, Stdio};
 #[derive(Debug)]
 pub struct Etcd {
     member: Child,
-    folder: Folder,
+    directory: Directory,
     listener: Listener,
 }
 
@@ -40,18 +40,18 @@ impl Etcd {
 
     /// Starts a member with an empty data directory. It may not serve yet.
     pub fn start() -> Etcd {
-        Etcd::start_in(Folder::new(), Listener::Socket)
+        Etcd::start_in(Directory::new(), Listener::Socket)
     }
 
     /// Like `start`, on a TCP port with the certificate `server.crt` in `pki`. Clients need one that `ca.crt`
     /// signs.
     pub fn start_with_tls(pki: &Path) -> Etcd {
         let url = format!("https://127.0.0.1:{}", free_ports(1).unwrap()[0]);
-        Etcd::start_in(Folder::new(), Listener::Tls { url, pki: pki.to_owned() })
+        Etcd::start_in(Directory::new(), Listener::Tls { url, pki: pki.to_owned() })
     }
 
-    fn start_in(folder: Folder, listener: Listener) -> Etcd {
-        Etcd { member: member(&folder, &listener), folder, listener }
+    fn start_in(directory: Directory, listener: Listener) -> Etcd {
+        Etcd { member: member(&directory, &listener), directory, listener }
     }
 
     /// Starts a member on the data directory that etcd's `snapshot restore` creates from a file.
@@ -59,17 +59,17 @@ impl Etcd {
     /// # Panics
     /// When the snapshot can't be restored.
     pub fn restored(snapshot: &Path) -> Etcd {
-        let folder = Folder::new();
+        let directory = Directory::new();
         let mut command = Command::new(restorer().expect("`can_be_restored` returned true"));
         command
             .env("ETCDCTL_API", "3")
-            .current_dir(folder.path())
+            .current_dir(directory.path())
             .args(["snapshot", "restore"])
             .arg(snapshot);
         command.args(["--data-dir", "data", "--initial-advertise-peer-urls", "http://127.0.0.1:1"]);
         let output = command.args(["--initial-cluster", "default=http://127.0.0.1:1"]).output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-        Etcd::start_in(folder, Listener::Socket)
+        Etcd::start_in(directory, Listener::Socket)
     }
 
     /// Whether a program that restores snapshots is installed; prints `SKIPPED` when it is not.
@@ -91,13 +91,13 @@ impl Etcd {
 
     /// Restarts the member on its data after `kill`.
     pub fn restart(&mut self) {
-        self.member = member(&self.folder, &self.listener);
+        self.member = member(&self.directory, &self.listener);
     }
 
     /// Client URL.
     pub fn url(&self) -> String {
         match &self.listener {
-            Listener::Socket => format!("unix://{}", self.folder.path().join("etcd:1").display()),
+            Listener::Socket => format!("unix://{}", self.directory.path().join("etcd:1").display()),
             Listener::Tls { url, .. } => url.clone(),
         }
     }
@@ -113,10 +113,10 @@ impl Drop for Etcd {
 
 /// Starts etcd. As a unix socket it takes no path, only a name with a port; it creates the socket in its working
 /// directory.
-fn member(folder: &Folder, listener: &Listener) -> Child {
+fn member(directory: &Directory, listener: &Listener) -> Child {
     // A killed member leaves its socket, and etcd 3.4 does not replace it.
-    let _ = std::fs::remove_file(folder.path().join("etcd:1"));
-    let log = File::options().create(true).append(true).open(folder.path().join("log")).unwrap();
+    let _ = std::fs::remove_file(directory.path().join("etcd:1"));
+    let log = File::options().create(true).append(true).open(directory.path().join("log")).unwrap();
     let mut command = Command::new(binary());
     let url = match listener {
         Listener::Socket => "unix://etcd:1",
@@ -131,7 +131,7 @@ fn member(folder: &Folder, listener: &Listener) -> Child {
         }
     };
     command
-        .current_dir(folder.path())
+        .current_dir(directory.path())
         .env("ETCD_UNSUPPORTED_ARCH", std::env::consts::ARCH)
         .args(["--data-dir", "data", "--logger", "zap"])
         .args(["--listen-client-urls", url, "--advertise-client-urls", url])

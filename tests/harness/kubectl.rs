@@ -84,8 +84,9 @@ impl<'a> Kubectl<'a> {
     pub fn of_version(mut self, version: &str) -> Option<Kubectl<'a>> {
         let usual = Path::new(&self.program);
         let path = std::env::var_os("PATH").unwrap_or_default();
-        let here =
-            std::env::split_paths(&path).map(|folder| folder.join(usual)).find(|file| file.is_file())?;
+        let here = std::env::split_paths(&path)
+            .map(|directory| directory.join(usual))
+            .find(|file| file.is_file())?;
         let other = here.canonicalize().ok()?.with_file_name(format!("kubectl.{version}"));
         if !other.is_file() {
             println!("SKIPPED: there is no {}", other.display());

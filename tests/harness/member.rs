@@ -1,7 +1,7 @@
 //! Runs members of a storage cluster as processes, and `pintle ctl`.
 
 use crate::binary::pintle;
-use crate::folder::Folder;
+use crate::directory::Directory;
 use crate::program::{self, Ended};
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::suite::free_ports;
@@ -58,22 +58,22 @@ impl Plan {
         &self.token
     }
 
-    /// Starts the member at index `place` with `folder` as its data directory.
-    pub fn start(&self, place: usize, folder: &Path) -> Member {
-        self.start_with(place, folder, &["--initial-cluster", &self.initial_cluster()])
+    /// Starts the member at index `place` with `directory` as its data directory.
+    pub fn start(&self, place: usize, directory: &Path) -> Member {
+        self.start_with(place, directory, &["--initial-cluster", &self.initial_cluster()])
     }
 
     /// Like `start`, with these flags instead of `--initial-cluster`.
-    pub fn start_with(&self, place: usize, folder: &Path, flags: &[&str]) -> Member {
-        self.start_program(pintle(), place, folder, flags)
+    pub fn start_with(&self, place: usize, directory: &Path, flags: &[&str]) -> Member {
+        self.start_program(pintle(), place, directory, flags)
     }
 
     /// Like `start_with`, with this program, which may be an earlier release.
-    pub fn start_program(&self, program: &Path, place: usize, folder: &Path, flags: &[&str]) -> Member {
-        let log = folder.with_extension("log");
+    pub fn start_program(&self, program: &Path, place: usize, directory: &Path, flags: &[&str]) -> Member {
+        let log = directory.with_extension("log");
         let (peer, client) = (&self.peers[place], &self.clients[place]);
         let mut command = Command::new(program);
-        command.args(["storage", "--name", &Plan::name(place), "--data-dir"]).arg(folder);
+        command.args(["storage", "--name", &Plan::name(place), "--data-dir"]).arg(directory);
         command.args(["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer]);
         command.args(["--listen-client-urls", client, "--advertise-client-urls", client]);
         command.args(["--initial-cluster-token", &self.token, "--disk-reserve-bytes", "0"]).args(flags);
@@ -106,10 +106,10 @@ impl Plan {
     }
 }
 
-/// Starts a cluster of one member in `folder`, and waits until it is healthy.
-pub async fn one(folder: &Folder) -> (Plan, Member) {
+/// Starts a cluster of one member in `directory`, and waits until it is healthy.
+pub async fn one(directory: &Directory) -> (Plan, Member) {
     let plan = Plan::new(1, "first");
-    let member = plan.start(0, &folder.path().join("first"));
+    let member = plan.start(0, &directory.path().join("first"));
     plan.healthy().await;
     (plan, member)
 }

@@ -1,6 +1,6 @@
 //! Programs of earlier releases, if they lie beside the repository.
 
-use crate::folder::Folder;
+use crate::directory::Directory;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
@@ -8,8 +8,8 @@ use std::process::{Command, Stdio};
 const DECOMPRESS: &str = "import lzma, shutil, sys
 with lzma.open(sys.argv[1]) as packed, open(sys.argv[2], 'wb') as program: shutil.copyfileobj(packed, program)";
 
-/// Unpacks the program of a release into `folder`. `None`, with a notice, if it is not there; the test is skipped then.
-pub fn released(release: &str, folder: &Folder) -> Option<PathBuf> {
+/// Unpacks the program of a release into `directory`. `None`, with a notice, if it is not there; the test is skipped then.
+pub fn released(release: &str, directory: &Directory) -> Option<PathBuf> {
     let beside = PathBuf::from(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap().join("shared");
     let shared = std::env::var_os("PINTLE_SHARED").map_or(beside, PathBuf::from);
     let packed = shared.join("released").join(release).join("pintle.xz");
@@ -19,7 +19,7 @@ pub fn released(release: &str, folder: &Folder) -> Option<PathBuf> {
         );
         return None;
     }
-    let program = folder.path().join(format!("pintle-{release}"));
+    let program = directory.path().join(format!("pintle-{release}"));
     let mut python = Command::new("python3");
     let unpacked = python.args(["-c", DECOMPRESS]).arg(packed).arg(&program).stdin(Stdio::null()).status();
     assert!(unpacked.unwrap().success());

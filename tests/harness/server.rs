@@ -1,7 +1,7 @@
 //! Runs `pintle dev` on a free port, and prints its log when the test fails.
 
 use crate::binary;
-use crate::folder::Folder;
+use crate::directory::Directory;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read};
 use std::net::SocketAddr;
@@ -18,7 +18,7 @@ const READY_MAX: Duration = Duration::from_secs(60);
 #[derive(Debug)]
 pub struct Server {
     child: Child,
-    folder: Arc<Folder>,
+    directory: Arc<Directory>,
     /// Listen address.
     pub address: SocketAddr,
 }
@@ -27,35 +27,35 @@ impl Server {
     /// Starts a server with an empty data directory, and waits until it reports that it is ready. It runs no controllers, so
     /// that a test sees only the effects of its own requests.
     pub fn start() -> Server {
-        Server::start_in(Arc::new(Folder::new()))
+        Server::start_in(Arc::new(Directory::new()))
     }
 
     /// Like `start`, with a data directory that a previous server may have used.
-    pub fn start_in(folder: Arc<Folder>) -> Server {
-        Server::start_by(Command::new(binary::pintle()), folder, &["--no-controllers"])
+    pub fn start_in(directory: Arc<Directory>) -> Server {
+        Server::start_by(Command::new(binary::pintle()), directory, &["--no-controllers"])
     }
 
     /// Like `start_in`, with these flags, and with the controllers unless one of them says otherwise.
-    pub fn start_with(folder: Arc<Folder>, flags: &[&str]) -> Server {
-        Server::start_by(Command::new(binary::pintle()), folder, flags)
+    pub fn start_with(directory: Arc<Directory>, flags: &[&str]) -> Server {
+        Server::start_by(Command::new(binary::pintle()), directory, flags)
     }
 
     /// Starts a server with this soft limit of open files, as a service manager would set it.
     pub fn start_with_open_files(soft_limit: u32) -> Server {
         let mut shell = Command::new("sh");
         shell.args(["-c", &format!("ulimit -S -n {soft_limit} && exec \"$0\" \"$@\"")]).arg(binary::pintle());
-        Server::start_by(shell, Arc::new(Folder::new()), &["--no-controllers"])
+        Server::start_by(shell, Arc::new(Directory::new()), &["--no-controllers"])
     }
 
-    fn start_by(mut command: Command, folder: Arc<Folder>, flags: &[&str]) -> Server {
-        command.args(["dev", "--port=0", "--data-dir"]).arg(folder.path()).args(flags);
-        let log = File::options().create(true).append(true).open(folder.path().join("log")).unwrap();
+    fn start_by(mut command: Command, directory: Arc<Directory>, flags: &[&str]) -> Server {
+        command.args(["dev", "--port=0", "--data-dir"]).arg(directory.path()).args(flags);
+        let log = File::options().create(true).append(true).open(directory.path().join("log")).unwrap();
         let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(log).spawn().unwrap();
         let stdout = child.stdout.take().unwrap();
         let (sender, receiver) = sync_channel(1);
         // Ends when the server closes its standard output.
         std::thread::spawn(move || first_line(stdout, &sender));
-        let mut server = Server { child, folder, address: ([127, 0, 0, 1], 0).into() };
+        let mut server = Server { child, directory, address: ([127, 0, 0, 1], 0).into() };
         let line = receiver.recv_timeout(READY_MAX).expect("the server gets ready in time");
         let chosen = flags.iter().find_map(|flag| flag.strip_prefix("--kubeconfig="));
         assert_eq!(
@@ -68,19 +68,19 @@ impl Server {
 
     /// Path of the administrator's kubeconfig.
     pub fn kubeconfig(&self) -> PathBuf {
-        self.folder.path().canonicalize().unwrap().join("kubeconfig")
+        self.directory.path().canonicalize().unwrap().join("kubeconfig")
     }
 
     /// Path of a key or certificate of the server.
     pub fn pki(&self, name: &str) -> PathBuf {
-        self.folder.path().join("pki").join(name)
+        self.directory.path().join("pki").join(name)
     }
 
     /// Kills the server with SIGKILL, and returns its data directory.
-    pub fn kill(mut self) -> Arc<Folder> {
+    pub fn kill(mut self) -> Arc<Directory> {
         self.child.kill().unwrap();
         self.child.wait().unwrap();
-        Arc::clone(&self.folder)
+        Arc::clone(&self.directory)
     }
 
     /// Whether the process is still running.
@@ -97,7 +97,7 @@ impl Server {
 
     /// Log written so far.
     pub fn log(&self) -> String {
-        std::fs::read_to_string(self.folder.path().join("log")).unwrap()
+        std::fs::read_to_string(self.directory.path().join("log")).unwrap()
     }
 
     /// Sends SIGTERM and waits for a successful exit. Open connections must not delay it for ever.

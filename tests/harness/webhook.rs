@@ -52,10 +52,10 @@ impl WebhookServer {
         WebhookServer::start_by(first, None).await
     }
 
-    /// Like `start`, with TLS. `ca.crt` in this folder verifies the certificate.
-    pub async fn start_with_tls(first: Planned, folder: &Path) -> WebhookServer {
-        issue(folder, &["webhook"]);
-        WebhookServer::start_by(first, Some(acceptor(folder, "webhook"))).await
+    /// Like `start`, with TLS. `ca.crt` in this directory verifies the certificate.
+    pub async fn start_with_tls(first: Planned, directory: &Path) -> WebhookServer {
+        issue(directory, &["webhook"]);
+        WebhookServer::start_by(first, Some(acceptor(directory, "webhook"))).await
     }
 
     async fn start_by(first: Planned, tls: Option<TlsAcceptor>) -> WebhookServer {
@@ -83,8 +83,8 @@ impl WebhookServer {
     }
 
     /// Writes a kubeconfig file that names this server.
-    pub fn kubeconfig(&self, folder: &Path, name: &str) -> PathBuf {
-        let path = folder.join(name);
+    pub fn kubeconfig(&self, directory: &Path, name: &str) -> PathBuf {
+        let path = directory.join(name);
         let text = format!(
             "apiVersion: v1\nkind: Config\ncurrent-context: c\ncontexts: [{{name: c, context: {{cluster: a}}}}]\n\
              clusters: [{{name: a, cluster: {{server: 'http://{}/review'}}}}]\n",

@@ -1,7 +1,7 @@
 //! Secrets for the pods of the chart, created from `deploy/certificates.sh` as docs/helm.md says.
 
 use crate::pods::Node;
-use pintle_tests::{Folder, program};
+use pintle_tests::{Directory, program};
 use std::path::Path;
 use std::time::Duration;
 use tokio::process::Command;
@@ -37,15 +37,19 @@ const SECRETS: [(&str, &[(&str, &str)]); 6] = [
 
 /// Creates all Secrets on the node.
 pub(crate) async fn create(node: &Node) {
-    let folder = Folder::new();
+    let directory = Directory::new();
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name("deploy").join("certificates.sh");
     let mut command = Command::new(script);
-    command.arg(folder.path()).arg("127.0.0.1").args(HOSTS);
+    command.arg(directory.path()).arg("127.0.0.1").args(HOSTS);
     let created = program::run(command, "", TIMEOUT).await;
     assert_eq!(created.code, Some(0), "{created:?}");
     for (name, files) in SECRETS {
         for (key, file) in files {
-            node.secret(name, key, &std::fs::read_to_string(folder.path().join("pki").join(file)).unwrap());
+            node.secret(
+                name,
+                key,
+                &std::fs::read_to_string(directory.path().join("pki").join(file)).unwrap(),
+            );
         }
     }
 }

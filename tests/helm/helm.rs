@@ -11,7 +11,7 @@ use tokio::process::Command;
 /// Time limit for one command.
 const COMMAND_MAX: Duration = Duration::from_secs(120);
 
-/// Folder of the chart.
+/// Directory of the chart.
 pub(crate) fn chart() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().join("helm/pintle")
 }

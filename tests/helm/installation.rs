@@ -3,7 +3,7 @@
 
 use crate::helm::{self, chart};
 use pintle_tests::program::{self, Ended};
-use pintle_tests::{Folder, Kubectl, Server, kubectl_here};
+use pintle_tests::{Directory, Kubectl, Server, kubectl_here};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -49,8 +49,8 @@ async fn chart_is_installed_and_upgraded() {
     state_and_image(&kubectl, "new 0.1.0").await;
 
     // A newer version of the chart. Most fields of a StatefulSet can't be changed.
-    let folder = Folder::new();
-    let path = folder.path().to_str().unwrap();
+    let directory = Directory::new();
+    let path = directory.path().to_str().unwrap();
     let newer = ["--version=9.9.9", "--app-version=9.9.9", "--destination", path];
     let packaged = helm::run(&[&["package", chart().to_str().unwrap()], &newer[..]].concat()).await;
     assert_eq!(packaged.code, Some(0), "{packaged:#?}");

@@ -1,7 +1,7 @@
 //! The commands that Helm prints after an installation.
 
 use crate::helm::{self, chart};
-use pintle_tests::{Folder, kubectl_here, program};
+use pintle_tests::{Directory, kubectl_here, program};
 use std::path::Path;
 use std::time::Duration;
 use tokio::process::Command;
@@ -29,17 +29,19 @@ async fn printed_commands_create_a_kubeconfig() {
     let rendered =
         helm::run(&["install", "pintle", chart().to_str().unwrap(), "--dry-run=client", address]).await;
     assert_eq!(rendered.code, Some(0), "{rendered:#?}");
-    let folder = Folder::new();
+    let directory = Directory::new();
     let mut shell = Command::new("sh");
-    shell.args(["-e", "-c", &commands(&rendered.stdout, "Create a kubeconfig")]).current_dir(folder.path());
+    shell
+        .args(["-e", "-c", &commands(&rendered.stdout, "Create a kubeconfig")])
+        .current_dir(directory.path());
     shell.env("KUBECONFIG", server.kubeconfig());
     if let Some(kubectl) = std::env::var_os("KUBECTL").filter(|program| !program.is_empty()) {
-        let folder = Path::new(&kubectl).parent().unwrap().to_str().unwrap().to_owned();
-        shell.env("PATH", format!("{folder}:{}", std::env::var("PATH").unwrap()));
+        let directory = Path::new(&kubectl).parent().unwrap().to_str().unwrap().to_owned();
+        shell.env("PATH", format!("{directory}:{}", std::env::var("PATH").unwrap()));
     }
     let ended = program::run(shell, "", TIMEOUT).await;
     assert_eq!(ended.code, Some(0), "{ended:#?}");
-    let created = std::fs::read_to_string(folder.path().join("pintle.kubeconfig")).unwrap();
+    let created = std::fs::read_to_string(directory.path().join("pintle.kubeconfig")).unwrap();
     // In base64: the-ca, the-certificate, the-key.
     for part in ["https://[fd00::7]:6443", "dGhlLWNh", "dGhlLWNlcnRpZmljYXRl", "dGhlLWtleQ=="] {
         assert!(created.contains(part), "no {part} in {created}");

@@ -4,7 +4,7 @@ use crate::helm::find;
 use crate::probe;
 use pintle_meta::Value;
 use pintle_storage::suite::free_ports;
-use pintle_tests::{Folder, pintle};
+use pintle_tests::{Directory, pintle};
 use regex::{Captures, Regex};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ const ADDRESSES: &str =
 
 /// A node with the Secrets and volumes of all pods. Each port of a pod is a free local port.
 pub(crate) struct Node {
-    folder: Folder,
+    directory: Directory,
     ports: RefCell<BTreeMap<(String, u16), u16>>,
     addresses: Regex,
 }
@@ -72,7 +72,7 @@ impl<'a> Pod<'a> {
 impl Node {
     pub(crate) fn new() -> Node {
         let addresses = Regex::new(ADDRESSES).unwrap();
-        Node { folder: Folder::new(), ports: RefCell::default(), addresses }
+        Node { directory: Directory::new(), ports: RefCell::default(), addresses }
     }
 
     /// Sets a key of a Secret.
@@ -82,12 +82,12 @@ impl Node {
 
     /// File with one key of a Secret.
     pub(crate) fn secret_file(&self, name: &str, key: &str) -> PathBuf {
-        self.folder.path().join("secrets").join(name).join(key)
+        self.directory.path().join("secrets").join(name).join(key)
     }
 
     /// Log file of a pod.
     pub(crate) fn log(&self, pod: &Pod<'_>) -> PathBuf {
-        self.folder.path().join(format!("{}.log", pod.name))
+        self.directory.path().join(format!("{}.log", pod.name))
     }
 
     /// Local address of a port of a pod.
@@ -115,7 +115,8 @@ impl Node {
         assert_eq!(words[0], "pintle", "the image has no other program");
         let (variables, mounts) = (pod.variables(), self.mounts(pod));
         let local = |text: &str| {
-            let text = mounts.iter().fold(text.to_owned(), |text, (path, folder)| text.replace(path, folder));
+            let text =
+                mounts.iter().fold(text.to_owned(), |text, (path, directory)| text.replace(path, directory));
             let address = |found: &Captures<'_>| {
                 let owner = found.get(1).map_or(pod.name.as_str(), |name| name.as_str());
                 self.address(owner, found[2].parse().unwrap()).to_string()
@@ -132,41 +133,41 @@ impl Node {
         command
     }
 
-    /// Mounted paths, and the folders with their contents.
+    /// Mounted paths, and the directories with their contents.
     fn mounts(&self, pod: &Pod<'_>) -> Vec<(String, String)> {
         let mounts = list(pod.container(), "volumeMounts").iter().map(|mount| {
             assert_eq!(mount.text_at(&["subPath"]), "", "such a mount is never updated");
             let name = mount.text_at(&["name"]);
-            let folder = self.folder.path().join("volumes").join(&pod.name).join(name);
-            fs::create_dir_all(&folder).unwrap();
+            let directory = self.directory.path().join("volumes").join(&pod.name).join(name);
+            fs::create_dir_all(&directory).unwrap();
             let volume = list(pod.spec, "volumes").iter().find(|volume| volume.text_at(&["name"]) == name);
             // Without a volume in the pod, it is one of the claims of a StatefulSet.
             if let Some(volume) = volume {
-                self.fill(pod, volume, &folder);
+                self.fill(pod, volume, &directory);
             }
-            (mount.text_at(&["mountPath"]).to_owned(), folder.to_str().unwrap().to_owned())
+            (mount.text_at(&["mountPath"]).to_owned(), directory.to_str().unwrap().to_owned())
         });
         mounts.collect()
     }
 
     /// Writes the files of a Secret or ConfigMap. Those of missing Secrets are missing, too.
-    fn fill(&self, pod: &Pod<'_>, volume: &Value, folder: &Path) {
+    fn fill(&self, pod: &Pod<'_>, volume: &Value, directory: &Path) {
         let config_map = volume.text_at(&["configMap", "name"]);
         if !config_map.is_empty() {
-            return pod.data(config_map).for_each(|(key, text)| write(&folder.join(key), text));
+            return pod.data(config_map).for_each(|(key, text)| write(&directory.join(key), text));
         }
         let secret = volume.get("secret").unwrap();
         for item in list(secret, "items") {
             let from = self.secret_file(secret.text_at(&["secretName"]), item.text_at(&["key"]));
             if from.exists() {
-                fs::copy(from, folder.join(item.text_at(&["path"]))).unwrap();
+                fs::copy(from, directory.join(item.text_at(&["path"]))).unwrap();
             }
         }
     }
 
     /// Deletes the data of a pod.
     pub(crate) fn empty(&self, pod: &Pod<'_>) {
-        fs::remove_dir_all(self.folder.path().join("volumes").join(&pod.name)).unwrap();
+        fs::remove_dir_all(self.directory.path().join("volumes").join(&pod.name)).unwrap();
     }
 
     /// Result of a probe: `startupProbe`, `livenessProbe` or `readinessProbe`.

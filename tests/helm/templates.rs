@@ -4,7 +4,7 @@ use crate::helm::{self, chart, find, template};
 use crate::pods::{Node, Pod};
 use pintle_meta::{Object, Value};
 use pintle_schema::yaml;
-use pintle_tests::{Folder, program};
+use pintle_tests::{Directory, program};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::process::Command;
@@ -129,9 +129,9 @@ async fn rules_select_the_jobs_of_the_release() {
     if !program::exists("promtool") {
         return println!("SKIPPED: no promtool");
     }
-    let folder = Folder::new();
+    let directory = Directory::new();
     let mut check = Command::new("promtool");
-    check.args(["check", "rules"]).arg(folder.write("rules.yaml", &text));
+    check.args(["check", "rules"]).arg(directory.write("rules.yaml", &text));
     let checked = program::run(check, "", COMMAND_MAX).await;
     assert_eq!(checked.code, Some(0), "{checked:?}");
 }

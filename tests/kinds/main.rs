@@ -14,14 +14,14 @@ use life::Life;
 use pintle_meta::value::parse;
 use pintle_storage::etcd::Etcd;
 use pintle_storage::{KeyRange, RangeRequest, Storage};
-use pintle_tests::{Apiserver, Folder, Protocol, member};
+use pintle_tests::{Apiserver, Directory, Protocol, member};
 
 #[tokio::test]
 async fn every_resource_supports_all_verbs_under_its_storage_key() {
     let Some(facts) = shared::facts() else { return };
     let table = parse(&std::fs::read(facts.join("storage-keys.json")).unwrap()).unwrap();
-    let folder = Folder::new();
-    let (plan, _member) = member::one(&folder).await;
+    let directory = Directory::new();
+    let (plan, _member) = member::one(&directory).await;
     let server = Apiserver::start(&[&format!("--etcd-servers={}", plan.clients[0])]);
     server.until("/readyz", 200).await;
     for (path, object) in [

@@ -1,15 +1,15 @@
 //! Changing objects: edit, label, annotate, patch, replace and scale.
 
 use crate::{run, shop};
-use pintle_tests::{Folder, Kubectl};
+use pintle_tests::{Directory, Kubectl};
 
 const COLOUR: &str = "get configmap settings -n shop -o jsonpath={.data.colour}";
 
 #[tokio::test]
 async fn edit_updates_an_object() {
     shop!(kubectl, server);
-    let folder = Folder::new();
-    let script = folder.write("edit.sh", "sed -i 's/colour: red/colour: blue/' \"$1\"\n");
+    let directory = Directory::new();
+    let script = directory.write("edit.sh", "sed -i 's/colour: red/colour: blue/' \"$1\"\n");
     let kubectl = Kubectl::of(&server).with("KUBE_EDITOR", &format!("sh {}", script.display()));
     run!(kubectl, "edit configmap settings -n shop").is("configmap/settings edited\n");
     run!(kubectl, "{COLOUR}").is("blue");

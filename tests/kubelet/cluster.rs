@@ -2,7 +2,7 @@
 
 use crate::fake_kubelet::{Files, Kubelet};
 use pintle_tests::member::{self, Member};
-use pintle_tests::{Apiserver, Folder, Kubectl, Protocol, TOKEN, request};
+use pintle_tests::{Apiserver, Directory, Kubectl, Protocol, TOKEN, request};
 use tokio::task::JoinSet;
 
 /// Storage of the API server.
@@ -17,7 +17,7 @@ pub(crate) enum Storage {
 pub(crate) struct Cluster {
     pub(crate) server: Apiserver,
     pub(crate) kubelet: Kubelet,
-    folder: Folder,
+    directory: Directory,
     _storage: Option<Member>,
 }
 
@@ -28,7 +28,7 @@ impl Cluster {
     }
 
     pub(crate) async fn start_with(storage: Storage, kubelet_speaks_websockets: bool) -> Cluster {
-        let folder = Folder::new();
+        let directory = Directory::new();
         let (kubelet, Files { ca, certificate, key }) = Kubelet::start().await;
         let mut flags = vec![
             format!("--kubelet-certificate-authority={}", ca.display()),
@@ -41,14 +41,14 @@ impl Cluster {
                 None
             }
             Storage::Outside => {
-                let (plan, member) = member::one(&folder).await;
+                let (plan, member) = member::one(&directory).await;
                 flags.push(format!("--etcd-servers={}", plan.clients[0]));
                 Some(member)
             }
         };
         let server = Apiserver::start(&flags.iter().map(String::as_str).collect::<Vec<_>>());
         server.until("/readyz", 200).await;
-        let cluster = Cluster { server, kubelet, folder, _storage: outside };
+        let cluster = Cluster { server, kubelet, directory, _storage: outside };
         cluster.fill(kubelet_speaks_websockets).await;
         cluster
     }
@@ -99,7 +99,7 @@ impl Cluster {
                 "contexts":[{{"name":"c","context":{{"cluster":"c","user":"u"}}}}]}}"#,
             self.server.address()
         );
-        Kubectl::with_config(&self.folder.write("kubeconfig", &config))
+        Kubectl::with_config(&self.directory.write("kubeconfig", &config))
     }
 
     /// All installed versions of kubectl: the default one, and 1.27, which supports only SPDY.

@@ -1,7 +1,7 @@
 //! `/livez`, `/readyz` and `/healthz`: names and order of the checks, and failures that a test can cause.
 
 use crate::MEMORY;
-use pintle_tests::{Apiserver, Connection, Folder, Protocol, TOKEN};
+use pintle_tests::{Apiserver, Connection, Directory, Protocol, TOKEN};
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
@@ -136,22 +136,22 @@ async fn start_without_storage_fails_the_checks_that_need_it() {
 /// The server must not wait for the reader of its log: its threads would stop one after the other.
 #[tokio::test]
 async fn requests_are_served_while_nobody_reads_the_log() {
-    let folder = Folder::new();
+    let directory = Directory::new();
     let mut server = Command::new(pintle_tests::pintle());
     server.args(["apiserver", "--bind-address=127.0.0.1", "--secure-port=0", "--v=4", MEMORY]);
     server.args(["--advertise-address=127.0.0.1", "--shutdown-delay-duration=1h"]);
     server.arg(format!(
         "--token-auth-file={}",
-        folder.write("t", "a-token-for-tests,a,1,system:masters\n").display()
+        directory.write("t", "a-token-for-tests,a,1,system:masters\n").display()
     ));
-    server.arg(format!("--cert-dir={}", folder.path().display())).stderr(Stdio::piped());
+    server.arg(format!("--cert-dir={}", directory.path().display())).stderr(Stdio::piped());
     let mut server = server.spawn().unwrap();
     let mut log = BufReader::new(server.stderr.take().unwrap()).lines();
     let address = log.find_map(|line| Some(line.unwrap().split_once("listening address=")?.1.to_owned()));
     let address = address.unwrap().trim().parse().unwrap();
     let terminated = Command::new("kill").arg(server.id().to_string()).status().unwrap();
     assert!(terminated.success());
-    let certificate = folder.path().join("apiserver.crt");
+    let certificate = directory.path().join("apiserver.crt");
     let mut client = Connection::to(address, &certificate, Protocol::H2).await.unwrap();
     // Each of these failures is logged. A pipe holds 64 KiB.
     let mut failed = 0;

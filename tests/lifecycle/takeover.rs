@@ -5,7 +5,7 @@ use http_body_util::BodyExt;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_tests::{
-    Apiserver, Balancer, Connection, Folder, Protocol, TOKEN, member, request, was_not_processed,
+    Apiserver, Balancer, Connection, Directory, Protocol, TOKEN, member, request, was_not_processed,
 };
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -22,11 +22,11 @@ const WATCHES: usize = 300;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn another_server_takes_over_without_a_failed_request() {
-    let folder = Folder::new();
+    let directory = Directory::new();
     let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
-    let certificate = folder.write("server.crt", &made.cert.pem());
-    let key = folder.write("server.key", &made.signing_key.serialize_pem());
-    let (storage, _member) = member::one(&folder).await;
+    let certificate = directory.write("server.crt", &made.cert.pem());
+    let key = directory.write("server.key", &made.signing_key.serialize_pem());
+    let (storage, _member) = member::one(&directory).await;
     let flags = [
         format!("--etcd-servers={}", storage.clients[0]),
         format!("--tls-cert-file={}", certificate.display()),

@@ -5,7 +5,7 @@ use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_tests::member::{Member, Plan};
-use pintle_tests::{Apiserver, Folder};
+use pintle_tests::{Apiserver, Directory};
 
 /// Key of the Endpoints object.
 pub(crate) const ENDPOINTS: &str = "/registry/services/endpoints/default/kubernetes";
@@ -14,15 +14,15 @@ pub(crate) const ENDPOINTS: &str = "/registry/services/endpoints/default/kuberne
 pub(crate) struct Cluster {
     plan: Plan,
     _members: Vec<Member>,
-    pub(crate) folder: Folder,
+    pub(crate) directory: Directory,
 }
 
 impl Cluster {
     pub(crate) async fn start(token: &str) -> Cluster {
-        let (folder, plan) = (Folder::new(), Plan::new(3, token));
-        let members = (0..3).map(|at| plan.start(at, &folder.path().join(Plan::name(at)))).collect();
+        let (directory, plan) = (Directory::new(), Plan::new(3, token));
+        let members = (0..3).map(|at| plan.start(at, &directory.path().join(Plan::name(at)))).collect();
         plan.healthy().await;
-        Cluster { plan, _members: members, folder }
+        Cluster { plan, _members: members, directory }
     }
 
     /// Starts an API server that advertises `192.0.2.HOST`.

@@ -52,7 +52,7 @@ async fn endpoints_and_slices_point_to_the_api_server() {
 #[tokio::test]
 async fn pods_reach_the_api_while_api_servers_are_killed() {
     let cluster = Cluster::start("killed").await;
-    let network = Network::new(cluster.folder.path());
+    let network = Network::new(cluster.directory.path());
     let mut servers = Vec::new();
     for host in 1..=3 {
         let server = cluster.apiserver(host, &[]);

@@ -5,7 +5,7 @@ use crate::{LIMIT, until};
 use pintle_meta::value::parse;
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::{KeyRange, RangeRequest, Storage};
-use pintle_tests::{Apiserver, Folder, Protocol, TOKEN, request};
+use pintle_tests::{Apiserver, Directory, Protocol, TOKEN, request};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -35,15 +35,16 @@ fn event(name: &str) -> String {
 
 #[tokio::test]
 async fn events_of_both_groups_get_storage_leases() {
-    let folder = Folder::new();
-    let server = Apiserver::start(&[&format!("--embedded-storage={}", folder.path().display())]);
+    let directory = Directory::new();
+    let server = Apiserver::start(&[&format!("--embedded-storage={}", directory.path().display())]);
     server.until("/readyz", 200).await;
     for (path, body) in [(CORE, core("a")), (EVENTS, event("b")), (CORE, core("updated"))] {
         let created = server.post(path, body).await;
         assert_eq!(created.status, 201, "{}", created.text());
     }
     let storage =
-        Etcd::new(Options::new([format!("unix://{}", folder.path().join("etcd.sock").display())])).unwrap();
+        Etcd::new(Options::new([format!("unix://{}", directory.path().join("etcd.sock").display())]))
+            .unwrap();
     let leases = async || {
         let found = storage.range(RangeRequest::new(KeyRange::prefix(KEYS))).await.unwrap();
         found.kvs.into_iter().map(|kv| kv.lease).collect::<Vec<_>>()
@@ -71,8 +72,8 @@ async fn events_of_both_groups_get_storage_leases() {
 #[tokio::test]
 async fn many_events_expire_under_load() {
     let many = std::env::var("PINTLE_EVENTS").map_or(MANY, |text| text.parse().unwrap());
-    let folder = Folder::new();
-    let flags = [format!("--embedded-storage={}", folder.path().display()), "--event-ttl=20s".to_owned()];
+    let directory = Directory::new();
+    let flags = [format!("--embedded-storage={}", directory.path().display()), "--event-ttl=20s".to_owned()];
     let server = Arc::new(Apiserver::start(&[&flags[0], &flags[1]]));
     server.until("/readyz", 200).await;
     let (next, mut clients) = (Arc::new(AtomicUsize::new(0)), JoinSet::new());
@@ -93,7 +94,8 @@ async fn many_events_expire_under_load() {
         });
     }
     let storage =
-        Etcd::new(Options::new([format!("unix://{}", folder.path().join("etcd.sock").display())])).unwrap();
+        Etcd::new(Options::new([format!("unix://{}", directory.path().join("etcd.sock").display())]))
+            .unwrap();
     while let Some(ended) = clients.join_next().await {
         ended.unwrap();
         let found = storage.range(RangeRequest::new(KeyRange::prefix(KEYS)).keys_only()).await.unwrap();

@@ -15,25 +15,25 @@ const PATH: &str = "/api/v1/namespaces/default/endpoints/kubernetes";
 #[derive(Clone)]
 pub(crate) struct Network {
     sockets: Arc<Mutex<BTreeMap<String, SocketAddr>>>,
-    /// Folder for the certificates of the servers, which outlive them.
-    folder: PathBuf,
+    /// Directory for the certificates of the servers, which outlive them.
+    directory: PathBuf,
 }
 
 impl Network {
-    pub(crate) fn new(folder: &Path) -> Network {
-        Network { sockets: Arc::default(), folder: folder.to_owned() }
+    pub(crate) fn new(directory: &Path) -> Network {
+        Network { sockets: Arc::default(), directory: directory.to_owned() }
     }
 
     pub(crate) fn connect(&self, address: &str, server: &Apiserver) {
         // Renamed, because the client may be reading the old one.
-        let copy = self.folder.join("new.crt");
+        let copy = self.directory.join("new.crt");
         std::fs::copy(server.certificate(), &copy).unwrap();
         std::fs::rename(copy, self.certificate(address)).unwrap();
         self.sockets.lock().insert(address.to_owned(), server.address());
     }
 
     fn certificate(&self, address: &str) -> PathBuf {
-        self.folder.join(format!("{address}.crt"))
+        self.directory.join(format!("{address}.crt"))
     }
 }
 

@@ -1,7 +1,7 @@
 //! Three storage members and two API servers, with clients that write and watch.
 
 use pintle_tests::member::{Member, Plan};
-use pintle_tests::{Apiserver, Folder, Protocol, issue, issue_clients, request};
+use pintle_tests::{Apiserver, Directory, Protocol, issue, issue_clients, request};
 use std::path::Path;
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -19,15 +19,15 @@ pub(crate) struct Cluster {
     /// Addresses of the API servers.
     pub(crate) servers: Vec<String>,
     /// `ca.crt`, `monitoring.crt` and `monitoring.key`.
-    pub(crate) certificates: Folder,
+    pub(crate) certificates: Directory,
     _clients: JoinSet<()>,
     _members: Vec<Member>,
-    _data: Folder,
+    _data: Directory,
 }
 
 impl Cluster {
     pub(crate) async fn start() -> Cluster {
-        let (certificates, data) = (Folder::new(), Folder::new());
+        let (certificates, data) = (Directory::new(), Directory::new());
         let path = certificates.path();
         let users = [("admin", "admin", "system:masters"), ("monitoring", "prometheus", "system:monitoring")];
         issue_clients(path, &users);
@@ -88,8 +88,8 @@ async fn use_server(server: Apiserver, certificates: std::path::PathBuf) {
 }
 
 /// Copies the files that Prometheus needs.
-pub(crate) fn copy_certificates(cluster: &Cluster, folder: &Path) {
+pub(crate) fn copy_certificates(cluster: &Cluster, directory: &Path) {
     for file in ["ca.crt", "monitoring.crt", "monitoring.key"] {
-        std::fs::copy(cluster.certificates.path().join(file), folder.join(file)).unwrap();
+        std::fs::copy(cluster.certificates.path().join(file), directory.join(file)).unwrap();
     }
 }

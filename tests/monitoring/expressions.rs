@@ -40,8 +40,8 @@ impl Expression {
 
 /// Text of a file in `deploy/monitoring`.
 pub(crate) fn source(file: &str) -> String {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().join("deploy/monitoring");
-    std::fs::read_to_string(folder.join(file)).unwrap()
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().join("deploy/monitoring");
+    std::fs::read_to_string(directory.join(file)).unwrap()
 }
 
 /// All expressions.

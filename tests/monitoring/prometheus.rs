@@ -3,7 +3,7 @@
 use crate::cluster::{Cluster, copy_certificates};
 use crate::expressions::{RULES, source};
 use pintle_storage::suite::free_ports;
-use pintle_tests::Folder;
+use pintle_tests::Directory;
 use pintle_tests::member::Member;
 use pintle_tests::program::{self, Ended};
 use regex::Regex;
@@ -20,7 +20,7 @@ pub(crate) struct Prometheus {
     /// Time until which all series must exist.
     deadline: Instant,
     _process: Member,
-    _folder: Folder,
+    _directory: Directory,
 }
 
 /// Whether Prometheus is installed; prints `SKIPPED` when it is not.
@@ -42,21 +42,21 @@ pub(crate) async fn promtool(words: &[&str]) -> Ended {
 impl Prometheus {
     /// Starts Prometheus for a cluster.
     pub(crate) async fn start(cluster: &Cluster) -> Prometheus {
-        let folder = Folder::new();
-        copy_certificates(cluster, folder.path());
-        folder.write("rules.yaml", &source(RULES));
-        let config = folder.write("prometheus.yml", &configuration(cluster));
+        let directory = Directory::new();
+        copy_certificates(cluster, directory.path());
+        directory.write("rules.yaml", &source(RULES));
+        let config = directory.write("prometheus.yml", &configuration(cluster));
         let checked = promtool(&["check", "config", config.to_str().unwrap()]).await;
         assert_eq!(checked.code, Some(0), "{checked:?}");
 
         let address = format!("127.0.0.1:{}", free_ports(1).unwrap()[0]);
         let mut command = std::process::Command::new("prometheus");
         command.arg(format!("--config.file={}", config.display()));
-        command.arg(format!("--storage.tsdb.path={}", folder.path().join("data").display()));
+        command.arg(format!("--storage.tsdb.path={}", directory.path().join("data").display()));
         command.arg(format!("--web.listen-address={address}"));
-        let process = Member::spawn(command, folder.path().join("log"));
+        let process = Member::spawn(command, directory.path().join("log"));
         let deadline = Instant::now() + TIMEOUT;
-        Prometheus { url: format!("http://{address}"), deadline, _process: process, _folder: folder }
+        Prometheus { url: format!("http://{address}"), deadline, _process: process, _directory: directory }
     }
 
     /// Series of an expression, as JSON.

@@ -6,14 +6,14 @@ use pintle_meta::{Object, Value};
 use pintle_schema::{decode, protobuf, yaml};
 use pintle_storage::{Op, Storage, Txn};
 use pintle_tests::member::{self, Plan};
-use pintle_tests::{Cluster, Folder, TOKEN};
+use pintle_tests::{Cluster, Directory, TOKEN};
 
 const DEPLOYMENTS: &str = "/apis/apps/v1/namespaces/default/deployments";
 
 #[tokio::test]
 async fn objects_of_removed_versions_are_selected_served_and_updated() {
-    let folder = Folder::new();
-    let (plan, _member) = member::one(&folder).await;
+    let directory = Directory::new();
+    let (plan, _member) = member::one(&directory).await;
     let deployment = "{apiVersion: extensions/v1beta1, kind: Deployment,
         metadata: {name: old, namespace: default, uid: u, managedFields: [
           {manager: a, operation: Apply, apiVersion: apps/v1beta2, fieldsType: FieldsV1, fieldsV1: {'f:spec': {'f:paused': {}}}},
@@ -50,8 +50,8 @@ async fn objects_of_removed_versions_are_selected_served_and_updated() {
 
 #[tokio::test]
 async fn object_of_an_unknown_version_is_an_error_that_names_it() {
-    let folder = Folder::new();
-    let (plan, _member) = member::one(&folder).await;
+    let directory = Directory::new();
+    let (plan, _member) = member::one(&directory).await;
     let job =
         br#"{"apiVersion":"batch/v2alpha1","kind":"Job","metadata":{"name":"old","namespace":"default"}}"#;
     put(&plan, "jobs/default/old", job.into()).await;
@@ -71,8 +71,8 @@ async fn object_of_an_unknown_version_is_an_error_that_names_it() {
 
 #[tokio::test]
 async fn crd_of_v1beta1_is_marked_as_non_structural_until_it_is_repaired() {
-    let folder = Folder::new();
-    let (plan, _member) = member::one(&folder).await;
+    let directory = Directory::new();
+    let (plan, _member) = member::one(&directory).await;
     let crd = br#"{"apiVersion":"apiextensions.k8s.io/v1beta1","kind":"CustomResourceDefinition",
         "metadata":{"name":"tabs.example.com","uid":"u"},"spec":{"group":"example.com","version":"v1",
         "names":{"plural":"tabs","kind":"Tab"},"validation":{"openAPIV3Schema":{"required":["a"]}}}}"#;

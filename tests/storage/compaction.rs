@@ -1,7 +1,7 @@
 //! Automatic compaction with etcd's flags.
 
 use pintle_storage::{Error, KeyRange, Op, RangeRequest, Revision, Storage, Txn};
-use pintle_tests::Folder;
+use pintle_tests::Directory;
 use pintle_tests::member::Plan;
 use std::time::Duration;
 
@@ -10,9 +10,9 @@ const COMPACTED_MAX: Duration = Duration::from_secs(60);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn history_older_than_the_retention_is_compacted() {
-    let folder = Folder::new();
+    let directory = Directory::new();
     let plan = Plan::new(1, "compaction");
-    let _member = plan.start_with(0, &folder.path().join("data"), &["--auto-compaction-retention=1s"]);
+    let _member = plan.start_with(0, &directory.path().join("data"), &["--auto-compaction-retention=1s"]);
     plan.healthy().await;
     let storage = plan.storage();
     let mut last = Revision::new(0);

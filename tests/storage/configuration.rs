@@ -2,18 +2,18 @@
 
 use crate::run;
 use pintle_tests::member::{Member, Plan, fails, good, one};
-use pintle_tests::{Folder, issue, pintle};
+use pintle_tests::{Directory, issue, pintle};
 use std::process::Command;
 
 /// Without the variables that `member add` prints, the new member would start its own cluster.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn member_joins_with_the_environment_that_member_add_prints() {
-    let folder = Folder::new();
+    let directory = Directory::new();
     let all = Plan::new(3, "variables");
     let mut first = all.clone();
     first.peers.truncate(2);
     first.clients.truncate(2);
-    let _members = [0, 1].map(|place| first.start(place, &folder.path().join(place.to_string())));
+    let _members = [0, 1].map(|place| first.start(place, &directory.path().join(place.to_string())));
     first.healthy().await;
     let output = good(first.ctl(&format!("member add member-2 --peer-urls {}", all.peers[2])).await);
     let variables = output.lines().filter(|line| line.starts_with("ETCD_")).map(|line| {
@@ -22,10 +22,10 @@ async fn member_joins_with_the_environment_that_member_add_prints() {
     });
     let mut command = Command::new(pintle());
     command.arg("storage").envs(variables);
-    command.env("ETCD_DATA_DIR", folder.path().join("2")).env("ETCD_LISTEN_PEER_URLS", &all.peers[2]);
+    command.env("ETCD_DATA_DIR", directory.path().join("2")).env("ETCD_LISTEN_PEER_URLS", &all.peers[2]);
     command.env("ETCD_LISTEN_CLIENT_URLS", &all.clients[2]).env("ETCD_NONSENSE", "hidden");
     command.env("ETCD_ADVERTISE_CLIENT_URLS", &all.clients[2]).env("ETCD_DISCOVERY_PASSWORD", "hidden");
-    let joined = Member::spawn(command, folder.path().join("2.log"));
+    let joined = Member::spawn(command, directory.path().join("2.log"));
     all.healthy().await;
     let members = good(all.ctl("member list").await);
     assert_eq!(members.matches(", started, ").count(), 3, "{members}");
@@ -39,9 +39,9 @@ async fn member_joins_with_the_environment_that_member_add_prints() {
 /// Flags of the manifest that kubeadm writes, with its certificates.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn member_starts_with_the_flags_of_kubeadm() {
-    let folder = Folder::new();
-    issue(folder.path(), &["server", "client"]);
-    let file = |name: &str| folder.path().join(name).display().to_string();
+    let directory = Directory::new();
+    issue(directory.path(), &["server", "client"]);
+    let file = |name: &str| directory.path().join(name).display().to_string();
     let plan = Plan::new(1, "etcd-cluster");
     let secure = |url: &str| url.replace("http://", "https://");
     let (client, peer) = (secure(&plan.clients[0]), secure(&plan.peers[0]));
@@ -72,7 +72,7 @@ async fn member_starts_with_the_flags_of_kubeadm() {
         "--tls-min-version=TLS1.2".to_owned(),
         format!("--trusted-ca-file={}", file("ca.crt")),
     ]);
-    let member = Member::spawn(command, folder.path().join("member.log"));
+    let member = Member::spawn(command, directory.path().join("member.log"));
     let (ca, certificate, key) = (file("ca.crt"), file("client.crt"), file("client.key"));
     let health = ["ctl", "--endpoints", &client, "--cacert", &ca, "--cert", &certificate, "--key", &key];
     while run(&[&health[..], &["endpoint", "health"]].concat()).await.code != Some(0) {}
@@ -81,13 +81,13 @@ async fn member_starts_with_the_flags_of_kubeadm() {
 
 #[tokio::test]
 async fn unsupported_flags_fail_before_the_data_directory_is_created() {
-    let folder = Folder::new();
-    let data = folder.path().join("data");
+    let directory = Directory::new();
+    let data = directory.path().join("data");
     let data_flag = format!("--data-dir={}", data.display());
     let cases = [
         ("--auto-tls", "certificates are not generated"),
         ("--discovery-srv=example.com", "would bootstrap a separate cluster"),
-        ("--wal-dir=/wal", "the Raft log is in the folder `log`"),
+        ("--wal-dir=/wal", "the Raft log is in the directory `log`"),
         ("--no-such-flag", "unknown flag: --no-such-flag"),
         ("--heartbeat-interval=soon", "invalid value 'soon'"),
         ("--auto-compaction-retention=soon", "--auto-compaction-retention=soon"),
@@ -106,15 +106,15 @@ async fn unsupported_flags_fail_before_the_data_directory_is_created() {
 /// Variables for an etcd must not configure the members of `pintle dev`, which get all their settings as flags.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn flags_take_precedence_over_the_environment() {
-    let folder = Folder::new();
-    let (plan, member) = one(&folder).await;
+    let directory = Directory::new();
+    let (plan, member) = one(&directory).await;
     member.stop().await;
     let mut command = Command::new(pintle());
     command.env("ETCD_NAME", "other").env("ETCD_INITIAL_CLUSTER_TOKEN", plan.token());
-    command.args(["storage", "--name", "member-0", "--data-dir"]).arg(folder.path().join("first"));
+    command.args(["storage", "--name", "member-0", "--data-dir"]).arg(directory.path().join("first"));
     command.args(["--listen-peer-urls", &plan.peers[0], "--initial-advertise-peer-urls", &plan.peers[0]]);
     command.args(["--listen-client-urls", &plan.clients[0], "--advertise-client-urls", &plan.clients[0]]);
-    let member = Member::spawn(command, folder.path().join("again.log"));
+    let member = Member::spawn(command, directory.path().join("again.log"));
     plan.healthy().await;
     assert!(good(plan.ctl("member list").await).contains("member-0"));
     assert!(member.log().contains("sets the same flags: ETCD_NAME"), "{}", member.log());

@@ -2,7 +2,7 @@
 
 use pintle_storage::{Error, Op, Storage, Txn};
 use pintle_tests::member::{Member, Plan, one};
-use pintle_tests::{Connection, Folder, Protocol, Reply, request};
+use pintle_tests::{Connection, Directory, Protocol, Reply, request};
 use std::time::Duration;
 
 async fn get(url: &str, path: &str) -> Reply {
@@ -21,8 +21,8 @@ fn ok(text: &str) -> (u16, String) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn checks_have_the_names_and_texts_of_etcd() {
-    let folder = Folder::new();
-    let (plan, _member) = one(&folder).await;
+    let directory = Directory::new();
+    let (plan, _member) = one(&directory).await;
     let url = &plan.clients[0];
     for path in ["/livez", "/readyz", "/livez/serializable_read", "/readyz/non_learner"] {
         assert_eq!(page(url, path).await, ok("ok\n"), "{path}");
@@ -47,9 +47,9 @@ async fn checks_have_the_names_and_texts_of_etcd() {
 /// A probe that restarts members while they wait for each other would prevent the first quorum.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_first_member_of_a_new_cluster_is_live() {
-    let folder = Folder::new();
+    let directory = Directory::new();
     let plan = Plan::new(3, "first of three");
-    let _member = plan.start(0, &folder.path().join("0"));
+    let _member = plan.start(0, &directory.path().join("0"));
     let url = &plan.clients[0];
     let listening = async {
         while Connection::plain(url, Protocol::H1).await.is_err() {
@@ -64,10 +64,10 @@ async fn the_first_member_of_a_new_cluster_is_live() {
 /// A restart would not bring the majority back.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_without_a_majority_is_live_but_not_ready() {
-    let folder = Folder::new();
+    let directory = Directory::new();
     let plan = Plan::new(3, "majority");
     let mut members: Vec<Member> =
-        (0..3).map(|place| plan.start(place, &folder.path().join(place.to_string()))).collect();
+        (0..3).map(|place| plan.start(place, &directory.path().join(place.to_string()))).collect();
     plan.healthy().await;
     members.truncate(1);
     let url = &plan.clients[0];
@@ -83,9 +83,9 @@ async fn a_member_without_a_majority_is_live_but_not_ready() {
 /// Readers still need the member.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_without_space_is_live_and_ready() {
-    let folder = Folder::new();
+    let directory = Directory::new();
     let plan = Plan::new(1, "space");
-    let _member = plan.start_with(0, &folder.path().join("data"), &["--quota-backend-bytes=1000000"]);
+    let _member = plan.start_with(0, &directory.path().join("data"), &["--quota-backend-bytes=1000000"]);
     plan.healthy().await;
     let (storage, url) = (plan.storage(), &plan.clients[0]);
     let put = |number: u8| Op::Put { key: vec![number].into(), value: vec![1; 200_000].into(), lease: None };

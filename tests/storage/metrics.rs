@@ -2,7 +2,7 @@
 
 use pintle_storage::{KeyRange, Op, Storage, Txn, WatchRequest};
 use pintle_tests::member::{Plan, one};
-use pintle_tests::{Connection, Folder, Protocol, request};
+use pintle_tests::{Connection, Directory, Protocol, request};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -62,10 +62,10 @@ fn failures(scrape: &Scrape) -> f64 {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_series_that_alerts_and_dashboards_read_exist() {
-    let folder = Folder::new();
+    let directory = Directory::new();
     let plan = Plan::new(3, "monitored");
     let _members: Vec<_> =
-        (0..3).map(|place| plan.start(place, &folder.path().join(place.to_string()))).collect();
+        (0..3).map(|place| plan.start(place, &directory.path().join(place.to_string()))).collect();
     plan.healthy().await;
     let op = Op::Put { key: "key".into(), value: "value".into(), lease: None };
     plan.storage().txn(Txn::new().then(op)).await.unwrap();
@@ -115,8 +115,8 @@ async fn all_series_that_alerts_and_dashboards_read_exist() {
 /// etcd counted them as `Unavailable`, which raised an alert whenever API servers were restarted.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn cancelled_watches_are_not_failures() {
-    let folder = Folder::new();
-    let (plan, _member) = one(&folder).await;
+    let directory = Directory::new();
+    let (plan, _member) = one(&directory).await;
     let url = &plan.clients[0];
     // A gRPC message with a WatchCreateRequest for the key "k".
     let create = [0, 0, 0, 0, 5, 0x0a, 3, 0x0a, 1, b'k'];
@@ -151,8 +151,8 @@ async fn cancelled_watches_are_not_failures() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn unknown_paths_create_no_series() {
-    let folder = Folder::new();
-    let (plan, _member) = one(&folder).await;
+    let directory = Directory::new();
+    let (plan, _member) = one(&directory).await;
     let url = &plan.clients[0];
     let before = scrape(url).await.len();
     let mut connection = Connection::plain(url, Protocol::H2).await.unwrap();

@@ -4,7 +4,7 @@ use crate::run;
 use pintle_storage::etcd::{Etcd as Client, Options};
 use pintle_storage::{KeyRange, KeyValue, LeaseId, Op, RangeRequest, Storage, Txn};
 use pintle_tests::member::{Plan, ctl, fails, good};
-use pintle_tests::{Apiserver, Etcd, Folder, program};
+use pintle_tests::{Apiserver, Directory, Etcd, program};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
@@ -12,8 +12,8 @@ use tokio::process::Command;
 
 #[tokio::test]
 async fn data_directory_of_etcd_is_rejected() {
-    let folder = Folder::new();
-    let data = folder.path().join("data");
+    let directory = Directory::new();
+    let data = directory.path().join("data");
     fs::create_dir_all(data.join("member/snap")).unwrap();
     fs::write(data.join("member/snap/db"), "etcd's").unwrap();
     let path = data.display().to_string();
@@ -55,8 +55,8 @@ async fn migration_from_etcd_and_back_keeps_revisions() {
     if !Etcd::is_here() || !Etcd::can_be_restored() {
         return;
     }
-    let folder = Folder::new();
-    let file = |name: &str| folder.path().join(name).display().to_string();
+    let directory = Directory::new();
+    let file = |name: &str| directory.path().join(name).display().to_string();
     let etcd = Etcd::start();
     let storage = started(&etcd).await;
     let lease = storage.lease_grant(Duration::from_secs(3600), None).await.unwrap().id;
@@ -73,7 +73,7 @@ async fn migration_from_etcd_and_back_keeps_revisions() {
     drop(etcd);
 
     let plan = Plan::new(1, "moved");
-    let data = folder.path().join("data");
+    let data = directory.path().join("data");
     let restore =
         ["snapshot", "restore", &file("etcd.db"), "--data-dir", data.to_str().unwrap(), "--name", "member-0"];
     let own = ["--initial-cluster-token", plan.token(), "--initial-advertise-peer-urls", &plan.peers[0]];
@@ -91,7 +91,7 @@ async fn migration_from_etcd_and_back_keeps_revisions() {
     drop(member);
 
     good(ctl(&["snapshot", "export", &file("pintle.db"), &file("back.db")]).await);
-    let etcd = Etcd::restored(&folder.path().join("back.db"));
+    let etcd = Etcd::restored(&directory.path().join("back.db"));
     let storage = started(&etcd).await;
     assert_eq!(everything(&storage).await, before);
     assert_eq!(storage.revision().await.unwrap().get(), revision);
@@ -110,8 +110,8 @@ async fn users_and_roles_of_etcd_are_only_discarded_on_request() {
         return;
     }
 
-    let folder = Folder::new();
-    let file = |name: &str| folder.path().join(name).display().to_string();
+    let directory = Directory::new();
+    let file = |name: &str| directory.path().join(name).display().to_string();
     let etcd = Etcd::start();
     started(&etcd).await;
     let etcdctl = async |line: &str| {
@@ -130,7 +130,7 @@ async fn users_and_roles_of_etcd_are_only_discarded_on_request() {
 
     let restore = ["snapshot", "restore", &file("enabled.db"), "--data-dir", &file("enabled")];
     fails(&ctl(&restore).await, "authentication enabled (users: 1, roles: 2)");
-    assert!(!folder.path().join("enabled").exists());
+    assert!(!directory.path().join("enabled").exists());
 
     let discarded = ctl(&[&restore[..], &["--discard-auth"]].concat()).await;
     let disabled = ctl(&["snapshot", "restore", &file("disabled.db"), "--data-dir", &file("disabled")]).await;

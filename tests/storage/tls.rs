@@ -1,16 +1,16 @@
 //! TLS files with http URLs.
 
 use pintle_tests::member::{Plan, good};
-use pintle_tests::{Folder, issue};
+use pintle_tests::{Directory, issue};
 
 /// As in etcd, TLS files are ignored for http URLs, and the log says so.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn tls_files_are_ignored_for_http_urls() {
-    let folder = Folder::new();
-    issue(folder.path(), &["server"]);
-    let file = |name: &str| folder.path().join(name).display().to_string();
+    let directory = Directory::new();
+    issue(directory.path(), &["server"]);
+    let file = |name: &str| directory.path().join(name).display().to_string();
     let plan = Plan::new(3, "certificates");
-    let path = |place: usize| folder.path().join(place.to_string());
+    let path = |place: usize| directory.path().join(place.to_string());
     let mut members: Vec<_> = (0..3).map(|place| plan.start(place, &path(place))).collect();
     plan.healthy().await;
     let (initial, certificate, key, ca) =

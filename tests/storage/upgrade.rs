@@ -3,7 +3,7 @@
 
 use pintle_storage::{Error, KeyRange, Op, RangeRequest, Storage, Txn};
 use pintle_tests::member::{Member, Plan};
-use pintle_tests::{Folder, pintle, released};
+use pintle_tests::{Directory, pintle, released};
 use std::path::Path;
 use std::time::Duration;
 
@@ -20,12 +20,12 @@ async fn put(plan: &Plan, key: String) {
 /// that.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_are_upgraded_one_by_one() {
-    let folder = Folder::new();
-    let Some(old) = released("82dc5ff", &folder) else { return };
+    let directory = Directory::new();
+    let Some(old) = released("82dc5ff", &directory) else { return };
     let plan = Plan::new(3, "upgraded");
     let cluster = plan.initial_cluster();
     let flags = ["--initial-cluster", &cluster];
-    let data = |place: usize| folder.path().join(place.to_string());
+    let data = |place: usize| directory.path().join(place.to_string());
     let start = |program: &Path, place| plan.start_program(program, place, &data(place), &flags);
     let mut members: Vec<Option<Member>> = (0..3).map(|place| Some(start(&old, place))).collect();
     plan.healthy().await;

@@ -9,7 +9,7 @@ use opentelemetry_proto::tonic::collector::trace::v1::{
 use opentelemetry_proto::tonic::common::v1::{KeyValue, any_value::Value};
 use opentelemetry_proto::tonic::trace::v1::Span;
 use parking_lot::Mutex;
-use pintle_tests::Folder;
+use pintle_tests::Directory;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::net::TcpListener;
@@ -73,10 +73,10 @@ pub(crate) fn text(attributes: &[KeyValue], key: &str) -> String {
 }
 
 /// Writes a TracingConfiguration, and returns the flag that names it.
-pub(crate) fn configuration(folder: &Folder, collector: SocketAddr, sampling_rate: u32) -> String {
+pub(crate) fn configuration(directory: &Directory, collector: SocketAddr, sampling_rate: u32) -> String {
     let text = format!(
         "apiVersion: apiserver.config.k8s.io/v1\nkind: TracingConfiguration\nendpoint: {collector}\n\
          samplingRatePerMillion: {sampling_rate}\n"
     );
-    format!("--tracing-config-file={}", folder.write("tracing.yaml", &text).display())
+    format!("--tracing-config-file={}", directory.write("tracing.yaml", &text).display())
 }

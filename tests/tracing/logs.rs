@@ -4,7 +4,7 @@ use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_tests::member::Plan;
 use pintle_tests::program::Following;
-use pintle_tests::{Apiserver, Folder, Protocol, Reply, TOKEN, pintle, request};
+use pintle_tests::{Apiserver, Directory, Protocol, Reply, TOKEN, pintle, request};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, sleep};
@@ -39,8 +39,8 @@ async fn log_with(server: &Apiserver, text: &str) -> String {
 
 #[tokio::test]
 async fn level_can_be_changed_while_the_server_runs() {
-    let folder = Folder::new();
-    let users = folder.write("users.csv", "a-token-for-tests,admin,1,system:masters\nuser,user,2\n");
+    let directory = Directory::new();
+    let users = directory.write("users.csv", "a-token-for-tests,admin,1,system:masters\nuser,user,2\n");
     let users = format!("--token-auth-file={}", users.display());
     let server = Apiserver::start(&["--embedded-storage=memory", &users]);
     server.until("/readyz", 200).await;
@@ -79,20 +79,20 @@ async fn json_lines_can_be_parsed() {
     let server = Apiserver::start(&["--embedded-storage=memory", "--logging-format=json"]);
     server.until("/readyz", 200).await;
     assert_json_lines(&server.log());
-    let (folder, plan) = (Folder::new(), Plan::new(1, "json"));
+    let (directory, plan) = (Directory::new(), Plan::new(1, "json"));
     let flags = ["--initial-cluster", &plan.initial_cluster(), "--log-format=json", "--log-level=debug"];
-    let member = plan.start_with(0, &folder.path().join("member"), &flags);
+    let member = plan.start_with(0, &directory.path().join("member"), &flags);
     plan.healthy().await;
     assert_json_lines(&member.log());
 }
 
 #[tokio::test]
 async fn split_log_writes_information_to_standard_output() {
-    let folder = Folder::new();
+    let directory = Directory::new();
     let mut command = tokio::process::Command::new(pintle());
     command.args(["apiserver", "--embedded-storage=memory", "--bind-address=127.0.0.1", "--secure-port=0"]);
     command.args(["--advertise-address=127.0.0.1", "--log-text-split-stream", "--log-flush-frequency=100ms"]);
-    command.arg("--log-text-info-buffer-size=64Ki").arg(format!("--cert-dir={}", folder.path().display()));
+    command.arg("--log-text-info-buffer-size=64Ki").arg(format!("--cert-dir={}", directory.path().display()));
     let mut log = Following::start(command);
     while !log.line().await.contains("serving address=") {}
 }

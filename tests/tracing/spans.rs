@@ -3,7 +3,7 @@
 use crate::collector::{Collector, configuration, text};
 use opentelemetry_proto::tonic::trace::v1::Span;
 use pintle_tests::member::Plan;
-use pintle_tests::{Apiserver, Folder, Protocol, TOKEN, request};
+use pintle_tests::{Apiserver, Directory, Protocol, TOKEN, request};
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::time::{Instant, sleep};
@@ -39,15 +39,15 @@ async fn send(server: &Apiserver, authorization: &str, method: &str, path: &str,
 
 #[tokio::test]
 async fn one_trace_joins_the_client_the_api_server_and_storage() {
-    let (folder, collector) = (Folder::new(), Collector::start().await);
+    let (directory, collector) = (Directory::new(), Collector::start().await);
     let plan = Plan::new(1, "traced");
     let (members, address) = (plan.initial_cluster(), collector.address.to_string());
     let flags = ["--initial-cluster", &members, "--experimental-enable-distributed-tracing"];
     let flags = [&flags[..], &["--experimental-distributed-tracing-address", &address]].concat();
-    let member = plan.start_with(0, &folder.path().join("member"), &flags);
+    let member = plan.start_with(0, &directory.path().join("member"), &flags);
     plan.healthy().await;
     let (servers, tracing) =
-        (format!("--etcd-servers={}", plan.clients[0]), configuration(&folder, collector.address, 0));
+        (format!("--etcd-servers={}", plan.clients[0]), configuration(&directory, collector.address, 0));
     let server = Apiserver::start(&[&servers, &tracing]);
     server.until("/readyz", 200).await;
     let object = format!(r#"{{"metadata":{{"name":"a"}},"data":{{"key":"{SECRET}"}}}}"#);
@@ -95,9 +95,9 @@ async fn only_administrators_and_monitoring_decide_about_sampling() {
         (0, "Bearer user", false, false),
         (1_000_000, "Bearer user", true, false),
     ] {
-        let (folder, collector) = (Folder::new(), Collector::start().await);
-        let users = format!("--token-auth-file={}", folder.write("users.csv", USERS).display());
-        let tracing = configuration(&folder, collector.address, rate);
+        let (directory, collector) = (Directory::new(), Collector::start().await);
+        let users = format!("--token-auth-file={}", directory.write("users.csv", USERS).display());
+        let tracing = configuration(&directory, collector.address, rate);
         let server = Apiserver::start(&["--embedded-storage=memory", &users, &tracing]);
         server.until("/readyz", 200).await;
         assert_eq!(send(&server, token, "GET", "/apis", "").await, 200);
@@ -122,8 +122,8 @@ async fn server_does_not_need_its_collector() {
     refusing.bind("127.0.0.1:0".parse().unwrap()).unwrap();
     let hanging = TcpListener::bind("127.0.0.1:0").await.unwrap();
     for (collector, fails_at_once) in [(refusing.local_addr(), true), (hanging.local_addr(), false)] {
-        let folder = Folder::new();
-        let tracing = configuration(&folder, collector.unwrap(), 1_000_000);
+        let directory = Directory::new();
+        let tracing = configuration(&directory, collector.unwrap(), 1_000_000);
         let server = Apiserver::start(&["--embedded-storage=memory", &tracing]);
         server.until("/readyz", 200).await;
         let mut connection = server.connect(Protocol::H2).await;

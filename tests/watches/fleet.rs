@@ -3,7 +3,7 @@
 use crate::client::World;
 use parking_lot::Mutex;
 use pintle_tests::member::{Member, Plan};
-use pintle_tests::{Apiserver, Balancer, Folder, pintle};
+use pintle_tests::{Apiserver, Balancer, Directory, pintle};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ pub(crate) struct Fleet {
     pub(crate) plan: Plan,
     balancer: Balancer,
     frontends: Vec<Option<Apiserver>>,
-    folder: Folder,
+    directory: Directory,
     members: Vec<Option<Member>>,
     /// Program of the next server that starts.
     program: PathBuf,
@@ -33,13 +33,14 @@ pub(crate) enum Loss {
 impl Fleet {
     /// Starts `members` storage members and the API servers, all with this program.
     pub(crate) async fn start(program: &Path, members: usize) -> Fleet {
-        let folder = Folder::new();
+        let directory = Directory::new();
         let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
-        folder.write("server.crt", &made.cert.pem());
-        folder.write("server.key", &made.signing_key.serialize_pem());
+        directory.write("server.crt", &made.cert.pem());
+        directory.write("server.key", &made.signing_key.serialize_pem());
         let plan = Plan::new(members, "fleet");
         let (balancer, program) = (Balancer::start().await, program.to_owned());
-        let mut fleet = Fleet { plan, balancer, frontends: Vec::new(), folder, members: Vec::new(), program };
+        let mut fleet =
+            Fleet { plan, balancer, frontends: Vec::new(), directory, members: Vec::new(), program };
         fleet.members = (0..members).map(|place| Some(fleet.member(place))).collect();
         fleet.plan.healthy().await;
         for _ in 0..FRONTENDS {
@@ -50,9 +51,9 @@ impl Fleet {
     }
 
     fn member(&self, place: usize) -> Member {
-        let folder = self.folder.path().join(Plan::name(place));
+        let directory = self.directory.path().join(Plan::name(place));
         let cluster = self.plan.initial_cluster();
-        self.plan.start_program(&self.program, place, &folder, &["--initial-cluster", &cluster])
+        self.plan.start_program(&self.program, place, &directory, &["--initial-cluster", &cluster])
     }
 
     /// Upgrades all storage members to the current program, one after the other. API servers that start later run it
@@ -70,7 +71,7 @@ impl Fleet {
     pub(crate) fn world(&self, orderly: bool) -> Arc<World> {
         Arc::new(World {
             address: self.balancer.address(),
-            certificate: self.folder.path().join("server.crt"),
+            certificate: self.directory.path().join("server.crt"),
             orderly,
             storage_restarts: Default::default(),
             acknowledged: Default::default(),
@@ -114,8 +115,8 @@ impl Fleet {
 
     async fn frontend(&self, ready: bool) -> Apiserver {
         let servers = format!("--etcd-servers={}", self.plan.clients.join(","));
-        let certificate = format!("--tls-cert-file={}", self.folder.path().join("server.crt").display());
-        let key = format!("--tls-private-key-file={}", self.folder.path().join("server.key").display());
+        let certificate = format!("--tls-cert-file={}", self.directory.path().join("server.crt").display());
+        let key = format!("--tls-private-key-file={}", self.directory.path().join("server.key").display());
         // No controller creates service accounts for the pods.
         let accounts = "--disable-admission-plugins=ServiceAccount";
         let program = self.program.clone();

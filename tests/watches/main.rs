@@ -24,7 +24,7 @@ use crate::fleet::Loss;
 use crate::interest::{Interest, Resource};
 use crate::record::{End, Since};
 use crate::run::{Course, run};
-use pintle_tests::{Folder, released};
+use pintle_tests::{Directory, released};
 use tokio::sync::watch;
 
 /// Rolling upgrade: no request fails, servers end every watch gracefully, and no watch returns 410.
@@ -38,8 +38,8 @@ async fn rolling_upgrade_interrupts_no_request() {
 /// fails while API servers are replaced.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn cluster_is_upgraded_under_load() {
-    let folder = Folder::new();
-    let Some(program) = released("82dc5ff", &folder) else { return };
+    let directory = Directory::new();
+    let Some(program) = released("82dc5ff", &directory) else { return };
     let course = Course { members: 3, upgrades_from: Some(program), ..course(&[Loss::Stopped]) };
     let ran = run(&course).await;
     assert!(ran.summary.cut == 0 && ran.summary.gone == 0, "{:?}", ran.summary);

@@ -96,11 +96,11 @@ impl Row {
         &self,
         kind: Kind,
         programs: &Programs,
-        folder: &Path,
+        directory: &Path,
         nodes: usize,
         time: Duration,
     ) -> Result<Measured, Failure> {
-        let cluster = Cluster::start(kind, programs, folder, nodes).await?;
+        let cluster = Cluster::start(kind, programs, directory, nodes).await?;
         let measured = match self.work {
             Work::Put { clients, connections } => keys::put(&cluster, clients, connections, time).await,
             Work::Txn { clients, connections } => keys::txn(&cluster, clients, connections, time).await,

@@ -56,11 +56,11 @@ pub(crate) type State = Vec<Phase>;
 pub(crate) async fn measure(
     kind: Kind,
     programs: &Programs,
-    folder: &Path,
+    directory: &Path,
     nodes: usize,
     volume: Volume,
 ) -> Result<State, Failure> {
-    let mut cluster = Cluster::start(kind, programs, folder, nodes).await?;
+    let mut cluster = Cluster::start(kind, programs, directory, nodes).await?;
     let mut state = Vec::new();
     let begun = Instant::now();
     fill_all(&cluster, volume.objects).await?;

@@ -25,7 +25,7 @@ pub(crate) struct Admin {
     pub(super) client_urls: Vec<String>,
     /// Peer URL of each member.
     pub(super) peer_urls: Vec<String>,
-    pub(super) folder: PathBuf,
+    pub(super) directory: PathBuf,
 }
 
 impl Admin {
@@ -164,6 +164,6 @@ impl Admin {
     }
 
     fn unwell(&self, what: String) -> Failure {
-        Failure::Unwell { what, folder: self.folder.clone() }
+        Failure::Unwell { what, directory: self.directory.clone() }
     }
 }

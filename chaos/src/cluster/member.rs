@@ -30,7 +30,7 @@ pub(crate) struct Member {
     /// Parent of its data directories; each loss of data starts a new one.
     pub(crate) disk: PathBuf,
     /// Number of lost data directories.
-    pub(crate) folders: usize,
+    pub(crate) directories: usize,
     /// Whether it was added to an existing cluster.
     pub(crate) added: bool,
     /// File of its standard error.
@@ -43,8 +43,8 @@ pub(crate) struct Member {
 }
 
 impl Member {
-    pub(crate) fn folder(&self) -> PathBuf {
-        self.disk.join(format!("folder.{}", self.folders))
+    pub(crate) fn directory(&self) -> PathBuf {
+        self.disk.join(format!("directory.{}", self.directories))
     }
 
     pub(crate) fn client_url(&self) -> String {
@@ -67,7 +67,7 @@ impl Member {
             .arg(binary)
             .args(["storage", "--name", &self.name])
             .arg("--data-dir")
-            .arg(self.folder())
+            .arg(self.directory())
             .args(["--listen-client-urls", &client, "--advertise-client-urls", &client])
             .args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer])
             .args(["--initial-cluster", members, "--initial-cluster-token", "chaos"])

@@ -27,8 +27,8 @@ const PAUSE: Duration = Duration::from_millis(100);
 #[derive(Debug)]
 pub(crate) struct Cluster {
     binary: PathBuf,
-    /// Folder of the logs, and of the data directories of a failed run.
-    folder: PathBuf,
+    /// Directory of the logs, and of the data directories of a failed run.
+    directory: PathBuf,
     is_ours: bool,
     pub(crate) environment: Environment,
     pub(crate) members: Vec<Member>,
@@ -39,7 +39,7 @@ impl Cluster {
     pub(crate) async fn start(
         count: usize,
         binary: Option<&Path>,
-        folder: Option<&Path>,
+        directory: Option<&Path>,
         why_not: Option<String>,
     ) -> Result<Cluster, Failure> {
         let binary = binary.map_or_else(beside, |binary| Ok(binary.to_owned()))?;
@@ -48,10 +48,10 @@ impl Cluster {
         }
         // Process IDs are not unique across PID namespaces.
         let ours = || std::env::temp_dir().join(format!("pintle-chaos-{:08x}", rand::random::<u32>()));
-        let is_ours = folder.is_none();
-        let folder = folder.map_or_else(ours, Path::to_owned);
-        std::fs::create_dir_all(&folder)?;
-        let environment = Environment::prepare(count, &folder, why_not)?;
+        let is_ours = directory.is_none();
+        let directory = directory.map_or_else(ours, Path::to_owned);
+        std::fs::create_dir_all(&directory)?;
+        let environment = Environment::prepare(count, &directory, why_not)?;
         let ports = if environment.network.supports_faults() {
             [2379, 2380].repeat(count)
         } else {
@@ -63,15 +63,15 @@ impl Cluster {
             client_port: ports[0],
             peer_port: ports[1],
             disk: environment.disks[index].path(),
-            folders: 0,
+            directories: 0,
             added: false,
-            log: folder.join(format!("m{index}.log")),
+            log: directory.join(format!("m{index}.log")),
             enter: environment.network.enter(index),
             incarnation: Arc::new(AtomicU64::new(0)),
             process: None,
         };
         let members = ports.chunks(2).enumerate().map(member).collect();
-        let mut cluster = Cluster { binary, folder, is_ours, environment, members };
+        let mut cluster = Cluster { binary, directory, is_ours, environment, members };
         for index in 0..count {
             cluster.run(index)?;
         }
@@ -98,7 +98,7 @@ impl Cluster {
         Admin {
             client_urls: self.members.iter().map(Member::client_url).collect(),
             peer_urls: self.members.iter().map(Member::peer_url).collect(),
-            folder: self.folder.clone(),
+            directory: self.directory.clone(),
         }
     }
 
@@ -150,10 +150,10 @@ impl Cluster {
     }
 
     /// Removes the data directory of a stopped member; it will start with an empty one.
-    pub(crate) fn lose_folder(&mut self, index: usize) -> Result<(), Failure> {
+    pub(crate) fn lose_directory(&mut self, index: usize) -> Result<(), Failure> {
         let member = &mut self.members[index];
-        std::fs::remove_dir_all(member.folder())?;
-        member.folders += 1;
+        std::fs::remove_dir_all(member.directory())?;
+        member.directories += 1;
         Ok(())
     }
 
@@ -161,7 +161,7 @@ impl Cluster {
     pub(crate) async fn replace(&mut self, index: usize) -> Result<(), Failure> {
         let admin = self.admin();
         admin.remove(index).await?;
-        self.lose_folder(index)?;
+        self.lose_directory(index)?;
         admin.add(index).await?;
         self.members[index].added = true;
         self.run(index)
@@ -196,7 +196,7 @@ impl Cluster {
     }
 
     pub(crate) fn unwell(&self, what: String) -> Failure {
-        Failure::Unwell { what, folder: self.folder.clone() }
+        Failure::Unwell { what, directory: self.directory.clone() }
     }
 
     /// Kills all members. Their files are kept after a failed run.
@@ -207,20 +207,20 @@ impl Cluster {
         }
         if is_good && self.is_ours {
             let removed = self.environment.disks.iter().try_for_each(Disk::remove);
-            if let Err(failure) = removed.and_then(|()| Ok(std::fs::remove_dir_all(&self.folder)?)) {
-                println!("can't remove {}: {failure}", self.folder.display());
+            if let Err(failure) = removed.and_then(|()| Ok(std::fs::remove_dir_all(&self.directory)?)) {
+                println!("can't remove {}: {failure}", self.directory.display());
             }
             return;
         }
         self.keep_files();
-        println!("logs and data directories of the members: {}", self.folder.display());
+        println!("logs and data directories of the members: {}", self.directory.display());
     }
 
     /// Copies data directories from devices that are unmounted when this process ends.
     fn keep_files(&self) {
         let disks = self.members.iter().zip(&self.environment.disks);
         for (member, _) in disks.filter(|(_, disk)| disk.is_device()) {
-            let copy = self.folder.join(format!("files-of-{}", member.name));
+            let copy = self.directory.join(format!("files-of-{}", member.name));
             let words = ["cp", "-a", "--sparse=always"].map(str::to_owned);
             let paths = [&member.disk, &copy].map(|path| path.display().to_string());
             let words: Vec<&str> = words.iter().chain(&paths).map(String::as_str).collect();
@@ -231,7 +231,7 @@ impl Cluster {
     }
 }
 
-/// Path of `pintle` in the folder of this program.
+/// Path of `pintle` in the directory of this program.
 fn beside() -> Result<PathBuf, Failure> {
     Ok(std::env::current_exe()?.with_file_name("pintle"))
 }

@@ -1,9 +1,9 @@
 //! Disk of a member: a small device that can be full, fail, or lose power.
 //!
 //! ```text
-//! FOLDER/disk-0/           tmpfs that contains the device
-//! FOLDER/disk-0/device     sparse file with a file system, attached to a loop device
-//! FOLDER/disk-0/mounted/   mount point with the data directory
+//! DIRECTORY/disk-0/           tmpfs that contains the device
+//! DIRECTORY/disk-0/device     sparse file with a file system, attached to a loop device
+//! DIRECTORY/disk-0/mounted/   mount point with the data directory
 //! ```
 //!
 //! Full: a large file uses the free space. Failing: the tmpfs has no space for new blocks of the device, so that writes
@@ -31,8 +31,8 @@ const SHUT_DOWN: &str = "import fcntl,os,struct,sys\nfcntl.ioctl(os.open(sys.arg
 /// Disk of a member.
 #[derive(Debug)]
 pub(crate) enum Disk {
-    /// A normal folder.
-    Folder(PathBuf),
+    /// A normal directory.
+    Directory(PathBuf),
     /// A separate file system on a loop device.
     Device {
         /// Mount point of the tmpfs.
@@ -43,9 +43,9 @@ pub(crate) enum Disk {
 }
 
 impl Disk {
-    /// Creates a device in `folder`. Requires separate mount namespaces.
-    pub(crate) fn device(folder: &Path, index: usize) -> Result<Disk, Failure> {
-        let stuff = folder.join(format!("disk-{index}"));
+    /// Creates a device in `directory`. Requires separate mount namespaces.
+    pub(crate) fn device(directory: &Path, index: usize) -> Result<Disk, Failure> {
+        let stuff = directory.join(format!("disk-{index}"));
         std::fs::create_dir_all(&stuff)?;
         let size = format!("size={}", DEVICE_BYTES + OVERHEAD_BYTES);
         run(&["mount", "-t", "tmpfs", "-o", &size, "pintle-chaos", text(&stuff)])?;
@@ -61,7 +61,7 @@ impl Disk {
     /// Parent of the data directory.
     pub(crate) fn path(&self) -> PathBuf {
         match self {
-            Disk::Folder(path) => path.clone(),
+            Disk::Directory(path) => path.clone(),
             Disk::Device { stuff, .. } => stuff.join("mounted"),
         }
     }

@@ -24,10 +24,10 @@ impl Environment {
     /// Creates the environment with all faults that this machine supports.
     ///
     /// # Errors
-    /// If not even folders can be created.
+    /// If not even directories can be created.
     pub(crate) fn prepare(
         count: usize,
-        folder: &Path,
+        directory: &Path,
         why_not: Option<String>,
     ) -> Result<Environment, Failure> {
         let mut left_out = Vec::new();
@@ -35,7 +35,11 @@ impl Environment {
             left_out.push(format!(
                 "network partitions, slow and lossy links, full and failing disks, power losses: {why}"
             ));
-            return Ok(Environment { network: Network::Loopback, disks: folders(count, folder)?, left_out });
+            return Ok(Environment {
+                network: Network::Loopback,
+                disks: directories(count, directory)?,
+                left_out,
+            });
         }
         let network = match Network::namespaces(count) {
             Ok(network) => network,
@@ -45,12 +49,12 @@ impl Environment {
             }
         };
         let devices: Result<Vec<Disk>, Failure> =
-            (0..count).map(|index| Disk::device(folder, index)).collect();
+            (0..count).map(|index| Disk::device(directory, index)).collect();
         let disks = match devices {
             Ok(devices) => devices,
             Err(failure) => {
                 left_out.push(format!("full and failing disks, power losses: {failure}"));
-                folders(count, folder)?
+                directories(count, directory)?
             }
         };
         if disks.iter().all(Disk::is_device) && !disks.iter().all(Disk::can_lose_power) {
@@ -60,12 +64,12 @@ impl Environment {
     }
 }
 
-fn folders(count: usize, folder: &Path) -> Result<Vec<Disk>, Failure> {
+fn directories(count: usize, directory: &Path) -> Result<Vec<Disk>, Failure> {
     (0..count)
         .map(|index| {
-            let path = folder.join(format!("folder-{index}"));
+            let path = directory.join(format!("directory-{index}"));
             std::fs::create_dir_all(&path)?;
-            Ok(Disk::Folder(path))
+            Ok(Disk::Directory(path))
         })
         .collect()
 }

@@ -24,7 +24,7 @@ impl Nemesis {
     /// Detected damage must cause the state to be rebuilt; undetected damage must not affect any response.
     pub(super) async fn flip_state(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
         let index = self.down(cluster).await?;
-        let state = cluster.members[index].folder().join("state");
+        let state = cluster.members[index].directory().join("state");
         // Skip state that was moved aside earlier.
         let mut used = files(&state)?;
         used.retain(|(path, _)| !path.components().any(|part| part.as_os_str() == "damaged"));
@@ -41,15 +41,15 @@ impl Nemesis {
     /// another member, as soon as that has one that is recent enough.
     pub(super) async fn flip_snapshot(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
         let index = self.down(cluster).await?;
-        let folder = cluster.members[index].folder();
-        let mut snapshots = files(&folder.join("snapshots"))?;
+        let directory = cluster.members[index].directory();
+        let mut snapshots = files(&directory.join("snapshots"))?;
         snapshots.retain(|(path, _)| path.extension().is_some_and(|extension| extension == "snapshot"));
         snapshots.sort();
         let flipped = if cluster.len() > 2 && self.random.random_bool(0.4) { 2 } else { 1 };
         for (path, size) in snapshots.iter().rev().take(flipped) {
             flip(path, self.random.random_range(0..(*size).max(1)))?;
         }
-        std::fs::remove_dir_all(folder.join("state"))?;
+        std::fs::remove_dir_all(directory.join("state"))?;
         let length = cluster.members[index].log_length();
         let deadline = Instant::now() + FETCH_MAX;
         loop {
@@ -76,7 +76,7 @@ impl Nemesis {
     /// The member must refuse to start and report the position of the damage. It is then replaced.
     pub(super) async fn flip_log(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
         let index = self.down(cluster).await?;
-        let mut segments = files(&cluster.members[index].folder().join("log"))?;
+        let mut segments = files(&cluster.members[index].directory().join("log"))?;
         segments.sort();
         let mut records = Vec::new();
         for (path, _) in &segments {
@@ -98,12 +98,12 @@ impl Nemesis {
     }
 
     /// The member has lost its votes, so it must not rejoin with its old ID. It is then replaced.
-    pub(super) async fn lose_folder(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
+    pub(super) async fn lose_directory(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
         cluster.heal().await?;
         let index = self.any(cluster);
         cluster.admin().is_announced(index).await?;
         self.kill(cluster, index).await?;
-        cluster.lose_folder(index)?;
+        cluster.lose_directory(index)?;
         self.must_refuse(cluster, index, "can't come back under its old id").await?;
         cluster.replace(index).await?;
         self.note("rejected, member replaced");
@@ -141,10 +141,10 @@ impl Nemesis {
     }
 }
 
-/// All files in a folder and its subfolders, with their sizes.
-fn files(folder: &Path) -> io::Result<Vec<(PathBuf, u64)>> {
+/// All files in a directory and its subdirectories, with their sizes.
+fn files(directory: &Path) -> io::Result<Vec<(PathBuf, u64)>> {
     let mut found = Vec::new();
-    for entry in std::fs::read_dir(folder)? {
+    for entry in std::fs::read_dir(directory)? {
         let entry = entry?;
         match entry.metadata()? {
             metadata if metadata.is_dir() => found.extend(files(&entry.path())?),

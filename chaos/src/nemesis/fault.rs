@@ -51,7 +51,7 @@ pub(crate) enum Fault {
     /// Bit flip in the Raft log of a member.
     FlipLog,
     /// The data directory of a member is lost.
-    LoseFolder,
+    LoseDirectory,
     /// A member is replaced while others are killed.
     Replace,
     /// The peer URL of a member changes.
@@ -86,7 +86,7 @@ pub(crate) const FAULTS: [(Fault, &str, u32); 27] = [
     (Fault::FlipState, "flip-state", 3),
     (Fault::FlipSnapshot, "flip-snapshot", 2),
     (Fault::FlipLog, "flip-log", 2),
-    (Fault::LoseFolder, "lose-folder", 2),
+    (Fault::LoseDirectory, "lose-folder", 2),
     (Fault::Replace, "replace", 3),
     (Fault::Move, "move", 3),
     (Fault::Reconfigure, "reconfigure", 3),
@@ -115,7 +115,7 @@ impl Fault {
                 disks.iter().all(Disk::is_device)
             }
             Fault::PowerLoss | Fault::PowerLossAll => disks.iter().all(Disk::can_lose_power),
-            Fault::FlipLog | Fault::LoseFolder | Fault::Replace | Fault::Move => cluster.len() > 2,
+            Fault::FlipLog | Fault::LoseDirectory | Fault::Replace | Fault::Move => cluster.len() > 2,
             // A larger cluster would keep its quorum.
             Fault::Reconfigure | Fault::Unmount => cluster.len() == 3,
         }

@@ -21,7 +21,7 @@ impl Nemesis {
         removed.and(hurt)?;
         self.note(if runs { "running member" } else { "stopped member" });
         self.kill(cluster, index).await?;
-        cluster.lose_folder(index)?;
+        cluster.lose_directory(index)?;
         let (added, hurt) = tokio::join!(admin.add(index), self.hurt_other(cluster, index));
         added.and(hurt)?;
         cluster.members[index].added = true;
@@ -82,7 +82,7 @@ impl Nemesis {
             self.kill(cluster, index).await?;
         }
         for index in &others {
-            cluster.members[*index].folders += 1;
+            cluster.members[*index].directories += 1;
             cluster.run(*index)?;
         }
         self.rest(3000..5000).await;
@@ -93,9 +93,9 @@ impl Nemesis {
                 ));
             }
             self.kill(cluster, *index).await?;
-            cluster.lose_folder(*index)?;
+            cluster.lose_directory(*index)?;
             // Switch back to the original data directory.
-            cluster.members[*index].folders -= 2;
+            cluster.members[*index].directories -= 2;
         }
         cluster.heal().await
     }

@@ -87,7 +87,7 @@ impl Nemesis {
             Fault::FlipState => self.flip_state(cluster).await,
             Fault::FlipSnapshot => self.flip_snapshot(cluster).await,
             Fault::FlipLog => self.flip_log(cluster).await,
-            Fault::LoseFolder => self.lose_folder(cluster).await,
+            Fault::LoseDirectory => self.lose_directory(cluster).await,
             Fault::Replace => self.replace(cluster).await,
             Fault::Move => self.move_member(cluster).await,
             Fault::Reconfigure => self.reconfigure(cluster).await,

@@ -43,10 +43,10 @@ impl Nemesis {
     pub(super) async fn kill_snapshotting(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
         let deadline = Instant::now() + SNAPSHOT_MAX;
         while Instant::now() < deadline {
-            let writes = |index: &usize| is_writing(&cluster.members[*index].folder().join("snapshots"));
+            let writes = |index: &usize| is_writing(&cluster.members[*index].directory().join("snapshots"));
             if let Some(index) = (0..cluster.len()).find(writes) {
                 self.kill(cluster, index).await?;
-                let left = is_writing(&cluster.members[index].folder().join("snapshots"));
+                let left = is_writing(&cluster.members[index].directory().join("snapshots"));
                 self.note(if left { "snapshot incomplete" } else { "snapshot just completed" });
                 self.rest(10..300).await;
                 return cluster.run(index);
@@ -66,7 +66,7 @@ impl Nemesis {
     }
 }
 
-fn is_writing(folder: &Path) -> bool {
-    let Ok(files) = std::fs::read_dir(folder) else { return false };
+fn is_writing(directory: &Path) -> bool {
+    let Ok(files) = std::fs::read_dir(directory) else { return false };
     files.flatten().any(|file| file.file_name().to_string_lossy().ends_with(".unfinished"))
 }

@@ -20,9 +20,9 @@ fn main() -> io::Result<()> {
     descriptions::write(&published::schemas(), Path::new("data/own.texts"), &out)
 }
 
-fn join_facts(folder: &Path, target: &Path) -> io::Result<()> {
+fn join_facts(directory: &Path, target: &Path) -> io::Result<()> {
     let mut files: Vec<PathBuf> =
-        fs::read_dir(folder)?.map(|file| Ok(file?.path())).collect::<io::Result<_>>()?;
+        fs::read_dir(directory)?.map(|file| Ok(file?.path())).collect::<io::Result<_>>()?;
     files.sort();
     let mut joined = fs::File::create(target)?;
     files.iter().try_for_each(|file| joined.write_all(&fs::read(file)?))

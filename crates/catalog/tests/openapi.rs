@@ -77,8 +77,8 @@ fn read_yaml(text: &str) -> Value {
 }
 
 /// Names of the published documents.
-fn published(folder: &Path) -> Vec<String> {
-    let files = std::fs::read_dir(folder).unwrap();
+fn published(directory: &Path) -> Vec<String> {
+    let files = std::fs::read_dir(directory).unwrap();
     let names = files.map(|file| file.unwrap().file_name().to_string_lossy().into_owned());
     names.map(|name| name.trim_end_matches(".json").replace("__", "/")).collect()
 }

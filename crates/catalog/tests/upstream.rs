@@ -38,7 +38,7 @@ fn ported_functions_exist_upstream() {
 /// Adds the functions that the sources at `path` name, each with a file that names it.
 fn collect(path: &Path, ported: &mut BTreeMap<String, String>) {
     if path.is_dir() {
-        for entry in fs::read_dir(path).expect("a readable folder") {
+        for entry in fs::read_dir(path).expect("a readable directory") {
             collect(&entry.expect("a readable entry").path(), ported);
         }
         return;

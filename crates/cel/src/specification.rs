@@ -43,13 +43,13 @@ const SKIPPED: [&str; 10] = [
     "wrappers",
 ];
 
-fn folder() -> Option<PathBuf> {
-    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../../shared/cel-spec");
-    if !folder.is_dir() {
-        println!("SKIPPED: no data at {}", folder.display());
+fn directory() -> Option<PathBuf> {
+    let directory = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../../shared/cel-spec");
+    if !directory.is_dir() {
+        println!("SKIPPED: no data at {}", directory.display());
         return None;
     }
-    Some(folder)
+    Some(directory)
 }
 
 fn read(path: &std::path::Path) -> Value {
@@ -230,9 +230,9 @@ impl<'a> crate::Variables<'a> for Bindings {
 
 #[test]
 fn expressions_have_the_specified_values() {
-    let Some(folder) = folder() else { return };
+    let Some(directory) = directory() else { return };
     let mut files: Vec<PathBuf> =
-        std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
+        std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()).collect();
     files.sort();
     let (mut passed, mut failed) = (0, Vec::new());
     for path in files.iter().filter(|path| path.extension().is_some_and(|extension| extension == "json")) {
@@ -278,8 +278,8 @@ fn errors(text: &str) -> Vec<(String, String)> {
 
 #[test]
 fn the_parser_rejects_what_cel_go_rejects() {
-    let Some(folder) = folder() else { return };
-    let cases = read(&folder.join("parser-cases.json"));
+    let Some(directory) = directory() else { return };
+    let cases = read(&directory.join("parser-cases.json"));
     let mut wrong = Vec::new();
     let mut other_words = 0;
     for (case, is_valid) in items(&cases["neg"])
@@ -363,8 +363,8 @@ fn read_go_type(text: &str) -> Option<Type> {
 
 #[test]
 fn the_checker_rejects_what_cel_go_rejects() {
-    let Some(folder) = folder() else { return };
-    let cases = read(&folder.join("checker-cases.json"));
+    let Some(directory) = directory() else { return };
+    let cases = read(&directory.join("checker-cases.json"));
     let (mut run, mut wrong) = (0, Vec::new());
     'cases: for (case, is_valid) in items(&cases["neg"])
         .iter()

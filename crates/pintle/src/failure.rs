@@ -23,10 +23,10 @@ pub(crate) enum Failure {
     /// Usage error, as worded by clap.
     #[error("{0}")]
     Usage(String),
-    /// A file or folder that can't be read, created or written.
+    /// A file or directory that can't be read, created or written.
     #[error("{path}: {reason}\nhelp: {help}")]
     File {
-        /// Path of the file or folder.
+        /// Path of the file or directory.
         path: PathBuf,
         /// Error text of the system.
         reason: String,
@@ -38,19 +38,19 @@ pub(crate) enum Failure {
     Load(String),
     /// The data directory is locked by another process.
     #[error(
-        "{0} is in use by another `pintle dev`\nhelp: stop that one, or choose another folder with --data-dir \
+        "{0} is in use by another `pintle dev`\nhelp: stop that one, or choose another directory with --data-dir \
          and another port with --port"
     )]
     InUse(PathBuf),
     /// The data directory holds a cluster of another size than requested.
     #[error(
-        "{folder} holds a cluster of {has} storage nodes, not {requested}\nhelp: start it with --nodes {has}, choose another folder \
-             with --data-dir, or remove {folder} to create a new cluster"
+        "{directory} holds a cluster of {has} storage nodes, not {requested}\nhelp: start it with --nodes {has}, choose another directory \
+             with --data-dir, or remove {directory} to create a new cluster"
     )]
     OtherCluster {
-        /// Its folder.
-        folder: PathBuf,
-        /// Number of storage nodes in the folder.
+        /// Its directory.
+        directory: PathBuf,
+        /// Number of storage nodes in the directory.
         has: usize,
         /// Requested number of storage nodes.
         requested: usize,
@@ -118,7 +118,7 @@ impl Failure {
         matches!(self, Flag(_) | NotText(_) | Options(_) | Permanent(_) | Usage(_))
     }
 
-    /// Error for a file or folder.
+    /// Error for a file or directory.
     pub(crate) fn file(path: &Path, error: &io::Error, help: impl Into<String>) -> Failure {
         Failure::File { path: path.to_owned(), reason: reason(error), help: help.into() }
     }

@@ -138,10 +138,10 @@ fn tls_files(options: &Options) -> Result<TlsFiles, Failure> {
     let Tls { certificate, named, client_ca, min_version, cipher_suites } = options.tls.clone();
     let (certificate, key) = match certificate {
         Certificate::Files { certificate, key } => (certificate, key),
-        Certificate::SelfSigned(folder) => {
+        Certificate::SelfSigned(directory) => {
             let kubernetes = options.service_cidrs.first().map(|range| range.address(1));
             let addresses = [Some(options.advertise_address), kubernetes].into_iter().flatten().collect();
-            let files = pki::self_signed(&folder, addresses)?;
+            let files = pki::self_signed(&directory, addresses)?;
             tracing::info!(certificate = %files.0.display(), "serving with a self-signed certificate");
             files
         }

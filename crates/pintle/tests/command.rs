@@ -21,13 +21,13 @@ fn text(bytes: &[u8]) -> String {
 }
 
 /// Temporary directory.
-struct Folder(PathBuf);
+struct Directory(PathBuf);
 
-impl Folder {
-    fn new(name: &str) -> Folder {
+impl Directory {
+    fn new(name: &str) -> Directory {
         let path = std::env::temp_dir().join(format!("pintle-command-{name}-{}", std::process::id()));
         let _ = std::fs::remove_dir_all(&path);
-        Folder(path)
+        Directory(path)
     }
 
     fn path(&self) -> &str {
@@ -35,7 +35,7 @@ impl Folder {
     }
 }
 
-impl Drop for Folder {
+impl Drop for Directory {
     fn drop(&mut self) {
         let _ = std::fs::remove_dir_all(&self.0);
     }
@@ -49,8 +49,8 @@ struct Dev {
 }
 
 impl Dev {
-    fn start(folder: &Folder) -> Dev {
-        let mut command = pintle(&["dev", "--port=0", "--data-dir", folder.path()]);
+    fn start(directory: &Directory) -> Dev {
+        let mut command = pintle(&["dev", "--port=0", "--data-dir", directory.path()]);
         let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
         let mut output = BufReader::new(child.stdout.take().unwrap());
         let mut first_line = String::new();
@@ -108,10 +108,10 @@ fn version_and_help_are_printed_to_standard_output() {
 
 #[test]
 fn port_in_use_is_an_error_that_suggests_another_port() {
-    let folder = Folder::new("port");
+    let directory = Directory::new("port");
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
-    let output = run(&["dev", "--data-dir", folder.path(), "--port", &port.to_string()]);
+    let output = run(&["dev", "--data-dir", directory.path(), "--port", &port.to_string()]);
     assert_eq!(output.status.code(), Some(1));
     let stderr = text(&output.stderr);
     assert!(
@@ -124,14 +124,14 @@ fn port_in_use_is_an_error_that_suggests_another_port() {
 #[cfg(unix)]
 #[test]
 fn dev_reuses_its_data_directory_and_stops_on_sigterm() {
-    let folder = Folder::new("dev");
-    let mut dev = Dev::start(&folder);
-    let kubeconfig = folder.0.join("kubeconfig");
+    let directory = Directory::new("dev");
+    let mut dev = Dev::start(&directory);
+    let kubeconfig = directory.0.join("kubeconfig");
     assert_eq!(
         dev.first_line,
         format!("export KUBECONFIG={}\n", kubeconfig.canonicalize().unwrap().display())
     );
-    let second = run(&["dev", "--port=0", "--data-dir", folder.path()]);
+    let second = run(&["dev", "--port=0", "--data-dir", directory.path()]);
     assert!(text(&second.stderr).contains("is in use by another `pintle dev`"), "{}", text(&second.stderr));
     let written = std::fs::read_to_string(&kubeconfig).unwrap();
     let killed = Command::new("kill").arg(dev.child.id().to_string()).status().unwrap();
@@ -142,7 +142,7 @@ fn dev_reuses_its_data_directory_and_stops_on_sigterm() {
     assert!(rest.contains("kubectl get namespaces"));
     drop(dev);
     // A restart uses the same certificates, and another port.
-    let again = Dev::start(&folder);
+    let again = Dev::start(&directory);
     let rewritten = std::fs::read_to_string(&kubeconfig).unwrap();
     let without_server =
         |text: &str| text.lines().filter(|line| !line.contains("server:")).collect::<Vec<_>>().join("\n");

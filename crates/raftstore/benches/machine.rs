@@ -35,19 +35,19 @@ const VALUE: usize = 1024;
 
 fn main() {
     index();
-    let folder = std::env::temp_dir().join(format!("pintle-bench-{}", std::process::id()));
-    let mut bench = Bench { store: open(&folder.join("memory")), index: 0 };
+    let directory = std::env::temp_dir().join(format!("pintle-bench-{}", std::process::id()));
+    let mut bench = Bench { store: open(&directory.join("memory")), index: 0 };
     bench.memory();
     bench.churn();
-    let mut bench = Bench { store: open(&folder), index: 0 };
+    let mut bench = Bench { store: open(&directory), index: 0 };
     bench.puts();
     bench.ranges();
     bench.watchers();
     bench.compaction();
     bench.snapshot();
-    bench.restart(&folder);
+    bench.restart(&directory);
     drop(bench);
-    std::fs::remove_dir_all(&folder).unwrap();
+    std::fs::remove_dir_all(&directory).unwrap();
 }
 
 struct Bench {
@@ -149,11 +149,11 @@ impl Bench {
         println!("snapshot of {} MB: {:.0} ms", snapshot.size >> 20, (cpu() - start) / 1000.0);
     }
 
-    fn restart(&mut self, folder: &Path) {
-        let other = folder.join("other");
+    fn restart(&mut self, directory: &Path) {
+        let other = directory.join("other");
         drop(std::mem::replace(&mut self.store, open(&other)));
         let start = cpu();
-        self.store = open(folder);
+        self.store = open(directory);
         println!("start with {} revisions: {:.0} ms", self.store.revision(), (cpu() - start) / 1000.0);
         self.ranges();
     }
@@ -193,10 +193,10 @@ fn index() {
     println!("index: {:.0} bytes for each key beyond its {}", each - name(0).len() as f64, name(0).len());
 }
 
-fn open(folder: &Path) -> Store {
+fn open(directory: &Path) -> Store {
     let options = Options {
-        volume: Arc::new(SledVolume::open_in(&folder.join("state"), 16 << 20).unwrap()),
-        snapshots: Arc::new(SystemFiles::open(&folder.join("snapshots")).unwrap()),
+        volume: Arc::new(SledVolume::open_in(&directory.join("state"), 16 << 20).unwrap()),
+        snapshots: Arc::new(SystemFiles::open(&directory.join("snapshots")).unwrap()),
         bounds: MemoryLimits::default(),
     };
     Store::open(options, || Ok::<_, OpenError>(None)).unwrap()

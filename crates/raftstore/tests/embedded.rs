@@ -14,27 +14,27 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 /// A directory that is removed at the end of the test.
-struct Folder(PathBuf);
+struct Directory(PathBuf);
 
-impl Folder {
-    fn new() -> Folder {
+impl Directory {
+    fn new() -> Directory {
         static NEXT: AtomicU32 = AtomicU32::new(0);
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
         let path = std::env::temp_dir().join(format!("pintle-embedded-{}-{number}", std::process::id()));
         std::fs::create_dir_all(&path).unwrap();
-        Folder(path)
+        Directory(path)
     }
 }
 
-impl Drop for Folder {
+impl Drop for Directory {
     fn drop(&mut self) {
         let _ = std::fs::remove_dir_all(&self.0);
     }
 }
 
-fn options(folder: &Path) -> Options {
+fn options(directory: &Path) -> Options {
     Options {
-        folder: folder.to_owned(),
+        directory: directory.to_owned(),
         name: "one".to_owned(),
         members: BTreeMap::from([("one".to_owned(), vec!["http://localhost:2380".to_owned()])]),
         existing: false,
@@ -46,13 +46,13 @@ fn options(folder: &Path) -> Options {
     }
 }
 
-async fn start(folder: &Path) -> Node {
-    Node::start(options(folder), &InProcessTransport::default()).await.unwrap()
+async fn start(directory: &Path) -> Node {
+    Node::start(options(directory), &InProcessTransport::default()).await.unwrap()
 }
 
 struct OneNode {
     storage: Arc<Embedded>,
-    _folder: Folder,
+    _directory: Directory,
 }
 
 impl Subject for OneNode {
@@ -66,9 +66,9 @@ impl Subject for OneNode {
 }
 
 async fn new_node() -> Arc<dyn Subject> {
-    let folder = Folder::new();
-    let node = start(&folder.0).await;
-    Arc::new(OneNode { storage: Arc::new(Embedded::new(node)), _folder: folder })
+    let directory = Directory::new();
+    let node = start(&directory.0).await;
+    Arc::new(OneNode { storage: Arc::new(Embedded::new(node)), _directory: directory })
 }
 
 macro_rules! a_test_each {
@@ -91,10 +91,10 @@ fn put(key: &'static str, value: &str) -> Txn {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn acknowledged_writes_survive_every_kind_of_stop() {
-    let folder = Folder::new();
+    let directory = Directory::new();
     let mut expected = Vec::new();
     for round in 0..4 {
-        let node = start(&folder.0).await;
+        let node = start(&directory.0).await;
         let storage = Embedded::new(node.clone());
         let found = storage.range(RangeRequest::new(KeyRange::all())).await.unwrap();
         let values: Vec<_> = found.kvs.iter().map(|kv| (kv.key.clone(), kv.mod_revision)).collect();
@@ -108,8 +108,8 @@ async fn acknowledged_writes_survive_every_kind_of_stop() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_read_only_transaction_adds_no_log_entry() {
     use pintle_wire::etcdserverpb as pb;
-    let folder = Folder::new();
-    let node = start(&folder.0).await;
+    let directory = Directory::new();
+    let node = start(&directory.0).await;
     let put = |key: &str, value: &str| pb::PutRequest {
         key: key.to_owned().into(),
         value: value.to_owned().into(),

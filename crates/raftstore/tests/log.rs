@@ -240,8 +240,8 @@ fn many_entries_share_records_of_limited_length() {
 fn a_record_of_any_length_can_be_read() {
     // Earlier versions could write such a record. It contains one entry of zeros, so the file can be sparse.
     const PAYLOAD: usize = 257 << 20;
-    let folder = std::env::temp_dir().join(format!("pintle-long-record-{}", std::process::id()));
-    let files = SystemFiles::open(&folder).unwrap();
+    let directory = std::env::temp_dir().join(format!("pintle-long-record-{}", std::process::id()));
+    let files = SystemFiles::open(&directory).unwrap();
     let file = files.create("0000000000000001.log", 0).unwrap();
     let crc_of_part = crc32c::crc32c(&vec![0; 1 << 20]);
     let crc_of_zeros =
@@ -270,7 +270,7 @@ fn a_record_of_any_length_can_be_read() {
     write(b"\x02", 0);
     let log = Log::open(Arc::new(files), SMALL);
     let entry = log.map(|log| log.reader().read(0..9, 1).unwrap().remove(0));
-    std::fs::remove_dir_all(&folder).unwrap();
+    std::fs::remove_dir_all(&directory).unwrap();
     let entry = entry.unwrap();
     assert_eq!((entry.index, entry.payload.len()), (1, PAYLOAD));
 }
@@ -394,8 +394,8 @@ fn purging_removes_segments() {
 
 #[test]
 fn a_log_works_on_a_real_disk() {
-    let folder = std::env::temp_dir().join(format!("pintle-log-{}", std::process::id()));
-    let open = || Log::open(Arc::new(SystemFiles::open(&folder).unwrap()), SMALL).unwrap();
+    let directory = std::env::temp_dir().join(format!("pintle-log-{}", std::process::id()));
+    let open = || Log::open(Arc::new(SystemFiles::open(&directory).unwrap()), SMALL).unwrap();
     let finished = Arc::new(Mutex::new(0));
     {
         let mut log = open();
@@ -417,5 +417,5 @@ fn a_log_works_on_a_real_disk() {
     let all = log.reader().read(0..1000, usize::MAX).unwrap();
     assert!(all.len() == 100 && all[42].payload.starts_with(b"4242"));
     drop(log);
-    std::fs::remove_dir_all(&folder).unwrap();
+    std::fs::remove_dir_all(&directory).unwrap();
 }

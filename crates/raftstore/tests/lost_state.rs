@@ -94,7 +94,7 @@ impl Memory {
 fn options(place: usize, members: usize) -> Options {
     let member = |place: usize| (place.to_string(), vec![format!("http://member-{place}:2380")]);
     Options {
-        folder: PathBuf::new(),
+        directory: PathBuf::new(),
         name: place.to_string(),
         members: (0..members).map(member).collect::<BTreeMap<_, _>>(),
         existing: false,

@@ -19,15 +19,16 @@ struct Cluster {
     board: InProcessTransport,
     size: usize,
     nodes: Vec<Node>,
-    folder: PathBuf,
+    directory: PathBuf,
 }
 
 impl Cluster {
     async fn start(size: usize) -> Cluster {
         static NEXT: AtomicU32 = AtomicU32::new(0);
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
-        let folder = std::env::temp_dir().join(format!("pintle-cut-{}-{number}", std::process::id()));
-        let mut cluster = Cluster { board: InProcessTransport::default(), size, nodes: Vec::new(), folder };
+        let directory = std::env::temp_dir().join(format!("pintle-cut-{}-{number}", std::process::id()));
+        let mut cluster =
+            Cluster { board: InProcessTransport::default(), size, nodes: Vec::new(), directory };
         for place in 0..size {
             let node = Node::start(cluster.options(place), &cluster.board).await.unwrap();
             cluster.board.join(node.clone());
@@ -39,7 +40,7 @@ impl Cluster {
     fn options(&self, place: usize) -> Options {
         let member = |place: usize| (place.to_string(), vec![format!("http://member-{place}:2380")]);
         Options {
-            folder: self.folder.join(place.to_string()),
+            directory: self.directory.join(place.to_string()),
             name: place.to_string(),
             members: (0..self.size).map(member).collect::<BTreeMap<_, _>>(),
             existing: false,
@@ -86,7 +87,7 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.folder);
+        let _ = std::fs::remove_dir_all(&self.directory);
     }
 }
 

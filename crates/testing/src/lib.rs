@@ -36,7 +36,7 @@ pub struct Server {
     kubeconfig: PathBuf,
     stopping: ShutdownSignals,
     thread: Option<JoinHandle<Result<(), String>>>,
-    _folder: TempDir,
+    _directory: TempDir,
 }
 
 /// Settings of a [`Server`].
@@ -56,7 +56,7 @@ impl Server {
     /// Starts a server, and blocks until it is ready.
     ///
     /// # Errors
-    /// If the system has no temporary folder, port or thread for it.
+    /// If the system has no temporary directory, port or thread for it.
     pub fn start() -> Result<Server, Error> {
         Server::builder().start()
     }
@@ -78,7 +78,7 @@ impl Server {
 }
 
 impl Builder {
-    /// Applies the manifests of a file, or of all files in and below a folder, before the server counts as ready.
+    /// Applies the manifests of a file, or of all files in and below a directory, before the server counts as ready.
     pub fn load(mut self, path: impl Into<PathBuf>) -> Builder {
         self.load.push(path.into());
         self
@@ -93,12 +93,12 @@ impl Builder {
     /// Starts the server, and blocks until it is ready.
     ///
     /// # Errors
-    /// If a flag or a manifest is invalid, or the system has no temporary folder, port or thread for it.
+    /// If a flag or a manifest is invalid, or the system has no temporary directory, port or thread for it.
     pub fn start(self) -> Result<Server, Error> {
-        let folder = TempDir::with_prefix("pintle-testing-").map_err(|error| Error(error.to_string()))?;
+        let directory = TempDir::with_prefix("pintle-testing-").map_err(|error| Error(error.to_string()))?;
         let stopping = ShutdownSignals::default();
         let settings = InProcess {
-            folder: folder.path().join("data"),
+            directory: directory.path().join("data"),
             load: self.load,
             flags: self.flags,
             stopping: stopping.clone(),
@@ -115,7 +115,7 @@ impl Builder {
         let thread = thread.map_err(|error| Error(error.to_string()))?;
         match receiver.recv() {
             Ok((address, kubeconfig)) => {
-                Ok(Server { address, kubeconfig, stopping, thread: Some(thread), _folder: folder })
+                Ok(Server { address, kubeconfig, stopping, thread: Some(thread), _directory: directory })
             }
             Err(_ended) => Err(Error(
                 thread.join().ok().and_then(Result::err).unwrap_or_else(|| "it has panicked".to_owned()),

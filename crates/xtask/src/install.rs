@@ -13,8 +13,8 @@ use std::process::Command;
 
 /// Hashes of the files that decided the last recorded installation.
 const RECORD: &str = ".ci/installed";
-/// Folder of the installed program and of its build.
-const FOLDER: &str = "target/install";
+/// Directory of the installed program and of its build.
+const DIRECTORY: &str = "target/install";
 
 /// Tests the installation, and records it.
 ///
@@ -42,12 +42,17 @@ pub(crate) fn run_if_changed() -> Outcome {
 
 /// Installs `pintle` from this work tree, and tests the program.
 fn test() -> Outcome {
-    let folder = absolute(FOLDER).map_err(|error| Failure::file(Path::new(FOLDER), error))?;
+    let directory = absolute(DIRECTORY).map_err(|error| Failure::file(Path::new(DIRECTORY), error))?;
     let mut command = cargo(&["install", "--quiet", "--force", "--debug", "--path", "crates/pintle"]);
     // An empty value overrides the flags of the workspace.
-    command.env("RUSTFLAGS", "").arg("--root").arg(&folder).arg("--target-dir").arg(folder.join("build"));
+    command
+        .env("RUSTFLAGS", "")
+        .arg("--root")
+        .arg(&directory)
+        .arg("--target-dir")
+        .arg(directory.join("build"));
     program::run(&mut command)?;
-    let program = folder.join("bin/pintle");
+    let program = directory.join("bin/pintle");
     program::run(Command::new(&program).arg("version"))?;
     releases::test(&program)
 }
@@ -63,10 +68,10 @@ fn inputs() -> Result<Vec<u8>, Failure> {
     Ok(program::output(hash.args(["dgst", "-sha256", "-r"]).args(files))?.stdout)
 }
 
-/// Sorted paths of the files and folders in a folder.
-fn entries(folder: &Path) -> Result<Vec<PathBuf>, Failure> {
-    let failed = |error| Failure::file(folder, error);
-    let entries = fs::read_dir(folder).map_err(failed)?.map(|entry| entry.map(|entry| entry.path()));
+/// Sorted paths of the files and directories in a directory.
+fn entries(directory: &Path) -> Result<Vec<PathBuf>, Failure> {
+    let failed = |error| Failure::file(directory, error);
+    let entries = fs::read_dir(directory).map_err(failed)?.map(|entry| entry.map(|entry| entry.path()));
     let mut entries = entries.collect::<Result<Vec<_>, _>>().map_err(failed)?;
     entries.sort();
     Ok(entries)

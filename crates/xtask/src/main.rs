@@ -28,7 +28,7 @@ struct Command {
 enum Task {
     /// Generate the tables of built-in resources from the published Kubernetes API
     Catalog {
-        /// Folder with the published tables (go-fields.tsv and others)
+        /// Directory with the published tables (go-fields.tsv and others)
         #[arg(long, default_value = "../shared/kubernetes")]
         facts: PathBuf,
         /// Only check that the generated files are up to date

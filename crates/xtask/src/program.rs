@@ -32,7 +32,7 @@ pub(crate) fn build_server() -> Outcome {
     run(&mut cargo(&["build", "--quiet", "--workspace", "--bin", "pintle", "--test", "command"]))
 }
 
-/// Path of the server under test, in the same folder as this program.
+/// Path of the server under test, in the same directory as this program.
 ///
 /// # Errors
 /// If the path of this program is unknown.
@@ -40,7 +40,7 @@ pub(crate) fn server() -> Result<PathBuf, Failure> {
     built("pintle")
 }
 
-/// Path of a program of the workspace, in the same folder as this program.
+/// Path of a program of the workspace, in the same directory as this program.
 ///
 /// # Errors
 /// If the path of this program is unknown.

@@ -146,7 +146,7 @@ capabilities:
   drop: [ALL]
 {{- end }}
 
-{{/* Volume with certificates. Mounted as a folder, so that the files follow the Secret. Only the listed keys are mounted.
+{{/* Volume with certificates. Mounted as a directory, so that the files follow the Secret. Only the listed keys are mounted.
 Argument: (list . "storageClient" (list "tls.crt" "tls.key")) */}}
 {{- define "pintle.certificates.volume" -}}
 - name: {{ index . 1 | kebabcase }}
@@ -159,7 +159,7 @@ Argument: (list . "storageClient" (list "tls.crt" "tls.key")) */}}
       {{- end }}
 {{- end }}
 
-{{/* Variables for `pintle ctl`. Arguments: client URLs, folder with the certificates. */}}
+{{/* Variables for `pintle ctl`. Arguments: client URLs, directory with the certificates. */}}
 {{- define "pintle.ctl.env" -}}
 - name: ETCDCTL_ENDPOINTS
   value: {{ first . }}

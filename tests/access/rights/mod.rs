@@ -12,7 +12,7 @@ use crate::authorization_webhook::review;
 use crate::ready;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
-use pintle_tests::{Apiserver, Folder, Protocol, Reply, TOKEN, WebhookServer, request};
+use pintle_tests::{Apiserver, Directory, Protocol, Reply, TOKEN, WebhookServer, request};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
@@ -25,12 +25,12 @@ struct Cluster {
     server: Apiserver,
     webhook: WebhookServer,
     grants: AtomicUsize,
-    _files: Folder,
+    _files: Directory,
 }
 
 impl Cluster {
     async fn start(flags: &[&str]) -> Cluster {
-        let files = Folder::new();
+        let files = Directory::new();
         let webhook = WebhookServer::start(review("v1", r#""allowed":false"#)).await;
         let tokens = format!("--token-auth-file={}", files.write("tokens.csv", TOKENS).display());
         let kubeconfig = webhook.kubeconfig(files.path(), "webhook");

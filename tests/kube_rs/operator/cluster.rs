@@ -3,7 +3,7 @@
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
 use pintle_tests::member::{self, Member};
-use pintle_tests::{Apiserver, Balancer, Folder, TOKEN, issue};
+use pintle_tests::{Apiserver, Balancer, Directory, TOKEN, issue};
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -16,16 +16,16 @@ pub(super) struct Cluster {
     servers: Vec<Apiserver>,
     balancer: Balancer,
     _storage: Member,
-    folder: Folder,
+    directory: Directory,
 }
 
 impl Cluster {
     /// Starts all processes, and waits until they are ready.
     pub(super) async fn start() -> Cluster {
-        let folder = Folder::new();
-        issue(folder.path(), &["apiserver"]);
-        let (plan, storage) = member::one(&folder).await;
-        let file = |flag: &str, name: &str| format!("--{flag}={}", folder.path().join(name).display());
+        let directory = Directory::new();
+        issue(directory.path(), &["apiserver"]);
+        let (plan, storage) = member::one(&directory).await;
+        let file = |flag: &str, name: &str| format!("--{flag}={}", directory.path().join(name).display());
         let flags = [
             format!("--etcd-servers={}", plan.clients[0]),
             file("tls-cert-file", "apiserver.crt"),
@@ -33,7 +33,7 @@ impl Cluster {
         ];
         let servers: Vec<_> =
             (0..2).map(|_| Apiserver::start(&flags.each_ref().map(String::as_str))).collect();
-        let cluster = Cluster { servers, balancer: Balancer::start().await, _storage: storage, folder };
+        let cluster = Cluster { servers, balancer: Balancer::start().await, _storage: storage, directory };
         for server in &cluster.servers {
             until_ready(&cluster.client_of(server.address()).await).await;
             cluster.balancer.add(server.address());
@@ -47,7 +47,7 @@ impl Cluster {
     }
 
     async fn client_of(&self, address: SocketAddr) -> Client {
-        let authority = self.folder.path().join("ca.crt");
+        let authority = self.directory.path().join("ca.crt");
         let kubeconfig = format!(
             "apiVersion: v1\nkind: Config\ncurrent-context: c\ncontexts: [{{name: c, context: {{cluster: a, user: u}}}}]\n\
              clusters: [{{name: a, cluster: {{server: 'https://{address}', certificate-authority: '{}'}}}}]\n\

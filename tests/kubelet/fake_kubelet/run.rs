@@ -27,12 +27,12 @@ pub(crate) enum Said {
 }
 
 /// Runs the requested command to its end.
-pub(crate) async fn run(asked: Asked, folder: &Path, input: Receiver<Heard>, output: Sender<Said>) {
+pub(crate) async fn run(asked: Asked, directory: &Path, input: Receiver<Heard>, output: Sender<Said>) {
     let command = asked.all("command");
     let outcome = match command.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         [] => echo(input, &output).await,
         ["sizes", count] => sizes(count.parse().unwrap(), input, &output).await,
-        [program, ref words @ ..] => process(program, words, folder, input, &output).await,
+        [program, ref words @ ..] => process(program, words, directory, input, &output).await,
     };
     // The client may have closed the connection.
     let _ = output.send(Said::Outcome(outcome)).await;
@@ -61,12 +61,12 @@ async fn sizes(count: usize, mut input: Receiver<Heard>, output: &Sender<Said>) 
 async fn process(
     program: &str,
     words: &[&str],
-    folder: &Path,
+    directory: &Path,
     mut input: Receiver<Heard>,
     output: &Sender<Said>,
 ) -> String {
     let mut command = Command::new(program);
-    command.args(words).current_dir(folder).kill_on_drop(true);
+    command.args(words).current_dir(directory).kill_on_drop(true);
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let Ok(mut child) = command.spawn() else {
         return format!(

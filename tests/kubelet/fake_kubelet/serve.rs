@@ -12,7 +12,7 @@ use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
-use pintle_tests::Folder;
+use pintle_tests::Directory;
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -49,18 +49,18 @@ pub(crate) struct Files {
 
 struct Shared {
     address: SocketAddr,
-    folder: Folder,
+    directory: Directory,
     spoken: Mutex<Vec<String>>,
 }
 
 impl Kubelet {
     pub(crate) async fn start() -> (Kubelet, Files) {
-        let folder = Folder::new();
-        let (tls, files) = certificates(&folder);
+        let directory = Directory::new();
+        let (tls, files) = certificates(&directory);
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        std::fs::create_dir(folder.path().join("container")).unwrap();
-        let shared = Arc::new(Shared { address, folder, spoken: Mutex::default() });
+        std::fs::create_dir(directory.path().join("container")).unwrap();
+        let shared = Arc::new(Shared { address, directory, spoken: Mutex::default() });
         let mut tasks = JoinSet::new();
         tasks.spawn(serve(listener, TlsAcceptor::from(Arc::new(tls)), Arc::clone(&shared)));
         (Kubelet { address, shared, _tasks: tasks }, files)
@@ -79,11 +79,11 @@ impl Kubelet {
 
 impl Shared {
     fn container(&self) -> PathBuf {
-        self.folder.path().join("container")
+        self.directory.path().join("container")
     }
 }
 
-fn certificates(folder: &Folder) -> (ServerConfig, Files) {
+fn certificates(directory: &Directory) -> (ServerConfig, Files) {
     let mut ca = CertificateParams::new(Vec::new()).unwrap();
     ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let ca_key = KeyPair::generate().unwrap();
@@ -97,9 +97,9 @@ fn certificates(folder: &Folder) -> (ServerConfig, Files) {
     };
     let ((own, own_key), (client, client_key)) = (signed("127.0.0.1"), signed("kube-apiserver"));
     let files = Files {
-        ca: folder.write("ca.crt", &ca_pem),
-        certificate: folder.write("client.crt", &client),
-        key: folder.write("client.key", &client_key),
+        ca: directory.write("ca.crt", &ca_pem),
+        certificate: directory.write("client.crt", &client),
+        key: directory.write("client.key", &client_key),
     };
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_slice(ca_pem.as_bytes()).unwrap()).unwrap();
@@ -166,19 +166,19 @@ fn answer(
         _ => "v4.channel.k8s.io",
     };
     assert!(offered.split(',').any(|protocol| protocol.trim() == wanted), "{offered}");
-    let (client, folder) = (hyper::upgrade::on(&mut request), shared.container());
+    let (client, directory) = (hyper::upgrade::on(&mut request), shared.container());
     streams.lock().spawn(async move {
         let client = TokioIo::new(client.await.unwrap());
         let forwards = asked.what() == "portForward";
         match (forwards, is_websocket) {
             (true, false) => ports::forward(client).await,
-            (false, false) => spdy::session(client, asked, folder).await,
+            (false, false) => spdy::session(client, asked, directory).await,
             (_, true) => {
                 let client = WebSocketStream::from_raw_socket(client, Role::Server, None).await;
                 if forwards {
                     websocket::unpacked(client, ports::forward).await;
                 } else {
-                    websocket::session(client, asked, folder).await;
+                    websocket::session(client, asked, directory).await;
                 }
             }
         }

@@ -15,7 +15,7 @@ fn expected(asked: &Asked) -> usize {
     1 + outputs + asked.has("input") as usize + asked.has("tty") as usize
 }
 
-pub(super) async fn session<S: AsyncRead + AsyncWrite + Send>(io: S, asked: Asked, folder: PathBuf) {
+pub(super) async fn session<S: AsyncRead + AsyncWrite + Send>(io: S, asked: Asked, directory: PathBuf) {
     let (from, to) = split(io);
     let (mut reader, mut writer) = (Reader::new(from), Writer::new(to).unwrap());
     let mut streams = HashMap::new();
@@ -51,7 +51,7 @@ pub(super) async fn session<S: AsyncRead + AsyncWrite + Send>(io: S, asked: Aske
         }
     };
     tokio::select! {
-        ((), ()) = async { tokio::join!(run(asked, &folder, input, output_sender), writing) } => {}
+        ((), ()) = async { tokio::join!(run(asked, &directory, input, output_sender), writing) } => {}
         () = reading => unreachable!("reading does not end"),
     }
 }

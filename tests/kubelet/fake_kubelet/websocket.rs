@@ -13,7 +13,7 @@ use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 use tokio_tungstenite::tungstenite::{Message, Utf8Bytes};
 
-pub(super) async fn session<S>(client: WebSocketStream<S>, asked: Asked, folder: PathBuf)
+pub(super) async fn session<S>(client: WebSocketStream<S>, asked: Asked, directory: PathBuf)
 where
     S: AsyncRead + AsyncWrite + Unpin + Send,
 {
@@ -47,7 +47,7 @@ where
         let _ = to_client.send(Message::Close(Some(normal))).await;
     };
     tokio::select! {
-        ((), ()) = async { tokio::join!(run(asked, &folder, input, output_sender), writing) } => {}
+        ((), ()) = async { tokio::join!(run(asked, &directory, input, output_sender), writing) } => {}
         () = reading => unreachable!("reading does not end"),
     }
 }

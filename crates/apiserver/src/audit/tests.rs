@@ -11,14 +11,14 @@ use std::time::Duration;
 
 struct Log {
     audit: Audit,
-    folder: PathBuf,
+    directory: PathBuf,
 }
 
 impl Log {
     fn start(name: &str, rules: &str) -> Log {
-        let folder = std::env::temp_dir().join(format!("pintle-audit-{name}-{}", std::process::id()));
-        std::fs::create_dir_all(&folder).unwrap();
-        let policy_file = folder.join("policy.yaml");
+        let directory = std::env::temp_dir().join(format!("pintle-audit-{name}-{}", std::process::id()));
+        std::fs::create_dir_all(&directory).unwrap();
+        let policy_file = directory.join("policy.yaml");
         let policy = format!("apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{rules}]");
         std::fs::write(&policy_file, policy).unwrap();
         let delivery = AuditDelivery {
@@ -30,7 +30,7 @@ impl Log {
             truncate: None,
         };
         let log = AuditLogConfig {
-            path: folder.join("audit.log"),
+            path: directory.join("audit.log"),
             json: true,
             max_size: 0,
             max_backups: 0,
@@ -39,15 +39,15 @@ impl Log {
             delivery,
         };
         let config = AuditConfig { policy_file: Some(policy_file), log: Some(log), webhook: None };
-        Log { audit: Audit::start(&config, Sources).unwrap(), folder }
+        Log { audit: Audit::start(&config, Sources).unwrap(), directory }
     }
 
     /// All events, after a shutdown.
     async fn events(self) -> Vec<Value> {
         self.audit.shutdown().await;
         assert_eq!((self.audit.counts().lost_by_log, self.audit.counts().lost_by_webhook), (0, 0));
-        let log = std::fs::read_to_string(self.folder.join("audit.log")).unwrap();
-        std::fs::remove_dir_all(&self.folder).unwrap();
+        let log = std::fs::read_to_string(self.directory.join("audit.log")).unwrap();
+        std::fs::remove_dir_all(&self.directory).unwrap();
         let events: Vec<Value> = log.lines().map(|line| parse(line.as_bytes()).unwrap()).collect();
         assert_eq!(self.audit.counts().events, events.len() as u64);
         events

@@ -65,20 +65,20 @@ fn boundary() {
 
 /// Instructions of each case at each size.
 fn counts() -> Vec<u64> {
-    let folder = std::env::temp_dir().join(format!("pintle-growth-{}", std::process::id()));
-    std::fs::create_dir_all(&folder).unwrap();
+    let directory = std::env::temp_dir().join(format!("pintle-growth-{}", std::process::id()));
+    std::fs::create_dir_all(&directory).unwrap();
     let output = Command::new("valgrind")
         .args(["--tool=callgrind", "--dump-before=*growth::boundary*"])
-        .arg(format!("--callgrind-out-file={}", folder.join("counts").display()))
+        .arg(format!("--callgrind-out-file={}", directory.join("counts").display()))
         .arg(std::env::current_exe().unwrap())
         .env(IS_COUNTED, "1")
         .output()
         .unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     // Every other file is of preparations.
-    let files = (1..).step_by(2).map(|at| folder.join(format!("counts.{}", at + 1)));
+    let files = (1..).step_by(2).map(|at| directory.join(format!("counts.{}", at + 1)));
     let counts = files.map_while(|file| total(&file)).collect();
-    std::fs::remove_dir_all(&folder).unwrap();
+    std::fs::remove_dir_all(&directory).unwrap();
     counts
 }
 

@@ -9,14 +9,15 @@ use std::path::{Path, PathBuf};
 pub(crate) fn facts() -> Option<PathBuf> {
     let found = std::env::var_os("PINTLE_SHARED").map(PathBuf::from).or_else(|| {
         let here = PathBuf::from(env!("CARGO_MANIFEST_DIR"));
-        let candidates = here.ancestors().skip(1).map(|folder| folder.join("shared"));
-        candidates.into_iter().find(|folder| folder.join("kubernetes/go-fields.tsv").is_file())
+        let candidates = here.ancestors().skip(1).map(|directory| directory.join("shared"));
+        candidates.into_iter().find(|directory| directory.join("kubernetes/go-fields.tsv").is_file())
     });
-    let folder = found.map(|folder| folder.join("kubernetes")).filter(|folder| folder.is_dir());
-    if folder.is_none() {
+    let directory =
+        found.map(|directory| directory.join("kubernetes")).filter(|directory| directory.is_dir());
+    if directory.is_none() {
         eprintln!("SKIPPED: no published facts beside the repository (set PINTLE_SHARED)");
     }
-    folder
+    directory
 }
 
 /// Entries of the table of storage keys, without CustomResourceDefinitions: the server itself writes their names and

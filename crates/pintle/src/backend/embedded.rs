@@ -7,7 +7,7 @@
 use crate::clock;
 use crate::failure::Failure;
 use crate::options::{ClientUrlTls, EmbeddedStorage};
-use crate::pki::make_folder;
+use crate::pki::make_directory;
 use crate::storage::{etcd_data_dir, metrics};
 use pintle_raftstore::embedded::Embedded;
 use pintle_raftstore::etcd_api::{self, routes};
@@ -39,10 +39,10 @@ const SOCKET: &str = "etcd.sock";
 /// Maximum length of a socket path on macOS (104 bytes with the terminator); Linux allows 108.
 const SOCKET_PATH_MAX: usize = 103;
 
-const FOLDER_HELP: &str = "choose a writable folder";
+const DIRECTORY_HELP: &str = "choose a writable directory";
 const IN_USE_HELP: &str =
-    "stop that process, or use another folder; API servers that share objects need --etcd-servers";
-const UNUSABLE_HELP: &str = "no file was changed: fix the error, or restore a backup into another folder";
+    "stop that process, or use another directory; API servers that share objects need --etcd-servers";
+const UNUSABLE_HELP: &str = "no file was changed: fix the error, or restore a backup into another directory";
 const MULTI_MEMBER_HELP: &str =
     "start its members with `pintle storage`, and this server with their --etcd-servers";
 /// This process has no peer URL, so a second voting member would cause permanent quorum loss.
@@ -54,7 +54,7 @@ const FAILED_HELP: &str = "acknowledged writes are not lost: restart when the di
 
 /// Running storage node.
 pub(super) struct EmbeddedNode {
-    folder: PathBuf,
+    directory: PathBuf,
     node: Node,
     /// Exports the node's metrics.
     _exported: ScrapeHook,
@@ -69,13 +69,13 @@ impl EmbeddedNode {
     /// If the directory is locked or unusable, or an address can't be listened on.
     pub(super) async fn open(config: &EmbeddedStorage) -> Result<EmbeddedNode, Failure> {
         let tls = config.tls.as_ref().map(tls).transpose()?;
-        etcd_data_dir::reject(&config.folder)?;
-        make_folder(&config.folder, FOLDER_HELP)?;
+        etcd_data_dir::reject(&config.directory)?;
+        make_directory(&config.directory, DIRECTORY_HELP)?;
         let started = Node::start(options(config), &InProcessTransport::default()).await;
-        let node = started.map_err(|error| unusable(&config.folder, &error))?;
+        let node = started.map_err(|error| unusable(&config.directory, &error))?;
         node.forbid_new_members(SINGLE_MEMBER_REASON);
         let opened = EmbeddedNode {
-            folder: config.folder.clone(),
+            directory: config.directory.clone(),
             _exported: metrics::export(&node),
             node,
             serving: TaskTracker::new(),
@@ -99,7 +99,7 @@ impl EmbeddedNode {
     pub(super) async fn failure(&self) -> Failure {
         let reason = self.node.failure().await;
         Failure::embedded_storage(
-            format!("the embedded storage in {} has failed: {reason}", self.folder.display()),
+            format!("the embedded storage in {} has failed: {reason}", self.directory.display()),
             FAILED_HELP,
         )
     }
@@ -118,7 +118,7 @@ impl EmbeddedNode {
         let known = self.node.members(false).await;
         if known.is_ok_and(|members| members.len() > 1) {
             let text =
-                format!("{} is the data directory of a member of a larger cluster", self.folder.display());
+                format!("{} is the data directory of a member of a larger cluster", self.directory.display());
             return Err(Failure::embedded_storage(text, MULTI_MEMBER_HELP));
         }
         if let Err(error) = leads {
@@ -126,7 +126,7 @@ impl EmbeddedNode {
             tracing::warn!(%error, "the embedded storage does not respond yet; the API server is not ready");
         }
         let mut urls = Vec::new();
-        if let Some(socket) = socket(&self.folder) {
+        if let Some(socket) = socket(&self.directory) {
             self.serve(&socket, None).await?;
         }
         for url in &config.client_urls {
@@ -157,7 +157,7 @@ impl EmbeddedNode {
 
 fn options(config: &EmbeddedStorage) -> node::Options {
     node::Options {
-        folder: config.folder.clone(),
+        directory: config.directory.clone(),
         name: NAME.to_owned(),
         members: BTreeMap::from([(NAME.to_owned(), vec![PEER_URL.to_owned()])]),
         existing: false,
@@ -177,8 +177,8 @@ async fn announce(node: Node, urls: Vec<String>) {
 }
 
 /// URL of the Unix socket; `None`, with a warning, if its path is too long.
-fn socket(folder: &Path) -> Option<String> {
-    let path = folder.join(SOCKET);
+fn socket(directory: &Path) -> Option<String> {
+    let path = directory.join(SOCKET);
     let Some(text) = path.to_str().filter(|path| path.len() <= SOCKET_PATH_MAX) else {
         tracing::warn!(
             path = %path.display(),
@@ -202,13 +202,13 @@ fn tls(files: &ClientUrlTls) -> Result<ServerTls, Failure> {
     ServerTls::load(files).map_err(|error| Failure::embedded_storage(error.to_string(), URLS_HELP))
 }
 
-fn unusable(folder: &Path, error: &node::StartError) -> Failure {
+fn unusable(directory: &Path, error: &node::StartError) -> Failure {
     match error {
         node::StartError::DataDir(DataDirError::InUse(_)) => {
             Failure::embedded_storage(error.to_string(), IN_USE_HELP)
         }
         _ => Failure::embedded_storage(
-            format!("the embedded storage in {} can't be opened: {error}", folder.display()),
+            format!("the embedded storage in {} can't be opened: {error}", directory.display()),
             UNUSABLE_HELP,
         ),
     }

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! StorageBackend::Memory --> Memory          lost with the process
-//! StorageBackend::Folder --> EmbeddedNode    durable storage node in this process, which also serves the etcd API
+//! StorageBackend::Directory --> EmbeddedNode    durable storage node in this process, which also serves the etcd API
 //! StorageBackend::Etcd   --> Etcd            client of etcd or `pintle storage`
 //! ```
 //! The API server does not know which one it uses.
@@ -35,7 +35,7 @@ impl Backend {
             StorageBackend::Etcd(servers) => {
                 Backend { storage: Arc::new(etcd::client(servers, prefix)?), node: None }
             }
-            StorageBackend::Folder(embedded) => {
+            StorageBackend::Directory(embedded) => {
                 let node = EmbeddedNode::open(embedded).await?;
                 Backend { storage: node.storage(), node: Some(node) }
             }

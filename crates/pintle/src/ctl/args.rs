@@ -283,7 +283,7 @@ pub(super) struct SnapshotRestoreArgs {
     /// Path of the backup or etcd snapshot
     pub(super) file: PathBuf,
     /// Path to the new data directory; must be empty if it exists
-    #[arg(long, value_name = "FOLDER")]
+    #[arg(long, value_name = "DIR")]
     pub(super) data_dir: PathBuf,
     /// Human-readable name of this member
     #[arg(long, default_value = "default")]
@@ -312,10 +312,10 @@ pub(super) struct SnapshotRestoreArgs {
 #[derive(Clone, Debug, Args)]
 pub(super) struct CheckArgs {
     /// Path to the data directory of the stopped member
-    #[arg(value_name = "FOLDER")]
-    pub(super) folder: PathBuf,
-    /// Folder for a temporary copy of the state, which can't be opened read-only; needs as much free space
-    #[arg(long, value_name = "FOLDER")]
+    #[arg(value_name = "DIR")]
+    pub(super) directory: PathBuf,
+    /// Directory for a temporary copy of the state, which can't be opened read-only; needs as much free space
+    #[arg(long, value_name = "DIR")]
     pub(super) scratch: Option<PathBuf>,
 }
 
@@ -326,7 +326,7 @@ pub(super) struct CertsArgs {
     #[arg(value_name = "FILE")]
     pub(super) files: Vec<PathBuf>,
     /// Data directory of `pintle dev`
-    #[arg(long, value_name = "FOLDER", default_value = ".pintle", conflicts_with = "files")]
+    #[arg(long, value_name = "DIR", default_value = ".pintle", conflicts_with = "files")]
     pub(super) data_dir: PathBuf,
     /// Issue all certificates of the data directory again, for a year; stop `pintle dev` before
     #[arg(long, conflicts_with = "files")]

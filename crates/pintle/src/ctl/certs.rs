@@ -44,18 +44,18 @@ pub(super) fn run(args: &CertsArgs, format: Format) -> Result<(), Failure> {
 }
 
 /// Certificates of a data directory, CAs included.
-fn of_data_dir(folder: &Path) -> Result<Vec<PathBuf>, Failure> {
-    let pki = folder.join("pki");
+fn of_data_dir(directory: &Path) -> Result<Vec<PathBuf>, Failure> {
+    let pki = directory.join("pki");
     let missing = |error| {
         Failure::file(&pki, &error, "name a data directory of `pintle dev` with --data-dir, or PEM files")
     };
     let mut files = Vec::new();
-    let mut folders = vec![pki.clone()];
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(folder).map_err(missing)? {
+    let mut directories = vec![pki.clone()];
+    while let Some(directory) = directories.pop() {
+        for entry in fs::read_dir(directory).map_err(missing)? {
             let path = entry.map_err(missing)?.path();
             if path.is_dir() {
-                folders.push(path);
+                directories.push(path);
             } else if path.extension().is_some_and(|extension| extension == "crt") {
                 files.push(path);
             }

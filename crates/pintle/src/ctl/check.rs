@@ -27,12 +27,14 @@ struct Finding<'a> {
 /// Verifies a data directory, and prints the results. Fails if a file is damaged or the member can't start.
 pub(super) fn run(args: &CheckArgs, format: Format) -> Result<(), Failure> {
     let scratch = ScratchDir::make(&args.scratch.clone().unwrap_or_else(std::env::temp_dir))?;
-    let (folder, copies) = (args.folder.clone(), scratch.path().to_owned());
+    let (directory, copies) = (args.directory.clone(), scratch.path().to_owned());
     let report = interrupt::run(
         || scratch.remove(),
         move || {
             let mut progress = Progress::new();
-            backup::check(&folder, &copies, &mut |stage, done, total| progress.show_stage(stage, done, total))
+            backup::check(&directory, &copies, &mut |stage, done, total| {
+                progress.show_stage(stage, done, total)
+            })
         },
     )?;
     let report = report.map_err(|error| match error {
@@ -40,7 +42,7 @@ pub(super) fn run(args: &CheckArgs, format: Format) -> Result<(), Failure> {
             failed(format!("{error}\nhelp: stop that process first"))
         }
         BackupError::Io { ref path, .. } if path.starts_with(scratch.path()) => {
-            failed(format!("{error}\nhelp: choose a folder with more free space with --scratch"))
+            failed(format!("{error}\nhelp: choose a directory with more free space with --scratch"))
         }
         error => failed(error),
     })?;

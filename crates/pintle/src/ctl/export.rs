@@ -27,7 +27,7 @@ pub(super) fn run(args: &SnapshotExportArgs, format: Format) -> Result<(), Failu
     let part = PathBuf::from(part);
     let remove = || drop(fs::remove_file(&part));
     let unwritable = |error: &std::io::Error| {
-        Failure::file(&args.etcd_file, error, "choose a file in a writable folder with enough free space")
+        Failure::file(&args.etcd_file, error, "choose a file in a writable directory with enough free space")
     };
     let file = create_private(&part).map_err(|error| unwritable(&error))?;
     let (backup, path) = (args.file.clone(), part.clone());

@@ -92,7 +92,7 @@ pub(super) async fn add(cluster: &Cluster, args: &MemberAddArgs, format: Format)
     println!("ETCD_INITIAL_ADVERTISE_PEER_URLS={urls:?}");
     println!("ETCD_INITIAL_CLUSTER_STATE=\"existing\"\n");
     println!("Start it with an empty data directory and its client URLs:");
-    println!("  pintle storage --name {name} --data-dir FOLDER --initial-cluster-state existing \\");
+    println!("  pintle storage --name {name} --data-dir DIRECTORY --initial-cluster-state existing \\");
     println!("      --initial-cluster {initial} \\");
     println!("      --initial-advertise-peer-urls {urls} --listen-peer-urls {urls} \\");
     println!("      --listen-client-urls URLS --advertise-client-urls URLS");

@@ -11,7 +11,7 @@ use std::time::Duration;
 const NAMES: u32 = 100;
 /// Maximum attempts to remove the directory while another thread still writes to it.
 const REMOVALS: u32 = 100;
-const HELP: &str = "choose a writable folder with --scratch";
+const HELP: &str = "choose a writable directory with --scratch";
 
 /// Temporary directory that is removed when dropped.
 #[derive(Debug)]

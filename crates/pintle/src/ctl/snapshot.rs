@@ -62,10 +62,11 @@ async fn save_as(connection: Connection, part: &Path, file: &Path) -> Result<(),
         )),
     })?;
     fs::rename(part, file).map_err(|error| unwritable(file, &error))?;
-    let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    fs::File::open(folder)
-        .and_then(|folder| folder.sync_all())
-        .map_err(|error| unwritable(folder, &error))?;
+    let directory =
+        file.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    fs::File::open(directory)
+        .and_then(|directory| directory.sync_all())
+        .map_err(|error| unwritable(directory, &error))?;
     println!("Snapshot saved at {}", file.display());
     println!("Server version {version}");
     Ok(())
@@ -100,7 +101,7 @@ async fn receive(
 }
 
 fn unwritable(path: &Path, error: &std::io::Error) -> Failure {
-    Failure::file(path, error, "choose a file in a writable folder with enough free space")
+    Failure::file(path, error, "choose a file in a writable directory with enough free space")
 }
 
 /// Status of a backup in JSON; the first fields are those of etcdutl.
@@ -209,7 +210,7 @@ pub(super) fn restore(args: &SnapshotRestoreArgs, format: Format) -> Result<(), 
     )?;
     let what = RestoreOptions {
         backup: args.file.clone(),
-        folder: args.data_dir.clone(),
+        directory: args.data_dir.clone(),
         name: args.name.clone(),
         members,
         token: args.initial_cluster_token.clone(),
@@ -250,9 +251,9 @@ pub(super) fn restore(args: &SnapshotRestoreArgs, format: Format) -> Result<(), 
 
 fn say(args: &SnapshotRestoreArgs, restored: &Restored) {
     let Restored { identity, revision, compacted, backed_up, records, leases, .. } = restored;
-    let folder = args.data_dir.display();
+    let directory = args.data_dir.display();
     println!(
-        "Restored member {} ({:x}) of new cluster {:x} into {folder}",
+        "Restored member {} ({:x}) of new cluster {:x} into {directory}",
         args.name, identity.member, identity.cluster
     );
     if revision == compacted {
@@ -263,7 +264,7 @@ fn say(args: &SnapshotRestoreArgs, restored: &Restored) {
     println!("{records} keys and revisions of keys, {leases} leases\n");
     let urls = args.initial_advertise_peer_urls.join(",");
     println!("Start it as follows, and all other members accordingly:");
-    println!("  pintle storage --name {} --data-dir {folder} \\", args.name);
+    println!("  pintle storage --name {} --data-dir {directory} \\", args.name);
     if let Some(members) = &args.initial_cluster {
         println!("      --initial-cluster {members} \\");
     }

@@ -2,7 +2,7 @@
 
 use super::users::{USERS, User};
 use crate::failure::Failure;
-use crate::pki::{Authority, CertificateFiles, CertificateSpec, Renewal, key_pair, make_folder};
+use crate::pki::{Authority, CertificateFiles, CertificateSpec, Renewal, key_pair, make_directory};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use time::OffsetDateTime;
@@ -33,37 +33,37 @@ pub(super) struct Credentials {
 }
 
 impl Credentials {
-    /// Reads the files in `folder`. Missing ones are generated, and certificates renewed.
+    /// Reads the files in `directory`. Missing ones are generated, and certificates renewed.
     ///
     /// # Errors
     /// If the files can't be read or written.
     pub(super) fn load_or_create(
-        folder: &Path,
+        directory: &Path,
         addresses: Vec<IpAddr>,
         renewal: Renewal,
         now: OffsetDateTime,
     ) -> Result<Credentials, Failure> {
-        let authority = Authority::load_or_create(folder, "pintle-dev-ca", renewal, now)?;
+        let authority = Authority::load_or_create(directory, "pintle-dev-ca", renewal, now)?;
         let issue = |user: User| {
             let spec = CertificateSpec::client(user.name, user.group);
             authority.issued(user.file, &spec, now).map(|files| (user, files))
         };
         Ok(Credentials {
-            authority: folder.join("ca.crt"),
+            authority: directory.join("ca.crt"),
             authority_pem: authority.certificate().to_owned(),
             server: authority.issued("server", &CertificateSpec::server(addresses), now)?,
             users: USERS.into_iter().map(issue).collect::<Result<_, _>>()?,
-            front_proxy_authority: folder.join("front-proxy").join("ca.crt"),
-            front_proxy: front_proxy(&folder.join("front-proxy"), renewal, now)?,
-            tokens: super::web_page::token_file(folder)?,
-            service_account: key_pair(folder, "sa")?,
+            front_proxy_authority: directory.join("front-proxy").join("ca.crt"),
+            front_proxy: front_proxy(&directory.join("front-proxy"), renewal, now)?,
+            tokens: super::web_page::token_file(directory)?,
+            service_account: key_pair(directory, "sa")?,
         })
     }
 }
 
 /// Creates the CA of front proxies, and a client certificate for one.
-fn front_proxy(folder: &Path, renewal: Renewal, now: OffsetDateTime) -> Result<CertificateFiles, Failure> {
-    make_folder(folder, "choose a writable folder with --data-dir")?;
-    let authority = Authority::load_or_create(folder, "pintle-dev-front-proxy-ca", renewal, now)?;
+fn front_proxy(directory: &Path, renewal: Renewal, now: OffsetDateTime) -> Result<CertificateFiles, Failure> {
+    make_directory(directory, "choose a writable directory with --data-dir")?;
+    let authority = Authority::load_or_create(directory, "pintle-dev-front-proxy-ca", renewal, now)?;
     authority.issued("client", &CertificateSpec::client(FRONT_PROXY, None), now)
 }

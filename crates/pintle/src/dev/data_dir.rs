@@ -2,13 +2,13 @@
 
 use super::users::User;
 use crate::failure::Failure;
-use crate::pki::{make_folder, write_atomically};
+use crate::pki::{make_directory, write_atomically};
 use std::fs::{File, OpenOptions, TryLockError};
 use std::path::{Path, PathBuf};
 
 /// Excludes the directory, which contains private keys, from version control.
 const GITIGNORE: &[u8] = b"*\n";
-const HELP: &str = "choose a writable folder with --data-dir";
+const HELP: &str = "choose a writable directory with --data-dir";
 
 /// Locked data directory.
 #[derive(Debug)]
@@ -24,7 +24,7 @@ impl DataDir {
     /// # Errors
     /// If the directory is not writable, or locked by another process.
     pub(super) fn lock(path: &Path) -> Result<DataDir, Failure> {
-        make_folder(path, HELP)?;
+        make_directory(path, HELP)?;
         let path = path.canonicalize().map_err(|error| Failure::file(path, &error, HELP))?;
         let lock = path.join("lock");
         let file = OpenOptions::new().create(true).truncate(false).write(true).open(&lock);
@@ -34,10 +34,10 @@ impl DataDir {
             Err(TryLockError::WouldBlock) => return Err(Failure::InUse(path)),
             Err(TryLockError::Error(error)) => return Err(Failure::file(&lock, &error, HELP)),
         }
-        let folder = DataDir { path, _lock: file };
-        make_folder(&folder.pki(), HELP)?;
-        write_atomically(&folder.path.join(".gitignore"), GITIGNORE)?;
-        Ok(folder)
+        let directory = DataDir { path, _lock: file };
+        make_directory(&directory.pki(), HELP)?;
+        write_atomically(&directory.path.join(".gitignore"), GITIGNORE)?;
+        Ok(directory)
     }
 
     /// Deletes the objects of the cluster of processes, or those of the single server.
@@ -49,7 +49,7 @@ impl DataDir {
             (if is_cluster { self.cluster() } else { self.storage() }, self.path.join("being-removed"));
         let absent_is_fine = |done: std::io::Result<()>| match done {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-                Err(Failure::file(&path, &error, "remove the folder by hand"))
+                Err(Failure::file(&path, &error, "remove the directory by hand"))
             }
             Ok(()) | Err(_) => Ok(()),
         };
@@ -59,7 +59,7 @@ impl DataDir {
         absent_is_fine(std::fs::remove_dir_all(&removed))
     }
 
-    /// Folder of certificates and keys.
+    /// Directory of certificates and keys.
     pub(super) fn pki(&self) -> PathBuf {
         self.path.join("pki")
     }
@@ -69,7 +69,7 @@ impl DataDir {
         self.path.join("storage")
     }
 
-    /// Folder of a cluster of processes.
+    /// Directory of a cluster of processes.
     pub(super) fn cluster(&self) -> PathBuf {
         self.path.join("cluster")
     }
@@ -91,7 +91,7 @@ mod tests {
 
     #[test]
     fn directory_is_locked_exclusively() {
-        let path = std::env::temp_dir().join(format!("pintle-folder-{}", std::process::id()));
+        let path = std::env::temp_dir().join(format!("pintle-directory-{}", std::process::id()));
         let first = DataDir::lock(&path).unwrap();
         let second = DataDir::lock(&path).unwrap_err().to_string();
         assert!(

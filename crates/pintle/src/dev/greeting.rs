@@ -15,7 +15,7 @@ pub(super) fn greeting(
     storage: Option<&Path>,
 ) -> String {
     let stored = match storage {
-        Some(folder) => format!("Objects are stored in {}.", folder.display()),
+        Some(directory) => format!("Objects are stored in {}.", directory.display()),
         None => "Objects are stored in memory and lost when the server stops.".to_owned(),
     };
     format!(
@@ -37,17 +37,17 @@ Kubernetes {} is served at https://{address}. Paste the line above into another 
 }
 
 /// Lines with the kubeconfig files of the users besides the administrator, and with the web page.
-pub(super) fn users(folder: &DataDir) -> String {
+pub(super) fn users(directory: &DataDir) -> String {
     let mut text = "You are the administrator then. There are users with fewer rights, too:\n\n".to_owned();
     for user in USERS {
         if let Some(role) = user.role {
-            let path = quoted(&folder.kubeconfig(&user).display().to_string());
+            let path = quoted(&directory.kubeconfig(&user).display().to_string());
             text.push_str(&format!("  {:10} role {role}: --kubeconfig={path}\n", user.name));
         }
     }
     text + &format!(
         "\nTo watch the server at work, open file://{} in a browser.\n",
-        folder.web_page().display()
+        directory.web_page().display()
     )
 }
 

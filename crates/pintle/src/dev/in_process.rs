@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 /// Settings of a server in this process. Its objects are in memory, and it listens on a free port of 127.0.0.1.
 #[derive(Debug)]
 pub struct InProcess {
-    /// Folder for certificates and kubeconfig files.
-    pub folder: PathBuf,
+    /// Directory for certificates and kubeconfig files.
+    pub directory: PathBuf,
     /// Manifests to apply.
     pub load: Vec<PathBuf>,
     /// Further flags of `pintle apiserver`.
@@ -27,7 +27,7 @@ pub struct InProcess {
 /// Why the server did not start.
 pub fn serve_in_process(settings: InProcess, ready: impl FnOnce(SocketAddr, &Path)) -> Result<(), String> {
     let args = DevArgs {
-        data_dir: settings.folder,
+        data_dir: settings.directory,
         in_memory: true,
         reset: false,
         load: settings.load,

@@ -18,7 +18,7 @@ const COPY_MARK: &str = "# Written by `pintle dev`, which replaces this file at 
 /// # Errors
 /// If a file can't be read or written.
 pub(super) fn write(
-    folder: &DataDir,
+    directory: &DataDir,
     servers: &[(String, SocketAddr)],
     credentials: &Credentials,
 ) -> Result<(), Failure> {
@@ -28,7 +28,7 @@ pub(super) fn write(
     for (user, files) in &credentials.users {
         let (certificate, key) = (read(&files.certificate)?, read(&files.key)?);
         let text = text(servers, credentials.authority_pem.as_bytes(), user.name, &certificate, &key);
-        write_atomically(&folder.kubeconfig(user), text.as_bytes())?;
+        write_atomically(&directory.kubeconfig(user), text.as_bytes())?;
     }
     Ok(())
 }
@@ -59,7 +59,7 @@ pub(super) fn copy(own: &Path, path: &Path) -> Result<PathBuf, Failure> {
     let help = "give --kubeconfig a path that you can write";
     let path = std::path::absolute(path).map_err(|error| Failure::file(path, &error, help))?;
     let text = fs::read(own).map_err(|error| Failure::file(own, &error, "start again"))?;
-    path.parent().map(|folder| crate::pki::make_folder(folder, help)).transpose()?;
+    path.parent().map(|directory| crate::pki::make_directory(directory, help)).transpose()?;
     write_atomically(&path, &[COPY_MARK.as_bytes(), &text].concat()).map(|()| path)
 }
 

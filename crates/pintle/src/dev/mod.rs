@@ -1,5 +1,5 @@
 //! `pintle dev`: a development server. It generates certificates, a service account key and kubeconfig files in one
-//! folder, and then runs `pintle apiserver` with the resulting flags.
+//! directory, and then runs `pintle apiserver` with the resulting flags.
 
 mod cluster;
 mod credentials;
@@ -53,8 +53,8 @@ const CONTEXT: &str = "pintle";
 /// Flags of `pintle dev`.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct DevArgs {
-    /// Path to the folder for objects, certificates and kubeconfig; created if missing
-    #[arg(long, value_name = "FOLDER", default_value = ".pintle")]
+    /// Path to the directory for objects, certificates and kubeconfig; created if missing
+    #[arg(long, value_name = "DIR", default_value = ".pintle")]
     data_dir: PathBuf,
     /// Store objects in memory; they are lost when the server stops, and stored objects are not changed
     #[arg(long)]
@@ -62,7 +62,7 @@ pub(crate) struct DevArgs {
     /// Delete all stored objects before the start; certificates stay
     #[arg(long, conflicts_with = "in_memory")]
     reset: bool,
-    /// Apply the manifests in this file or folder at the start; can be repeated
+    /// Apply the manifests in this file or directory at the start; can be repeated
     #[arg(long, value_name = "PATH")]
     load: Vec<PathBuf>,
     /// Write the administrator's kubeconfig to this file, too; a file that `pintle dev` did not write is never replaced
@@ -110,19 +110,19 @@ pub(crate) fn run(args: &DevArgs) -> Result<(), Failure> {
     if let Some(size) = args.cluster() {
         return cluster::run(&prepared, size);
     }
-    let folder = &prepared.folder;
-    if folder.cluster().exists() {
+    let directory = &prepared.directory;
+    if directory.cluster().exists() {
         eprintln!(
             "note: {} contains the objects of a cluster of processes; use --nodes to start it",
-            folder.cluster().display()
+            directory.cluster().display()
         );
     }
     let options = prepared.options(&[])?;
     server::block_on(async {
         let shutdown = ShutdownListener::listen(options.shutdown_delay)?;
-        let storage = (!args.in_memory).then(|| folder.storage());
+        let storage = (!args.in_memory).then(|| directory.storage());
         let greet = |address, path: &Path| {
-            print!("{}", greeting::greeting(address, path, &greeting::users(folder), storage.as_deref()))
+            print!("{}", greeting::greeting(address, path, &greeting::users(directory), storage.as_deref()))
         };
         serve(&prepared, options, shutdown.signals(), greet).await
     })
@@ -131,7 +131,7 @@ pub(crate) fn run(args: &DevArgs) -> Result<(), Failure> {
 /// All that exists before a server starts.
 struct Prepared<'a> {
     args: &'a DevArgs,
-    folder: DataDir,
+    directory: DataDir,
     credentials: Credentials,
     manifests: Vec<Manifest>,
 }
@@ -141,9 +141,9 @@ impl Prepared<'_> {
     fn new(args: &DevArgs) -> Result<Prepared<'_>, Failure> {
         let manifests = load::manifests::read(&args.load).map_err(Failure::Load)?;
         args.kubeconfig.as_deref().map(kubeconfig::check_replaceable).transpose()?;
-        let folder = DataDir::lock(&args.data_dir)?;
+        let directory = DataDir::lock(&args.data_dir)?;
         if args.reset {
-            folder.reset(args.cluster().is_some())?;
+            directory.reset(args.cluster().is_some())?;
         }
         let addresses = vec![
             Ipv4Addr::LOCALHOST.into(),
@@ -152,15 +152,15 @@ impl Prepared<'_> {
             args.bind_address,
         ];
         let credentials =
-            Credentials::load_or_create(&folder.pki(), addresses, Renewal::IfNeeded, clock::now())?;
-        Ok(Prepared { args, folder, credentials, manifests })
+            Credentials::load_or_create(&directory.pki(), addresses, Renewal::IfNeeded, clock::now())?;
+        Ok(Prepared { args, directory, credentials, manifests })
     }
 
     /// Options of the single server, with further flags of `pintle apiserver`.
     fn options(&self, more: &[String]) -> Result<Options, Failure> {
         let storage = match self.args.in_memory {
             true => "--embedded-storage=memory".to_owned(),
-            false => file_flag("embedded-storage", &self.folder.storage())?,
+            false => file_flag("embedded-storage", &self.directory.storage())?,
         };
         let own = apiserver_flags(self.args, self.args.port, &self.credentials)?;
         let words: Vec<&str> = own.iter().chain([&storage]).chain(more).map(String::as_str).collect();
@@ -172,11 +172,11 @@ impl Prepared<'_> {
     /// Writes the kubeconfig files, now that the ports are known, binds the users to their roles, and applies the manifests.
     /// Returns the administrator's kubeconfig.
     async fn complete(&self, servers: &[(String, SocketAddr)]) -> Result<PathBuf, Failure> {
-        kubeconfig::write(&self.folder, servers, &self.credentials)?;
-        let own = self.folder.kubeconfig(&USERS[0]);
+        kubeconfig::write(&self.directory, servers, &self.credentials)?;
+        let own = self.directory.kubeconfig(&USERS[0]);
         users::bind(&own).await;
         if let Some((_, first)) = servers.first() {
-            web_page::write_link(&self.folder, &self.credentials.tokens, *first)?;
+            web_page::write_link(&self.directory, &self.credentials.tokens, *first)?;
         }
         let roles =
             load::manifests::of_text("roles of the web page", web_page::ROLES).map_err(Failure::Load)?;
@@ -222,14 +222,14 @@ async fn serve(
 /// # Errors
 /// If the directory is in use, or a file can't be written.
 pub(crate) fn renew_certificates(path: &Path) -> Result<(), Failure> {
-    let folder = DataDir::lock(path)?;
+    let directory = DataDir::lock(path)?;
     let now = clock::now();
     // An invalid certificate has no addresses; the next start adds those that are missing.
-    let served = std::fs::read(folder.pki().join("server.crt")).map_err(|error| error.to_string());
+    let served = std::fs::read(directory.pki().join("server.crt")).map_err(|error| error.to_string());
     let addresses = served.and_then(|pem| pki::certificates(&pem)).unwrap_or_default();
     let addresses = addresses.into_iter().next().map(|certificate| certificate.addresses).unwrap_or_default();
-    Credentials::load_or_create(&folder.pki(), addresses, Renewal::All, now)?;
-    cluster::renew_certificates(&folder.pki(), now)
+    Credentials::load_or_create(&directory.pki(), addresses, Renewal::All, now)?;
+    cluster::renew_certificates(&directory.pki(), now)
 }
 
 /// Flags that all API servers have, independent of their storage.

@@ -51,12 +51,12 @@ pub(super) fn token_file(pki: &Path) -> Result<PathBuf, Failure> {
 ///
 /// # Errors
 /// If a file can't be read or written.
-pub(super) fn write_link(folder: &DataDir, tokens: &Path, server: SocketAddr) -> Result<(), Failure> {
+pub(super) fn write_link(directory: &DataDir, tokens: &Path, server: SocketAddr) -> Result<(), Failure> {
     let text = std::fs::read_to_string(tokens)
         .map_err(|error| Failure::file(tokens, &error, "remove the file, and start again"))?;
     let token = text.split(',').next().unwrap_or_default();
     let page = format!(
         "<!doctype html>\n<meta http-equiv=\"refresh\" content=\"0; url=https://{server}/ui#token={token}\">\n"
     );
-    write_atomically(&folder.web_page(), page.as_bytes())
+    write_atomically(&directory.web_page(), page.as_bytes())
 }

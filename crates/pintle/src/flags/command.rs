@@ -8,7 +8,7 @@ use clap::{Arg, ArgAction, Command};
 
 const EXAMPLES: &str = "\
 Examples:
-  Objects in a local folder, with your own certificates:
+  Objects in a local directory, with your own certificates:
     pintle apiserver --embedded-storage=/var/lib/pintle \\
       --tls-cert-file=server.crt --tls-private-key-file=server.key \\
       --client-ca-file=ca.crt --authorization-mode=RBAC

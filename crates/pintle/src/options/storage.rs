@@ -1,4 +1,4 @@
-//! Flags of storage: embedded in this process (in memory or in a folder), or servers of the etcd API.
+//! Flags of storage: embedded in this process (in memory or in a directory), or servers of the etcd API.
 
 use super::read::duration;
 use super::{
@@ -11,7 +11,7 @@ use std::time::Duration;
 /// Media types that kube-apiserver accepts for stored objects.
 const MEDIA_TYPES: [&str; 3] =
     ["application/json", "application/yaml", "application/vnd.kubernetes.protobuf"];
-/// Value of `--embedded-storage` that keeps objects in memory; a folder of this name is written `./memory`.
+/// Value of `--embedded-storage` that keeps objects in memory; a directory of this name is written `./memory`.
 const MEMORY: &str = "memory";
 /// The only storage backend of kube-apiserver.
 const BACKEND: &str = "etcd3";
@@ -45,13 +45,13 @@ fn backend(flags: &FlagValues, errors: &mut OptionErrors) -> StorageBackend {
         flags.list("etcd-servers").into_iter().filter(|server| !server.is_empty()).collect();
     let embedded = flags.text("embedded-storage");
     if embedded.is_empty() || embedded == MEMORY {
-        no_folder(flags, errors);
+        no_directory(flags, errors);
     }
     match (embedded, servers.is_empty()) {
         ("", true) => {
             errors.add(
                 "no storage is configured: set --etcd-servers=URL,... for etcd or `pintle storage`, \
-                 --embedded-storage=FOLDER to store objects in this process, or --embedded-storage=memory to lose them at its end",
+                 --embedded-storage=DIR to store objects in this process, or --embedded-storage=memory to lose them at its end",
             );
             StorageBackend::default()
         }
@@ -61,10 +61,15 @@ fn backend(flags: &FlagValues, errors: &mut OptionErrors) -> StorageBackend {
             StorageBackend::default()
         }
         (MEMORY, true) => StorageBackend::Memory,
-        (folder, true) => {
+        (directory, true) => {
             let (client_urls, tls) = client_urls(flags, errors);
             let cache_bytes = errors.take(cache_bytes(flags));
-            StorageBackend::Folder(EmbeddedStorage { folder: folder.into(), client_urls, cache_bytes, tls })
+            StorageBackend::Directory(EmbeddedStorage {
+                directory: directory.into(),
+                client_urls,
+                cache_bytes,
+                tls,
+            })
         }
     }
 }
@@ -76,10 +81,10 @@ fn cache_bytes(flags: &FlagValues) -> Result<u64, String> {
         .map_err(|_| format!("--{FLAG} can not be negative, but is {}", flags.int(FLAG)))
 }
 
-/// Adds an error for each flag of the embedded storage that needs a folder.
-fn no_folder(flags: &FlagValues, errors: &mut OptionErrors) {
+/// Adds an error for each flag of the embedded storage that needs a directory.
+fn no_directory(flags: &FlagValues, errors: &mut OptionErrors) {
     let flags = flags.names().filter(|name| name.starts_with("embedded-storage-"));
-    flags.for_each(|name| errors.add(format!("--{name} needs --embedded-storage=FOLDER")));
+    flags.for_each(|name| errors.add(format!("--{name} needs --embedded-storage=DIR")));
 }
 
 /// Options of the etcd client. kube-apiserver accepts a certificate without a key; here it is an error.
@@ -193,19 +198,19 @@ mod tests {
     #[test]
     fn exactly_one_storage_backend_is_selected() {
         assert_eq!(read(&["--embedded-storage=memory"]).unwrap().backend, StorageBackend::Memory);
-        let folder = EmbeddedStorage {
-            folder: "/data".into(),
+        let directory = EmbeddedStorage {
+            directory: "/data".into(),
             client_urls: Vec::new(),
             cache_bytes: 64 << 20,
             tls: None,
         };
         assert_eq!(
             read(&["--embedded-storage=/data"]).unwrap().backend,
-            StorageBackend::Folder(folder.clone())
+            StorageBackend::Directory(directory.clone())
         );
         let words = ["--embedded-storage=/data", "--embedded-storage-state-cache-bytes=1048576"];
-        let small = EmbeddedStorage { cache_bytes: 1 << 20, ..folder };
-        assert_eq!(read(&words).unwrap().backend, StorageBackend::Folder(small));
+        let small = EmbeddedStorage { cache_bytes: 1 << 20, ..directory };
+        assert_eq!(read(&words).unwrap().backend, StorageBackend::Directory(small));
         assert_eq!(
             error(&["--embedded-storage=/data", "--embedded-storage-state-cache-bytes=-1"]),
             "--embedded-storage-state-cache-bytes can not be negative, but is -1"
@@ -281,7 +286,7 @@ mod tests {
         assert!(with("https://0.0.0.0:2379", &[]).unwrap_err()[0].contains("with https:// needs"));
         assert_eq!(
             error(&["--etcd-servers=http://a:1", "--embedded-storage-cert-file=crt"]),
-            "--embedded-storage-cert-file needs --embedded-storage=FOLDER"
+            "--embedded-storage-cert-file needs --embedded-storage=DIR"
         );
     }
 

@@ -118,7 +118,7 @@ pub(crate) enum Certificate {
         /// Private key.
         key: PathBuf,
     },
-    /// Generated, and stored in this folder.
+    /// Generated, and stored in this directory.
     SelfSigned(PathBuf),
 }
 
@@ -150,7 +150,7 @@ pub(crate) enum StorageBackend {
     #[default]
     Memory,
     /// Storage node in this process, with a data directory.
-    Folder(EmbeddedStorage),
+    Directory(EmbeddedStorage),
     /// Servers of the etcd API.
     Etcd(EtcdServers),
 }
@@ -159,7 +159,7 @@ pub(crate) enum StorageBackend {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct EmbeddedStorage {
     /// Data directory; created if missing.
-    pub(crate) folder: PathBuf,
+    pub(crate) directory: PathBuf,
     /// URLs of the etcd API, in addition to the socket in the data directory: `http://` with loopback addresses only,
     /// or `https://`.
     pub(crate) client_urls: Vec<String>,

@@ -1,4 +1,4 @@
-//! Certificate authority (CA) that is stored in a folder.
+//! Certificate authority (CA) that is stored in a directory.
 
 use super::certificate_spec::CertificateSpec;
 use super::file;
@@ -18,10 +18,10 @@ const LEAF_LIFE: Duration = Duration::days(365);
 /// `notBefore` is this much earlier than the time of issue, in case of clock skew.
 const SKEW: Duration = Duration::minutes(5);
 
-/// CA that issues certificates into its folder.
+/// CA that issues certificates into its directory.
 #[derive(Debug)]
 pub(crate) struct Authority {
-    folder: PathBuf,
+    directory: PathBuf,
     renewal: Renewal,
     certificate: String,
     issuer: Issuer<'static, KeyPair>,
@@ -52,23 +52,23 @@ pub(super) struct CertificateAndKey {
 }
 
 impl Authority {
-    /// Reads the CA of `folder` (`ca.crt` and `ca.key`). Generates a new one with the common name `name` if it is missing,
+    /// Reads the CA of `directory` (`ca.crt` and `ca.key`). Generates a new one with the common name `name` if it is missing,
     /// invalid or about to expire.
     ///
     /// # Errors
     /// If the files can't be read or written.
     pub(crate) fn load_or_create(
-        folder: &Path,
+        directory: &Path,
         name: &str,
         renewal: Renewal,
         now: OffsetDateTime,
     ) -> Result<Authority, Failure> {
-        let (certificate, key) = (folder.join("ca.crt"), folder.join("ca.key"));
+        let (certificate, key) = (directory.join("ca.crt"), directory.join("ca.key"));
         if let (Some(pem), Some(key)) = (file::read(&certificate)?, file::read(&key)?)
             && verify::is_reusable_ca(&pem, &key, now + LEAF_LIFE)
         {
             let issuer = Issuer::from_ca_cert_pem(&pem, KeyPair::from_pem(&key)?)?;
-            return Ok(Authority { folder: folder.to_owned(), renewal, certificate: pem, issuer });
+            return Ok(Authority { directory: directory.to_owned(), renewal, certificate: pem, issuer });
         }
         let made_key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
         let params = authority_params(name, now);
@@ -76,7 +76,7 @@ impl Authority {
         let made = CertificateAndKey { certificate: pem.clone(), key: made_key.serialize_pem() };
         file::write_pair(&certificate, &key, &made)?;
         let issuer = Issuer::new(params, made_key);
-        Ok(Authority { folder: folder.to_owned(), renewal, certificate: pem, issuer })
+        Ok(Authority { directory: directory.to_owned(), renewal, certificate: pem, issuer })
     }
 
     /// CA certificate in PEM.
@@ -84,7 +84,7 @@ impl Authority {
         &self.certificate
     }
 
-    /// Returns the certificate `name` of the folder, after issuing a new one if necessary.
+    /// Returns the certificate `name` of the directory, after issuing a new one if necessary.
     ///
     /// # Errors
     /// If the files can't be read or written.
@@ -94,8 +94,8 @@ impl Authority {
         spec: &CertificateSpec,
         now: OffsetDateTime,
     ) -> Result<CertificateFiles, Failure> {
-        let certificate = self.folder.join(format!("{name}.crt"));
-        let key = self.folder.join(format!("{name}.key"));
+        let certificate = self.directory.join(format!("{name}.crt"));
+        let key = self.directory.join(format!("{name}.key"));
         let have = (file::read(&certificate)?, file::read(&key)?);
         let good = matches!(&have, (Some(pem), Some(key)) if verify::is_reusable_certificate(pem, key, spec, &self.certificate, now));
         if !good || self.renewal == Renewal::All {
@@ -122,12 +122,12 @@ pub(super) fn self_signed_certificate(
     Ok(CertificateAndKey { certificate: params.self_signed(&key)?.pem(), key: key.serialize_pem() })
 }
 
-/// Returns the key pair `name.key` and `name.pub` of a folder, after generating it if it is missing.
+/// Returns the key pair `name.key` and `name.pub` of a directory, after generating it if it is missing.
 ///
 /// # Errors
 /// If the files can't be read or written.
-pub(crate) fn key_pair(folder: &Path, name: &str) -> Result<(PathBuf, PathBuf), Failure> {
-    let (public, key) = (folder.join(format!("{name}.pub")), folder.join(format!("{name}.key")));
+pub(crate) fn key_pair(directory: &Path, name: &str) -> Result<(PathBuf, PathBuf), Failure> {
+    let (public, key) = (directory.join(format!("{name}.pub")), directory.join(format!("{name}.key")));
     let have = file::read(&key)?.and_then(|pem| KeyPair::from_pem(&pem).ok());
     let pair = match have {
         Some(pair) => pair,

@@ -58,11 +58,11 @@ pub(crate) fn create_private(path: &Path) -> io::Result<File> {
     create(path, SECRET)
 }
 
-/// Creates a folder and its parents, accessible to their owner only. An existing one is not changed.
+/// Creates a directory and its parents, accessible to their owner only. An existing one is not changed.
 ///
 /// # Errors
 /// If it can't be created; `help` is the hint of the error.
-pub(crate) fn make_folder(path: &Path, help: &str) -> Result<(), Failure> {
+pub(crate) fn make_directory(path: &Path, help: &str) -> Result<(), Failure> {
     let mut builder = fs::DirBuilder::new();
     builder.recursive(true);
     #[cfg(unix)]

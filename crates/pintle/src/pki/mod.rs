@@ -13,7 +13,7 @@ mod verify;
 
 pub(crate) use authority::{Authority, CertificateFiles, Renewal, key_pair};
 pub(crate) use certificate_spec::CertificateSpec;
-pub(crate) use file::{create_private, make_folder, write_atomically};
+pub(crate) use file::{create_private, make_directory, write_atomically};
 pub(crate) use inspect::{CertificateInfo, certificates};
 
 use crate::clock;
@@ -21,19 +21,19 @@ use crate::failure::Failure;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
 
-/// Self-signed serving certificate: `apiserver.crt` and `apiserver.key` in `folder`, the names of kube-apiserver.
+/// Self-signed serving certificate: `apiserver.crt` and `apiserver.key` in `directory`, the names of kube-apiserver.
 /// Existing files are used unchanged, as they may have been provided by the user.
 ///
 /// # Errors
 /// If the files can't be written.
-pub(crate) fn self_signed(folder: &Path, addresses: Vec<IpAddr>) -> Result<(PathBuf, PathBuf), Failure> {
-    let files = (folder.join("apiserver.crt"), folder.join("apiserver.key"));
+pub(crate) fn self_signed(directory: &Path, addresses: Vec<IpAddr>) -> Result<(PathBuf, PathBuf), Failure> {
+    let files = (directory.join("apiserver.crt"), directory.join("apiserver.key"));
     if files.0.is_file() && files.1.is_file() {
         return Ok(files);
     }
-    make_folder(
-        folder,
-        "choose another folder with --cert-dir, or set --tls-cert-file and --tls-private-key-file",
+    make_directory(
+        directory,
+        "choose another directory with --cert-dir, or set --tls-cert-file and --tls-private-key-file",
     )?;
     let spec = CertificateSpec::server([addresses, vec![IpAddr::V4(Ipv4Addr::LOCALHOST)]].concat());
     let made = authority::self_signed_certificate(&spec, clock::now())?;

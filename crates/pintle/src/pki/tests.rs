@@ -6,25 +6,25 @@ use std::fs;
 use time::Duration;
 
 /// Temporary directory.
-struct Folder(PathBuf);
+struct Directory(PathBuf);
 
-impl Folder {
-    fn new(name: &str) -> Folder {
+impl Directory {
+    fn new(name: &str) -> Directory {
         let path = std::env::temp_dir().join(format!("pintle-pki-{name}-{}", std::process::id()));
         let _ = fs::remove_dir_all(&path);
-        make_folder(&path, "").unwrap();
-        Folder(path)
+        make_directory(&path, "").unwrap();
+        Directory(path)
     }
 }
 
-impl Drop for Folder {
+impl Drop for Directory {
     fn drop(&mut self) {
         let _ = fs::remove_dir_all(&self.0);
     }
 }
 
-fn authority(folder: &Folder, now: time::OffsetDateTime) -> Authority {
-    Authority::load_or_create(&folder.0, "test-ca", Renewal::IfNeeded, now).unwrap()
+fn authority(directory: &Directory, now: time::OffsetDateTime) -> Authority {
+    Authority::load_or_create(&directory.0, "test-ca", Renewal::IfNeeded, now).unwrap()
 }
 
 fn server() -> CertificateSpec {
@@ -37,9 +37,9 @@ fn server() -> CertificateSpec {
 
 #[test]
 fn certificates_are_signed_by_the_ca_and_have_subjects_and_usages() {
-    let folder = Folder::new("chain");
+    let directory = Directory::new("chain");
     let now = clock::now();
-    let authority = authority(&folder, now);
+    let authority = authority(&directory, now);
     let client = CertificateSpec::client("kubernetes-admin", "system:masters");
     for (name, spec) in [("server", server()), ("member", CertificateSpec::member()), ("admin", client)] {
         let issued = authority.issued(name, &spec, now).unwrap();
@@ -64,10 +64,10 @@ fn certificates_are_signed_by_the_ca_and_have_subjects_and_usages() {
 
 #[test]
 fn certificates_are_reused_unless_expiring_invalid_or_outdated() {
-    let folder = Folder::new("renew");
+    let directory = Directory::new("renew");
     let now = clock::now();
     let issue = |spec: &CertificateSpec, at| {
-        let issued = authority(&folder, at).issued("server", spec, at).unwrap();
+        let issued = authority(&directory, at).issued("server", spec, at).unwrap();
         fs::read_to_string(issued.certificate).unwrap()
     };
     let first = issue(&server(), now);
@@ -76,27 +76,27 @@ fn certificates_are_reused_unless_expiring_invalid_or_outdated() {
     assert_ne!(renewed, first, "expires soon");
     let moved = issue(&CertificateSpec::server(vec![[192, 0, 2, 9].into()]), now);
     assert_ne!(moved, renewed, "another address");
-    fs::write(folder.0.join("server.key"), "nonsense").unwrap();
+    fs::write(directory.0.join("server.key"), "nonsense").unwrap();
     let repaired = issue(&CertificateSpec::server(vec![[192, 0, 2, 9].into()]), now);
     assert_ne!(repaired, moved, "invalid key");
-    let authority = fs::read_to_string(folder.0.join("ca.crt")).unwrap();
-    fs::remove_file(folder.0.join("ca.key")).unwrap();
+    let authority = fs::read_to_string(directory.0.join("ca.crt")).unwrap();
+    fs::remove_file(directory.0.join("ca.key")).unwrap();
     assert_ne!(issue(&CertificateSpec::server(vec![[192, 0, 2, 9].into()]), now), repaired, "another CA");
-    assert_ne!(fs::read_to_string(folder.0.join("ca.crt")).unwrap(), authority);
+    assert_ne!(fs::read_to_string(directory.0.join("ca.crt")).unwrap(), authority);
 }
 
 #[test]
 fn all_certificates_can_be_renewed() {
-    let folder = Folder::new("all");
+    let directory = Directory::new("all");
     let now = clock::now();
-    let issued = authority(&folder, now).issued("server", &server(), now).unwrap();
+    let issued = authority(&directory, now).issued("server", &server(), now).unwrap();
     let read = |path: &PathBuf| fs::read(path).unwrap();
     let old = read(&issued.certificate);
-    let ca = read(&folder.0.join("ca.crt"));
-    let renewing = Authority::load_or_create(&folder.0, "test-ca", Renewal::All, now).unwrap();
+    let ca = read(&directory.0.join("ca.crt"));
+    let renewing = Authority::load_or_create(&directory.0, "test-ca", Renewal::All, now).unwrap();
     renewing.issued("server", &server(), now).unwrap();
     assert_ne!(read(&issued.certificate), old);
-    assert_eq!(read(&folder.0.join("ca.crt")), ca, "clients keep trusting the server");
+    assert_eq!(read(&directory.0.join("ca.crt")), ca, "clients keep trusting the server");
     let found = certificates(&read(&issued.certificate)).unwrap();
     assert_eq!(found[0].addresses, server().addresses);
     assert_eq!((found[0].subject.as_str(), found[0].issuer.as_str()), ("CN=kube-apiserver", "CN=test-ca"));
@@ -104,22 +104,22 @@ fn all_certificates_can_be_renewed() {
 
 #[test]
 fn existing_key_pair_is_reused() {
-    let folder = Folder::new("pair");
-    let (public, key) = key_pair(&folder.0, "sa").unwrap();
+    let directory = Directory::new("pair");
+    let (public, key) = key_pair(&directory.0, "sa").unwrap();
     let created = (fs::read_to_string(&public).unwrap(), fs::read_to_string(&key).unwrap());
     assert!(
         created.0.starts_with("-----BEGIN PUBLIC KEY-----")
             && created.1.starts_with("-----BEGIN PRIVATE KEY-----")
     );
     fs::remove_file(&public).unwrap();
-    key_pair(&folder.0, "sa").unwrap();
+    key_pair(&directory.0, "sa").unwrap();
     assert_eq!((fs::read_to_string(public).unwrap(), fs::read_to_string(key).unwrap()), created);
 }
 
 #[test]
 fn self_signed_certificate_is_created_if_missing() {
-    let folder = Folder::new("self");
-    let cert_dir = folder.0.join("run/kubernetes");
+    let directory = Directory::new("self");
+    let cert_dir = directory.0.join("run/kubernetes");
     let (certificate, key) = self_signed(&cert_dir, vec![[192, 0, 2, 7].into()]).unwrap();
     let pem = fs::read_to_string(&certificate).unwrap();
     let spec = CertificateSpec::server(vec![[192, 0, 2, 7].into(), [127, 0, 0, 1].into()]);
@@ -138,15 +138,15 @@ fn self_signed_certificate_is_created_if_missing() {
 #[test]
 fn private_keys_are_only_accessible_to_their_owner() {
     use std::os::unix::fs::PermissionsExt;
-    let folder = Folder::new("mode");
-    let authority = authority(&folder, clock::now());
+    let directory = Directory::new("mode");
+    let authority = authority(&directory, clock::now());
     authority.issued("server", &server(), clock::now()).unwrap();
-    key_pair(&folder.0, "sa").unwrap();
+    key_pair(&directory.0, "sa").unwrap();
     let mode = |path: PathBuf| fs::metadata(path).unwrap().permissions().mode() & 0o777;
     for name in ["ca.key", "server.key", "sa.key"] {
-        assert_eq!(mode(folder.0.join(name)), 0o600, "{name}");
+        assert_eq!(mode(directory.0.join(name)), 0o600, "{name}");
     }
-    assert_eq!(mode(folder.0.join("ca.crt")), 0o644);
-    assert_eq!(mode(folder.0.clone()), 0o700);
-    assert!(fs::read_dir(&folder.0).unwrap().all(|file| !file.unwrap().path().ends_with(".new")));
+    assert_eq!(mode(directory.0.join("ca.crt")), 0o644);
+    assert_eq!(mode(directory.0.clone()), 0o700);
+    assert!(fs::read_dir(&directory.0).unwrap().all(|file| !file.unwrap().path().ends_with(".new")));
 }

@@ -33,7 +33,7 @@ pub(crate) struct StorageArgs {
     #[arg(long, default_value = "default")]
     pub(super) name: String,
     /// Path to the data directory; created if missing
-    #[arg(long, value_name = "FOLDER", default_value = "default.etcd")]
+    #[arg(long, value_name = "DIR", default_value = "default.etcd")]
     pub(super) data_dir: PathBuf,
     /// List of URLs to listen on for client traffic
     #[arg(long, value_name = "URLS", value_delimiter = ',', default_value = "http://localhost:2379")]
@@ -190,7 +190,7 @@ impl StorageArgs {
             )));
         }
         Ok(Options {
-            folder: self.data_dir.clone(),
+            directory: self.data_dir.clone(),
             name: self.name.clone(),
             members: self.members()?,
             existing: self.initial_cluster_state == "existing",

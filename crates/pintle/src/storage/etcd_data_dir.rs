@@ -11,16 +11,16 @@ const ETCD_PATHS: [&str; 4] = ["member/wal", "member/snap", "wal", "snap/db"];
 ///
 /// # Errors
 /// [`Failure::Permanent`] with instructions for a migration.
-pub(crate) fn reject(folder: &Path) -> Result<(), Failure> {
-    let Some(found) = ETCD_PATHS.iter().find(|path| folder.join(path).exists()) else { return Ok(()) };
-    if folder.join(MEMBER_FILE).exists() {
+pub(crate) fn reject(directory: &Path) -> Result<(), Failure> {
+    let Some(found) = ETCD_PATHS.iter().find(|path| directory.join(path).exists()) else { return Ok(()) };
+    if directory.join(MEMBER_FILE).exists() {
         return Ok(());
     }
     Err(Failure::Permanent(format!(
-        "{folder} is the data directory of an etcd (it contains {found}); it was not changed\n\
+        "{directory} is the data directory of an etcd (it contains {found}); it was not changed\n\
          help: to migrate, save a snapshot of the running etcd (`etcdctl snapshot save etcd.db`) and restore it into another \
-         folder: `pintle ctl snapshot restore etcd.db --data-dir NEW_FOLDER`. If that etcd no longer runs, restore its file \
+         directory: `pintle ctl snapshot restore etcd.db --data-dir NEW_DIRECTORY`. If that etcd no longer runs, restore its file \
          member/snap/db",
-        folder = folder.display()
+        directory = directory.display()
     )))
 }

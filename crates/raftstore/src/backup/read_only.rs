@@ -11,7 +11,7 @@ use std::sync::Arc;
 /// A read-only directory.
 #[derive(Debug)]
 pub(super) struct ReadOnlyFiles {
-    folder: PathBuf,
+    directory: PathBuf,
     skipped_changes: Arc<Mutex<Vec<String>>>,
 }
 
@@ -27,7 +27,7 @@ pub(super) struct ReadOnlyFile {
 impl ReadOnlyFiles {
     /// Opens the directory at `path`. A missing one is treated as empty.
     pub(super) fn new(path: &Path) -> ReadOnlyFiles {
-        ReadOnlyFiles { folder: path.to_owned(), skipped_changes: Arc::default() }
+        ReadOnlyFiles { directory: path.to_owned(), skipped_changes: Arc::default() }
     }
 
     /// Describes the changes that were not made.
@@ -60,7 +60,7 @@ impl ReadOnlyFile {
 
 impl Files for ReadOnlyFiles {
     fn list(&self) -> io::Result<Vec<String>> {
-        let entries = match fs::read_dir(&self.folder) {
+        let entries = match fs::read_dir(&self.directory) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
             entries => entries?,
         };
@@ -72,8 +72,11 @@ impl Files for ReadOnlyFiles {
     }
 
     fn open(&self, name: &str) -> io::Result<Arc<dyn File>> {
-        let file =
-            ReadOnlyFile::with(&self.folder.join(name), name.to_owned(), Arc::clone(&self.skipped_changes))?;
+        let file = ReadOnlyFile::with(
+            &self.directory.join(name),
+            name.to_owned(),
+            Arc::clone(&self.skipped_changes),
+        )?;
         Ok(Arc::new(file))
     }
 

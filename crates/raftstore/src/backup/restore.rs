@@ -31,7 +31,7 @@ pub struct RestoreOptions {
     /// Path of the backup.
     pub backup: PathBuf,
     /// Data directory to create. It must not exist or be empty.
-    pub folder: PathBuf,
+    pub directory: PathBuf,
     /// Name of this member.
     pub name: String,
     /// Peer URLs of the new cluster's members by name.
@@ -100,9 +100,9 @@ pub fn restore(options: &RestoreOptions, progress: Progress<'_>) -> Result<Resto
     // The time since the backup is unknown, so each lease gets its whole TTL again.
     let leases = header.leases.iter().map(|lease| LeaseRecord::new(lease.id, lease.ttl)).collect();
     let new = SnapshotHeader { metadata, leases };
-    let data_dir = NewDataDir::begin(&options.folder)?;
+    let data_dir = NewDataDir::begin(&options.directory)?;
     data_dir.log(&begins.log)?;
-    data_dir.folder.write_identity(&restored.identity, BootstrapState::Complete)?;
+    data_dir.directory.write_identity(&restored.identity, BootstrapState::Complete)?;
     data_dir.snapshot(&content, &kept, &new, progress)?;
     data_dir.finish();
     Ok(restored)
@@ -224,7 +224,7 @@ fn token(digest: &[u8]) -> String {
 /// A data directory that is being created. If it is dropped before it is complete, its content is removed.
 struct NewDataDir {
     path: PathBuf,
-    folder: LocalDataDir,
+    directory: LocalDataDir,
     existed: bool,
     finished: bool,
 }
@@ -237,17 +237,17 @@ impl NewDataDir {
             Err(error) if error.kind() == io::ErrorKind::NotFound => false,
             Err(source) => return Err(BackupError::Io { path: path.to_owned(), source }),
         };
-        let folder = LocalDataDir::lock(path)?;
+        let directory = LocalDataDir::lock(path)?;
         let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
         let synced = fs::File::open(parent).and_then(|parent| parent.sync_all());
         synced.map_err(|source| BackupError::Io { path: parent.to_owned(), source })?;
-        Ok(NewDataDir { path: path.to_owned(), folder, existed, finished: false })
+        Ok(NewDataDir { path: path.to_owned(), directory, existed, finished: false })
     }
 
     /// Creates a log without entries that begins after the state. A node can't start before the snapshot exists, which
     /// is written last.
     fn log(&self, state: &log::HardState) -> Result<(), BackupError> {
-        let files = self.files(&self.folder.log())?;
+        let files = self.files(&self.directory.log())?;
         let mut log =
             Log::open(files, log::Options { segment_bytes: SEGMENT_BYTES, ..log::Options::default() })?;
         let (sender, receiver) = sync_channel::<Result<(), LogError>>(2);
@@ -276,7 +276,7 @@ impl NewDataDir {
         header: &SnapshotHeader,
         progress: Progress<'_>,
     ) -> Result<(), BackupError> {
-        let files = self.files(&self.folder.snapshots())?;
+        let files = self.files(&self.directory.snapshots())?;
         let mut written = 0;
         snapshots::write::<SnapshotError>(&*files, header, |add| {
             let visited = content.visit::<SnapshotError>(&mut |record| {
@@ -307,8 +307,8 @@ impl Drop for NewDataDir {
         }
         // All files were created here, because the directory was empty and is locked. Ignore errors: a node refuses to
         // start with what is left.
-        for folder in ["log", "snapshots"] {
-            let _ = fs::remove_dir_all(self.path.join(folder));
+        for directory in ["log", "snapshots"] {
+            let _ = fs::remove_dir_all(self.path.join(directory));
         }
         for file in ["member.json", "member.json.new", "lock"] {
             let _ = fs::remove_file(self.path.join(file));

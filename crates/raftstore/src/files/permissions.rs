@@ -8,12 +8,12 @@ use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::Path;
 
-const FOLDER: Mode = Mode::RWXU;
+const DIRECTORY: Mode = Mode::RWXU;
 const FILE: Mode = Mode::RUSR.union(Mode::WUSR);
 
 /// Creates a directory and its missing parents with mode 0700. Does not change existing ones.
-pub(crate) fn create_folder(path: &Path) -> io::Result<()> {
-    DirBuilder::new().recursive(true).mode(FOLDER.as_raw_mode()).create(path)
+pub(crate) fn create_directory(path: &Path) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(DIRECTORY.as_raw_mode()).create(path)
 }
 
 /// Options that create a file with mode 0600.
@@ -23,18 +23,18 @@ pub(crate) fn file_options() -> OpenOptions {
     options
 }
 
-/// Removes all permissions but the owner's from `folder`, and from its entries in `names` recursively. Symbolic links
-/// are not followed, except for `folder` itself. A shared directory such as /tmp keeps its mode.
+/// Removes all permissions but the owner's from `directory`, and from its entries in `names` recursively. Symbolic links
+/// are not followed, except for `directory` itself. A shared directory such as /tmp keeps its mode.
 ///
 /// # Errors
 /// The first I/O error. All other entries are still changed.
-pub(crate) fn restrict(folder: &Path, names: &[&CStr]) -> io::Result<()> {
+pub(crate) fn restrict(directory: &Path, names: &[&CStr]) -> io::Result<()> {
     let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
-    let folder = openat(rustix::fs::CWD, folder, flags, Mode::empty())?;
-    let is_shared = Mode::from_raw_mode(fstat(&folder)?.st_mode).contains(Mode::SVTX);
-    let mut outcome = if is_shared { Ok(()) } else { set_mode(folder.as_fd(), FOLDER) };
+    let directory = openat(rustix::fs::CWD, directory, flags, Mode::empty())?;
+    let is_shared = Mode::from_raw_mode(fstat(&directory)?.st_mode).contains(Mode::SVTX);
+    let mut outcome = if is_shared { Ok(()) } else { set_mode(directory.as_fd(), DIRECTORY) };
     for name in names {
-        outcome = outcome.and(restrict_entry(folder.as_fd(), name));
+        outcome = outcome.and(restrict_entry(directory.as_fd(), name));
     }
     Ok(outcome?)
 }
@@ -45,20 +45,20 @@ fn restrict_entry(parent: BorrowedFd<'_>, name: &CStr) -> rustix::io::Result<()>
         found => FileType::from_raw_mode(found?.st_mode),
     };
     match found {
-        FileType::Directory => restrict_folder(open_entry(parent, name, OFlags::DIRECTORY)?),
+        FileType::Directory => restrict_directory(open_entry(parent, name, OFlags::DIRECTORY)?),
         // `NONBLOCK`, because the file may have been replaced by a pipe.
         FileType::RegularFile => set_mode(open_entry(parent, name, OFlags::NONBLOCK)?.as_fd(), FILE),
         _ => Ok(()),
     }
 }
 
-fn restrict_folder(folder: OwnedFd) -> rustix::io::Result<()> {
-    let mut outcome = set_mode(folder.as_fd(), FOLDER);
-    for entry in Dir::read_from(&folder)? {
+fn restrict_directory(directory: OwnedFd) -> rustix::io::Result<()> {
+    let mut outcome = set_mode(directory.as_fd(), DIRECTORY);
+    for entry in Dir::read_from(&directory)? {
         let entry = entry?;
         let name = entry.file_name();
         if name != c"." && name != c".." {
-            outcome = outcome.and(restrict_entry(folder.as_fd(), name));
+            outcome = outcome.and(restrict_entry(directory.as_fd(), name));
         }
     }
     outcome
@@ -81,14 +81,14 @@ mod tests {
     #[test]
     fn only_the_owner_keeps_permissions_and_links_are_not_followed() {
         let root = std::env::temp_dir().join(format!("pintle-permissions-{}", std::process::id()));
-        let (folder, outside) = (root.join("member"), root.join("outside"));
-        fs::create_dir_all(folder.join("state/1")).unwrap();
+        let (directory, outside) = (root.join("member"), root.join("outside"));
+        fs::create_dir_all(directory.join("state/1")).unwrap();
         fs::create_dir_all(&outside).unwrap();
         for file in ["member/state/1/db", "member/other", "outside/file"] {
             fs::write(root.join(file), b"").unwrap();
         }
-        symlink(outside.join("file"), folder.join("state/link")).unwrap();
-        symlink(&outside, folder.join("log")).unwrap();
+        symlink(outside.join("file"), directory.join("state/link")).unwrap();
+        symlink(&outside, directory.join("log")).unwrap();
         let all = [
             "member",
             "member/state",
@@ -101,7 +101,7 @@ mod tests {
         for path in all {
             fs::set_permissions(root.join(path), Permissions::from_mode(0o777)).unwrap();
         }
-        restrict(&folder, &[c"state", c"log", c"missing"]).unwrap();
+        restrict(&directory, &[c"state", c"log", c"missing"]).unwrap();
         let modes = all.map(|path| fs::metadata(root.join(path)).unwrap().permissions().mode() & 0o7777);
         assert_eq!(modes, [0o700, 0o700, 0o700, 0o600, 0o777, 0o777, 0o777]);
 

@@ -11,7 +11,7 @@ use std::sync::Arc;
 /// A directory of a file system.
 #[derive(Debug)]
 pub struct SystemFiles {
-    folder: PathBuf,
+    directory: PathBuf,
 }
 
 #[derive(Debug)]
@@ -23,23 +23,23 @@ impl SystemFiles {
     /// # Errors
     /// An I/O error.
     pub fn open(path: &Path) -> io::Result<SystemFiles> {
-        permissions::create_folder(path)?;
+        permissions::create_directory(path)?;
         if let Some(parent) = path.parent().filter(|parent| !parent.as_os_str().is_empty()) {
             fs::File::open(parent)?.sync_all()?;
         }
-        Ok(SystemFiles { folder: path.to_owned() })
+        Ok(SystemFiles { directory: path.to_owned() })
     }
 }
 
 impl Files for SystemFiles {
     fn list(&self) -> io::Result<Vec<String>> {
         let names =
-            fs::read_dir(&self.folder)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
+            fs::read_dir(&self.directory)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
         names.collect()
     }
 
     fn create(&self, name: &str, size: u64) -> io::Result<Arc<dyn File>> {
-        let path = self.folder.join(name);
+        let path = self.directory.join(name);
         let mut options = permissions::file_options();
         let file = options.read(true).write(true).create(true).truncate(true).open(&path)?;
         if size == 0 {
@@ -60,20 +60,20 @@ impl Files for SystemFiles {
     }
 
     fn open(&self, name: &str) -> io::Result<Arc<dyn File>> {
-        let file = fs::File::options().read(true).write(true).open(self.folder.join(name))?;
+        let file = fs::File::options().read(true).write(true).open(self.directory.join(name))?;
         Ok(Arc::new(SystemFile(file)))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        fs::rename(self.folder.join(from), self.folder.join(to))
+        fs::rename(self.directory.join(from), self.directory.join(to))
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        fs::remove_file(self.folder.join(name))
+        fs::remove_file(self.directory.join(name))
     }
 
     fn sync(&self) -> io::Result<()> {
-        fs::File::open(&self.folder)?.sync_all()
+        fs::File::open(&self.directory)?.sync_all()
     }
 }
 

@@ -24,7 +24,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 /// Name of the directory in errors.
-const FOLDER: &str = "the log directory";
+const DIRECTORY: &str = "the log directory";
 
 /// A recovered log.
 pub(super) struct Recovered {
@@ -64,7 +64,7 @@ pub(super) fn recover(files: &dyn Files, options: &Options) -> Result<Recovered,
         buffer = found.bytes.try_into_mut().unwrap_or_default();
     }
     check_beginning(&index, numbers.first().copied())?;
-    files.sync().map_err(|source| OpenError::Io { file: FOLDER.to_owned(), source })?;
+    files.sync().map_err(|source| OpenError::Io { file: DIRECTORY.to_owned(), source })?;
     let size = Arc::new(AtomicU64::new(total));
     let sync_seconds = metrics::histogram!(LOG_SYNC);
     let segments = Segments { sealed: sealed_segments, open, size, sync_seconds };
@@ -85,7 +85,7 @@ struct FoundSegment {
 }
 
 fn numbers(files: &dyn Files) -> Result<Vec<u64>, OpenError> {
-    let names = files.list().map_err(|source| OpenError::Io { file: FOLDER.to_owned(), source })?;
+    let names = files.list().map_err(|source| OpenError::Io { file: DIRECTORY.to_owned(), source })?;
     let mut numbers: Vec<u64> = names.iter().filter_map(|name| segment::number(name)).collect();
     numbers.sort_unstable();
     match numbers.windows(2).find(|pair| pair[1] != pair[0] + 1) {

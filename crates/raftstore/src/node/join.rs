@@ -185,14 +185,14 @@ pub(super) struct MissingState {
 pub(super) async fn fetch_snapshot(
     others: BTreeMap<u64, Member>,
     peers: &dyn Peers,
-    folder: Arc<dyn Files>,
+    directory: Arc<dyn Files>,
     missing: MissingState,
 ) -> Result<(), StartError> {
     let MissingState { needed, damaged } = missing;
     tracing::warn!(needed, "the state is lost; asking the other members for a snapshot");
     let mut why = "there are no other members".to_owned();
     for (id, member) in others {
-        match fetch_from(peers, id, &member, &folder, needed).await {
+        match fetch_from(peers, id, &member, &directory, needed).await {
             Ok(()) => return Ok(()),
             Err(error) => why = error,
         }
@@ -220,13 +220,13 @@ async fn fetch_from(
     peers: &dyn Peers,
     id: u64,
     member: &Member,
-    folder: &Arc<dyn Files>,
+    directory: &Arc<dyn Files>,
     needed: u64,
 ) -> Result<(), String> {
     let to_text = |error: PeerError| error.to_string();
     let peer = peers.peer(id, member);
     let mut parts = peer.fetch_snapshot(FetchSnapshotRequest { needed, offset: 0 }).await.map_err(to_text)?;
-    let mut receiving = IncomingSnapshot::begin(Arc::clone(folder)).map_err(|error| error.to_string())?;
+    let mut receiving = IncomingSnapshot::begin(Arc::clone(directory)).map_err(|error| error.to_string())?;
     loop {
         let part = timeout(PART_TIMEOUT, parts.next())
             .await

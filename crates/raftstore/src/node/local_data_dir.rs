@@ -117,18 +117,18 @@ impl LocalDataDir {
             move |source| DataDirError::Io { path, source }
         };
         for name in ["log", "snapshots"] {
-            permissions::create_folder(&path.join(name)).map_err(failed(path))?;
+            permissions::create_directory(&path.join(name)).map_err(failed(path))?;
         }
         let lock_path = path.join("lock");
         let lock = permissions::file_options().create(true).truncate(false).write(true).open(&lock_path);
-        let folder = LocalDataDir::with_lock(path, lock.map_err(failed(&lock_path))?)?;
+        let directory = LocalDataDir::with_lock(path, lock.map_err(failed(&lock_path))?)?;
         if let Err(error) = permissions::restrict(path, &NAMES) {
             // For example if the directory belongs to another user who gave this one access.
-            tracing::warn!(folder = %path.display(), %error, "can't restrict permissions to the owner; others may read Secrets");
+            tracing::warn!(directory = %path.display(), %error, "can't restrict permissions to the owner; others may read Secrets");
         }
         // A crash may have come after the renaming of member.json and before this.
-        File::open(path).and_then(|folder| folder.sync_all()).map_err(failed(path))?;
-        Ok(folder)
+        File::open(path).and_then(|directory| directory.sync_all()).map_err(failed(path))?;
+        Ok(directory)
     }
 
     /// Locks an existing data directory to read it. Creates nothing.
@@ -296,11 +296,11 @@ mod tests {
 
     #[test]
     fn one_process_and_one_member_use_a_data_directory() {
-        let path = std::env::temp_dir().join(format!("pintle-folder-{}", std::process::id()));
-        let folder = LocalDataDir::lock(&path).unwrap();
-        assert!(folder.identity().unwrap().is_none());
+        let path = std::env::temp_dir().join(format!("pintle-directory-{}", std::process::id()));
+        let directory = LocalDataDir::lock(&path).unwrap();
+        assert!(directory.identity().unwrap().is_none());
         let identity = Identity { cluster: 0xc, member: 0xa, token: "t".to_owned() };
-        assert_eq!(folder.bootstrap_state().unwrap(), BootstrapState::Pending);
+        assert_eq!(directory.bootstrap_state().unwrap(), BootstrapState::Pending);
         for bootstrap_state in [
             BootstrapState::Pending,
             BootstrapState::Complete,
@@ -308,16 +308,16 @@ mod tests {
             BootstrapState::Contested,
             BootstrapState::Lost,
         ] {
-            folder.write_identity(&identity, bootstrap_state).unwrap();
+            directory.write_identity(&identity, bootstrap_state).unwrap();
             assert_eq!(
-                (folder.identity().unwrap(), folder.bootstrap_state().unwrap()),
+                (directory.identity().unwrap(), directory.bootstrap_state().unwrap()),
                 (Some(identity.clone()), bootstrap_state)
             );
         }
-        assert!(folder.check(&identity, 0xa).is_ok());
-        assert!(folder.check(&identity, 0xb).unwrap_err().to_string().contains("belongs to member a"));
+        assert!(directory.check(&identity, 0xa).is_ok());
+        assert!(directory.check(&identity, 0xb).unwrap_err().to_string().contains("belongs to member a"));
         assert!(matches!(LocalDataDir::lock(&path), Err(DataDirError::InUse(_))));
-        drop(folder);
+        drop(directory);
         fs::write(path.join("member.json"), b"{}").unwrap();
         assert!(matches!(
             LocalDataDir::lock(&path).unwrap().identity(),
@@ -333,7 +333,7 @@ mod tests {
 
     #[test]
     fn only_the_owner_can_read_a_new_or_existing_data_directory() {
-        let path = std::env::temp_dir().join(format!("pintle-folder-modes-{}", std::process::id()));
+        let path = std::env::temp_dir().join(format!("pintle-directory-modes-{}", std::process::id()));
         for old in ["log", "snapshots", "state/state-1"] {
             fs::create_dir_all(path.join(old)).unwrap();
         }
@@ -342,34 +342,36 @@ mod tests {
             fs::write(path.join(old), b"").unwrap();
         }
         let set_mode = |path: &Path, mode| fs::set_permissions(path, Permissions::from_mode(mode)).unwrap();
-        let folders = ["", "log", "snapshots", "state", "state/state-1"];
-        folders.iter().for_each(|folder| set_mode(&path.join(folder), 0o755));
+        let directories = ["", "log", "snapshots", "state", "state/state-1"];
+        directories.iter().for_each(|directory| set_mode(&path.join(directory), 0o755));
         files[..4].iter().for_each(|file| set_mode(&path.join(file), 0o666));
 
-        let folder = LocalDataDir::lock(&path).unwrap();
-        folder
+        let directory = LocalDataDir::lock(&path).unwrap();
+        directory
             .write_identity(
                 &Identity { cluster: 1, member: 2, token: String::new() },
                 BootstrapState::Complete,
             )
             .unwrap();
-        DataDir::log_files(&folder).unwrap().create("new", 100).unwrap();
+        DataDir::log_files(&directory).unwrap().create("new", 100).unwrap();
         let mode = |name: &&str| fs::metadata(path.join(name)).unwrap().permissions().mode() & 0o7777;
-        assert!(folders.iter().map(mode).all(|mode| mode == 0o700));
+        assert!(directories.iter().map(mode).all(|mode| mode == 0o700));
         assert!(files.iter().map(mode).all(|mode| mode == 0o600));
         fs::remove_dir_all(&path).unwrap();
     }
 
     #[test]
     fn remembers_that_a_log_was_created() {
-        let path = std::env::temp_dir().join(format!("pintle-folder-log-{}", std::process::id()));
-        let folder = LocalDataDir::lock(&path).unwrap();
+        let path = std::env::temp_dir().join(format!("pintle-directory-log-{}", std::process::id()));
+        let directory = LocalDataDir::lock(&path).unwrap();
         let identity = Identity { cluster: 1, member: 2, token: String::new() };
-        folder.write_identity(&identity, BootstrapState::Pending).unwrap();
-        assert!(!folder.has_log().unwrap());
-        folder.record_log().unwrap();
-        folder.write_identity(&identity, BootstrapState::Complete).unwrap();
-        assert!(folder.has_log().unwrap() && folder.bootstrap_state().unwrap() == BootstrapState::Complete);
+        directory.write_identity(&identity, BootstrapState::Pending).unwrap();
+        assert!(!directory.has_log().unwrap());
+        directory.record_log().unwrap();
+        directory.write_identity(&identity, BootstrapState::Complete).unwrap();
+        assert!(
+            directory.has_log().unwrap() && directory.bootstrap_state().unwrap() == BootstrapState::Complete
+        );
         fs::remove_dir_all(&path).unwrap();
     }
 }

@@ -35,7 +35,7 @@ use tokio_util::task::TaskTracker;
 #[derive(Clone, Debug)]
 pub struct Options {
     /// Data directory.
-    pub folder: PathBuf,
+    pub directory: PathBuf,
     /// Name of the member.
     pub name: String,
     /// Peer URLs of the initial members by name, including this one.
@@ -205,8 +205,8 @@ impl Node {
     /// # Errors
     /// [`StartError`]; no data is lost.
     pub async fn start(options: Options, transport: &dyn Transport) -> Result<Node, StartError> {
-        let folder = LocalDataDir::lock(&options.folder)?;
-        Node::start_at(Arc::new(folder), options, transport).await
+        let directory = LocalDataDir::lock(&options.directory)?;
+        Node::start_at(Arc::new(directory), options, transport).await
     }
 
     /// Starts a node with this data directory. The one in `options` is ignored.

@@ -216,9 +216,9 @@ mod tests {
 
     #[tokio::test]
     async fn does_not_replace_a_unix_socket_in_use() {
-        let folder = std::env::temp_dir().join(format!("pintle-listener-{}", std::process::id()));
-        std::fs::create_dir_all(&folder).unwrap();
-        let path = folder.join("etcd.sock");
+        let directory = std::env::temp_dir().join(format!("pintle-listener-{}", std::process::id()));
+        std::fs::create_dir_all(&directory).unwrap();
+        let path = directory.join("etcd.sock");
         let url = format!("unix://{}", path.display());
         // Left by a killed process.
         drop(std::os::unix::net::UnixListener::bind(&path).unwrap());
@@ -233,6 +233,6 @@ mod tests {
         UnixStream::connect(&path).await.expect("the other socket is still reachable");
         drop(other);
         assert!(!path.exists());
-        std::fs::remove_dir_all(&folder).unwrap();
+        std::fs::remove_dir_all(&directory).unwrap();
     }
 }

@@ -8,13 +8,13 @@
 //!
 //! A file with its final name was complete when it was renamed. It is verified again before it is used.
 
-mod folder;
+mod directory;
 mod format;
 mod read;
 mod receive;
 mod write;
 
-pub(crate) use folder::{covered, names, read_header, set_aside, verify, write};
+pub(crate) use directory::{covered, names, read_header, set_aside, verify, write};
 pub(crate) use format::{MAGIC, SnapshotHeader};
 pub(crate) use read::{length, read};
 pub use receive::IncomingSnapshot;

@@ -1,7 +1,7 @@
 //! Receiving a snapshot from another member. The file keeps a temporary name until the snapshot is installed, so that
 //! no start uses it before.
 
-use super::folder::{self, UNFINISHED};
+use super::directory::{self, UNFINISHED};
 use super::{SnapshotError, SnapshotFile, read};
 use crate::executor;
 use crate::files::{File, Files};
@@ -24,22 +24,22 @@ pub struct IncomingSnapshot {
 /// A file that is removed on drop unless it got its final name.
 #[derive(Debug)]
 pub(super) struct TemporaryFile {
-    folder: Arc<dyn Files>,
+    directory: Arc<dyn Files>,
     name: String,
     renamed: AtomicBool,
 }
 
 impl IncomingSnapshot {
-    /// Begins to receive a snapshot into `folder`, see [`Options::snapshots`](crate::store::Options). Needs no
+    /// Begins to receive a snapshot into `directory`, see [`Options::snapshots`](crate::store::Options). Needs no
     /// [`Store`](crate::store::Store), so a member that can't start without a snapshot can receive one.
     ///
     /// # Errors
     /// [`SnapshotError::Io`].
-    pub fn begin(folder: Arc<dyn Files>) -> Result<IncomingSnapshot, SnapshotError> {
+    pub fn begin(directory: Arc<dyn Files>) -> Result<IncomingSnapshot, SnapshotError> {
         let number = executor::random().unwrap_or_else(|| RECEIVED.fetch_add(1, Ordering::Relaxed));
         let name = format!("received-{number:016x}{UNFINISHED}");
-        let file = folder::create(&*folder, &name)?;
-        let temporary = TemporaryFile { folder, name, renamed: AtomicBool::new(false) };
+        let file = directory::create(&*directory, &name)?;
+        let temporary = TemporaryFile { directory, name, renamed: AtomicBool::new(false) };
         Ok(IncomingSnapshot { temporary, file, received: 0, version_checked: false })
     }
 
@@ -59,7 +59,7 @@ impl IncomingSnapshot {
         if !self.version_checked {
             // An error means that the header is incomplete or damaged. The verification at the end reports damage.
             if let Ok(header) = read::read_head(&self.temporary.name, &*self.file) {
-                folder::check_cluster_version(&self.temporary.name, &header)?;
+                directory::check_cluster_version(&self.temporary.name, &header)?;
                 self.version_checked = true;
             }
         }
@@ -73,7 +73,7 @@ impl IncomingSnapshot {
     /// [`SnapshotError`]; the file is removed.
     pub fn verify(self) -> Result<SnapshotFile, SnapshotError> {
         self.file.sync().map_err(|source| self.io(source))?;
-        let verified = folder::verify(&*self.temporary.folder, &self.temporary.name)?;
+        let verified = directory::verify(&*self.temporary.directory, &self.temporary.name)?;
         Ok(SnapshotFile { temporary: Some(Arc::new(self.temporary)), ..verified })
     }
 
@@ -94,21 +94,21 @@ impl IncomingSnapshot {
 impl TemporaryFile {
     /// Gives the file of `snapshot` its final name.
     pub(super) fn rename(&self, snapshot: &SnapshotFile) -> Result<String, SnapshotError> {
-        let name = folder::rename(&*self.folder, &self.name, snapshot.entry_id)?;
+        let name = directory::rename(&*self.directory, &self.name, snapshot.entry_id)?;
         self.renamed.store(true, Ordering::Release);
         Ok(name)
     }
 
     /// Makes the final name durable and removes old snapshots.
     pub(super) fn sync(&self) -> Result<(), SnapshotError> {
-        folder::sync_and_prune(&*self.folder)
+        directory::sync_and_prune(&*self.directory)
     }
 }
 
 impl Drop for TemporaryFile {
     fn drop(&mut self) {
         if !self.renamed.load(Ordering::Acquire)
-            && let Err(error) = self.folder.remove(&self.name)
+            && let Err(error) = self.directory.remove(&self.name)
         {
             tracing::debug!(%error, file = self.name, "can't remove a partial snapshot; the next start removes it");
         }
@@ -168,12 +168,12 @@ mod tests {
             receiving.verify().unwrap()
         };
         let rejected = receive();
-        assert_eq!(folder::names(&*files).unwrap(), Vec::<String>::new());
+        assert_eq!(directory::names(&*files).unwrap(), Vec::<String>::new());
         drop(rejected);
         let accepted = receive();
         let kept = accepted.keep().unwrap();
         drop(accepted);
-        assert_eq!(folder::names(&*files).unwrap(), std::slice::from_ref(&kept.name));
+        assert_eq!(directory::names(&*files).unwrap(), std::slice::from_ref(&kept.name));
         assert_eq!(kept.keep().unwrap().name, kept.name);
     }
 }

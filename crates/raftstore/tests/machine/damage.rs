@@ -69,14 +69,14 @@ fn everything_on_disk(seed: u64) -> (World, u32, BTreeMap<Vec<u8>, Vec<u8>>) {
 }
 
 /// A directory that is removed at the end of the test.
-struct Folder(PathBuf);
+struct Directory(PathBuf);
 
-impl Folder {
-    fn new(name: &str) -> Folder {
+impl Directory {
+    fn new(name: &str) -> Directory {
         let path = std::env::temp_dir().join(format!("pintle-machine-{name}-{}", std::process::id()));
         let _ = fs::remove_dir_all(&path);
         fs::create_dir_all(&path).unwrap();
-        Folder(path)
+        Directory(path)
     }
 
     fn options(&self) -> Options {
@@ -92,7 +92,7 @@ impl Folder {
     }
 }
 
-impl Drop for Folder {
+impl Drop for Directory {
     fn drop(&mut self) {
         let _ = fs::remove_dir_all(&self.0);
     }
@@ -113,11 +113,11 @@ fn copy(from: &Path, to: &Path) {
 
 #[test]
 fn a_store_works_on_a_real_disk() {
-    let folder = Folder::new("real");
+    let directory = Directory::new("real");
     let mut rng = Rng::new(12);
     let mut world = World::new();
     for life in 0..4 {
-        let store = folder.open();
+        let store = directory.open();
         assert_eq!(store.counters().disks_set_aside.load(Ordering::Relaxed), 0);
         let applied = store.applied().map_or(0, |applied| applied.index + 1);
         assert_eq!(applied, world.log.len() as u64, "dropping the store writes all applied entries");
@@ -134,7 +134,7 @@ fn a_store_works_on_a_real_disk() {
 
 #[test]
 fn damage_in_sleds_files_is_detected_and_repaired() {
-    let original = Folder::new("original");
+    let original = Directory::new("original");
     let mut rng = Rng::new(13);
     let mut world = World::new();
     world.grow(&mut rng, 500);
@@ -149,10 +149,10 @@ fn damage_in_sleds_files_is_detected_and_repaired() {
     for file in files(&original.0.join("state")) {
         let length = fs::metadata(original.0.join(&file)).unwrap().len();
         for region in regions(length) {
-            let folder = Folder::new("damaged");
-            copy(&original.0, &folder.0);
-            damage(&folder.0.join(&file), region, &mut rng);
-            let store = folder.open();
+            let directory = Directory::new("damaged");
+            copy(&original.0, &directory.0);
+            damage(&directory.0.join(&file), region, &mut rng);
+            let store = directory.open();
             match store.counters().disks_set_aside.load(Ordering::Relaxed) {
                 0 => harmless += 1,
                 _ => found += 1,

@@ -15,24 +15,24 @@ use std::sync::atomic::{AtomicBool, Ordering};
 const MEBIBYTE: u64 = 1 << 20;
 
 /// A directory that is removed at the end of the test.
-struct Folder(PathBuf);
+struct Directory(PathBuf);
 
-impl Folder {
-    fn new(name: &str) -> Folder {
-        Folder(std::env::temp_dir().join(format!("pintle-machine-{name}-{}", std::process::id())))
+impl Directory {
+    fn new(name: &str) -> Directory {
+        Directory(std::env::temp_dir().join(format!("pintle-machine-{name}-{}", std::process::id())))
     }
 }
 
-impl Drop for Folder {
+impl Drop for Directory {
     fn drop(&mut self) {
         // A panic here would hide the panic of a failed test.
         let _ = std::fs::remove_dir_all(&self.0);
     }
 }
 
-fn open(folder: &Path) -> Store {
+fn open(directory: &Path) -> Store {
     let options = Options {
-        volume: Arc::new(SledVolume::open_in(folder, 16 * MEBIBYTE).unwrap()),
+        volume: Arc::new(SledVolume::open_in(directory, 16 * MEBIBYTE).unwrap()),
         snapshots: Arc::new(MemoryFiles::new()),
         bounds: MemoryLimits::default(),
     };
@@ -48,8 +48,8 @@ fn apply(store: &Store, command: Bytes) {
 #[test]
 fn compacting_most_revisions_frees_disk_space() {
     for (kept, size_max) in [(1, 20 * MEBIBYTE), (41, 80 * MEBIBYTE)] {
-        let folder = Folder::new(&format!("compaction-{kept}"));
-        let store = open(&folder.0);
+        let directory = Directory::new(&format!("compaction-{kept}"));
+        let store = open(&directory.0);
         let mut model = Model::new();
         for number in 0..100 {
             apply(&store, model.put(key(0), vec![number; MEBIBYTE as usize].into()));
@@ -63,7 +63,7 @@ fn compacting_most_revisions_frees_disk_space() {
         assert!(size < size_max, "{size} bytes for {kept} MiB");
         apply(&store, model.put(key(1), Bytes::from_static(b"after")));
         drop(store);
-        let store = open(&folder.0);
+        let store = open(&directory.0);
         assert_eq!(store.revision(), model.revision());
         assert_eq!(everything(&store, 0).unwrap(), *model.now());
         assert_eq!(everything(&store, revision).unwrap(), *model.revisions[revision as usize]);

@@ -1,6 +1,6 @@
 //! Backups of running members, clusters restored from them, and checks of stopped members.
 
-use crate::members::{Folder, Members, options};
+use crate::members::{Directory, Members, options};
 use futures_util::StreamExt;
 use pintle_raftstore::backup::{
     self, BackupError, CheckReport, ExpectedStart, FileCondition, RestoreOptions, Restored,
@@ -66,12 +66,12 @@ pub(crate) async fn backup_of(url: &str) -> Vec<u8> {
 }
 
 /// Returns restore options for the member at `place`, with the name and URLs used by these tests.
-pub(crate) fn order(backup: &Path, folder: PathBuf, place: usize, peer_urls: &[String]) -> RestoreOptions {
+pub(crate) fn order(backup: &Path, directory: PathBuf, place: usize, peer_urls: &[String]) -> RestoreOptions {
     let members = options(Path::new(""), place, peer_urls).members;
     let (backup, name, token) = (backup.to_owned(), place.to_string(), Some("test".to_owned()));
     RestoreOptions {
         backup,
-        folder,
+        directory,
         name,
         members,
         token,
@@ -85,29 +85,29 @@ pub(crate) fn restore(order: &RestoreOptions) -> Result<Restored, BackupError> {
     backup::restore(order, &mut |_, _, _| {})
 }
 
-fn check(folder: &Path, scratch: &Path) -> CheckReport {
-    backup::check(folder, scratch, &mut |_, _, _| {}).unwrap()
+fn check(directory: &Path, scratch: &Path) -> CheckReport {
+    backup::check(directory, scratch, &mut |_, _, _| {}).unwrap()
 }
 
 /// Writes data to a node and returns a backup of it with all keys.
-async fn backed_up(folder: &Folder) -> (PathBuf, RangeResponse) {
+async fn backed_up(directory: &Directory) -> (PathBuf, RangeResponse) {
     let members = Members::start(1).await;
     fill(members.node(0)).await;
     let before = everything(members.node(0)).await;
-    let file = folder.0.join("backup");
+    let file = directory.0.join("backup");
     fs::write(&file, backup_of(&members.client_urls()[0]).await).unwrap();
     (file, before)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn three_restored_members_have_the_same_state_and_no_history() {
-    let folder = Folder::new();
-    let (file, before) = backed_up(&folder).await;
+    let directory = Directory::new();
+    let (file, before) = backed_up(&directory).await;
     let revision = before.header.unwrap().revision.cast_unsigned();
     let mut restored = Vec::new();
-    let mut members = Members::start_on(3, |urls, folders| {
+    let mut members = Members::start_on(3, |urls, directories| {
         for place in 0..3 {
-            let order = order(&file, folders.join(place.to_string()), place, urls);
+            let order = order(&file, directories.join(place.to_string()), place, urls);
             restored.push(restore(&order).unwrap());
         }
     })
@@ -147,10 +147,10 @@ async fn three_restored_members_have_the_same_state_and_no_history() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_restored_with_different_options_reject_each_other() {
-    let folder = Folder::new();
-    let (file, _) = backed_up(&folder).await;
+    let directory = Directory::new();
+    let (file, _) = backed_up(&directory).await;
     let urls = ["http://127.0.0.1:1".to_owned(), "http://127.0.0.1:2".to_owned()];
-    let order = |place: usize, name: &str| order(&file, folder.0.join(name), place, &urls);
+    let order = |place: usize, name: &str| order(&file, directory.0.join(name), place, &urls);
     let cluster = |order: &RestoreOptions| restore(order).unwrap().identity.cluster;
     let first = cluster(&order(0, "first"));
     assert_eq!(cluster(&order(1, "same")), first);
@@ -160,11 +160,11 @@ async fn members_restored_with_different_options_reject_each_other() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn old_watches_are_compacted_and_new_ones_continue() {
-    let folder = Folder::new();
-    let (file, before) = backed_up(&folder).await;
+    let directory = Directory::new();
+    let (file, before) = backed_up(&directory).await;
     let revision = before.header.unwrap().revision.cast_unsigned();
-    let members = Members::start_on(1, |urls, folders| {
-        restore(&order(&file, folders.join("0"), 0, urls)).unwrap();
+    let members = Members::start_on(1, |urls, directories| {
+        restore(&order(&file, directories.join("0"), 0, urls)).unwrap();
     })
     .await;
     let storage = Etcd::new(Options::new(members.client_urls())).unwrap();
@@ -194,10 +194,10 @@ async fn old_watches_are_compacted_and_new_ones_continue() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn history_is_kept_without_a_revision_bump() {
-    let folder = Folder::new();
-    let (file, before) = backed_up(&folder).await;
-    let members = Members::start_on(1, |urls, folders| {
-        let order = order(&file, folders.join("0"), 0, urls);
+    let directory = Directory::new();
+    let (file, before) = backed_up(&directory).await;
+    let members = Members::start_on(1, |urls, directories| {
+        let order = order(&file, directories.join("0"), 0, urls);
         restore(&RestoreOptions { bump: 0, mark_compacted: false, ..order }).unwrap();
     })
     .await;
@@ -210,11 +210,11 @@ async fn history_is_kept_without_a_revision_bump() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_damaged_backup_is_rejected_and_leaves_no_files() {
-    let folder = Folder::new();
-    let (file, _) = backed_up(&folder).await;
+    let directory = Directory::new();
+    let (file, _) = backed_up(&directory).await;
     let good = fs::read(&file).unwrap();
-    let bad = folder.0.join("bad");
-    let target = folder.0.join("member");
+    let bad = directory.0.join("bad");
+    let target = directory.0.join("member");
     let urls = ["http://127.0.0.1:1".to_owned()];
     let order = order(&bad, target.clone(), 0, &urls);
     let step = good.len() / 41;
@@ -239,14 +239,14 @@ async fn a_damaged_backup_is_rejected_and_leaves_no_files() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn options_that_would_confuse_two_clusters_are_rejected() {
-    let folder = Folder::new();
+    let directory = Directory::new();
     let members = Members::start(1).await;
     fill(members.node(0)).await;
-    let file = folder.0.join("backup");
+    let file = directory.0.join("backup");
     fs::write(&file, backup_of(&members.client_urls()[0]).await).unwrap();
     let status = backup::status(&file, &mut |_, _, _| {}).unwrap();
     let urls = status.members.values().next().unwrap().peer_urls.clone();
-    let order = order(&file, folder.0.join("member"), 0, &urls);
+    let order = order(&file, directory.0.join("member"), 0, &urls);
     assert!(matches!(restore(&order), Err(BackupError::SameIds { .. })), "old URLs and the old token");
     let unmarked = RestoreOptions { mark_compacted: false, token: None, ..order.clone() };
     assert!(matches!(restore(&unmarked), Err(BackupError::BumpWithoutMark)));
@@ -263,8 +263,8 @@ async fn options_that_would_confuse_two_clusters_are_rejected() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn status_describes_the_content() {
-    let folder = Folder::new();
-    let (file, before) = backed_up(&folder).await;
+    let directory = Directory::new();
+    let (file, before) = backed_up(&directory).await;
     let status = backup::status(&file, &mut |_, _, _| {}).unwrap();
     assert_eq!(status.revision, before.header.unwrap().revision.cast_unsigned());
     assert_eq!((status.keys, status.compacted, status.leases), (before.kvs.len() as u64, 20, 1));
@@ -276,9 +276,9 @@ async fn status_describes_the_content() {
 }
 
 /// Returns all files below a directory with their content.
-fn contents(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
+fn contents(directory: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     let mut found = Vec::new();
-    for entry in fs::read_dir(folder).unwrap() {
+    for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
             found.extend(contents(&path));
@@ -291,8 +291,8 @@ fn contents(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
 }
 
 /// Returns the largest file below a directory.
-fn largest(folder: &Path) -> PathBuf {
-    let files = contents(folder);
+fn largest(directory: &Path) -> PathBuf {
+    let files = contents(directory);
     let written = |bytes: &[u8]| bytes.iter().filter(|byte| **byte != 0).count();
     files.into_iter().max_by_key(|(_, bytes)| written(bytes)).unwrap().0
 }
@@ -314,7 +314,7 @@ fn damaged(report: &CheckReport, prefix: &str) -> bool {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_check_detects_a_flipped_byte_in_each_kind_of_file_and_changes_nothing() {
-    let scratch = Folder::new();
+    let scratch = Directory::new();
     let mut members = Members::start(1).await;
     fill(members.node(0)).await;
     let in_use = backup::check(&members.path(0), &scratch.0, &mut |_, _, _| {});
@@ -360,19 +360,19 @@ async fn a_check_detects_a_flipped_byte_in_each_kind_of_file_and_changes_nothing
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_does_not_start_with_an_incomplete_restore() {
-    let folder = Folder::new();
-    let (file, _) = backed_up(&folder).await;
+    let directory = Directory::new();
+    let (file, _) = backed_up(&directory).await;
     let urls = ["http://127.0.0.1:1".to_owned()];
-    let order = order(&file, folder.0.join("member"), 0, &urls);
+    let order = order(&file, directory.0.join("member"), 0, &urls);
     restore(&order).unwrap();
-    assert!(check(&order.folder, &folder.0).is_good());
-    fs::remove_dir_all(order.folder.join("snapshots")).unwrap();
-    let report = check(&order.folder, &folder.0);
+    assert!(check(&order.directory, &directory.0).is_good());
+    fs::remove_dir_all(order.directory.join("snapshots")).unwrap();
+    let report = check(&order.directory, &directory.0);
     assert!(
         matches!(&report.expected_start, ExpectedStart::NeedsSnapshot(why) if why.contains("up to entry 1")),
         "{report:?}"
     );
     let remote = GrpcTransport::new(PeerTls::default()).unwrap();
-    let started = Node::start(options(&order.folder, 0, &urls), &remote).await;
+    let started = Node::start(options(&order.directory, 0, &urls), &remote).await;
     assert!(started.unwrap_err().to_string().contains("up to entry 1,"));
 }

@@ -235,7 +235,7 @@ impl Cluster {
         let member = |place: usize| (place.to_string(), vec![format!("http://member-{place}:2380")]);
         for place in 0..count {
             let options = Options {
-                folder: PathBuf::new(),
+                directory: PathBuf::new(),
                 name: place.to_string(),
                 members: (0..count).map(member).collect::<BTreeMap<_, _>>(),
                 existing: false,

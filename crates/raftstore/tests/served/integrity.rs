@@ -1,19 +1,19 @@
 //! Members with different states, because each was restored from another backup.
 
 use crate::backups::{backup_of, order, put, restore};
-use crate::members::{Folder, Members, Setup};
+use crate::members::{Directory, Members, Setup};
 use pintle_raftstore::node::{Alarm, AlarmKind, Node};
 use std::path::PathBuf;
 use std::time::Duration;
 
 /// Returns backups of two nodes with the same revision and one different value.
-async fn two_backups(folder: &Folder) -> [PathBuf; 2] {
+async fn two_backups(directory: &Directory) -> [PathBuf; 2] {
     let mut files = Vec::new();
     for value in ["right", "wrong"] {
         let members = Members::start(1).await;
         members.node(0).put(put("same", "in both")).await.unwrap();
         members.node(0).put(put("key", value)).await.unwrap();
-        let file = folder.0.join(value);
+        let file = directory.0.join(value);
         std::fs::write(&file, backup_of(&members.client_urls()[0]).await).unwrap();
         files.push(file);
     }
@@ -23,9 +23,9 @@ async fn two_backups(folder: &Folder) -> [PathBuf; 2] {
 /// Starts members that are each restored from one of the backups.
 async fn restored(backups: &[&PathBuf], compare_every: Option<Duration>) -> Members {
     let setup = Setup { compare_every, ..Setup::default() };
-    Members::start_as(backups.len(), setup, |urls, folders| {
+    Members::start_as(backups.len(), setup, |urls, directories| {
         for (place, backup) in backups.iter().enumerate() {
-            restore(&order(backup, folders.join(place.to_string()), place, urls)).unwrap();
+            restore(&order(backup, directories.join(place.to_string()), place, urls)).unwrap();
         }
     })
     .await
@@ -60,8 +60,8 @@ async fn refusal(node: &Node) -> String {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_that_contradicts_a_majority_stops() {
-    let folder = Folder::new();
-    let [right, wrong] = two_backups(&folder).await;
+    let directory = Directory::new();
+    let [right, wrong] = two_backups(&directory).await;
     let mut members = restored(&[&right, &wrong, &right], None).await;
     let why = tokio::time::timeout(Duration::from_secs(30), members.node(1).failure()).await.unwrap();
     assert!(why.contains("differs from that of the majority"), "{why}");
@@ -73,8 +73,8 @@ async fn a_member_that_contradicts_a_majority_stops() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn without_a_majority_all_members_are_corrupt_and_writes_stop_until_the_alarms_are_disarmed() {
-    let folder = Folder::new();
-    let [right, wrong] = two_backups(&folder).await;
+    let directory = Directory::new();
+    let [right, wrong] = two_backups(&directory).await;
     let members = restored(&[&right, &wrong], None).await;
     let ids = [0, 1].map(|place| members.node(place).identity().member);
     let mut sorted = ids;
@@ -102,8 +102,8 @@ async fn without_a_majority_all_members_are_corrupt_and_writes_stop_until_the_al
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_leader_compares_states_periodically() {
-    let folder = Folder::new();
-    let [right, wrong] = two_backups(&folder).await;
+    let directory = Directory::new();
+    let [right, wrong] = two_backups(&directory).await;
     let members = restored(&[&right, &wrong], Some(Duration::from_millis(200))).await;
     let mut ids = [0, 1].map(|place| members.node(place).identity().member);
     ids.sort_unstable();

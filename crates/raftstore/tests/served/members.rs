@@ -16,19 +16,19 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 /// A directory that is removed at the end of the test.
-pub(crate) struct Folder(pub(crate) PathBuf);
+pub(crate) struct Directory(pub(crate) PathBuf);
 
-impl Folder {
-    pub(crate) fn new() -> Folder {
+impl Directory {
+    pub(crate) fn new() -> Directory {
         static NEXT: AtomicU32 = AtomicU32::new(0);
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
         let path = std::env::temp_dir().join(format!("pintle-served-{}-{number}", std::process::id()));
         std::fs::create_dir_all(&path).unwrap();
-        Folder(path)
+        Directory(path)
     }
 }
 
-impl Drop for Folder {
+impl Drop for Directory {
     fn drop(&mut self) {
         let _ = std::fs::remove_dir_all(&self.0);
     }
@@ -46,7 +46,7 @@ pub(crate) struct Members {
     pub(crate) running: Vec<Option<Running>>,
     peer_urls: Vec<String>,
     client_urls: Vec<String>,
-    folder: Folder,
+    directory: Directory,
     setup: Setup,
 }
 
@@ -96,8 +96,8 @@ impl Members {
         let urls = |sockets: &[Listener]| sockets.iter().map(|socket| socket.url.clone()).collect();
         let (peer_urls, client_urls) = (urls(&peers), urls(&clients));
         let mut members =
-            Members { running: Vec::new(), peer_urls, client_urls, folder: Folder::new(), setup };
-        ready(&members.peer_urls, &members.folder.0);
+            Members { running: Vec::new(), peer_urls, client_urls, directory: Directory::new(), setup };
+        ready(&members.peer_urls, &members.directory.0);
         // Start all members together. A single one would fail its first election and wait for the next.
         let starting = peers.into_iter().zip(clients).enumerate();
         let starting = starting.map(|(place, (peer, client))| members.run(place, peer, client));
@@ -118,7 +118,7 @@ impl Members {
     }
 
     pub(crate) fn path(&self, place: usize) -> PathBuf {
-        self.folder.0.join(place.to_string())
+        self.directory.0.join(place.to_string())
     }
 
     /// Stops a member properly.
@@ -258,13 +258,13 @@ impl Drop for Running {
     }
 }
 
-pub(crate) fn options(folder: &Path, place: usize, peer_urls: &[String]) -> Options {
+pub(crate) fn options(directory: &Path, place: usize, peer_urls: &[String]) -> Options {
     let members: BTreeMap<_, _> =
         peer_urls.iter().enumerate().map(|(place, url)| (place.to_string(), vec![url.clone()])).collect();
     // Small segments, because a start reads all of the last one.
     let log = log::Options { segment_bytes: 1 << 20, ..log::Options::default() };
     Options {
-        folder: folder.to_owned(),
+        directory: directory.to_owned(),
         name: place.to_string(),
         members,
         existing: false,

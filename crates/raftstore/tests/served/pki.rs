@@ -1,6 +1,6 @@
 //! Certificates for tests.
 
-use crate::members::Folder;
+use crate::members::Directory;
 use pintle_raftstore::peers::PeerTls;
 use pintle_raftstore::serve::{AllowedClients, TlsFiles};
 use rcgen::{
@@ -36,12 +36,12 @@ impl Authority {
 }
 
 /// A directory with `ca.crt` and certificates for servers and clients.
-pub(crate) struct Pki(Folder);
+pub(crate) struct Pki(Directory);
 
 impl Pki {
     /// Creates all files for members and clients with one authority.
     pub(crate) fn new(authority: &Authority) -> Pki {
-        let pki = Pki(Folder::new());
+        let pki = Pki(Directory::new());
         pki.trust(&[authority]);
         pki.issue(authority, "member", MEMBER);
         pki.issue(authority, "client", Subject { common_name: "client", host: "client.local", ..MEMBER });

@@ -17,7 +17,7 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) struct Server {
     process: Child,
-    folder: PathBuf,
+    directory: PathBuf,
     endpoint: String,
 }
 
@@ -33,20 +33,20 @@ pub(crate) fn version() -> Result<String, String> {
 impl Server {
     /// Starts a member on a unix socket.
     pub(crate) fn start() -> Server {
-        let folder = new_folder();
+        let directory = new_directory();
         // etcd only accepts a file name with a port, and creates the socket in its working directory.
-        let endpoint = format!("unix://{}", folder.join("etcd:1").display());
-        Server::start_in(folder, "unix://etcd:1", &endpoint, &[])
+        let endpoint = format!("unix://{}", directory.join("etcd:1").display());
+        Server::start_in(directory, "unix://etcd:1", &endpoint, &[])
     }
 
     /// Starts a single member in an existing directory. It listens on `url`, which clients reach as `endpoint`.
-    pub(crate) fn start_in(folder: PathBuf, url: &str, endpoint: &str, more: &[&str]) -> Server {
+    pub(crate) fn start_in(directory: PathBuf, url: &str, endpoint: &str, more: &[&str]) -> Server {
         let alone = [
             "--listen-peer-urls=http://127.0.0.1:0",
             "--initial-advertise-peer-urls=http://127.0.0.1:1",
             "--initial-cluster=default=http://127.0.0.1:1",
         ];
-        Server::run(folder, url, endpoint, &[&alone, more].concat())
+        Server::run(directory, url, endpoint, &[&alone, more].concat())
     }
 
     /// Starts the members of a cluster.
@@ -60,15 +60,15 @@ impl Server {
                 format!("--initial-advertise-peer-urls={peer}"),
                 format!("--initial-cluster={}", cluster.join(",")),
             ];
-            Server::run(new_folder(), url, url, &flags.each_ref().map(String::as_str))
+            Server::run(new_directory(), url, url, &flags.each_ref().map(String::as_str))
         };
         urls.iter().enumerate().map(member).collect()
     }
 
-    fn run(folder: PathBuf, url: &str, endpoint: &str, more: &[&str]) -> Server {
-        let log = std::fs::File::create(folder.join("log")).expect("the folder can be written");
+    fn run(directory: PathBuf, url: &str, endpoint: &str, more: &[&str]) -> Server {
+        let log = std::fs::File::create(directory.join("log")).expect("the directory can be written");
         let process = Command::new(binary())
-            .current_dir(&folder)
+            .current_dir(&directory)
             .args(["--data-dir", "data", "--logger", "zap"])
             .args(["--listen-client-urls", url, "--advertise-client-urls", url])
             .args(["--heartbeat-interval", "50", "--election-timeout", "500"])
@@ -79,7 +79,7 @@ impl Server {
             .stderr(log)
             .spawn()
             .expect("etcd starts");
-        Server { process, folder, endpoint: endpoint.to_owned() }
+        Server { process, directory, endpoint: endpoint.to_owned() }
     }
 
     pub(crate) fn endpoint(&self) -> &str {
@@ -99,7 +99,7 @@ impl Server {
             }
         };
         if tokio::time::timeout(TIMEOUT, served).await.is_err() {
-            let log = std::fs::read_to_string(self.folder.join("log")).unwrap_or_default();
+            let log = std::fs::read_to_string(self.directory.join("log")).unwrap_or_default();
             panic!("etcd does not serve:\n{log}");
         }
         client
@@ -109,9 +109,9 @@ impl Server {
 impl Drop for Server {
     fn drop(&mut self) {
         let ended = self.process.kill().and_then(|()| self.process.wait());
-        let removed = std::fs::remove_dir_all(&self.folder);
+        let removed = std::fs::remove_dir_all(&self.directory);
         if let (Err(error), _) | (_, Err(error)) = (ended.map(|_| ()), removed) {
-            crate::log(&format!("etcd in {} was not cleared away: {error}", self.folder.display()));
+            crate::log(&format!("etcd in {} was not cleared away: {error}", self.directory.display()));
         }
     }
 }
@@ -123,12 +123,12 @@ pub(crate) fn free_url(scheme: &str) -> String {
 }
 
 /// Creates an unused directory.
-pub(crate) fn new_folder() -> PathBuf {
+pub(crate) fn new_directory() -> PathBuf {
     static LAST: AtomicUsize = AtomicUsize::new(0);
     let number = LAST.fetch_add(1, Ordering::Relaxed);
-    let folder = std::env::temp_dir().join(format!("pintle-etcd-{}-{number}", std::process::id()));
-    std::fs::create_dir_all(&folder).expect("the temporary folder can be written");
-    folder
+    let directory = std::env::temp_dir().join(format!("pintle-etcd-{}-{number}", std::process::id()));
+    std::fs::create_dir_all(&directory).expect("the temporary directory can be written");
+    directory
 }
 
 /// Versions with unreliable progress responses still send periodic notifications.

@@ -7,7 +7,7 @@ use pintle_storage::Storage;
 use pintle_storage::etcd::{Etcd, Options, TlsFiles};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, ExtendedKeyUsagePurpose, IsCa, KeyPair};
 
-use crate::server::{Server, free_url, new_folder, version};
+use crate::server::{Server, free_url, new_directory, version};
 
 struct Authority(CertifiedIssuer<'static, KeyPair>);
 
@@ -20,14 +20,14 @@ impl Authority {
     }
 
     /// Writes a server and client certificate for `127.0.0.1`, and its key.
-    fn issue(&self, folder: &Path, name: &str) {
+    fn issue(&self, directory: &Path, name: &str) {
         let mut params = CertificateParams::new(["127.0.0.1".to_owned()]).expect("the address is a name");
         params.extended_key_usages =
             vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         let key = KeyPair::generate().expect("keys can be made");
         let certificate = params.signed_by(&key, &self.0).expect("the authority signs");
-        write(&folder.join(format!("{name}.crt")), &certificate.pem());
-        write(&folder.join(format!("{name}.key")), &key.serialize_pem());
+        write(&directory.join(format!("{name}.crt")), &certificate.pem());
+        write(&directory.join(format!("{name}.key")), &key.serialize_pem());
     }
 }
 
@@ -37,11 +37,11 @@ async fn client_certificates_are_required_and_reloaded() {
         return crate::log(&format!("skipped TLS: {reason}"));
     }
     let (authority, strange) = (Authority::new(), Authority::new());
-    let folder = new_folder();
-    write(&folder.join("ca.crt"), &authority.0.pem());
-    authority.issue(&folder, "server");
-    let server = start(&folder);
-    let mine = new_folder();
+    let directory = new_directory();
+    write(&directory.join("ca.crt"), &authority.0.pem());
+    authority.issue(&directory, "server");
+    let server = start(&directory);
+    let mine = new_directory();
     write(&mine.join("ca.crt"), &authority.0.pem());
 
     authority.issue(&mine, "client");
@@ -64,24 +64,24 @@ async fn client_certificates_are_required_and_reloaded() {
     while stranger.revision().await.is_err() {
         tokio::task::yield_now().await;
     }
-    std::fs::remove_dir_all(mine).expect("the folder can be removed");
+    std::fs::remove_dir_all(mine).expect("the directory can be removed");
 }
 
 #[tokio::test]
 async fn invalid_tls_files_are_rejected_at_start() {
-    let folder = new_folder();
+    let directory = new_directory();
     let options = |tls| Options { tls, ..Options::new(["https://127.0.0.1:1"]) };
-    let missing = Etcd::new(options(files(&folder, true))).expect_err("there is no file");
+    let missing = Etcd::new(options(files(&directory, true))).expect_err("there is no file");
     assert!(missing.to_string().contains("ca.crt"), "{missing}");
-    write(&folder.join("ca.crt"), "this is no PEM");
-    let empty = Etcd::new(options(files(&folder, false))).expect_err("there is no certificate");
+    write(&directory.join("ca.crt"), "this is no PEM");
+    let empty = Etcd::new(options(files(&directory, false))).expect_err("there is no certificate");
     assert!(empty.to_string().ends_with("ca.crt: the file contains no certificate"), "{empty}");
-    let half = TlsFiles { certificate: Some(folder.join("client.crt").into()), ..TlsFiles::default() };
+    let half = TlsFiles { certificate: Some(directory.join("client.crt").into()), ..TlsFiles::default() };
     assert!(Etcd::new(options(half)).is_err());
-    std::fs::remove_dir_all(folder).expect("the folder can be removed");
+    std::fs::remove_dir_all(directory).expect("the directory can be removed");
 }
 
-fn start(folder: &Path) -> Server {
+fn start(directory: &Path) -> Server {
     let url = free_url("https");
     let flags = [
         "--cert-file=server.crt",
@@ -89,18 +89,18 @@ fn start(folder: &Path) -> Server {
         "--client-cert-auth=true",
         "--trusted-ca-file=ca.crt",
     ];
-    Server::start_in(folder.to_owned(), &url, &url, &flags)
+    Server::start_in(directory.to_owned(), &url, &url, &flags)
 }
 
-fn files(folder: &Path, certificate: bool) -> TlsFiles {
-    let file = |name: &str| certificate.then(|| folder.join(name).into());
+fn files(directory: &Path, certificate: bool) -> TlsFiles {
+    let file = |name: &str| certificate.then(|| directory.join(name).into());
     TlsFiles {
-        ca: Some(folder.join("ca.crt").into()),
+        ca: Some(directory.join("ca.crt").into()),
         certificate: file("client.crt"),
         key: file("client.key"),
     }
 }
 
 fn write(path: &PathBuf, text: &str) {
-    std::fs::write(path, text).expect("the folder can be written");
+    std::fs::write(path, text).expect("the directory can be written");
 }

@@ -12,15 +12,15 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 use tokio_rustls::TlsAcceptor;
 
 /// Temporary directory of a test.
-struct Folder(PathBuf);
+struct Directory(PathBuf);
 
-impl Folder {
-    fn new() -> Folder {
+impl Directory {
+    fn new() -> Directory {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         let count = COUNT.fetch_add(1, Ordering::Relaxed);
         let path = std::env::temp_dir().join(format!("pintle-tls-{}-{count}", std::process::id()));
         std::fs::create_dir_all(&path).unwrap();
-        Folder(path)
+        Directory(path)
     }
 
     fn write(&self, name: &str, text: &str) -> PathBuf {
@@ -44,7 +44,7 @@ impl Folder {
     }
 }
 
-impl Drop for Folder {
+impl Drop for Directory {
     fn drop(&mut self) {
         let _ = std::fs::remove_dir_all(&self.0);
     }
@@ -79,9 +79,9 @@ async fn connect_and_echo(server: &ServerTls, client: &ClientTls) -> io::Result<
     asked.and(served)
 }
 
-fn client(folder: &Folder, pair: Option<&(PathBuf, PathBuf)>) -> ClientTls {
+fn client(directory: &Directory, pair: Option<&(PathBuf, PathBuf)>) -> ClientTls {
     let (certificate, key) = pair.cloned().map(|(certificate, key)| (certificate.into(), key.into())).unzip();
-    let files = ClientFiles { ca: Some(folder.0.join("ca.crt").into()), certificate, key };
+    let files = ClientFiles { ca: Some(directory.0.join("ca.crt").into()), certificate, key };
     ClientTls::load(files, DefaultTrust::SystemRoots, "h2").unwrap()
 }
 
@@ -93,9 +93,9 @@ fn server((certificate, key): (PathBuf, PathBuf), client_ca: &Path) -> ServerTls
 
 #[tokio::test]
 async fn unusual_certificates_work_for_servers_and_clients() {
-    let folder = Folder::new();
+    let directory = Directory::new();
     let ca = Identity::new("ca");
-    let (ca_file, _) = folder.issue("ca", &ca, &ca, &long_lived(Template::authority()));
+    let (ca_file, _) = directory.issue("ca", &ca, &ca, &long_lived(Template::authority()));
     let any = Template { usages: &[crate::generate::ANY], ..Template::client() };
     let authority =
         Template { authority: Some((true, None)), usages: &[SERVER, CLIENT], ..Template::client() };
@@ -106,12 +106,13 @@ async fn unusual_certificates_work_for_servers_and_clients() {
         ("CA:TRUE", Identity::new("server"), authority),
         ("RSA 1024", Identity::with_small_rsa("server"), both),
     ] {
-        let pair = folder.issue("server", &identity, &ca, &for_server(template));
-        let result = connect_and_echo(&server(pair.clone(), &ca_file), &client(&folder, Some(&pair))).await;
+        let pair = directory.issue("server", &identity, &ca, &for_server(template));
+        let result =
+            connect_and_echo(&server(pair.clone(), &ca_file), &client(&directory, Some(&pair))).await;
         assert!(result.is_ok(), "{case}: {result:?}");
     }
     // It has no subject alternative names, so clients that verify names reject it as a server certificate.
-    let old = folder.issue("old", &Identity::new("server"), &ca, &long_lived(Template::version_1()));
+    let old = directory.issue("old", &Identity::new("server"), &ca, &long_lived(Template::version_1()));
     let without_verification = |pair: &(PathBuf, PathBuf)| {
         let files = ClientFiles {
             ca: None,
@@ -125,14 +126,14 @@ async fn unusual_certificates_work_for_servers_and_clients() {
 
 #[tokio::test]
 async fn only_storage_accepts_flaws_in_unused_parts_of_certificates() {
-    let folder = Folder::new();
+    let directory = Directory::new();
     let ca = Identity::new("ca");
-    let (ca_file, _) = folder.issue("ca", &ca, &ca, &long_lived(Template::authority()));
+    let (ca_file, _) = directory.issue("ca", &ca, &ca, &long_lived(Template::authority()));
     let good = for_server(Template { usages: &[SERVER, CLIENT], ..Template::client() });
     let repeated_policy = tlv(0x30, &tlv(0x30, &tlv(6, &[0x2a, 3])).repeat(2));
     let flawed = Template { others: vec![(32, false, repeated_policy)], ..good.clone() };
-    let good = folder.issue("good", &Identity::new("server"), &ca, &good);
-    let flawed = folder.issue("flawed", &Identity::new("server"), &ca, &flawed);
+    let good = directory.issue("good", &Identity::new("server"), &ca, &good);
+    let flawed = directory.issue("flawed", &Identity::new("server"), &ca, &flawed);
 
     let member = server(flawed.clone(), &ca_file);
     let files = ClientFiles {
@@ -142,7 +143,7 @@ async fn only_storage_accepts_flaws_in_unused_parts_of_certificates() {
     };
     connect_and_echo(&member, &ClientTls::load_for_storage(files).unwrap()).await.unwrap();
 
-    let error = connect_and_echo(&member, &client(&folder, Some(&good))).await.unwrap_err();
+    let error = connect_and_echo(&member, &client(&directory, Some(&good))).await.unwrap_err();
     assert!(error.to_string().ends_with("x509: invalid certificate policies"), "{error}");
 
     let files = ServerFiles {
@@ -153,32 +154,32 @@ async fn only_storage_accepts_flaws_in_unused_parts_of_certificates() {
         ..ServerFiles::default()
     };
     let api_server = ServerTls::load(files).unwrap();
-    connect_and_echo(&api_server, &client(&folder, Some(&good))).await.unwrap();
-    assert!(connect_and_echo(&api_server, &client(&folder, Some(&flawed))).await.is_err());
+    connect_and_echo(&api_server, &client(&directory, Some(&good))).await.unwrap();
+    assert!(connect_and_echo(&api_server, &client(&directory, Some(&flawed))).await.is_err());
 }
 
 #[tokio::test]
 async fn damaged_blocks_and_wrong_labels_do_not_prevent_connections() {
-    let folder = Folder::new();
+    let directory = Directory::new();
     let ca = Identity::new("ca");
-    let (ca_file, _) = folder.issue("ca", &ca, &ca, &long_lived(Template::authority()));
+    let (ca_file, _) = directory.issue("ca", &ca, &ca, &long_lived(Template::authority()));
     let both = for_server(Template { usages: &[SERVER, CLIENT], ..Template::client() });
-    let pair = folder.issue("server", &Identity::new("server"), &ca, &both);
+    let pair = directory.issue("server", &Identity::new("server"), &ca, &both);
     for path in [&ca_file, &pair.0, &pair.1] {
         let text = std::fs::read_to_string(path).unwrap().replace("PRIVATE KEY", "RSA PRIVATE KEY");
         let cut = &text[..100];
         std::fs::write(path, format!("{cut}\n{text}{cut}")).unwrap();
     }
-    connect_and_echo(&server(pair.clone(), &ca_file), &client(&folder, Some(&pair))).await.unwrap();
+    connect_and_echo(&server(pair.clone(), &ca_file), &client(&directory, Some(&pair))).await.unwrap();
 }
 
 #[tokio::test]
 async fn invalid_certificate_is_only_skipped_in_bundles_for_servers() {
-    let folder = Folder::new();
+    let directory = Directory::new();
     let ca = Identity::new("ca");
-    let (certificate, key) = folder.issue("ca", &ca, &ca, &long_lived(Template::authority()));
+    let (certificate, key) = directory.issue("ca", &ca, &ca, &long_lived(Template::authority()));
     let text = pem("CERTIFICATE", b"abc") + &std::fs::read_to_string(&certificate).unwrap();
-    let bundle = folder.write("bundle.crt", &text);
+    let bundle = directory.write("bundle.crt", &text);
 
     for source in [Pem::File(bundle.clone()), Pem::CaBundle(text.into())] {
         let files = ClientFiles { ca: Some(source), ..ClientFiles::default() };
@@ -191,15 +192,15 @@ async fn invalid_certificate_is_only_skipped_in_bundles_for_servers() {
 
 #[tokio::test]
 async fn errors_match_go() {
-    let folder = Folder::new();
+    let directory = Directory::new();
     let (ca, other) = (Identity::new("ca"), Identity::new("other"));
-    let (ca_file, _) = folder.issue("ca", &ca, &ca, &long_lived(Template::authority()));
+    let (ca_file, _) = directory.issue("ca", &ca, &ca, &long_lived(Template::authority()));
     let both = Template { usages: &[SERVER, CLIENT], ..Template::client() };
     let identity = Identity::new("server");
-    let good = folder.issue("good", &identity, &ca, &for_server(both.clone()));
+    let good = directory.issue("good", &identity, &ca, &for_server(both.clone()));
     let late = Template { valid: (-1_500_000_000, -1_000_000_000), ..for_server(both.clone()) };
-    let late = folder.issue("late", &identity, &ca, &late);
-    let strange = folder.issue("strange", &identity, &other, &for_server(both));
+    let late = directory.issue("late", &identity, &ca, &late);
+    let strange = directory.issue("strange", &identity, &other, &for_server(both));
     for (shown, why) in [
         (
             &late,
@@ -207,7 +208,7 @@ async fn errors_match_go() {
         ),
         (&strange, "tls: failed to verify certificate: x509: certificate signed by unknown authority"),
     ] {
-        let failed = connect_and_echo(&server(shown.clone(), &ca_file), &client(&folder, Some(&good)))
+        let failed = connect_and_echo(&server(shown.clone(), &ca_file), &client(&directory, Some(&good)))
             .await
             .unwrap_err();
         assert!(failed.to_string().starts_with(why), "{failed}");
@@ -218,22 +219,22 @@ async fn errors_match_go() {
         (Some(&strange), "remote error: tls: unknown certificate authority"),
     ] {
         let failed =
-            connect_and_echo(&server(good.clone(), &ca_file), &client(&folder, shown)).await.unwrap_err();
+            connect_and_echo(&server(good.clone(), &ca_file), &client(&directory, shown)).await.unwrap_err();
         assert_eq!(pintle_tls::tls_error_text(&failed).as_deref(), Some(why));
     }
     let (near, mut far) = duplex(1 << 16);
     far.write_all(b"HTTP/1.0 400 Bad Request\r\n\r\n").await.unwrap();
-    let failed = client(&folder, None).connect("server", near).await.unwrap_err();
+    let failed = client(&directory, None).connect("server", near).await.unwrap_err();
     assert_eq!(failed.to_string(), "http: server gave HTTP response to HTTPS client");
 }
 
 #[tokio::test]
 async fn client_certificates_are_restricted_by_name() {
-    let folder = Folder::new();
+    let directory = Directory::new();
     let ca = Identity::new("ca");
-    let (ca_file, _) = folder.issue("ca", &ca, &ca, &long_lived(Template::authority()));
+    let (ca_file, _) = directory.issue("ca", &ca, &ca, &long_lived(Template::authority()));
     let both = for_server(Template { usages: &[SERVER, CLIENT], ..Template::client() });
-    let (certificate, key) = folder.issue("server", &Identity::new("member"), &ca, &both);
+    let (certificate, key) = directory.issue("server", &Identity::new("member"), &ca, &both);
     for (allowed, is_accepted) in [
         (AllowedClients::CommonNames(vec!["somebody".to_owned(), "member".to_owned()]), true),
         (AllowedClients::CommonNames(vec!["somebody".to_owned()]), false),
@@ -248,19 +249,20 @@ async fn client_certificates_are_restricted_by_name() {
             ..ServerFiles::default()
         };
         let pair = (certificate.clone(), key.clone());
-        let result = connect_and_echo(&ServerTls::load(files).unwrap(), &client(&folder, Some(&pair))).await;
+        let result =
+            connect_and_echo(&ServerTls::load(files).unwrap(), &client(&directory, Some(&pair))).await;
         assert_eq!(result.is_ok(), is_accepted, "{allowed:?}: {result:?}");
     }
 }
 
 #[tokio::test]
 async fn changed_files_are_reloaded_if_valid() {
-    let folder = Folder::new();
+    let directory = Directory::new();
     let (ca, next) = (Identity::new("ca"), Identity::new("ca"));
     let both = for_server(Template { usages: &[SERVER, CLIENT], ..Template::client() });
-    let (ca_file, _) = folder.issue("ca", &ca, &ca, &long_lived(Template::authority()));
+    let (ca_file, _) = directory.issue("ca", &ca, &ca, &long_lived(Template::authority()));
     let identity = Identity::new("server");
-    let pair = folder.issue("server", &identity, &ca, &both);
+    let pair = directory.issue("server", &identity, &ca, &both);
     let files = ServerFiles {
         certificate: pair.0.clone(),
         key: pair.1.clone(),
@@ -268,20 +270,20 @@ async fn changed_files_are_reloaded_if_valid() {
         client_auth: ClientAuth::Request,
         ..ServerFiles::default()
     };
-    let (server, client) = (ServerTls::load(files).unwrap(), client(&folder, None));
+    let (server, client) = (ServerTls::load(files).unwrap(), client(&directory, None));
     connect_and_echo(&server, &client).await.unwrap();
     let (config, authorities) = (server.current().await, server.authorities().unwrap());
     tokio::time::pause();
     let second = Duration::from_secs(1);
     // Write a certificate with the previous private key, and a truncated CA file.
     let old_key = std::fs::read_to_string(&pair.1).unwrap();
-    folder.issue("server", &Identity::new("server"), &next, &both);
-    folder.write("server.key", &old_key);
-    folder.write("ca.crt", "-----BEGIN CERTIFICATE-----\n");
+    directory.issue("server", &Identity::new("server"), &next, &both);
+    directory.write("server.key", &old_key);
+    directory.write("ca.crt", "-----BEGIN CERTIFICATE-----\n");
     tokio::time::advance(second).await;
     assert!(std::sync::Arc::ptr_eq(&config, &server.current().await), "the last valid files are kept");
-    folder.issue("server", &Identity::new("server"), &next, &both);
-    folder.issue("ca", &next, &next, &long_lived(Template::authority()));
+    directory.issue("server", &Identity::new("server"), &next, &both);
+    directory.issue("ca", &next, &next, &long_lived(Template::authority()));
     tokio::time::advance(second).await;
     connect_and_echo(&server, &client).await.unwrap();
     assert!(!std::sync::Arc::ptr_eq(&authorities, &server.authorities().unwrap()));

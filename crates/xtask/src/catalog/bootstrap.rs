@@ -24,10 +24,10 @@ const RBAC_LABEL: &str = "kubernetes.io/bootstrapping";
 const RBAC_ANNOTATION: &str = "rbac.authorization.kubernetes.io/autoupdate";
 
 /// Generates the table.
-pub(crate) fn make(folder: &Path) -> Result<String, Failure> {
+pub(crate) fn make(directory: &Path) -> Result<String, Failure> {
     let mut text = String::new();
     for kind in KINDS {
-        let path = folder.join(format!("{kind}.json"));
+        let path = directory.join(format!("{kind}.json"));
         let bytes = std::fs::read(&path).map_err(|error| Failure::file(&path, error))?;
         let document = parse(&bytes).map_err(|error| Failure::file(&path, error))?;
         let items = document.get("items").unwrap_or(&document);

@@ -63,8 +63,8 @@ fn make(facts: &Path) -> Result<BTreeMap<PathBuf, String>, Failure> {
 fn write(made: &BTreeMap<PathBuf, String>) -> Outcome {
     let mut bytes = 0;
     for (path, text) in made {
-        let folder = path.parent().expect("each path begins with a folder");
-        std::fs::create_dir_all(folder).map_err(|error| Failure::file(folder, error))?;
+        let directory = path.parent().expect("each path begins with a directory");
+        std::fs::create_dir_all(directory).map_err(|error| Failure::file(directory, error))?;
         std::fs::write(path, text).map_err(|error| Failure::file(path, error))?;
         bytes += text.len();
     }

@@ -15,11 +15,11 @@ pub(crate) struct Published {
 }
 
 impl Published {
-    /// Reads all OpenAPI v3 documents of a folder, and the v2 document beside it.
+    /// Reads all OpenAPI v3 documents of a directory, and the v2 document beside it.
     pub(crate) fn read(facts: &Path) -> Result<Published, Failure> {
-        let (folder, everything) = (facts.join("openapi-v3"), read(&facts.join("openapi-v2.json"))?);
+        let (directory, everything) = (facts.join("openapi-v3"), read(&facts.join("openapi-v2.json"))?);
         let mut required = HashMap::new();
-        let files = std::fs::read_dir(&folder).map_err(|error| Failure::file(&folder, error))?;
+        let files = std::fs::read_dir(&directory).map_err(|error| Failure::file(&directory, error))?;
         for file in files.filter_map(Result::ok) {
             let document = read(&file.path())?;
             let Some(schemas) = document.at(&["components", "schemas"]).and_then(Value::as_map) else {

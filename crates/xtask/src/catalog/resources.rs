@@ -34,8 +34,8 @@ pub(crate) fn make(facts: &Path, published: &Published) -> Result<String, Failur
 }
 
 /// Groups in the order of aggregated discovery, core first, each with its versions, the preferred one first.
-fn group_order(folder: &Path) -> Result<Vec<String>, Failure> {
-    let path = folder.join("aggregated_apis.json");
+fn group_order(directory: &Path) -> Result<Vec<String>, Failure> {
+    let path = directory.join("aggregated_apis.json");
     let bytes = std::fs::read(&path).map_err(|error| Failure::file(&path, error))?;
     let document = parse(&bytes).map_err(|error| Failure::file(&path, error))?;
     let body = document.get("body").unwrap_or(&document);

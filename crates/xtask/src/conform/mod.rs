@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// Folder of the recordings, relative to the root of the repository.
+/// Directory of the recordings, relative to the root of the repository.
 const RECORDINGS: &str = "../shared/conformance";
 /// Number of areas that run in parallel.
 const PARALLEL_AREAS: usize = 2;
@@ -37,7 +37,7 @@ pub(crate) struct Args {
     /// Also run pending cases, and fail if one of them passes
     #[arg(long)]
     all: bool,
-    /// Folder of the recordings and their replayer
+    /// Directory of the recordings and their replayer
     #[arg(long, default_value = RECORDINGS)]
     recordings: PathBuf,
 }
@@ -77,15 +77,14 @@ pub(crate) fn replay_built(args: &Args) -> Outcome {
     }
     pending.check_names(shared)?;
     let setup =
-        Setup { shared: shared.clone(), folder: folder()?, pintle: program::server()?, all: args.all };
-    program::run(Command::new(shared.join("make-pki.sh")).arg(setup.folder.join("pki")))?;
+        Setup { shared: shared.clone(), directory: directory()?, pintle: program::server()?, all: args.all };
+    program::run(Command::new(shared.join("make-pki.sh")).arg(setup.directory.join("pki")))?;
     let replayed = setup.replay_all(&areas)?;
     let verdict = report::print(&replayed, &pending, args.all);
     match &verdict {
-        Ok(()) => {
-            std::fs::remove_dir_all(&setup.folder).map_err(|error| Failure::file(&setup.folder, error))?
-        }
-        Err(_) => println!("server logs: {}", setup.folder.display()),
+        Ok(()) => std::fs::remove_dir_all(&setup.directory)
+            .map_err(|error| Failure::file(&setup.directory, error))?,
+        Err(_) => println!("server logs: {}", setup.directory.display()),
     }
     verdict
 }
@@ -93,7 +92,7 @@ pub(crate) fn replay_built(args: &Args) -> Outcome {
 /// Configuration of all areas.
 struct Setup {
     shared: PathBuf,
-    folder: PathBuf,
+    directory: PathBuf,
     pintle: PathBuf,
     all: bool,
 }
@@ -128,9 +127,9 @@ impl Setup {
     }
 }
 
-/// Creates a temporary folder for keys and logs.
-fn folder() -> Result<PathBuf, Failure> {
-    let folder = std::env::temp_dir().join(format!("pintle-conform-{}", std::process::id()));
-    std::fs::create_dir_all(&folder).map_err(|error| Failure::file(&folder, error))?;
-    Ok(folder)
+/// Creates a temporary directory for keys and logs.
+fn directory() -> Result<PathBuf, Failure> {
+    let directory = std::env::temp_dir().join(format!("pintle-conform-{}", std::process::id()));
+    std::fs::create_dir_all(&directory).map_err(|error| Failure::file(&directory, error))?;
+    Ok(directory)
 }

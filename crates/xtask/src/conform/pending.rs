@@ -20,9 +20,9 @@ impl Pending {
     ///
     /// # Errors
     /// All invalid lines.
-    pub(super) fn read(folder: &Path) -> Result<Pending, Failure> {
+    pub(super) fn read(directory: &Path) -> Result<Pending, Failure> {
         let text = |name: &str| {
-            let path = folder.join(name);
+            let path = directory.join(name);
             std::fs::read_to_string(&path).map_err(|error| Failure::file(&path, error))
         };
         Pending::parse(&text("pending.txt")?, &text("README.md")?, &text("done.txt")?)

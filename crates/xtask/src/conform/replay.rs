@@ -69,12 +69,12 @@ pub(super) fn run(setup: &Setup, area: &Area, server: &Server) -> Result<Replaye
 
 /// Replays the cases with a prefix, and returns the results also as the replayer writes them.
 fn replay(setup: &Setup, area: &Area, server: &Server, prefix: &str) -> Result<(Replayed, Value), Failure> {
-    let counts = setup.folder.join(format!("{}.json", area.name()));
+    let counts = setup.directory.join(format!("{}.json", area.name()));
     let hook_port = area.hook_port().map_or_else(free_port, Ok)?;
     let mut command = Command::new("python3");
     command.arg(setup.shared.join("replay.py"));
     command.arg("--server").arg(format!("https://127.0.0.1:{}", server.port));
-    command.arg("--pki").arg(setup.folder.join("pki"));
+    command.arg("--pki").arg(setup.directory.join("pki"));
     command.args(["--patience", PATIENCE, "--pending", Pending::FILE, "--only", prefix]);
     command.arg("--hook-port").arg(hook_port.to_string());
     command.arg("--json").arg(&counts);

@@ -33,13 +33,13 @@ impl Server {
     /// If it ends early or is not ready in time; contains the last lines of its log.
     pub(super) fn start(setup: &Setup, area: &Area) -> Result<Server, Failure> {
         let port = free_port()?;
-        let pki = setup.folder.join("pki");
+        let pki = setup.directory.join("pki");
         let mut command = Command::new(setup.shared.join("serve.sh"));
         command.arg(&setup.pintle).arg(&pki).arg(port.to_string());
         if area.is_audit() {
             command.args(audit_flags(&setup.shared, &pki)?);
         }
-        let log = setup.folder.join(format!("{}.log", area.name()));
+        let log = setup.directory.join(format!("{}.log", area.name()));
         let spawned = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn();
         let mut child = spawned.map_err(|error| program::failure(&command, error))?;
         let stderr = child.stderr.take().ok_or_else(|| program::failure(&command, "has no log"))?;

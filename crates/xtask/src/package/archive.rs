@@ -9,7 +9,7 @@ use crate::failure::Failure;
 use std::fs;
 use std::path::Path;
 
-/// Builds the archive. Everything is in one folder.
+/// Builds the archive. Everything is in one directory.
 ///
 /// # Errors
 /// If a file can't be read.
@@ -22,23 +22,23 @@ pub(super) fn archive(release: &Release) -> Result<Vec<u8>, Failure> {
     for file in ["LICENSE", "README.md"] {
         tree.file(file, 0o644, read(Path::new(file))?);
     }
-    for folder in ["deploy", "docs"] {
-        add_folder(&mut tree, Path::new(folder))?;
+    for directory in ["deploy", "docs"] {
+        add_directory(&mut tree, Path::new(directory))?;
     }
     let prefix = format!("pintle-{}-linux-{}/", release.version, release.architecture);
     Ok(gzip(&tree.tar(&prefix, release.time)))
 }
 
-/// Adds all files below a folder, except certificates that somebody has created there.
-fn add_folder(tree: &mut FileTree, folder: &Path) -> Result<(), Failure> {
-    let failed = |error| Failure::file(folder, error);
-    for entry in fs::read_dir(folder).map_err(failed)? {
+/// Adds all files below a directory, except certificates that somebody has created there.
+fn add_directory(tree: &mut FileTree, directory: &Path) -> Result<(), Failure> {
+    let failed = |error| Failure::file(directory, error);
+    for entry in fs::read_dir(directory).map_err(failed)? {
         let path = entry.map_err(failed)?.path();
         if path.ends_with("pki") || path.ends_with("admin.conf") {
             continue;
         }
         if path.is_dir() {
-            add_folder(tree, &path)?;
+            add_directory(tree, &path)?;
         } else {
             let mode = if path.extension().is_some_and(|end| end == "sh") { 0o755 } else { 0o644 };
             tree.file(&path.to_string_lossy(), mode, read(&path)?);

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use tar::{Builder, EntryType, Header};
 
-/// Files, links and folders by their path, without a slash at the beginning.
+/// Files, links and directories by their path, without a slash at the beginning.
 #[derive(Default)]
 pub(super) struct FileTree(BTreeMap<String, Entry>);
 
@@ -21,11 +21,11 @@ enum Content {
     File(Vec<u8>),
     /// Target of a symbolic link.
     Link(String),
-    Folder,
+    Directory,
 }
 
 impl FileTree {
-    /// Adds a file that belongs to root, and the folders above it.
+    /// Adds a file that belongs to root, and the directories above it.
     pub(super) fn file(&mut self, path: &str, mode: u32, content: impl Into<Vec<u8>>) {
         self.add(path, Entry { content: Content::File(content.into()), mode, owner: 0 });
     }
@@ -35,15 +35,15 @@ impl FileTree {
         self.add(path, Entry { content: Content::Link(target.to_owned()), mode: 0o777, owner: 0 });
     }
 
-    /// Adds a folder with this owner.
-    pub(super) fn folder(&mut self, path: &str, mode: u32, owner: u64) {
-        self.add(path, Entry { content: Content::Folder, mode, owner });
+    /// Adds a directory with this owner.
+    pub(super) fn directory(&mut self, path: &str, mode: u32, owner: u64) {
+        self.add(path, Entry { content: Content::Directory, mode, owner });
     }
 
     fn add(&mut self, path: &str, entry: Entry) {
         for (end, _) in path.match_indices('/') {
-            let folder = Entry { content: Content::Folder, mode: 0o755, owner: 0 };
-            self.0.entry(path[..end].to_owned()).or_insert(folder);
+            let directory = Entry { content: Content::Directory, mode: 0o755, owner: 0 };
+            self.0.entry(path[..end].to_owned()).or_insert(directory);
         }
         self.0.insert(path.to_owned(), entry);
     }
@@ -68,7 +68,7 @@ impl FileTree {
             let (kind, end, data): (_, _, &[u8]) = match content {
                 Content::File(data) => (EntryType::Regular, "", data),
                 Content::Link(_) => (EntryType::Symlink, "", &[]),
-                Content::Folder => (EntryType::Directory, "/", &[]),
+                Content::Directory => (EntryType::Directory, "/", &[]),
             };
             let mut header = Header::new_gnu();
             header.set_entry_type(kind);
@@ -88,14 +88,14 @@ impl FileTree {
         archive.into_inner().expect("writing to memory does not fail")
     }
 
-    /// Writes all files below a folder.
+    /// Writes all files below a directory.
     ///
     /// # Errors
     /// If a file can't be written.
-    pub(super) fn write_to(&self, folder: &Path) -> Outcome {
+    pub(super) fn write_to(&self, directory: &Path) -> Outcome {
         for (path, entry) in &self.0 {
             if let Content::File(content) = &entry.content {
-                write(&folder.join(path), content)?;
+                write(&directory.join(path), content)?;
             }
         }
         Ok(())
@@ -117,9 +117,9 @@ mod tests {
         let mut tree = FileTree::default();
         tree.file("usr/bin/a", 0o755, "a");
         tree.link("usr/bin/b", "a");
-        tree.folder("var/lib/a", 0o700, 7);
+        tree.directory("var/lib/a", 0o700, 7);
         let mut other = FileTree::default();
-        other.folder("var/lib/a", 0o700, 7);
+        other.directory("var/lib/a", 0o700, 7);
         other.link("usr/bin/b", "a");
         other.file("usr/bin/a", 0o755, "a");
         assert_eq!(tree.tar("./", 9), other.tar("./", 9));

@@ -88,9 +88,9 @@ fn root(release: &Release) -> Result<FileTree, Failure> {
     );
     root.file("etc/passwd", 0o644, passwd);
     root.file("etc/group", 0o644, format!("root:x:0:\npintle:x:{USER}:\n"));
-    // A new volume takes the owner of the folder at which it is mounted.
-    root.folder("var/lib/pintle", 0o700, USER);
-    root.folder("tmp", 0o1777, 0);
+    // A new volume takes the owner of the directory at which it is mounted.
+    root.directory("var/lib/pintle", 0o700, USER);
+    root.directory("tmp", 0o1777, 0);
     Ok(root)
 }
 

@@ -3,7 +3,7 @@
 //! ```text
 //! program, deploy/, docs/ --> FileTree --> archive    pintle-0.1.0-linux-amd64.tar.gz
 //!                                      |-> debian     pintle_0.1.0_amd64.deb
-//! program, its libraries  ------------/ '-> image     OCI image layout, as a folder or as a .tar
+//! program, its libraries  ------------/ '-> image     OCI image layout, as a directory or as a .tar
 //! ```
 //! The same program, sources and time give the same bytes on every machine.
 
@@ -27,27 +27,27 @@ pub(crate) struct Args {
     /// Program to package; a release build of this work tree if not set
     #[arg(long, value_name = "FILE")]
     binary: Option<PathBuf>,
-    /// Folder of the results
-    #[arg(long, value_name = "FOLDER", default_value = "target/package")]
+    /// Directory of the results
+    #[arg(long, value_name = "DIR", default_value = "target/package")]
     output: PathBuf,
     /// Name of the container image, without a tag
     #[arg(long, value_name = "NAME", default_value = "pintle")]
     image_name: String,
 }
 
-/// Writes the OCI image layout to the folder `image` of the output folder.
+/// Writes the OCI image layout to the directory `image` of the output directory.
 ///
 /// # Errors
 /// If the build fails, or a file can't be read or written.
 pub(crate) fn image(args: &Args) -> Outcome {
     let release = Release::load(args.binary.as_deref())?;
     let layout = image::layout(&release, &args.image_name)?;
-    let folder = args.output.join("image");
-    if folder.exists() {
-        fs::remove_dir_all(&folder).map_err(|error| Failure::file(&folder, error))?;
+    let directory = args.output.join("image");
+    if directory.exists() {
+        fs::remove_dir_all(&directory).map_err(|error| Failure::file(&directory, error))?;
     }
-    layout.write_to(&folder)?;
-    println!("{}: image {}:{}", folder.display(), args.image_name, release.version);
+    layout.write_to(&directory)?;
+    println!("{}: image {}:{}", directory.display(), args.image_name, release.version);
     Ok(())
 }
 
@@ -78,9 +78,9 @@ fn read(path: &Path) -> Result<Vec<u8>, Failure> {
     fs::read(path).map_err(|error| Failure::file(path, error))
 }
 
-/// Writes a file, and creates its folder if necessary.
+/// Writes a file, and creates its directory if necessary.
 fn write(path: &Path, content: &[u8]) -> Outcome {
-    let folder = path.parent().unwrap_or(Path::new("."));
-    fs::create_dir_all(folder).map_err(|error| Failure::file(folder, error))?;
+    let directory = path.parent().unwrap_or(Path::new("."));
+    fs::create_dir_all(directory).map_err(|error| Failure::file(directory, error))?;
     fs::write(path, content).map_err(|error| Failure::file(path, error))
 }

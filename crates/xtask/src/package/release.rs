@@ -47,7 +47,7 @@ impl Release {
 /// Builds the program with the profile `release`.
 fn build() -> Result<PathBuf, Failure> {
     program::run(&mut cargo(&["build", "--release", "--locked", "--package", "pintle"]))?;
-    // This program is in `target/debug`, or in the folder of another profile.
+    // This program is in `target/debug`, or in the directory of another profile.
     Ok(program::built("pintle")?.with_file_name("../release/pintle"))
 }
 

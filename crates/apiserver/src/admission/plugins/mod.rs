@@ -1,4 +1,4 @@
-//! Admission plugins, one per file or folder. `../plugin_registry.rs` registers them.
+//! Admission plugins, one per file or directory. `../plugin_registry.rs` registers them.
 
 mod always_deny;
 mod amounts;

@@ -93,11 +93,12 @@ mod tests {
 
     #[test]
     fn keys_come_from_files_with_several_keys() {
-        let folder = std::env::temp_dir().join(format!("pintle-service-account-keys-{}", std::process::id()));
-        std::fs::create_dir_all(&folder).unwrap();
+        let directory =
+            std::env::temp_dir().join(format!("pintle-service-account-keys-{}", std::process::id()));
+        std::fs::create_dir_all(&directory).unwrap();
         let write = |name: &str, text: &str| {
-            std::fs::write(folder.join(name), text).unwrap();
-            folder.join(name)
+            std::fs::write(directory.join(name), text).unwrap();
+            directory.join(name)
         };
         let key = || rcgen::KeyPair::generate().unwrap().serialize_pem();
         let (one, two) = (write("one", &key()), write("two", &(key() + &key())));
@@ -106,7 +107,7 @@ mod tests {
             let key_files = key_files.iter().map(|path| path.to_path_buf()).collect();
             let signing_key_file = signing.cloned();
             let config = ServiceAccountConfig { key_files, signing_key_file, ..Default::default() };
-            let keys = ServiceAccountKeys::load(&config, &folder.join(serving));
+            let keys = ServiceAccountKeys::load(&config, &directory.join(serving));
             keys.map(|keys| keys.public.keys().len()).map_err(|error| error.to_string())
         };
         assert_eq!(load(&[&one, &two], None, ""), Ok(3));
@@ -116,7 +117,7 @@ mod tests {
         assert!(error.contains("does not contain any valid RSA or ECDSA public keys"), "{error}");
         let error = load(&[], Some(&none), "").unwrap_err();
         assert!(error.contains("does not contain a valid RSA or ECDSA private key"), "{error}");
-        assert!(load(&[&folder.join("missing")], None, "").unwrap_err().contains("cannot be read"));
-        std::fs::remove_dir_all(&folder).unwrap();
+        assert!(load(&[&directory.join("missing")], None, "").unwrap_err().contains("cannot be read"));
+        std::fs::remove_dir_all(&directory).unwrap();
     }
 }

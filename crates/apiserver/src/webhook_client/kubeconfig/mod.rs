@@ -33,7 +33,7 @@ pub struct Kubeconfig {
 #[derive(Debug, Default)]
 pub struct KubeconfigUsers {
     file: File,
-    folder: PathBuf,
+    directory: PathBuf,
 }
 
 /// Value of the `Authorization` header.
@@ -62,14 +62,14 @@ pub enum KubeconfigError {
 }
 
 impl Kubeconfig {
-    /// Reads a kubeconfig file. Relative paths in it are relative to its folder.
+    /// Reads a kubeconfig file. Relative paths in it are relative to its directory.
     ///
     /// # Errors
     /// [`KubeconfigError`] if the file can't be read, or has no valid current context.
     pub fn read(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
         let text = read_kubeconfig_text(path).map_err(|error| error.to_string());
-        let folder = path.parent().unwrap_or(Path::new(""));
-        text.and_then(|text| Kubeconfig::parse(&text, folder))
+        let directory = path.parent().unwrap_or(Path::new(""));
+        text.and_then(|text| Kubeconfig::parse(&text, directory))
             .map_err(|reason| KubeconfigError::File { path: path.to_owned(), reason })
     }
 
@@ -98,16 +98,16 @@ impl Kubeconfig {
     pub fn with_user_of(self, users: &KubeconfigUsers) -> Result<Kubeconfig, String> {
         let (host, port) = (self.server.host().unwrap_or_default(), self.server.port_u16().unwrap_or(443));
         match users.find(host, port) {
-            Some(user) => self.with_user(&users.folder, user),
+            Some(user) => self.with_user(&users.directory, user),
             None => Ok(self),
         }
     }
 
-    fn with_user(mut self, folder: &Path, user: &User) -> Result<Kubeconfig, String> {
+    fn with_user(mut self, directory: &Path, user: &User) -> Result<Kubeconfig, String> {
         self.files.certificate =
-            pem(folder, "client-certificate", &user.client_certificate, &user.client_certificate_data)?;
-        self.files.key = pem(folder, "client-key", &user.client_key, &user.client_key_data)?;
-        Ok(Kubeconfig { credentials: credentials(folder, user)?, ..self })
+            pem(directory, "client-certificate", &user.client_certificate, &user.client_certificate_data)?;
+        self.files.key = pem(directory, "client-key", &user.client_key, &user.client_key_data)?;
+        Ok(Kubeconfig { credentials: credentials(directory, user)?, ..self })
     }
 
     /// Verifies the server with these certificates in PEM.
@@ -126,7 +126,7 @@ impl Kubeconfig {
         self
     }
 
-    fn parse(text: &[u8], folder: &Path) -> Result<Kubeconfig, String> {
+    fn parse(text: &[u8], directory: &Path) -> Result<Kubeconfig, String> {
         let file = File::parse(text)?;
         let missing = |what: &str, name: &str| format!("{what} {name:?} does not exist");
         let context = file.contexts.get(&file.current_context);
@@ -145,7 +145,7 @@ impl Kubeconfig {
             DefaultTrust::SystemRoots
         };
         let ca = pem(
-            folder,
+            directory,
             "certificate-authority",
             &cluster.certificate_authority,
             &cluster.certificate_authority_data,
@@ -164,7 +164,7 @@ impl Kubeconfig {
             trust,
             ..Kubeconfig::for_server(server(&cluster.server)?)
         };
-        config.with_user(folder, user)
+        config.with_user(directory, user)
     }
 
     /// Opens connections to the server, each within `timeout`.
@@ -182,7 +182,7 @@ impl Kubeconfig {
 }
 
 impl KubeconfigUsers {
-    /// Reads the users of a kubeconfig file. Relative paths in it are relative to its folder.
+    /// Reads the users of a kubeconfig file. Relative paths in it are relative to its directory.
     ///
     /// # Errors
     /// [`KubeconfigError`] if the file can't be read or parsed.
@@ -190,7 +190,7 @@ impl KubeconfigUsers {
         let file =
             read_kubeconfig_text(path).map_err(|error| error.to_string()).and_then(|text| File::parse(&text));
         let file = file.map_err(|reason| KubeconfigError::File { path: path.to_owned(), reason })?;
-        Ok(KubeconfigUsers { file, folder: path.parent().unwrap_or(Path::new("")).to_owned() })
+        Ok(KubeconfigUsers { file, directory: path.parent().unwrap_or(Path::new("")).to_owned() })
     }
 
     /// The user named `host:port`, else after a wildcard such as `*.svc:port`; for port 443 also without the port; else
@@ -227,16 +227,16 @@ fn server(url: &str) -> Result<Uri, String> {
 }
 
 /// Certificate or key of a file, or of the field with the suffix `-data`, which has precedence.
-fn pem(folder: &Path, field: &str, path: &str, data: &str) -> Result<Option<Pem>, String> {
+fn pem(directory: &Path, field: &str, path: &str, data: &str) -> Result<Option<Pem>, String> {
     if !data.is_empty() {
         let text = base64::decode(data.as_bytes())
             .map_err(|error| format!("{field}-data is not base64: {error}"))?;
         return Ok(Some(Pem::text(&format!("{field}-data"), text)));
     }
-    Ok((!path.is_empty()).then(|| Pem::File(folder.join(path))))
+    Ok((!path.is_empty()).then(|| Pem::File(directory.join(path))))
 }
 
-fn credentials(folder: &Path, user: &User) -> Result<Credentials, String> {
+fn credentials(directory: &Path, user: &User) -> Result<Credentials, String> {
     if user.has_plugin {
         return Err(
             "exec and auth-provider are not supported for webhooks; use a client certificate or a token"
@@ -250,7 +250,7 @@ fn credentials(folder: &Path, user: &User) -> Result<Credentials, String> {
         Ok(Credentials::Fixed(value))
     };
     if !user.token_file.is_empty() {
-        Ok(Credentials::TokenFile(folder.join(&user.token_file)))
+        Ok(Credentials::TokenFile(directory.join(&user.token_file)))
     } else if !user.token.is_empty() {
         fixed(format!("Bearer {}", user.token))
     } else if !user.username.is_empty() {

@@ -5,14 +5,14 @@ use super::process::ProcessSpec;
 use crate::dev::credentials::Credentials;
 use crate::dev::{DevArgs, apiserver_flags, file_flag};
 use crate::failure::Failure;
-use crate::pki::{Authority, CertificateFiles, CertificateSpec, Renewal, make_folder};
+use crate::pki::{Authority, CertificateFiles, CertificateSpec, Renewal, make_directory};
 use std::path::{Path, PathBuf};
 use time::OffsetDateTime;
 
 /// Separates clusters on the same machine.
 const TOKEN: &str = "pintle-dev";
-/// Folder of the storage cluster's certificates.
-const FOLDER: &str = "storage";
+/// Directory of the storage cluster's certificates.
+const DIRECTORY: &str = "storage";
 
 /// Certificates of the storage cluster. They have their own CA, so that client certificates of the Kubernetes API give
 /// no access to the storage.
@@ -27,12 +27,12 @@ pub(super) struct StorageCredentials {
 }
 
 impl StorageCredentials {
-    /// Whether the folder `pki` has credentials of a storage cluster.
+    /// Whether the directory `pki` has credentials of a storage cluster.
     pub(super) fn exist(pki: &Path) -> bool {
-        pki.join(FOLDER).is_dir()
+        pki.join(DIRECTORY).is_dir()
     }
 
-    /// Reads the files in the folder `pki`. Missing ones are generated, and certificates renewed.
+    /// Reads the files in the directory `pki`. Missing ones are generated, and certificates renewed.
     ///
     /// # Errors
     /// If the files can't be read or written.
@@ -41,11 +41,11 @@ impl StorageCredentials {
         renewal: Renewal,
         now: OffsetDateTime,
     ) -> Result<StorageCredentials, Failure> {
-        let folder = pki.join(FOLDER);
-        make_folder(&folder, "choose a writable folder with --data-dir")?;
-        let authority = Authority::load_or_create(&folder, "pintle-dev-storage-ca", renewal, now)?;
+        let directory = pki.join(DIRECTORY);
+        make_directory(&directory, "choose a writable directory with --data-dir")?;
+        let authority = Authority::load_or_create(&directory, "pintle-dev-storage-ca", renewal, now)?;
         Ok(StorageCredentials {
-            authority: folder.join("ca.crt"),
+            authority: directory.join("ca.crt"),
             member: authority.issued("member", &CertificateSpec::member(), now)?,
             client: authority.issued(
                 "client",
@@ -59,9 +59,9 @@ impl StorageCredentials {
 /// Commands of the storage nodes.
 ///
 /// # Errors
-/// If a path is not valid UTF-8, or a folder can't be created.
+/// If a path is not valid UTF-8, or a directory can't be created.
 pub(super) fn storage(
-    folder: &Path,
+    directory: &Path,
     plan: &Plan,
     credentials: &StorageCredentials,
     level: u8,
@@ -79,7 +79,7 @@ pub(super) fn storage(
         let words = vec![
             "storage".to_owned(),
             format!("--name={name}"),
-            file_flag("data-dir", &folder.join(&name))?,
+            file_flag("data-dir", &directory.join(&name))?,
             format!("--listen-client-urls={client}"),
             format!("--advertise-client-urls={client}"),
             format!("--listen-peer-urls={peer}"),
@@ -96,7 +96,7 @@ pub(super) fn storage(
             "--peer-client-cert-auth".to_owned(),
             format!("-v={level}"),
         ];
-        Ok(ProcessSpec { words, log: log(folder, &name)?, name })
+        Ok(ProcessSpec { words, log: log(directory, &name)?, name })
     };
     plan.nodes.iter().enumerate().map(spec).collect()
 }
@@ -104,10 +104,10 @@ pub(super) fn storage(
 /// Commands of the API servers.
 ///
 /// # Errors
-/// If a path is not valid UTF-8, or a folder can't be created.
+/// If a path is not valid UTF-8, or a directory can't be created.
 pub(super) fn apiservers(
     args: &DevArgs,
-    folder: &Path,
+    directory: &Path,
     plan: &Plan,
     credentials: &Credentials,
     storage: &StorageCredentials,
@@ -120,7 +120,7 @@ pub(super) fn apiservers(
         words.push(file_flag("etcd-keyfile", &storage.client.key)?);
         words.push(format!("--v={}", args.v));
         words.extend(apiserver_flags(args, *port, credentials)?);
-        Ok(ProcessSpec { words, log: log(folder, &name)?, name })
+        Ok(ProcessSpec { words, log: log(directory, &name)?, name })
     };
     plan.apiservers.iter().enumerate().map(spec).collect()
 }
@@ -132,7 +132,7 @@ pub(super) fn endpoints(plan: &Plan) -> String {
     urls.join(",")
 }
 
-/// Name of a storage node, and of its folder.
+/// Name of a storage node, and of its directory.
 pub(super) fn node_name(at: usize) -> String {
     format!("storage-{}", at + 1)
 }
@@ -142,8 +142,8 @@ pub(super) fn apiserver_name(at: usize) -> String {
     format!("apiserver-{}", at + 1)
 }
 
-fn log(folder: &Path, name: &str) -> Result<PathBuf, Failure> {
-    let logs = folder.join("logs");
-    make_folder(&logs, "choose a writable folder with --data-dir")?;
+fn log(directory: &Path, name: &str) -> Result<PathBuf, Failure> {
+    let logs = directory.join("logs");
+    make_directory(&logs, "choose a writable directory with --data-dir")?;
     Ok(logs.join(format!("{name}.log")))
 }

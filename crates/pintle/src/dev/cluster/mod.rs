@@ -46,11 +46,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// # Errors
 /// The error that prevented the start.
 pub(super) fn run(prepared: &Prepared<'_>, (nodes, apiservers): (usize, usize)) -> Result<(), Failure> {
-    let Prepared { args, folder, credentials, .. } = prepared;
-    let home = folder.cluster();
+    let Prepared { args, directory, credentials, .. } = prepared;
+    let home = directory.cluster();
     let plan = Plan::load_or_create(&home, ClusterSize { nodes, apiservers, port: args.port })?;
-    let storage = StorageCredentials::load_or_create(&folder.pki(), Renewal::IfNeeded, clock::now())?;
-    let setup = Setup { args, folder, credentials, home, plan, storage };
+    let storage = StorageCredentials::load_or_create(&directory.pki(), Renewal::IfNeeded, clock::now())?;
+    let setup = Setup { args, directory, credentials, home, plan, storage };
     server::block_on(async {
         let mut signals =
             Signals::new().map_err(|source| Failure::System { what: "can't wait for signals", source })?;
@@ -64,7 +64,7 @@ pub(super) fn run(prepared: &Prepared<'_>, (nodes, apiservers): (usize, usize)) 
     })
 }
 
-/// Renews all certificates of a storage cluster in the folder `pki`, if there is one.
+/// Renews all certificates of a storage cluster in the directory `pki`, if there is one.
 ///
 /// # Errors
 /// If a file can't be written.
@@ -78,7 +78,7 @@ pub(super) fn renew_certificates(pki: &Path, now: OffsetDateTime) -> Result<(), 
 /// Configuration of the cluster.
 struct Setup<'a> {
     args: &'a DevArgs,
-    folder: &'a DataDir,
+    directory: &'a DataDir,
     credentials: &'a Credentials,
     home: PathBuf,
     plan: Plan,
@@ -109,7 +109,7 @@ impl Setup<'_> {
         tiers.frontends.start(apiservers, first, &sender);
         terminal.until_all_serve(first..all).await?;
         let kubeconfig = prepared.complete(&self.contexts()).await?;
-        let users = greeting::users(self.folder);
+        let users = greeting::users(self.directory);
         print!("{}", terminal.table.greeting(&kubeconfig, &users, &self.home, &self.control()));
         terminal.print_events().await;
         Ok(())
@@ -120,13 +120,13 @@ impl Setup<'_> {
             name: spec.name.clone(),
             pid: 0,
             address: format!("https://127.0.0.1:{}", node.client),
-            folder: Some(self.home.join(&spec.name)),
+            directory: Some(self.home.join(&spec.name)),
         };
         let apiserver = |(spec, port): (&ProcessSpec, &u16)| Row {
             name: spec.name.clone(),
             pid: 0,
             address: format!("https://{}", self.address(*port)),
-            folder: None,
+            directory: None,
         };
         let nodes = nodes.iter().zip(&self.plan.nodes).map(node);
         nodes.chain(apiservers.iter().zip(&self.plan.apiservers).map(apiserver)).collect()
@@ -262,7 +262,7 @@ impl Terminal {
     }
 }
 
-/// Waits until the ports and folders of the cluster are free: the processes of a killed `pintle dev` need some time to
+/// Waits until the ports and directories of the cluster are free: the processes of a killed `pintle dev` need some time to
 /// end.
 ///
 /// # Errors
@@ -271,9 +271,9 @@ async fn wait_for_previous_processes(home: &Path, plan: &Plan, port: u16) -> Res
     let begun = Instant::now();
     let mut is_reported = false;
     loop {
-        let folders = (0..plan.nodes.len()).map(|at| home.join(commands::node_name(at)));
+        let directories = (0..plan.nodes.len()).map(|at| home.join(commands::node_name(at)));
         let taken = plan.ports().find(|port| !plan::is_free(*port));
-        let held = folders.into_iter().find(|folder| is_locked(folder));
+        let held = directories.into_iter().find(|directory| is_locked(directory));
         let (taken, held) = match (taken, held) {
             (None, None) => return Ok(()),
             found => found,
@@ -283,7 +283,7 @@ async fn wait_for_previous_processes(home: &Path, plan: &Plan, port: u16) -> Res
         if begun.elapsed() >= patience {
             return Err(match (taken, held) {
                 (Some(taken), _) => in_use(plan, taken, port),
-                (None, folder) => Failure::InUse(folder.unwrap_or_else(|| home.to_owned())),
+                (None, directory) => Failure::InUse(directory.unwrap_or_else(|| home.to_owned())),
             });
         }
         if !std::mem::replace(&mut is_reported, true) {
@@ -302,7 +302,7 @@ fn in_use(plan: &Plan, taken: u16, port: u16) -> Failure {
     Failure::Listen {
         address,
         reason: error.to_string(),
-        help: "the cluster in this folder needs that port: stop the program that uses it, or choose another folder with --data-dir"
+        help: "the cluster in this directory needs that port: stop the program that uses it, or choose another directory with --data-dir"
             .to_owned(),
     }
 }
@@ -313,8 +313,8 @@ fn was_started(home: &Path) -> bool {
 }
 
 /// Whether a process has locked the data directory of a member.
-fn is_locked(folder: &Path) -> bool {
-    File::open(folder.join("lock")).is_ok_and(|lock| lock.try_lock().is_err())
+fn is_locked(directory: &Path) -> bool {
+    File::open(directory.join("lock")).is_ok_and(|lock| lock.try_lock().is_err())
 }
 
 fn seconds(duration: Duration) -> String {

@@ -1,8 +1,8 @@
-//! Processes and ports of a cluster. The ports are chosen once and stored in the folder, because the members of the
+//! Processes and ports of a cluster. The ports are chosen once and stored in the directory, because the members of the
 //! storage cluster store each other's URLs.
 
 use crate::failure::Failure;
-use crate::pki::{make_folder, write_atomically};
+use crate::pki::{make_directory, write_atomically};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fs;
@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 
 /// Range of automatically chosen ports: outside of the ephemeral ports of common systems.
 const PORTS: std::ops::Range<u16> = 20_000..30_000;
-const HELP: &str = "remove the folder `cluster` to create a new cluster";
+const HELP: &str = "remove the directory `cluster` to create a new cluster";
 
 /// Ports of all processes, stored as JSON.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,19 +45,19 @@ pub(super) struct ClusterSize {
 }
 
 impl Plan {
-    /// Reads the plan in `folder`, or creates it.
+    /// Reads the plan in `directory`, or creates it.
     ///
     /// # Errors
     /// If the number of storage nodes differs, the file can't be read or written, or no port is free.
-    pub(super) fn load_or_create(folder: &Path, requested: ClusterSize) -> Result<Plan, Failure> {
-        make_folder(folder, HELP)?;
-        let path = folder.join("cluster.json");
+    pub(super) fn load_or_create(directory: &Path, requested: ClusterSize) -> Result<Plan, Failure> {
+        make_directory(directory, HELP)?;
+        let path = directory.join("cluster.json");
         let mut plan = read(&path)?.unwrap_or_default();
         if !plan.nodes.is_empty() && plan.nodes.len() != requested.nodes {
-            let (folder, has) = (folder.to_owned(), plan.nodes.len());
-            return Err(Failure::OtherCluster { folder, has, requested: requested.nodes });
+            let (directory, has) = (directory.to_owned(), plan.nodes.len());
+            return Err(Failure::OtherCluster { directory, has, requested: requested.nodes });
         }
-        let mut ports = Ports::new(folder, &plan);
+        let mut ports = Ports::new(directory, &plan);
         while plan.nodes.len() < requested.nodes {
             plan.nodes.push(MemberPorts { client: ports.choose()?, peer: ports.choose()? });
         }
@@ -113,11 +113,11 @@ struct Ports {
 }
 
 impl Ports {
-    /// The first port depends on the folder, so that two clusters rarely get the same ports even if only one is
+    /// The first port depends on the directory, so that two clusters rarely get the same ports even if only one is
     /// running.
-    fn new(folder: &Path, plan: &Plan) -> Ports {
+    fn new(directory: &Path, plan: &Plan) -> Ports {
         let mut hasher = DefaultHasher::new();
-        folder.hash(&mut hasher);
+        directory.hash(&mut hasher);
         let span = u64::from(PORTS.end - PORTS.start);
         let offset = u16::try_from(hasher.finish() % span).unwrap_or_default();
         Ports { next: PORTS.start + offset, taken: plan.ports().collect() }
@@ -142,22 +142,23 @@ mod tests {
 
     #[test]
     fn plan_is_stored_and_keeps_its_storage_nodes() {
-        let folder = std::env::temp_dir().join(format!("pintle-plan-{}", std::process::id()));
+        let directory = std::env::temp_dir().join(format!("pintle-plan-{}", std::process::id()));
         let requested = ClusterSize { nodes: 3, apiservers: 2, port: 0 };
-        let first = Plan::load_or_create(&folder, requested).unwrap();
+        let first = Plan::load_or_create(&directory, requested).unwrap();
         let distinct: BTreeSet<u16> = first.ports().collect();
         assert_eq!(distinct.len(), 8);
-        assert_eq!(Plan::load_or_create(&folder, requested).unwrap(), first);
-        let more = Plan::load_or_create(&folder, ClusterSize { apiservers: 3, ..requested }).unwrap();
+        assert_eq!(Plan::load_or_create(&directory, requested).unwrap(), first);
+        let more = Plan::load_or_create(&directory, ClusterSize { apiservers: 3, ..requested }).unwrap();
         assert_eq!((&more.nodes, &more.apiservers[..2]), (&first.nodes, &first.apiservers[..]));
-        let chosen = Plan::load_or_create(&folder, ClusterSize { port: 6443, ..requested }).unwrap();
+        let chosen = Plan::load_or_create(&directory, ClusterSize { port: 6443, ..requested }).unwrap();
         assert_eq!((&chosen.nodes, &chosen.apiservers[..]), (&first.nodes, &[6443, 6444][..]));
-        let high =
-            Plan::load_or_create(&folder, ClusterSize { port: 65535, ..requested }).unwrap_err().to_string();
+        let high = Plan::load_or_create(&directory, ClusterSize { port: 65535, ..requested })
+            .unwrap_err()
+            .to_string();
         assert_eq!(high, "--port=65535 leaves no ports for 2 API servers");
         let other =
-            Plan::load_or_create(&folder, ClusterSize { nodes: 1, ..requested }).unwrap_err().to_string();
+            Plan::load_or_create(&directory, ClusterSize { nodes: 1, ..requested }).unwrap_err().to_string();
         assert!(other.contains("holds a cluster of 3 storage nodes, not 1"), "{other}");
-        fs::remove_dir_all(&folder).unwrap();
+        fs::remove_dir_all(&directory).unwrap();
     }
 }

@@ -22,19 +22,19 @@ pub(super) struct Row {
     /// URL for clients.
     pub(super) address: String,
     /// Data directory; `None` for an API server.
-    pub(super) folder: Option<PathBuf>,
+    pub(super) directory: Option<PathBuf>,
 }
 
 impl Table {
     /// Message when the cluster is ready. Its first line can be pasted into a shell. `users` is the text about the
     /// users besides the administrator; `control` are the connection flags for `pintle ctl`.
     pub(super) fn greeting(&self, kubeconfig: &Path, users: &str, home: &Path, control: &str) -> String {
-        let is_node = |row: &&Row| row.folder.is_some();
+        let is_node = |row: &&Row| row.directory.is_some();
         let nodes = self.rows.iter().filter(is_node).count();
         let last = self.rows.last().map_or("", |row| row.name.as_str());
         // The last one, because the first one is usually killed next.
         let node = self.rows.iter().rfind(is_node).map_or(0, |row| row.pid);
-        let apiserver = self.rows.iter().find(|row| row.folder.is_none()).map_or(0, |row| row.pid);
+        let apiserver = self.rows.iter().find(|row| row.directory.is_none()).map_or(0, |row| row.pid);
         format!(
             "\
 export KUBECONFIG={kubeconfig}
@@ -72,11 +72,11 @@ Objects are stored in {home}. Press Ctrl-C to stop all processes.
         let (name, address) = (wide(&|row| row.name.len()), wide(&|row| row.address.len()));
         let mut text = format!("  {:name$}  {:7}  {:address$}  DATA\n", "NAME", "PID", "ADDRESS");
         for row in &self.rows {
-            let folder =
-                row.folder.as_deref().map_or_else(|| "-".to_owned(), |path| path.display().to_string());
+            let directory =
+                row.directory.as_deref().map_or_else(|| "-".to_owned(), |path| path.display().to_string());
             // Writing to a `String` never fails.
             let _ =
-                writeln!(text, "  {:name$}  {:<7}  {:address$}  {folder}", row.name, row.pid, row.address);
+                writeln!(text, "  {:name$}  {:<7}  {:address$}  {directory}", row.name, row.pid, row.address);
         }
         text
     }
@@ -92,11 +92,11 @@ mod tests {
 
     #[test]
     fn message_lists_processes_and_examples() {
-        let row = |name: &str, pid, folder: Option<&str>| Row {
+        let row = |name: &str, pid, directory: Option<&str>| Row {
             name: name.to_owned(),
             pid,
             address: format!("https://127.0.0.1:{pid}"),
-            folder: folder.map(PathBuf::from),
+            directory: directory.map(PathBuf::from),
         };
         let rows = vec![row("storage-1", 101, Some("/d/cluster/storage-1")), row("apiserver-1", 6443, None)];
         let text = Table { rows }.greeting(Path::new("/d/kubeconfig"), "", Path::new("/d/cluster"), "--x");

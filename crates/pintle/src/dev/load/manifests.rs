@@ -28,7 +28,7 @@ const ORDER: [&[&str]; 5] = [
         "APIService",
     ],
 ];
-/// Levels of folders that are read. Links may form a cycle.
+/// Levels of directories that are read. Links may form a cycle.
 const DEPTH_MAX: usize = 16;
 
 /// Object of a manifest.
@@ -46,7 +46,7 @@ impl Manifest {
     }
 }
 
-/// Reads files, and the files `*.yaml`, `*.yml` and `*.json` in and below folders.
+/// Reads files, and the files `*.yaml`, `*.yml` and `*.json` in and below directories.
 ///
 /// # Errors
 /// The first problem, with its file and line.
@@ -82,7 +82,7 @@ fn read_path(path: &Path, depth: usize, all: &mut Vec<Manifest>) -> Result<(), S
         return documents(&path.display().to_string(), &std::fs::read(path).map_err(failed)?, all);
     }
     if depth > DEPTH_MAX {
-        return Err(format!("{}: more than {DEPTH_MAX} levels of folders", path.display()));
+        return Err(format!("{}: more than {DEPTH_MAX} levels of directories", path.display()));
     }
     let mut entries = path.read_dir().and_then(Iterator::collect::<Result<Vec<_>, _>>).map_err(failed)?;
     entries.sort_by_key(std::fs::DirEntry::file_name);

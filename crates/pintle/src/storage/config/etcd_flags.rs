@@ -202,7 +202,7 @@ const REJECTED: &[(&str, FlagType, &[&str], &str)] = &[
         "wal-dir",
         FlagType::Text,
         &[],
-        "the Raft log is in the folder `log` of --data-dir; to use another disk, mount it there",
+        "the Raft log is in the directory `log` of --data-dir; to use another disk, mount it there",
     ),
     (
         "listen-client-http-urls",

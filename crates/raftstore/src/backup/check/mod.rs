@@ -73,12 +73,12 @@ pub fn check(path: &Path, scratch: &Path, progress: Progress<'_>) -> Result<Chec
     if !is_data_dir {
         return Err(BackupError::NotANode(path.to_owned()));
     }
-    let folder = LocalDataDir::lock_as_it_is(path)?;
+    let directory = LocalDataDir::lock_as_it_is(path)?;
     let mut checking = Checking { files: Vec::new(), facts: FoundState::default() };
-    let identity = checking.identity(&folder)?;
-    checking.log(&folder)?;
-    checking.snapshots(&folder)?;
-    checking.state(&folder, scratch, progress)?;
+    let identity = checking.identity(&directory)?;
+    checking.log(&directory)?;
+    checking.snapshots(&directory)?;
+    checking.state(&directory, scratch, progress)?;
     let expected_start = checking.facts.expected_start();
     Ok(CheckReport { identity, files: checking.files, expected_start })
 }
@@ -93,9 +93,9 @@ impl Checking {
         self.files.push(CheckedFile { file, condition });
     }
 
-    fn identity(&mut self, folder: &LocalDataDir) -> Result<Option<Identity>, BackupError> {
+    fn identity(&mut self, directory: &LocalDataDir) -> Result<Option<Identity>, BackupError> {
         let file = "member.json".to_owned();
-        match folder.identity() {
+        match directory.identity() {
             Ok(Some(identity)) => {
                 let description = format!("member {:x} of cluster {:x}", identity.member, identity.cluster);
                 self.note(file, FileCondition::Good(description));
@@ -115,12 +115,12 @@ impl Checking {
         }
     }
 
-    fn log(&mut self, folder: &LocalDataDir) -> Result<(), BackupError> {
-        let files = Arc::new(ReadOnlyFiles::new(&folder.log()));
+    fn log(&mut self, directory: &LocalDataDir) -> Result<(), BackupError> {
+        let files = Arc::new(ReadOnlyFiles::new(&directory.log()));
         match Log::open(Arc::clone(&files) as Arc<dyn crate::files::Files>, log::Options::default()) {
             Ok(log) => {
-                self.facts.needed =
-                    required_index(&log).map_err(|source| BackupError::Io { path: folder.log(), source })?;
+                self.facts.needed = required_index(&log)
+                    .map_err(|source| BackupError::Io { path: directory.log(), source })?;
                 self.facts.log = log.range();
                 let what = match log.range() {
                     Some((first, last)) => format!("entries {first} to {last}, {} bytes", log.size()),
@@ -134,7 +134,7 @@ impl Checking {
                 self.note(format!("log/{file}"), FileCondition::Damaged(what));
             }
             Err(OpenError::Io { file, source }) => {
-                return Err(BackupError::Io { path: folder.log().join(file), source });
+                return Err(BackupError::Io { path: directory.log().join(file), source });
             }
         }
         for what in files.skipped_changes() {
@@ -143,8 +143,8 @@ impl Checking {
         Ok(())
     }
 
-    fn snapshots(&mut self, folder: &LocalDataDir) -> Result<(), BackupError> {
-        let files = ReadOnlyFiles::new(&folder.snapshots());
+    fn snapshots(&mut self, directory: &LocalDataDir) -> Result<(), BackupError> {
+        let files = ReadOnlyFiles::new(&directory.snapshots());
         for name in snapshots::names(&files)? {
             let file = format!("snapshots/{name}");
             match snapshots::verify(&files, &name) {
@@ -165,11 +165,11 @@ impl Checking {
 
     fn state(
         &mut self,
-        folder: &LocalDataDir,
+        directory: &LocalDataDir,
         scratch: &Path,
         progress: Progress<'_>,
     ) -> Result<(), BackupError> {
-        match state::read(&folder.state(), scratch, progress)? {
+        match state::read(&directory.state(), scratch, progress)? {
             state::Read::None => {}
             state::Read::Good(facts) => {
                 let applied = facts.applied.map_or(0, |applied| applied.index);

@@ -30,23 +30,23 @@ pub(super) enum Read {
     Damaged(String),
 }
 
-/// Reads the state database in `folder`, using a copy in a new directory in `scratch`.
-pub(super) fn read(folder: &Path, scratch: &Path, progress: Progress<'_>) -> Result<Read, BackupError> {
+/// Reads the state database in `directory`, using a copy in a new directory in `scratch`.
+pub(super) fn read(directory: &Path, scratch: &Path, progress: Progress<'_>) -> Result<Read, BackupError> {
     let failed = |path: &Path| {
         let path = path.to_owned();
         move |source| BackupError::Io { path, source }
     };
-    if !folder.exists() {
+    if !directory.exists() {
         return Ok(Read::None);
     }
-    let total = size(folder, DEPTH_MAX).map_err(failed(folder))?;
+    let total = size(directory, DEPTH_MAX).map_err(failed(directory))?;
     let copy = Copy::begin(scratch).map_err(failed(scratch))?;
     let mut done = 0;
     let mut report = |bytes| {
         done += bytes;
         progress(Stage::Copying, done, total);
     };
-    copy_folder(folder, &copy.0, DEPTH_MAX, &mut report).map_err(failed(&copy.0))?;
+    copy_directory(directory, &copy.0, DEPTH_MAX, &mut report).map_err(failed(&copy.0))?;
     Ok(match load(&copy.0) {
         Ok(Some(metadata)) => Read::Good(metadata),
         Ok(None) => Read::None,
@@ -54,9 +54,9 @@ pub(super) fn read(folder: &Path, scratch: &Path, progress: Progress<'_>) -> Res
     })
 }
 
-fn load(folder: &Path) -> Result<Option<StateMetadata>, LoadError> {
+fn load(directory: &Path) -> Result<Option<StateMetadata>, LoadError> {
     let volume =
-        SledVolume::open_in(folder, CACHE_BYTES).map_err(|error| LoadError::Damaged(error.to_string()))?;
+        SledVolume::open_in(directory, CACHE_BYTES).map_err(|error| LoadError::Damaged(error.to_string()))?;
     let Some(disk) = volume.open()? else { return Ok(None) };
     // These limits do not matter, because nothing is written.
     let limits = RecordLimits {
@@ -85,7 +85,7 @@ struct Copy(PathBuf);
 impl Copy {
     fn begin(scratch: &Path) -> io::Result<Copy> {
         let path = scratch.join(format!("pintle-check-{}", std::process::id()));
-        create_private_folder(&path)?;
+        create_private_directory(&path)?;
         Ok(Copy(path))
     }
 }
@@ -93,14 +93,14 @@ impl Copy {
 impl Drop for Copy {
     fn drop(&mut self) {
         if let Err(error) = fs::remove_dir_all(&self.0) {
-            tracing::warn!(%error, folder = %self.0.display(), "can't remove the copy of the state database");
+            tracing::warn!(%error, directory = %self.0.display(), "can't remove the copy of the state database");
         }
     }
 }
 
-fn size(folder: &Path, depth: usize) -> io::Result<u64> {
+fn size(directory: &Path, depth: usize) -> io::Result<u64> {
     let mut total = 0;
-    for entry in fs::read_dir(folder)? {
+    for entry in fs::read_dir(directory)? {
         let entry = entry?;
         total += match entry.file_type()? {
             kind if kind.is_dir() && entry.file_name() == SET_ASIDE => 0,
@@ -112,15 +112,15 @@ fn size(folder: &Path, depth: usize) -> io::Result<u64> {
     Ok(total)
 }
 
-fn copy_folder(from: &Path, to: &Path, depth: usize, copied: &mut dyn FnMut(u64)) -> io::Result<()> {
+fn copy_directory(from: &Path, to: &Path, depth: usize, copied: &mut dyn FnMut(u64)) -> io::Result<()> {
     for entry in fs::read_dir(from)? {
         let entry = entry?;
         let target = to.join(entry.file_name());
         match entry.file_type()? {
             kind if kind.is_dir() && entry.file_name() == SET_ASIDE => {}
             kind if kind.is_dir() && depth > 0 => {
-                create_private_folder(&target)?;
-                copy_folder(&entry.path(), &target, depth - 1, copied)?;
+                create_private_directory(&target)?;
+                copy_directory(&entry.path(), &target, depth - 1, copied)?;
             }
             kind if kind.is_file() => copied(copy_file(&entry.path(), &target)?),
             _ => {}
@@ -130,7 +130,7 @@ fn copy_folder(from: &Path, to: &Path, depth: usize, copied: &mut dyn FnMut(u64)
 }
 
 /// Creates a directory that only its owner can read, regardless of the umask: the state contains Secrets.
-fn create_private_folder(path: &Path) -> io::Result<()> {
+fn create_private_directory(path: &Path) -> io::Result<()> {
     DirBuilder::new().mode(0o700).create(path)
 }
 
@@ -154,7 +154,7 @@ mod tests {
         fs::write(from.join("sub/db"), "secret").unwrap();
         fs::set_permissions(from.join("sub/db"), fs::Permissions::from_mode(0o644)).unwrap();
         let copy = Copy::begin(&scratch).unwrap();
-        copy_folder(&from, &copy.0, DEPTH_MAX, &mut |_| ()).unwrap();
+        copy_directory(&from, &copy.0, DEPTH_MAX, &mut |_| ()).unwrap();
         assert_eq!(fs::read(copy.0.join("sub/db")).unwrap(), b"secret");
         assert_eq!(mode(&copy.0) & 0o777, 0o700);
         assert_eq!(mode(&copy.0.join("sub")) & 0o777, 0o700);

@@ -33,7 +33,7 @@ const NODE_VALUES: usize = 8;
 /// A directory of sled databases.
 #[derive(Debug)]
 pub struct SledVolume {
-    folder: PathBuf,
+    directory: PathBuf,
     cache_bytes: u64,
 }
 
@@ -45,19 +45,19 @@ struct SledDisk {
 }
 
 impl SledVolume {
-    /// Opens or creates `folder`; each disk caches up to `cache_bytes`.
+    /// Opens or creates `directory`; each disk caches up to `cache_bytes`.
     ///
     /// # Errors
     /// An I/O error.
-    pub fn open_in(folder: &Path, cache_bytes: u64) -> io::Result<SledVolume> {
-        fs::create_dir_all(folder)?;
-        Ok(SledVolume { folder: folder.to_owned(), cache_bytes })
+    pub fn open_in(directory: &Path, cache_bytes: u64) -> io::Result<SledVolume> {
+        fs::create_dir_all(directory)?;
+        Ok(SledVolume { directory: directory.to_owned(), cache_bytes })
     }
 
     /// Numbers of the existing disks, in order.
     fn numbers(&self) -> io::Result<Vec<u64>> {
         let mut numbers = Vec::new();
-        for entry in fs::read_dir(&self.folder)? {
+        for entry in fs::read_dir(&self.directory)? {
             let name = entry?.file_name();
             let digits = name.to_str().and_then(|name| name.strip_prefix(PREFIX));
             numbers.extend(digits.and_then(|digits| digits.parse::<u64>().ok()));
@@ -67,11 +67,11 @@ impl SledVolume {
     }
 
     fn path(&self, number: u64) -> PathBuf {
-        self.folder.join(format!("{PREFIX}{number}"))
+        self.directory.join(format!("{PREFIX}{number}"))
     }
 
     fn open_number(&self, number: u64) -> Result<Arc<dyn Disk>, DiskError> {
-        let free_bytes = free(&self.folder).map_err(|error| failed("can't be measured", &error))?;
+        let free_bytes = free(&self.directory).map_err(|error| failed("can't be measured", &error))?;
         if free_bytes < FREE_MIN {
             // sled writes when it opens a database. Without space it leaves an empty file, which it takes for damage
             // the next time.
@@ -86,8 +86,8 @@ impl SledVolume {
             .flush_every_ms(None);
         let db = catch_panics("can't be opened", || config.open())?;
         let disk = SledDisk { db: Some(db), cache: CacheBound::new(self.cache_bytes) };
-        let folder = self.folder.clone();
-        Ok(Arc::new(BufferedDisk::new(Box::new(disk), Box::new(move || free(&folder)))))
+        let directory = self.directory.clone();
+        Ok(Arc::new(BufferedDisk::new(Box::new(disk), Box::new(move || free(&directory)))))
     }
 
     fn remove_all(&self, keep: Option<u64>) -> io::Result<()> {
@@ -125,7 +125,7 @@ impl Volume for SledVolume {
     }
 
     fn free(&self) -> Result<Option<u64>, DiskError> {
-        free(&self.folder).map(Some).map_err(|error| failed("can't be measured", &error))
+        free(&self.directory).map(Some).map_err(|error| failed("can't be measured", &error))
     }
 
     fn retire(&self) -> Result<(), DiskError> {
@@ -134,7 +134,7 @@ impl Volume for SledVolume {
     }
 
     fn set_aside(&self) -> Result<String, DiskError> {
-        let aside = self.folder.join(ASIDE);
+        let aside = self.directory.join(ASIDE);
         let moved = self.numbers().and_then(|numbers| {
             let Some(number) = numbers.last() else { return Ok(()) };
             if aside.exists() {
@@ -256,9 +256,9 @@ fn cause(details: &str) -> Cause {
     if SYSTEM_ERRORS.iter().any(|error| details.contains(error)) { Cause::System } else { Cause::Damage }
 }
 
-/// Free bytes of the file system of `folder`.
-fn free(folder: &Path) -> io::Result<u64> {
-    let file_system = rustix::fs::statvfs(folder)?;
+/// Free bytes of the file system of `directory`.
+fn free(directory: &Path) -> io::Result<u64> {
+    let file_system = rustix::fs::statvfs(directory)?;
     Ok(file_system.f_bavail.saturating_mul(file_system.f_frsize))
 }
 
@@ -271,18 +271,18 @@ mod tests {
     use super::*;
     use std::ops::ControlFlow;
 
-    struct Folder(PathBuf);
+    struct Directory(PathBuf);
 
-    impl Drop for Folder {
+    impl Drop for Directory {
         fn drop(&mut self) {
             let _ = fs::remove_dir_all(&self.0);
         }
     }
 
-    fn disk(name: &str, cache_bytes: u64) -> (Arc<SledDisk>, Folder) {
-        let folder = std::env::temp_dir().join(format!("pintle-sled-{name}-{}", std::process::id()));
-        let db = sled::Config::new().path(&folder).segment_size(SEGMENT).open().unwrap();
-        (Arc::new(SledDisk { db: Some(db), cache: CacheBound::new(cache_bytes) }), Folder(folder))
+    fn disk(name: &str, cache_bytes: u64) -> (Arc<SledDisk>, Directory) {
+        let directory = std::env::temp_dir().join(format!("pintle-sled-{name}-{}", std::process::id()));
+        let db = sled::Config::new().path(&directory).segment_size(SEGMENT).open().unwrap();
+        (Arc::new(SledDisk { db: Some(db), cache: CacheBound::new(cache_bytes) }), Directory(directory))
     }
 
     fn keys(disk: &SledDisk) -> Vec<Vec<u8>> {
@@ -297,7 +297,7 @@ mod tests {
 
     #[test]
     fn placeholders_are_ignored_and_replace_no_value() {
-        let (disk, _folder) = disk("places", 1 << 30);
+        let (disk, _directory) = disk("places", 1 << 30);
         let mut first = Batch::default();
         first.put(b"b1".to_vec(), vec![1; LARGE]);
         disk.write(first).unwrap();
@@ -316,7 +316,7 @@ mod tests {
 
     #[test]
     fn all_values_are_readable_with_a_small_cache() {
-        let (disk, _folder) = disk("cache", 256 << 10);
+        let (disk, _directory) = disk("cache", 256 << 10);
         for number in 0..400u32 {
             let mut batch = Batch::default();
             batch.put([b"b".as_slice(), &number.to_be_bytes()].concat(), vec![number as u8; 10_000]);

@@ -23,7 +23,7 @@ const TIME_LENGTH: usize = 23;
 /// Rotated files of one log file.
 #[derive(Debug)]
 pub(super) struct Backups {
-    folder: PathBuf,
+    directory: PathBuf,
     /// Name before and after the time: `audit-`, `.log`.
     prefix: String,
     extension: String,
@@ -48,9 +48,9 @@ impl Backups {
     pub(super) fn of(config: &AuditLogConfig) -> Backups {
         let name = config.path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         let (stem, extension) = name.split_at(name.rfind('.').unwrap_or(name.len()));
-        let folder = config.path.parent().filter(|folder| !folder.as_os_str().is_empty());
+        let directory = config.path.parent().filter(|directory| !directory.as_os_str().is_empty());
         Backups {
-            folder: folder.unwrap_or(Path::new(".")).to_owned(),
+            directory: directory.unwrap_or(Path::new(".")).to_owned(),
             prefix: format!("{stem}-"),
             extension: extension.to_owned(),
             max_backups: config.max_backups,
@@ -65,7 +65,7 @@ impl Backups {
     pub(super) fn next_path(&self, now: Duration) -> PathBuf {
         let path = |now: Duration| {
             let time = micro_time(now).to_string()[..TIME_LENGTH].replace(':', "-");
-            self.folder.join(format!("{}{time}{}", self.prefix, self.extension))
+            self.directory.join(format!("{}{time}{}", self.prefix, self.extension))
         };
         let mut times = (0..).map(|number| now + Duration::from_millis(number));
         times.find_map(|now| Some(path(now)).filter(|path| !exists(path))).unwrap_or_else(|| path(now))
@@ -96,7 +96,7 @@ impl Backups {
     /// Rotated files, the newest first.
     fn all(&self) -> io::Result<Vec<Backup>> {
         let mut found = Vec::new();
-        for entry in fs::read_dir(&self.folder)? {
+        for entry in fs::read_dir(&self.directory)? {
             let entry = entry?;
             let time = entry.file_name().to_str().and_then(|name| self.time_in(name));
             found.extend(time.map(|(time, is_compressed)| Backup {
@@ -150,11 +150,11 @@ mod tests {
     const NOW: Duration = Duration::from_millis(1_714_979_289_123);
 
     fn backups(name: &str, max_backups: u64, max_age: u64) -> Backups {
-        let folder = std::env::temp_dir().join(format!("pintle-audit-{name}-{}", std::process::id()));
-        let _missing = fs::remove_dir_all(&folder);
-        fs::create_dir_all(&folder).unwrap();
+        let directory = std::env::temp_dir().join(format!("pintle-audit-{name}-{}", std::process::id()));
+        let _missing = fs::remove_dir_all(&directory);
+        fs::create_dir_all(&directory).unwrap();
         Backups {
-            folder,
+            directory,
             prefix: "audit-".to_owned(),
             extension: ".log".to_owned(),
             max_backups,
@@ -165,7 +165,7 @@ mod tests {
     }
 
     fn left(backups: &Backups) -> Vec<String> {
-        let entries = fs::read_dir(&backups.folder).unwrap();
+        let entries = fs::read_dir(&backups.directory).unwrap();
         let mut names: Vec<_> =
             entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
         names.sort();
@@ -176,10 +176,10 @@ mod tests {
     fn names_are_those_of_kube_apiserver_and_unique() {
         let backups = backups("names", 0, 0);
         let first = backups.next_path(NOW);
-        assert_eq!(first, backups.folder.join("audit-2024-05-06T07-08-09.123.log"));
+        assert_eq!(first, backups.directory.join("audit-2024-05-06T07-08-09.123.log"));
         fs::write(&first, "").unwrap();
-        assert_eq!(backups.next_path(NOW), backups.folder.join("audit-2024-05-06T07-08-09.124.log"));
-        fs::remove_dir_all(&backups.folder).unwrap();
+        assert_eq!(backups.next_path(NOW), backups.directory.join("audit-2024-05-06T07-08-09.124.log"));
+        fs::remove_dir_all(&backups.directory).unwrap();
     }
 
     #[test]
@@ -195,10 +195,10 @@ mod tests {
         ];
         for (max_backups, max_age, wanted) in [(2, 0, &names[2..]), (0, 3, &names[1..]), (0, 0, &names[..])] {
             let backups = backups("limits", max_backups, max_age);
-            names.iter().for_each(|name| fs::write(backups.folder.join(name), "").unwrap());
+            names.iter().for_each(|name| fs::write(backups.directory.join(name), "").unwrap());
             backups.clean_up(NOW).unwrap();
             assert_eq!(left(&backups), wanted, "{max_backups} files, {max_age} days");
-            fs::remove_dir_all(&backups.folder).unwrap();
+            fs::remove_dir_all(&backups.directory).unwrap();
         }
     }
 }

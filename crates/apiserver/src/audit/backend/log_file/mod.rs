@@ -43,7 +43,7 @@ pub struct LogFileError {
 }
 
 impl LogFile {
-    /// Opens the file, and creates it and its folder if they don't exist. Only the owner can read them.
+    /// Opens the file, and creates it and its directory if they don't exist. Only the owner can read them.
     ///
     /// Upstream: options.getWriter
     pub(super) fn open(

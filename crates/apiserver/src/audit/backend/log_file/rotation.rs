@@ -35,9 +35,9 @@ impl RotatingFile {
         sources: Sources,
         tasks: &TaskTracker,
     ) -> io::Result<RotatingFile> {
-        let folder = config.path.parent().filter(|folder| !folder.as_os_str().is_empty());
-        if let Some(folder) = folder {
-            DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
+        let directory = config.path.parent().filter(|directory| !directory.as_os_str().is_empty());
+        if let Some(directory) = directory {
+            DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
         }
         let file = open(&config.path)?;
         let metadata = file.metadata()?;
@@ -140,9 +140,9 @@ mod tests {
     use crate::config::{AuditDelivery, AuditMode};
     use std::os::unix::fs::PermissionsExt;
 
-    fn config(folder: &Path, max_size: u64, max_backups: u64, compress: bool) -> AuditLogConfig {
+    fn config(directory: &Path, max_size: u64, max_backups: u64, compress: bool) -> AuditLogConfig {
         AuditLogConfig {
-            path: folder.join("log/audit.log"),
+            path: directory.join("log/audit.log"),
             json: true,
             max_size,
             max_backups,
@@ -159,14 +159,14 @@ mod tests {
         }
     }
 
-    fn folder(name: &str) -> PathBuf {
-        let folder = std::env::temp_dir().join(format!("pintle-audit-{name}-{}", std::process::id()));
-        let _missing = std::fs::remove_dir_all(&folder);
-        folder
+    fn directory(name: &str) -> PathBuf {
+        let directory = std::env::temp_dir().join(format!("pintle-audit-{name}-{}", std::process::id()));
+        let _missing = std::fs::remove_dir_all(&directory);
+        directory
     }
 
-    fn names(folder: &Path) -> Vec<String> {
-        let entries = std::fs::read_dir(folder.join("log")).unwrap();
+    fn names(directory: &Path) -> Vec<String> {
+        let entries = std::fs::read_dir(directory.join("log")).unwrap();
         let mut names: Vec<_> =
             entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
         names.sort();
@@ -175,8 +175,8 @@ mod tests {
 
     #[tokio::test]
     async fn full_file_is_rotated_between_lines() {
-        let (folder, tasks) = (folder("rotation"), TaskTracker::new());
-        let mut file = RotatingFile::open(&config(&folder, 1, 2, true), Sources, &tasks).unwrap();
+        let (directory, tasks) = (directory("rotation"), TaskTracker::new());
+        let mut file = RotatingFile::open(&config(&directory, 1, 2, true), Sources, &tasks).unwrap();
         let line = Bytes::from([vec![b'x'; 400_000], b"\n".to_vec()].concat());
         for _ in 0..4 {
             // Two lines fit into a megabyte.
@@ -184,35 +184,35 @@ mod tests {
         }
         tasks.close();
         tasks.wait().await;
-        let names = names(&folder);
+        let names = names(&directory);
         assert_eq!(names.len(), 3, "{names:?}");
         assert_eq!(names.last().unwrap(), "audit.log");
         assert!(
             names[..2].iter().all(|name| name.starts_with("audit-2") && name.ends_with(".log.gz")),
             "{names:?}"
         );
-        let current = std::fs::metadata(folder.join("log/audit.log")).unwrap();
+        let current = std::fs::metadata(directory.join("log/audit.log")).unwrap();
         assert_eq!((current.len(), current.permissions().mode() & 0o777), (800_002, 0o600));
-        std::fs::remove_dir_all(folder).unwrap();
+        std::fs::remove_dir_all(directory).unwrap();
     }
 
     #[tokio::test]
     async fn file_that_was_moved_is_created_again() {
-        let (folder, tasks) = (folder("moved"), TaskTracker::new());
-        let settings = config(&folder, 1, 0, false);
+        let (directory, tasks) = (directory("moved"), TaskTracker::new());
+        let settings = config(&directory, 1, 0, false);
         let mut file = RotatingFile::open(&settings, Sources, &tasks).unwrap();
         file.write(&[Bytes::from(vec![b'x'; 1_000_000])]).unwrap();
-        std::fs::rename(&settings.path, folder.join("log/moved")).unwrap();
+        std::fs::rename(&settings.path, directory.join("log/moved")).unwrap();
         file.write(&[Bytes::from(vec![b'y'; 100_000])]).unwrap();
         assert_eq!(std::fs::metadata(&settings.path).unwrap().len(), 100_000);
-        assert_eq!(names(&folder), ["audit.log", "moved"]);
-        std::fs::remove_dir_all(folder).unwrap();
+        assert_eq!(names(&directory), ["audit.log", "moved"]);
+        std::fs::remove_dir_all(directory).unwrap();
     }
 
     #[tokio::test]
     async fn events_survive_a_restart_and_a_line_larger_than_the_file() {
-        let (folder, tasks) = (folder("restart"), TaskTracker::new());
-        let settings = config(&folder, 1, 0, false);
+        let (directory, tasks) = (directory("restart"), TaskTracker::new());
+        let settings = config(&directory, 1, 0, false);
         for _ in 0..2 {
             let mut file = RotatingFile::open(&settings, Sources, &tasks).unwrap();
             file.write(&[Bytes::from_static(b"a\n")]).unwrap();
@@ -224,12 +224,12 @@ mod tests {
         tasks.close();
         tasks.wait().await;
         assert_eq!(std::fs::read(&settings.path).unwrap(), b"b\n");
-        let names = names(&folder);
+        let names = names(&directory);
         let sizes: Vec<u64> = names
             .iter()
-            .map(|name| std::fs::metadata(folder.join("log").join(name)).unwrap().len())
+            .map(|name| std::fs::metadata(directory.join("log").join(name)).unwrap().len())
             .collect();
         assert_eq!(sizes, [4, 2_000_000, 2], "{names:?}");
-        std::fs::remove_dir_all(folder).unwrap();
+        std::fs::remove_dir_all(directory).unwrap();
     }
 }

@@ -9,26 +9,26 @@ use pintle_meta::value::parse;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-/// Returns the folder of the published documents, next to the repository; `None` if it does not exist.
+/// Returns the directory of the published documents, next to the repository; `None` if it does not exist.
 fn published() -> Option<PathBuf> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/kubernetes/discovery");
-    if !folder.is_dir() {
-        println!("SKIPPED: no published documents at {}", folder.display());
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/kubernetes/discovery");
+    if !directory.is_dir() {
+        println!("SKIPPED: no published documents at {}", directory.display());
         return None;
     }
-    Some(folder)
+    Some(directory)
 }
 
 #[test]
 fn discovery_documents_match_the_published_ones() {
-    let Some(folder) = published() else { return };
+    let Some(directory) = published() else { return };
     let served = ServedResources::new(
         catalog().resources(),
         catalog().groups(),
         Documents::new(SystemTime::UNIX_EPOCH),
     );
     let (mut compared, mut problems) = (0, Vec::new());
-    for file in std::fs::read_dir(folder).unwrap() {
+    for file in std::fs::read_dir(directory).unwrap() {
         let path = file.unwrap().path();
         let name = path.file_stem().unwrap().to_string_lossy().into_owned();
         let wanted = without_address(parse(&std::fs::read(&path).unwrap()).unwrap());

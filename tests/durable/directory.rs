@@ -1,13 +1,13 @@
 //! Directory of embedded storage: one server at a time, whose etcd API others may use.
 
 use crate::{CONFIG_MAPS, config_map, resource_version};
-use pintle_tests::{Apiserver, Folder, pintle, program};
+use pintle_tests::{Apiserver, Directory, pintle, program};
 use std::time::Duration;
 
 #[tokio::test]
 async fn server_exits_when_its_storage_directory_is_in_use() {
-    let folder = Folder::new();
-    let flag = format!("--embedded-storage={}", folder.path().join("data").display());
+    let directory = Directory::new();
+    let flag = format!("--embedded-storage={}", directory.path().join("data").display());
     let first = Apiserver::start(&[&flag]);
     let second = Apiserver::run(&[&flag]).await;
     assert_eq!(second.code, Some(1), "{second:?}");
@@ -15,8 +15,9 @@ async fn server_exits_when_its_storage_directory_is_in_use() {
     assert_eq!(
         last,
         [
-            format!("error: {} is in use by another process", folder.path().join("data").display()).as_str(),
-            "help: stop that process, or use another folder; API servers that share objects need --etcd-servers",
+            format!("error: {} is in use by another process", directory.path().join("data").display())
+                .as_str(),
+            "help: stop that process, or use another directory; API servers that share objects need --etcd-servers",
         ]
     );
     // The first server is not affected.
@@ -34,8 +35,8 @@ async fn server_exits_when_its_storage_directory_is_in_use() {
 #[tokio::test]
 async fn etcd_socket_is_private_and_serves_the_same_objects() {
     use std::os::unix::fs::PermissionsExt;
-    let folder = Folder::new();
-    let data = folder.path().join("data");
+    let directory = Directory::new();
+    let data = directory.path().join("data");
     let owner = Apiserver::start(&[
         &format!("--embedded-storage={}", data.display()),
         "--embedded-storage-listen-client-urls=http://127.0.0.1:0",
@@ -59,8 +60,8 @@ async fn etcd_socket_is_private_and_serves_the_same_objects() {
 #[tokio::test]
 async fn etcd_socket_answers_health_probes() {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
-    let folder = Folder::new();
-    let data = folder.path().join("data");
+    let directory = Directory::new();
+    let data = directory.path().join("data");
     let owner = Apiserver::start(&[&format!("--embedded-storage={}", data.display())]);
     owner.until("/readyz", 200).await;
     for (path, status, text) in [
@@ -83,8 +84,8 @@ async fn etcd_socket_answers_health_probes() {
 #[cfg(unix)]
 #[tokio::test]
 async fn embedded_storage_rejects_member_add() {
-    let folder = Folder::new();
-    let data = folder.path().join("data");
+    let directory = Directory::new();
+    let data = directory.path().join("data");
     let owner = Apiserver::start(&[
         &format!("--embedded-storage={}", data.display()),
         "--embedded-storage-state-cache-bytes=16777216",

@@ -12,7 +12,7 @@ use std::sync::Arc;
 const KEPT: usize = 2;
 const SUFFIX: &str = ".snapshot";
 /// Name of the directory in error messages.
-const FOLDER: &str = "the snapshot directory";
+const DIRECTORY: &str = "the snapshot directory";
 /// Name given to a damaged snapshot, which is kept for inspection.
 const ASIDE: &str = "damaged";
 /// Suffix of incomplete files. They are removed at the next start.
@@ -102,7 +102,7 @@ pub(super) fn rename(files: &dyn Files, from: &str, entry_id: EntryId) -> Result
 /// Makes the names of snapshots durable, then removes all but the newest [`KEPT`].
 pub(super) fn sync_and_prune(files: &dyn Files) -> Result<(), SnapshotError> {
     let io = |file: String| move |source| SnapshotError::Io { file, source };
-    files.sync().map_err(io(FOLDER.to_owned()))?;
+    files.sync().map_err(io(DIRECTORY.to_owned()))?;
     for old in names_of_all(files)?.into_iter().skip(KEPT) {
         files.remove(&old).map_err(io(old))?;
     }
@@ -139,7 +139,7 @@ fn names_of_all(files: &dyn Files) -> Result<Vec<String>, SnapshotError> {
 }
 
 fn list(files: &dyn Files) -> Result<Vec<String>, SnapshotError> {
-    files.list().map_err(|source| SnapshotError::Io { file: FOLDER.to_owned(), source })
+    files.list().map_err(|source| SnapshotError::Io { file: DIRECTORY.to_owned(), source })
 }
 
 fn open(files: &dyn Files, name: &str) -> Result<Arc<dyn File>, SnapshotError> {

@@ -6,19 +6,19 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 /// Temporary directory of one test; deleted on drop unless the test fails.
 #[derive(Debug)]
-pub struct Folder {
+pub struct Directory {
     path: PathBuf,
 }
 
-impl Folder {
+impl Directory {
     /// Creates an empty directory.
-    pub fn new() -> Folder {
+    pub fn new() -> Directory {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         let count = COUNT.fetch_add(1, Ordering::Relaxed);
         let path = std::env::temp_dir().join(format!("pintle-tests-{}-{count}", std::process::id()));
         let _ = std::fs::remove_dir_all(&path);
         std::fs::create_dir_all(&path).unwrap();
-        Folder { path }
+        Directory { path }
     }
 
     /// Permanent directory for downloads, shared by all tests that use this name.
@@ -39,13 +39,13 @@ impl Folder {
     }
 }
 
-impl Default for Folder {
-    fn default() -> Folder {
-        Folder::new()
+impl Default for Directory {
+    fn default() -> Directory {
+        Directory::new()
     }
 }
 
-impl Drop for Folder {
+impl Drop for Directory {
     fn drop(&mut self) {
         if std::thread::panicking() {
             println!("test failed; keeping {}", self.path.display());
