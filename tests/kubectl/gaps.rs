@@ -10,7 +10,7 @@ struct Gap {
     line: &'static str,
     /// Part of the output with kube-apiserver, on standard output or standard error.
     answer: &'static str,
-    /// Missing capability, as listed in conformance/README.md.
+    /// Missing capability, as listed in tests/conformance/README.md.
     capability: &'static str,
 }
 
@@ -24,13 +24,13 @@ const GAPS: &[Gap] = &[gap("get flowschemas exempt --no-headers", "False", "syst
 async fn unsupported_commands_still_fail() {
     shop!(kubectl, server);
     let capabilities =
-        fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../conformance/README.md"));
+        fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("conformance/README.md"));
     let capabilities = capabilities.unwrap();
     for gap in GAPS {
         let named = format!("- `{}`: ", gap.capability);
         assert!(
             capabilities.contains(&named),
-            "{} needs {}, which conformance/README.md does not list",
+            "{} needs {}, which tests/conformance/README.md does not list",
             gap.line,
             gap.capability
         );

@@ -63,7 +63,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
 /// # Errors
 /// If a case differs that is not pending, a pending case passes, or the pending list is invalid.
 pub(crate) fn replay_built(args: &Args) -> Outcome {
-    let pending = Pending::read(Path::new("conformance"))?;
+    let pending = Pending::read(Path::new("tests/conformance"))?;
     let areas = areas::chosen(&args.areas)?;
     let shared = &args.recordings;
     if !shared.is_dir() {

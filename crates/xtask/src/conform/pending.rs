@@ -14,7 +14,7 @@ pub(super) struct Pending(BTreeMap<String, String>);
 
 impl Pending {
     /// Path of the list, relative to the root of the repository.
-    pub(super) const FILE: &'static str = "conformance/pending.txt";
+    pub(super) const FILE: &'static str = "tests/conformance/pending.txt";
 
     /// Reads and validates the list.
     ///
@@ -114,10 +114,10 @@ mod tests {
         assert_eq!(
             lines,
             [
-                "conformance/pending.txt: `auth/a` is not a case and a feature",
-                "conformance/pending.txt: auth/b requires magic, which is not in README.md",
-                "conformance/pending.txt: auth/c requires audit, which is implemented",
-                "conformance/pending.txt: auth/d is listed twice",
+                "tests/conformance/pending.txt: `auth/a` is not a case and a feature",
+                "tests/conformance/pending.txt: auth/b requires magic, which is not in README.md",
+                "tests/conformance/pending.txt: auth/c requires audit, which is implemented",
+                "tests/conformance/pending.txt: auth/d is listed twice",
             ]
         );
     }

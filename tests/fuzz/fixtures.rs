@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::LazyLock;
 
 /// Directory beside the repository.
-const DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../shared/kubernetes/roundtrip");
+const DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../shared/kubernetes/roundtrip");
 /// Maximum number of modifications.
 const CHANGES_MAX: usize = 12;
 

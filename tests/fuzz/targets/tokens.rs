@@ -8,8 +8,8 @@ use pintle_apiserver::authentication::jwt::{Algorithm, Claims, Jwt, KeySet, Publ
 use pintle_meta::value::parse;
 
 /// Valid token and its key, as in the benchmark.
-const TOKEN: &str = include_str!("../../benches/access/token.txt");
-const KEY: &str = include_str!("../../benches/access/key.json");
+const TOKEN: &str = include_str!("../../../benches/access/token.txt");
+const KEY: &str = include_str!("../../../benches/access/key.json");
 
 fuzz_target!(|bytes: &[u8]| {
     let Some((how, rest)) = bytes.split_first() else { return };
