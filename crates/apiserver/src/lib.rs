@@ -16,7 +16,7 @@ pub mod cluster_services;
 pub mod config;
 pub mod context;
 mod conversion;
-pub mod definitions;
+pub mod crds;
 pub mod identity;
 pub mod kubelet;
 pub mod metrics;

@@ -10,7 +10,7 @@ use crate::cluster_services::ClusterServices;
 use crate::config::Config;
 use crate::context::RecentRequests;
 use crate::conversion::Conversions;
-use crate::definitions::Definitions;
+use crate::crds::Definitions;
 use crate::kubelet::Kubelets;
 use crate::metrics::ServerMetrics;
 use crate::served::{ResourceEndpoint, ServedResources};

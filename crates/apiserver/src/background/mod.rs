@@ -10,7 +10,7 @@ pub(crate) mod authorization_config;
 mod bootstrap;
 mod compaction;
 mod controllers;
-mod definitions;
+mod crds;
 mod leader;
 mod legacy_tokens;
 mod membership;
@@ -49,7 +49,7 @@ pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &Cancellati
     let (of, until) = (Arc::clone(server), stop.clone());
     tasks.spawn(async move { until.run_until_cancelled(storage_metrics::counts(of)).await });
     let (of, until) = (Arc::clone(server), stop.clone());
-    tasks.spawn(async move { until.run_until_cancelled(definitions::run(of)).await });
+    tasks.spawn(async move { until.run_until_cancelled(crds::run(of)).await });
     tasks.spawn(stop.clone().run_until_cancelled_owned(api_services::run(Arc::clone(server))));
     if server.config.controllers.is_some() {
         tasks.spawn(stop.clone().run_until_cancelled_owned(controllers::run(Arc::clone(server))));

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! config_reload   reloads of configuration files
-//! definitions     name, type, buckets and help text of every metric
+//! descriptors     name, type, buckets and help text of every metric
 //! endpoint        requests of one resource and verb
 //! in_flight       requests that are executed now
 //! access          authentication and authorization
@@ -20,7 +20,7 @@ mod access;
 mod admission;
 mod commits;
 mod config_reload;
-mod definitions;
+mod descriptors;
 pub(crate) mod dynamic_admission;
 mod endpoint;
 mod health;
@@ -37,8 +37,8 @@ pub(crate) use access::{
 pub(crate) use admission::{ADMISSION_OPERATIONS, AdmissionDurations, AdmissionPhase};
 pub(crate) use commits::{ChangeOrigin, CommitTimes};
 pub(crate) use config_reload::ConfigReloads;
-pub(crate) use definitions::describe;
-pub use definitions::{DEFINITIONS, Definition, MetricType, Stability, histogram_buckets};
+pub(crate) use descriptors::describe;
+pub use descriptors::{DEFINITIONS, Definition, MetricType, Stability, histogram_buckets};
 pub use endpoint::{DryRun, EndpointLabels, EndpointMetrics, RequestMetrics, Scope, SystemClient, VerbLabel};
 pub(crate) use health::health_check;
 pub(crate) use in_flight::{InFlight, InFlightGuard};

@@ -6,12 +6,12 @@
 //!                                             +-> write  (decode, compute, mutate, validate, admit, commit)
 //!                                             +-> discovery, openapi, health, version
 //! ```
-//! [`respond`] is around them: it opens the audit record once the user is known, and turns every outcome into a response.
+//! [`respond_to`] is around them: it opens the audit record once the user is known, and turns every outcome into a response.
 
 mod measure;
 pub mod read;
 pub mod receive;
-pub mod reply;
+pub mod respond;
 mod retry_after;
 pub mod route;
 pub mod write;
@@ -48,13 +48,13 @@ impl Handler for RequestHandler {
         let server = Arc::clone(&self.0);
         async move {
             let is_head = request.method() == http::Method::HEAD;
-            let response = respond(server, request, client).await;
+            let response = respond_to(server, request, client).await;
             if is_head { response::without_body(response) } else { response }
         }
     }
 }
 
-async fn respond(
+async fn respond_to(
     server: Arc<Server>,
     request: http::Request<Incoming>,
     client: ClientConnection,
@@ -62,11 +62,13 @@ async fn respond(
     let warnings = Arc::new(Warnings::default());
     let received = match receive::receive(&server, request, client) {
         Ok(received) => received,
-        Err(Refused::Unroutable { audit_id, answer }) => return reply::finish(*answer, &audit_id, &warnings),
+        Err(Refused::Unroutable { audit_id, answer }) => {
+            return respond::finish(*answer, &audit_id, &warnings);
+        }
         Err(Refused::Invalid(invalid)) => return reject(&server, *invalid, &warnings).await,
     };
     if let Some(response) = retry_after::rejection(&server, &received) {
-        return reply::finish(response, &received.audit_id, &warnings);
+        return respond::finish(response, &received.audit_id, &warnings);
     }
     let measurement = Measurement::begin(&server, &received);
     let (head, audit_id, deadline) =
@@ -93,7 +95,7 @@ async fn respond(
             {
                 tracing::error!(%audit_id, "audit event could not be stored; responding with 500");
                 metrics::counter!("apiserver_audit_requests_rejected_total").increment(1);
-                Outcome::Completed(Ok(reply::internal_error(&head.uri, "failed to store audit event")))
+                Outcome::Completed(Ok(respond::internal_error(&head.uri, "failed to store audit event")))
             } else {
                 let processed = pin!(process(Arc::clone(&server), authenticated, Arc::clone(&warnings)));
                 guard(deadline, processed.instrument(trace.span())).await
@@ -115,7 +117,7 @@ async fn respond(
     };
     let mut response = match outcome {
         Outcome::Completed(Ok(response)) => response,
-        Outcome::Completed(Err(status)) => reply::status(&head, status),
+        Outcome::Completed(Err(status)) => respond::status(&head, status),
         Outcome::Panicked(message) => {
             tracing::error!(%audit_id, path = head.uri.path(), "request panicked; responding with 500");
             if let Some(record) = record.take() {
@@ -127,7 +129,7 @@ async fn respond(
         Outcome::TimedOut => {
             measurement.timed_out();
             let late = "request did not complete within requested timeout - context deadline exceeded";
-            reply::status(&head, Status::timeout(late, 0))
+            respond::status(&head, Status::timeout(late, 0))
         }
     };
     trace.responded(&head, &audit_id, response.status(), &server.recent_requests);
@@ -137,18 +139,18 @@ async fn respond(
     if let Some(record) = record {
         response = record.responded(response).await;
     }
-    let response = reply::finish(reply::compressed(&head.headers, response), &audit_id, &warnings);
+    let response = respond::finish(respond::compressed(&head.headers, response), &audit_id, &warnings);
     measurement.responded(response)
 }
 
 /// Responds to a request that failed before its user was known.
 async fn reject(server: &Server, failed: Unauthenticated, warnings: &Warnings) -> Response {
     let Unauthenticated { mut received, status } = failed;
-    let mut response = reply::status(&received.head, status);
+    let mut response = respond::status(&received.head, status);
     if let Some(record) = server.audit.open(&mut received, None) {
         record.rejected(&mut response).await;
     }
-    reply::finish(response, &received.audit_id, warnings)
+    respond::finish(response, &received.audit_id, warnings)
 }
 
 /// Request during its authentication, when it has no audit record yet. If its client disconnects, it is
@@ -220,7 +222,7 @@ async fn process(
         Err(Unauthorized::Status(status)) => Err(status),
         Err(Unauthorized::Error(error)) => {
             tracing::warn!(%error, path = head.uri.path(), "authorization failed; responding with 500");
-            Ok(reply::internal_error(&head.uri, &error))
+            Ok(respond::internal_error(&head.uri, &error))
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The variable `authorizer` of expressions. Expressions can't wait, so a check that has no decision yet gets a preliminary
 //! one; then the authorizers are asked, and the evaluation is repeated.
 
-use super::subject::Subject;
+use super::context::Subject;
 use crate::authorization::{Attributes, Decision};
 use crate::identity::{User, service_account};
 use parking_lot::Mutex;

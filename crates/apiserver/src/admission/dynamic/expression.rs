@@ -2,7 +2,7 @@
 //!
 //! Upstream: cel.evaluationActivation, cel.compositionContext, matchconditions.Matcher
 
-use super::subject::{Subject, Versioned};
+use super::context::{Subject, Versioned};
 use crate::metrics::dynamic_admission::ConditionMetrics;
 use pintle_catalog::admission_expressions::{Compiler, Purpose, VARIABLE_PREFIX};
 use pintle_cel::{CALL_COST_MAX, EvalError, Extension, Map, Program, ResourceAttributes, Val, Variables};

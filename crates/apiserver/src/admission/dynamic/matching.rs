@@ -2,7 +2,7 @@
 //!
 //! Upstream: generic.Webhook.ShouldCallHook, matching.Matcher
 
-use super::subject::Subject;
+use super::context::Subject;
 use crate::admission::AdmissionRequest;
 use crate::served::ResourceEndpoint;
 use pintle_meta::{LabelSelector, Status, Value};

@@ -8,12 +8,12 @@
 
 mod authorizer;
 mod configurations;
+mod context;
 mod expression;
 mod matching;
 mod policy;
 mod reinvocation;
 mod source;
-mod subject;
 mod webhook;
 
 pub use policy::type_warnings;
@@ -28,6 +28,7 @@ use crate::cluster_services::ClusterServices;
 use crate::config::ConfigurationKind;
 use crate::metrics::{AdmissionDurations, AdmissionPhase};
 use configurations::Candidates;
+use context::Subject;
 use futures_util::FutureExt;
 use pintle_meta::{Status, Value};
 use pintle_schema::Resource;
@@ -35,7 +36,6 @@ use pintle_storage::Revision;
 use pintle_watchcache::WatchCache;
 use source::Source;
 use std::sync::Arc;
-use subject::Subject;
 use tokio::time::Instant;
 
 /// API group of the configurations.

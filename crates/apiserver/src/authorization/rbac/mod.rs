@@ -6,8 +6,8 @@
 //! Upstream: rbac.RBACAuthorizer
 
 mod coverage;
-mod follower;
 mod index;
+mod informer;
 mod policy_rule;
 mod role;
 

@@ -3,8 +3,8 @@
 //!
 //! Upstream: clusterroleaggregation.ClusterRoleAggregationController
 
+use super::informer::Stored;
 use super::queue::{Queue, Synced};
-use super::stored::Stored;
 use crate::authorization::PolicyRule;
 use crate::authorization::rbac::GROUP;
 use crate::cached_resource::CachedResource;

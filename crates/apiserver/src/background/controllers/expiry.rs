@@ -1,8 +1,8 @@
 //! Deletes objects whose time is over: finished Jobs with a time to live, old CertificateSigningRequests, and expired
 //! bootstrap tokens.
 
+use super::informer::{Key, Stored};
 use super::queue::{Queue, Synced};
-use super::stored::{Key, Stored};
 use crate::request::write::controller::ControllerClient;
 use crate::server::Server;
 use futures_util::future::join_all;

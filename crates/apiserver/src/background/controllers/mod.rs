@@ -6,13 +6,13 @@
 pub(super) mod cluster_role_aggregation;
 mod expiry;
 mod garbage_collector;
+mod informer;
 mod namespace_deletion;
 mod protection;
 mod queue;
 mod quota_status;
 mod root_ca;
 pub(super) mod service_accounts;
-mod stored;
 mod type_checking;
 
 use super::leader::{self, Observation};

@@ -2,8 +2,8 @@
 //!
 //! Upstream: pvcprotection.Controller, pvprotection.Controller, vacprotection.Controller
 
+use super::informer::{Key, Stored};
 use super::queue::{Queue, Synced};
-use super::stored::{Key, Stored};
 use crate::request::write::controller::ControllerClient;
 use crate::server::Server;
 use futures_util::future::join_all;

@@ -2,8 +2,8 @@
 //!
 //! Upstream: resourcequota.Controller
 
+use super::informer::{Key, Stored, follow_all};
 use super::queue::{Queue, Synced};
-use super::stored::{Key, Stored, follow_all};
 use crate::request::write::controller::ControllerClient;
 use crate::server::Server;
 use parking_lot::Mutex;

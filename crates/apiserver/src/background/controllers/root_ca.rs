@@ -2,8 +2,8 @@
 //!
 //! Upstream: rootcacertpublisher.Publisher
 
+use super::informer::Stored;
 use super::queue::{Queue, Synced};
-use super::stored::Stored;
 use crate::request::write::controller::ControllerClient;
 use crate::request::write::loopback::named;
 use crate::server::Server;

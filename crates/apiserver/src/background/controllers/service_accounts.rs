@@ -3,8 +3,8 @@
 //!
 //! Upstream: serviceaccount.ServiceAccountsController
 
+use super::informer::Stored;
 use super::queue::{Queue, Synced};
-use super::stored::Stored;
 use crate::request::write::controller::ControllerClient;
 use crate::request::write::loopback::named;
 use crate::server::Server;

@@ -2,8 +2,8 @@
 //!
 //! Upstream: validatingadmissionpolicystatus.Controller
 
+use super::informer::Stored;
 use super::queue::{Queue, Synced};
-use super::stored::Stored;
 use crate::admission::type_warnings;
 use crate::request::write::controller::ControllerClient;
 use crate::server::Server;

@@ -3,7 +3,7 @@
 use super::list_options::ListOptions;
 use crate::authorization::Authorized;
 use crate::kubelet::Backend;
-use crate::request::reply::{Negotiated, ResponseEncoder};
+use crate::request::respond::{Negotiated, ResponseEncoder};
 use crate::served::ResourceEndpoint;
 use crate::server::Server;
 use crate::transport::{Response, response};

@@ -5,7 +5,7 @@ use super::list_query::ListQuery;
 use crate::authorization::Authorized;
 use crate::cached_resource::decode_entry;
 use crate::context::{Query, check_object_name};
-use crate::request::reply::{Negotiated, ResponseEncoder};
+use crate::request::respond::{Negotiated, ResponseEncoder};
 use crate::served::ResourceEndpoint;
 use crate::server::Server;
 use crate::storage_errors::cache_status;

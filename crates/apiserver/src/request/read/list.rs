@@ -3,7 +3,7 @@
 use super::list_options::ListOptions;
 use super::list_query::ListQuery;
 use crate::authorization::Authorized;
-use crate::request::reply::{Negotiated, ResponseEncoder};
+use crate::request::respond::{Negotiated, ResponseEncoder};
 use crate::served::ResourceEndpoint;
 use crate::server::Server;
 use crate::transport::Response;

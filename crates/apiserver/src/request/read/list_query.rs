@@ -3,7 +3,7 @@
 use super::continue_token::ContinueToken;
 use super::list_options::{ListOptions, ResourceVersionMatch, resource_version_in_storage};
 use super::selection_predicate::SelectionPredicate;
-use crate::request::reply::{ListMeta, ListPage};
+use crate::request::respond::{ListMeta, ListPage};
 use crate::served::ResourceEndpoint;
 use crate::storage_errors::cache_status;
 use pintle_meta::names::{dns1123_label, path_segment_name};

@@ -14,14 +14,14 @@ mod watch_events;
 mod watch_metrics;
 mod watch_timer;
 
-pub use super::reply::ListPage;
+pub use super::respond::ListPage;
 pub use all_objects::all_objects;
 pub use get::{object, objects};
 pub use list_options::{ListOptions, ResourceVersionMatch};
 pub use list_query::ListQuery;
 pub use selection_predicate::SelectionPredicate;
 
-use super::reply;
+use super::respond;
 use crate::authorization::Authorized;
 use crate::served::ResourceEndpoint;
 use crate::server::Server;
@@ -42,8 +42,8 @@ pub async fn read(
 ) -> Result<Response, Status> {
     let head = &request.received.head;
     let negotiated = match verb {
-        Verb::Watch => reply::negotiate_stream(head, target.encodings())?,
-        _ => reply::negotiate(head, verb == Verb::List, target.encodings())?,
+        Verb::Watch => respond::negotiate_stream(head, target.encodings())?,
+        _ => respond::negotiate(head, verb == Verb::List, target.encodings())?,
     };
     if target.resource.storage.is_none() {
         return match verb {

@@ -6,7 +6,7 @@ use super::watch_events::WatchEvents;
 use super::watch_metrics::WatchMetrics;
 use crate::authentication::TOKEN_PROTOCOL;
 use crate::authorization::Authorized;
-use crate::request::reply::{Format, Negotiated, ResponseEncoder};
+use crate::request::respond::{Format, Negotiated, ResponseEncoder};
 use crate::served::ResourceEndpoint;
 use crate::server::Server;
 use crate::storage_errors::cache_status;

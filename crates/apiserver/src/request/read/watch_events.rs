@@ -4,7 +4,7 @@ use super::list_options::ListOptions;
 use super::poll_on_wake::OnWake;
 use super::watch_metrics::WatchMetrics;
 use super::watch_timer::{Due, WatchTimer};
-use crate::request::reply::ResponseEncoder;
+use crate::request::respond::ResponseEncoder;
 use crate::transport::BodyError;
 use crate::watch_termination::OpenWatch;
 use bytes::Bytes;

@@ -9,7 +9,7 @@ pub use content_type::content_type;
 
 use crate::authentication::Unauthenticated;
 use crate::context::{AuditAnnotations, MeasuredRequest, Query, Received, RequestInfo};
-use crate::request::reply;
+use crate::request::respond;
 use crate::server::Server;
 use crate::transport::{ClientConnection, Incoming, LongTarget, Response, response};
 use pintle_meta::Status;
@@ -78,7 +78,7 @@ pub fn receive(
 /// Response for a path without a valid RequestInfo: plain text, as from kube-apiserver.
 fn request_info_error(why: &str, uri: &http::Uri) -> Response {
     let address = uri.path_and_query().map_or("/", |address| address.as_str());
-    reply::internal_error(uri, &format!("failed to create RequestInfo: {why}, {address}"))
+    respond::internal_error(uri, &format!("failed to create RequestInfo: {why}, {address}"))
 }
 
 /// Why a request is rejected before authentication.

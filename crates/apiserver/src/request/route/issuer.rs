@@ -3,7 +3,7 @@
 //! Upstream: routes.OpenIDMetadataServer
 
 use crate::authentication::service_account::{CONFIGURATION_PATH, KEYS_PATH};
-use crate::request::reply::Route;
+use crate::request::respond::Route;
 use crate::server::Server;
 use crate::transport::{Response, response};
 use http::request::Parts;

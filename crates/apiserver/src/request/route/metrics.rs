@@ -5,7 +5,7 @@
 
 use super::not_found;
 use crate::authorization::Authorized;
-use crate::request::reply;
+use crate::request::respond;
 use crate::server::Server;
 use crate::transport::{Response, response};
 use http::Method;
@@ -39,7 +39,7 @@ pub(super) async fn answer(server: &Arc<Server>, request: &Authorized) -> Respon
         Ok(text) => response::bytes(200, CONTENT_TYPE, text),
         Err(error) => {
             tracing::error!(%error, "rendering metrics failed; responding with 500");
-            reply::internal_error(&request.received.head.uri, "metrics can't be rendered")
+            respond::internal_error(&request.received.head.uri, "metrics can't be rendered")
         }
     }
 }

@@ -2,7 +2,7 @@
 //! hash, so most requests get 304 or are never sent.
 
 use crate::context::Query;
-use crate::request::reply::{Clause, accept_clauses};
+use crate::request::respond::{Clause, accept_clauses};
 use crate::served::{Document, Documents};
 use crate::server::Server;
 use crate::transport::{Response, response};

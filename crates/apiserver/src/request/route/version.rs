@@ -1,7 +1,7 @@
 //! `/version`: the Kubernetes release whose behaviour this server implements, and the origin of this build.
 
 use crate::config::KUBERNETES_VERSION;
-use crate::request::reply::Route;
+use crate::request::respond::Route;
 use crate::server::Server;
 use crate::transport::{Response, response};
 use http::Method;

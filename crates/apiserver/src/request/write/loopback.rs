@@ -9,7 +9,7 @@ use super::update::Replacement;
 use super::{Origin, WriteContext, attempt, delete, field_manager, live, metadata, mutating_admission};
 use crate::context::{Query, RequestInfo, Warnings};
 use crate::identity::{AUTHENTICATED, MASTERS, User};
-use crate::request::reply::{As, Format, Negotiated};
+use crate::request::respond::{As, Format, Negotiated};
 use crate::served::ResourceEndpoint;
 use crate::server::{LoopbackClient, Server};
 use crate::sources::Sources;

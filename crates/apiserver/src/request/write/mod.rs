@@ -39,7 +39,7 @@ pub use actions::{Action, act};
 pub use reviews::{Review, review};
 
 use super::receive;
-use super::reply::{self, Negotiated, ResponseEncoder};
+use super::respond::{self, Negotiated, ResponseEncoder};
 use crate::admission::{AdmissionRequest, Attributes, Operation};
 use crate::authorization::Authorized;
 use crate::context::{AuditAnnotations, AuditContext, Query, RequestInfo, Stages, Warnings};
@@ -127,7 +127,7 @@ fn begin(
     warnings: Arc<Warnings>,
 ) -> Result<(WriteContext, Incoming), Status> {
     let received = request.received;
-    let negotiated = reply::negotiate(&received.head, false, target.encodings())?;
+    let negotiated = respond::negotiate(&received.head, false, target.encodings())?;
     let ctx = WriteContext {
         view: target.storage_prefix().map(|prefix| server.cache.resource(prefix)),
         namespace: if target.is_namespaced() { received.info.namespace.clone() } else { Str::new() },

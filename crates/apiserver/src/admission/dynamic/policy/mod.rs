@@ -12,9 +12,9 @@ pub use type_check::type_warnings;
 pub(super) use validating::validate;
 
 use super::configurations::PolicyCandidate;
+use super::context::{Subject, Versioned};
 use super::expression::{Expression, Inputs};
 use super::matching::MatchResources;
-use super::subject::{Subject, Versioned};
 use crate::metrics::dynamic_admission::ConditionMetrics;
 use crate::served::ResourceEndpoint;
 use params::{ParamKind, ParamRef};

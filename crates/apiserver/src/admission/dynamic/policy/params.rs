@@ -2,7 +2,7 @@
 //!
 //! Upstream: generic.CollectParams
 
-use crate::admission::dynamic::subject::Subject;
+use crate::admission::dynamic::context::Subject;
 use crate::cached_resource::{EntryMemo, decode_entry};
 use crate::served::ResourceEndpoint;
 use crate::storage_errors::cache_status;

@@ -2,8 +2,8 @@
 //!
 //! Upstream: patch.applyConfigPatcher, patch.jsonPatcher
 
+use crate::admission::dynamic::context::Versioned;
 use crate::admission::dynamic::expression::{Evaluation, Expression, OUT_OF_BUDGET, OutOfBudget};
-use crate::admission::dynamic::subject::Versioned;
 use pintle_catalog::admission_expressions::Purpose;
 use pintle_cel::{Key, Val};
 use pintle_meta::{Map, Value};

@@ -4,10 +4,10 @@
 
 use super::{Binding, Invocation, Policy, invocations, yield_after};
 use crate::admission::dynamic::configurations::PolicyCandidate;
+use crate::admission::dynamic::context::Subject;
 use crate::admission::dynamic::expression::{
     BUDGET, Evaluation, Expression, Inputs, OUT_OF_BUDGET, OutOfBudget,
 };
-use crate::admission::dynamic::subject::Subject;
 use crate::metrics::dynamic_admission as metrics;
 use pintle_catalog::admission_expressions::{Compiler, Purpose};
 use pintle_cel::Val;

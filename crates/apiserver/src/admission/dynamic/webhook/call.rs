@@ -3,7 +3,7 @@
 use super::Webhook;
 use super::clients::CallError;
 use super::review::{self, Patch, Response};
-use crate::admission::dynamic::subject::{Subject, Versioned};
+use crate::admission::dynamic::context::{Subject, Versioned};
 use crate::sources::Sources;
 use crate::webhook_client::WebhookError;
 use pintle_meta::Status;

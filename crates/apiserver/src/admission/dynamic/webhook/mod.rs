@@ -11,9 +11,9 @@ pub(super) use clients::Clients;
 
 use super::Reinvocation;
 use super::configurations::WebhookCandidate;
+use super::context::{Subject, Versioned};
 use super::expression::{Expression, Inputs};
 use super::matching::MatchResources;
-use super::subject::{Subject, Versioned};
 use crate::metrics::AdmissionPhase;
 use crate::metrics::dynamic_admission::{ConditionMetrics, WebhookMetrics};
 use clients::Server;

@@ -4,7 +4,7 @@
 
 use super::Webhook;
 use crate::admission::AdmissionRequest;
-use crate::admission::dynamic::subject::{Subject, Versioned};
+use crate::admission::dynamic::context::{Subject, Versioned};
 use bytes::Bytes;
 use pintle_meta::field::go_quote;
 use pintle_meta::value::{parse, syntax_error, to_json};

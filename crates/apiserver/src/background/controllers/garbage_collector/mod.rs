@@ -5,8 +5,8 @@
 mod graph;
 mod owner;
 
+use super::informer::{Key, Stored, follow_all};
 use super::queue::{Queue, Synced};
-use super::stored::{Key, Stored, follow_all};
 use crate::request::write::controller::ControllerClient;
 use crate::server::Server;
 use futures_util::stream::{self, StreamExt, TryStreamExt};

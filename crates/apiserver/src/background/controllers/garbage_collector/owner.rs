@@ -2,7 +2,7 @@
 //!
 //! Upstream: garbagecollector.isDangling
 
-use super::super::stored::Stored;
+use super::super::informer::Stored;
 use super::FOREGROUND;
 use crate::aggregation::Extension;
 use crate::identity::User;

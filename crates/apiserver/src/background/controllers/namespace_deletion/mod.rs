@@ -4,8 +4,8 @@
 
 mod conditions;
 
+use super::informer::{Stored, follow_all};
 use super::queue::{Queue, Synced};
-use super::stored::{Stored, follow_all};
 use crate::aggregation::{Extension, ExtensionResource};
 use crate::identity::User;
 use crate::request::write::controller::ControllerClient;

@@ -2,7 +2,7 @@
 
 use super::legacy::{insert_names, resource_verbs, words};
 use super::listing::{ListedGroup, ListedVersion};
-use crate::request::reply::{self, Negotiated};
+use crate::request::respond::{self, Negotiated};
 use crate::transport::{Response, response};
 use aws_lc_rs::digest;
 use http::request::Parts;
@@ -18,7 +18,10 @@ const PARAMETERS: &str = ";g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 /// Returns the encoding in which the client accepts aggregated discovery; `None` if it does not accept it. Only v2 is
 /// served: Kubernetes removed v2beta1.
 pub(super) fn wanted(head: &Parts) -> Option<Negotiated> {
-    reply::negotiate_kind(head, &GroupVersionKind::new("apidiscovery.k8s.io", "v2", "APIGroupDiscoveryList"))
+    respond::negotiate_kind(
+        head,
+        &GroupVersionKind::new("apidiscovery.k8s.io", "v2", "APIGroupDiscoveryList"),
+    )
 }
 
 /// Returns the document of `/api` (core group) or `/apis` (all other groups); 304 if the ETag matches.
@@ -33,7 +36,7 @@ pub(super) fn answer(
     let is_match =
         head.headers.get(header::IF_NONE_MATCH).is_some_and(|value| value.as_bytes() == tag.as_bytes());
     let mut response =
-        if is_match { response::not_modified() } else { reply::document(200, negotiated, &document) };
+        if is_match { response::not_modified() } else { respond::document(200, negotiated, &document) };
     let content_type = format!("{}{PARAMETERS}", negotiated.format.content_type());
     let headers = response.headers_mut();
     let mut set = |name, text: &str| {
@@ -136,7 +139,7 @@ fn kind(kind: &GroupVersionKind, owner: Option<&GroupVersionKind>) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::request::reply::Format;
+    use crate::request::respond::Format;
 
     #[test]
     fn aggregated_discovery_is_preferred_to_other_accepted_types() {

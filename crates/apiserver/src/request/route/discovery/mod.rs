@@ -8,7 +8,7 @@ mod listing;
 mod tests;
 
 use super::not_found;
-use crate::request::reply::{self, DISCOVERY};
+use crate::request::respond::{self, DISCOVERY};
 
 use crate::server::Server;
 use crate::transport::Response;
@@ -91,6 +91,6 @@ fn only_get(head: &Parts) -> Result<(), Status> {
 }
 
 fn respond(head: &Parts, document: &Value) -> Result<Response, Status> {
-    let negotiated = reply::negotiate_plain(head)?;
-    Ok(reply::document(200, &negotiated, document))
+    let negotiated = respond::negotiate_plain(head)?;
+    Ok(respond::document(200, &negotiated, document))
 }

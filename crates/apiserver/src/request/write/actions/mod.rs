@@ -12,7 +12,7 @@ use super::options::{OptionsKind, WriteOptions};
 use super::{WriteContext, begin, metadata, validating_admission};
 use crate::authorization::Authorized;
 use crate::context::Warnings;
-use crate::request::reply;
+use crate::request::respond;
 use crate::served::ResourceEndpoint;
 use crate::server::Server;
 use crate::transport::{Incoming, Response};
@@ -93,7 +93,7 @@ async fn respond(
     ctx.record(|audit| audit.record_object(&document));
     let negotiated = ctx.negotiated.clone();
     carry_out(ctx, action, document, endpoint, &options).await?;
-    Ok(reply::status_document(201, &negotiated, Status::created()))
+    Ok(respond::status_document(201, &negotiated, Status::created()))
 }
 
 /// Runs the action of a document that was posted to `endpoint`.

@@ -2,7 +2,7 @@
 
 use super::options::DeleteOptions;
 use crate::request::read::{ListOptions, ListQuery};
-use crate::request::reply::{ListPage, ResponseEncoder};
+use crate::request::respond::{ListPage, ResponseEncoder};
 use crate::request::write::{WriteContext, delete};
 use crate::storage_errors::cache_status;
 use crate::transport::{Incoming, Response};

@@ -14,7 +14,7 @@ use super::live::{self, LiveObject, Refreshed};
 use super::metadata::{self, Preconditions};
 use super::{WriteContext, validating_admission};
 use crate::context::check_object_name;
-use crate::request::reply;
+use crate::request::respond;
 use crate::transport::{Incoming, Response};
 use pintle_meta::status::Details;
 use pintle_meta::{Object, Status, Value};
@@ -36,7 +36,7 @@ pub(super) async fn delete(ctx: WriteContext, body: Incoming) -> Result<Response
     };
     match deleted {
         Deleted::Gone(object) if !ctx.target.resource.flags.returns_deleted_object => {
-            Ok(reply::status_document(code, &ctx.negotiated, success(&ctx, &object)))
+            Ok(respond::status_document(code, &ctx.negotiated, success(&ctx, &object)))
         }
         Deleted::Gone(object) | Deleted::Pending(object) => ctx.respond(code, object),
     }

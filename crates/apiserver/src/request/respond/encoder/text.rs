@@ -3,7 +3,7 @@
 use super::objects::{Object, Objects};
 use super::streamed_list::{self, Items};
 use super::{ResponseEncoder, SharedForm};
-use crate::request::reply::Format;
+use crate::request::respond::Format;
 use crate::transport::Response;
 use pintle_meta::value::{to_pretty_json, write_json};
 use pintle_meta::{List, Map, Status, Str, Value};

@@ -3,7 +3,7 @@
 use super::objects::{Object, Objects};
 use super::streamed_list::{self, Items};
 use super::{ResponseEncoder, SharedForm};
-use crate::request::reply::{self, Format};
+use crate::request::respond::{self, Format};
 use crate::transport::Response;
 use bytes::Bytes;
 use pintle_meta::{Status, Value};
@@ -28,8 +28,8 @@ impl ResponseEncoder {
         empty: &Value,
     ) -> Result<Response, Status> {
         // Tables have no protobuf encoding.
-        let Ok(empty_list) = reply::enveloped(empty) else {
-            return Ok(reply::document(200, &self.negotiated, empty));
+        let Ok(empty_list) = respond::enveloped(empty) else {
+            return Ok(respond::document(200, &self.negotiated, empty));
         };
         let empty_list = Envelope::read(&empty_list).map_err(internal)?;
         // A list has metadata in field 1 and items in field 2. PartialObjectMetadataList v1beta1 has them reversed.
@@ -65,7 +65,7 @@ impl ResponseEncoder {
             (Object::Stored(entry), Some(form @ SharedForm::Protobuf)) => {
                 self.encoded(form, &entry, entry.mod_revision())?
             }
-            (object, _) => reply::enveloped(&self.shaped(self.object_value(object)?)?)?,
+            (object, _) => respond::enveloped(&self.shaped(self.object_value(object)?)?)?,
         };
         let message = Envelope::read(&envelope).map_err(internal)?.raw;
         Ok(envelope.slice_ref(message))

@@ -1,7 +1,7 @@
 //! Encodings that all clients share: objects and watch events are encoded once and then cached.
 
 use super::{ResponseEncoder, json, protobuf};
-use crate::request::reply::{self, As, Format};
+use crate::request::respond::{self, As, Format};
 use bytes::Bytes;
 use pintle_meta::value::to_json;
 use pintle_meta::{Status, Value};
@@ -22,7 +22,7 @@ impl SharedForm {
     pub(super) fn encode(self, document: &Value) -> Result<Bytes, Status> {
         match self {
             SharedForm::Json => Ok(Bytes::from(to_json(document))),
-            SharedForm::Protobuf => reply::enveloped(document),
+            SharedForm::Protobuf => respond::enveloped(document),
         }
     }
 

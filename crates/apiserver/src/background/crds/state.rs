@@ -1,6 +1,6 @@
 //! What the server keeps of each definition: its names, and the resource that is made of it.
 
-use crate::definitions::{self, Followed};
+use crate::crds::{self, Followed};
 use crate::server::Server;
 use pintle_catalog::custom::{self, CLEANUP, DefinitionSource};
 use pintle_meta::{Object, ResourceVersion, Status, Str, Value};
@@ -39,7 +39,7 @@ impl Known {
     pub(super) fn read(server: &Server, entry: &Arc<Entry>, old: Option<&Known>) -> Result<Known, Status> {
         let definition = server.definitions.read(entry)?;
         let (definitions, stored) = (server.definitions.cached().shared_resource(), Arc::clone(entry));
-        let source = Arc::new(move || match definitions::read(&definitions, &stored) {
+        let source = Arc::new(move || match crds::read(&definitions, &stored) {
             Ok(definition) => definition,
             Err(status) => {
                 tracing::error!(definition = stored.name(), %status, "definition not readable");

@@ -10,22 +10,22 @@
 
 mod api_services;
 mod deletion;
-mod known;
 mod names;
+mod state;
 
 use super::{changed, watch};
 use crate::cached_resource::CachedResource;
-use crate::definitions::{GROUP, PLURAL};
+use crate::crds::{GROUP, PLURAL};
 use crate::metrics::WorkQueue;
 use crate::outage::Outage;
 use crate::request::write;
 use crate::served::{Group, ResourceEndpoint};
 use crate::server::Server;
 use api_services::ApiServices;
-use known::Known;
 use pintle_meta::{Object, Status, Str, Value};
 use pintle_schema::Resource;
 use pintle_watchcache::Freshness;
+use state::Known;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;

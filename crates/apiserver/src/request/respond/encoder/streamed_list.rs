@@ -120,7 +120,7 @@ impl http_body::Body for Long {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::request::reply::compressed;
+    use crate::request::respond::compressed;
     use http::HeaderMap;
     use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering};

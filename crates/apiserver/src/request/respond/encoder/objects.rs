@@ -1,7 +1,7 @@
 //! Sources of the items of a list, and their order.
 
 use super::ResponseEncoder;
-use crate::request::reply::As;
+use crate::request::respond::As;
 use crate::storage_errors::cache_status;
 use pintle_meta::{Status, Value};
 use pintle_watchcache::{Entry, ListReader};
