@@ -29,35 +29,35 @@ const OWN_WRITES: usize = 1000;
 
 /// Definitions of custom resources.
 #[derive(Debug)]
-pub struct Definitions {
+pub struct Crds {
     cached: CachedResource,
     /// The definitions that the served resources include; `None` until all are loaded.
-    followed: watch::Sender<Option<HashMap<Str, Followed>>>,
+    synced: watch::Sender<Option<HashMap<Str, SyncedCrd>>>,
     /// Revisions of definitions that this server wrote. It accepts their names; other servers wait.
     own_writes: Mutex<VecDeque<Revision>>,
 }
 
 /// State of a definition that the served resources include.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Followed {
+pub(crate) struct SyncedCrd {
     /// Revision of the definition.
     pub(crate) revision: Revision,
     /// Generation of its resource; `None` while the names are not accepted.
     pub(crate) generation: Option<u64>,
 }
 
-impl Definitions {
-    pub(crate) fn new(cache: &WatchCache) -> Definitions {
-        Definitions {
+impl Crds {
+    pub(crate) fn new(cache: &WatchCache) -> Crds {
+        Crds {
             cached: CachedResource::new(cache, GROUP, PLURAL),
-            followed: watch::Sender::new(None),
+            synced: watch::Sender::new(None),
             own_writes: Mutex::default(),
         }
     }
 
     /// Whether the served resources include the definitions that existed at the start.
     pub fn is_loaded(&self) -> bool {
-        self.followed.borrow().is_some()
+        self.synced.borrow().is_some()
     }
 
     /// Definitions in the watch cache.
@@ -83,8 +83,8 @@ impl Definitions {
             let text = "the definitions of custom resources are not loaded yet";
             Status::service_unavailable(text).retry_after(RETRY_AFTER)
         };
-        let mut followed = self.followed.subscribe();
-        if followed.borrow().is_none() {
+        let mut synced = self.synced.subscribe();
+        if synced.borrow().is_none() {
             return Err(unavailable());
         }
         let name = Str::from(format!("{plural}.{group}"));
@@ -95,14 +95,14 @@ impl Definitions {
         loop {
             let found = self.cached.view().get(&key, Freshness::Latest).await.map_err(cache_status)?;
             let Some(entry) = found.entry else { return Ok(false) };
-            let definition = self.read(&entry)?;
-            let state = followed.borrow_and_update().as_ref().and_then(|all| all.get(&name).copied());
+            let crd = self.read(&entry)?;
+            let state = synced.borrow_and_update().as_ref().and_then(|all| all.get(&name).copied());
             // Without this condition, the names are still being compared.
-            let is_reviewed = has_condition(&definition, "NamesAccepted");
+            let is_reviewed = has_condition(&crd, "NamesAccepted");
             if is_reviewed && state.is_some_and(|state| state.revision >= entry.mod_revision()) {
-                return Ok(is_true(&definition, "NamesAccepted") || is_true(&definition, "Established"));
+                return Ok(is_true(&crd, "NamesAccepted") || is_true(&crd, "Established"));
             }
-            if timeout_at(deadline, followed.changed()).await.is_err() {
+            if timeout_at(deadline, synced.changed()).await.is_err() {
                 return Err(unavailable());
             }
         }
@@ -114,18 +114,18 @@ impl Definitions {
             return None;
         }
         let name = Str::from(format!("{}.{}", resource.names.plural, resource.group));
-        let followed = self.followed.borrow().as_ref().and_then(|all| all.get(&name).copied());
+        let synced = self.synced.borrow().as_ref().and_then(|all| all.get(&name).copied());
         // The served resources may have changed since the request began, and the definition may be deleted. The
         // generation is the revision that first made this resource.
-        let revision = followed
+        let revision = synced
             .filter(|state| state.generation == Some(resource.generation))
             .map_or(Revision::new(resource.generation), |state| state.revision);
         Some(Compare::unchanged(self.cached.key("", &name), revision))
     }
 
     /// Sets the definitions that the served resources include.
-    pub(crate) fn follow(&self, definitions: HashMap<Str, Followed>) {
-        self.followed.send_replace(Some(definitions));
+    pub(crate) fn set_synced(&self, crds: HashMap<Str, SyncedCrd>) {
+        self.synced.send_replace(Some(crds));
     }
 
     /// Notes that this server has written an object of `resource`.
@@ -140,7 +140,7 @@ impl Definitions {
     }
 
     /// Whether this server wrote that revision of a definition.
-    pub(crate) fn is_own(&self, revision: Revision) -> bool {
+    pub(crate) fn is_own_write(&self, revision: Revision) -> bool {
         self.own_writes.lock().contains(&revision)
     }
 }
@@ -149,7 +149,7 @@ impl Definitions {
 ///
 /// # Errors
 /// 500 if the stored bytes are not a definition.
-pub(crate) fn read(definitions: &Resource, entry: &Entry) -> Result<Value, Status> {
-    let version = definitions.version(VERSION).ok_or_else(Status::method_not_allowed)?;
-    decode_entry(definitions, version, entry)
+pub(crate) fn read(resource: &Resource, entry: &Entry) -> Result<Value, Status> {
+    let version = resource.version(VERSION).ok_or_else(Status::method_not_allowed)?;
+    decode_entry(resource, version, entry)
 }

@@ -10,7 +10,7 @@ use crate::cluster_services::ClusterServices;
 use crate::config::Config;
 use crate::context::RecentRequests;
 use crate::conversion::Conversions;
-use crate::crds::Definitions;
+use crate::crds::Crds;
 use crate::kubelet::Kubelets;
 use crate::metrics::ServerMetrics;
 use crate::served::{ResourceEndpoint, ServedResources};
@@ -55,7 +55,7 @@ pub struct Server {
     /// Watch cache of the storage cluster.
     pub cache: Arc<WatchCache>,
     /// Definitions of custom resources.
-    pub definitions: Definitions,
+    pub crds: Crds,
     /// Webhooks that convert custom objects.
     pub conversions: Conversions,
     /// Extension API servers.
@@ -193,7 +193,7 @@ impl Server {
         Server {
             admission: parts.admission,
             shared_leases: SharedLeases::new(parts.config.expiry),
-            definitions: Definitions::new(&parts.cache),
+            crds: Crds::new(&parts.cache),
             conversions: Conversions::new(&parts.cache, &parts.services),
             config: parts.config,
             sources: Sources,

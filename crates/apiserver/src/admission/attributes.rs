@@ -63,7 +63,7 @@ pub struct Attributes<'a> {
     /// Whether the request is a dry run: nothing is stored.
     pub is_dry_run: bool,
     /// Whether this is one of the few writes of the server itself that skip policies and webhooks.
-    pub is_own: bool,
+    pub is_loopback: bool,
 }
 
 impl Attributes<'_> {

@@ -31,7 +31,7 @@ pub(super) struct ListerSnapshot<'a> {
     access: AccessChecks<'a>,
     /// The call that interrupted the plugins, with its question.
     pending: RefCell<Option<(Value, Call)>>,
-    answers: Vec<(Value, Result<Value, String>)>,
+    results: Vec<(Value, Result<Value, String>)>,
     findings: RefCell<Vec<Finding>>,
     waits: u32,
 }
@@ -52,7 +52,7 @@ impl<'a> ListerSnapshot<'a> {
                 attributes.namespace
             },
             pending: RefCell::default(),
-            answers: Vec::new(),
+            results: Vec::new(),
             findings: RefCell::default(),
             from_cache: RefCell::default(),
             refreshed: Vec::new(),
@@ -71,7 +71,7 @@ impl<'a> ListerSnapshot<'a> {
             return Ok(());
         }
         if let Some((question, call)) = self.pending.get_mut().take() {
-            self.answers.push((question, call.await));
+            self.results.push((question, call.await));
             return Ok(());
         }
         let mut watched = std::mem::take(self.from_cache.get_mut());
@@ -104,14 +104,14 @@ impl<'a> ListerSnapshot<'a> {
     fn cached<T>(
         &self,
         kind: WatchedResource,
-        answer: impl Future<Output = Result<T, CacheError>>,
+        result: impl Future<Output = Result<T, CacheError>>,
     ) -> Result<T, Rejection> {
         let mut from_cache = self.from_cache.borrow_mut();
         if !from_cache.contains(&kind) {
             from_cache.push(kind);
         }
-        let answer = answer.now_or_never().unwrap_or(Err(CacheError::NotReady));
-        answer.map_err(|error| cache_status(error).into())
+        let result = result.now_or_never().unwrap_or(Err(CacheError::NotReady));
+        result.map_err(|error| cache_status(error).into())
     }
 }
 
@@ -157,8 +157,8 @@ impl Lister for ListerSnapshot<'_> {
     }
 
     fn call(&self, question: &Value, start: &dyn Fn() -> Call) -> Result<Result<Value, String>, Rejection> {
-        if let Some((_, answer)) = self.answers.iter().find(|(asked, _)| asked == question) {
-            return Ok(answer.clone());
+        if let Some((_, result)) = self.results.iter().find(|(asked, _)| asked == question) {
+            return Ok(result.clone());
         }
         *self.pending.borrow_mut() = Some((question.clone(), start()));
         Err(Status::internal("a call has no result yet").into())

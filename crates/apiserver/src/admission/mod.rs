@@ -35,7 +35,7 @@ pub use dynamic::{WebhookState, type_warnings};
 pub use lister::{Call, Finding, Lister};
 pub use plugin::{Mutates, PluginPhases, Rejection, Retry, Validates};
 pub use plugin_registry::{PLUGINS, PluginEntry};
-pub use quota::{QuotaCharge, QuotaTurn, StoredQuota};
+pub use quota::{QuotaCharge, QuotaReservation, StoredQuota};
 pub use request::{AdmissionRequest, OperationOptions};
 pub use watched_resources::WatchedResource;
 
@@ -146,7 +146,7 @@ impl Admission {
             Box::pin(self.validating.validate(&candidates, request, object)).await?;
         }
         match self.quotas.as_ref().and_then(|quotas| quotas.charge_for(request, object)) {
-            Some(charge) if request.attributes.is_dry_run => Box::pin(charge.take_turn()).await.map(|_| None),
+            Some(charge) if request.attributes.is_dry_run => Box::pin(charge.reserve()).await.map(|_| None),
             charge => Ok(charge),
         }
     }

@@ -15,7 +15,7 @@ pub trait Mutates: Debug + Send + Sync {
         &self,
         attributes: &Attributes<'_>,
         object: &mut Value,
-        known: &dyn Lister,
+        lister: &dyn Lister,
     ) -> Result<(), Rejection>;
 }
 
@@ -29,7 +29,7 @@ pub trait Validates: Debug + Send + Sync {
         &self,
         attributes: &Attributes<'_>,
         object: &Value,
-        known: &dyn Lister,
+        lister: &dyn Lister,
     ) -> Result<(), Rejection>;
 }
 

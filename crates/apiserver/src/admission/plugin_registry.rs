@@ -25,7 +25,7 @@ pub struct PluginEntry {
     pub name: &'static str,
     /// Whether it is enabled by default.
     pub is_default: bool,
-    about: About,
+    about: PluginScope,
     /// `None` for plugins that are no part of the chains.
     start: Option<Start>,
 }
@@ -41,7 +41,7 @@ pub(super) enum Audience<'a> {
 
 /// Resources that a plugin handles.
 #[derive(Clone, Copy, Debug)]
-enum About {
+enum PluginScope {
     /// All resources.
     All,
     /// All namespaced resources, and these, by group and plural.
@@ -85,83 +85,95 @@ pub static PLUGINS: [PluginEntry; 41] = [
     off("AlwaysAdmit"),
     // It writes, so the stage `mutating_admission` runs it.
     off("NamespaceAutoProvision"),
-    on("NamespaceLifecycle").is(About::InNamespacesAnd(&[("", "namespaces")]), |_| {
+    on("NamespaceLifecycle").is(PluginScope::InNamespacesAnd(&[("", "namespaces")]), |_| {
         Ok(PluginPhases::mutating(NamespaceLifecycle))
     }),
-    off("NamespaceExists").is(About::InNamespacesAnd(&[]), |_| Ok(PluginPhases::validating(NamespaceExists))),
+    off("NamespaceExists")
+        .is(PluginScope::InNamespacesAnd(&[]), |_| Ok(PluginPhases::validating(NamespaceExists))),
     off("LimitPodHardAntiAffinityTopology")
-        .is(About::Only(&[PODS]), |_| Ok(PluginPhases::validating(LimitPodHardAntiAffinityTopology))),
-    on("LimitRanger").is(About::Only(&[PODS, CLAIMS]), |_| Ok(PluginPhases::both(LimitRanger))),
-    on("ServiceAccount").is(About::Only(&[PODS]), |_| Ok(PluginPhases::both(ServiceAccount::new()))),
-    off("NodeRestriction").is(About::Only(&NODE_OBJECTS), |_| Ok(PluginPhases::mutating(NodeRestriction))),
-    on("TaintNodesByCondition")
-        .is(About::Only(&[("", "nodes")]), |_| Ok(PluginPhases::mutating(TaintNodesByCondition::new()))),
-    off("AlwaysPullImages").is(About::Only(&[PODS]), |_| Ok(PluginPhases::both(AlwaysPullImages))),
-    off("ImagePolicyWebhook").is(About::Only(&[PODS]), |settings| {
+        .is(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::validating(LimitPodHardAntiAffinityTopology))),
+    on("LimitRanger").is(PluginScope::Only(&[PODS, CLAIMS]), |_| Ok(PluginPhases::both(LimitRanger))),
+    on("ServiceAccount").is(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::both(ServiceAccount::new()))),
+    off("NodeRestriction")
+        .is(PluginScope::Only(&NODE_OBJECTS), |_| Ok(PluginPhases::mutating(NodeRestriction))),
+    on("TaintNodesByCondition").is(PluginScope::Only(&[("", "nodes")]), |_| {
+        Ok(PluginPhases::mutating(TaintNodesByCondition::new()))
+    }),
+    off("AlwaysPullImages").is(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::both(AlwaysPullImages))),
+    off("ImagePolicyWebhook").is(PluginScope::Only(&[PODS]), |settings| {
         Ok(PluginPhases::validating(ImagePolicyWebhook::new(settings)?))
     }),
-    on("PodSecurity")
-        .is(About::Only(&POD_SOURCES), |settings| Ok(PluginPhases::validating(PodSecurity::new(settings)?))),
+    on("PodSecurity").is(PluginScope::Only(&POD_SOURCES), |settings| {
+        Ok(PluginPhases::validating(PodSecurity::new(settings)?))
+    }),
     off("PodNodeSelector")
-        .is(About::Only(&[PODS]), |settings| Ok(PluginPhases::both(PodNodeSelector::new(settings)?))),
-    on("Priority").is(About::Only(&[PODS, ("scheduling.k8s.io", "priorityclasses")]), |_| {
+        .is(PluginScope::Only(&[PODS]), |settings| Ok(PluginPhases::both(PodNodeSelector::new(settings)?))),
+    on("Priority").is(PluginScope::Only(&[PODS, ("scheduling.k8s.io", "priorityclasses")]), |_| {
         Ok(PluginPhases::both(Priority))
     }),
-    on("DefaultTolerationSeconds").is(About::Only(&[PODS]), |settings| {
+    on("DefaultTolerationSeconds").is(PluginScope::Only(&[PODS]), |settings| {
         Ok(PluginPhases::mutating(DefaultTolerationSeconds::new(settings.flags)))
     }),
-    off("PodTolerationRestriction").is(About::Only(&[PODS]), |settings| {
+    off("PodTolerationRestriction").is(PluginScope::Only(&[PODS]), |settings| {
         Ok(PluginPhases::both(PodTolerationRestriction::new(settings)?))
     }),
-    off("EventRateLimit").is(About::Only(&[("", "events")]), |settings| {
+    off("EventRateLimit").is(PluginScope::Only(&[("", "events")]), |settings| {
         Ok(PluginPhases::validating(EventRateLimit::new(settings)?))
     }),
     off("ExtendedResourceToleration")
-        .is(About::Only(&[PODS]), |_| Ok(PluginPhases::mutating(ExtendedResourceToleration))),
-    on("DefaultStorageClass").is(About::Only(&[CLAIMS]), |_| Ok(PluginPhases::mutating(DefaultStorageClass))),
+        .is(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::mutating(ExtendedResourceToleration))),
+    on("DefaultStorageClass")
+        .is(PluginScope::Only(&[CLAIMS]), |_| Ok(PluginPhases::mutating(DefaultStorageClass))),
     on("StorageObjectInUseProtection").is(
-        About::Only(&[("", "persistentvolumes"), CLAIMS, ("storage.k8s.io", "volumeattributesclasses")]),
+        PluginScope::Only(&[
+            ("", "persistentvolumes"),
+            CLAIMS,
+            ("storage.k8s.io", "volumeattributesclasses"),
+        ]),
         |_| Ok(PluginPhases::mutating(StorageObjectInUseProtection)),
     ),
     // This one, PodGroupWorkloadExists and JobValidation only act with the feature gate GenericWorkload, which is off.
     on("PodGroupProtection"),
     off("OwnerReferencesPermissionEnforcement")
-        .is(About::All, |_| Ok(PluginPhases::validating(OwnerReferencesPermissionEnforcement))),
+        .is(PluginScope::All, |_| Ok(PluginPhases::validating(OwnerReferencesPermissionEnforcement))),
     on("PersistentVolumeClaimResize")
-        .is(About::Only(&[CLAIMS]), |_| Ok(PluginPhases::validating(PersistentVolumeClaimResize))),
-    on("RuntimeClass").is(About::Only(&[PODS]), |_| Ok(PluginPhases::both(RuntimeClass))),
-    on("CertificateApproval")
-        .is(About::Only(&[CERTIFICATE_REQUESTS]), |_| Ok(PluginPhases::validating(CertificateApproval))),
-    on("CertificateSigning")
-        .is(About::Only(&[CERTIFICATE_REQUESTS]), |_| Ok(PluginPhases::validating(CertificateSigning))),
-    on("ClusterTrustBundleAttest").is(About::Only(&[("certificates.k8s.io", "clustertrustbundles")]), |_| {
-        Ok(PluginPhases::validating(ClusterTrustBundleAttest))
+        .is(PluginScope::Only(&[CLAIMS]), |_| Ok(PluginPhases::validating(PersistentVolumeClaimResize))),
+    on("RuntimeClass").is(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::both(RuntimeClass))),
+    on("CertificateApproval").is(PluginScope::Only(&[CERTIFICATE_REQUESTS]), |_| {
+        Ok(PluginPhases::validating(CertificateApproval))
     }),
-    on("CertificateSubjectRestriction").is(About::Only(&[CERTIFICATE_REQUESTS]), |_| {
+    on("CertificateSigning")
+        .is(PluginScope::Only(&[CERTIFICATE_REQUESTS]), |_| Ok(PluginPhases::validating(CertificateSigning))),
+    on("ClusterTrustBundleAttest")
+        .is(PluginScope::Only(&[("certificates.k8s.io", "clustertrustbundles")]), |_| {
+            Ok(PluginPhases::validating(ClusterTrustBundleAttest))
+        }),
+    on("CertificateSubjectRestriction").is(PluginScope::Only(&[CERTIFICATE_REQUESTS]), |_| {
         Ok(PluginPhases::validating(CertificateSubjectRestriction))
     }),
-    on("DefaultIngressClass").is(About::Only(&[("networking.k8s.io", "ingresses")]), |_| {
+    on("DefaultIngressClass").is(PluginScope::Only(&[("networking.k8s.io", "ingresses")]), |_| {
         Ok(PluginPhases::mutating(DefaultIngressClass))
     }),
     off("DenyServiceExternalIPs")
-        .is(About::Only(&[("", "services")]), |_| Ok(PluginPhases::validating(DenyServiceExternalIps))),
-    on("PodTopologyLabels").is(About::Only(&[PODS]), |_| Ok(PluginPhases::mutating(PodTopologyLabels))),
+        .is(PluginScope::Only(&[("", "services")]), |_| Ok(PluginPhases::validating(DenyServiceExternalIps))),
+    on("PodTopologyLabels").is(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::mutating(PodTopologyLabels))),
     on("PodGroupWorkloadExists"),
     on("NodeDeclaredFeatureValidator")
-        .is(About::Only(&[PODS]), |_| Ok(PluginPhases::validating(NodeDeclaredFeatureValidator))),
+        .is(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::validating(NodeDeclaredFeatureValidator))),
     on("JobValidation"),
-    on("PodResizeValidator").is(About::Only(&[PODS]), |_| Ok(PluginPhases::validating(PodResizeValidator))),
+    on("PodResizeValidator")
+        .is(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::validating(PodResizeValidator))),
     // These five run after the chains: see `dynamic/` and `quota.rs`.
     on("MutatingAdmissionPolicy"),
     on("MutatingAdmissionWebhook"),
     on("ValidatingAdmissionPolicy"),
     on("ValidatingAdmissionWebhook"),
     on("ResourceQuota"),
-    off("AlwaysDeny").is(About::All, |_| Ok(PluginPhases::mutating(AlwaysDeny))),
+    off("AlwaysDeny").is(PluginScope::All, |_| Ok(PluginPhases::mutating(AlwaysDeny))),
 ];
 
 const fn on(name: &'static str) -> PluginEntry {
-    PluginEntry { name, is_default: true, about: About::Only(&[]), start: None }
+    PluginEntry { name, is_default: true, about: PluginScope::Only(&[]), start: None }
 }
 
 const fn off(name: &'static str) -> PluginEntry {
@@ -169,7 +181,7 @@ const fn off(name: &'static str) -> PluginEntry {
 }
 
 impl PluginEntry {
-    const fn is(self, about: About, start: Start) -> PluginEntry {
+    const fn is(self, about: PluginScope, start: Start) -> PluginEntry {
         PluginEntry { about, start: Some(start), ..self }
     }
 
@@ -184,8 +196,8 @@ impl PluginEntry {
     /// Resources that the plugin names.
     pub(super) fn named(&self) -> impl Iterator<Item = GroupResource> + use<> {
         let named = match self.about {
-            About::InNamespacesAnd(named) | About::Only(named) => named,
-            About::All => &[],
+            PluginScope::InNamespacesAnd(named) | PluginScope::Only(named) => named,
+            PluginScope::All => &[],
         };
         named.iter().map(|(group, plural)| GroupResource::new(*group, *plural))
     }
@@ -193,10 +205,9 @@ impl PluginEntry {
     /// Whether the plugin belongs to the chain of these resources.
     pub(super) fn is_for(&self, audience: Audience<'_>) -> bool {
         match (self.about, audience) {
-            (About::All, _) | (About::InNamespacesAnd(_), Audience::Named(_) | Audience::OtherNamespaced) => {
-                true
-            }
-            (About::Only(_), Audience::Named(resource)) => self.named().any(|named| named == *resource),
+            (PluginScope::All, _)
+            | (PluginScope::InNamespacesAnd(_), Audience::Named(_) | Audience::OtherNamespaced) => true,
+            (PluginScope::Only(_), Audience::Named(resource)) => self.named().any(|named| named == *resource),
             _ => false,
         }
     }

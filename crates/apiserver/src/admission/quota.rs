@@ -2,7 +2,7 @@
 //! failed write charges nothing, and no number of API servers can pass a limit together.
 //!
 //! ```text
-//! validating admission: QuotaCharge > commit: take_turn > QuotaTurn > transaction > committed
+//! validating admission: QuotaCharge > commit: reserve > QuotaReservation > transaction > committed
 //!                                                             ^------ conflict: recharge
 //! ```
 
@@ -77,10 +77,10 @@ pub struct QuotaCharge {
 
 /// A charge that the quotas have room for, as far as this server knows.
 #[derive(Debug)]
-pub struct QuotaTurn<'a> {
+pub struct QuotaReservation<'a> {
     charge: &'a QuotaCharge,
-    known: NamespaceQuotas,
-    /// Quotas with their new usage, by their position in `known`.
+    snapshot: NamespaceQuotas,
+    /// Quotas with their new usage, by their position in `snapshot`.
     charged: Vec<(usize, Value)>,
     /// The place at the head of the queue; `None` as long as no quota is charged.
     head: Option<OwnedMutexGuard<NamespaceQuotas>>,
@@ -166,13 +166,13 @@ impl QuotaCharge {
     ///
     /// # Errors
     /// 403 if a quota does not allow the write, by a consistent read; errors of the watch cache and of storage.
-    pub async fn take_turn(&self) -> Result<QuotaTurn<'_>, Status> {
-        let known = self.quotas.read(&self.namespace, Freshness::Any).await?;
-        let mut turn = QuotaTurn { charge: self, known, charged: Vec::new(), head: None };
-        if turn.check().is_err() || !turn.charged.is_empty() {
-            Box::pin(turn.check_in_order(false)).await?;
+    pub async fn reserve(&self) -> Result<QuotaReservation<'_>, Status> {
+        let snapshot = self.quotas.read(&self.namespace, Freshness::Any).await?;
+        let mut reservation = QuotaReservation { charge: self, snapshot, charged: Vec::new(), head: None };
+        if reservation.check().is_err() || !reservation.charged.is_empty() {
+            Box::pin(reservation.check_in_order(false)).await?;
         }
-        Ok(turn)
+        Ok(reservation)
     }
 
     fn rejection(&self, error: ChargeError) -> Status {
@@ -183,24 +183,24 @@ impl QuotaCharge {
     }
 }
 
-impl QuotaTurn<'_> {
+impl QuotaReservation<'_> {
     /// Quotas that the transaction must write, each with its new object.
     pub fn charged(&self) -> impl Iterator<Item = (&StoredQuota, &Value)> {
-        self.charged.iter().map(|(at, object)| (&self.known.quotas[*at], object))
+        self.charged.iter().map(|(at, object)| (&self.snapshot.quotas[*at], object))
     }
 
     /// Conditions of the transaction: no quota of the namespace is new or changed, and those that it writes still exist.
     pub fn conditions(&self) -> impl Iterator<Item = Compare> {
         let all = self.charge.quotas.cached.view().range(Some(&self.charge.namespace));
         let written = self.charged().map(|(quota, _)| Compare::unchanged(quota.key.clone(), quota.revision));
-        written.chain([Compare::not_written_after(all, self.known.revision)])
+        written.chain([Compare::not_written_after(all, self.snapshot.revision)])
     }
 
     /// Checks the quotas again after a transaction has failed at `revision`. Returns false if they have not changed, so that
     /// something else was the cause.
     ///
     /// # Errors
-    /// As for [`QuotaCharge::take_turn`].
+    /// As for [`QuotaCharge::reserve`].
     pub async fn recharge(&mut self, revision: Revision) -> Result<bool, Status> {
         let (quotas, namespace) = (&self.charge.quotas, &self.charge.namespace);
         let now = match quotas.read(namespace, Freshness::NotOlderThan(revision)).await {
@@ -208,30 +208,30 @@ impl QuotaTurn<'_> {
             // This read goes to storage if the watch cache is behind.
             Err(_) => quotas.read(namespace, Freshness::Latest).await?,
         };
-        let versions = |known: &NamespaceQuotas| {
-            known.quotas.iter().map(|quota| (quota.key.clone(), quota.revision)).collect::<Vec<_>>()
+        let versions = |snapshot: &NamespaceQuotas| {
+            snapshot.quotas.iter().map(|quota| (quota.key.clone(), quota.revision)).collect::<Vec<_>>()
         };
-        if versions(&now) == versions(&self.known) {
+        if versions(&now) == versions(&self.snapshot) {
             return Ok(false);
         }
-        self.known = now;
+        self.snapshot = now;
         self.check_in_order(true).await.map(|()| true)
     }
 
     /// Leaves the quotas that were written at `revision` to the next write. `written` has the objects and bytes of
-    /// [`QuotaTurn::charged`].
+    /// [`QuotaReservation::charged`].
     pub fn committed(mut self, revision: Revision, written: Vec<(Value, Bytes)>) {
         let Some(mut head) = self.head.take() else { return };
         let schema = &self.charge.quotas.cached.resource().versions[0].schema;
         for ((at, _), (mut object, bytes)) in self.charged.iter().zip(written) {
             form::set_revision(schema, &mut object, revision.get());
-            let quota = &mut self.known.quotas[*at];
+            let quota = &mut self.snapshot.quotas[*at];
             (quota.revision, quota.object, quota.bytes) = (revision, Arc::new(object), bytes);
         }
-        *head = NamespaceQuotas { revision, quotas: self.known.quotas };
+        *head = NamespaceQuotas { revision, quotas: self.snapshot.quotas };
     }
 
-    /// Checks the quotas until they are charged at the head of the queue, or need no charge. `is_current`: whether `known`
+    /// Checks the quotas until they are charged at the head of the queue, or need no charge. `is_current`: whether `snapshot`
     /// was read after the request began.
     async fn check_in_order(&mut self, mut is_current: bool) -> Result<(), Status> {
         let QuotaCharge { quotas, namespace, .. } = self.charge;
@@ -240,16 +240,16 @@ impl QuotaTurn<'_> {
                 Ok(()) if self.charged.is_empty() || self.head.is_some() => return Ok(()),
                 Ok(()) => {
                     let head = quotas.queue(namespace).lock_owned().await;
-                    if head.revision > self.known.revision {
+                    if head.revision > self.snapshot.revision {
                         // It may still have a quota that was deleted since.
-                        (self.known, is_current) = (head.clone(), false);
+                        (self.snapshot, is_current) = (head.clone(), false);
                     }
                     self.head = Some(head);
                 }
                 Err(error) if is_current => return Err(self.charge.rejection(error)),
                 Err(_) => {
                     self.head = None;
-                    (self.known, is_current) = (quotas.read(namespace, Freshness::Latest).await?, true);
+                    (self.snapshot, is_current) = (quotas.read(namespace, Freshness::Latest).await?, true);
                 }
             }
         }
@@ -257,7 +257,7 @@ impl QuotaTurn<'_> {
 
     fn check(&mut self) -> Result<(), ChargeError> {
         let QuotaCharge { quotas, change, .. } = self.charge;
-        let objects: Vec<&Value> = self.known.quotas.iter().map(|quota| &*quota.object).collect();
+        let objects: Vec<&Value> = self.snapshot.quotas.iter().map(|quota| &*quota.object).collect();
         let schema = &quotas.cached.resource().versions[0].schema;
         let charged = change.charge(&objects, &quotas.limited)?.into_iter().map(|(at, used)| {
             let mut object = objects[at].clone();

@@ -186,15 +186,15 @@ impl TestRequest {
             name: self.name.unwrap_or(self.old.as_ref().unwrap_or(&self.object).name()),
             user: &self.user,
             is_dry_run: false,
-            is_own: false,
+            is_loopback: false,
             version: "v1",
         }
     }
 
     /// Object after the plugin ran, or the message of its rejection. Panics if the object is not in canonical form.
-    pub(super) fn mutated(&self, plugin: &dyn Mutates, facts: &FakeLister) -> Result<Value, String> {
+    pub(super) fn mutated(&self, plugin: &dyn Mutates, lister: &FakeLister) -> Result<Value, String> {
         let mut object = self.object.clone();
-        let outcome = plugin.mutate(&self.attributes(), &mut object, facts);
+        let outcome = plugin.mutate(&self.attributes(), &mut object, lister);
         outcome.map_err(message)?;
         if !object.is_null() {
             let normal = decode::value(object.clone(), self.schema).unwrap();
@@ -204,8 +204,8 @@ impl TestRequest {
     }
 
     /// Runs the plugin. The error is the message of its rejection.
-    pub(super) fn validated(&self, plugin: &dyn Validates, facts: &FakeLister) -> Result<(), String> {
-        plugin.validate(&self.attributes(), &self.object, facts).map_err(message)
+    pub(super) fn validated(&self, plugin: &dyn Validates, lister: &FakeLister) -> Result<(), String> {
+        plugin.validate(&self.attributes(), &self.object, lister).map_err(message)
     }
 }
 

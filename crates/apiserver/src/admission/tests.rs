@@ -52,7 +52,7 @@ impl Cluster {
             name: "p",
             user: &User::default(),
             is_dry_run: false,
-            is_own: false,
+            is_loopback: false,
             version: "v1",
         };
         let request = AdmissionRequest {
@@ -94,8 +94,8 @@ async fn own_writes_are_visible_to_plugins_at_once() {
     let revision = cluster.put("namespaces/n", &ACTIVE.replace("Active", "Terminating")).await;
     let namespaces = catalog().resources().iter().find(|one| one.names.plural == "namespaces").unwrap();
     cluster.admission.wrote(namespaces, revision);
-    let refused = cluster.create_pod().await.unwrap_err();
-    assert!(refused.ends_with("in namespace n because it is being terminated"), "{refused}");
+    let rejected = cluster.create_pod().await.unwrap_err();
+    assert!(rejected.ends_with("in namespace n because it is being terminated"), "{rejected}");
 }
 
 #[tokio::test(start_paused = true)]
@@ -103,8 +103,8 @@ async fn create_waits_for_default_service_account() {
     let cluster = Cluster::start().await;
     cluster.put("namespaces/n", ACTIVE).await;
     let begun = Instant::now();
-    let refused = cluster.create_pod().await.unwrap_err();
-    assert!(refused.ends_with("serviceaccount \"default\" not found"), "{refused}");
+    let rejected = cluster.create_pod().await.unwrap_err();
+    assert!(rejected.ends_with("serviceaccount \"default\" not found"), "{rejected}");
     assert!(begun.elapsed() > Duration::from_secs(1) && begun.elapsed() < Duration::from_secs(3));
     let controller = async {
         sleep(Duration::from_millis(500)).await;

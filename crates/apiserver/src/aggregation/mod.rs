@@ -49,7 +49,7 @@ pub struct Priority {
 }
 
 impl Aggregation {
-    /// Checks the client certificate for extension servers. There are none until [`follow`](Self::follow) is called.
+    /// Checks the client certificate for extension servers. There are none until [`sync`](Self::sync) is called.
     ///
     /// # Errors
     /// If the certificate or its key is unusable.
@@ -74,7 +74,7 @@ impl Aggregation {
     }
 
     /// Replaces the APIServices. An extension whose object has the same UID and specification keeps its state.
-    pub fn follow(&self, objects: &[Arc<Value>]) {
+    pub fn sync(&self, objects: &[Arc<Value>]) {
         let (before, mut now) = (self.api_services().unwrap_or_default(), ApiServices::default());
         for object in objects {
             let (name, spec) = (Str::from(object.name()), &object["spec"]);

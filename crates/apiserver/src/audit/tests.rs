@@ -146,8 +146,8 @@ async fn event_names_both_users() {
         User { name: "jane".to_owned(), extra: vec![("a/b".to_owned(), vec!["c".to_owned()])], ..bob() };
     request.audit.unwrap().record_impersonation(&jane, "impersonate:user-info");
     request.annotations.add("example.com/key", || "value");
-    let answer = record.responded(response::text(200, "ok")).await;
-    assert_eq!(answer.status(), 200);
+    let response = record.responded(response::text(200, "ok")).await;
+    assert_eq!(response.status(), 200);
     let events = log.events().await;
     let event = &events[0];
     assert_eq!(json(event.get("user")), r#"{"username":"bob","groups":["dev"]}"#);

@@ -144,7 +144,7 @@ mod tests {
 
     #[test]
     fn misplaced_quotes_are_errors() {
-        for (text, place, problem) in [
+        for (text, location, problem) in [
             ("a,b\"c\n", "line 1, column 4", BARE_QUOTE),
             ("a\nb, \"c\"\n", "line 2, column 4", BARE_QUOTE),
             ("a,\"b\"c\n", "line 1, column 5", QUOTE),
@@ -153,7 +153,7 @@ mod tests {
             ("\"a\nb", "line 2, column 2", QUOTE),
             ("a,\"", "line 1, column 4", QUOTE),
         ] {
-            assert_eq!(read(text), Err(format!("parse error on {place}: {problem}")), "{text:?}");
+            assert_eq!(read(text), Err(format!("parse error on {location}: {problem}")), "{text:?}");
         }
     }
 }

@@ -62,10 +62,10 @@ mod tests {
         assert_eq!(token("websocket", format!("{empty}, v4.channel.k8s.io")), Ok(None));
         assert_eq!(token("websocket", "v4.channel.k8s.io".to_owned()), Ok(None));
         assert_eq!(token("SPDY/3.1", format!("{good}, v4.channel.k8s.io")), Ok(None));
-        for refused in
+        for rejected in
             [good.clone(), format!("{binary}, x"), format!("{good}, {good}, x"), format!("{good}=, x")]
         {
-            assert!(token("websocket", refused.clone()).is_err(), "{refused}");
+            assert!(token("websocket", rejected.clone()).is_err(), "{rejected}");
         }
     }
 }

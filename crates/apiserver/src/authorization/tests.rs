@@ -51,7 +51,7 @@ async fn first_opinion_decides() {
 }
 
 #[tokio::test]
-async fn requests_are_refused_by_current_state_only() {
+async fn requests_are_rejected_by_current_state_only() {
     let (unsure, allow) = (Evaluation::no_opinion(""), Evaluation::allow("now"));
     let planned: [&[Evaluation]; 2] = [&[unsure.clone(), allow.clone()], once(&unsure)];
     assert_eq!(evaluate(&user("alice", "dev"), &planned).await, allow);

@@ -35,27 +35,31 @@ pub(super) async fn run(server: Arc<Server>) {
     let api_services = CachedResource::new(&server.cache, GROUP, "apiservices");
     // Tells of each change of the APIServices, and of each check.
     let news = Sender::new(());
-    let following = async {
+    let watching = async {
         let mut outage = Outage::default();
         loop {
-            let outcome = follow(&server, &api_services, &news).await;
+            let outcome = watch_api_services(&server, &api_services, &news).await;
             if let (Some(OutageChange::Began), Err(status)) = (outage.record(&outcome), &outcome) {
                 tracing::warn!(%status, "APIService sync failed; retrying");
             }
             sleep(RETRY).await;
         }
     };
-    tokio::join!(following, check_all(&server, &news), report(&server, &api_services, news.subscribe()));
+    tokio::join!(watching, check_all(&server, &news), report(&server, &api_services, news.subscribe()));
 }
 
 /// Runs until the watch ends.
-async fn follow(server: &Server, api_services: &CachedResource, news: &Sender<()>) -> Result<(), Status> {
+async fn watch_api_services(
+    server: &Server,
+    api_services: &CachedResource,
+    news: &Sender<()>,
+) -> Result<(), Status> {
     let mut changes = watch(api_services).await?;
     loop {
         let entries = api_services.list("", Freshness::Any).await?;
         server
             .aggregation
-            .follow(&entries.iter().map(|entry| api_services.object(entry)).collect::<Result<Vec<_>, _>>()?);
+            .sync(&entries.iter().map(|entry| api_services.object(entry)).collect::<Result<Vec<_>, _>>()?);
         news.send_replace(());
         if !changed(&mut changes).await {
             return Ok(());

@@ -35,19 +35,19 @@ pub(super) async fn update(server: &Arc<Server>) {
 }
 
 async fn try_update(server: &Arc<Server>) -> Result<(), Status> {
-    let Some(target) = server.served().preferred("", "configmaps") else { return Ok(()) };
+    let Some(endpoint) = server.served().preferred("", "configmaps") else { return Ok(()) };
     let wanted = settings::authentication(&server.config);
-    let Some(mut found) = loopback::get_stored(server, &target, &wanted).await? else {
-        return loopback::create(server, &target, wanted).await.map(drop);
+    let Some(mut found) = loopback::get_stored(server, &endpoint, &wanted).await? else {
+        return loopback::create(server, &endpoint, wanted).await.map(drop);
     };
     let data = |object: &Value| object.get("data").and_then(Value::as_map).cloned().unwrap_or_default();
     let (old, now) = (data(&found), server.sources.unix_seconds());
     let combined = combine(&old, &data(&wanted), now);
     let is_same =
         combined.len() == old.len() && combined.iter().all(|(key, value)| old.get(key) == Some(value));
-    if !is_same && let Some(place) = found.entry_at(&["data"]) {
-        *place = Value::Map(combined);
-        loopback::update(server, &target, found).await?;
+    if !is_same && let Some(slot) = found.entry_at(&["data"]) {
+        *slot = Value::Map(combined);
+        loopback::update(server, &endpoint, found).await?;
         tracing::info!("ConfigMap extension-apiserver-authentication updated");
     }
     Ok(())

@@ -188,52 +188,52 @@ fn all(server: &Server) -> Vec<BootstrapObject> {
 /// server stops between the two, the next start adds the status.
 async fn make(server: &Arc<Server>, wanted: &BootstrapObject) -> Result<(), Status> {
     let served = server.served();
-    let Some(target) = served.preferred(&wanted.group, &wanted.resource) else {
+    let Some(endpoint) = served.preferred(&wanted.group, &wanted.resource) else {
         return Ok(());
     };
     let has_status = |object: &Value| object.get("status").is_some_and(|status| !status.is_empty());
-    let found = match write::loopback::get_cached(server, &target, &wanted.object).await? {
+    let found = match write::loopback::get_cached(server, &endpoint, &wanted.object).await? {
         Some(found) => Some(found),
-        None => match write::loopback::create(server, &target, wanted.object.clone()).await {
+        None => match write::loopback::create(server, &endpoint, wanted.object.clone()).await {
             Ok(created) => Some(created),
             Err(status) if status.code == 409 => {
-                write::loopback::get_stored(server, &target, &wanted.object).await?
+                write::loopback::get_stored(server, &endpoint, &wanted.object).await?
             }
             Err(status) => return Err(status),
         },
     };
     if wanted.group == RBAC {
         let Some(found) = found else { return Ok(()) };
-        return make_current(server, &target, &found, &wanted.object).await;
+        return make_current(server, &endpoint, &found, &wanted.object).await;
     }
     // An object that was deleted in the meantime is created by the next check.
     let Some(mut object) = found.filter(|found| !has_status(found)) else { return Ok(()) };
     let Some(status) = wanted.object.get("status").filter(|status| !status.is_empty()) else { return Ok(()) };
-    let Some(target) = target.with_subresource("status") else { return Ok(()) };
-    if let Some(place) = object.entry_at(&["status"]) {
-        *place = status.clone();
+    let Some(endpoint) = endpoint.with_subresource("status") else { return Ok(()) };
+    if let Some(slot) = object.entry_at(&["status"]) {
+        *slot = status.clone();
     }
-    write::loopback::update(server, &target, object).await.map(drop)
+    write::loopback::update(server, &endpoint, object).await.map(drop)
 }
 
 /// Adds to an existing role or binding what this version expects.
 async fn make_current(
     server: &Arc<Server>,
-    target: &ResourceEndpoint,
+    endpoint: &ResourceEndpoint,
     found: &Value,
     expected: &Value,
 ) -> Result<(), Status> {
-    let (resource, name) = (target.group_resource(), found.name());
+    let (resource, name) = (endpoint.group_resource(), found.name());
     match reconcile(found, expected) {
         Reconciliation::None => Ok(()),
         Reconciliation::Update(object) => {
             tracing::info!(%resource, name, "adding rules or subjects that this version needs");
-            write::loopback::update(server, target, object).await.map(drop)
+            write::loopback::update(server, endpoint, object).await.map(drop)
         }
         Reconciliation::Recreate => {
             tracing::info!(%resource, name, "recreating the binding, whose role differs from the default");
-            write::loopback::delete(server, target, found).await?;
-            write::loopback::create(server, target, expected.clone()).await.map(drop)
+            write::loopback::delete(server, endpoint, found).await?;
+            write::loopback::create(server, endpoint, expected.clone()).await.map(drop)
         }
     }
 }

@@ -56,12 +56,12 @@ impl Compactor {
     async fn compact_if_due(&mut self, storage: &dyn Storage) -> Result<Option<Revision>> {
         let is_unchanged = Compare::new(COMPACT_REV_KEY, Relation::Equal, Target::Version(self.key_version));
         let increment = Op::put(COMPACT_REV_KEY, self.revision_at_check.to_string());
-        let answer = storage
+        let response = storage
             .txn(Txn::new().when(is_unchanged).then(increment).otherwise(Op::get(COMPACT_REV_KEY)))
             .await?;
-        let oldest = std::mem::replace(&mut self.revision_at_check, answer.revision);
-        if !answer.succeeded {
-            self.key_version = version(answer.responses);
+        let oldest = std::mem::replace(&mut self.revision_at_check, response.revision);
+        if !response.succeeded {
+            self.key_version = version(response.responses);
             return Ok(None);
         }
         self.key_version += 1;

@@ -112,8 +112,8 @@ impl Candidate<'_> {
         };
         let named = loopback::named(NAMESPACE, self.name);
         let found = loopback::get_cached(self.server, &endpoint, &named).await?;
-        let is_own = found.as_ref().is_some_and(|lease| holder(lease) == self.identity);
-        if !is_own && found.as_ref().is_some_and(|lease| self.observed.is_held(lease)) {
+        let is_holder = found.as_ref().is_some_and(|lease| holder(lease) == self.identity);
+        if !is_holder && found.as_ref().is_some_and(|lease| self.observed.is_held(lease)) {
             self.is_holder = false;
             return Ok(false);
         }
@@ -121,11 +121,11 @@ impl Candidate<'_> {
         let mut lease = found.unwrap_or(named);
         let transitions = lease["spec"]["leaseTransitions"]
             .as_int()
-            .map_or(0, |count| (count + i64::from(!is_own)).min(i32::MAX.into()));
+            .map_or(0, |count| (count + i64::from(!is_holder)).min(i32::MAX.into()));
         let spec = Value::from([
             ("holderIdentity", self.identity.as_str().into()),
             ("leaseDurationSeconds", DURATION_SECONDS.into()),
-            ("acquireTime", if is_own { lease["spec"]["acquireTime"].clone() } else { now.clone() }),
+            ("acquireTime", if is_holder { lease["spec"]["acquireTime"].clone() } else { now.clone() }),
             ("renewTime", now),
             ("leaseTransitions", transitions.into()),
         ]);

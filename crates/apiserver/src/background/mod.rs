@@ -37,7 +37,7 @@ use tokio_util::task::TaskTracker;
 pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &CancellationToken) {
     tasks.spawn(stop.clone().run_until_cancelled_owned(bootstrap::run(Arc::clone(server))));
     let (rbac, until) = (server.rbac.clone(), stop.clone());
-    tasks.spawn(async move { until.run_until_cancelled(rbac.follow()).await });
+    tasks.spawn(async move { until.run_until_cancelled(rbac.run_informer()).await });
     let (of, until) = (Arc::clone(server), stop.clone());
     tasks.spawn(async move { until.run_until_cancelled(storage_health::run(of)).await });
     let (of, until) = (Arc::clone(server), stop.clone());

@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn aggregation_rules_follow_the_expected_role() {
+    fn aggregation_rules_are_those_of_the_expected_role() {
         let (a, b) = (
             "{aggregationRule: {clusterRoleSelectors: [{matchLabels: {a: b}}]}}",
             "{aggregationRule: {clusterRoleSelectors: [{matchLabels: {c: d}}]}}",

@@ -18,17 +18,21 @@ pub(super) async fn extend(server: &Arc<Server>) {
 async fn try_extend(server: &Arc<Server>) -> Result<(), Status> {
     let ranges: Vec<Value> =
         server.config.service_cidrs.iter().map(|range| range.to_string().into()).collect();
-    let Some(target) = server.served().preferred("networking.k8s.io", "servicecidrs") else { return Ok(()) };
+    let Some(endpoint) = server.served().preferred("networking.k8s.io", "servicecidrs") else {
+        return Ok(());
+    };
     let named = Value::from([("metadata", Value::from([("name", NAME.into())]))]);
-    let Some(mut found) = write::loopback::get_cached(server, &target, &named).await? else { return Ok(()) };
+    let Some(mut found) = write::loopback::get_cached(server, &endpoint, &named).await? else {
+        return Ok(());
+    };
     let has = found.at(&["spec", "cidrs"]).and_then(Value::as_list).cloned().unwrap_or_default();
     if ranges.len() < 2 || has.len() != 1 || has[0] != ranges[0] {
         return Ok(());
     }
-    if let Some(place) = found.entry_at(&["spec", "cidrs"]) {
-        *place = ranges.into_iter().collect();
+    if let Some(slot) = found.entry_at(&["spec", "cidrs"]) {
+        *slot = ranges.into_iter().collect();
     }
-    write::loopback::update(server, &target, found).await?;
+    write::loopback::update(server, &endpoint, found).await?;
     tracing::info!("default ServiceCIDR updated to dual-stack");
     Ok(())
 }

@@ -52,13 +52,13 @@ fn api_service(config: &Config) -> Value {
         ("targetPort", i64::from(config.bind_address.port()).into()),
     ]);
     let node_port = config.membership.service_node_port;
-    if let (Some(number), Some(place)) = (node_port, port.entry_at(&["nodePort"])) {
-        *place = i64::from(number).into();
+    if let (Some(number), Some(slot)) = (node_port, port.entry_at(&["nodePort"])) {
+        *slot = i64::from(number).into();
     }
     let labels = Value::from([("component", "apiserver".into()), ("provider", "kubernetes".into())]);
     let mut meta = named("default", "kubernetes");
-    if let Some(place) = meta.entry_at(&["labels"]) {
-        *place = labels;
+    if let Some(slot) = meta.entry_at(&["labels"]) {
+        *slot = labels;
     }
     let list = |value: Value| [value].into_iter().collect::<Value>();
     Value::from([
@@ -122,8 +122,8 @@ pub(super) fn authentication(config: &Config) -> Value {
         }
     }
     let mut object = Value::from([("metadata", named("kube-system", AUTHENTICATION))]);
-    if let Some(place) = object.entry_at(&["data"]).filter(|_| !data.is_empty()) {
-        *place = Value::Map(data);
+    if let Some(slot) = object.entry_at(&["data"]).filter(|_| !data.is_empty()) {
+        *slot = Value::Map(data);
     }
     object
 }

@@ -15,12 +15,12 @@ pub(super) async fn run(server: Arc<Server>) {
     let (healthy, ready) = (server.config.storage_health_timeout, server.config.storage_ready_timeout);
     let mut outage = Outage::default();
     loop {
-        let answer = check(&*server.storage, healthy.max(ready)).await;
+        let outcome = check(&*server.storage, healthy.max(ready)).await;
         server.set_storage_health(StorageHealth {
-            health: result(&answer, healthy),
-            readiness: result(&answer, ready),
+            health: result(&outcome, healthy),
+            readiness: result(&outcome, ready),
         });
-        match (&answer, outage.record(&answer)) {
+        match (&outcome, outage.record(&outcome)) {
             (Err(error), Some(_)) => {
                 tracing::warn!(
                     %error,
@@ -39,8 +39,8 @@ pub(super) async fn run(server: Arc<Server>) {
 /// Result of a check with the timeout `most`, as text for operators.
 ///
 /// Upstream: factory.etcd3ProberMonitor.Probe
-fn result(answer: &Result<Duration, HealthError>, most: Duration) -> Result<(), String> {
-    match answer {
+fn result(outcome: &Result<Duration, HealthError>, most: Duration) -> Result<(), String> {
+    match outcome {
         Ok(took) if *took <= most => Ok(()),
         Ok(_) | Err(HealthError::Late(_)) => {
             Err("error getting data from etcd: context deadline exceeded".to_owned())
@@ -62,7 +62,7 @@ enum HealthError {
 async fn check(storage: &dyn Storage, most: Duration) -> Result<Duration, HealthError> {
     let begun = Instant::now();
     match tokio::time::timeout(most, storage.revision()).await {
-        Ok(answer) => Ok(answer.map(|_| begun.elapsed())?),
+        Ok(outcome) => Ok(outcome.map(|_| begun.elapsed())?),
         Err(_) => Err(HealthError::Late(most)),
     }
 }

@@ -9,11 +9,11 @@ use std::sync::Arc;
 #[derive(Debug)]
 pub struct EntryMemo<T> {
     size_max: usize,
-    kept: RwLock<Kept<T>>,
+    kept: RwLock<MemoValues<T>>,
 }
 
 #[derive(Debug)]
-struct Kept<T> {
+struct MemoValues<T> {
     size: usize,
     values: HashMap<u64, Arc<T>>,
 }
@@ -21,7 +21,7 @@ struct Kept<T> {
 impl<T> EntryMemo<T> {
     /// Empty cache with this maximum size, in the unit of [`keep`](Self::keep).
     pub fn new(size_max: usize) -> EntryMemo<T> {
-        EntryMemo { size_max, kept: RwLock::new(Kept { size: 0, values: HashMap::new() }) }
+        EntryMemo { size_max, kept: RwLock::new(MemoValues { size: 0, values: HashMap::new() }) }
     }
 
     /// Value of an entry.
@@ -37,7 +37,7 @@ impl<T> EntryMemo<T> {
             return;
         }
         if kept.size + size > self.size_max {
-            *kept = Kept { size: 0, values: HashMap::new() };
+            *kept = MemoValues { size: 0, values: HashMap::new() };
         }
         kept.values.insert(entry, value);
         kept.size += size;

@@ -65,8 +65,8 @@ impl<'a> Review<'a> {
         }
         let checked = self.objects.iter().zip(converted).enumerate().map(|(at, (original, converted))| {
             self.checked(original, converted).map_err(|error| match error {
-                Wrong::Object(error) => format!("returned invalid object at index {at}: {error}"),
-                Wrong::Metadata(error) => format!("returned invalid metadata: {error}"),
+                InvalidPart::Object(error) => format!("returned invalid object at index {at}: {error}"),
+                InvalidPart::Metadata(error) => format!("returned invalid metadata: {error}"),
             })
         });
         checked.collect()
@@ -101,17 +101,17 @@ impl<'a> Review<'a> {
     }
 
     /// The converted object with the metadata of the original. Only labels and annotations may change.
-    fn checked(&self, original: &Value, converted: &Value) -> Result<Value, Wrong> {
+    fn checked(&self, original: &Value, converted: &Value) -> Result<Value, InvalidPart> {
         let found = converted.api_version();
         if found != self.to.to_string() {
-            return Err(Wrong::Object(format!(
+            return Err(InvalidPart::Object(format!(
                 "invalid groupVersion (expected {}, received {found})",
                 self.to
             )));
         }
         if converted.kind() != original.kind() {
             let (expected, found) = (original.kind(), converted.kind());
-            return Err(Wrong::Object(format!("invalid kind (expected {expected}, received {found})")));
+            return Err(InvalidPart::Object(format!("invalid kind (expected {expected}, received {found})")));
         }
         for (what, expected, found) in [
             ("name", original.name(), converted.name()),
@@ -119,10 +119,10 @@ impl<'a> Review<'a> {
             ("UID", original.uid(), converted.uid()),
         ] {
             if expected != found {
-                return Err(Wrong::Object(format!("must have the same {what}: {expected} != {found}")));
+                return Err(InvalidPart::Object(format!("must have the same {what}: {expected} != {found}")));
             }
         }
-        let metadata = restored(original, converted, self.schema).map_err(Wrong::Metadata)?;
+        let metadata = restored(original, converted, self.schema).map_err(InvalidPart::Metadata)?;
         let mut converted = converted.clone();
         if let Some(members) = converted.as_map_mut() {
             members.insert("metadata", metadata);
@@ -132,7 +132,7 @@ impl<'a> Review<'a> {
 }
 
 /// Invalid part of a converted object.
-enum Wrong {
+enum InvalidPart {
     Object(String),
     Metadata(String),
 }
@@ -180,18 +180,18 @@ mod tests {
     use pintle_meta::value::{parse, to_json};
 
     /// Result for a response with these members, where `OBJECT` is the converted object.
-    fn converted(answer: &str) -> Result<String, String> {
+    fn converted(returned: &str) -> Result<String, String> {
         let original = r#"{"apiVersion":"x.io/v1","kind":"Tab","metadata":{"name":"one","uid":"u","labels":{"a":"b"},"generation":2},"spec":{}}"#;
         let object = r#"{"apiVersion":"x.io/v2","kind":"Tab","metadata":{"name":"one","uid":"u","generation":9,"annotations":{"k":"v"}}}"#;
         let (to, schema) = (GroupVersion::new("x.io", "v2"), definition("io.k8s.api.core.v1.ConfigMap"));
         let objects = [parse(original.as_bytes()).unwrap()];
         let accepted = ["v3".into(), "v1".into()];
         let review = Review::new(&accepted, "id", (&to, schema), &objects).unwrap();
-        let answer = parse(answer.replace("OBJECT", object).as_bytes()).unwrap();
-        review.converted(&answer).map(|objects| String::from_utf8(to_json(&objects[0])).unwrap())
+        let returned = parse(returned.replace("OBJECT", object).as_bytes()).unwrap();
+        review.converted(&returned).map(|objects| String::from_utf8(to_json(&objects[0])).unwrap())
     }
 
-    fn answered(response: &str) -> String {
+    fn review_with(response: &str) -> String {
         format!(
             r#"{{"apiVersion":"apiextensions.k8s.io/v1","kind":"ConversionReview","response":{response}}}"#
         )
@@ -199,29 +199,30 @@ mod tests {
 
     #[test]
     fn only_labels_and_annotations_of_the_metadata_change() {
-        let answer = answered(r#"{"uid":"id","result":{"status":"Success"},"convertedObjects":[OBJECT]}"#);
+        let returned =
+            review_with(r#"{"uid":"id","result":{"status":"Success"},"convertedObjects":[OBJECT]}"#);
         let object = r#"{"apiVersion":"x.io/v2","kind":"Tab","metadata":{"name":"one","uid":"u","generation":2,"annotations":{"k":"v"}}}"#;
-        assert_eq!(converted(&answer).unwrap(), object);
+        assert_eq!(converted(&returned).unwrap(), object);
     }
 
     #[test]
-    fn invalid_answers_have_the_errors_of_kube_apiserver() {
+    fn invalid_responses_have_the_errors_of_kube_apiserver() {
         let with = |object: &str| {
-            answered(&format!(
+            review_with(&format!(
                 r#"{{"uid":"id","result":{{"status":"Success"}},"convertedObjects":[{object}]}}"#
             ))
         };
         let tab = |members: &str| with(&format!(r#"{{"apiVersion":"x.io/v2","kind":"Tab",{members}}}"#));
-        for (answer, error) in [
+        for (returned, error) in [
             (
                 "{}".to_owned(),
                 "failed: expected webhook response of apiextensions.k8s.io/v1, Kind=ConversionReview, got /, Kind=",
             ),
-            (answered("null"), "failed: no response provided"),
-            (answered(r#"{"uid":"other"}"#), r#"failed: expected response.uid="id", got "other""#),
-            (answered(r#"{"uid":"id"}"#), "failed: response.result.status was '', not 'Success'"),
-            (answered(r#"{"uid":"id","result":{"status":"Failed","message":"no"}}"#), "failed: no"),
-            (answered(r#"{"uid":"id","result":{"status":"Success"}}"#), "returned 0 objects, expected 1"),
+            (review_with("null"), "failed: no response provided"),
+            (review_with(r#"{"uid":"other"}"#), r#"failed: expected response.uid="id", got "other""#),
+            (review_with(r#"{"uid":"id"}"#), "failed: response.result.status was '', not 'Success'"),
+            (review_with(r#"{"uid":"id","result":{"status":"Failed","message":"no"}}"#), "failed: no"),
+            (review_with(r#"{"uid":"id","result":{"status":"Success"}}"#), "returned 0 objects, expected 1"),
             (
                 with(r#"{"apiVersion":"x.io/v1","kind":"Tab"}"#),
                 "returned invalid object at index 0: invalid groupVersion (expected x.io/v2, received x.io/v1)",
@@ -235,7 +236,7 @@ mod tests {
                 "returned invalid metadata: metadata.labels[a] must be a string, but is int64 in converted object",
             ),
         ] {
-            assert_eq!(converted(&answer).unwrap_err(), error, "{answer}");
+            assert_eq!(converted(&returned).unwrap_err(), error, "{returned}");
         }
         assert!(converted(&tab(r#""metadata":{"name":"one","uid":"u","labels":{"a":"-"}}"#)).is_err());
     }

@@ -75,29 +75,29 @@ mod tests {
     fn kubelet_address_comes_from_the_node_status() {
         let types = ["Hostname", "InternalIP"].map(str::to_owned).into();
         let kubelets = Kubelets::load(&KubeletClient { address_types: types, ..Default::default() }).unwrap();
-        let place = |status: &str| {
+        let address = |status: &str| {
             let node = parse(format!(r#"{{"status":{status}}}"#).as_bytes()).unwrap();
-            kubelets.address_of(&node).map(|place| (place.authority(), place.speaks_websockets))
+            kubelets.address_of(&node).map(|address| (address.authority(), address.speaks_websockets))
         };
         let addresses =
             r#"[{"type":"ExternalIP","address":"1.1.1.1"},{"type":"InternalIP","address":"fd00::1"}]"#;
         assert_eq!(
-            place(&format!(r#"{{"addresses":{addresses}}}"#)),
+            address(&format!(r#"{{"addresses":{addresses}}}"#)),
             Ok(("[fd00::1]:10250".to_owned(), false))
         );
         assert_eq!(
-            place(&format!(
+            address(&format!(
                 r#"{{"addresses":{addresses},"daemonEndpoints":{{"kubeletEndpoint":{{"Port":7}}}},
                     "declaredFeatures":["ExtendWebSocketsToKubelet"]}}"#
             )),
             Ok(("[fd00::1]:7".to_owned(), true))
         );
         assert_eq!(
-            place(r#"{"addresses":[{"type":"ExternalIP","address":"1.1.1.1"}]}"#),
+            address(r#"{"addresses":[{"type":"ExternalIP","address":"1.1.1.1"}]}"#),
             Err("no preferred addresses found; known addresses: [{ExternalIP 1.1.1.1}]".to_owned())
         );
         for host in ["", "10.0.0.1/api/v1/secrets?", "a@10.0.0.1", "10.0.0.1:443", "a b"] {
-            let rejected = place(&format!(r#"{{"addresses":[{{"type":"Hostname","address":"{host}"}}]}}"#));
+            let rejected = address(&format!(r#"{{"addresses":[{{"type":"Hostname","address":"{host}"}}]}}"#));
             assert_eq!(rejected, Err(format!("dial tcp: lookup {host}: no such host")));
         }
     }

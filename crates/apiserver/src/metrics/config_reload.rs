@@ -41,7 +41,7 @@ impl ConfigReloads {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::metrics::DEFINITIONS;
+    use crate::metrics::DESCRIPTORS;
     use pintle_telemetry::Exporter;
 
     #[test]
@@ -67,7 +67,7 @@ mod tests {
         }
         let names = text.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next());
         for name in names {
-            assert!(DEFINITIONS.iter().any(|definition| definition.name == name), "{name}");
+            assert!(DESCRIPTORS.iter().any(|descriptor| descriptor.name == name), "{name}");
         }
     }
 }

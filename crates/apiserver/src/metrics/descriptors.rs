@@ -2,9 +2,9 @@
 
 use metrics::{counter, describe_counter, describe_gauge, describe_histogram};
 
-/// Definition of a metric.
+/// Descriptor of a metric.
 #[derive(Clone, Copy, Debug)]
-pub struct Definition {
+pub struct Descriptor {
     /// Name.
     pub name: &'static str,
     /// Type.
@@ -89,12 +89,12 @@ const WATCH_LATENCY_SECONDS: &[f64] =
 
 const CONVERSION_SECONDS: &[f64] =
     &[0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 30.0, 45.0, 60.0];
-const DEFINITION_CONVERSION_SECONDS: &[f64] = &[
+const CRD_CONVERSION_SECONDS: &[f64] = &[
     0.001, 0.002, 0.004, 0.008, 0.016, 0.032, 0.064, 0.128, 0.256, 0.512, 1.024, 2.048, 4.096, 8.192, 16.384,
 ];
 
 /// All metrics, sorted by name.
-pub const DEFINITIONS: &[Definition] = &[
+pub const DESCRIPTORS: &[Descriptor] = &[
     new("aggregator_unavailable_apiservice", Gauge, Alpha, "Whether an APIService is unavailable."),
     new(
         "aggregator_unavailable_apiservice_total",
@@ -227,7 +227,7 @@ pub const DEFINITIONS: &[Definition] = &[
     ),
     new(
         "apiserver_crd_conversion_webhook_duration_seconds",
-        Histogram(DEFINITION_CONVERSION_SECONDS),
+        Histogram(CRD_CONVERSION_SECONDS),
         Alpha,
         "Duration of conversions by a webhook, by definition and versions.",
     ),
@@ -419,26 +419,26 @@ const fn new(
     metric_type: MetricType,
     stability: Stability,
     help: &'static str,
-) -> Definition {
-    Definition { name, metric_type, stability: Some(stability), help }
+) -> Descriptor {
+    Descriptor { name, metric_type, stability: Some(stability), help }
 }
 
-const fn ours(name: &'static str, metric_type: MetricType, help: &'static str) -> Definition {
-    Definition { name, metric_type, stability: None, help }
+const fn ours(name: &'static str, metric_type: MetricType, help: &'static str) -> Descriptor {
+    Descriptor { name, metric_type, stability: None, help }
 }
 
 /// Name and bucket bounds of each histogram, for the exporter.
 pub fn histogram_buckets() -> Vec<(&'static str, &'static [f64])> {
-    let bounds = |definition: &Definition| match definition.metric_type {
-        Histogram(bounds) => Some((definition.name, bounds)),
+    let bounds = |descriptor: &Descriptor| match descriptor.metric_type {
+        Histogram(bounds) => Some((descriptor.name, bounds)),
         _ => None,
     };
-    DEFINITIONS.iter().filter_map(bounds).collect()
+    DESCRIPTORS.iter().filter_map(bounds).collect()
 }
 
 /// Describes all metrics to the exporter. Help texts begin with the stability, as in kube-apiserver.
 pub(crate) fn describe() {
-    for Definition { name, metric_type, stability, help } in DEFINITIONS.iter().copied() {
+    for Descriptor { name, metric_type, stability, help } in DESCRIPTORS.iter().copied() {
         let help = match stability {
             Some(Stable) => format!("[STABLE] {help}"),
             Some(Beta) => format!("[BETA] {help}"),
@@ -462,13 +462,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn definitions_are_sorted_and_named_as_prometheus_recommends() {
-        assert!(DEFINITIONS.is_sorted_by(|a, b| a.name < b.name));
-        for definition in DEFINITIONS {
-            if let Histogram(bounds) = definition.metric_type {
-                assert!(bounds.is_sorted_by(|a, b| a < b), "{}", definition.name);
+    fn descriptors_are_sorted_and_named_as_prometheus_recommends() {
+        assert!(DESCRIPTORS.is_sorted_by(|a, b| a.name < b.name));
+        for descriptor in DESCRIPTORS {
+            if let Histogram(bounds) = descriptor.metric_type {
+                assert!(bounds.is_sorted_by(|a, b| a < b), "{}", descriptor.name);
             }
-            assert!(definition.help.ends_with('.'), "{}", definition.name);
+            assert!(descriptor.help.ends_with('.'), "{}", descriptor.name);
         }
     }
 }

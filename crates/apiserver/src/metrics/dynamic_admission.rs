@@ -36,7 +36,7 @@ impl WebhookMetrics {
     }
 
     /// Records a valid response, with its code if it is a denial.
-    pub(crate) fn answered(&self, operation: &'static str, denial: Option<u16>, duration: Duration) {
+    pub(crate) fn responded(&self, operation: &'static str, denial: Option<u16>, duration: Duration) {
         self.called(operation, denial.unwrap_or(200), denial.is_some(), duration);
         denial.into_iter().for_each(|code| self.rejected(operation, "no_error", code));
     }

@@ -16,15 +16,15 @@ pub struct RequestMetrics(RwLock<HashMap<Key, Arc<EndpointMetrics>>>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Key {
-    target: Target,
+    id: EndpointId,
     verb: VerbLabel,
     scope: Scope,
     dry_run: DryRun,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Target {
-    /// Address of the definition of a resource's version, and index of the subresource. The address is not used again,
+enum EndpointId {
+    /// Address of a resource's version, and index of the subresource. The address is not used again,
     /// because the entry keeps the resource.
     Resource(usize, Option<usize>),
     Path(&'static str),
@@ -121,12 +121,12 @@ impl RequestMetrics {
         subresource: Option<usize>,
         labels: EndpointLabels,
     ) -> Arc<EndpointMetrics> {
-        let definition = &resource.versions[version];
-        let target = Target::Resource(std::ptr::from_ref(definition).addr(), subresource);
-        self.get_or_create(target, labels, || {
-            let subresource = subresource.map_or("", |at| definition.subresources[at].name.as_str());
-            let names = [&resource.group, &definition.name, &resource.names.plural, subresource];
-            if definition.deprecated.is_some() {
+        let served = &resource.versions[version];
+        let id = EndpointId::Resource(std::ptr::from_ref(served).addr(), subresource);
+        self.get_or_create(id, labels, || {
+            let subresource = subresource.map_or("", |at| served.subresources[at].name.as_str());
+            let names = [&resource.group, &served.name, &resource.names.plural, subresource];
+            if served.deprecated.is_some() {
                 let names =
                     names_of(names).into_iter().chain([Label::from_static_parts("removed_release", "")]);
                 gauge!("apiserver_requested_deprecated_apis", names.collect::<Vec<_>>()).set(1);
@@ -138,19 +138,19 @@ impl RequestMetrics {
     /// Metrics of a path that is no resource. kube-apiserver has it as the subresource, without a component.
     pub fn path(&self, path: &'static str, verb: VerbLabel) -> Arc<EndpointMetrics> {
         let labels = EndpointLabels { verb, scope: Scope::None, dry_run: DryRun::No };
-        self.get_or_create(Target::Path(path), labels, || {
+        self.get_or_create(EndpointId::Path(path), labels, || {
             EndpointMetrics::new(None, ["", "", "", path], "", labels)
         })
     }
 
     fn get_or_create(
         &self,
-        target: Target,
+        id: EndpointId,
         labels: EndpointLabels,
         new: impl FnOnce() -> EndpointMetrics,
     ) -> Arc<EndpointMetrics> {
         let EndpointLabels { verb, scope, dry_run } = labels;
-        let key = Key { target, verb, scope, dry_run };
+        let key = Key { id, verb, scope, dry_run };
         if let Some(found) = self.0.read().get(&key) {
             return Arc::clone(found);
         }

@@ -38,7 +38,7 @@ pub(crate) use admission::{ADMISSION_OPERATIONS, AdmissionDurations, AdmissionPh
 pub(crate) use commits::{ChangeOrigin, CommitTimes};
 pub(crate) use config_reload::ConfigReloads;
 pub(crate) use descriptors::describe;
-pub use descriptors::{DEFINITIONS, Definition, MetricType, Stability, histogram_buckets};
+pub use descriptors::{DESCRIPTORS, Descriptor, MetricType, Stability, histogram_buckets};
 pub use endpoint::{DryRun, EndpointLabels, EndpointMetrics, RequestMetrics, Scope, SystemClient, VerbLabel};
 pub(crate) use health::health_check;
 pub(crate) use in_flight::{InFlight, InFlightGuard};

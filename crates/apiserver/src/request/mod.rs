@@ -26,7 +26,7 @@ use crate::transport::{ClientConnection, Handler, Incoming, LongRunning, Respons
 use futures_util::FutureExt;
 use measure::Measurement;
 use pintle_meta::Status;
-use receive::Refused;
+use receive::Rejected;
 use std::any::Any;
 use std::panic::AssertUnwindSafe;
 use std::pin::pin;
@@ -62,10 +62,10 @@ async fn respond_to(
     let warnings = Arc::new(Warnings::default());
     let received = match receive::receive(&server, request, client) {
         Ok(received) => received,
-        Err(Refused::Unroutable { audit_id, answer }) => {
-            return respond::finish(*answer, &audit_id, &warnings);
+        Err(Rejected::Unroutable { audit_id, response }) => {
+            return respond::finish(*response, &audit_id, &warnings);
         }
-        Err(Refused::Invalid(invalid)) => return reject(&server, *invalid, &warnings).await,
+        Err(Rejected::Invalid(invalid)) => return reject(&server, *invalid, &warnings).await,
     };
     if let Some(response) = retry_after::rejection(&server, &received) {
         return respond::finish(response, &received.audit_id, &warnings);

@@ -25,7 +25,7 @@ use crate::server::{Server, ServerParts};
 use crate::shutdown::ShutdownSignals;
 use crate::sources::Sources;
 use crate::transport::{
-    Listener, ServeOptions, ShutdownPhases, UpgradedConnections, follow_files, serve, server_tls,
+    Listener, ServeOptions, ShutdownPhases, UpgradedConnections, serve, server_tls, watch_files,
 };
 use crate::webhook_client::KubeconfigError;
 use authorization::ConfiguredAuthorizers;
@@ -174,22 +174,22 @@ async fn start_and_serve(
         ),
         address: listener.address,
         metrics: ServerMetrics::new(exporter),
-        stopping: ShutdownSignals { announced: stopping.announced, begun: phases.leave.clone() },
+        stopping: ShutdownSignals { announced: stopping.announced, begun: phases.drain.clone() },
         config,
         storage,
         cache,
     }));
     let _observed = scrape::observe(&server);
     background::start(&server, &tasks, &halt);
-    tasks.spawn(follow_files(tls.clone(), halt.clone()));
+    tasks.spawn(watch_files(tls.clone(), halt.clone()));
     if let Some(file) = authorizers.file {
-        let following = background::authorization_config::run(Arc::clone(&server), file, authorizers.factory);
-        tasks.spawn(halt.clone().run_until_cancelled_owned(following));
+        let reloading = background::authorization_config::run(Arc::clone(&server), file, authorizers.factory);
+        tasks.spawn(halt.clone().run_until_cancelled_owned(reloading));
     }
     if let Some(file) = authenticators.file {
         let reloads = ConfigReloads::new("authentication", &server.config.membership.server_id());
-        let following = background::authentication_config::run(file, authenticators.issuers, reloads);
-        tasks.spawn(halt.clone().run_until_cancelled_owned(following));
+        let reloading = background::authentication_config::run(file, authenticators.issuers, reloads);
+        tasks.spawn(halt.clone().run_until_cancelled_owned(reloading));
     }
     let address = listener.address;
     let options = ServeOptions {

@@ -22,7 +22,7 @@ pub(super) async fn run(server: &Server, requested: &CancellationToken, phases: 
         tracing::warn!("endpoint or Lease of this server not removed in time; they expire");
     }
     tracing::info!("shutdown: no more requests are accepted; open requests finish");
-    // `leave` is the same token.
+    // `drain` is the same token.
     server.stopping.begun.cancel();
     if !server.config.shutdown_send_retry_after {
         phases.close_port.cancel();

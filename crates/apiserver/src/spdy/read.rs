@@ -24,7 +24,7 @@ pub enum Frame {
         last: bool,
     },
     /// SYN_REPLY: the peer accepts a stream.
-    Answered {
+    Accepted {
         /// Stream ID.
         stream: u32,
         /// Whether this is the last frame of the peer on the stream.
@@ -136,7 +136,7 @@ impl<R: AsyncRead + Unpin> Reader<R> {
             }
             SYN_REPLY => {
                 self.headers.unpack(rest)?;
-                Some(Frame::Answered { stream, last })
+                Some(Frame::Accepted { stream, last })
             }
             HEADERS => {
                 // The headers are not used, but later blocks share their zlib stream.

@@ -34,7 +34,7 @@ impl<W: AsyncWrite + Unpin> Writer<W> {
     }
 
     /// Sends SYN_REPLY, which accepts a stream of the peer.
-    pub async fn answer(&mut self, stream: u32) -> io::Result<()> {
+    pub async fn accept(&mut self, stream: u32) -> io::Result<()> {
         let mut payload = stream.to_be_bytes().to_vec();
         self.headers.pack(&[], &mut payload)?;
         self.control(SYN_REPLY, &payload).await
@@ -93,7 +93,7 @@ mod tests {
         let (here, there) = duplex(1 << 20);
         let (mut writer, mut reader) = (Writer::new(here).unwrap(), Reader::new(there));
         writer.open(1, &[("streamType", "stdin")]).await.unwrap();
-        writer.answer(2).await.unwrap();
+        writer.accept(2).await.unwrap();
         writer.data(1, b"some words", false).await.unwrap();
         writer.data(1, b"thrown away", true).await.unwrap();
         writer.reset(3).await.unwrap();
@@ -102,7 +102,7 @@ mod tests {
         let headers = vec![("streamtype".to_owned(), "stdin".to_owned())];
         let mut next = async || reader.next().await.unwrap();
         assert_eq!(next().await, Some(Frame::Opened { stream: 1, headers, last: false }));
-        assert_eq!(next().await, Some(Frame::Answered { stream: 2, last: false }));
+        assert_eq!(next().await, Some(Frame::Accepted { stream: 2, last: false }));
         assert_eq!(next().await, Some(Frame::Data { stream: 1, length: 10, last: false }));
         let mut data = BytesMut::new();
         assert_eq!(reader.data(&mut data, 4).await.unwrap(), 4);

@@ -85,7 +85,7 @@ pub(super) async fn serve<H: Handler>(
         if h2 {
             by_chance.dice(sources, settings.goaway_chance);
         }
-        answered(handler.clone(), request, client.clone(), open.clone(), &phases)
+        serve_request(handler.clone(), request, client.clone(), open.clone(), &phases)
     });
     let builder = if h2 { http2(settings.streams_max) } else { http1() };
     let (stream, batch) = batched(stream, unsent_changes);
@@ -99,7 +99,7 @@ pub(super) async fn serve<H: Handler>(
 
 /// Handles one request. The future is boxed: a watch lives much longer than the work for its response, and must not
 /// keep the memory of that work.
-fn answered<H: Handler>(
+fn serve_request<H: Handler>(
     handler: H,
     mut request: http::Request<hyper::body::Incoming>,
     client: ClientConnection,
@@ -127,7 +127,7 @@ fn answered<H: Handler>(
                 format!("the URL and the headers must be no larger than {HEAD_MAX} bytes\n"),
             ),
         };
-        Ok(open.answered(response))
+        Ok(open.track_response(response))
     })
 }
 

@@ -192,11 +192,11 @@ mod tests {
         let (client, server) = duplex(4096);
         let draining = draining.clone();
         TaskTracker::new().spawn(async move {
-            let answer =
+            let service =
                 service_fn(|_| async { Ok::<_, Infallible>(http::Response::new(Empty::<Bytes>::new())) });
             let builder = Builder::new(TokioExecutor::new());
             let (stream, batch) = batched(server, Default::default());
-            let connection = builder.serve_connection(TokioIo::new(stream), answer).into_owned();
+            let connection = builder.serve_connection(TokioIo::new(stream), service).into_owned();
             let settings = Connections { age_max, ..Connections::default() };
             draining.serve(connection, batch, Sources, &settings, requests.as_ref()).await.unwrap();
         });
@@ -206,13 +206,13 @@ mod tests {
     /// Sends one request. Returns whether the connection stays open.
     async fn ask(client: &mut DuplexStream) -> bool {
         client.write_all(b"GET / HTTP/1.1\r\nhost: x\r\n\r\n").await.unwrap();
-        let mut answer = Vec::new();
-        while !answer.ends_with(b"\r\n\r\n") {
-            answer.push(client.read_u8().await.unwrap());
+        let mut response = Vec::new();
+        while !response.ends_with(b"\r\n\r\n") {
+            response.push(client.read_u8().await.unwrap());
         }
-        let answer = String::from_utf8(answer).unwrap();
-        assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
-        !answer.contains("connection: close")
+        let response = String::from_utf8(response).unwrap();
+        assert!(response.starts_with("HTTP/1.1 200"), "{response}");
+        !response.contains("connection: close")
     }
 
     #[tokio::test(start_paused = true)]

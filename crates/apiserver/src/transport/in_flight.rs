@@ -115,7 +115,7 @@ impl InFlightRequests {
 
 impl OpenRequest {
     /// Wraps a response, so that the request ends with its body.
-    pub(super) fn answered(mut self, response: Response) -> Response {
+    pub(super) fn track_response(mut self, response: Response) -> Response {
         {
             let mut counts = self.connection.0.lock();
             if response.status() == StatusCode::SWITCHING_PROTOCOLS {

@@ -63,7 +63,7 @@ pub(crate) async fn serve<H: Handler>(listener: Listener, tls: ServerTls, option
     let (connections, phases) = (TaskTracker::new(), options.phases.clone());
     let closed = CancellationToken::new();
     let open = |(stream, address)| {
-        let draining = ConnectionDrain::new(&phases.leave);
+        let draining = ConnectionDrain::new(&phases.drain);
         let served = connect(options.clone(), handler.clone(), tls.clone(), stream, address, draining);
         connections.spawn(closed.clone().run_until_cancelled_owned(served));
     };
@@ -113,7 +113,7 @@ async fn connect<H: Handler>(
     tcp_keepalive::ask_after(KEEPALIVE_TIME, &stream);
     let handshake = async {
         let own_address = stream.local_addr()?.ip();
-        let Some(stream) = plain_http::refused(stream).await? else { return Ok(None) };
+        let Some(stream) = plain_http::reject(stream).await? else { return Ok(None) };
         TlsAcceptor::from(tls.current_at(own_address).await).accept(stream).await.map(Some)
     };
     let stream = match tokio::time::timeout(HANDSHAKE_MAX, handshake).await {

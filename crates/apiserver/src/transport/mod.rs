@@ -36,7 +36,7 @@ pub(crate) use request_body::DISCARDED_MAX;
 pub use request_body::Incoming;
 pub(crate) use request_target::LongTarget;
 pub use response::{Body, BodyError, ProxiedResponse, Response};
-pub(crate) use server_tls::{follow_files, server_tls};
+pub(crate) use server_tls::{server_tls, watch_files};
 pub(crate) use shutdown_phases::ShutdownPhases;
 pub(crate) use upgraded_connections::UpgradedConnection;
 pub use upgraded_connections::UpgradedConnections;

@@ -18,7 +18,7 @@ const LINGER_MAX: Duration = Duration::from_millis(500);
 ///
 /// # Errors
 /// Errors of the connection.
-pub(super) async fn refused(mut stream: TcpStream) -> io::Result<Option<TcpStream>> {
+pub(super) async fn reject(mut stream: TcpStream) -> io::Result<Option<TcpStream>> {
     let mut beginning = [0; 5];
     let length = stream.peek(&mut beginning).await?;
     let seen = &beginning[..length];

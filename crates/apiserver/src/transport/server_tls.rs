@@ -34,7 +34,7 @@ pub(crate) fn server_tls(files: &TlsFiles, proxy_ca: Option<&Path>) -> Result<Se
 
 /// Reloads changed files until `halt` is cancelled. New connections do this by themselves. This task serves requests on
 /// open connections, whose client certificates may be signed by a CA that was removed.
-pub(crate) async fn follow_files(tls: ServerTls, halt: CancellationToken) {
+pub(crate) async fn watch_files(tls: ServerTls, halt: CancellationToken) {
     while halt.run_until_cancelled(tokio::time::sleep(RELOAD_INTERVAL)).await.is_some() {
         tls.current().await;
     }

@@ -10,7 +10,7 @@ pub(crate) struct ShutdownPhases {
     /// just when an idle one is closed.
     pub(crate) announced: CancellationToken,
     /// Connections drain: clients get GOAWAY over HTTP/2, and open another one. Open requests continue.
-    pub(crate) leave: CancellationToken,
+    pub(crate) drain: CancellationToken,
     /// The port closes.
     pub(crate) close_port: CancellationToken,
     /// All connections are closed, after a moment for sent responses to arrive.

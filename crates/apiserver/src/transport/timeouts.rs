@@ -270,7 +270,7 @@ mod tests {
         stream.read_exact(&mut [0; 9]).await.unwrap();
         let mut response = Response::new(whole(""));
         *response.status_mut() = StatusCode::SWITCHING_PROTOCOLS;
-        drop(request.answered(response));
+        drop(request.track_response(response));
         let write = async { stream.write_all(&[0; 1000]).await.unwrap() };
         tokio::time::timeout(STALL_MAX * 100, write).await.expect_err("no write timeout");
         tokio::time::timeout(IDLE_MAX * 100, stream.read(&mut [0; 64])).await.expect_err("no read timeout");
@@ -299,7 +299,7 @@ mod tests {
         let request = requests.begin(false, None);
         let waited = tokio::time::timeout(1000 * SECOND, stream.read(&mut [0; 4])).await;
         assert!(waited.is_err(), "{waited:?}");
-        stream.write_all(b"answer").await.unwrap();
+        stream.write_all(b"output").await.unwrap();
         stream.flush().await.unwrap();
         drop(request);
         assert_eq!(time_to_timeout(&mut stream).await, 90);
@@ -319,11 +319,11 @@ mod tests {
             }
         };
         let (mut read, mut write) = tokio::io::split(stream);
-        let answer = async {
+        let respond = async {
             write.write_all(&[0; 1000]).await.unwrap();
             write.flush().await.unwrap();
         };
-        let both = async { tokio::join!(slow, answer) };
+        let both = async { tokio::join!(slow, respond) };
         // hyper also waits for the next request while it sends the response.
         tokio::select! {
             ended = read.read_u8() => panic!("read timed out while the response was being sent: {ended:?}"),
@@ -346,7 +346,7 @@ mod tests {
         let mut log = Response::new(whole(""));
         log.extensions_mut().insert(LongRunning);
         // hyper has read the whole body, but nothing is written yet.
-        drop(requests.begin(false, None).answered(log));
+        drop(requests.begin(false, None).track_response(log));
         let read = async {
             tokio::time::sleep(100 * STALL_MAX).await;
             client.read_exact(&mut [0; 1000]).await.unwrap();

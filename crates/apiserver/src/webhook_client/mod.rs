@@ -222,12 +222,12 @@ impl WebhookClient {
 
     async fn send(&self, url: &Uri, body: Bytes, deadline: Instant) -> Result<Bytes, WebhookError> {
         let begun = Instant::now();
-        let answer = match timeout_at(deadline, self.exchange(Method::POST, url, JSON, body)).await {
-            Ok(answer) => answer,
+        let result = match timeout_at(deadline, self.exchange(Method::POST, url, JSON, body)).await {
+            Ok(result) => result,
             Err(_late) => Err(WebhookError::TimedOut { url: url.to_string() }),
         };
-        self.record(&answer, begun.elapsed());
-        answer
+        self.record(&result, begun.elapsed());
+        result
     }
 
     /// Posts an encoded document to a webhook whose response has no meaning besides its status code.
@@ -242,9 +242,9 @@ impl WebhookClient {
     }
 
     /// Upstream: rest.Request.request, which records all requests of a client
-    fn record(&self, answer: &Result<Bytes, WebhookError>, duration: Duration) {
+    fn record(&self, result: &Result<Bytes, WebhookError>, duration: Duration) {
         let host = self.url.authority().map(ToString::to_string).unwrap_or_default();
-        let code = match answer {
+        let code = match result {
             Ok(_) | Err(WebhookError::Invalid(_) | WebhookError::TooLarge { .. }) => "200".to_owned(),
             Err(WebhookError::Rejected { code, .. }) => code.as_str().to_owned(),
             Err(WebhookError::Unreachable { .. } | WebhookError::TimedOut { .. }) => "<error>".to_owned(),
@@ -327,8 +327,8 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::TcpListener;
 
-    /// Response of a server that sends `answer` and closes the connection.
-    async fn post(answer: String) -> Result<Value, WebhookError> {
+    /// Response of a server that sends `text` and closes the connection.
+    async fn post(text: String) -> Result<Value, WebhookError> {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let server = format!("http://{}/check", listener.local_addr().unwrap());
         let config = Kubeconfig::for_server(server.parse().unwrap());
@@ -337,13 +337,13 @@ mod tests {
             let (mut stream, _) = listener.accept().await.unwrap();
             let mut request = vec![0; 4096];
             let length = stream.read(&mut request).await.unwrap();
-            stream.write_all(answer.as_bytes()).await.unwrap();
+            stream.write_all(text.as_bytes()).await.unwrap();
             String::from_utf8_lossy(&request[..length]).into_owned()
         };
         let document = Value::from([("kind", "Question".into())]);
-        let (answer, request) = tokio::join!(client.post(&document, Duration::from_secs(9)), serve);
+        let (result, request) = tokio::join!(client.post(&document, Duration::from_secs(9)), serve);
         assert!(request.starts_with("POST /check HTTP/1.1\r\n"), "{request}");
-        answer
+        result
     }
 
     fn response(code: &str, headers: &str, body: &str) -> String {
@@ -352,10 +352,10 @@ mod tests {
 
     #[tokio::test]
     async fn responses_are_documents_or_errors() {
-        let answer = post(response("200 OK", "", r#"{"kind":"Answer"}"#)).await;
-        assert_eq!(answer.unwrap().text_at(&["kind"]), "Answer");
-        let answer = post(response("200 OK", "a: b\r\n c\r\nd : e\r\n", "kind: Answer")).await;
-        assert_eq!(answer.unwrap().text_at(&["kind"]), "Answer");
+        let result = post(response("200 OK", "", r#"{"kind":"Review"}"#)).await;
+        assert_eq!(result.unwrap().text_at(&["kind"]), "Review");
+        let result = post(response("200 OK", "a: b\r\n c\r\nd : e\r\n", "kind: Review")).await;
+        assert_eq!(result.unwrap().text_at(&["kind"]), "Review");
         assert!(matches!(post(response("207 Multi", "", "{}")).await, Err(WebhookError::Rejected { .. })));
         assert_eq!(post(response("200 OK", "", "")).await, Ok(Value::Null));
         let rejected = post(response("403 Forbidden", "", r#"{"message":"no"}"#)).await.unwrap_err();

@@ -1,7 +1,7 @@
 //! The variable `authorizer` of expressions. Expressions can't wait, so a check that has no decision yet gets a preliminary
 //! one; then the authorizers are asked, and the evaluation is repeated.
 
-use super::context::Subject;
+use super::context::AdmissionContext;
 use crate::authorization::{Attributes, Decision};
 use crate::identity::{User, service_account};
 use parking_lot::Mutex;
@@ -54,7 +54,7 @@ impl AuthorizerChecks {
     }
 }
 
-impl Subject<'_> {
+impl AdmissionContext<'_> {
     /// Repeats `evaluate` until it has used no preliminary decision. The cost limits bound the number of checks.
     pub(super) async fn with_decisions<T>(&self, evaluate: impl Fn() -> T) -> T {
         loop {
@@ -80,17 +80,17 @@ impl Subject<'_> {
                 version: "",
                 ..Attributes::of_resource(user, &check.verb, "", "")
             },
-            Ok(asked) => Attributes {
+            Ok(resource) => Attributes {
                 version: "*",
-                subresource: &asked.subresource,
-                namespace: &asked.namespace,
-                name: &asked.name,
+                subresource: &resource.subresource,
+                namespace: &resource.namespace,
+                name: &resource.name,
                 // Without an invalid selector the check is about more objects, so it can't allow too much.
-                field_selector: FieldSelector::parse(&asked.field_selector)
+                field_selector: FieldSelector::parse(&resource.field_selector)
                     .map_or(Vec::new(), |all| all.requirements().to_vec()),
-                label_selector: LabelSelector::parse(&asked.label_selector)
+                label_selector: LabelSelector::parse(&resource.label_selector)
                     .map_or(Vec::new(), |all| all.requirements().to_vec()),
-                ..Attributes::of_resource(user, &check.verb, &asked.group, &asked.resource)
+                ..Attributes::of_resource(user, &check.verb, &resource.group, &resource.resource)
             },
         };
         let evaluation = self.cluster.authorization.evaluate(&attributes).await;

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 /// Request under review.
-pub(super) struct Subject<'a> {
+pub(super) struct AdmissionContext<'a> {
     pub(super) request: &'a AdmissionRequest<'a>,
     pub(super) cluster: &'a Cluster,
     /// Name of the object; empty while it is still to be generated.
@@ -27,12 +27,12 @@ pub(super) struct Subject<'a> {
     stored_namespace: Result<Option<Arc<Value>>, Status>,
     reduced_namespace: OnceLock<Value>,
     /// The objects in the version of the request, and in those that they were converted to.
-    versions: Vec<Arc<Versioned>>,
+    versions: Vec<Arc<VersionedAttributes>>,
 }
 
 /// The objects of a request in one version.
 #[derive(Debug)]
-pub(super) struct Versioned {
+pub(super) struct VersionedAttributes {
     pub(super) endpoint: ResourceEndpoint,
     /// Null for a delete.
     pub(super) object: Value,
@@ -42,12 +42,12 @@ pub(super) struct Versioned {
     condition_description: OnceLock<Value>,
 }
 
-impl<'a> Subject<'a> {
+impl<'a> AdmissionContext<'a> {
     pub(super) async fn new(
         cluster: &'a Cluster,
         request: &'a AdmissionRequest<'a>,
         object: Value,
-    ) -> Subject<'a> {
+    ) -> AdmissionContext<'a> {
         let attributes = &request.attributes;
         let name = Str::from(if attributes.name.is_empty() { object.name() } else { attributes.name });
         let is_namespace = attributes.is_about("", "namespaces");
@@ -56,8 +56,9 @@ impl<'a> Subject<'a> {
             true => Ok(None),
             false => read_namespace(cluster, &namespace).await.map(Some),
         };
-        let own = Versioned::new(request.endpoint, object, attributes.old().cloned().unwrap_or_default());
-        Subject {
+        let own =
+            VersionedAttributes::new(request.endpoint, object, attributes.old().cloned().unwrap_or_default());
+        AdmissionContext {
             request,
             cluster,
             name,
@@ -130,7 +131,10 @@ impl<'a> Subject<'a> {
     ///
     /// # Errors
     /// Those of a conversion webhook.
-    pub(super) async fn in_version(&mut self, endpoint: &ResourceEndpoint) -> Result<Arc<Versioned>, Status> {
+    pub(super) async fn in_version(
+        &mut self,
+        endpoint: &ResourceEndpoint,
+    ) -> Result<Arc<VersionedAttributes>, Status> {
         if let Some(known) =
             self.versions.iter().find(|known| known.endpoint.version().kind == endpoint.version().kind)
         {
@@ -139,7 +143,8 @@ impl<'a> Subject<'a> {
         let own = &self.versions[0];
         let convert =
             |object: &Value| Box::pin(convert(self.request, &own.endpoint, endpoint, object.clone()));
-        let converted = Versioned::new(endpoint, convert(&own.object).await?, convert(&own.old).await?);
+        let converted =
+            VersionedAttributes::new(endpoint, convert(&own.object).await?, convert(&own.old).await?);
         self.versions.push(Arc::clone(&converted));
         Ok(converted)
     }
@@ -148,13 +153,17 @@ impl<'a> Subject<'a> {
     ///
     /// # Errors
     /// Those of a conversion webhook.
-    pub(super) async fn replace(&mut self, before: &Versioned, object: Value) -> Result<(), Status> {
+    pub(super) async fn replace(
+        &mut self,
+        before: &VersionedAttributes,
+        object: Value,
+    ) -> Result<(), Status> {
         let own = Arc::clone(&self.versions[0]);
         let converted =
             Box::pin(convert(self.request, &before.endpoint, &own.endpoint, object.clone())).await?;
-        self.versions = vec![Versioned::new(&own.endpoint, converted, own.old.clone())];
+        self.versions = vec![VersionedAttributes::new(&own.endpoint, converted, own.old.clone())];
         if before.endpoint.version().kind != own.endpoint.version().kind {
-            self.versions.push(Versioned::new(&before.endpoint, object, before.old.clone()));
+            self.versions.push(VersionedAttributes::new(&before.endpoint, object, before.old.clone()));
         }
         Ok(())
     }
@@ -162,7 +171,7 @@ impl<'a> Subject<'a> {
     /// AdmissionRequest with a null `object` and `oldObject`, and without a UID.
     ///
     /// Upstream: cel.CreateAdmissionRequest
-    pub(super) fn description<'v>(&self, versioned: &'v Versioned) -> &'v Value {
+    pub(super) fn description<'v>(&self, versioned: &'v VersionedAttributes) -> &'v Value {
         versioned.description.get_or_init(|| {
             let attributes = &self.request.attributes;
             let mut request = Map::new();
@@ -203,7 +212,7 @@ impl<'a> Subject<'a> {
     /// are converted.
     ///
     /// Upstream: matchconditions.matcher.Match
-    pub(super) fn condition_description<'v>(&self, versioned: &'v Versioned) -> &'v Value {
+    pub(super) fn condition_description<'v>(&self, versioned: &'v VersionedAttributes) -> &'v Value {
         versioned.condition_description.get_or_init(|| {
             let mut description = self.description(versioned).clone();
             let resource = description["requestResource"].clone();
@@ -215,9 +224,9 @@ impl<'a> Subject<'a> {
     }
 }
 
-impl Versioned {
-    fn new(endpoint: &ResourceEndpoint, object: Value, old: Value) -> Arc<Versioned> {
-        Arc::new(Versioned {
+impl VersionedAttributes {
+    fn new(endpoint: &ResourceEndpoint, object: Value, old: Value) -> Arc<VersionedAttributes> {
+        Arc::new(VersionedAttributes {
             endpoint: endpoint.clone(),
             object,
             old,

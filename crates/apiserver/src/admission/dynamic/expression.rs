@@ -2,7 +2,7 @@
 //!
 //! Upstream: cel.evaluationActivation, cel.compositionContext, matchconditions.Matcher
 
-use super::context::{Subject, Versioned};
+use super::context::{AdmissionContext, VersionedAttributes};
 use crate::metrics::dynamic_admission::ConditionMetrics;
 use pintle_catalog::admission_expressions::{Compiler, Purpose, VARIABLE_PREFIX};
 use pintle_cel::{CALL_COST_MAX, EvalError, Extension, Map, Program, ResourceAttributes, Val, Variables};
@@ -36,8 +36,8 @@ pub(super) struct OutOfBudget;
 /// What the expressions of one policy or webhook can read.
 #[derive(Clone, Copy)]
 pub(super) struct Inputs<'a> {
-    pub(super) subject: &'a Subject<'a>,
-    pub(super) versioned: &'a Versioned,
+    pub(super) context: &'a AdmissionContext<'a>,
+    pub(super) versioned: &'a VersionedAttributes,
     pub(super) params: &'a Value,
     pub(super) namespace: &'a Value,
     pub(super) variables: &'a [(Str, Expression)],
@@ -73,9 +73,9 @@ impl Expression {
 
 impl<'a> Inputs<'a> {
     /// Inputs without parameters, namespace and variables.
-    pub(super) fn new(subject: &'a Subject<'a>, versioned: &'a Versioned) -> Inputs<'a> {
+    pub(super) fn new(context: &'a AdmissionContext<'a>, versioned: &'a VersionedAttributes) -> Inputs<'a> {
         Inputs {
-            subject,
+            context,
             versioned,
             params: &Value::Null,
             namespace: &Value::Null,
@@ -106,7 +106,7 @@ impl<'a> Inputs<'a> {
         conditions: &[Expression],
         metrics: &ConditionMetrics,
     ) -> Result<bool, String> {
-        self.subject.is_out_of_steps.store(false, Ordering::Relaxed);
+        self.context.is_out_of_steps.store(false, Ordering::Relaxed);
         if conditions.is_empty() {
             return Ok(true);
         }
@@ -124,8 +124,8 @@ impl<'a> Inputs<'a> {
             }
             if errors.is_empty() { Ok(true) } else { Err(aggregate(errors)) }
         };
-        let outcome = self.subject.with_decisions(evaluate).await;
-        metrics.evaluated(self.subject.request.attributes.operation.name(), &outcome, begun.elapsed());
+        let outcome = self.context.with_decisions(evaluate).await;
+        metrics.evaluated(self.context.request.attributes.operation.name(), &outcome, begun.elapsed());
         outcome
     }
 }
@@ -167,7 +167,7 @@ impl<'a> Evaluation<'a> {
 
         let steps_exceed_budget = self.spent.get() > self.budget && self.cost.get() <= self.budget;
         if usage.is_out_of_steps || steps_exceed_budget {
-            self.inputs.subject.is_out_of_steps.store(true, Ordering::Relaxed);
+            self.inputs.context.is_out_of_steps.store(true, Ordering::Relaxed);
         }
         value
     }
@@ -199,13 +199,13 @@ impl<'a> Evaluation<'a> {
     }
 
     fn request_resource(&self) -> ResourceAttributes {
-        let (subject, attributes) = (self.inputs.subject, &self.inputs.subject.request.attributes);
+        let (context, attributes) = (self.inputs.context, &self.inputs.context.request.attributes);
         ResourceAttributes {
             group: attributes.resource.group.to_string(),
             resource: attributes.resource.resource.to_string(),
             subresource: attributes.subresource.to_owned(),
-            namespace: subject.namespace.to_string(),
-            name: subject.name.to_string(),
+            namespace: context.namespace.to_string(),
+            name: context.name.to_string(),
             ..ResourceAttributes::default()
         }
     }
@@ -213,18 +213,18 @@ impl<'a> Evaluation<'a> {
 
 impl<'a> Variables<'a> for Evaluation<'a> {
     fn get(&self, name: &str) -> Option<Result<Val<'a>, EvalError>> {
-        let Inputs { subject, versioned, params, namespace, has_authorizer, .. } = self.inputs;
+        let Inputs { context, versioned, params, namespace, has_authorizer, .. } = self.inputs;
         let extension = |value| Val::Extension(Arc::new(value));
         Some(Ok(match name {
             "object" => Val::from_json(&versioned.object),
             "oldObject" => Val::from_json(&versioned.old),
             "params" => Val::from_json(params),
             "namespaceObject" => Val::from_json(namespace),
-            "request" if self.inputs.is_condition => Val::from_json(subject.condition_description(versioned)),
-            "request" => Val::from_json(subject.description(versioned)),
-            "authorizer" if has_authorizer => extension(Extension::Authorizer(subject.checks.authorizer())),
+            "request" if self.inputs.is_condition => Val::from_json(context.condition_description(versioned)),
+            "request" => Val::from_json(context.description(versioned)),
+            "authorizer" if has_authorizer => extension(Extension::Authorizer(context.checks.authorizer())),
             "authorizer.requestResource" if has_authorizer => {
-                extension(Extension::ResourceCheck(subject.checks.authorizer(), self.request_resource()))
+                extension(Extension::ResourceCheck(context.checks.authorizer(), self.request_resource()))
             }
             // For `has(variables.a)` and `variables.?a`, which fail if the variable does.
             "variables" => {

@@ -2,7 +2,7 @@
 //!
 //! Upstream: generic.Webhook.ShouldCallHook, matching.Matcher
 
-use super::context::Subject;
+use super::context::AdmissionContext;
 use crate::admission::AdmissionRequest;
 use crate::served::ResourceEndpoint;
 use pintle_meta::{LabelSelector, Status, Value};
@@ -83,9 +83,12 @@ impl Matcher {
     ///
     /// # Errors
     /// If a selector is invalid or the namespace can't be read, and nothing else excludes the request.
-    pub(super) fn matches(&self, subject: &Subject<'_>) -> Result<Option<&ResourceEndpoint>, Status> {
+    pub(super) fn matches(
+        &self,
+        context: &AdmissionContext<'_>,
+    ) -> Result<Option<&ResourceEndpoint>, Status> {
         let has_name = |names: &Value| {
-            names.items_at(&[]).is_empty() || names.texts_at(&[]).any(|name| name == subject.name)
+            names.items_at(&[]).is_empty() || names.texts_at(&[]).any(|name| name == context.name)
         };
         let found = self.included.iter().find(|(names, _)| has_name(names));
         let Some((_, endpoint)) = found.filter(|_| !self.excluded.iter().any(has_name)) else {
@@ -98,8 +101,8 @@ impl Matcher {
                 Ok(selector) => test(selector),
                 Err(error) => Err(Status::internal(error)),
             };
-        let namespace = selects(&self.selectors.namespaces, &|selector| subject.is_in_namespace_of(selector));
-        let object = selects(&self.selectors.objects, &|selector| Ok(subject.has_labels_of(selector)));
+        let namespace = selects(&self.selectors.namespaces, &|selector| context.is_in_namespace_of(selector));
+        let object = selects(&self.selectors.objects, &|selector| Ok(context.has_labels_of(selector)));
         match (namespace, object) {
             (Ok(false), _) | (_, Ok(false)) => Ok(None),
             (namespace, object) => namespace.and(object).map(|_| Some(endpoint)),

@@ -28,7 +28,7 @@ use crate::cluster_services::ClusterServices;
 use crate::config::ConfigurationKind;
 use crate::metrics::{AdmissionDurations, AdmissionPhase};
 use configurations::Candidates;
-use context::Subject;
+use context::AdmissionContext;
 use futures_util::FutureExt;
 use pintle_meta::{Status, Value};
 use pintle_schema::Resource;
@@ -131,7 +131,7 @@ impl DynamicAdmission {
     ) -> Result<Option<Arc<Candidates>>, Status> {
         let attributes = &request.attributes;
         // A dead webhook must not stop the server's start, and no policy may prevent its own repair.
-        if attributes.is_own || configurations::is_policy(&attributes.resource) {
+        if attributes.is_loopback || configurations::is_policy(&attributes.resource) {
             // This only releases the connections of deleted webhooks, so it need not succeed.
             _ = self.source.current().now_or_never();
             return Ok(None);
@@ -147,12 +147,12 @@ impl DynamicAdmission {
         object: &mut Value,
         rounds: &mut Reinvocation,
     ) -> Result<(), Status> {
-        let mut subject = Subject::new(&self.cluster, request, object.clone()).await;
+        let mut context = AdmissionContext::new(&self.cluster, request, object.clone()).await;
         if !candidates.policies.is_empty() {
             measure(
                 &self.policy_durations,
                 request,
-                policy::mutate(&candidates.policies, &mut subject, rounds),
+                policy::mutate(&candidates.policies, &mut context, rounds),
             )
             .await?;
         }
@@ -160,11 +160,11 @@ impl DynamicAdmission {
             measure(
                 &self.webhook_durations,
                 request,
-                webhook::mutate(&candidates.webhooks, &mut subject, rounds),
+                webhook::mutate(&candidates.webhooks, &mut context, rounds),
             )
             .await?;
         }
-        *object = subject.object().clone();
+        *object = context.object().clone();
         Ok(())
     }
 
@@ -175,13 +175,13 @@ impl DynamicAdmission {
         request: &AdmissionRequest<'_>,
         object: &Value,
     ) -> Result<(), Status> {
-        let mut subject = Subject::new(&self.cluster, request, object.clone()).await;
+        let mut context = AdmissionContext::new(&self.cluster, request, object.clone()).await;
         if !candidates.policies.is_empty() {
-            measure(&self.policy_durations, request, policy::validate(&candidates.policies, &mut subject))
+            measure(&self.policy_durations, request, policy::validate(&candidates.policies, &mut context))
                 .await?;
         }
         if !candidates.webhooks.is_empty() {
-            measure(&self.webhook_durations, request, webhook::validate(&candidates.webhooks, &mut subject))
+            measure(&self.webhook_durations, request, webhook::validate(&candidates.webhooks, &mut context))
                 .await?;
         }
         Ok(())

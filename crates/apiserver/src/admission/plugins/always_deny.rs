@@ -15,7 +15,7 @@ impl Mutates for AlwaysDeny {
         _: &dyn Lister,
     ) -> Result<(), Rejection> {
         // Without its own objects, the server would never be ready.
-        if attributes.is_own {
+        if attributes.is_loopback {
             Ok(())
         } else {
             Err(attributes.forbid(object, "admission control is denying all modifications"))

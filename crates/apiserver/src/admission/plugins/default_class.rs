@@ -47,9 +47,9 @@ impl Mutates for DefaultStorageClass {
         &self,
         attributes: &Attributes<'_>,
         claim: &mut Value,
-        known: &dyn Lister,
+        lister: &dyn Lister,
     ) -> Result<(), Rejection> {
-        STORAGE.set_default(attributes, claim, known)
+        STORAGE.set_default(attributes, claim, lister)
     }
 }
 
@@ -58,9 +58,9 @@ impl Mutates for DefaultIngressClass {
         &self,
         attributes: &Attributes<'_>,
         ingress: &mut Value,
-        known: &dyn Lister,
+        lister: &dyn Lister,
     ) -> Result<(), Rejection> {
-        INGRESS.set_default(attributes, ingress, known)
+        INGRESS.set_default(attributes, ingress, lister)
     }
 }
 
@@ -69,12 +69,12 @@ impl ClassField {
         &self,
         attributes: &Attributes<'_>,
         object: &mut Value,
-        known: &dyn Lister,
+        lister: &dyn Lister,
     ) -> Result<(), Rejection> {
         let is_new = attributes.is_create() && attributes.subresource.is_empty();
         if is_new
             && !self.has_class(object)
-            && let Some(class) = self.default_class(&known.all(self.classes)?)
+            && let Some(class) = self.default_class(&lister.all(self.classes)?)
         {
             set_at(attributes.schema, object, &self.path, class.name());
         }
@@ -114,7 +114,7 @@ mod tests {
     #[test]
     fn claim_without_class_gets_newest_default_class() {
         let annotation = "storageclass.kubernetes.io/is-default-class";
-        let facts = FakeLister::default()
+        let lister = FakeLister::default()
             .with(WatchedResource::StorageClasses, &class("a", "2026-01-02T00:00:00Z", "other"))
             .with(WatchedResource::StorageClasses, &class("b", "2026-01-01T00:00:00Z", annotation))
             .with(
@@ -132,7 +132,7 @@ mod tests {
             ),
         ] {
             let made =
-                TestRequest::create("v1/PersistentVolumeClaim", claim).mutated(&DefaultStorageClass, &facts);
+                TestRequest::create("v1/PersistentVolumeClaim", claim).mutated(&DefaultStorageClass, &lister);
             assert_eq!(made.unwrap()["spec"]["storageClassName"].as_str(), wanted, "{claim}");
         }
         let none = TestRequest::create("v1/PersistentVolumeClaim", r#"{"spec":{}}"#);
@@ -142,14 +142,14 @@ mod tests {
 
     #[test]
     fn ingress_without_class_gets_default_class() {
-        let facts = FakeLister::default().with(
+        let lister = FakeLister::default().with(
             WatchedResource::IngressClasses,
             &class("i", "2026-01-01T00:00:00Z", "ingressclass.kubernetes.io/is-default-class"),
         );
         let made = |ingress| {
-            let asked = TestRequest::create("networking.k8s.io/v1/Ingress", ingress);
-            asked
-                .mutated(&DefaultIngressClass, &facts)
+            let request = TestRequest::create("networking.k8s.io/v1/Ingress", ingress);
+            request
+                .mutated(&DefaultIngressClass, &lister)
                 .unwrap()
                 .text_at(&["spec", "ingressClassName"])
                 .to_owned()

@@ -18,7 +18,7 @@ impl Mutates for NamespaceLifecycle {
         &self,
         attributes: &Attributes<'_>,
         object: &mut Value,
-        known: &dyn Lister,
+        lister: &dyn Lister,
     ) -> Result<(), Rejection> {
         let is_namespace = attributes.is_about("", "namespaces");
         match attributes.operation {
@@ -31,7 +31,7 @@ impl Mutates for NamespaceLifecycle {
         if is_namespace || attributes.namespace.is_empty() || is_access_review(attributes) {
             return Ok(());
         }
-        let namespace = namespace_of(attributes, known)?;
+        let namespace = namespace_of(attributes, lister)?;
         if attributes.is_create() && namespace.text_at(&["status", "phase"]) == "Terminating" {
             return Err(terminating(attributes, object));
         }
@@ -44,18 +44,21 @@ impl Mutates for NamespaceLifecycle {
 pub(in crate::admission) struct NamespaceExists;
 
 impl Validates for NamespaceExists {
-    fn validate(&self, attributes: &Attributes<'_>, _: &Value, known: &dyn Lister) -> Result<(), Rejection> {
+    fn validate(&self, attributes: &Attributes<'_>, _: &Value, lister: &dyn Lister) -> Result<(), Rejection> {
         if attributes.namespace.is_empty() || matches!(attributes.operation, Operation::Connect) {
             return Ok(());
         }
-        namespace_of(attributes, known).map(drop)
+        namespace_of(attributes, lister).map(drop)
     }
 }
 
 /// Namespace of the request; 404 if it does not exist.
-pub(super) fn namespace_of(attributes: &Attributes<'_>, known: &dyn Lister) -> Result<Arc<Value>, Rejection> {
+pub(super) fn namespace_of(
+    attributes: &Attributes<'_>,
+    lister: &dyn Lister,
+) -> Result<Arc<Value>, Rejection> {
     let missing = || Status::not_found(&GroupResource::new("", "namespaces"), attributes.namespace).into();
-    known.get(WatchedResource::Namespaces, attributes.namespace)?.ok_or_else(missing)
+    lister.get(WatchedResource::Namespaces, attributes.namespace)?.ok_or_else(missing)
 }
 
 /// Access reviews are exempt: their response must not reveal whether the namespace exists.
@@ -82,7 +85,7 @@ mod tests {
 
     #[test]
     fn writes_to_missing_and_creates_in_terminating_namespaces_are_rejected() {
-        let facts = FakeLister::default()
+        let lister = FakeLister::default()
             .with(WatchedResource::Namespaces, r#"{"metadata":{"name":"here"},"status":{"phase":"Active"}}"#)
             .with(
                 WatchedResource::Namespaces,
@@ -91,15 +94,15 @@ mod tests {
         let object = r#"{"metadata":{"name":"a"}}"#;
         let create = |namespace| TestRequest::create("v1/ConfigMap", object).in_namespace(namespace);
         let update = |namespace| TestRequest::update("v1/ConfigMap", object, object).in_namespace(namespace);
-        let refused = |asked: TestRequest| asked.mutated(&NamespaceLifecycle, &facts).map(drop);
-        assert_eq!(refused(create("here")), Ok(()));
-        assert_eq!(refused(update("going")), Ok(()));
-        assert_eq!(refused(create("gone")), Err("namespaces \"gone\" not found".to_owned()));
-        assert_eq!(refused(update("gone")), Err("namespaces \"gone\" not found".to_owned()));
+        let rejected = |request: TestRequest| request.mutated(&NamespaceLifecycle, &lister).map(drop);
+        assert_eq!(rejected(create("here")), Ok(()));
+        assert_eq!(rejected(update("going")), Ok(()));
+        assert_eq!(rejected(create("gone")), Err("namespaces \"gone\" not found".to_owned()));
+        assert_eq!(rejected(update("gone")), Err("namespaces \"gone\" not found".to_owned()));
         let words = "configmaps \"a\" is forbidden: unable to create new content in namespace going because it is \
                      being terminated";
-        assert_eq!(refused(create("going")), Err(words.to_owned()));
-        assert_eq!(refused(TestRequest::delete("v1/ConfigMap", object).in_namespace("gone")), Ok(()));
+        assert_eq!(rejected(create("going")), Err(words.to_owned()));
+        assert_eq!(rejected(TestRequest::delete("v1/ConfigMap", object).in_namespace("gone")), Ok(()));
     }
 
     #[test]

@@ -15,7 +15,7 @@ impl Validates for OwnerReferencesPermissionEnforcement {
         &self,
         attributes: &Attributes<'_>,
         object: &Value,
-        known: &dyn Lister,
+        lister: &dyn Lister,
     ) -> Result<(), Rejection> {
         let (owners, before) =
             (object.owner_references(), attributes.old().map_or(&[][..], Object::owner_references));
@@ -32,7 +32,7 @@ impl Validates for OwnerReferencesPermissionEnforcement {
             Err(attributes.forbid(object, format!("cannot set {what}: {}, {error}", evaluation.reason)))
         };
         if !attributes.is_create() {
-            require(known.evaluate(&deletion(attributes))?, "an ownerRef on a resource you can't delete")?;
+            require(lister.evaluate(&deletion(attributes))?, "an ownerRef on a resource you can't delete")?;
         }
         let is_blocking = |owner: &&Value| owner["blockOwnerDeletion"].as_bool() == Some(true);
         let blocked: HashSet<&str> =
@@ -44,7 +44,7 @@ impl Validates for OwnerReferencesPermissionEnforcement {
             .peekable();
         // A user who may finalize anything may also name kinds that are not served yet.
         if added.peek().is_none()
-            || known.evaluate(&finalizing(["*"; 3], "", "*"))?.decision == Decision::Allow
+            || lister.evaluate(&finalizing(["*"; 3], "", "*"))?.decision == Decision::Allow
         {
             return Ok(());
         }
@@ -53,7 +53,7 @@ impl Validates for OwnerReferencesPermissionEnforcement {
         let mut interruption = None;
         for owner in added {
             let (api_version, kind) = (owner.api_version(), owner.kind());
-            let Some(endpoint) = owner.group_version_kind().and_then(|kind| known.resource_of(&kind)) else {
+            let Some(endpoint) = owner.group_version_kind().and_then(|kind| lister.resource_of(&kind)) else {
                 let why = format!(
                     "cannot set blockOwnerDeletion in this case because cannot find RESTMapping for APIVersion {api_version} \
                      Kind {kind}: no matches for kind {kind:?} in version {api_version:?}"
@@ -66,7 +66,7 @@ impl Validates for OwnerReferencesPermissionEnforcement {
             let check = finalizing(resource.map(|name| name.as_str()), namespace, owner.text_at(&["name"]));
             let what =
                 "blockOwnerDeletion if an ownerReference refers to a resource you can't set finalizers on";
-            match known.evaluate(&check) {
+            match lister.evaluate(&check) {
                 Ok(evaluation) => require(evaluation, what)?,
                 Err(rejection) => interruption = Some(rejection),
             }

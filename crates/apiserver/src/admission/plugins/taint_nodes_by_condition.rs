@@ -53,8 +53,8 @@ mod tests {
                 r#"[{"key":"node.kubernetes.io/not-ready","value":"x","effect":"NoSchedule"}]"#,
             ),
         ] {
-            let asked = TestRequest::create("v1/Node", &format!(r#"{{"spec":{{{taints}}}}}"#));
-            let node = asked.mutated(&TaintNodesByCondition::new(), &FakeLister::default()).unwrap();
+            let request = TestRequest::create("v1/Node", &format!(r#"{{"spec":{{{taints}}}}}"#));
+            let node = request.mutated(&TaintNodesByCondition::new(), &FakeLister::default()).unwrap();
             assert_eq!(node["spec"]["taints"], pintle_meta::value::parse(wanted.as_bytes()).unwrap());
         }
     }

@@ -45,7 +45,7 @@ impl ProviderClient {
     /// Body of the document at `url`, which gets `access_token` as a bearer token.
     pub(super) async fn get(&self, url: &str, access_token: Option<&str>) -> Result<Bytes, String> {
         let failed = |why: String| format!("Get {url:?}: {why}");
-        let got = tokio::time::timeout(TIMEOUT, self.follow(url, access_token)).await;
+        let got = tokio::time::timeout(TIMEOUT, self.follow_redirects(url, access_token)).await;
         let (status, body) =
             got.map_err(|_late| failed("context deadline exceeded".to_owned()))?.map_err(failed)?;
         if status.is_success() {
@@ -55,7 +55,7 @@ impl ProviderClient {
         Err(format!("{status}: {text}"))
     }
 
-    async fn follow(
+    async fn follow_redirects(
         &self,
         url: &str,
         access_token: Option<&str>,

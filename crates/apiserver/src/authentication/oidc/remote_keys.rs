@@ -18,14 +18,14 @@ const FETCHES_MAX: u32 = 10;
 pub(super) struct RemoteKeys {
     client: ProviderClient,
     url: String,
-    last: Mutex<Last>,
+    last: Mutex<LastFetch>,
     /// Locked during a request, so that there is only one.
     requests: tokio::sync::Mutex<Requests>,
 }
 
 /// Outcome of the last request.
 #[derive(Debug, Default)]
-struct Last {
+struct LastFetch {
     /// Keys of the last request that succeeded.
     keys: Arc<KeySet>,
     /// Number of requests.

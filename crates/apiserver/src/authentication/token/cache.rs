@@ -137,13 +137,13 @@ mod tests {
 
     #[tokio::test]
     async fn shared_lookup_goes_on_when_its_first_caller_leaves() {
-        let (cache, answer, lookups) = (TokenCache::default(), Arc::new(Notify::new()), AtomicUsize::new(0));
+        let (cache, release, lookups) = (TokenCache::default(), Arc::new(Notify::new()), AtomicUsize::new(0));
         let find = || {
             cache.get_or("a", &[], || {
                 lookups.fetch_add(1, Ordering::SeqCst);
-                let answer = Arc::clone(&answer);
+                let release = Arc::clone(&release);
                 async move {
-                    answer.notified().await;
+                    release.notified().await;
                     Ok(Arc::default())
                 }
                 .boxed()
@@ -154,7 +154,7 @@ mod tests {
             futures_util::poll!(&mut first).is_pending() && futures_util::poll!(&mut second).is_pending()
         );
         drop(first);
-        answer.notify_one();
+        release.notify_one();
         assert!(second.await.is_ok());
         assert_eq!(lookups.load(Ordering::SeqCst), 1);
         // Without any caller it ends, and the next caller starts a new one.
@@ -163,7 +163,7 @@ mod tests {
         let mut third = Box::pin(find());
         assert!(futures_util::poll!(&mut third).is_pending());
         drop(third);
-        answer.notify_one();
+        release.notify_one();
         assert!(find().await.is_ok());
         assert_eq!(lookups.load(Ordering::SeqCst), 3);
     }

@@ -9,19 +9,19 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Maximum number of cached answers.
-const ANSWERS_MAX: usize = 32 * 1024;
+const RESPONSES_MAX: usize = 32 * 1024;
 
 /// Answers by token and audiences.
-pub(super) struct AnswerCache {
+pub(super) struct ResponseCache {
     secret: CacheSecret,
     /// How long answers are valid; zero disables the cache.
     ttl: Duration,
-    answers: Mutex<HashMap<CacheKey, (Option<TokenUser>, Instant)>>,
+    responses: Mutex<HashMap<CacheKey, (Option<TokenUser>, Instant)>>,
 }
 
-impl AnswerCache {
-    pub(super) fn new(ttl: Duration) -> AnswerCache {
-        AnswerCache { secret: CacheSecret::default(), ttl, answers: Mutex::default() }
+impl ResponseCache {
+    pub(super) fn new(ttl: Duration) -> ResponseCache {
+        ResponseCache { secret: CacheSecret::default(), ttl, responses: Mutex::default() }
     }
 
     pub(super) fn key(&self, token: &str, audiences: &[String]) -> CacheKey {
@@ -29,29 +29,29 @@ impl AnswerCache {
     }
 
     pub(super) fn get(&self, key: &CacheKey) -> Option<Option<TokenUser>> {
-        let answers = self.answers.lock();
-        answers.get(key).filter(|(_, end)| Instant::now() < *end).map(|(answer, _)| answer.clone())
+        let responses = self.responses.lock();
+        responses.get(key).filter(|(_, end)| Instant::now() < *end).map(|(user, _)| user.clone())
     }
 
-    pub(super) fn add(&self, key: CacheKey, answer: &Option<TokenUser>) {
+    pub(super) fn add(&self, key: CacheKey, user: &Option<TokenUser>) {
         let now = Instant::now();
         // No time at all, or longer than the clock can tell.
         let Some(end) = now.checked_add(self.ttl).filter(|_| !self.ttl.is_zero()) else { return };
-        let mut answers = self.answers.lock();
-        if answers.len() >= ANSWERS_MAX {
-            answers.retain(|_, (_, end)| now < *end);
+        let mut responses = self.responses.lock();
+        if responses.len() >= RESPONSES_MAX {
+            responses.retain(|_, (_, end)| now < *end);
         }
-        if answers.len() >= ANSWERS_MAX {
-            answers.clear();
+        if responses.len() >= RESPONSES_MAX {
+            responses.clear();
         }
-        answers.insert(key, (answer.clone(), end));
+        responses.insert(key, (user.clone(), end));
     }
 }
 
 /// Prints the number of answers.
-impl fmt::Debug for AnswerCache {
+impl fmt::Debug for ResponseCache {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "AnswerCache({} answers)", self.answers.lock().len())
+        write!(f, "ResponseCache({} responses)", self.responses.lock().len())
     }
 }
 
@@ -60,26 +60,26 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn users_and_refusals_expire() {
-        let cache = AnswerCache::new(Duration::from_secs(120));
+    async fn users_and_rejections_expire() {
+        let cache = ResponseCache::new(Duration::from_secs(120));
         let (user, audiences) = (Some(TokenUser::default()), ["x".to_owned()]);
-        let [valid, refused] = ["a", "b"].map(|token| cache.key(token, &audiences));
+        let [valid, rejected] = ["a", "b"].map(|token| cache.key(token, &audiences));
         cache.add(valid, &user);
-        cache.add(refused, &None);
+        cache.add(rejected, &None);
         tokio::time::advance(Duration::from_secs(119)).await;
-        assert_eq!((cache.get(&valid), cache.get(&refused)), (Some(user), Some(None)));
+        assert_eq!((cache.get(&valid), cache.get(&rejected)), (Some(user), Some(None)));
         assert_eq!(cache.get(&cache.key("a", &[])), None);
         tokio::time::advance(Duration::from_secs(1)).await;
-        assert_eq!((cache.get(&valid), cache.get(&refused)), (None, None));
+        assert_eq!((cache.get(&valid), cache.get(&rejected)), (None, None));
     }
 
     #[tokio::test(start_paused = true)]
     async fn cache_can_be_disabled_and_is_bounded() {
-        let disabled = AnswerCache::new(Duration::ZERO);
+        let disabled = ResponseCache::new(Duration::ZERO);
         disabled.add(disabled.key("a", &[]), &None);
         assert_eq!(disabled.get(&disabled.key("a", &[])), None);
-        let cache = AnswerCache::new(Duration::from_secs(120));
-        (0..=ANSWERS_MAX).for_each(|number| cache.add(cache.key(&number.to_string(), &[]), &None));
-        assert!(cache.answers.lock().len() <= ANSWERS_MAX);
+        let cache = ResponseCache::new(Duration::from_secs(120));
+        (0..=RESPONSES_MAX).for_each(|number| cache.add(cache.key(&number.to_string(), &[]), &None));
+        assert!(cache.responses.lock().len() <= RESPONSES_MAX);
     }
 }

@@ -11,10 +11,10 @@ use crate::config::TokenWebhookConfig;
 use crate::sources::Sources;
 use crate::webhook_client::{Backoff, Kubeconfig, KubeconfigError, WebhookClient};
 use bytes::Bytes;
-use cache::AnswerCache;
+use cache::ResponseCache;
 use futures_util::future::BoxFuture;
 use pintle_meta::value::to_json;
-use review::Answer;
+use review::ReviewStatus;
 use std::time::Duration;
 
 /// Time limit for one response.
@@ -28,7 +28,7 @@ pub struct TokenWebhook {
     api_version: String,
     /// Audiences of this API server, for answers without audiences.
     implicit: Vec<String>,
-    answers: AnswerCache,
+    responses: ResponseCache,
     sources: Sources,
 }
 
@@ -46,27 +46,28 @@ impl TokenWebhook {
             client: WebhookClient::new(Kubeconfig::read(&config.config_file)?)?,
             api_version: format!("authentication.k8s.io/{}", config.version),
             implicit: audiences.to_vec(),
-            answers: AnswerCache::new(config.cache_ttl),
+            responses: ResponseCache::new(config.cache_ttl),
             sources,
         })
     }
 
     async fn review(&self, token: &str, audiences: &[String]) -> Result<Option<TokenUser>, TokenError> {
-        let key = self.answers.key(token, audiences);
-        if let Some(answer) = self.answers.get(&key) {
-            return Ok(answer);
+        let key = self.responses.key(token, audiences);
+        if let Some(user) = self.responses.get(&key) {
+            return Ok(user);
         }
         let body = Bytes::from(to_json(&review::question(&self.api_version, token, audiences)));
         let post = || self.client.post_bytes(body.clone(), TIMEOUT);
-        let answer = Backoff::default().retry(self.sources, post).await.map_err(|error| error.to_string());
-        let answer = answer.and_then(|review| Answer::read(&review, &self.api_version)).map_err(|error| {
-            // The webhook may repeat the question in its error.
-            let error = error.replace(token, "[token]");
-            tracing::error!(error, "token webhook request failed; rejecting the token");
-            TokenError(error)
-        })?;
-        let user = answer.user(audiences, &self.implicit)?;
-        self.answers.add(key, &user);
+        let response = Backoff::default().retry(self.sources, post).await.map_err(|error| error.to_string());
+        let status =
+            response.and_then(|review| ReviewStatus::read(&review, &self.api_version)).map_err(|error| {
+                // The webhook may repeat the question in its error.
+                let error = error.replace(token, "[token]");
+                tracing::error!(error, "token webhook request failed; rejecting the token");
+                TokenError(error)
+            })?;
+        let user = status.user(audiences, &self.implicit)?;
+        self.responses.add(key, &user);
         Ok(user)
     }
 }

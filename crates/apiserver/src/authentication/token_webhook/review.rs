@@ -9,7 +9,7 @@ const KIND: &str = "TokenReview";
 
 /// `status` of a TokenReview.
 #[derive(Debug, Default, PartialEq)]
-pub(super) struct Answer {
+pub(super) struct ReviewStatus {
     is_authenticated: bool,
     user: User,
     audiences: Vec<String>,
@@ -33,12 +33,12 @@ pub(super) fn question(api_version: &str, token: &str, audiences: &[String]) -> 
     ])
 }
 
-impl Answer {
+impl ReviewStatus {
     /// Reads the response of a webhook. `apiVersion` and `kind` may be missing.
     ///
     /// # Errors
     /// If it is no TokenReview of this version.
-    pub(super) fn read(review: &Value, api_version: &str) -> Result<Answer, String> {
+    pub(super) fn read(review: &Value, api_version: &str) -> Result<ReviewStatus, String> {
         let review = Fields::of(Some(review), "").ok().flatten();
         let review = review.ok_or("the response of the webhook is not a TokenReview")?;
         for (field, expected) in [("apiVersion", api_version), ("kind", KIND)] {
@@ -47,7 +47,7 @@ impl Answer {
                 return Err(format!("the response of the webhook must have {field} {expected:?}"));
             }
         }
-        let Some(status) = review.object("status")? else { return Ok(Answer::default()) };
+        let Some(status) = review.object("status")? else { return Ok(ReviewStatus::default()) };
         let user = match status.object("user")? {
             None => User::default(),
             Some(user) => User {
@@ -60,7 +60,7 @@ impl Answer {
                 },
             },
         };
-        Ok(Answer {
+        Ok(ReviewStatus {
             is_authenticated: status.flag("authenticated")?,
             user,
             audiences: status.texts("audiences")?,
@@ -159,8 +159,8 @@ mod tests {
     }
 
     #[test]
-    fn only_valid_reviews_are_answers() {
-        let read = |text: &str| Answer::read(&parse(text.as_bytes()).unwrap(), V1);
+    fn only_valid_reviews_are_read() {
+        let read = |text: &str| ReviewStatus::read(&parse(text.as_bytes()).unwrap(), V1);
         let whole = r#"{"apiVersion":"authentication.k8s.io/v1","kind":"TokenReview","status":{"authenticated":true,
             "user":{"username":"me","uid":"7","groups":["a"],"extra":{"k":["v"]}},"audiences":["x"]}}"#;
         let user = User {
@@ -170,9 +170,9 @@ mod tests {
             extra: vec![("k".to_owned(), texts(&["v"]))],
         };
         let expected =
-            Answer { is_authenticated: true, user, audiences: texts(&["x"]), error: String::new() };
+            ReviewStatus { is_authenticated: true, user, audiences: texts(&["x"]), error: String::new() };
         assert_eq!(read(whole), Ok(expected));
-        assert_eq!(read("{}"), Ok(Answer::default()));
+        assert_eq!(read("{}"), Ok(ReviewStatus::default()));
         for (text, error) in [
             ("null", "is not a TokenReview"),
             ("[]", "is not a TokenReview"),
@@ -194,8 +194,9 @@ mod tests {
     #[test]
     fn audiences_decide_about_a_token() {
         let user = |found: &[&str], requested: &[&str]| {
-            let answer = Answer { is_authenticated: true, audiences: texts(found), ..Answer::default() };
-            let user = answer.user(&texts(requested), &texts(&["own"])).unwrap();
+            let status =
+                ReviewStatus { is_authenticated: true, audiences: texts(found), ..ReviewStatus::default() };
+            let user = status.user(&texts(requested), &texts(&["own"])).unwrap();
             user.map(|user| user.audiences)
         };
         assert_eq!(user(&[], &["own", "x"]), Some(texts(&["own"])));
@@ -205,10 +206,12 @@ mod tests {
     }
 
     #[test]
-    fn refusals_can_have_a_reason() {
-        let refused = |error: &str| {
-            Answer { error: error.to_owned(), ..Answer::default() }.user(&[], &[]).map(|user| user.is_some())
+    fn rejections_can_have_a_reason() {
+        let rejected = |error: &str| {
+            ReviewStatus { error: error.to_owned(), ..ReviewStatus::default() }
+                .user(&[], &[])
+                .map(|user| user.is_some())
         };
-        assert_eq!((refused(""), refused("locked")), (Ok(false), Err(TokenError("locked".to_owned()))));
+        assert_eq!((rejected(""), rejected("locked")), (Ok(false), Err(TokenError("locked".to_owned()))));
     }
 }

@@ -78,7 +78,7 @@ pub async fn impersonate(
     let attributes = Attributes::of_request(&client, &received.info);
     let last = last_modes.get(&client);
     let others = MODES.into_iter().filter(|mode| Some(*mode) != last);
-    let mut refused = None;
+    let mut rejected = None;
     for mode in last.into_iter().chain(others) {
         match mode.impersonate(authorization, &attributes, &wanted).await {
             Ok(Some(user)) => {
@@ -92,10 +92,10 @@ pub async fn impersonate(
                 return Ok(Acting { received, user, _proof: () });
             }
             Ok(None) => {}
-            Err(status) => drop(refused.get_or_insert(status)),
+            Err(status) => drop(rejected.get_or_insert(status)),
         }
     }
-    Err(refused.unwrap_or_else(|| Status::internal("all impersonation modes failed")))
+    Err(rejected.unwrap_or_else(|| Status::internal("all impersonation modes failed")))
 }
 
 #[cfg(test)]

@@ -88,7 +88,7 @@ fn unknown_node(user: &User) -> Evaluation {
     Evaluation::no_opinion(format!("unknown node for user {}", pintle_meta::field::go_quote(&user.name)))
 }
 
-fn refuse(reason: impl Into<String>) -> Evaluated {
+fn no_opinion(reason: impl Into<String>) -> Evaluated {
     Ok(Evaluation::no_opinion(reason))
 }
 
@@ -100,12 +100,12 @@ impl NodeAuthorizer {
     /// Upstream: node.NodeAuthorizer.Authorize
     async fn evaluate(&self, node: &str, request: &Attributes<'_>) -> Evaluated {
         match (request.group, request.resource) {
-            _ if !request.is_resource => refuse(""),
+            _ if !request.is_resource => no_opinion(""),
             ("", "secrets") => self.read(node, ObjectKind::Secret, request).await,
             ("", "configmaps") => self.read(node, ObjectKind::ConfigMap, request).await,
             ("", "persistentvolumeclaims") if request.subresource == "status" => match request.verb {
                 "update" | "patch" => self.related(node, ObjectKind::Claim, request).await,
-                _ => refuse("can only get/update/patch this type"),
+                _ => no_opinion("can only get/update/patch this type"),
             },
             ("", "persistentvolumeclaims") => self.get(node, ObjectKind::Claim, request).await,
             ("", "persistentvolumes") => self.get(node, ObjectKind::Volume, request).await,
@@ -120,11 +120,11 @@ impl NodeAuthorizer {
                 self.get(node, ObjectKind::VolumeAttachment, request).await
             }
             // The feature PodCertificateRequest is off, as by default in kube-apiserver.
-            ("certificates.k8s.io", "podcertificaterequests") => refuse(""),
+            ("certificates.k8s.io", "podcertificaterequests") => no_opinion(""),
             _ => {
                 let resource = request.combined_resource();
                 let is_allowed = self.rules.iter().any(|rule| rule.allows(request, &resource));
-                if is_allowed { allow() } else { refuse("") }
+                if is_allowed { allow() } else { no_opinion("") }
             }
         }
     }
@@ -132,10 +132,10 @@ impl NodeAuthorizer {
     /// Upstream: node.NodeAuthorizer.authorizeGet
     async fn get(&self, node: &str, kind: ObjectKind, request: &Attributes<'_>) -> Evaluated {
         if request.verb != "get" {
-            return refuse("can only get individual resources of this type");
+            return no_opinion("can only get individual resources of this type");
         }
         if !request.subresource.is_empty() {
-            return refuse("cannot get subresource");
+            return no_opinion("cannot get subresource");
         }
         self.related(node, kind, request).await
     }
@@ -143,13 +143,13 @@ impl NodeAuthorizer {
     /// Upstream: node.NodeAuthorizer.authorizeReadNamespacedObject
     async fn read(&self, node: &str, kind: ObjectKind, request: &Attributes<'_>) -> Evaluated {
         if !matches!(request.verb, "get" | "list" | "watch") {
-            return refuse("can only read resources of this type");
+            return no_opinion("can only read resources of this type");
         }
         if !request.subresource.is_empty() {
-            return refuse("cannot read subresource");
+            return no_opinion("cannot read subresource");
         }
         if request.namespace.is_empty() {
-            return refuse("can only read namespaced object of this type");
+            return no_opinion("can only read namespaced object of this type");
         }
         self.related(node, kind, request).await
     }
@@ -157,12 +157,12 @@ impl NodeAuthorizer {
     /// Upstream: node.NodeAuthorizer.authorize
     async fn related(&self, node: &str, kind: ObjectKind, request: &Attributes<'_>) -> Evaluated {
         if request.name.is_empty() {
-            return refuse("No Object name found");
+            return no_opinion("No Object name found");
         }
         if self.objects.is_related(node, kind, request.namespace, request.name).await? {
             return allow();
         }
-        refuse(format!("no relationship found between node '{node}' and this object"))
+        no_opinion(format!("no relationship found between node '{node}' and this object"))
     }
 
     /// Upstream: node.NodeAuthorizer.authorizeServiceAccount, node.NodeAuthorizer.authorizeCreateToken
@@ -171,10 +171,10 @@ impl NodeAuthorizer {
             return self.read(node, ObjectKind::ServiceAccount, request).await;
         }
         if request.verb != "create" || request.name.is_empty() {
-            return refuse("can only create tokens for individual service accounts");
+            return no_opinion("can only create tokens for individual service accounts");
         }
         if request.subresource != "token" {
-            return refuse("can only create token subresource of serviceaccount");
+            return no_opinion("can only create token subresource of serviceaccount");
         }
         self.related(node, ObjectKind::ServiceAccount, request).await
     }
@@ -184,7 +184,7 @@ impl NodeAuthorizer {
     /// Upstream: node.NodeAuthorizer.authorizeResourceSlice
     async fn resource_slice(&self, node: &str, request: &Attributes<'_>) -> Evaluated {
         if !request.subresource.is_empty() {
-            return refuse("cannot authorize ResourceSlice subresources");
+            return no_opinion("cannot authorize ResourceSlice subresources");
         }
         match request.verb {
             "create" => allow(),
@@ -193,9 +193,9 @@ impl NodeAuthorizer {
             }
             "watch" | "list" | "deletecollection" if selects_node(node, request) => allow(),
             "watch" | "list" | "deletecollection" => {
-                refuse("can only list/watch/deletecollection resourceslices with nodeName field selector")
+                no_opinion("can only list/watch/deletecollection resourceslices with nodeName field selector")
             }
-            _ => refuse(
+            _ => no_opinion(
                 "only the following verbs are allowed for a ResourceSlice: get, watch, list, create, update, patch, delete, \
                  deletecollection",
             ),
@@ -212,9 +212,11 @@ impl NodeAuthorizer {
             ("", "list" | "watch") if !request.name.is_empty() => {
                 self.related(node, ObjectKind::Pod, request).await
             }
-            ("", "list" | "watch") => refuse("can only list/watch pods with spec.nodeName field selector"),
+            ("", "list" | "watch") => {
+                no_opinion("can only list/watch pods with spec.nodeName field selector")
+            }
             ("", "create" | "delete") | ("status", "update" | "patch") | ("eviction", "create") => allow(),
-            _ => refuse(""),
+            _ => no_opinion(""),
         }
     }
 }
@@ -235,10 +237,10 @@ fn own_node(node: &str, request: &Attributes<'_>) -> Evaluated {
         ("", "create" | "update" | "patch") | ("status", "update" | "patch") => allow(),
         ("", "get" | "list" | "watch") => match request.name {
             name if name == node => allow(),
-            "" => refuse(format!("node '{node}' cannot read all nodes, only its own Node object")),
-            other => refuse(format!("node '{node}' cannot read '{other}', only its own Node object")),
+            "" => no_opinion(format!("node '{node}' cannot read all nodes, only its own Node object")),
+            other => no_opinion(format!("node '{node}' cannot read '{other}', only its own Node object")),
         },
-        _ => refuse(""),
+        _ => no_opinion(""),
     }
 }
 
@@ -247,13 +249,13 @@ fn own_node(node: &str, request: &Attributes<'_>) -> Evaluated {
 /// Upstream: node.NodeAuthorizer.authorizeLease
 fn lease(node: &str, request: &Attributes<'_>) -> Evaluated {
     if !is_read_or_write(request.verb) {
-        return refuse("can only get, create, update, patch, or delete a node lease");
+        return no_opinion("can only get, create, update, patch, or delete a node lease");
     }
     if request.namespace != NODE_LEASES {
-        return refuse(format!("can only access leases in the \"{NODE_LEASES}\" system namespace"));
+        return no_opinion(format!("can only access leases in the \"{NODE_LEASES}\" system namespace"));
     }
     if request.verb != "create" && request.name != node {
-        return refuse("can only access node lease with the same name as the requesting node");
+        return no_opinion("can only access node lease with the same name as the requesting node");
     }
     allow()
 }
@@ -263,13 +265,13 @@ fn lease(node: &str, request: &Attributes<'_>) -> Evaluated {
 /// Upstream: node.NodeAuthorizer.authorizeCSINode
 fn csi_node(node: &str, request: &Attributes<'_>) -> Evaluated {
     if !is_read_or_write(request.verb) {
-        return refuse("can only get, create, update, patch, or delete a CSINode");
+        return no_opinion("can only get, create, update, patch, or delete a CSINode");
     }
     if !request.subresource.is_empty() {
-        return refuse("cannot authorize CSINode subresources");
+        return no_opinion("cannot authorize CSINode subresources");
     }
     if request.verb != "create" && request.name != node {
-        return refuse("can only access CSINode with the same name as the requesting node");
+        return no_opinion("can only access CSINode with the same name as the requesting node");
     }
     allow()
 }

@@ -111,7 +111,7 @@ async fn kubelets_may_use_objects_of_their_node() {
 }
 
 #[tokio::test]
-async fn other_requests_are_refused_with_the_reason() {
+async fn other_requests_are_rejected_with_the_reason() {
     let cluster = Cluster::start().await;
     let stranger = "no relationship found between node 'n1' and this object";
     for (request, reason) in [

@@ -20,7 +20,7 @@ const RETRY: Duration = Duration::from_millis(200);
 
 /// Why the watches have to start again.
 #[derive(Debug, thiserror::Error)]
-enum Lost {
+enum WatchError {
     #[error("watch ended: {0:?}")]
     Ended(EndReason),
     #[error(transparent)]
@@ -28,7 +28,7 @@ enum Lost {
 }
 
 /// Watches of the four resources, and the index made of their events.
-struct Follower<'a> {
+struct Informer<'a> {
     shared: &'a Shared,
     watchers: Vec<Watcher>,
     /// Events that are newer than the index, with the position of their resource.
@@ -38,49 +38,49 @@ struct Follower<'a> {
 
 impl Rbac {
     /// Follows the changes of roles and bindings until it is dropped. While a watch is lost, the last index stays.
-    pub async fn follow(&self) {
+    pub async fn run_informer(&self) {
         loop {
-            let lost = match Follower::start(&self.0).await {
-                Ok(follower) => follower.run().await,
-                Err(lost) => lost,
+            let error = match Informer::start(&self.0).await {
+                Ok(informer) => informer.run().await,
+                Err(error) => error,
             };
-            tracing::debug!(reason = %lost, "watch of roles and role bindings ended; starting it again");
+            tracing::debug!(reason = %error, "watch of roles and role bindings ended; starting it again");
             tokio::time::sleep(RETRY).await;
         }
     }
 }
 
-impl<'a> Follower<'a> {
+impl<'a> Informer<'a> {
     /// Reads all roles and bindings.
-    async fn start(shared: &'a Shared) -> Result<Follower<'a>, Lost> {
-        let mut follower =
-            Follower { shared, watchers: Vec::new(), pending: Vec::new(), index: Index::default() };
+    async fn start(shared: &'a Shared) -> Result<Informer<'a>, WatchError> {
+        let mut informer =
+            Informer { shared, watchers: Vec::new(), pending: Vec::new(), index: Index::default() };
         let mut newest = Revision::default();
         for (at, resource) in shared.resources.iter().enumerate() {
             let request = WatchRequest::new(Start::InitialThenLive(Freshness::Any));
             let mut watcher = resource.view().watch(request).await?;
             loop {
                 match watcher.next().await {
-                    Delivery::Event(event) => follower.apply(at, &event),
+                    Delivery::Event(event) => informer.apply(at, &event),
                     Delivery::InitialEventsEnd(revision) => {
                         newest = newest.max(revision);
                         break;
                     }
-                    Delivery::Ended(reason) => return Err(Lost::Ended(reason)),
+                    Delivery::Ended(reason) => return Err(WatchError::Ended(reason)),
                 }
             }
-            follower.watchers.push(watcher);
+            informer.watchers.push(watcher);
         }
-        follower.advance(newest).await?;
-        Ok(follower)
+        informer.advance(newest).await?;
+        Ok(informer)
     }
 
-    async fn run(mut self) -> Lost {
-        let Err(lost) = self.advance_forever().await;
-        lost
+    async fn run(mut self) -> WatchError {
+        let Err(error) = self.advance_forever().await;
+        error
     }
 
-    async fn advance_forever(&mut self) -> Result<Infallible, Lost> {
+    async fn advance_forever(&mut self) -> Result<Infallible, WatchError> {
         loop {
             // Events that arrived during the last advance are newer than the index.
             let known = self.pending.iter().map(|(_, event)| event.revision).max().unwrap_or_default();
@@ -98,7 +98,7 @@ impl<'a> Follower<'a> {
     }
 
     /// Waits for the next event, and keeps it.
-    async fn next(&mut self) -> Result<(), Lost> {
+    async fn next(&mut self) -> Result<(), WatchError> {
         let (at, delivery) = poll_fn(|context| {
             let polled = self.watchers.iter_mut().enumerate().find_map(|(at, watcher)| {
                 match watcher.poll_next(context) {
@@ -112,17 +112,17 @@ impl<'a> Follower<'a> {
         self.keep(at, delivery)
     }
 
-    fn keep(&mut self, at: usize, delivery: Delivery) -> Result<(), Lost> {
+    fn keep(&mut self, at: usize, delivery: Delivery) -> Result<(), WatchError> {
         match delivery {
             Delivery::Event(event) => self.pending.push((at, event)),
             Delivery::InitialEventsEnd(_) => {}
-            Delivery::Ended(reason) => return Err(Lost::Ended(reason)),
+            Delivery::Ended(reason) => return Err(WatchError::Ended(reason)),
         }
         Ok(())
     }
 
     /// Applies all changes up to `newest`, and publishes the index.
-    async fn advance(&mut self, newest: Revision) -> Result<(), Lost> {
+    async fn advance(&mut self, newest: Revision) -> Result<(), WatchError> {
         let view = self.shared.resources[0].view();
         view.get(view.prefix(), Freshness::NotOlderThan(newest)).await?;
         for at in 0..self.watchers.len() {

@@ -65,7 +65,7 @@ impl From<NotCurrent> for Status {
 }
 
 impl Rbac {
-    /// Roles and bindings of a cluster. [`follow`](Self::follow) has to run.
+    /// Roles and bindings of a cluster. [`run_informer`](Self::run_informer) has to run.
     pub fn new(cache: &WatchCache) -> Rbac {
         let resource = |plural| CachedResource::new(cache, GROUP, plural);
         Rbac(Arc::new(Shared {

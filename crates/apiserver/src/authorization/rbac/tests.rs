@@ -31,15 +31,15 @@ fn reasons_are_those_of_kube_apiserver() {
     let allowed = evaluation("get", "a");
     assert_eq!(allowed.decision, Decision::Allow);
     assert_eq!(allowed.reason, "RBAC: allowed by RoleBinding \"b/a\" of Role \"r\" to User \"bob\"");
-    let refused = evaluation("list", "a");
-    assert_eq!(refused.decision, Decision::NoOpinion);
-    assert_eq!(refused.reason, "RBAC: role.rbac.authorization.k8s.io \"missing\" not found");
+    let rejected = evaluation("list", "a");
+    assert_eq!(rejected.decision, Decision::NoOpinion);
+    assert_eq!(rejected.reason, "RBAC: role.rbac.authorization.k8s.io \"missing\" not found");
     assert_eq!(evaluation("get", ""), Evaluation::default());
 }
 
 /// Changes can arrive while the index is being updated.
 #[tokio::test(flavor = "multi_thread")]
-async fn index_follows_changes_for_which_nobody_waits() {
+async fn index_syncs_changes_for_which_nobody_waits() {
     const BINDING: &str = r#"{"kind":"RoleBinding","apiVersion":"rbac.authorization.k8s.io/v1","metadata":{"namespace":"a"},
         "roleRef":{"apiGroup":"rbac.authorization.k8s.io","kind":"Role","name":"r"}}"#;
     let (storage, tasks) = (Arc::new(Memory::new()), TaskTracker::new());
@@ -51,8 +51,8 @@ async fn index_follows_changes_for_which_nobody_waits() {
     );
     cache.wait_ready().await;
     let rbac = Rbac::new(&cache);
-    let (mut following, followed) = (JoinSet::new(), rbac.clone());
-    following.spawn(async move { followed.follow().await });
+    let (mut informers, watched) = (JoinSet::new(), rbac.clone());
+    informers.spawn(async move { watched.run_informer().await });
     for _ in 0..200 {
         let mut last = Revision::default();
         for name in 0..5 {

@@ -1,6 +1,6 @@
 //! Cache of a webhook's answers.
 
-use super::review::Answer;
+use super::review::ReviewStatus;
 use aws_lc_rs::digest::{SHA256, digest};
 use lru::LruCache;
 use parking_lot::Mutex;
@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Maximum number of cached answers. The least recently used one is removed first.
-const ANSWERS_MAX: NonZeroUsize = NonZeroUsize::new(8192).expect("not zero");
+const RESPONSES_MAX: NonZeroUsize = NonZeroUsize::new(8192).expect("not zero");
 
 /// SHA-256 of the `spec` of a review. It has all that the webhook knows of the request, and can be long.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -27,34 +27,38 @@ impl Key {
 
 /// Answers by request.
 #[derive(Debug)]
-pub(super) struct AnswerCache {
-    answers: Mutex<LruCache<Key, (Instant, Answer)>>,
+pub(super) struct ResponseCache {
+    responses: Mutex<LruCache<Key, (Instant, ReviewStatus)>>,
     authorized_ttl: Duration,
     unauthorized_ttl: Duration,
 }
 
-impl AnswerCache {
+impl ResponseCache {
     /// Keeps answers for these times; zero for not at all.
-    pub(super) fn new(authorized_ttl: Duration, unauthorized_ttl: Duration) -> AnswerCache {
-        AnswerCache { answers: Mutex::new(LruCache::new(ANSWERS_MAX)), authorized_ttl, unauthorized_ttl }
+    pub(super) fn new(authorized_ttl: Duration, unauthorized_ttl: Duration) -> ResponseCache {
+        ResponseCache {
+            responses: Mutex::new(LruCache::new(RESPONSES_MAX)),
+            authorized_ttl,
+            unauthorized_ttl,
+        }
     }
 
-    pub(super) fn get(&self, key: &Key) -> Option<Answer> {
-        let mut answers = self.answers.lock();
-        let (expires, answer) = answers.get(key)?;
+    pub(super) fn get(&self, key: &Key) -> Option<ReviewStatus> {
+        let mut responses = self.responses.lock();
+        let (expires, status) = responses.get(key)?;
         if Instant::now() < *expires {
-            return Some(answer.clone());
+            return Some(status.clone());
         }
-        answers.pop(key);
+        responses.pop(key);
         None
     }
 
-    pub(super) fn add(&self, key: Key, answer: &Answer) {
-        let ttl = if answer.is_allowed { self.authorized_ttl } else { self.unauthorized_ttl };
+    pub(super) fn add(&self, key: Key, status: &ReviewStatus) {
+        let ttl = if status.is_allowed { self.authorized_ttl } else { self.unauthorized_ttl };
         // No time at all, or longer than the clock can tell.
         let Some(expires) = Instant::now().checked_add(ttl).filter(|_| !ttl.is_zero()) else { return };
-        if answer.is_cacheable() {
-            self.answers.lock().put(key, (expires, answer.clone()));
+        if status.is_cacheable() {
+            self.responses.lock().put(key, (expires, status.clone()));
         }
     }
 }
@@ -64,16 +68,19 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn answers_expire() {
-        let cache = AnswerCache::new(Duration::from_secs(300), Duration::from_secs(30));
-        let [allowed, refused] = ["a", "b"].map(|name| Key::of(&name.into()));
-        let yes = Answer { is_allowed: true, ..Answer::default() };
+    async fn responses_expire() {
+        let cache = ResponseCache::new(Duration::from_secs(300), Duration::from_secs(30));
+        let [allowed, rejected] = ["a", "b"].map(|name| Key::of(&name.into()));
+        let yes = ReviewStatus { is_allowed: true, ..ReviewStatus::default() };
         cache.add(allowed, &yes);
-        cache.add(refused, &Answer::default());
+        cache.add(rejected, &ReviewStatus::default());
         tokio::time::advance(Duration::from_secs(29)).await;
-        assert_eq!((cache.get(&allowed), cache.get(&refused)), (Some(yes.clone()), Some(Answer::default())));
+        assert_eq!(
+            (cache.get(&allowed), cache.get(&rejected)),
+            (Some(yes.clone()), Some(ReviewStatus::default()))
+        );
         tokio::time::advance(Duration::from_secs(2)).await;
-        assert_eq!((cache.get(&allowed), cache.get(&refused)), (Some(yes), None));
+        assert_eq!((cache.get(&allowed), cache.get(&rejected)), (Some(yes), None));
         tokio::time::advance(Duration::from_secs(270)).await;
         assert_eq!(cache.get(&allowed), None);
     }
@@ -81,13 +88,13 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn cache_can_be_disabled_and_is_bounded() {
         let key = |number: i64| Key::of(&number.into());
-        let cache = AnswerCache::new(Duration::from_secs(300), Duration::ZERO);
-        cache.add(key(0), &Answer::default());
+        let cache = ResponseCache::new(Duration::from_secs(300), Duration::ZERO);
+        cache.add(key(0), &ReviewStatus::default());
         assert_eq!(cache.get(&key(0)), None);
-        let yes = Answer { is_allowed: true, ..Answer::default() };
+        let yes = ReviewStatus { is_allowed: true, ..ReviewStatus::default() };
         (0..=8192).for_each(|number| cache.add(key(number), &yes));
         assert_eq!((cache.get(&key(0)), cache.get(&key(1))), (None, Some(yes.clone())));
-        cache.add(key(0), &Answer { reason: "x".repeat(10_000), ..yes });
+        cache.add(key(0), &ReviewStatus { reason: "x".repeat(10_000), ..yes });
         assert_eq!(cache.get(&key(0)), None);
     }
 }

@@ -11,10 +11,10 @@ use crate::identity::User;
 use crate::sources::Sources;
 use crate::webhook_client::{Backoff, Kubeconfig, KubeconfigError, WebhookClient};
 use bytes::Bytes;
-use cache::{AnswerCache, Key};
+use cache::{Key, ResponseCache};
 use futures_util::future::BoxFuture;
 use pintle_meta::value::to_json;
-use review::Answer;
+use review::ReviewStatus;
 
 /// Webhook that authorizes requests.
 ///
@@ -23,7 +23,7 @@ use review::Answer;
 pub struct Webhook {
     config: AuthorizationWebhookConfig,
     client: WebhookClient,
-    answers: AnswerCache,
+    responses: ResponseCache,
     sources: Sources,
 }
 
@@ -34,8 +34,8 @@ impl Webhook {
     /// [`KubeconfigError`] for an invalid kubeconfig file.
     pub fn new(config: AuthorizationWebhookConfig, sources: Sources) -> Result<Webhook, KubeconfigError> {
         let client = WebhookClient::new(Kubeconfig::read(&config.config_file)?)?;
-        let answers = AnswerCache::new(config.authorized_ttl, config.unauthorized_ttl);
-        Ok(Webhook { config, client, answers, sources })
+        let responses = ResponseCache::new(config.authorized_ttl, config.unauthorized_ttl);
+        Ok(Webhook { config, client, responses, sources })
     }
 
     async fn decide(&self, attributes: &Attributes<'_>) -> Evaluation {
@@ -46,18 +46,18 @@ impl Webhook {
         }
         let spec = review::spec(attributes, &self.config.version);
         let key = Key::of(&spec);
-        if let Some(answer) = self.answers.get(&key) {
-            return answer.into();
+        if let Some(status) = self.responses.get(&key) {
+            return status.into();
         }
         let body = Bytes::from(to_json(&review::document(spec, &self.config.version)));
         let post = || self.client.post_bytes(body.clone(), self.config.timeout);
         let response = Backoff::default().retry(self.sources, post).await.map_err(|error| error.to_string());
-        match response.and_then(|review| Answer::read(&review, &self.config.version)) {
-            Ok(answer) => {
+        match response.and_then(|review| ReviewStatus::read(&review, &self.config.version)) {
+            Ok(status) => {
                 if review::is_cacheable(attributes) {
-                    self.answers.add(key, &answer);
+                    self.responses.add(key, &status);
                 }
-                answer.into()
+                status.into()
             }
             Err(error) => self.failed(error),
         }
@@ -87,9 +87,9 @@ impl Authorizer for Webhook {
 }
 
 /// An answer that both allows and denies the request is an error, and denies it.
-impl From<Answer> for Evaluation {
-    fn from(answer: Answer) -> Evaluation {
-        let Answer { is_allowed, is_denied, reason } = answer;
+impl From<ReviewStatus> for Evaluation {
+    fn from(status: ReviewStatus) -> Evaluation {
+        let ReviewStatus { is_allowed, is_denied, reason } = status;
         let decision = match (is_denied, is_allowed) {
             (true, _) => Decision::Deny,
             (false, true) => Decision::Allow,
@@ -113,8 +113,8 @@ mod tests {
             (false, false, Decision::NoOpinion, false),
             (true, true, Decision::Deny, true),
         ] {
-            let answer = Answer { is_allowed, is_denied, reason: "why".to_owned() };
-            let evaluation = Evaluation::from(answer);
+            let status = ReviewStatus { is_allowed, is_denied, reason: "why".to_owned() };
+            let evaluation = Evaluation::from(status);
             assert_eq!((evaluation.decision, evaluation.error.is_some()), (decision, fails));
             assert_eq!(evaluation.reason, "why");
         }

@@ -12,7 +12,7 @@ const CACHEABLE_MAX: usize = 10_000;
 
 /// `status` of a review.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Answer {
+pub(super) struct ReviewStatus {
     pub(super) is_allowed: bool,
     pub(super) is_denied: bool,
     pub(super) reason: String,
@@ -64,12 +64,12 @@ pub(super) fn is_cacheable(attributes: &Attributes<'_>) -> bool {
     chosen.iter().map(|text| text.len()).sum::<usize>() < CACHEABLE_MAX
 }
 
-impl Answer {
+impl ReviewStatus {
     /// Reads the response of a webhook. `apiVersion` and `kind` may be missing.
     ///
     /// # Errors
     /// If it is no SubjectAccessReview of this version.
-    pub(super) fn read(review: &Value, version: &str) -> Result<Answer, String> {
+    pub(super) fn read(review: &Value, version: &str) -> Result<ReviewStatus, String> {
         let Value::Map(map) = review else {
             return Err("the response of the webhook is not a SubjectAccessReview".to_owned());
         };
@@ -82,7 +82,7 @@ impl Answer {
         }
         let invalid = |field: &str| format!("the response of the webhook has an invalid field status{field}");
         let status = match map.get("status") {
-            None | Some(Value::Null) => return Ok(Answer::default()),
+            None | Some(Value::Null) => return Ok(ReviewStatus::default()),
             Some(Value::Map(status)) => status,
             Some(_) => return Err(invalid("")),
         };
@@ -94,7 +94,11 @@ impl Answer {
             None | Some(Value::Null) => "",
             Some(value) => value.as_str().ok_or_else(|| invalid(".reason"))?,
         };
-        Ok(Answer { is_allowed: flag("allowed")?, is_denied: flag("denied")?, reason: reason.to_owned() })
+        Ok(ReviewStatus {
+            is_allowed: flag("allowed")?,
+            is_denied: flag("denied")?,
+            reason: reason.to_owned(),
+        })
     }
 
     /// Whether the answer is small enough for the cache.
@@ -219,13 +223,13 @@ mod tests {
     }
 
     #[test]
-    fn only_valid_reviews_are_answers() {
-        let read = |text: &str| Answer::read(&parse(text.as_bytes()).unwrap(), "v1");
-        let allowed = Answer { is_allowed: true, ..Answer::default() };
+    fn only_valid_reviews_are_read() {
+        let read = |text: &str| ReviewStatus::read(&parse(text.as_bytes()).unwrap(), "v1");
+        let allowed = ReviewStatus { is_allowed: true, ..ReviewStatus::default() };
         assert_eq!(read(r#"{"status":{"allowed":true}}"#), Ok(allowed.clone()));
         let whole = r#"{"apiVersion":"authorization.k8s.io/v1","kind":"SubjectAccessReview","status":{"allowed":true}}"#;
         assert_eq!(read(whole), Ok(allowed));
-        assert_eq!(read("{}"), Ok(Answer::default()));
+        assert_eq!(read("{}"), Ok(ReviewStatus::default()));
         for (text, error) in [
             ("null", "is not a SubjectAccessReview"),
             (
@@ -244,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_for_long_attributes_are_not_cached() {
+    fn responses_for_long_attributes_are_not_cached() {
         let user = User::default();
         let name = "x".repeat(CACHEABLE_MAX - "getpods*".len());
         let attributes = Attributes { name: &name, ..Attributes::of_resource(&user, "get", "", "pods") };

@@ -3,7 +3,7 @@
 //!
 //! Upstream: clusterroleaggregation.ClusterRoleAggregationController
 
-use super::informer::Stored;
+use super::informer::Informer;
 use super::queue::{Queue, Synced};
 use crate::authorization::PolicyRule;
 use crate::authorization::rbac::GROUP;
@@ -22,11 +22,14 @@ pub(in crate::background) async fn run(server: Arc<Server>) {
     server.cache.wait_ready().await;
 
     let client = ControllerClient { server: &server, name: "clusterrole-aggregation-controller" };
-    let stored = Stored::built_in(&server, GROUP, "clusterroles");
+    let informer = Informer::built_in(&server, GROUP, "clusterroles");
     let roles = CachedResource::new(&server.cache, GROUP, "clusterroles");
     // Any change can affect every aggregated role, so there is only one key.
     let queue = Queue::new("ClusterRoleAggregator");
-    tokio::join!(stored.follow(|_| queue.add(())), queue.run(|()| sync(client, &stored.endpoint, &roles)));
+    tokio::join!(
+        informer.watch_events(|_| queue.add(())),
+        queue.run(|()| sync(client, &informer.endpoint, &roles))
+    );
 }
 
 /// Updates all aggregated roles. One that admission rejects does not hold up the others.

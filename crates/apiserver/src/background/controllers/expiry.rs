@@ -1,7 +1,7 @@
 //! Deletes objects whose time is over: finished Jobs with a time to live, old CertificateSigningRequests, and expired
 //! bootstrap tokens.
 
-use super::informer::{Key, Stored};
+use super::informer::{Informer, Key};
 use super::queue::{Queue, Synced};
 use crate::request::write::controller::ControllerClient;
 use crate::server::Server;
@@ -55,24 +55,24 @@ const RULES: [Rule; 3] = [
 ];
 
 pub(super) async fn run(server: Arc<Server>) {
-    join_all(RULES.iter().map(|rule| follow(&server, rule)).collect::<Vec<_>>()).await;
+    join_all(RULES.iter().map(|rule| run_rule(&server, rule)).collect::<Vec<_>>()).await;
 }
 
-async fn follow(server: &Arc<Server>, rule: &Rule) {
-    let (stored, queue) = (Stored::built_in(server, rule.group, rule.plural), Queue::new(rule.name));
-    let changes = stored.follow(|event| {
+async fn run_rule(server: &Arc<Server>, rule: &Rule) {
+    let (informer, queue) = (Informer::built_in(server, rule.group, rule.plural), Queue::new(rule.name));
+    let changes = informer.watch_events(|event| {
         if rule.namespace.is_none_or(|only| only == event.entry.namespace()) {
-            queue.add(stored.key(&event.entry));
+            queue.add(informer.key(&event.entry));
         }
     });
     tokio::join!(
         changes,
-        queue.run(|key| sync(ControllerClient { server, name: rule.name }, rule, &stored, key))
+        queue.run(|key| sync(ControllerClient { server, name: rule.name }, rule, &informer, key))
     );
 }
 
-async fn sync(client: ControllerClient<'_>, rule: &Rule, stored: &Stored, key: Key) -> Synced {
-    let object = stored
+async fn sync(client: ControllerClient<'_>, rule: &Rule, informer: &Informer, key: Key) -> Synced {
+    let object = informer
         .get(&key.namespace, &key.name, Freshness::Any)
         .await?
         .filter(|object| object.deletion_timestamp().is_none());
@@ -80,7 +80,7 @@ async fn sync(client: ControllerClient<'_>, rule: &Rule, stored: &Stored, key: K
     match u64::try_from(expiry - client.server.sources.unix_seconds()) {
         Ok(left @ 1..) => Ok(Some(Duration::from_secs(left))),
         // The resourceVersion is a precondition, so an object whose time was extended stays.
-        Ok(0) | Err(_) => client.delete(&stored.endpoint, &object, rule.propagation).await.map(|_| None),
+        Ok(0) | Err(_) => client.delete(&informer.endpoint, &object, rule.propagation).await.map(|_| None),
     }
 }
 

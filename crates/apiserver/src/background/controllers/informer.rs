@@ -21,14 +21,14 @@ const RESTART: Duration = Duration::from_millis(100);
 
 /// Resource in the version in which it is stored, so that reading it needs no conversion webhook.
 #[derive(Clone, Debug)]
-pub(super) struct Stored {
+pub(super) struct Informer {
     pub(super) endpoint: ResourceEndpoint,
     /// Key prefix, which identifies the resource.
     pub(super) prefix: Str,
     pub(super) view: ResourceView,
 }
 
-/// Object of a [`Stored`] resource.
+/// Object of a [`Informer`] resource.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Key {
     pub(super) group: Str,
@@ -37,12 +37,12 @@ pub(super) struct Key {
     pub(super) name: Str,
 }
 
-impl Stored {
+impl Informer {
     /// `None` if the resource is not stored.
-    pub(super) fn of(server: &Server, resource: &Arc<Resource>) -> Option<Stored> {
+    pub(super) fn of(server: &Server, resource: &Arc<Resource>) -> Option<Informer> {
         let storage = resource.storage.as_ref()?;
         let at = resource.versions.iter().position(|version| version.kind == storage.kind)?;
-        Some(Stored {
+        Some(Informer {
             endpoint: ResourceEndpoint::new(Arc::clone(resource), at),
             prefix: storage.prefix.clone(),
             view: server.cache.resource(&storage.prefix),
@@ -50,28 +50,28 @@ impl Stored {
     }
 
     /// `None` if the resource is not served.
-    pub(super) fn find(server: &Server, group: &str, plural: &str) -> Option<Stored> {
-        Stored::of(server, &server.served().preferred(group, plural)?.resource)
+    pub(super) fn find(server: &Server, group: &str, plural: &str) -> Option<Informer> {
+        Informer::of(server, &server.served().preferred(group, plural)?.resource)
     }
 
-    pub(super) fn built_in(server: &Server, group: &str, plural: &str) -> Stored {
-        Stored::find(server, group, plural).expect("the resource is built in and stored")
+    pub(super) fn built_in(server: &Server, group: &str, plural: &str) -> Informer {
+        Informer::find(server, group, plural).expect("the resource is built in and stored")
     }
 
     /// All served resources, once each.
-    pub(super) fn all(server: &Server) -> Vec<Stored> {
+    pub(super) fn all(server: &Server) -> Vec<Informer> {
         let served = server.served();
         let resources =
             served.groups().flat_map(|group| &group.versions).flat_map(|version| &version.resources);
-        let by_prefix: BTreeMap<Str, Stored> = resources
-            .filter_map(|(resource, _)| Stored::of(server, resource))
-            .map(|stored| (stored.prefix.clone(), stored))
+        let by_prefix: BTreeMap<Str, Informer> = resources
+            .filter_map(|(resource, _)| Informer::of(server, resource))
+            .map(|informer| (informer.prefix.clone(), informer))
             .collect();
         by_prefix.into_values().collect()
     }
 
-    pub(super) fn namespaced(server: &Server) -> Vec<Stored> {
-        Stored::all(server).into_iter().filter(|stored| stored.endpoint.is_namespaced()).collect()
+    pub(super) fn namespaced(server: &Server) -> Vec<Informer> {
+        Informer::all(server).into_iter().filter(|informer| informer.endpoint.is_namespaced()).collect()
     }
 
     pub(super) fn subresource(&self, name: &str) -> ResourceEndpoint {
@@ -123,8 +123,8 @@ impl Stored {
     }
 
     /// Passes all objects to `handle`, and then their changes. After an interruption it begins with all objects again.
-    pub(super) async fn follow(&self, handle: impl Fn(&WatchEvent)) {
-        let events = |_: &Stored, delivery: &Delivery| {
+    pub(super) async fn watch_events(&self, handle: impl Fn(&WatchEvent)) {
+        let events = |_: &Informer, delivery: &Delivery| {
             if let Delivery::Event(event) = delivery {
                 handle(event);
             }
@@ -135,7 +135,7 @@ impl Stored {
     }
 
     /// Ends with [`Delivery::Ended`] when changes were lost, or the resource is not served any more.
-    async fn watch(&self, handle: &impl Fn(&Stored, &Delivery), is_served: impl Fn() -> bool) {
+    async fn watch(&self, handle: &impl Fn(&Informer, &Delivery), is_served: impl Fn() -> bool) {
         let mut position = None;
         let reason = loop {
             let start = position.map_or(Start::InitialThenLive(Freshness::Any), Start::After);
@@ -167,21 +167,21 @@ impl Stored {
 
 /// Watches all served resources, also those that are defined later, except events: they are not in the watch cache. Each
 /// watch begins with all objects.
-pub(super) async fn follow_all(server: &Server, handle: impl Fn(&Stored, &Delivery)) {
+pub(super) async fn watch_all(server: &Server, handle: impl Fn(&Informer, &Delivery)) {
     let (mut changes, mut watches, mut watched) =
         (server.served_changes(), FuturesUnordered::new(), BTreeSet::new());
     loop {
-        for stored in Stored::all(server) {
-            if stored.view.is_cached() && watched.insert(stored.prefix.clone()) {
+        for informer in Informer::all(server) {
+            if informer.view.is_cached() && watched.insert(informer.prefix.clone()) {
                 let handle = &handle;
                 watches.push(async move {
-                    let resource = &stored.endpoint.resource;
-                    stored
+                    let resource = &informer.endpoint.resource;
+                    informer
                         .watch(handle, || {
                             server.served().preferred(&resource.group, &resource.names.plural).is_some()
                         })
                         .await;
-                    stored.prefix
+                    informer.prefix
                 });
             }
         }

@@ -2,7 +2,7 @@
 //!
 //! Upstream: pvcprotection.Controller, pvprotection.Controller, vacprotection.Controller
 
-use super::informer::{Key, Stored};
+use super::informer::{Informer, Key};
 use super::queue::{Queue, Synced};
 use crate::request::write::controller::ControllerClient;
 use crate::server::Server;
@@ -56,33 +56,34 @@ const RULES: [Rule; 3] = [
 ];
 
 pub(super) async fn run(server: Arc<Server>) {
-    join_all(RULES.iter().map(|rule| follow(&server, rule)).collect::<Vec<_>>()).await;
+    join_all(RULES.iter().map(|rule| run_rule(&server, rule)).collect::<Vec<_>>()).await;
 }
 
-async fn follow(server: &Arc<Server>, rule: &Rule) {
-    let (stored, queue) = (Stored::built_in(server, rule.group, rule.plural), Queue::new(rule.name));
-    let changes = stored.follow(|event| {
+async fn run_rule(server: &Arc<Server>, rule: &Rule) {
+    let (informer, queue) = (Informer::built_in(server, rule.group, rule.plural), Queue::new(rule.name));
+    let changes = informer.watch_events(|event| {
         if event.entry.is_terminating() {
-            queue.add(stored.key(&event.entry));
+            queue.add(informer.key(&event.entry));
         }
     });
     tokio::join!(
         changes,
-        queue.run(|key| sync(ControllerClient { server, name: rule.name }, rule, &stored, key))
+        queue.run(|key| sync(ControllerClient { server, name: rule.name }, rule, &informer, key))
     );
 }
 
-async fn sync(client: ControllerClient<'_>, rule: &Rule, stored: &Stored, key: Key) -> Synced {
+async fn sync(client: ControllerClient<'_>, rule: &Rule, informer: &Informer, key: Key) -> Synced {
     let is_waiting = |object: &Value| {
         object.deletion_timestamp().is_some() && object.finalizers().any(|own| own == rule.finalizer)
     };
-    let Some(object) = stored.get(&key.namespace, &key.name, Freshness::Any).await?.filter(is_waiting) else {
+    let Some(object) = informer.get(&key.namespace, &key.name, Freshness::Any).await?.filter(is_waiting)
+    else {
         return Ok(None);
     };
     for plural in rule.users {
-        let users = Stored::built_in(client.server, "", plural);
+        let users = Informer::built_in(client.server, "", plural);
         for entry in users
-            .list(stored.endpoint.is_namespaced().then_some(&key.namespace), Freshness::Latest)
+            .list(informer.endpoint.is_namespaced().then_some(&key.namespace), Freshness::Latest)
             .await?
             .iter()
         {
@@ -92,7 +93,7 @@ async fn sync(client: ControllerClient<'_>, rule: &Rule, stored: &Stored, key: K
             tokio::task::coop::consume_budget().await;
         }
     }
-    client.remove_finalizer(&stored.endpoint, &object, rule.finalizer).await.map(|()| None)
+    client.remove_finalizer(&informer.endpoint, &object, rule.finalizer).await.map(|()| None)
 }
 
 /// A pod without a node does not count: no kubelet starts it with a deleted claim.

@@ -2,7 +2,7 @@
 //!
 //! Upstream: resourcequota.Controller
 
-use super::informer::{Key, Stored, follow_all};
+use super::informer::{Informer, Key, watch_all};
 use super::queue::{Queue, Synced};
 use crate::request::write::controller::ControllerClient;
 use crate::server::Server;
@@ -23,7 +23,7 @@ const INTERVAL: Duration = Duration::from_secs(300);
 
 struct Counter<'a> {
     client: ControllerClient<'a>,
-    quotas: Stored,
+    quotas: Informer,
     queue: Queue<Key>,
     /// The quotas of each namespace that has any.
     known: Mutex<HashMap<Str, BTreeSet<Key>>>,
@@ -32,31 +32,32 @@ struct Counter<'a> {
 pub(super) async fn run(server: Arc<Server>) {
     let counter = Counter {
         client: ControllerClient { server: &server, name: "resourcequota-controller" },
-        quotas: Stored::built_in(&server, "", "resourcequotas"),
+        quotas: Informer::built_in(&server, "", "resourcequotas"),
         queue: Queue::new("resourcequota_primary"),
         known: Mutex::default(),
     };
     tokio::join!(
-        follow_all(&server, |stored, delivery| counter.observe(stored, delivery)),
+        watch_all(&server, |informer, delivery| counter.observe(informer, delivery)),
         counter.queue.run(|key| counter.sync(key))
     );
 }
 
 impl Counter<'_> {
-    fn observe(&self, stored: &Stored, delivery: &Delivery) {
+    fn observe(&self, informer: &Informer, delivery: &Delivery) {
         let mut known = self.known.lock();
         let Delivery::Event(event) = delivery else {
             // A resource is new, or deletes were missed.
             return known.values().flatten().for_each(|key| self.queue.add_after(key.clone(), BATCH_DELAY));
         };
         let namespace = event.entry.namespace();
-        if stored.prefix == self.quotas.prefix {
-            let (key, in_namespace) = (stored.key(&event.entry), known.entry(namespace.into()).or_default());
+        if informer.prefix == self.quotas.prefix {
+            let (key, in_namespace) =
+                (informer.key(&event.entry), known.entry(namespace.into()).or_default());
             if event.kind == EventKind::Deleted {
                 in_namespace.remove(&key);
                 known.retain(|_, quotas| !quotas.is_empty());
             } else if in_namespace.insert(key.clone())
-                || stored
+                || informer
                     .decode(&event.entry)
                     .map_or(true, |quota| quota["spec"]["hard"] != quota["status"]["hard"])
             {
@@ -66,7 +67,7 @@ impl Counter<'_> {
         let Some(quotas) = known.get(namespace) else { return };
         let can_lower = match event.kind {
             EventKind::Added => false,
-            EventKind::Modified => Evaluator::of(&stored.endpoint.group_resource())
+            EventKind::Modified => Evaluator::of(&informer.endpoint.group_resource())
                 .is_some_and(|evaluator| !evaluator.only_counts()),
             EventKind::Deleted => true,
         };
@@ -80,14 +81,14 @@ impl Counter<'_> {
         else {
             return Ok(None);
         };
-        if !server.definitions.is_loaded() {
+        if !server.crds.is_loaded() {
             return Ok(Some(BATCH_DELAY));
         }
         let mut quota = self.quotas.decode(&entry)?;
         let (hard, before) = (quantities(&quota["spec"]["hard"]), quantities(&quota["status"]["used"]));
         let (mut used, mut conditions, now) = (Amounts::new(), Vec::new(), server.sources.unix_seconds());
-        for stored in Stored::namespaced(server) {
-            let Some(evaluator) = Evaluator::of(&stored.endpoint.group_resource()) else { continue };
+        for informer in Informer::namespaced(server) {
+            let Some(evaluator) = Evaluator::of(&informer.endpoint.group_resource()) else { continue };
             let names: Vec<&Str> = hard.keys().filter(|name| evaluator.measures(name)).collect();
             if names.is_empty() {
                 continue;
@@ -95,16 +96,16 @@ impl Counter<'_> {
             for name in &names {
                 used.entry(Str::clone(name)).or_insert_with(|| quota::count(0));
             }
-            let listed = stored.list(Some(&key.namespace), Freshness::NotOlderThan(revision)).await?;
+            let listed = informer.list(Some(&key.namespace), Freshness::NotOlderThan(revision)).await?;
             for entry in listed.iter() {
-                let object = if evaluator.only_counts() { Value::Null } else { stored.decode(entry)? };
+                let object = if evaluator.only_counts() { Value::Null } else { informer.decode(entry)? };
                 evaluator.add_usage(&quota, &object, now, &mut used);
                 tokio::task::coop::consume_budget().await;
             }
             // Nobody is charged for a limit that is not in the status yet, so a create would not change the quota.
             if names.iter().any(|name| quota["status"]["hard"].get(name).is_none()) {
                 conditions.push(Compare::not_created_after(
-                    stored.view.range(Some(&key.namespace)),
+                    informer.view.range(Some(&key.namespace)),
                     listed.revision(),
                 ));
             }
@@ -116,7 +117,7 @@ impl Counter<'_> {
         if used != before || quota["status"]["hard"] != quota["spec"]["hard"] {
             let status =
                 Value::from([("hard", quota["spec"]["hard"].clone()), ("used", quota::to_document(&used))]);
-            quota.entry_at(&["status"]).into_iter().for_each(|place| *place = status.clone());
+            quota.entry_at(&["status"]).into_iter().for_each(|slot| *slot = status.clone());
             self.client.update_if(&self.quotas.subresource("status"), quota, conditions).await?;
         }
         Ok(Some(INTERVAL))

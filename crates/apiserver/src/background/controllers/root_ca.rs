@@ -2,7 +2,7 @@
 //!
 //! Upstream: rootcacertpublisher.Publisher
 
-use super::informer::Stored;
+use super::informer::Informer;
 use super::queue::{Queue, Synced};
 use crate::request::write::controller::ControllerClient;
 use crate::request::write::loopback::named;
@@ -22,11 +22,11 @@ const INTERVAL: Duration = Duration::from_secs(600);
 pub(super) async fn run(server: Arc<Server>) {
     let client = ControllerClient { server: &server, name: "root-ca-cert-publisher" };
     let [namespaces, config_maps] =
-        ["namespaces", "configmaps"].map(|plural| Stored::built_in(&server, "", plural));
+        ["namespaces", "configmaps"].map(|plural| Informer::built_in(&server, "", plural));
     let queue = Queue::new("root_ca_cert_publisher");
     tokio::join!(
-        namespaces.follow(|event| queue.add(Str::from(event.entry.name()))),
-        config_maps.follow(|event| {
+        namespaces.watch_events(|event| queue.add(Str::from(event.entry.name()))),
+        config_maps.watch_events(|event| {
             if event.entry.name() == NAME {
                 queue.add(event.entry.namespace().into());
             }
@@ -37,8 +37,8 @@ pub(super) async fn run(server: Arc<Server>) {
 
 async fn sync(
     client: ControllerClient<'_>,
-    namespaces: &Stored,
-    config_maps: &Stored,
+    namespaces: &Informer,
+    config_maps: &Informer,
     namespace: Str,
 ) -> Synced {
     if namespaces.entry("", &namespace, Freshness::Any).await?.0.is_none_or(|entry| entry.is_terminating()) {
@@ -57,8 +57,8 @@ async fn sync(
             (&["metadata", "annotations", "kubernetes.io/description"][..], DESCRIPTION.into()),
             (&["data"], data),
         ] {
-            if let Some(place) = config_map.entry_at(path) {
-                *place = value;
+            if let Some(slot) = config_map.entry_at(path) {
+                *slot = value;
             }
         }
     };

@@ -3,7 +3,7 @@
 //!
 //! Upstream: serviceaccount.ServiceAccountsController
 
-use super::informer::Stored;
+use super::informer::Informer;
 use super::queue::{Queue, Synced};
 use crate::request::write::controller::ControllerClient;
 use crate::request::write::loopback::named;
@@ -19,12 +19,12 @@ pub(in crate::background) async fn run(server: Arc<Server>) {
     server.cache.wait_ready().await;
 
     let client = ControllerClient { server: &server, name: "service-account-controller" };
-    let namespaces = Stored::built_in(&server, "", "namespaces");
-    let accounts = Stored::built_in(&server, "", "serviceaccounts");
+    let namespaces = Informer::built_in(&server, "", "namespaces");
+    let accounts = Informer::built_in(&server, "", "serviceaccounts");
     let queue = Queue::new("serviceaccount");
     tokio::join!(
-        namespaces.follow(|event| queue.add(Str::from(event.entry.name()))),
-        accounts.follow(|event| {
+        namespaces.watch_events(|event| queue.add(Str::from(event.entry.name()))),
+        accounts.watch_events(|event| {
             if event.kind == EventKind::Deleted && event.entry.name() == NAME {
                 queue.add(event.entry.namespace().into());
             }
@@ -35,8 +35,8 @@ pub(in crate::background) async fn run(server: Arc<Server>) {
 
 async fn sync(
     client: ControllerClient<'_>,
-    namespaces: &Stored,
-    accounts: &Stored,
+    namespaces: &Informer,
+    accounts: &Informer,
     namespace: Str,
 ) -> Synced {
     let (entry, _) = namespaces.entry("", &namespace, Freshness::Any).await?;

@@ -2,7 +2,7 @@
 //!
 //! Upstream: validatingadmissionpolicystatus.Controller
 
-use super::informer::Stored;
+use super::informer::Informer;
 use super::queue::{Queue, Synced};
 use crate::admission::type_warnings;
 use crate::request::write::controller::ControllerClient;
@@ -13,15 +13,15 @@ use std::sync::Arc;
 
 pub(super) async fn run(server: Arc<Server>) {
     let client = ControllerClient { server: &server, name: "validatingadmissionpolicy-status-controller" };
-    let policies = Stored::built_in(&server, "admissionregistration.k8s.io", "validatingadmissionpolicies");
+    let policies = Informer::built_in(&server, "admissionregistration.k8s.io", "validatingadmissionpolicies");
     let queue = Queue::new("validatingadmissionpolicy-status");
     tokio::join!(
-        policies.follow(|event| queue.add(Str::from(event.entry.name()))),
+        policies.watch_events(|event| queue.add(Str::from(event.entry.name()))),
         queue.run(|name| sync(client, &policies, name))
     );
 }
 
-async fn sync(client: ControllerClient<'_>, policies: &Stored, name: Str) -> Synced {
+async fn sync(client: ControllerClient<'_>, policies: &Informer, name: Str) -> Synced {
     let is_new = |policy: &Value| policy["status"]["observedGeneration"].as_int() < Some(policy.generation());
     let Some(policy) = policies.get("", &name, Freshness::Any).await?.filter(is_new) else { return Ok(None) };
     let served = client.server.served();
@@ -29,8 +29,8 @@ async fn sync(client: ControllerClient<'_>, policies: &Stored, name: Str) -> Syn
     let (warnings, mut policy) = checked.map_err(|error| Status::internal(error.to_string()))?;
     let checking = Value::from([("expressionWarnings", warnings.into_iter().collect())]);
     for (key, value) in [("observedGeneration", policy.generation().into()), ("typeChecking", checking)] {
-        if let Some(place) = policy.entry_at(&["status", key]) {
-            *place = value;
+        if let Some(slot) = policy.entry_at(&["status", key]) {
+            *slot = value;
         }
     }
     client.update_if(&policies.subresource("status"), policy, Vec::new()).await.map(|_| None)

@@ -26,7 +26,7 @@ pub(super) struct ApiServices {
 }
 
 impl ApiServices {
-    /// Waits until an APIService is changed or deleted, and has it checked by the next `follow`. False if the watch has ended.
+    /// Waits until an APIService is changed or deleted, and has it checked by the next `sync`. False if the watch has ended.
     pub(super) async fn edited(&mut self, changes: &mut Watcher) -> bool {
         loop {
             match changes.next().await {
@@ -44,12 +44,12 @@ impl ApiServices {
     ///
     /// # Errors
     /// Errors of the writes.
-    pub(super) async fn follow(
+    pub(super) async fn sync(
         &mut self,
         server: &Arc<Server>,
         groups: &BTreeMap<Str, Arc<Group>>,
     ) -> Result<(), Status> {
-        let Some(target) = server.served().preferred(GROUP, "apiservices") else {
+        let Some(endpoint) = server.served().preferred(GROUP, "apiservices") else {
             return Ok(());
         };
         let served = groups.values().flat_map(|group| {
@@ -61,20 +61,20 @@ impl ApiServices {
         let served: BTreeMap<Str, (Str, Str)> = served.collect();
         let known = match &mut self.known {
             Some(known) => known,
-            None => self.known.insert(existing(server, &target).await?),
+            None => self.known.insert(existing(server, &endpoint).await?),
         };
         let gone: Vec<Str> = known.iter().filter(|name| !served.contains_key(*name)).cloned().collect();
         for name in gone {
-            if let Some(object) = write::loopback::get_stored(server, &target, &named(&name)).await?
+            if let Some(object) = write::loopback::get_stored(server, &endpoint, &named(&name)).await?
                 && is_managed(&object)
             {
-                write::loopback::delete(server, &target, &object).await?;
+                write::loopback::delete(server, &endpoint, &object).await?;
             }
             known.remove(&name);
         }
         for (name, (group, version)) in served {
             if !known.contains(&name) || self.edited.contains(&name) {
-                ensure(server, &target, made(&name, group, version)).await?;
+                ensure(server, &endpoint, made(&name, group, version)).await?;
                 known.insert(name);
             }
         }
@@ -84,12 +84,12 @@ impl ApiServices {
 }
 
 /// Creates the object, or restores its specification. One without the label belongs to the user.
-async fn ensure(server: &Arc<Server>, target: &ResourceEndpoint, wanted: Value) -> Result<(), Status> {
-    let written = match write::loopback::get_cached(server, target, &wanted).await? {
-        None => write::loopback::create(server, target, wanted).await,
+async fn ensure(server: &Arc<Server>, endpoint: &ResourceEndpoint, wanted: Value) -> Result<(), Status> {
+    let written = match write::loopback::get_cached(server, endpoint, &wanted).await? {
+        None => write::loopback::create(server, endpoint, wanted).await,
         Some(mut found) if is_managed(&found) && found["spec"] != wanted["spec"] => {
             found.entry_at(&["spec"]).into_iter().for_each(|spec| *spec = wanted["spec"].clone());
-            write::loopback::update(server, target, found).await
+            write::loopback::update(server, endpoint, found).await
         }
         Some(_) => return Ok(()),
     };
@@ -100,8 +100,8 @@ async fn ensure(server: &Arc<Server>, target: &ResourceEndpoint, wanted: Value) 
     }
 }
 
-async fn existing(server: &Arc<Server>, target: &ResourceEndpoint) -> Result<BTreeSet<Str>, Status> {
-    let all = read::all_objects(server, target, Freshness::Latest).await?;
+async fn existing(server: &Arc<Server>, endpoint: &ResourceEndpoint) -> Result<BTreeSet<Str>, Status> {
+    let all = read::all_objects(server, endpoint, Freshness::Latest).await?;
     Ok(all.iter().filter(|object| is_managed(object)).map(|object| object.name().into()).collect())
 }
 

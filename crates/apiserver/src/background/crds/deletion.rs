@@ -29,7 +29,7 @@ pub(super) async fn run(server: &Arc<Server>, name: &str, resource: Option<&Arc<
     let mut is_logged = false;
     while let Err(status) = finish(server, name, resource).await {
         if !is_logged {
-            tracing::warn!(definition = name, %status, "deletion of the objects of a CRD failed; retrying");
+            tracing::warn!(crd = name, %status, "deletion of the objects of a CRD failed; retrying");
             is_logged = true;
         }
         sleep(RETRY).await;
@@ -37,47 +37,43 @@ pub(super) async fn run(server: &Arc<Server>, name: &str, resource: Option<&Arc<
 }
 
 async fn finish(server: &Arc<Server>, name: &str, resource: Option<&Arc<Resource>>) -> Result<(), Status> {
-    let Some(definitions) = endpoint(server) else { return Ok(()) };
-    let Some(mut definition) = loopback::get_stored(server, &definitions, &named(name)).await? else {
+    let Some(crds) = endpoint(server) else { return Ok(()) };
+    let Some(mut crd) = loopback::get_stored(server, &crds, &named(name)).await? else {
         return Ok(());
     };
-    if definition.deletion_timestamp().is_none() {
+    if crd.deletion_timestamp().is_none() {
         return Ok(());
     }
     let now = server.sources.timestamp();
     let progress = ("True", "InstanceDeletionInProgress", "CustomResource deletion is in progress");
-    set_condition(&mut definition, "Terminating", progress, &now);
-    if let Some(status) = definitions.clone().with_subresource("status") {
-        definition = match loopback::update(server, &status, definition).await {
-            Ok(definition) => definition,
+    set_condition(&mut crd, "Terminating", progress, &now);
+    if let Some(status) = crds.clone().with_subresource("status") {
+        crd = match loopback::update(server, &status, crd).await {
+            Ok(crd) => crd,
             // Another server does the same.
             Err(status) if status.code == 404 => return Ok(()),
             Err(status) => return Err(status),
         };
     }
     if let Some(resource) = resource
-        && is_true(&definition, "Established")
+        && is_true(&crd, "Established")
         && !OVERLAPPING.contains(&name)
     {
         delete_objects(server, resource).await?;
     }
-    remove_finalizer(server, &definitions, name).await
+    remove_finalizer(server, &crds, name).await
 }
 
 /// Removes the finalizer, whatever other clients write meanwhile.
-async fn remove_finalizer(
-    server: &Arc<Server>,
-    definitions: &ResourceEndpoint,
-    name: &str,
-) -> Result<(), Status> {
+async fn remove_finalizer(server: &Arc<Server>, crds: &ResourceEndpoint, name: &str) -> Result<(), Status> {
     loop {
-        let Some(mut definition) = loopback::get_stored(server, definitions, &named(name)).await? else {
+        let Some(mut crd) = loopback::get_stored(server, crds, &named(name)).await? else {
             return Ok(());
         };
         let kept: Vec<String> =
-            definition.finalizers().filter(|finalizer| *finalizer != CLEANUP).map(str::to_owned).collect();
-        definition.set_finalizers(kept.iter().map(String::as_str));
-        match loopback::update(server, definitions, definition).await {
+            crd.finalizers().filter(|finalizer| *finalizer != CLEANUP).map(str::to_owned).collect();
+        crd.set_finalizers(kept.iter().map(String::as_str));
+        match loopback::update(server, crds, crd).await {
             Err(status) if status.code == 409 => {}
             Err(status) if status.code != 404 => return Err(status),
             Ok(_) | Err(_) => return Ok(()),
@@ -89,7 +85,7 @@ async fn remove_finalizer(
 async fn delete_objects(server: &Arc<Server>, resource: &Arc<Resource>) -> Result<(), Status> {
     let Some(storage) = &resource.storage else { return Ok(()) };
     let stored = resource.versions.iter().position(|version| version.kind == storage.kind);
-    let target = ResourceEndpoint::new(Arc::clone(resource), stored.unwrap_or_default());
+    let endpoint = ResourceEndpoint::new(Arc::clone(resource), stored.unwrap_or_default());
     let view = server.cache.resource(&storage.prefix);
     let mut seen = Revision::ZERO;
     loop {
@@ -105,7 +101,7 @@ async fn delete_objects(server: &Arc<Server>, resource: &Arc<Resource>) -> Resul
             // All others were deleted in the last round, and wait for their finalizers.
             if entry.mod_revision() > seen {
                 // kube-apiserver deletes them directly in storage.
-                let deletion = loopback::delete_named(server, &target, entry.namespace(), entry.name());
+                let deletion = loopback::delete_named(server, &endpoint, entry.namespace(), entry.name());
                 loopback::without_webhooks(deletion).await?;
             }
         }

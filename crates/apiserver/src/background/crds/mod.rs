@@ -25,7 +25,7 @@ use api_services::ApiServices;
 use pintle_meta::{Object, Status, Str, Value};
 use pintle_schema::Resource;
 use pintle_watchcache::Freshness;
-use state::Known;
+use state::CrdState;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,16 +37,16 @@ const RETRY: Duration = Duration::from_secs(1);
 /// Shortest interval between two changes of the served resources.
 const INTERVAL: Duration = Duration::from_millis(20);
 /// Time that another server has to accept the names of a definition that it stored.
-const PATIENCE: Duration = Duration::from_secs(1);
+const NAMING_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Follows the definitions until the future is dropped.
 pub(super) async fn run(server: Arc<Server>) {
     let queue = WorkQueue::new("crd_naming_condition_controller");
-    let mut follower = Follower::default();
+    let mut controller = CrdController::default();
     let mut outage = Outage::default();
     loop {
         server.cache.wait_ready().await;
-        let outcome = follower.follow(&server, &queue).await;
+        let outcome = controller.run(&server, &queue).await;
         let change = outage.record(&outcome);
         if let Err(status) = outcome {
             queue.retry();
@@ -63,8 +63,8 @@ const IDLE: Duration = Duration::from_secs(5 * 60);
 
 /// Definitions and what was made of them.
 #[derive(Default)]
-struct Follower {
-    known: BTreeMap<Str, Known>,
+struct CrdController {
+    crds: BTreeMap<Str, CrdState>,
     groups: BTreeMap<Str, Arc<Group>>,
     /// Names of the definitions whose objects are being deleted.
     deleted: BTreeSet<Str>,
@@ -82,17 +82,17 @@ struct Changed {
     gone: Vec<Arc<Resource>>,
 }
 
-impl Follower {
+impl CrdController {
     /// Runs until the watch ends or a step fails.
-    async fn follow(&mut self, server: &Arc<Server>, queue: &WorkQueue) -> Result<(), Status> {
-        let mut changes = watch(server.definitions.cached()).await?;
+    async fn run(&mut self, server: &Arc<Server>, queue: &WorkQueue) -> Result<(), Status> {
+        let mut changes = watch(server.crds.cached()).await?;
         let mut api_services =
             watch(&CachedResource::new(&server.cache, crate::aggregation::GROUP, "apiservices")).await?;
         self.api_services = ApiServices::default();
-        let mut looked = Instant::now();
+        let mut last_cleanup = Instant::now();
         loop {
-            if looked.elapsed() >= IDLE {
-                looked = Instant::now();
+            if last_cleanup.elapsed() >= IDLE {
+                last_cleanup = Instant::now();
                 self.drop_idle_schemas(server);
             }
             let next = Instant::now() + INTERVAL;
@@ -100,9 +100,9 @@ impl Follower {
             while let Some(name) = self.deletions.try_join_next() {
                 self.deleted.remove(&name.map_err(|error| Status::internal(error.to_string()))?);
             }
-            let patience = if is_waiting { PATIENCE } else { IDLE };
+            let wait = if is_waiting { NAMING_TIMEOUT } else { IDLE };
             let is_watching = tokio::select! {
-                outcome = timeout(patience, changed(&mut changes)) => outcome.unwrap_or(true),
+                outcome = timeout(wait, changed(&mut changes)) => outcome.unwrap_or(true),
                 is_watching = self.api_services.edited(&mut api_services) => is_watching,
             };
             if !is_watching {
@@ -115,25 +115,25 @@ impl Follower {
     /// Serves the resources of the definitions as they are now, and accepts their names. True if another server has to
     /// accept some first.
     async fn update(&mut self, server: &Arc<Server>) -> Result<bool, Status> {
-        let listed = server.definitions.cached().list("", Freshness::Any).await?;
+        let listed = server.crds.cached().list("", Freshness::Any).await?;
         let mut changed = Changed::default();
-        let mut gone: BTreeSet<Str> = self.known.keys().cloned().collect();
+        let mut gone: BTreeSet<Str> = self.crds.keys().cloned().collect();
         for entry in listed.iter() {
             gone.remove(entry.name());
-            let known = self.known.get(entry.name());
-            if known.is_some_and(|known| known.is_current(entry)) {
+            let state = self.crds.get(entry.name());
+            if state.is_some_and(|state| state.is_current(entry)) {
                 continue;
             }
-            match Known::read(server, entry, known) {
+            match CrdState::read(server, entry, state) {
                 Ok(new) => self.replace(entry.name(), new, &mut changed),
                 // Its objects stay as they are, and all others are served.
-                Err(status) => tracing::error!(definition = entry.name(), %status, "definition not readable"),
+                Err(status) => tracing::error!(crd = entry.name(), %status, "CRD decoding failed"),
             }
             // Requests share this thread, and at the start all definitions are read.
             tokio::task::yield_now().await;
         }
         for name in gone {
-            if let Some(old) = self.known.remove(&name) {
+            if let Some(old) = self.crds.remove(&name) {
                 changed.groups.insert(old.group);
                 changed.gone.extend(old.resource);
             }
@@ -141,34 +141,32 @@ impl Follower {
         self.serve(server, &changed);
         let is_waiting = self.accept_names(server).await?;
         self.delete_objects(server);
-        self.api_services.follow(server, &self.groups).await?;
+        self.api_services.sync(server, &self.groups).await?;
         Ok(is_waiting)
     }
 
     /// Requests that are running keep the old schemas.
     fn drop_idle_schemas(&mut self, server: &Server) {
-        let idle = self
-            .known
-            .values_mut()
-            .filter_map(|known| known.drop_idle_schemas().then(|| known.group.clone()));
+        let idle =
+            self.crds.values_mut().filter_map(|state| state.drop_idle_schemas().then(|| state.group.clone()));
         let changed = Changed { groups: idle.collect(), ..Changed::default() };
         if !changed.groups.is_empty() {
             self.serve(server, &changed);
         }
     }
 
-    fn replace(&mut self, name: &str, new: Known, changed: &mut Changed) {
+    fn replace(&mut self, name: &str, new: CrdState, changed: &mut Changed) {
         changed.groups.insert(new.group.clone());
         let generation = new.resource.as_ref().map(|resource| resource.generation);
-        let old = self.known.insert(name.into(), new).and_then(|old| old.resource);
+        let old = self.crds.insert(name.into(), new).and_then(|old| old.resource);
         changed.outdated.extend(old.filter(|old| Some(old.generation) != generation));
     }
 
     /// Replaces the served groups that changed, and ends watches whose clients have to list the objects again.
     fn serve(&mut self, server: &Server, changed: &Changed) {
         for name in &changed.groups {
-            let resources = self.known.values().filter(|known| known.group == *name);
-            match Group::custom(name.clone(), resources.filter_map(|known| known.resource.as_ref())) {
+            let resources = self.crds.values().filter(|state| state.group == *name);
+            match Group::custom(name.clone(), resources.filter_map(|state| state.resource.as_ref())) {
                 Some(group) => drop(self.groups.insert(name.clone(), Arc::new(group))),
                 None => drop(self.groups.remove(name)),
             }
@@ -182,8 +180,8 @@ impl Follower {
             server
                 .change_served(|served| served.with_custom_groups(groups.into_iter(), server.sources.now()));
         }
-        let followed = self.known.iter().map(|(name, known)| (name.clone(), known.followed()));
-        server.definitions.follow(followed.collect());
+        let synced = self.crds.iter().map(|(name, state)| (name.clone(), state.synced()));
+        server.crds.set_synced(synced.collect());
         let prefix = |resource: &Resource| resource.storage.as_ref().map(|storage| storage.prefix.clone());
         for prefix in changed.outdated.iter().filter_map(|resource| prefix(resource)) {
             server.cache.end_watches(&prefix);
@@ -195,25 +193,25 @@ impl Follower {
 
     /// Accepts the names of new and changed definitions, as long as no other definition of the group uses them.
     async fn accept_names(&mut self, server: &Arc<Server>) -> Result<bool, Status> {
-        let unnamed = self.known.iter().filter(|(_, known)| known.needs_names());
+        let unnamed = self.crds.iter().filter(|(_, state)| state.needs_names());
         let names: Vec<Str> = unnamed.map(|(name, _)| name.clone()).collect();
         let mut is_waiting = false;
         for name in names {
-            let known = &self.known[&name];
-            if !server.definitions.is_own(known.revision) && known.since.elapsed() < PATIENCE {
+            let state = &self.crds[&name];
+            if !server.crds.is_own_write(state.revision) && state.since.elapsed() < NAMING_TIMEOUT {
                 is_waiting = true;
                 continue;
             }
-            let group = known.group.clone();
+            let group = state.group.clone();
             let accepted: Vec<&Value> = self
-                .known
+                .crds
                 .values()
                 .filter(|other| other.group == group)
                 .map(|other| &other.accepted)
                 .collect();
-            let Some(definition) = known.definition() else { continue };
+            let Some(crd) = state.crd() else { continue };
             let now = server.sources.timestamp();
-            let Some(changed) = names::reviewed(&definition, &accepted, &now) else { continue };
+            let Some(changed) = names::reviewed(&crd, &accepted, &now) else { continue };
             let Some(status) = endpoint(server).and_then(|endpoint| endpoint.with_subresource("status"))
             else {
                 return Ok(false);
@@ -223,7 +221,7 @@ impl Follower {
                 Err(status) if matches!(status.code, 404 | 409) => {}
                 Err(status) => return Err(status),
                 Ok(stored) => {
-                    let new = Known::stored(&stored, &self.known[&name]);
+                    let new = CrdState::stored(&stored, &self.crds[&name]);
                     let mut changed = Changed::default();
                     self.replace(&name, new, &mut changed);
                     self.serve(server, &changed);
@@ -235,9 +233,9 @@ impl Follower {
 
     /// Starts to delete the objects of definitions that were deleted.
     fn delete_objects(&mut self, server: &Arc<Server>) {
-        for (name, known) in self.known.iter().filter(|(_, known)| known.is_deleted) {
+        for (name, state) in self.crds.iter().filter(|(_, state)| state.is_deleted) {
             if self.deleted.insert(name.clone()) {
-                let (server, name, resource) = (Arc::clone(server), name.clone(), known.resource.clone());
+                let (server, name, resource) = (Arc::clone(server), name.clone(), state.resource.clone());
                 self.deletions.spawn(async move {
                     deletion::run(&server, &name, resource.as_ref()).await;
                     name

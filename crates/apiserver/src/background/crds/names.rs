@@ -12,20 +12,20 @@ use std::collections::BTreeSet;
 ///
 /// Unlike kube-apiserver, which waits for other servers, this sets Established together with NamesAccepted: requests for
 /// a new resource wait until their server knows it.
-pub(super) fn reviewed(definition: &Value, accepted: &[&Value], now: &str) -> Option<Value> {
+pub(super) fn reviewed(crd: &Value, accepted: &[&Value], now: &str) -> Option<Value> {
     let empty = Value::map();
-    let requested = definition.at(&["spec", "names"]).unwrap_or(&empty);
-    let former = definition.at(&["status", "acceptedNames"]).unwrap_or(&empty);
+    let requested = crd.at(&["spec", "names"]).unwrap_or(&empty);
+    let former = crd.at(&["status", "acceptedNames"]).unwrap_or(&empty);
     let (names, conflict) = compare(requested, former, accepted);
     let named = match &conflict {
         None => ("True", "NoConflicts", "no conflicts found"),
         Some((reason, message)) => ("False", *reason, message.as_str()),
     };
-    let mut reviewed = definition.clone();
+    let mut reviewed = crd.clone();
     *reviewed.entry_at(&["status", "acceptedNames"])? = names;
     set_condition(&mut reviewed, "NamesAccepted", named, now);
     // An established definition stays so.
-    if !is_true(definition, "Established") {
+    if !is_true(crd, "Established") {
         let established = match conflict {
             None => ("True", "InitialNamesAccepted", "the initial names have been accepted"),
             Some(_) => ("False", "NotAccepted", "not all names are accepted"),
@@ -33,7 +33,7 @@ pub(super) fn reviewed(definition: &Value, accepted: &[&Value], now: &str) -> Op
         set_condition(&mut reviewed, "Established", established, now);
     }
     set_spec_conditions(&mut reviewed, now);
-    (reviewed != *definition).then_some(reviewed)
+    (reviewed != *crd).then_some(reviewed)
 }
 
 /// Whether two sets of names are equal. A missing list equals an empty one.
@@ -125,12 +125,12 @@ mod tests {
 
     const NOW: &str = "2026-01-01T00:00:00Z";
 
-    fn definition(names: &str, status: &str) -> Value {
+    fn crd(names: &str, status: &str) -> Value {
         parse(format!(r#"{{"spec":{{"names":{names}}},"status":{status}}}"#).as_bytes()).unwrap()
     }
 
-    fn conditions(definition: &Value) -> Vec<String> {
-        let conditions = definition.at(&["status", "conditions"]).and_then(Value::as_list).unwrap();
+    fn conditions(crd: &Value) -> Vec<String> {
+        let conditions = crd.at(&["status", "conditions"]).and_then(Value::as_list).unwrap();
         let text = |condition: &Value| {
             ["type", "status", "reason", "message"].map(|key| condition.text_at(&[key]).to_owned()).join(" ")
         };
@@ -138,10 +138,10 @@ mod tests {
     }
 
     #[test]
-    fn free_names_are_accepted_and_the_definition_is_established() {
+    fn free_names_are_accepted_and_the_crd_is_established() {
         let names =
             r#"{"plural":"tabs","singular":"tab","kind":"Tab","listKind":"TabList","shortNames":["tb"]}"#;
-        let new = definition(names, "{}");
+        let new = crd(names, "{}");
         let other =
             parse(br#"{"plural":"bars","singular":"bar","kind":"Bar","listKind":"BarList"}"#).unwrap();
         let accepted = reviewed(&new, &[&other], NOW).unwrap();
@@ -179,7 +179,7 @@ mod tests {
                 r#"ShortNamesConflict ["t" is already in use, "tab" is already in use]"#,
             ),
         ] {
-            let result = reviewed(&definition(names, "{}"), &[&other], NOW).unwrap();
+            let result = reviewed(&crd(names, "{}"), &[&other], NOW).unwrap();
             let made = String::from_utf8(to_json(&result["status"]["acceptedNames"])).unwrap();
             assert_eq!(made, accepted, "{names}");
             let established = "Established False NotAccepted not all names are accepted";
@@ -196,25 +196,25 @@ mod tests {
         let approved =
             br#"{"metadata":{"annotations":{"api-approved.kubernetes.io":"https://example.com/1"}},
             "spec":{"group":"gateway.networking.k8s.io","names":{}},"status":{}}"#;
-        let mut definition = reviewed(&parse(approved).unwrap(), &[], NOW).unwrap();
-        let approval = |definition: &Value| conditions(definition).pop().unwrap();
+        let mut crd = reviewed(&parse(approved).unwrap(), &[], NOW).unwrap();
+        let approval = |crd: &Value| conditions(crd).pop().unwrap();
         let wanted =
             "KubernetesAPIApprovalPolicyConformant True ApprovedAnnotation approved in https://example.com/1";
-        assert_eq!(approval(&definition), wanted);
-        assert!(pintle_catalog::custom::has_current_spec_conditions(&definition));
+        assert_eq!(approval(&crd), wanted);
+        assert!(pintle_catalog::custom::has_current_spec_conditions(&crd));
         let changed = "unapproved, experimental".into();
-        *definition.entry_at(&["metadata", "annotations", "api-approved.kubernetes.io"]).unwrap() = changed;
-        assert!(!pintle_catalog::custom::has_current_spec_conditions(&definition));
-        let again = approval(&reviewed(&definition, &[], NOW).unwrap());
+        *crd.entry_at(&["metadata", "annotations", "api-approved.kubernetes.io"]).unwrap() = changed;
+        assert!(!pintle_catalog::custom::has_current_spec_conditions(&crd));
+        let again = approval(&reviewed(&crd, &[], NOW).unwrap());
         assert!(again.contains(r#"False UnapprovedAnnotation not approved: "unapproved, experimental""#));
     }
 
     #[test]
-    fn established_definition_stays_so_after_a_conflict() {
+    fn established_crd_stays_so_after_a_conflict() {
         let status = r#"{"acceptedNames":{"plural":"tabs","kind":"Tab"},"conditions":[
             {"type":"Established","status":"True","lastTransitionTime":"then","reason":"r","message":"m"},
             {"type":"NamesAccepted","status":"True","lastTransitionTime":"then"}]}"#;
-        let changed = definition(r#"{"plural":"tabs","kind":"Bar"}"#, status);
+        let changed = crd(r#"{"plural":"tabs","kind":"Bar"}"#, status);
         let other = parse(br#"{"kind":"Bar"}"#).unwrap();
         let result = reviewed(&changed, &[&other], NOW).unwrap();
         assert_eq!(result["status"]["acceptedNames"].text_at(&["kind"]), "Tab");

@@ -1,6 +1,6 @@
 //! What the server keeps of each definition: its names, and the resource that is made of it.
 
-use crate::crds::{self, Followed};
+use crate::crds::{self, SyncedCrd};
 use crate::server::Server;
 use pintle_catalog::custom::{self, CLEANUP, DefinitionSource};
 use pintle_meta::{Object, ResourceVersion, Status, Str, Value};
@@ -11,7 +11,7 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 /// Definition at one revision.
-pub(super) struct Known {
+pub(super) struct CrdState {
     /// Revision of the definition.
     pub(super) revision: Revision,
     /// When the server saw this revision.
@@ -28,69 +28,74 @@ pub(super) struct Known {
     /// The resource; `None` while the names are not accepted.
     pub(super) resource: Option<Arc<Resource>>,
     /// What the answers of the resource depend on.
-    answers: u64,
+    response_hash: u64,
     source: DefinitionSource,
     /// The source is the answer to a write. The watch cache will have the stored bytes, which take less memory.
     is_provisional: bool,
 }
 
-impl Known {
+impl CrdState {
     /// Reads a definition. `old` is its previous state.
-    pub(super) fn read(server: &Server, entry: &Arc<Entry>, old: Option<&Known>) -> Result<Known, Status> {
-        let definition = server.definitions.read(entry)?;
-        let (definitions, stored) = (server.definitions.cached().shared_resource(), Arc::clone(entry));
-        let source = Arc::new(move || match crds::read(&definitions, &stored) {
-            Ok(definition) => definition,
+    pub(super) fn read(
+        server: &Server,
+        entry: &Arc<Entry>,
+        old: Option<&CrdState>,
+    ) -> Result<CrdState, Status> {
+        let crd = server.crds.read(entry)?;
+        let (resource, stored) = (server.crds.cached().shared_resource(), Arc::clone(entry));
+        let source = Arc::new(move || match crds::read(&resource, &stored) {
+            Ok(crd) => crd,
             Err(status) => {
-                tracing::error!(definition = stored.name(), %status, "definition not readable");
+                tracing::error!(crd = stored.name(), %status, "CRD decoding failed");
                 Value::Null
             }
         });
-        Ok(Known::new(&definition, entry.mod_revision(), source, false, old))
+        Ok(CrdState::new(&crd, entry.mod_revision(), source, false, old))
     }
 
-    /// State after a write, whose response is `definition`.
-    pub(super) fn stored(definition: &Value, old: &Known) -> Known {
-        let revision = match ResourceVersion::parse(definition.resource_version()) {
+    /// State after a write, whose response is `crd`.
+    pub(super) fn stored(crd: &Value, old: &CrdState) -> CrdState {
+        let revision = match ResourceVersion::parse(crd.resource_version()) {
             Ok(ResourceVersion::At(revision)) => Revision::new(revision),
             _ => old.revision,
         };
-        let kept = definition.clone();
-        Known::new(definition, revision, Arc::new(move || kept.clone()), true, Some(old))
+        let kept = crd.clone();
+        CrdState::new(crd, revision, Arc::new(move || kept.clone()), true, Some(old))
     }
 
     fn new(
-        definition: &Value,
+        crd: &Value,
         revision: Revision,
         source: DefinitionSource,
         is_provisional: bool,
-        old: Option<&Known>,
-    ) -> Known {
-        let answers = custom::answers_hash(definition);
-        let unchanged = old.filter(|old| old.answers == answers).and_then(|old| old.resource.as_ref());
+        old: Option<&CrdState>,
+    ) -> CrdState {
+        let response_hash = custom::answers_hash(crd);
+        let unchanged =
+            old.filter(|old| old.response_hash == response_hash).and_then(|old| old.resource.as_ref());
         let generation = unchanged.map_or(revision.get(), |resource| resource.generation);
-        let part = |path: &[&str]| definition.at(path).cloned().unwrap_or_default();
-        let has_cleanup = definition.finalizers().any(|finalizer| finalizer == CLEANUP);
-        Known {
+        let part = |path: &[&str]| crd.at(path).cloned().unwrap_or_default();
+        let has_cleanup = crd.finalizers().any(|finalizer| finalizer == CLEANUP);
+        CrdState {
             revision,
             since: Instant::now(),
-            group: definition.text_at(&["spec", "group"]).into(),
+            group: crd.text_at(&["spec", "group"]).into(),
             names: part(&["spec", "names"]),
             accepted: part(&["status", "acceptedNames"]),
-            is_reviewed: custom::has_condition(definition, "NamesAccepted")
-                && custom::has_current_spec_conditions(definition),
-            is_deleted: definition.deletion_timestamp().is_some() && has_cleanup,
-            resource: custom::resource(definition, generation, &source).map(Arc::new),
-            answers,
+            is_reviewed: custom::has_condition(crd, "NamesAccepted")
+                && custom::has_current_spec_conditions(crd),
+            is_deleted: crd.deletion_timestamp().is_some() && has_cleanup,
+            resource: custom::resource(crd, generation, &source).map(Arc::new),
+            response_hash,
             source,
             is_provisional,
         }
     }
 
     /// What writes compare with the stored definition.
-    pub(super) fn followed(&self) -> Followed {
+    pub(super) fn synced(&self) -> SyncedCrd {
         let generation = self.resource.as_ref().map(|resource| resource.generation);
-        Followed { revision: self.revision, generation }
+        SyncedCrd { revision: self.revision, generation }
     }
 
     /// Drops compiled schemas if no request has used them since the last call. Returns whether it did.
@@ -102,8 +107,8 @@ impl Known {
         if idle.is_empty() || busy.iter().any(|schema| schema.is_compiled()) {
             return false;
         }
-        let (generation, definition) = (resource.generation, (self.source)());
-        self.resource = custom::resource(&definition, generation, &self.source).map(Arc::new);
+        let (generation, crd) = (resource.generation, (self.source)());
+        self.resource = custom::resource(&crd, generation, &self.source).map(Arc::new);
         true
     }
 
@@ -113,8 +118,8 @@ impl Known {
     }
 
     /// The definition in v1; `None` if it cannot be read.
-    pub(super) fn definition(&self) -> Option<Value> {
-        Some((self.source)()).filter(|definition| !definition.is_null())
+    pub(super) fn crd(&self) -> Option<Value> {
+        Some((self.source)()).filter(|crd| !crd.is_null())
     }
 
     /// Whether names of the definition are not accepted, or conditions are missing.

@@ -23,7 +23,7 @@ impl Cluster {
         server.cache.wait_ready().await;
         tasks.spawn(halt.clone().run_until_cancelled_owned(run(Arc::clone(&server))));
         let cluster = Cluster { server, _shutdown: halt.drop_guard() };
-        while cluster.server.definitions.wait_for("example.com", "none").await.is_err() {
+        while cluster.server.crds.wait_for("example.com", "none").await.is_err() {
             tokio::task::yield_now().await;
         }
         cluster
@@ -35,32 +35,32 @@ impl Cluster {
             "names":{{"plural":"{plural}","kind":"{kind}"}},"versions":[{{"name":"v1","served":true,"storage":true,
             "schema":{{"openAPIV3Schema":{{"type":"object","x-kubernetes-preserve-unknown-fields":true}}}}}}]}}}}"#
         );
-        let definition = parse(text.as_bytes()).unwrap();
-        loopback::create(&self.server, &endpoint(&self.server).unwrap(), definition).await.unwrap();
+        let crd = parse(text.as_bytes()).unwrap();
+        loopback::create(&self.server, &endpoint(&self.server).unwrap(), crd).await.unwrap();
     }
 
-    async fn delete_definition(&self, plural: &str) {
+    async fn delete_crd(&self, plural: &str) {
         let name = format!("{plural}.example.com");
         loopback::delete_named(&self.server, &endpoint(&self.server).unwrap(), "", &name).await.unwrap();
     }
 
     /// Endpoint of a custom resource, as a request finds it.
     async fn served(&self, plural: &str) -> Option<ResourceEndpoint> {
-        let is_there = self.server.definitions.wait_for("example.com", plural).await.unwrap();
+        let is_there = self.server.crds.wait_for("example.com", plural).await.unwrap();
         self.server.served().preferred("example.com", plural).filter(|_| is_there)
     }
 
     async fn until_deleted(&self, plural: &str) {
         let name = format!("{plural}.example.com");
-        let target = endpoint(&self.server).unwrap();
-        while loopback::get_stored(&self.server, &target, &named(&name)).await.unwrap().is_some() {
+        let crds = endpoint(&self.server).unwrap();
+        while loopback::get_stored(&self.server, &crds, &named(&name)).await.unwrap().is_some() {
             sleep(Duration::from_millis(1)).await;
         }
     }
 }
 
 #[tokio::test]
-async fn custom_resource_is_served_as_soon_as_its_definition_is_created() {
+async fn custom_resource_is_served_as_soon_as_its_crd_is_created() {
     let cluster = Cluster::start(Arc::new(Memory::new())).await;
     for _ in 0..3 {
         assert!(cluster.served("tabs").await.is_none());
@@ -72,19 +72,19 @@ async fn custom_resource_is_served_as_soon_as_its_definition_is_created() {
             (created.api_version(), created.kind(), created.generation()),
             ("example.com/v1", "Tab", 1)
         );
-        cluster.delete_definition("tabs").await;
+        cluster.delete_crd("tabs").await;
         cluster.until_deleted("tabs").await;
     }
 }
 
 #[tokio::test]
-async fn definition_waits_for_the_finalizers_of_its_objects() {
+async fn crd_waits_for_the_finalizers_of_its_objects() {
     let cluster = Cluster::start(Arc::new(Memory::new())).await;
     cluster.define("tabs", "Tab").await;
     let tabs = cluster.served("tabs").await.unwrap();
     let object = parse(br#"{"metadata":{"name":"a","finalizers":["example.com/hold"]}}"#).unwrap();
     loopback::create(&cluster.server, &tabs, object.clone()).await.unwrap();
-    cluster.delete_definition("tabs").await;
+    cluster.delete_crd("tabs").await;
     let held = loop {
         let held = loopback::get_stored(&cluster.server, &tabs, &object).await.unwrap().unwrap();
         if held.deletion_timestamp().is_some() {
@@ -94,9 +94,9 @@ async fn definition_waits_for_the_finalizers_of_its_objects() {
     };
     let terminating = cluster.served("tabs").await.unwrap();
     let other = parse(br#"{"metadata":{"name":"b"}}"#).unwrap();
-    let refused = loopback::create(&cluster.server, &terminating, other).await.unwrap_err();
+    let rejected = loopback::create(&cluster.server, &terminating, other).await.unwrap_err();
     assert_eq!(
-        refused.message,
+        rejected.message,
         r#"tabs.example.com "b" is forbidden: create not allowed while custom resource definition is terminating"#
     );
     let mut released = held;
@@ -106,23 +106,23 @@ async fn definition_waits_for_the_finalizers_of_its_objects() {
 }
 
 #[tokio::test]
-async fn object_of_a_deleted_definition_is_never_stored() {
+async fn object_of_a_deleted_crd_is_never_stored() {
     let cluster = Cluster::start(Arc::new(Memory::new())).await;
     cluster.define("tabs", "Tab").await;
     // As a request that began before the deletion.
     let tabs = cluster.served("tabs").await.unwrap();
-    cluster.delete_definition("tabs").await;
+    cluster.delete_crd("tabs").await;
     cluster.until_deleted("tabs").await;
     while cluster.server.served().preferred("example.com", "tabs").is_some() {
         sleep(Duration::from_millis(1)).await;
     }
     let object = parse(br#"{"metadata":{"name":"a"}}"#).unwrap();
-    let refused = loopback::create(&cluster.server, &tabs, object.clone()).await.unwrap_err();
-    assert_eq!(refused.code, 404, "{refused}");
+    let rejected = loopback::create(&cluster.server, &tabs, object.clone()).await.unwrap_err();
+    assert_eq!(rejected.code, 404, "{rejected}");
     cluster.define("tabs", "Other").await;
     assert!(cluster.served("tabs").await.is_some());
-    let refused = loopback::create(&cluster.server, &tabs, object.clone()).await.unwrap_err();
-    assert_eq!(refused.code, 503, "{refused}");
+    let rejected = loopback::create(&cluster.server, &tabs, object.clone()).await.unwrap_err();
+    assert_eq!(rejected.code, 503, "{rejected}");
     assert!(loopback::get_stored(&cluster.server, &tabs, &object).await.unwrap().is_none());
 }
 
@@ -133,7 +133,7 @@ async fn freed_names_are_accepted() {
     assert!(cluster.served("tabs").await.is_some());
     cluster.define("others", "Tab").await;
     assert!(cluster.served("others").await.is_none());
-    cluster.delete_definition("tabs").await;
+    cluster.delete_crd("tabs").await;
     cluster.until_deleted("tabs").await;
     while cluster.served("others").await.is_none() {
         sleep(Duration::from_millis(1)).await;

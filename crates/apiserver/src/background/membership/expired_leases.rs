@@ -34,14 +34,14 @@ pub(super) async fn run(server: &Arc<Server>) {
 
 /// Deletes all expired leases.
 pub(super) async fn delete_expired(server: &Arc<Server>) -> Result<(), Status> {
-    let Some(target) = server.served().preferred("coordination.k8s.io", "leases") else { return Ok(()) };
+    let Some(endpoint) = server.served().preferred("coordination.k8s.io", "leases") else { return Ok(()) };
     let now = server.sources.unix_seconds();
-    let leases = read::all_objects(server, &target, Freshness::Any).await?;
+    let leases = read::all_objects(server, &endpoint, Freshness::Any).await?;
     for lease in leases.iter().filter(|lease| is_identity(lease) && is_expired(lease, now)) {
         // The watch cache may be behind.
-        let stored = loopback::get_stored(server, &target, lease).await?;
+        let stored = loopback::get_stored(server, &endpoint, lease).await?;
         if let Some(lease) = stored.filter(|lease| is_expired(lease, now)) {
-            loopback::delete(server, &target, &lease).await?;
+            loopback::delete(server, &endpoint, &lease).await?;
             tracing::info!(name = lease.name(), "expired identity lease of an API server deleted");
         }
     }

@@ -68,18 +68,18 @@ impl IdentityLease<'_> {
     }
 
     async fn try_renew(&self) -> Result<(), Status> {
-        let Some(target) = self.server.served().preferred("coordination.k8s.io", "leases") else {
+        let Some(endpoint) = self.server.served().preferred("coordination.k8s.io", "leases") else {
             return Ok(());
         };
-        let found = loopback::get_stored(self.server, &target, &self.named()).await?;
+        let found = loopback::get_stored(self.server, &endpoint, &self.named()).await?;
         if let Some(found) = found {
             if self.is_claimed {
-                return loopback::update(self.server, &target, self.renewed(found)).await.map(drop);
+                return loopback::update(self.server, &endpoint, self.renewed(found)).await.map(drop);
             }
             // The time of creation is that of the start.
-            loopback::delete(self.server, &target, &found).await?;
+            loopback::delete(self.server, &endpoint, &found).await?;
         }
-        loopback::create(self.server, &target, self.renewed(self.named())).await.map(drop)
+        loopback::create(self.server, &endpoint, self.renewed(self.named())).await.map(drop)
     }
 
     /// The Lease with the current time and the labels of this server.
@@ -87,8 +87,8 @@ impl IdentityLease<'_> {
         let membership = &self.server.config.membership;
         let lease_is_new = lease.get("spec").is_none();
         let mut set = |path: &[&str], value: Value| {
-            if let Some(place) = lease.entry_at(path) {
-                *place = value;
+            if let Some(slot) = lease.entry_at(path) {
+                *slot = value;
             }
         };
         let (label, value) = IDENTITY_LABEL;
@@ -109,13 +109,13 @@ impl IdentityLease<'_> {
 
     /// Deletes the Lease, unless another server with this host name is its holder.
     async fn remove(&self) -> Result<(), Status> {
-        let Some(target) = self.server.served().preferred("coordination.k8s.io", "leases") else {
+        let Some(endpoint) = self.server.served().preferred("coordination.k8s.io", "leases") else {
             return Ok(());
         };
-        let found = loopback::get_stored(self.server, &target, &self.named()).await?;
-        let is_own = |lease: &Value| lease.text_at(&["spec", "holderIdentity"]) == self.holder;
-        match found.filter(is_own) {
-            Some(lease) => loopback::delete(self.server, &target, &lease).await,
+        let found = loopback::get_stored(self.server, &endpoint, &self.named()).await?;
+        let is_held_by_self = |lease: &Value| lease.text_at(&["spec", "holderIdentity"]) == self.holder;
+        match found.filter(is_held_by_self) {
+            Some(lease) => loopback::delete(self.server, &endpoint, &lease).await,
             None => Ok(()),
         }
     }

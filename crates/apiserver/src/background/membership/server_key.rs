@@ -79,8 +79,8 @@ impl ServerKey {
     /// Those of storage.
     pub(super) async fn remove(&self, storage: &dyn Storage) -> Result<(), Status> {
         let Some(lease) = self.lease.filter(|_| self.is_exclusive) else { return Ok(()) };
-        let is_own = Compare::new(self.key.clone(), Relation::Equal, Target::Lease(Some(lease)));
-        let txn = Txn::new().when(is_own).then(Op::delete(self.key.clone()));
+        let has_our_lease = Compare::new(self.key.clone(), Relation::Equal, Target::Lease(Some(lease)));
+        let txn = Txn::new().when(has_our_lease).then(Op::delete(self.key.clone()));
         storage.txn(txn).await.map(drop).map_err(|error| storage_status(&error))
     }
 
@@ -105,10 +105,10 @@ fn generation(server: &Server, kv: &KeyValue) -> i64 {
 /// Encodes an Endpoints object as kube-apiserver stores it.
 fn encode(server: &Server, object: Value) -> Result<Bytes, Status> {
     let internal = |error: &dyn std::fmt::Display| Status::internal(error.to_string());
-    let target = server.served().preferred("", "endpoints").ok_or_else(Status::method_not_allowed)?;
-    let storage = target.resource.storage.as_ref().ok_or_else(Status::method_not_allowed)?;
-    let object = decode::value(object, &target.version().schema).map_err(|error| internal(&error))?.value;
-    let stored = form::to_stored(&target.resource, storage, target.version(), object);
+    let endpoint = server.served().preferred("", "endpoints").ok_or_else(Status::method_not_allowed)?;
+    let storage = endpoint.resource.storage.as_ref().ok_or_else(Status::method_not_allowed)?;
+    let object = decode::value(object, &endpoint.version().schema).map_err(|error| internal(&error))?.value;
+    let stored = form::to_stored(&endpoint.resource, storage, endpoint.version(), object);
     form::stored_bytes(storage, &stored, server.config.stored_as).map_err(|error| internal(&error))
 }
 
@@ -117,9 +117,9 @@ fn encode(server: &Server, object: Value) -> Result<Bytes, Status> {
 /// # Errors
 /// 500 if the value is none.
 pub(super) fn decode(server: &Server, kv: &KeyValue) -> Result<Value, Status> {
-    let target = server.served().preferred("", "endpoints").ok_or_else(Status::method_not_allowed)?;
-    let storage = target.resource.storage.as_ref().ok_or_else(Status::method_not_allowed)?;
+    let endpoint = server.served().preferred("", "endpoints").ok_or_else(Status::method_not_allowed)?;
+    let storage = endpoint.resource.storage.as_ref().ok_or_else(Status::method_not_allowed)?;
     let bytes = kv.bytes().map_err(Status::internal)?;
-    form::from_stored(&target.resource, storage, target.version(), bytes, kv.mod_revision.get())
+    form::from_stored(&endpoint.resource, storage, endpoint.version(), bytes, kv.mod_revision.get())
         .map_err(|error| Status::internal(error.to_string()))
 }

@@ -74,12 +74,12 @@ impl Running {
     }
 
     async fn object(&self, group: &str, resource: &str, namespace: &str, name: &str) -> Option<Value> {
-        let target = self.server.served().preferred(group, resource).unwrap();
+        let endpoint = self.server.served().preferred(group, resource).unwrap();
         let named = Value::from([(
             "metadata",
             Value::from([("name", name.into()), ("namespace", namespace.into())]),
         )]);
-        loopback::get_stored(&self.server, &target, &named).await.unwrap()
+        loopback::get_stored(&self.server, &endpoint, &named).await.unwrap()
     }
 
     async fn until(&self, expected: &[&str]) {
@@ -120,7 +120,7 @@ fn json(kv: &KeyValue) -> Value {
 }
 
 #[tokio::test(start_paused = true)]
-async fn endpoints_follow_servers_that_come_and_go() {
+async fn endpoints_are_updated_when_servers_come_and_go() {
     let storage = storage().await;
     let first = Running::start(&storage, 1, |_| {}).await;
     first.until(&["192.0.2.1"]).await;

@@ -1,7 +1,7 @@
 //! Repair of ClusterIPs: creates missing IPAddress objects of Services, and deletes those of which no Service has the
 //! address.
 
-use super::Seen;
+use super::RepairOutcome;
 use crate::request::read;
 use crate::request::write::allocator::{Owner, ip_address, is_managed, parent};
 use crate::request::write::loopback;
@@ -26,19 +26,19 @@ struct Plan<'a> {
 }
 
 /// Compares Services with IPAddress objects, and repairs the objects.
-pub(super) async fn look(server: &Arc<Server>, lost_before: i64) -> Result<Seen, Status> {
+pub(super) async fn look(server: &Arc<Server>, lost_before: i64) -> Result<RepairOutcome, Status> {
     let served = server.served();
-    let targets = (served.preferred("networking.k8s.io", "ipaddresses"), served.preferred("", "services"));
-    let (Some(target), Some(services)) = targets else { return Ok(Seen::Whole) };
+    let endpoints = (served.preferred("networking.k8s.io", "ipaddresses"), served.preferred("", "services"));
+    let (Some(endpoint), Some(services)) = endpoints else { return Ok(RepairOutcome::Whole) };
     // In this order, so that the address of a Service that is created in between does not look leaked.
-    let addresses = read::all_objects(server, &target, Freshness::Latest).await?;
+    let addresses = read::all_objects(server, &endpoint, Freshness::Latest).await?;
     let services = read::all_objects(server, &services, Freshness::Latest).await?;
     let plan = Plan::of(&services, &addresses, lost_before);
     for (service, address, invalid) in &plan.missing {
         if let Some(invalid) = invalid {
-            loopback::delete(server, &target, invalid).await?;
+            loopback::delete(server, &endpoint, invalid).await?;
         }
-        match loopback::create(server, &target, ip_address(service, *address)).await {
+        match loopback::create(server, &endpoint, ip_address(service, *address)).await {
             Ok(_) => {
                 tracing::warn!(%service, %address, "ClusterIP of a Service was not allocated; allocated it")
             }
@@ -48,10 +48,10 @@ pub(super) async fn look(server: &Arc<Server>, lost_before: i64) -> Result<Seen,
         }
     }
     for leaked in &plan.leaked {
-        loopback::delete(server, &target, leaked).await?;
+        loopback::delete(server, &endpoint, leaked).await?;
         tracing::warn!(address = leaked.name(), "leaked ClusterIP released: no Service has it");
     }
-    Ok(if plan.has_recent { Seen::Strays } else { Seen::Whole })
+    Ok(if plan.has_recent { RepairOutcome::Strays } else { RepairOutcome::Whole })
 }
 
 impl<'a> Plan<'a> {

@@ -24,7 +24,7 @@ const GRACE: Duration = Duration::from_secs(120);
 
 /// Result of a repair.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Seen {
+enum RepairOutcome {
     /// All allocations match.
     Whole,
     /// There are allocations without a Service that may still be in use by a write.
@@ -48,8 +48,8 @@ pub(super) async fn run(server: Arc<Server>) {
         let outcome = queue.run(look_with(&server, &mut strays, lost_before(&server))).await;
         let change = outage.record(&outcome);
         next = match outcome {
-            Ok(Seen::Whole) => EVERY,
-            Ok(Seen::Strays) => SOON,
+            Ok(RepairOutcome::Whole) => EVERY,
+            Ok(RepairOutcome::Strays) => SOON,
             Err(status) => {
                 if change.is_some() {
                     tracing::warn!(%status, "repair of ClusterIPs and node ports failed; retrying later");
@@ -68,10 +68,18 @@ pub(super) async fn look(server: &Arc<Server>) {
     }
 }
 
-async fn look_with(server: &Arc<Server>, strays: &mut LeakedPorts, lost_before: i64) -> Result<Seen, Status> {
+async fn look_with(
+    server: &Arc<Server>,
+    strays: &mut LeakedPorts,
+    lost_before: i64,
+) -> Result<RepairOutcome, Status> {
     let addresses = ip_addresses::look(server, lost_before).await?;
     let ports = strays.look(server, lost_before).await?;
-    Ok(if (addresses, ports) == (Seen::Whole, Seen::Whole) { Seen::Whole } else { Seen::Strays })
+    Ok(if (addresses, ports) == (RepairOutcome::Whole, RepairOutcome::Whole) {
+        RepairOutcome::Whole
+    } else {
+        RepairOutcome::Strays
+    })
 }
 
 /// Unix time in seconds. Unused allocations from before it are leaked.

@@ -1,6 +1,6 @@
 //! Repair of node ports: allocates those that Services have, and releases those that no Service has.
 
-use super::Seen;
+use super::RepairOutcome;
 use crate::request::write::allocator::{Owner, repair_node_ports};
 use crate::server::Server;
 use pintle_catalog::strategy::service_allocation::{NodePortError, NodePortRange, allocated_node_ports};
@@ -13,13 +13,13 @@ pub(super) struct LeakedPorts(HashMap<i64, i64>);
 
 impl LeakedPorts {
     /// Compares Services with allocated ports, and repairs the allocation.
-    pub(super) async fn look(&mut self, server: &Server, lost_before: i64) -> Result<Seen, Status> {
+    pub(super) async fn look(&mut self, server: &Server, lost_before: i64) -> Result<RepairOutcome, Status> {
         let now = server.sources.unix_seconds();
         let found =
             repair_node_ports(server, |ports, services| self.after(ports, services, now, lost_before))
                 .await?;
         *self = found;
-        Ok(if self.0.is_empty() { Seen::Whole } else { Seen::Strays })
+        Ok(if self.0.is_empty() { RepairOutcome::Whole } else { RepairOutcome::Strays })
     }
 
     /// Repairs `ports`. Releases those that were first found without a Service before `lost_before`, and returns the

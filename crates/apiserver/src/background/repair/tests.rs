@@ -53,10 +53,10 @@ async fn interrupted(writes: u64, server_continues: bool) -> bool {
     }
     let next = server(Mortal::new(&memory, u64::MAX), &tasks, halt.clone());
     look_with(&next, &mut LeakedPorts::default(), i64::MAX).await.unwrap();
-    let target = next.served().preferred("", "services").unwrap();
-    let services = read::all_objects(&next, &target, Freshness::Latest).await.unwrap();
-    let target = next.served().preferred("networking.k8s.io", "ipaddresses").unwrap();
-    let addresses = read::all_objects(&next, &target, Freshness::Latest).await.unwrap();
+    let endpoint = next.served().preferred("", "services").unwrap();
+    let services = read::all_objects(&next, &endpoint, Freshness::Latest).await.unwrap();
+    let endpoint = next.served().preferred("networking.k8s.io", "ipaddresses").unwrap();
+    let addresses = read::all_objects(&next, &endpoint, Freshness::Latest).await.unwrap();
     let held: BTreeSet<String> =
         services.iter().flat_map(allocated_cluster_ips).map(|address| address.to_string()).collect();
     assert!(addresses.iter().map(|address| address.name()).eq(held.iter()), "{addresses:?} {held:?}");
@@ -71,13 +71,13 @@ async fn interrupted(writes: u64, server_continues: bool) -> bool {
 
 /// Creates a Service with node ports, updates it to one without, and deletes it.
 async fn service_lifecycle(server: &Arc<Server>) {
-    let target = server.served().preferred("", "services").unwrap();
+    let endpoint = server.served().preferred("", "services").unwrap();
     let mut service =
-        write::loopback::create(server, &target, parse(SERVICE.as_bytes()).unwrap()).await.unwrap();
+        write::loopback::create(server, &endpoint, parse(SERVICE.as_bytes()).unwrap()).await.unwrap();
     assert_eq!((allocated_cluster_ips(&service).len(), allocated_node_ports(&service).len()), (1, 2));
     *service.entry_at(&["spec", "type"]).unwrap() = "ClusterIP".into();
     service.take_at(&["metadata", "managedFields"]);
-    let service: Value = write::loopback::update(server, &target, service).await.unwrap();
+    let service: Value = write::loopback::update(server, &endpoint, service).await.unwrap();
     assert_eq!((allocated_cluster_ips(&service).len(), allocated_node_ports(&service).len()), (1, 0));
-    write::loopback::delete(server, &target, &service).await.unwrap();
+    write::loopback::delete(server, &endpoint, &service).await.unwrap();
 }

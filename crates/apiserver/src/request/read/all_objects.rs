@@ -18,10 +18,10 @@ const AT_ONCE: usize = 256;
 /// Those of a list.
 pub async fn all_objects(
     server: &Server,
-    target: &ResourceEndpoint,
+    endpoint: &ResourceEndpoint,
     freshness: Freshness,
 ) -> Result<Vec<Value>, Status> {
-    let (resource, version) = (&target.resource, target.version());
+    let (resource, version) = (&endpoint.resource, endpoint.version());
     let storage = resource.storage.as_ref().ok_or_else(Status::method_not_allowed)?;
     let view = server.cache.resource(&storage.prefix);
     let found = view.list(ListRequest::new(view.range(None), freshness)).await.map_err(cache_status)?;

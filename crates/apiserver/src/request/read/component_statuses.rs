@@ -50,7 +50,7 @@ struct Health {
 pub(super) async fn get(
     server: &Arc<Server>,
     request: &Authorized,
-    target: &ResourceEndpoint,
+    endpoint: &ResourceEndpoint,
     negotiated: Negotiated,
 ) -> Result<Response, Status> {
     let name = request.received.info.name.as_str();
@@ -59,19 +59,19 @@ pub(super) async fn get(
         return Err(Status::not_found(&GroupResource::new("", "componentstatus"), name));
     };
     let component = component(server, name, source).await;
-    ResponseEncoder::new(server, target, negotiated, &request.received.query)?.object(200, component)
+    ResponseEncoder::new(server, endpoint, negotiated, &request.received.query)?.object(200, component)
 }
 
 /// Lists the selected components. All components are probed concurrently.
 pub(super) async fn list(
     server: &Arc<Server>,
     request: &Authorized,
-    target: &ResourceEndpoint,
+    endpoint: &ResourceEndpoint,
     negotiated: Negotiated,
 ) -> Result<Response, Status> {
     let query = &request.received.query;
-    let options = ListOptions::read(query, target, false)?;
-    let encoder = ResponseEncoder::new(server, target, negotiated, query)?;
+    let options = ListOptions::read(query, endpoint, false)?;
+    let encoder = ResponseEncoder::new(server, endpoint, negotiated, query)?;
     let components = COMPONENTS.into_iter().map(|(name, source)| component(server, name, source));
     let mut components = join_all(components).await;
     components.retain(|component| is_selected(component, &options));
@@ -105,15 +105,15 @@ async fn probe(server: &Server, port: u16) -> Health {
     let Ok(request) = http::Request::get(&url).body(response::whole(Bytes::new())) else {
         return Health::default();
     };
-    let answer = async {
-        let answer =
+    let exchange = async {
+        let response =
             server.kubelets.send(Backend::Component, request).await.map_err(|error| error.to_string())?;
-        let (head, body) = answer.into_parts();
+        let (head, body) = response.into_parts();
         let body = Limited::new(body, RESPONSE_MAX).collect().await.map_err(|error| error.to_string())?;
         Ok((head.status, String::from_utf8_lossy(&body.to_bytes()).into_owned()))
     };
-    let answer = timeout(PROBE_TIMEOUT, answer).await;
-    match answer.unwrap_or_else(|_late| Err("context deadline exceeded".to_owned())) {
+    let response = timeout(PROBE_TIMEOUT, exchange).await;
+    match response.unwrap_or_else(|_late| Err("context deadline exceeded".to_owned())) {
         Ok((status, text)) => Health::from_response(status, text),
         Err(error) => Health::unhealthy(format!("Get \"{url}\": {error}")),
     }

@@ -18,7 +18,7 @@ use std::sync::Arc;
 pub(super) async fn get(
     server: &Arc<Server>,
     request: &Authorized,
-    target: &ResourceEndpoint,
+    endpoint: &ResourceEndpoint,
     negotiated: Negotiated,
 ) -> Result<Response, Status> {
     let (info, query) = (&request.received.info, &request.received.query);
@@ -27,7 +27,7 @@ pub(super) async fn get(
         return Err(Status::bad_request(text));
     }
     check_object_name(&info.name)?;
-    let prefix = target.storage_prefix().ok_or_else(Status::method_not_allowed)?;
+    let prefix = endpoint.storage_prefix().ok_or_else(Status::method_not_allowed)?;
     let view = server.cache.resource(prefix);
     let version = query.first("resourceVersion").unwrap_or_default();
     // Upstream's watch cache and its etcd storage return different errors for an invalid version.
@@ -40,54 +40,54 @@ pub(super) async fn get(
         ResourceVersion::Any => Freshness::Any,
         ResourceVersion::At(revision) => Freshness::NotOlderThan(Revision::new(revision)),
     };
-    let key = view.key(target.namespace_of(info), &info.name);
+    let key = view.key(endpoint.namespace_of(info), &info.name);
     let found = request.received.stages.run("cacher.Get", view.get(&key, freshness)).await;
     let found = found.map_err(cache_status)?;
     let Some(entry) = found.entry else {
-        return Err(Status::not_found(&target.group_resource(), &info.name));
+        return Err(Status::not_found(&endpoint.group_resource(), &info.name));
     };
-    let encoder = ResponseEncoder::new(server, target, negotiated, query)?;
+    let encoder = ResponseEncoder::new(server, endpoint, negotiated, query)?;
     let entry = encoder.readable(entry).await?;
     encoder.entry(200, &entry)
 }
 
-/// Reads the latest state of an object, in the target's version.
+/// Reads the latest state of an object, in the endpoint's version.
 ///
 /// # Errors
 /// 400 for an invalid name, and errors of storage.
 pub async fn object(
     server: &Server,
-    target: &ResourceEndpoint,
+    endpoint: &ResourceEndpoint,
     namespace: Option<&str>,
     name: &str,
 ) -> Result<Option<Value>, Status> {
     check_object_name(name)?;
-    let prefix = target.storage_prefix().ok_or_else(Status::method_not_allowed)?;
+    let prefix = endpoint.storage_prefix().ok_or_else(Status::method_not_allowed)?;
     let view = server.cache.resource(prefix);
     let found = view.get(&view.key(namespace, name), Freshness::Latest).await.map_err(cache_status)?;
-    found.entry.map(|entry| decode(target, &entry)).transpose()
+    found.entry.map(|entry| decode(endpoint, &entry)).transpose()
 }
 
-/// Lists the objects of a namespace that `query` selects, in the target's version.
+/// Lists the objects of a namespace that `query` selects, in the endpoint's version.
 ///
 /// # Errors
 /// Those of a list.
 pub async fn objects(
     server: &Server,
-    target: &ResourceEndpoint,
+    endpoint: &ResourceEndpoint,
     namespace: &str,
     query: &Query,
 ) -> Result<Vec<Value>, Status> {
-    let prefix = target.storage_prefix().ok_or_else(Status::method_not_allowed)?;
-    let (view, options) = (server.cache.resource(prefix), ListOptions::read(query, target, false)?);
-    let mut found = ListQuery::new(&view, target, Some(namespace), &options)?.read().await?;
+    let prefix = endpoint.storage_prefix().ok_or_else(Status::method_not_allowed)?;
+    let (view, options) = (server.cache.resource(prefix), ListOptions::read(query, endpoint, false)?);
+    let mut found = ListQuery::new(&view, endpoint, Some(namespace), &options)?.read().await?;
     let mut objects = Vec::new();
     while let Some(entry) = found.next().await.map_err(cache_status)? {
-        objects.push(decode(target, &entry)?);
+        objects.push(decode(endpoint, &entry)?);
     }
     Ok(objects)
 }
 
-fn decode(target: &ResourceEndpoint, entry: &Entry) -> Result<Value, Status> {
-    decode_entry(&target.resource, target.version(), entry)
+fn decode(endpoint: &ResourceEndpoint, entry: &Entry) -> Result<Value, Status> {
+    decode_entry(&endpoint.resource, endpoint.version(), entry)
 }

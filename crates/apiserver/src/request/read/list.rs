@@ -13,15 +13,15 @@ use std::sync::Arc;
 pub(super) async fn list(
     server: &Arc<Server>,
     request: &Authorized,
-    target: &ResourceEndpoint,
+    endpoint: &ResourceEndpoint,
     negotiated: Negotiated,
 ) -> Result<Response, Status> {
     let (info, query) = (&request.received.info, &request.received.query);
-    let options = ListOptions::read(query, target, false)?;
-    let prefix = target.storage_prefix().ok_or_else(Status::method_not_allowed)?;
+    let options = ListOptions::read(query, endpoint, false)?;
+    let prefix = endpoint.storage_prefix().ok_or_else(Status::method_not_allowed)?;
     let view = server.cache.resource(prefix);
-    let listing = ListQuery::new(&view, target, target.namespace_of(info), &options)?;
-    let encoder = ResponseEncoder::new(server, target, negotiated, query)?;
+    let listing = ListQuery::new(&view, endpoint, endpoint.namespace_of(info), &options)?;
+    let encoder = ResponseEncoder::new(server, endpoint, negotiated, query)?;
     let stages = &request.received.stages;
     let page = stages.run("cacher.GetList", async { listing.page(listing.read().await?).await }).await?;
     stages.run("SerializeObject", encoder.list(page)).await

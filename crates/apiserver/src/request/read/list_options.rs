@@ -45,7 +45,7 @@ impl ListOptions {
     ///
     /// # Errors
     /// 400 for an invalid value, 422 for an invalid combination.
-    pub fn read(query: &Query, target: &ResourceEndpoint, watch: bool) -> Result<ListOptions, Status> {
+    pub fn read(query: &Query, endpoint: &ResourceEndpoint, watch: bool) -> Result<ListOptions, Status> {
         // Upstream decodes the numbers before it parses the selectors, so their errors come first.
         let timeout = query.integer("timeoutSeconds").map_err(Status::bad_request)?;
         let limit = query.integer("limit").map_err(Status::bad_request)?.unwrap_or_default();
@@ -75,7 +75,7 @@ impl ListOptions {
         if !errors.is_empty() {
             return Err(Status::invalid("meta.k8s.io", "ListOptions", "", &errors));
         }
-        check_field_labels(&options.fields, target)?;
+        check_field_labels(&options.fields, endpoint)?;
         Ok(options)
     }
 
@@ -172,10 +172,10 @@ fn version_error(text: &str, error: &str) -> String {
 }
 
 /// Rejects a field selector with a field that the resource does not support.
-fn check_field_labels(fields: &FieldSelector, target: &ResourceEndpoint) -> Result<(), Status> {
-    let selectable = &target.version().selectable_fields;
+fn check_field_labels(fields: &FieldSelector, endpoint: &ResourceEndpoint) -> Result<(), Status> {
+    let selectable = &endpoint.version().selectable_fields;
     let usual = |name: &str| matches!(name, "metadata.name" | "metadata.namespace");
-    let only_usual = !target.resource.is_custom()
+    let only_usual = !endpoint.resource.is_custom()
         && selectable.len() != 1
         && selectable.iter().all(|field| usual(&field.label));
     let known = |name: &str| {
@@ -191,8 +191,8 @@ fn check_field_labels(fields: &FieldSelector, target: &ResourceEndpoint) -> Resu
             Err(Status::bad_request(text))
         }
         Some(unknown) => {
-            let (field, kind) = (&unknown.field, &target.version().kind);
-            let message = target.resource.strategy.unsupported_field_label(kind, field);
+            let (field, kind) = (&unknown.field, &endpoint.version().kind);
+            let message = endpoint.resource.strategy.unsupported_field_label(kind, field);
             Err(Status::bad_request(message.unwrap_or_else(|| format!("field label not supported: {field}"))))
         }
     }

@@ -29,13 +29,13 @@ impl<'a> ListQuery<'a> {
     /// 400 for an invalid continue token or resourceVersion.
     pub fn new(
         view: &'a ResourceView,
-        target: &ResourceEndpoint,
+        endpoint: &ResourceEndpoint,
         namespace: Option<&str>,
         options: &ListOptions,
     ) -> Result<ListQuery<'a>, Status> {
-        let scope = Scope::new(target, namespace, options);
+        let scope = Scope::new(endpoint, namespace, options);
         let start = Start::new(options, scope.name.is_some(), view.is_cached())?;
-        Ok(ListQuery { view, scope, selection: SelectionPredicate::new(target, view, options), start })
+        Ok(ListQuery { view, scope, selection: SelectionPredicate::new(endpoint, view, options), start })
     }
 
     /// Starts to read at the first key. The reader may return more objects than the limit.
@@ -102,9 +102,10 @@ impl Scope {
     /// A field selector may set the namespace, and the name of an object in it.
     ///
     /// Upstream: registry.Store.ListPredicate
-    fn new(target: &ResourceEndpoint, namespace: Option<&str>, options: &ListOptions) -> Scope {
+    fn new(endpoint: &ResourceEndpoint, namespace: Option<&str>, options: &ListOptions) -> Scope {
         let selected = || {
-            let namespace = options.fields.exact("metadata.namespace").filter(|_| target.is_namespaced())?;
+            let namespace =
+                options.fields.exact("metadata.namespace").filter(|_| endpoint.is_namespaced())?;
             dns1123_label(namespace).is_empty().then_some(namespace)
         };
         let namespace = namespace.or_else(selected).map(str::to_owned);
@@ -112,7 +113,7 @@ impl Scope {
             !name.is_empty() && path_segment_name(name).is_empty() && options.continue_token.is_empty()
         };
         let name = options.fields.exact("metadata.name").filter(is_key);
-        let name = name.filter(|_| namespace.is_some() || !target.is_namespaced()).map(str::to_owned);
+        let name = name.filter(|_| namespace.is_some() || !endpoint.is_namespaced()).map(str::to_owned);
         Scope { namespace, name }
     }
 }

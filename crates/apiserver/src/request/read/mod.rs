@@ -37,23 +37,23 @@ use std::sync::Arc;
 pub async fn read(
     server: Arc<Server>,
     request: Authorized,
-    target: ResourceEndpoint,
+    endpoint: ResourceEndpoint,
     verb: Verb,
 ) -> Result<Response, Status> {
     let head = &request.received.head;
     let negotiated = match verb {
-        Verb::Watch => respond::negotiate_stream(head, target.encodings())?,
-        _ => respond::negotiate(head, verb == Verb::List, target.encodings())?,
+        Verb::Watch => respond::negotiate_stream(head, endpoint.encodings())?,
+        _ => respond::negotiate(head, verb == Verb::List, endpoint.encodings())?,
     };
-    if target.resource.storage.is_none() {
+    if endpoint.resource.storage.is_none() {
         return match verb {
-            Verb::Get => component_statuses::get(&server, &request, &target, negotiated).await,
-            _ => component_statuses::list(&server, &request, &target, negotiated).await,
+            Verb::Get => component_statuses::get(&server, &request, &endpoint, negotiated).await,
+            _ => component_statuses::list(&server, &request, &endpoint, negotiated).await,
         };
     }
     match verb {
-        Verb::Get => get::get(&server, &request, &target, negotiated).await,
-        Verb::List => Box::pin(list::list(&server, &request, &target, negotiated)).await,
-        _ => Box::pin(watch::watch(server, &request, target, negotiated)).await,
+        Verb::Get => get::get(&server, &request, &endpoint, negotiated).await,
+        Verb::List => Box::pin(list::list(&server, &request, &endpoint, negotiated)).await,
+        _ => Box::pin(watch::watch(server, &request, endpoint, negotiated)).await,
     }
 }

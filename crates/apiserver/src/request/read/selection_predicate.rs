@@ -18,22 +18,32 @@ use std::sync::Arc;
 /// Label and field selectors of a list or watch.
 #[derive(Clone, Debug)]
 pub struct SelectionPredicate {
-    target: ResourceEndpoint,
+    endpoint: ResourceEndpoint,
     labels: LabelSelector,
     fields: FieldSelector,
     indexed: Arc<[IndexedField]>,
-    definition: DefinitionId,
+    definition_id: DefinitionId,
 }
 
 impl SelectionPredicate {
-    /// Selectors of `options` for the objects of `target` in `view`.
-    pub fn new(target: &ResourceEndpoint, view: &ResourceView, options: &ListOptions) -> SelectionPredicate {
+    /// Selectors of `options` for the objects of `endpoint` in `view`.
+    pub fn new(
+        endpoint: &ResourceEndpoint,
+        view: &ResourceView,
+        options: &ListOptions,
+    ) -> SelectionPredicate {
         let (labels, fields) = (options.labels.clone(), options.fields.clone());
-        let resource = &target.resource;
-        let version = field_version(target).name.clone();
-        let definition =
+        let resource = &endpoint.resource;
+        let version = field_version(endpoint).name.clone();
+        let definition_id =
             DefinitionId { group: resource.group.clone(), version, generation: resource.generation };
-        SelectionPredicate { target: target.clone(), labels, fields, indexed: view.fields(), definition }
+        SelectionPredicate {
+            endpoint: endpoint.clone(),
+            labels,
+            fields,
+            indexed: view.fields(),
+            definition_id,
+        }
     }
 
     /// Whether every object matches.
@@ -51,7 +61,7 @@ impl SelectionPredicate {
     /// Indexed field that has to have one value, and this value.
     pub fn indexed(&self) -> Option<(Str, Str)> {
         self.indexed.iter().find_map(|indexed| {
-            let mut labels = self.target.version().selectable_fields.iter();
+            let mut labels = self.endpoint.version().selectable_fields.iter();
             let value = labels.find_map(|selectable| {
                 (selectable.field == indexed.name).then(|| self.fields.exact(&selectable.label)).flatten()
             })?;
@@ -72,7 +82,7 @@ impl SelectionPredicate {
 
     /// Whether the object may get labels that its stored bytes do not have, because an old server wrote them.
     fn lacks_default_labels(&self, entry: &Entry) -> bool {
-        let resource = &self.target.resource;
+        let resource = &self.endpoint.resource;
         match resource.strategy.label_default() {
             None => false,
             Some(LabelDefault::Name(key)) => entry.labels().get(key) != Some(entry.name()),
@@ -108,7 +118,7 @@ impl SelectionPredicate {
 
     /// Path of the field that a field label selects by.
     fn member<'a>(&'a self, label: &'a str) -> &'a str {
-        let selectable = &self.target.version().selectable_fields;
+        let selectable = &self.endpoint.version().selectable_fields;
         selectable.iter().find(|field| field.label == label).map_or(label, |field| &field.field)
     }
 
@@ -117,7 +127,7 @@ impl SelectionPredicate {
         let Some(index) = self.members().position(|selectable| selectable == member) else {
             return Some(Str::new());
         };
-        let texts = entry.field_texts(&self.definition, || match self.decode(entry) {
+        let texts = entry.field_texts(&self.definition_id, || match self.decode(entry) {
             Some(object) => self.members().map(|member| self.text_in(&object, member)).collect(),
             None => Arc::default(),
         });
@@ -126,21 +136,21 @@ impl SelectionPredicate {
 
     /// Selectable fields of all versions, always in the same order.
     fn members(&self) -> impl Iterator<Item = &Str> {
-        let versions = self.target.resource.versions.iter();
+        let versions = self.endpoint.resource.versions.iter();
         versions.flat_map(|version| &version.selectable_fields).map(|selectable| &selectable.field)
     }
 
     /// Decodes the object in the version in which its fields are read.
     fn decode(&self, entry: &Entry) -> Option<Value> {
-        let resource = &self.target.resource;
+        let resource = &self.endpoint.resource;
         let storage = resource.storage.as_ref()?;
-        let (version, bytes) = (field_version(&self.target), entry.value().ok()?);
+        let (version, bytes) = (field_version(&self.endpoint), entry.value().ok()?);
         form::from_stored(resource, storage, version, bytes, entry.mod_revision().get()).ok()
     }
 
     /// Text of a selectable field: from the kind's strategy, or from the field at this path.
     fn text_in(&self, object: &Value, member: &str) -> Str {
-        if let Some(text) = self.target.resource.strategy.selectable_field(object, member) {
+        if let Some(text) = self.endpoint.resource.strategy.selectable_field(object, member) {
             return Str::from(text);
         }
         let path: Vec<&str> = member.split('.').collect();
@@ -155,11 +165,11 @@ impl SelectionPredicate {
 
 /// Version in which fields are read: the storage version, so that requests for all versions share the extracted fields.
 /// Those of custom objects are read in the requested version.
-fn field_version(target: &ResourceEndpoint) -> &Version {
-    let resource = &target.resource;
+fn field_version(endpoint: &ResourceEndpoint) -> &Version {
+    let resource = &endpoint.resource;
     let storage = resource.storage.as_ref().filter(|_| !resource.is_custom());
     let stored = storage.and_then(|storage| resource.version(&storage.kind.version));
-    stored.unwrap_or(target.version())
+    stored.unwrap_or(endpoint.version())
 }
 
 impl Filter for SelectionPredicate {

@@ -28,33 +28,33 @@ const LENGTH_PREFIX: usize = 4;
 pub(super) async fn watch(
     server: Arc<Server>,
     request: &Authorized,
-    target: ResourceEndpoint,
+    endpoint: ResourceEndpoint,
     negotiated: Negotiated,
 ) -> Result<Response, Status> {
     let (info, query) = (&request.received.info, &request.received.query);
     // The deprecated path `/watch/` works without `?watch`, and then has the options of a list.
-    let mut options = ListOptions::read(query, &target, query.flag("watch"))?;
+    let mut options = ListOptions::read(query, &endpoint, query.flag("watch"))?;
     select_name(&mut options, &info.name)?;
     let minimum = server.config.min_request_timeout;
     let timeout = options.timeout.unwrap_or_else(|| server.sources.spread(minimum, minimum));
     let format = negotiated.format;
     let content_type = format.stream_type();
-    let namespace = target.namespace_of(info).unwrap_or_default();
-    let encoder = ResponseEncoder::new(&server, &target, negotiated, query)?;
-    let prefix = target.storage_prefix().ok_or_else(Status::method_not_allowed)?;
+    let namespace = endpoint.namespace_of(info).unwrap_or_default();
+    let encoder = ResponseEncoder::new(&server, &endpoint, negotiated, query)?;
+    let prefix = endpoint.storage_prefix().ok_or_else(Status::method_not_allowed)?;
     let view = server.cache.resource(prefix);
-    let selection = SelectionPredicate::new(&target, &view, &options);
+    let selection = SelectionPredicate::new(&endpoint, &view, &options);
     let start = start(&options)?;
     let watch = WatchRequest::new(start).scope(selection.scope(namespace));
     let watch = if selection.is_everything() { watch } else { watch.filter(selection) };
-    let watcher = match (start, Revision::new(target.resource.generation)) {
+    let watcher = match (start, Revision::new(endpoint.resource.generation)) {
         // The objects look different since then, so that the client has to list them again.
         (Start::After(requested), oldest) if requested < oldest => Err(CacheError::Expired { oldest }),
         _ => view.watch(watch).await,
     };
     let events = match watcher {
         // The definition changed before the watch began, which would have ended it.
-        Ok(_) if is_outdated(&server, &target) => whole(Bytes::new()),
+        Ok(_) if is_outdated(&server, &endpoint) => whole(Bytes::new()),
         Ok(watcher) => {
             let draining = request.received.client.draining.clone();
             let (open, metrics) = (server.watches.open(), WatchMetrics::new(&server, &request.received));
@@ -71,13 +71,13 @@ pub(super) async fn watch(
 }
 
 /// Whether the definition of a custom resource has changed since the request was routed.
-fn is_outdated(server: &Server, target: &ResourceEndpoint) -> bool {
-    let resource = &target.resource;
+fn is_outdated(server: &Server, endpoint: &ResourceEndpoint) -> bool {
+    let resource = &endpoint.resource;
     if !resource.is_custom() {
         return false;
     }
     let served = server.served();
-    let now = served.resource(&resource.group, &target.version().name, &resource.names.plural);
+    let now = served.resource(&resource.group, &endpoint.version().name, &resource.names.plural);
     now.is_none_or(|(now, _)| now.generation != resource.generation)
 }
 

@@ -29,7 +29,7 @@ pub fn receive(
     server: &Server,
     request: http::Request<Incoming>,
     client: ClientConnection,
-) -> Result<Box<Received>, Refused> {
+) -> Result<Box<Received>, Rejected> {
     let (mut head, body) = request.into_parts();
     let (arrived, audit_id) = (server.sources.since_epoch(), audit_id(server, &head.headers));
     let long = head.extensions.get::<LongTarget>().cloned();
@@ -38,13 +38,13 @@ pub fn receive(
     let info = match RequestInfo::of(&head.method, path, &query) {
         Ok(info) => info,
         Err(text) => {
-            let answer = Box::new(request_info_error(text, &head.uri));
-            return Err(Refused::Unroutable { audit_id, answer });
+            let response = Box::new(request_info_error(text, &head.uri));
+            return Err(Rejected::Unroutable { audit_id, response });
         }
     };
     if long.is_some() && (info.verb == "proxy" || info.subresource == "proxy") {
         let text = "the URL of a proxy request can't be longer than 65534 bytes\n";
-        return Err(Refused::Unroutable { audit_id, answer: Box::new(response::text(414, text)) });
+        return Err(Rejected::Unroutable { audit_id, response: Box::new(response::text(414, text)) });
     }
     // For later stages that get only the head.
     head.extensions.insert(query.clone());
@@ -71,7 +71,7 @@ pub fn receive(
             received.deadline = deadline;
             Ok(received)
         }
-        Err(status) => Err(Refused::Invalid(Box::new(Unauthenticated { received, status }))),
+        Err(status) => Err(Rejected::Invalid(Box::new(Unauthenticated { received, status }))),
     }
 }
 
@@ -83,13 +83,13 @@ fn request_info_error(why: &str, uri: &http::Uri) -> Response {
 
 /// Why a request is rejected before authentication.
 #[derive(Debug)]
-pub enum Refused {
+pub enum Rejected {
     /// Its path has no RequestInfo, or is too long. It is not audited.
     Unroutable {
         /// Audit ID, for the response header.
         audit_id: String,
         /// Response with the reason.
-        answer: Box<Response>,
+        response: Box<Response>,
     },
     /// Its timeout is invalid.
     Invalid(Box<Unauthenticated>),
@@ -155,11 +155,11 @@ mod tests {
 
     #[test]
     fn path_without_request_info_returns_500_in_plain_text() {
-        let answer = request_info_error(
+        let response = request_info_error(
             "unable to determine kind and namespace from url",
             &"/api/v1/watch?a=1&b".parse().unwrap(),
         );
-        assert_eq!(answer.status(), 500);
-        assert_eq!(answer.headers()["content-type"], "text/plain; charset=utf-8");
+        assert_eq!(response.status(), 500);
+        assert_eq!(response.headers()["content-type"], "text/plain; charset=utf-8");
     }
 }

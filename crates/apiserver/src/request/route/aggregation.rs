@@ -75,23 +75,23 @@ pub(super) async fn proxy(
         fields.insert(header::CONNECTION, HeaderValue::from_static("Upgrade"));
         fields.insert(header::UPGRADE, protocol.clone());
     }
-    let answer = match extension.send(&user, forwarded).await {
-        Ok(answer) => answer,
+    let response = match extension.send(&user, forwarded).await {
+        Ok(response) => response,
         Err(why) => return Ok(response::text(503, format!("error trying to reach service: {why}\n"))),
     };
-    let is_redirect = answer.status().is_redirection() && answer.headers().contains_key(header::LOCATION);
+    let is_redirect = response.status().is_redirection() && response.headers().contains_key(header::LOCATION);
     match client {
-        Some(client) => connect::join(&server, client, answer),
-        None if answer.status() == StatusCode::SWITCHING_PROTOCOLS => {
+        Some(client) => connect::join(&server, client, response),
+        None if response.status() == StatusCode::SWITCHING_PROTOCOLS => {
             Ok(response::text(502, "the backend switched protocols without being asked\n"))
         }
         None if is_redirect && !server.config.aggregation.forwards_redirects => {
             Ok(response::text(502, "the backend attempted to redirect this request, which is not permitted"))
         }
         None => {
-            let mut answer = backend_response::proxied(answer);
-            answer.headers_mut().remove("audit-id");
-            Ok(answer)
+            let mut response = backend_response::proxied(response);
+            response.headers_mut().remove("audit-id");
+            Ok(response)
         }
     }
 }

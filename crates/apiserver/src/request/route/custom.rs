@@ -20,8 +20,8 @@ pub(super) async fn served(server: &Server, info: &RequestInfo) -> Result<Arc<Se
     if is_known || info.prefix != "apis" || is_built_in(&served, info) {
         return Ok(served);
     }
-    let has_definition = server.definitions.wait_for(&info.group, &info.resource).await?;
-    Ok(if has_definition { server.served() } else { served })
+    let has_crd = server.crds.wait_for(&info.group, &info.resource).await?;
+    Ok(if has_crd { server.served() } else { served })
 }
 
 /// Whether only built-in resources can have this group and version.
@@ -32,30 +32,30 @@ fn is_built_in(served: &ServedResources, info: &RequestInfo) -> bool {
         .is_some_and(|version| !version.is_custom())
 }
 
-/// Target and verb of a request. `None` where kube-apiserver responds with a plain 404.
+/// Endpoint and verb of a request. `None` where kube-apiserver responds with a plain 404.
 pub(super) fn locate(
-    target: ResourceEndpoint,
+    endpoint: ResourceEndpoint,
     info: &RequestInfo,
 ) -> Option<Result<(ResourceEndpoint, Verb), Status>> {
     let is_across = matches!(info.verb.as_str(), "list" | "watch");
-    match (target.is_namespaced(), !info.namespace.is_empty()) {
+    match (endpoint.is_namespaced(), !info.namespace.is_empty()) {
         (false, true) => return None,
         (true, false) if !is_across => return None,
         _ => {}
     }
-    let resource = target.group_resource();
-    let target = match info.subresource.as_str() {
-        "" => target,
-        name => match target.with_subresource(name) {
-            Some(target) => target,
+    let resource = endpoint.group_resource();
+    let endpoint = match info.subresource.as_str() {
+        "" => endpoint,
+        name => match endpoint.with_subresource(name) {
+            Some(endpoint) => endpoint,
             None => return Some(Err(Status::not_found(&resource, &info.name))),
         },
     };
-    let verbs = target.subresource().map_or(target.version().verbs, |sub| sub.verbs);
+    let verbs = endpoint.subresource().map_or(endpoint.version().verbs, |sub| sub.verbs);
     let verb = Verb::parse(&info.verb).filter(|verb| verbs.has(*verb));
     Some(match verb {
         None => Err(Status::verb_not_supported(&resource, &info.verb)),
         Some(Verb::Update | Verb::Patch) if info.name.is_empty() => Err(super::missing_name()),
-        Some(verb) => Ok((target, verb)),
+        Some(verb) => Ok((endpoint, verb)),
     })
 }

@@ -24,7 +24,7 @@ pub(super) fn has(path: &str) -> bool {
 ///
 /// # Errors
 /// Those of reading the body.
-pub(super) async fn answer(server: &Server, request: Authorized) -> Result<Response, Status> {
+pub(super) async fn respond(server: &Server, request: Authorized) -> Result<Response, Status> {
     let Some(set_verbosity) = server.config.set_log_verbosity else { return Ok(not_found()) };
     let received = request.received;
     if received.info.path != "/debug/flags/v" {

@@ -9,7 +9,7 @@ use pintle_meta::{Map, Value};
 /// Path of the page.
 pub(super) const PATH: &str = "/debug/admission/webhooks";
 
-pub(super) fn answer(server: &Server) -> Response {
+pub(super) fn respond(server: &Server) -> Response {
     let webhooks: Value = server.admission.webhook_states().into_iter().map(describe).collect();
     response::bytes(200, "application/json", to_pretty_json(&Value::from([("webhooks", webhooks)])))
 }

@@ -54,7 +54,7 @@ fn run(server: &Server, path: &str) -> Vec<Check> {
 }
 
 /// Responds to a health check path.
-pub(super) fn answer(server: &Server, request: &Authorized) -> Response {
+pub(super) fn respond(server: &Server, request: &Authorized) -> Response {
     let path = request.received.info.path.as_str();
     let Some((path, rest)) = PATHS.iter().find_map(|known| Some((*known, path[1..].strip_prefix(known)?)))
     else {
@@ -135,7 +135,7 @@ mod tests {
     use super::*;
     use http_body_util::BodyExt;
 
-    async fn answered(query: &str, log_is_blocked: bool) -> (u16, String) {
+    async fn response_for(query: &str, log_is_blocked: bool) -> (u16, String) {
         let checks = vec![
             Check::new("ping", true, ""),
             Check::new("log", !log_is_blocked, "logging blocked"),
@@ -149,17 +149,17 @@ mod tests {
 
     #[tokio::test]
     async fn response_lists_checks_as_in_kube_apiserver() {
-        assert_eq!(answered("", false).await, (200, "ok".to_owned()));
+        assert_eq!(response_for("", false).await, (200, "ok".to_owned()));
         let passed = "[+]ping ok\n[+]log ok\n[+]poststarthook/rbac/bootstrap-roles ok\nlivez check passed\n";
-        assert_eq!(answered("verbose", false).await, (200, passed.to_owned()));
+        assert_eq!(response_for("verbose", false).await, (200, passed.to_owned()));
         let failed = "[+]ping ok\n[-]log failed: reason withheld\n[+]poststarthook/rbac/bootstrap-roles ok\n\
                       livez check failed\n";
-        assert_eq!(answered("", true).await, (500, failed.to_owned()));
-        assert_eq!(answered("exclude=log", true).await, (200, "ok".to_owned()));
+        assert_eq!(response_for("", true).await, (500, failed.to_owned()));
+        assert_eq!(response_for("exclude=log", true).await, (200, "ok".to_owned()));
         let excluded = "[+]ping ok\n[+]log excluded: ok\n[+]poststarthook/rbac/bootstrap-roles ok\n\
                         warn: some health checks cannot be excluded: no matches for \"a\",\"b\"\n\
                         livez check passed\n";
         let query = "verbose&exclude=b&exclude=log&exclude=a";
-        assert_eq!(answered(query, true).await, (200, excluded.to_owned()));
+        assert_eq!(response_for(query, true).await, (200, excluded.to_owned()));
     }
 }

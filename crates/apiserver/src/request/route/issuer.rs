@@ -29,7 +29,7 @@ pub(super) fn paths(server: &Server) -> impl Iterator<Item = String> {
 ///
 /// # Errors
 /// 404 below the paths, 405 for methods other than GET, 406 if the client does not accept the media type.
-pub(super) fn answer(server: &Server, head: &Parts, path: &str) -> Result<Response, Status> {
+pub(super) fn respond(server: &Server, head: &Parts, path: &str) -> Result<Response, Status> {
     let discovery = server.authentication.issuer_discovery.as_ref().ok_or_else(Status::no_such_path)?;
     const JSON: &[&str] = &["application/json"];
     const KEY_SET: &[&str] = &["application/jwk-set+json"];

@@ -13,11 +13,11 @@ use pintle_schema::resource::{Access, Verb};
 const APPLY: &[u8] = b"application/apply-patch+yaml";
 
 /// Sets the endpoint of a request to a resource.
-pub(super) fn resource(server: &Server, request: &Authorized, target: &ResourceEndpoint, verb: Verb) {
+pub(super) fn resource(server: &Server, request: &Authorized, endpoint: &ResourceEndpoint, verb: Verb) {
     let received = &request.received;
     let is_named = received.info.parts.len() > 1;
     let labels = EndpointLabels {
-        verb: if matches!(super::access(target), Access::Documents) {
+        verb: if matches!(super::access(endpoint), Access::Documents) {
             let content_type = received.head.headers.get(header::CONTENT_TYPE);
             label(verb, content_type.is_some_and(|sent| sent.as_bytes() == APPLY))
         } else {
@@ -32,7 +32,7 @@ pub(super) fn resource(server: &Server, request: &Authorized, target: &ResourceE
         dry_run: DryRun::of(received.query.all("dryRun")),
     };
     // Each request is routed once.
-    let _is_new = received.measured.endpoint.set(target.metrics(&server.metrics.requests, labels));
+    let _is_new = received.measured.endpoint.set(endpoint.metrics(&server.metrics.requests, labels));
 }
 
 /// Sets the endpoint of a request to all health checks of a kind. Single checks are not counted, as in kube-apiserver.

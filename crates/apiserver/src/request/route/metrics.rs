@@ -19,7 +19,7 @@ const HEALTH_CHECKS: &str = "kubernetes_healthcheck";
 pub(super) const PATHS: [&str; 2] = ["/metrics", "/metrics/slis"];
 
 /// Responds to a path that is `/metrics` or below it.
-pub(super) async fn answer(server: &Arc<Server>, request: &Authorized) -> Response {
+pub(super) async fn respond(server: &Arc<Server>, request: &Authorized) -> Response {
     let path = request.received.info.path.as_str();
     if !PATHS.contains(&path) {
         return not_found();

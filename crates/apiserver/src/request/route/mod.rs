@@ -39,7 +39,7 @@ pub async fn route(
     warnings: Arc<Warnings>,
 ) -> Result<Response, Status> {
     if debug_flags::has(&request.received.info.path) {
-        return debug_flags::answer(&server, request).await;
+        return debug_flags::respond(&server, request).await;
     }
     // The core group has no path below `/apis`.
     if request.received.info.path.starts_with("/apis//") {
@@ -55,32 +55,32 @@ pub async fn route(
     let Some(found) = find(&served, &request) else {
         return Ok(not_found());
     };
-    let (target, verb) = found?;
-    measure::resource(&server, &request, &target, verb);
-    if let Some(warning) = &target.version().deprecated {
+    let (endpoint, verb) = found?;
+    measure::resource(&server, &request, &endpoint, verb);
+    if let Some(warning) = &endpoint.version().deprecated {
         warnings.add(warning.clone());
         request.received.annotations.add("k8s.io/deprecated", || "true");
     }
-    if matches!(access(&target), Access::Connect { .. } | Access::Text { .. }) {
-        return Box::pin(connect::connect(server, request, target, warnings)).await;
+    if matches!(access(&endpoint), Access::Connect { .. } | Access::Text { .. }) {
+        return Box::pin(connect::connect(server, request, endpoint, warnings)).await;
     }
-    if let Some(action) = write::Action::of(&target) {
-        return write::act(server, request, target, action, warnings).await;
+    if let Some(action) = write::Action::of(&endpoint) {
+        return write::act(server, request, endpoint, action, warnings).await;
     }
-    if let Some(review) = write::Review::of(&target) {
-        return write::review(server, request, target, review, warnings).await;
+    if let Some(review) = write::Review::of(&endpoint) {
+        return write::review(server, request, endpoint, review, warnings).await;
     }
     let is_read = matches!(verb, Verb::Get | Verb::List | Verb::Watch);
-    if *target.view() == View::Action || (target.resource.storage.is_none() && !is_read) {
+    if *endpoint.view() == View::Action || (endpoint.resource.storage.is_none() && !is_read) {
         return Err(not_implemented(&request.received.info));
     }
     match verb {
-        Verb::Get | Verb::List | Verb::Watch => read::read(server, request, target, verb).await,
-        _ => write::write(server, request, target, verb, warnings).await,
+        Verb::Get | Verb::List | Verb::Watch => read::read(server, request, endpoint, verb).await,
+        _ => write::write(server, request, endpoint, verb, warnings).await,
     }
 }
 
-/// Returns the target and verb of a resource request. `None` where kube-apiserver has no such API group, or does not
+/// Returns the endpoint and verb of a resource request. `None` where kube-apiserver has no such API group, or does not
 /// recognize the path as one of a resource.
 fn find(served: &ServedResources, request: &Authorized) -> Option<Result<(ResourceEndpoint, Verb), Status>> {
     let info = &request.received.info;
@@ -91,45 +91,49 @@ fn find(served: &ServedResources, request: &Authorized) -> Option<Result<(Resour
     let Some((resource, at)) = served.resource(&info.group, &info.version, &info.resource) else {
         return (!group.is_custom()).then(|| Err(Status::no_such_path()));
     };
-    let target = ResourceEndpoint::new(Arc::clone(resource), at);
-    if target.resource.is_custom() { custom::locate(target, info) } else { Some(locate(target, request)) }
+    let endpoint = ResourceEndpoint::new(Arc::clone(resource), at);
+    if endpoint.resource.is_custom() {
+        custom::locate(endpoint, info)
+    } else {
+        Some(locate(endpoint, request))
+    }
 }
 
 /// Checks that the path fits the scope of its resource, and that the resource supports the verb.
-fn locate(target: ResourceEndpoint, request: &Authorized) -> Result<(ResourceEndpoint, Verb), Status> {
+fn locate(endpoint: ResourceEndpoint, request: &Authorized) -> Result<(ResourceEndpoint, Verb), Status> {
     let (info, method) = (&request.received.info, &request.received.head.method);
     let in_namespace = info.has_namespace_segments();
     let is_subresource_watch = info.verb == "watch" && !info.subresource.is_empty();
-    if info.verb == "proxy" || is_subresource_watch || (in_namespace && !target.is_namespaced()) {
+    if info.verb == "proxy" || is_subresource_watch || (in_namespace && !endpoint.is_namespaced()) {
         return Err(Status::no_such_path());
     }
     let named = info.parts.len() > 1;
-    if named && target.is_namespaced() && !in_namespace {
+    if named && endpoint.is_namespaced() && !in_namespace {
         return Err(Status::no_such_path());
     }
-    let target = match info.subresource.as_str() {
-        "" => target,
-        name => target.with_subresource(name).ok_or_else(Status::no_such_path)?,
+    let endpoint = match info.subresource.as_str() {
+        "" => endpoint,
+        name => endpoint.with_subresource(name).ok_or_else(Status::no_such_path)?,
     };
-    let has_subpath = matches!(access(&target), Access::Connect { subpath: true });
+    let has_subpath = matches!(access(&endpoint), Access::Connect { subpath: true });
     if info.parts.len() > 3 && !has_subpath {
         return Err(Status::no_such_path());
     }
-    if let Access::Connect { .. } = access(&target) {
+    if let Access::Connect { .. } = access(&endpoint) {
         let passes =
             matches!(*method, Method::GET | Method::POST) || (has_subpath && is_proxy_method(method));
         if !passes {
             return Err(Status::method_not_allowed());
         }
         check_segments(info)?;
-        return Ok((target, Verb::Get));
+        return Ok((endpoint, Verb::Get));
     }
-    let verbs = target.subresource().map_or(target.version().verbs, |sub| sub.verbs);
-    let across_namespaces = target.is_namespaced() && !in_namespace;
+    let verbs = endpoint.subresource().map_or(endpoint.version().verbs, |sub| sub.verbs);
+    let across_namespaces = endpoint.is_namespaced() && !in_namespace;
     let has_route = match named {
         true => {
             let of_items = [Verb::Get, Verb::Update, Verb::Patch, Verb::Delete];
-            target.subresource().is_some() || of_items.into_iter().any(|verb| verbs.has(verb))
+            endpoint.subresource().is_some() || of_items.into_iter().any(|verb| verbs.has(verb))
         }
         false => !across_namespaces || verbs.has(Verb::List),
     };
@@ -145,7 +149,7 @@ fn locate(target: ResourceEndpoint, request: &Authorized) -> Result<(ResourceEnd
     if !matches!(verb, Verb::List | Verb::Watch) && (named || verb != Verb::Create) {
         check_segments(info)?;
     }
-    Ok((target, verb))
+    Ok((endpoint, verb))
 }
 
 /// Rejects an empty name or namespace in the path, which clients send by mistake.
@@ -164,9 +168,9 @@ fn missing_name() -> Status {
     Status::bad_request("name must be provided")
 }
 
-/// Returns how clients access a target: as documents, text or a connection.
-fn access(target: &ResourceEndpoint) -> &Access {
-    target.subresource().map_or(&Access::Documents, |sub| &sub.access)
+/// Returns how clients access an endpoint: as documents, text or a connection.
+fn access(endpoint: &ResourceEndpoint) -> &Access {
+    endpoint.subresource().map_or(&Access::Documents, |sub| &sub.access)
 }
 
 /// Returns whether only the backend of a proxy request defines the meaning of a method.
@@ -198,17 +202,17 @@ async fn non_resource(server: &Arc<Server>, request: &Authorized) -> Result<Resp
     let path = request.received.info.path.as_str();
     let head = &request.received.head;
     match path {
-        "/" | "/index.html" => Ok(index::answer(server, head)),
-        "/version" | "/version/" => version::answer(server, head),
+        "/" | "/index.html" => Ok(index::respond(server, head)),
+        "/version" | "/version/" => version::respond(server, head),
         _ if path.starts_with("/version/") => Err(Status::no_such_path()),
-        _ if path.starts_with("/metrics") => Ok(metrics::answer(server, request).await),
+        _ if path.starts_with("/metrics") => Ok(metrics::respond(server, request).await),
         _ if path.starts_with("/healthz") || path.starts_with("/livez") || path.starts_with("/readyz") => {
             measure::health_path(server, request);
-            Ok(health::answer(server, request))
+            Ok(health::respond(server, request))
         }
-        _ if issuer::has(server, path) => issuer::answer(server, head, path),
-        _ if path.starts_with(crate::context::UI_PATH) => ui::answer(server, head, path).await,
-        debug_webhooks::PATH => Ok(debug_webhooks::answer(server)),
+        _ if issuer::has(server, path) => issuer::respond(server, head, path),
+        _ if path.starts_with(crate::context::UI_PATH) => ui::respond(server, head, path).await,
+        debug_webhooks::PATH => Ok(debug_webhooks::respond(server)),
         "/openapi/v2" => openapi::v2(server, head).await,
         "/openapi/v3" => {
             measure::path(server, request, "openapi/v3");
@@ -218,7 +222,7 @@ async fn non_resource(server: &Arc<Server>, request: &Authorized) -> Result<Resp
             measure::path(server, request, "openapi/v3/");
             openapi::v3(server, head, path, &request.received.query).await
         }
-        _ => discovery::answer(server, head, path),
+        _ => discovery::respond(server, head, path),
     }
 }
 

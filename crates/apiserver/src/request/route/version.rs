@@ -51,7 +51,7 @@ fn platform() -> String {
 ///
 /// # Errors
 /// 405 for methods other than GET, 406 if the client does not accept JSON.
-pub(super) fn answer(server: &Server, head: &Parts) -> Result<Response, Status> {
+pub(super) fn respond(server: &Server, head: &Parts) -> Result<Response, Status> {
     if head.method != Method::GET {
         return Err(Status::method_not_allowed());
     }

@@ -53,7 +53,7 @@ impl UpdatedObjectInfo for ApplyConfiguration {
     }
 
     fn created(&self, ctx: &WriteContext, options: &WriteOptions) -> Result<Value, Status> {
-        let mut object = applied(ctx, self, decode::zero(ctx.target.document_schema()), options)?;
+        let mut object = applied(ctx, self, decode::zero(ctx.endpoint.document_schema()), options)?;
         let uid = object.uid();
         if !uid.is_empty() {
             let why = format!(
@@ -82,7 +82,7 @@ fn applied(
 ) -> Result<Value, Status> {
     let parsed = configuration.document()?;
     let kind = parsed.value.group_version_kind().unwrap_or_else(|| GroupVersionKind::new("", "", ""));
-    if kind != *ctx.target.document_kind() {
+    if kind != *ctx.endpoint.document_kind() {
         return Err(Status::bad_request(format!("invalid object type: {kind}")));
     }
     let applied =
@@ -94,20 +94,20 @@ fn applied(
         Some(merged) => decode_merged(ctx, merged, &parsed.value)?,
         None => before,
     };
-    applied.managers.write_to(ctx.target.document_schema(), &mut document);
+    applied.managers.write_to(ctx.endpoint.document_schema(), &mut document);
     Ok(document)
 }
 
 /// Decodes a merged document and sets its defaults.
 fn decode_merged(ctx: &WriteContext, merged: Value, config: &Value) -> Result<Value, Status> {
-    let decoded = decode::unstructured(merged, ctx.target.document_schema()).map_err(|error| {
+    let decoded = decode::unstructured(merged, ctx.endpoint.document_schema()).map_err(|error| {
         let (namespace, name) = (config.namespace(), config.name());
-        let kind = ctx.target.document_kind();
+        let kind = ctx.endpoint.document_kind();
         Status::unclassified(format!(
             "failed to convert new object ({namespace}/{name}; {kind}) to proper version: unable to convert unstructured object to {kind}: {error}"
         ))
     })?;
-    Ok(defaulted(&ctx.target, decoded.value))
+    Ok(defaulted(&ctx.endpoint, decoded.value))
 }
 
 fn apply_status(error: &ApplyError) -> Status {

@@ -93,7 +93,7 @@ pub(super) async fn create(
         let mut named = mutated.clone();
         if is_generated {
             let name = metadata::generate_name(ctx, object.generate_name());
-            object_meta::set_meta(&ctx.target.version().schema, &mut named.document, "name", name);
+            object_meta::set_meta(&ctx.endpoint.version().schema, &mut named.document, "name", name);
         }
         let name = named.document.name().to_owned();
         match allocate_and_commit(ctx, named, Base::Create, options).await? {
@@ -131,7 +131,7 @@ pub(super) async fn update(
                 metadata::check_resource_version(ctx, &mut mutated.document, live)?;
                 (mutated, Base::Update(live))
             }
-            None if ctx.target.subresource().is_some() => return Err(ctx.not_found()),
+            None if ctx.endpoint.subresource().is_some() => return Err(ctx.not_found()),
             None => {
                 let object = info.created(ctx, options)?;
                 let mutated = mutating_admission::create(ctx, object, options.dry_run).await?;
@@ -247,7 +247,7 @@ fn finishes_deletion(ctx: &WriteContext, object: &Value, live: &LiveObject) -> b
     object.finalizers().next().is_none()
         && old.deletion_timestamp().is_some()
         && old.deletion_grace_period_seconds().unwrap_or_default() == 0
-        && ctx.target.resource.strategy.may_finish_deletion(object)
+        && ctx.endpoint.resource.strategy.may_finish_deletion(object)
 }
 
 async fn finish_deletion(

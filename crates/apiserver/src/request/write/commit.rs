@@ -8,7 +8,7 @@ use super::allocator::{self, Allocation, Outcome};
 use super::live::{self, LiveObject};
 use super::validating_admission::{AdmissionPermit, Admitted};
 use super::{WriteContext, quota};
-use crate::admission::{QuotaCharge, QuotaTurn};
+use crate::admission::{QuotaCharge, QuotaReservation};
 use crate::storage_errors::{storage_status, stored_status};
 use bytes::Bytes;
 use pintle_meta::value::to_json;
@@ -117,13 +117,17 @@ async fn put(
     options: CommitOptions,
 ) -> Result<CommitOutcome<Value>, Status> {
     let (key, charge) = (ctx.key(name), stored.charge.take());
-    let mut turn = match &charge {
-        Some(charge) => Some(charge.take_turn().await?),
+    let mut reservation = match &charge {
+        Some(charge) => Some(charge.reserve().await?),
         None => None,
     };
     loop {
-        let quotas = turn.as_ref().map(|turn| quota::encode(ctx, turn)).transpose()?.unwrap_or_default();
-        let others = other_keys(ctx, turn.as_ref(), &quotas);
+        let quotas = reservation
+            .as_ref()
+            .map(|reservation| quota::encode(ctx, reservation))
+            .transpose()?
+            .unwrap_or_default();
+        let others = other_keys(ctx, reservation.as_ref(), &quotas);
         let is_unchanged = Compare::unchanged(key.clone(), expected.unwrap_or(Revision::ZERO));
         let txn = others.when(is_unchanged);
 
@@ -140,8 +144,8 @@ async fn put(
 
         let revision = response.revision;
         if response.succeeded {
-            if let Some(turn) = turn {
-                turn.committed(revision, quotas);
+            if let Some(reservation) = reservation {
+                reservation.committed(revision, quotas);
             }
             settle(ctx, revision).await;
             // Quotas share the object until here, and the response would have to copy it to edit it.
@@ -155,8 +159,8 @@ async fn put(
             return Ok(CommitOutcome::Conflict(now));
         }
         // The object is as expected, so a quota or the definition has changed. Admission need not run again for that.
-        let is_recharged = match &mut turn {
-            Some(turn) => Box::pin(turn.recharge(revision)).await?,
+        let is_recharged = match &mut reservation {
+            Some(reservation) => Box::pin(reservation.recharge(revision)).await?,
             None => false,
         };
         if !is_recharged && !ctx.conditions.is_empty() {
@@ -166,22 +170,24 @@ async fn put(
                 "an object that the write depends on has changed",
             ));
         }
-        if !is_recharged && ctx.target.resource.is_custom() {
-            follow_definition(ctx).await?;
+        if !is_recharged && ctx.endpoint.resource.is_custom() {
+            wait_for_crd(ctx).await?;
         }
     }
 }
 
 /// The part of the transaction that is not about the object itself: the definition of its resource, and quotas.
-fn other_keys(ctx: &WriteContext, turn: Option<&QuotaTurn<'_>>, quotas: &[(Value, Bytes)]) -> Txn {
-    let conditions = ctx
-        .server
-        .definitions
-        .unchanged(&ctx.target.resource)
-        .into_iter()
-        .chain(ctx.conditions.iter().cloned());
-    let txn = conditions.chain(turn.into_iter().flat_map(QuotaTurn::conditions)).fold(Txn::new(), Txn::when);
-    let charged = turn.into_iter().flat_map(QuotaTurn::charged).zip(quotas);
+fn other_keys(
+    ctx: &WriteContext,
+    reservation: Option<&QuotaReservation<'_>>,
+    quotas: &[(Value, Bytes)],
+) -> Txn {
+    let conditions =
+        ctx.server.crds.unchanged(&ctx.endpoint.resource).into_iter().chain(ctx.conditions.iter().cloned());
+    let txn = conditions
+        .chain(reservation.into_iter().flat_map(QuotaReservation::conditions))
+        .fold(Txn::new(), Txn::when);
+    let charged = reservation.into_iter().flat_map(QuotaReservation::charged).zip(quotas);
     charged.map(|((quota, _), (_, bytes))| Op::put(quota.key.clone(), bytes.clone())).fold(txn, Txn::then)
 }
 
@@ -190,9 +196,9 @@ fn other_keys(ctx: &WriteContext, turn: Option<&QuotaTurn<'_>>, quotas: &[(Value
 /// # Errors
 /// 404 if the definition was deleted, and 503 if the new one makes another object of the request: the client sends it
 /// again.
-async fn follow_definition(ctx: &WriteContext) -> Result<(), Status> {
-    let (resource, version) = (&ctx.target.resource, ctx.target.version());
-    if !ctx.server.definitions.wait_for(&resource.group, &resource.names.plural).await? {
+async fn wait_for_crd(ctx: &WriteContext) -> Result<(), Status> {
+    let (resource, version) = (&ctx.endpoint.resource, ctx.endpoint.version());
+    if !ctx.server.crds.wait_for(&resource.group, &resource.names.plural).await? {
         return Err(Status::no_such_path());
     }
     let served = ctx.server.served();
@@ -224,7 +230,7 @@ async fn put_bytes(ctx: &WriteContext, txn: &Txn, key: &Bytes, value: Bytes) -> 
         let put = Op::Put { key: key.clone(), value, lease };
         storage.txn(txn.clone().then(put).otherwise(Op::get(key.clone())))
     };
-    if !ctx.target.resource.flags.expires {
+    if !ctx.endpoint.resource.flags.expires {
         return put(value, None).await;
     }
     let lease = leases.get(storage).await?;
@@ -252,8 +258,8 @@ async fn run(
         "storage",
         otel.name = name,
         key = shorten(&String::from_utf8_lossy(key)),
-        group = ctx.target.group_resource().group.as_str(),
-        resource = ctx.target.group_resource().resource.as_str(),
+        group = ctx.endpoint.group_resource().group.as_str(),
+        resource = ctx.endpoint.group_resource().resource.as_str(),
     );
 
     // It stays unknown if the request is cancelled while it waits for storage.
@@ -310,10 +316,10 @@ pub(super) async fn delete(
 /// cache.
 async fn settle(ctx: &WriteContext, revision: Revision) {
     ctx.server.metrics.commits.committed(revision.get());
-    ctx.server.definitions.wrote(&ctx.target.resource, revision);
-    ctx.server.admission.wrote(&ctx.target.resource, revision);
+    ctx.server.crds.wrote(&ctx.endpoint.resource, revision);
+    ctx.server.admission.wrote(&ctx.endpoint.resource, revision);
     if !ctx.is_loopback() {
-        ctx.server.rbac.wrote(&ctx.target.resource, revision).await;
+        ctx.server.rbac.wrote(&ctx.endpoint.resource, revision).await;
     }
 }
 
@@ -334,7 +340,7 @@ pub(super) async fn to_stored(
     live: Option<&LiveObject>,
 ) -> Result<Stored, Status> {
     let storage = ctx.storage()?;
-    let (resource, version) = (&ctx.target.resource, ctx.target.version());
+    let (resource, version) = (&ctx.endpoint.resource, ctx.endpoint.version());
     let (version, object) = ctx.server.conversions.to_storage(resource, version, admitted.object).await?;
     let object = form::to_stored(resource, storage, version, object);
     let before = live.map(|live| live.stored.clone());
@@ -360,7 +366,7 @@ pub(super) fn stored_bytes(
 }
 
 async fn served(ctx: &WriteContext, stored: Value, revision: Revision) -> Result<Value, Status> {
-    let (resource, version) = (&ctx.target.resource, ctx.target.version());
+    let (resource, version) = (&ctx.endpoint.resource, ctx.endpoint.version());
     let Some(storage) = resource.storage.as_ref() else { return Ok(stored) };
     if resource.strategy.conversion_webhook().is_none() {
         return Ok(form::serve(resource, storage, version, stored, revision.get()));

@@ -52,8 +52,8 @@ impl ControllerClient<'_> {
     ///
     /// # Errors
     /// Those that a client would get.
-    pub async fn create(&self, target: &ResourceEndpoint, object: Value) -> Result<Value, Status> {
-        self.write(Box::pin(loopback::create_in(&self.context(target, &object)?, object))).await
+    pub async fn create(&self, endpoint: &ResourceEndpoint, object: Value) -> Result<Value, Status> {
+        self.write(Box::pin(loopback::create_in(&self.context(endpoint, &object)?, object))).await
     }
 
     /// Replaces an object, or the part of it that the subresource covers, if all conditions hold in storage.
@@ -62,11 +62,11 @@ impl ControllerClient<'_> {
     /// Those that a client would get, and 409 for a condition.
     pub async fn update_if(
         &self,
-        target: &ResourceEndpoint,
+        endpoint: &ResourceEndpoint,
         object: Value,
         conditions: Vec<Compare>,
     ) -> Result<Value, Status> {
-        let ctx = WriteContext { conditions, ..self.context(target, &object)? };
+        let ctx = WriteContext { conditions, ..self.context(endpoint, &object)? };
         self.write(Box::pin(loopback::update_in(&ctx, object))).await
     }
 
@@ -76,11 +76,11 @@ impl ControllerClient<'_> {
     /// Those that a client would get; 409 if the object changes meanwhile.
     pub async fn change(
         &self,
-        target: &ResourceEndpoint,
+        endpoint: &ResourceEndpoint,
         object: &Value,
         change: impl FnOnce(&mut Value),
     ) -> Result<(), Status> {
-        let ctx = self.context(target, object)?;
+        let ctx = self.context(endpoint, object)?;
         let stored = live::get_stored(&ctx, &ctx.name).await?.map(|live| live.object);
         let Some(stored) = stored.filter(|stored| stored.uid() == object.uid()) else { return Ok(()) };
         let mut changed = stored.clone();
@@ -100,7 +100,7 @@ impl ControllerClient<'_> {
     /// As for [`change`](Self::change).
     pub async fn remove_finalizer(
         &self,
-        target: &ResourceEndpoint,
+        endpoint: &ResourceEndpoint,
         object: &Value,
         finalizer: &str,
     ) -> Result<(), Status> {
@@ -109,7 +109,7 @@ impl ControllerClient<'_> {
                 *all = all.iter().filter(|other| other.as_str() != Some(finalizer)).cloned().collect();
             }
         };
-        self.change(target, object, remove).await
+        self.change(endpoint, object, remove).await
     }
 
     /// Deletes the object with the name of `object`. Its UID and resourceVersion, if it has them, are preconditions.
@@ -119,7 +119,7 @@ impl ControllerClient<'_> {
     /// Those that a client would get, except 404.
     pub async fn delete(
         &self,
-        target: &ResourceEndpoint,
+        endpoint: &ResourceEndpoint,
         object: &Value,
         propagation: &str,
     ) -> Result<Option<Value>, Status> {
@@ -130,7 +130,7 @@ impl ControllerClient<'_> {
             ("propagationPolicy", propagation.into()),
         ]));
         problem.map_or(Ok(()), Err)?;
-        let ctx = self.context(target, object)?;
+        let ctx = self.context(endpoint, object)?;
         match self.write(Box::pin(delete_object(&ctx, object.name(), &options))).await {
             Ok(Deleted::Pending(object)) => Ok(Some(object)),
             Err(status) if status.code != 404 => Err(status),
@@ -148,8 +148,8 @@ impl ControllerClient<'_> {
         WRITER.scope(self.name, stages)
     }
 
-    fn context(&self, target: &ResourceEndpoint, object: &Value) -> Result<WriteContext, Status> {
-        let mut ctx = WriteContext::loopback(self.server, target, object)?;
+    fn context(&self, endpoint: &ResourceEndpoint, object: &Value) -> Result<WriteContext, Status> {
+        let mut ctx = WriteContext::loopback(self.server, endpoint, object)?;
         Arc::make_mut(&mut ctx.head)
             .headers
             .insert(http::header::USER_AGENT, HeaderValue::from_static(MANAGER));

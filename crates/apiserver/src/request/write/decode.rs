@@ -49,35 +49,36 @@ impl Expected<'_> {
     }
 }
 
-/// Reads the body of a create or update of `target`, with defaults set.
+/// Reads the body of a create or update of `endpoint`, with defaults set.
 ///
 /// # Errors
 /// 400 with kube-apiserver's message.
 pub(super) fn object(
-    target: &ResourceEndpoint,
+    endpoint: &ResourceEndpoint,
     format: BodyFormat,
     body: &[u8],
     validation: FieldValidation,
     warnings: &Warnings,
 ) -> Result<Value, Status> {
-    let expected = Expected { kind: target.document_kind(), schema: target.document_schema(), also: None };
+    let expected =
+        Expected { kind: endpoint.document_kind(), schema: endpoint.document_schema(), also: None };
     let document = document(&expected, format, body, validation, warnings)?;
-    if let Some(why) = conversion_error(target, &document) {
-        return Err(cannot_handle(target.document_kind(), &expected, &why));
+    if let Some(why) = conversion_error(endpoint, &document) {
+        return Err(cannot_handle(endpoint.document_kind(), &expected, &why));
     }
-    Ok(defaulted(target, document))
+    Ok(defaulted(endpoint, document))
 }
 
-/// Why kube-apiserver can't convert a document of `target` to its internal version; views have no conversion that
+/// Why kube-apiserver can't convert a document of `endpoint` to its internal version; views have no conversion that
 /// fails.
-pub(super) fn conversion_error(target: &ResourceEndpoint, document: &Value) -> Option<String> {
-    if *target.view() == View::Whole { target.resource.strategy.conversion_error(document) } else { None }
+pub(super) fn conversion_error(endpoint: &ResourceEndpoint, document: &Value) -> Option<String> {
+    if *endpoint.view() == View::Whole { endpoint.resource.strategy.conversion_error(document) } else { None }
 }
 
-/// Sets the defaults of a document of `target`. Views have none.
-pub(super) fn defaulted(target: &ResourceEndpoint, mut document: Value) -> Value {
-    if *target.view() == View::Whole {
-        form::default(&target.resource, target.version(), &mut document);
+/// Sets the defaults of a document of `endpoint`. Views have none.
+pub(super) fn defaulted(endpoint: &ResourceEndpoint, mut document: Value) -> Value {
+    if *endpoint.view() == View::Whole {
+        form::default(&endpoint.resource, endpoint.version(), &mut document);
     }
     document
 }

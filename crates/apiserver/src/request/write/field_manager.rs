@@ -11,7 +11,7 @@ use pintle_schema::{Resource, Struct};
 
 /// Makes the client the manager of all fields of a new object.
 pub(super) fn track_create(ctx: &WriteContext, object: &mut Value) {
-    let zero = pintle_schema::decode::zero(&ctx.target.version().schema);
+    let zero = pintle_schema::decode::zero(&ctx.endpoint.version().schema);
     track_update(ctx, object, &zero);
 }
 
@@ -22,9 +22,9 @@ pub(super) fn track_update(ctx: &WriteContext, document: &mut Value, live: &Valu
 
 /// Fields that this request can't change.
 fn ignored_fields(ctx: &WriteContext) -> FieldSet {
-    let resets: &[Str] = match ctx.target.subresource() {
+    let resets: &[Str] = match ctx.endpoint.subresource() {
         Some(sub) => &sub.resets,
-        None => &ctx.target.resource.flags.resets,
+        None => &ctx.endpoint.resource.flags.resets,
     };
     FieldSet::of_names(resets.iter().map(Str::as_str))
 }
@@ -63,17 +63,17 @@ pub(super) struct FieldManager<'a> {
 impl<'a> FieldManager<'a> {
     /// Field manager of this request.
     pub(super) fn new(ctx: &'a WriteContext) -> FieldManager<'a> {
-        let target = &ctx.target;
-        let api_version = target.document_kind().group_version().to_string();
-        let schema = target.document_schema();
+        let endpoint = &ctx.endpoint;
+        let api_version = endpoint.document_kind().group_version().to_string();
+        let schema = endpoint.document_schema();
         FieldManager {
-            resource: &target.resource,
-            view: (*target.view() != View::Whole)
+            resource: &endpoint.resource,
+            view: (*endpoint.view() != View::Whole)
                 .then(|| OneVersion { api_version: api_version.as_str().into(), schema: schema.clone() }),
             schema,
             api_version,
             manager: manager_name(ctx),
-            subresource: target.subresource().map(|sub| sub.name.as_str()).unwrap_or_default(),
+            subresource: endpoint.subresource().map(|sub| sub.name.as_str()).unwrap_or_default(),
             ignored: ignored_fields(ctx),
             now: ctx.now(),
         }

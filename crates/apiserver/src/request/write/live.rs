@@ -54,7 +54,7 @@ pub(super) async fn get_cached(ctx: &WriteContext, name: &str) -> Result<Option<
     let stored = entry.value().map_err(Status::internal)?.clone();
     ctx.workload.expect(stored.len()).await;
     let (revision, stale) = (entry.mod_revision(), entry.is_stale());
-    let entry = ctx.server.conversions.entry(&ctx.target.resource, ctx.target.version(), entry).await?;
+    let entry = ctx.server.conversions.entry(&ctx.endpoint.resource, ctx.endpoint.version(), entry).await?;
     let object = read_object(ctx, entry.key(), entry.value().map_err(Status::internal)?, revision)?;
     Ok(Some(LiveObject { stored, object, revision, stale, cached: true }))
 }
@@ -76,7 +76,7 @@ async fn read(ctx: &WriteContext, name: &str) -> Result<Option<KeyValue>, Status
 /// Decodes a value of storage.
 pub(super) async fn from_storage(ctx: &WriteContext, kv: &KeyValue) -> Result<LiveObject, Status> {
     let stored = kv.bytes().map_err(Status::internal)?.clone();
-    let (resource, version) = (&ctx.target.resource, ctx.target.version());
+    let (resource, version) = (&ctx.endpoint.resource, ctx.endpoint.version());
     let readable = ctx.server.conversions.stored(resource, version, stored.clone()).await?;
     let (revision, stale) = (kv.mod_revision, kv.stale);
     let object = read_object(ctx, &kv.key, &readable, revision)?;
@@ -101,7 +101,7 @@ pub(super) async fn refresh(
 
 fn read_object(ctx: &WriteContext, key: &[u8], bytes: &[u8], revision: Revision) -> Result<Value, Status> {
     let storage = ctx.storage()?;
-    let (resource, version) = (&ctx.target.resource, ctx.target.version());
+    let (resource, version) = (&ctx.endpoint.resource, ctx.endpoint.version());
     form::from_stored(resource, storage, version, bytes, revision.get())
         .map_err(|error| undecodable_status(key, &error))
 }

@@ -99,8 +99,12 @@ impl LoopbackClient for Loopback {
 ///
 /// # Errors
 /// Those that a client would get.
-pub async fn create(server: &Arc<Server>, target: &ResourceEndpoint, object: Value) -> Result<Value, Status> {
-    create_in(&WriteContext::loopback(server, target, &object)?, object).await
+pub async fn create(
+    server: &Arc<Server>,
+    endpoint: &ResourceEndpoint,
+    object: Value,
+) -> Result<Value, Status> {
+    create_in(&WriteContext::loopback(server, endpoint, &object)?, object).await
 }
 
 pub(super) async fn create_in(ctx: &WriteContext, object: Value) -> Result<Value, Status> {
@@ -118,10 +122,10 @@ pub(super) async fn create_in(ctx: &WriteContext, object: Value) -> Result<Value
 /// Those that a client would get.
 pub async fn get_stored(
     server: &Arc<Server>,
-    target: &ResourceEndpoint,
+    endpoint: &ResourceEndpoint,
     named: &Value,
 ) -> Result<Option<Value>, Status> {
-    let ctx = WriteContext::loopback(server, target, named)?;
+    let ctx = WriteContext::loopback(server, endpoint, named)?;
     Ok(live::get_stored(&ctx, &ctx.name).await?.map(|live| live.object))
 }
 
@@ -131,10 +135,10 @@ pub async fn get_stored(
 /// Those that a client would get.
 pub async fn get_cached(
     server: &Arc<Server>,
-    target: &ResourceEndpoint,
+    endpoint: &ResourceEndpoint,
     named: &Value,
 ) -> Result<Option<Value>, Status> {
-    let ctx = WriteContext::loopback(server, target, named)?;
+    let ctx = WriteContext::loopback(server, endpoint, named)?;
     Ok(live::get_cached(&ctx, &ctx.name).await?.map(|live| live.object))
 }
 
@@ -142,8 +146,8 @@ pub async fn get_cached(
 ///
 /// # Errors
 /// Those that a client would get.
-pub async fn delete(server: &Arc<Server>, target: &ResourceEndpoint, object: &Value) -> Result<(), Status> {
-    let ctx = WriteContext::loopback(server, target, object)?;
+pub async fn delete(server: &Arc<Server>, endpoint: &ResourceEndpoint, object: &Value) -> Result<(), Status> {
+    let ctx = WriteContext::loopback(server, endpoint, object)?;
     match delete::delete_exact(&ctx, object).await {
         Err(status) if !matches!(status.code, 404 | 409) => Err(status),
         Ok(()) | Err(_) => Ok(()),
@@ -156,11 +160,11 @@ pub async fn delete(server: &Arc<Server>, target: &ResourceEndpoint, object: &Va
 /// Those that a client would get.
 pub async fn delete_named(
     server: &Arc<Server>,
-    target: &ResourceEndpoint,
+    endpoint: &ResourceEndpoint,
     namespace: &str,
     name: &str,
 ) -> Result<(), Status> {
-    let ctx = WriteContext::loopback(server, target, &named(namespace, name))?;
+    let ctx = WriteContext::loopback(server, endpoint, &named(namespace, name))?;
     match delete::delete_object(&ctx, name, &delete::DeleteOptions::default()).await {
         Err(status) if status.code != 404 => Err(status),
         Ok(_) | Err(_) => Ok(()),
@@ -171,8 +175,12 @@ pub async fn delete_named(
 ///
 /// # Errors
 /// Those that a client would get.
-pub async fn update(server: &Arc<Server>, target: &ResourceEndpoint, object: Value) -> Result<Value, Status> {
-    update_in(&WriteContext::loopback(server, target, &object)?, object).await
+pub async fn update(
+    server: &Arc<Server>,
+    endpoint: &ResourceEndpoint,
+    object: Value,
+) -> Result<Value, Status> {
+    update_in(&WriteContext::loopback(server, endpoint, &object)?, object).await
 }
 
 pub(super) async fn update_in(ctx: &WriteContext, object: Value) -> Result<Value, Status> {
@@ -184,13 +192,13 @@ impl WriteContext {
     /// Context of a loopback write to the object with the name and namespace of `object`.
     pub(super) fn loopback(
         server: &Arc<Server>,
-        target: &ResourceEndpoint,
+        endpoint: &ResourceEndpoint,
         object: &Value,
     ) -> Result<WriteContext, Status> {
-        let prefix = target.storage_prefix().cloned().ok_or_else(Status::method_not_allowed)?;
+        let prefix = endpoint.storage_prefix().cloned().ok_or_else(Status::method_not_allowed)?;
         let (mut head, ()) = http::Request::new(()).into_parts();
         head.headers.insert(http::header::USER_AGENT, HeaderValue::from_static(MANAGER));
-        let namespace = if target.is_namespaced() { Str::from(object.namespace()) } else { Str::new() };
+        let namespace = if endpoint.is_namespaced() { Str::from(object.namespace()) } else { Str::new() };
         let skips_webhooks = SKIPS_WEBHOOKS.try_with(|()| ()).is_ok();
         Ok(WriteContext {
             view: Some(server.cache.resource(&prefix)),
@@ -209,7 +217,7 @@ impl WriteContext {
             workload: Arc::default(),
             stages: Arc::default(),
             server: Arc::clone(server),
-            target: target.clone(),
+            endpoint: endpoint.clone(),
             namespace,
         })
     }
@@ -222,11 +230,11 @@ impl WriteContext {
 
 /// Decodes the object and sets its defaults.
 fn normalize(ctx: &WriteContext, object: Value) -> Result<Value, Status> {
-    let version = ctx.target.version();
+    let version = ctx.endpoint.version();
     let decoded =
         decode::value(object, &version.schema).map_err(|error| Status::bad_request(error.to_string()))?;
     let mut object = decoded.value;
-    form::default(&ctx.target.resource, version, &mut object);
+    form::default(&ctx.endpoint.resource, version, &mut object);
     pintle_meta::ObjectMut::set_group_version_kind(&mut object, &version.kind);
     Ok(object)
 }

@@ -20,12 +20,12 @@ pub(super) struct Preconditions {
 /// # Errors
 /// 400 when the object names another one.
 pub(super) fn set_namespace(ctx: &WriteContext, object: &mut Value) -> Result<(), Status> {
-    if !ctx.target.is_namespaced() {
+    if !ctx.endpoint.is_namespaced() {
         object.remove_meta("namespace");
         return Ok(());
     }
     if object.namespace().is_empty() {
-        let schema = &ctx.target.version().schema;
+        let schema = &ctx.endpoint.version().schema;
         object_meta::set_meta(schema, object, "namespace", ctx.namespace.clone());
     }
     if object.namespace() == ctx.namespace.as_str() {
@@ -130,9 +130,9 @@ pub(super) fn check_resource_version(
                 "the object has been modified; please apply your changes to the latest version and try again";
             Err(Status::conflict(&ctx.group_resource(), &ctx.name, why))
         }
-        _ if ctx.target.resource.flags.unconditional_update => {
+        _ if ctx.endpoint.resource.flags.unconditional_update => {
             let revision = live.revision.to_string();
-            object_meta::set_meta(&ctx.target.version().schema, object, "resourceVersion", revision);
+            object_meta::set_meta(&ctx.endpoint.version().schema, object, "resourceVersion", revision);
             Ok(())
         }
         _ => {
@@ -182,14 +182,14 @@ fn failed_precondition(
     have: &str,
     likely: &str,
 ) -> Status {
-    if ctx.target.resource.strategy.has_custom_delete() {
+    if ctx.endpoint.resource.strategy.has_custom_delete() {
         return Status::conflict(
             &ctx.group_resource(),
             object.name(),
             &precondition_failed(what, requested, have),
         );
     }
-    let kind = ctx.target.storage_kind();
+    let kind = ctx.endpoint.storage_kind();
     let named = GroupResource::new(kind.group.clone(), kind.kind.clone());
     let why = format!(
         "the {what} in the precondition ({requested}) does not match the {what} in record ({have}). {likely}"

@@ -61,7 +61,7 @@ use workload::Workload;
 #[derive(Clone)]
 struct WriteContext {
     server: Arc<Server>,
-    target: ResourceEndpoint,
+    endpoint: ResourceEndpoint,
     /// `None` if the resource is not stored.
     view: Option<ResourceView>,
     query: Query,
@@ -103,11 +103,11 @@ enum Origin {
 pub async fn write(
     server: Arc<Server>,
     request: Authorized,
-    target: ResourceEndpoint,
+    endpoint: ResourceEndpoint,
     verb: Verb,
     warnings: Arc<Warnings>,
 ) -> Result<Response, Status> {
-    let (ctx, body) = begin(server, request, target, warnings)?;
+    let (ctx, body) = begin(server, request, endpoint, warnings)?;
     let workload = ctx.workload.clone();
     // Boxed, so that other requests don't reserve memory for these large futures.
     match verb {
@@ -123,21 +123,21 @@ pub async fn write(
 fn begin(
     server: Arc<Server>,
     request: Authorized,
-    target: ResourceEndpoint,
+    endpoint: ResourceEndpoint,
     warnings: Arc<Warnings>,
 ) -> Result<(WriteContext, Incoming), Status> {
     let received = request.received;
-    let negotiated = respond::negotiate(&received.head, false, target.encodings())?;
+    let negotiated = respond::negotiate(&received.head, false, endpoint.encodings())?;
     let ctx = WriteContext {
-        view: target.storage_prefix().map(|prefix| server.cache.resource(prefix)),
-        namespace: if target.is_namespaced() { received.info.namespace.clone() } else { Str::new() },
+        view: endpoint.storage_prefix().map(|prefix| server.cache.resource(prefix)),
+        namespace: if endpoint.is_namespaced() { received.info.namespace.clone() } else { Str::new() },
         name: received.info.name.clone(),
         user: request.user,
         origin: Origin::Client,
         conditions: Vec::new(),
         info: received.info,
         server,
-        target,
+        endpoint,
         query: received.query,
         head: received.head,
         deadline: received.deadline,
@@ -166,12 +166,12 @@ impl WriteContext {
     }
 
     fn group_resource(&self) -> GroupResource {
-        self.target.group_resource()
+        self.endpoint.group_resource()
     }
 
     /// How objects of this resource are stored.
     fn storage(&self) -> Result<&Storage, Status> {
-        self.target.resource.storage.as_ref().ok_or_else(Status::method_not_allowed)
+        self.endpoint.resource.storage.as_ref().ok_or_else(Status::method_not_allowed)
     }
 
     /// Entries of this resource in the watch cache.
@@ -187,8 +187,8 @@ impl WriteContext {
 
     /// Response with the object in the negotiated format.
     fn respond(&self, code: u16, object: Value) -> Result<Response, Status> {
-        ResponseEncoder::new(&self.server, &self.target, self.negotiated.clone(), &self.query)?
-            .object(code, self.target.document_of(object))
+        ResponseEncoder::new(&self.server, &self.endpoint, self.negotiated.clone(), &self.query)?
+            .object(code, self.endpoint.document_of(object))
     }
 
     fn not_found(&self) -> Status {
@@ -204,10 +204,10 @@ impl WriteContext {
     fn admission_request<'a>(&'a self, operation: Operation<'a>, is_dry_run: bool) -> AdmissionRequest<'a> {
         let attributes = Attributes {
             operation,
-            version: &self.target.version().name,
+            version: &self.endpoint.version().name,
             resource: self.group_resource(),
-            subresource: self.target.subresource().map(|sub| sub.name.as_str()).unwrap_or_default(),
-            schema: self.target.document_schema(),
+            subresource: self.endpoint.subresource().map(|sub| sub.name.as_str()).unwrap_or_default(),
+            schema: self.endpoint.document_schema(),
             namespace: &self.namespace,
             name: match operation {
                 Operation::Update { old } | Operation::Delete { old } => old.name(),
@@ -215,11 +215,11 @@ impl WriteContext {
             },
             user: &self.user,
             is_dry_run,
-            is_own: self.is_loopback(),
+            is_loopback: self.is_loopback(),
         };
         AdmissionRequest {
             attributes,
-            endpoint: &self.target,
+            endpoint: &self.endpoint,
             options: &self.query,
             deadline: self.deadline,
             warnings: &self.warnings,
@@ -233,7 +233,7 @@ impl WriteContext {
     /// Context of this write for strategies and validation.
     fn validation_context(&self) -> ValidationContext<'_> {
         ValidationContext {
-            subresource: self.target.subresource().map(|sub| sub.name.as_str()).unwrap_or_default(),
+            subresource: self.endpoint.subresource().map(|sub| sub.name.as_str()).unwrap_or_default(),
             now_unix_seconds: self.server.sources.unix_seconds(),
             user: UserInfo {
                 name: &self.user.name,
@@ -242,13 +242,13 @@ impl WriteContext {
                 extra: &self.user.extra,
             },
             allow_privileged: self.server.config.allow_privileged,
-            namespaced: self.target.is_namespaced(),
+            namespaced: self.endpoint.is_namespaced(),
             name_check: self.name_check(),
         }
     }
 
     fn name_check(&self) -> NameCheck {
-        match self.target.resource.flags.name {
+        match self.endpoint.resource.flags.name {
             NameRule::Subdomain => names::name_is_dns_subdomain,
             NameRule::Label => names::name_is_dns_label,
             NameRule::Label1035 => names::name_is_dns1035_label,

@@ -18,7 +18,7 @@ pub(super) struct Mutated {
 /// # Errors
 /// 403 if no objects of the resource can be created, and those of the plugins.
 pub(super) async fn create(ctx: &WriteContext, document: Value, is_dry_run: bool) -> Result<Mutated, Status> {
-    if let Some(why) = ctx.target.resource.validation.create_forbidden() {
+    if let Some(why) = ctx.endpoint.resource.validation.create_forbidden() {
         return Err(Status::forbidden(&ctx.group_resource(), document.name(), why));
     }
     if ctx.server.admission.provisions_namespaces() && !ctx.namespace.is_empty() && !is_dry_run {

@@ -105,7 +105,7 @@ fn patch_kind(ctx: &WriteContext) -> Result<Kind, Status> {
         "application/merge-patch+json" => Ok(Kind::Merge),
         "application/apply-patch+yaml" => Ok(Kind::Apply),
         // Custom resources have no types that a strategic merge patch needs.
-        _ if ctx.target.resource.is_custom() => Err(Status::unsupported_media_type(&CUSTOM_TYPES)),
+        _ if ctx.endpoint.resource.is_custom() => Err(Status::unsupported_media_type(&CUSTOM_TYPES)),
         "application/strategic-merge-patch+json" => Ok(Kind::Strategic),
         // The error is that of kube-apiserver's router, which accepts only the types above.
         _ => {
@@ -123,7 +123,7 @@ fn patched(
     options: &WriteOptions,
 ) -> Result<Value, Status> {
     let patch = &parsed.patch;
-    let schema = ctx.target.document_schema();
+    let schema = ctx.endpoint.document_schema();
     let patched = match patch {
         Patch::Json(document) => document.apply(before),
         Patch::Merge(patch) => patch::merge::apply(before, patch),
@@ -137,7 +137,7 @@ fn patched(
     };
     let Decoded { mut value, strict } =
         decoded.map_err(|error| invalid_patch(patch, &shown, &error.to_string()))?;
-    if let Some(why) = conversion_error(&ctx.target, &value) {
+    if let Some(why) = conversion_error(&ctx.endpoint, &value) {
         return Err(match patch {
             Patch::Strategic(_) => Status::unclassified(why),
             _ => invalid_patch(patch, &shown, &why),
@@ -146,14 +146,14 @@ fn patched(
     let strict = [&parsed.strict[..], &strict].concat();
     report(ctx, patch, &shown, strict, options)?;
     if !schema.is_open() {
-        value.set_group_version_kind(ctx.target.document_kind());
+        value.set_group_version_kind(ctx.endpoint.document_kind());
     }
-    Ok(defaulted(&ctx.target, value))
+    Ok(defaulted(&ctx.endpoint, value))
 }
 
 /// Checks that the patch does not change the kind.
 fn check_kind(ctx: &WriteContext, patched: &Value, patch: &Patch) -> Result<(), Status> {
-    let wanted = ctx.target.document_kind();
+    let wanted = ctx.endpoint.document_kind();
     let type_meta = decode::type_meta_of(patched).map_err(|error| {
         let text = format!("couldn't get version/kind; json parse error: {error}");
         invalid_patch(patch, patched, &text)
@@ -166,7 +166,7 @@ fn check_kind(ctx: &WriteContext, patched: &Value, patch: &Patch) -> Result<(), 
     let found =
         group_version.with_kind(if type_meta.kind.is_empty() { wanted.kind.clone() } else { type_meta.kind });
     // Validation reports another kind of a custom object.
-    let is_open = ctx.target.document_schema().is_open();
+    let is_open = ctx.endpoint.document_schema().is_open();
     if found == *wanted || (is_open && found.group_version() == wanted.group_version()) {
         return Ok(());
     }

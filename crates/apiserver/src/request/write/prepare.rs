@@ -20,7 +20,7 @@ pub(super) struct Prepared {
 
 /// Prepares a new object, whose name is set.
 pub(super) fn create(ctx: &WriteContext, Mutated { document: mut object, .. }: Mutated) -> Prepared {
-    let (resource, version) = (&ctx.target.resource, ctx.target.version());
+    let (resource, version) = (&ctx.endpoint.resource, ctx.endpoint.version());
     let (uid, now) = (ctx.server.sources.uuid(), ctx.now());
     object_meta::begin_create(&version.schema, &resource.flags, &mut object, uid, &now);
     let resets_status = resource.flags.resets.iter().any(|member| member == "status");
@@ -38,10 +38,10 @@ pub(super) fn update(
     Mutated { document: mut object, .. }: Mutated,
     live: &LiveObject,
 ) -> Prepared {
-    let (resource, version) = (&ctx.target.resource, ctx.target.version());
+    let (resource, version) = (&ctx.endpoint.resource, ctx.endpoint.version());
     let old = &live.object;
     object_meta::begin_update(&version.schema, &mut object, old);
-    match ctx.target.subresource().filter(|sub| sub.view == View::Whole) {
+    match ctx.endpoint.subresource().filter(|sub| sub.view == View::Whole) {
         Some(sub) => {
             keep_all_but(ctx, &sub.name, &sub.resets, &mut object, old);
             resource.strategy.prepare_for_subresource_update(&mut object, old, &ctx.validation_context());
@@ -63,7 +63,7 @@ pub(super) fn update(
 }
 
 fn clear_status(ctx: &WriteContext, object: &mut Value) {
-    let schema = &ctx.target.version().schema;
+    let schema = &ctx.endpoint.version().schema;
     let zero = decode::zero(schema);
     let Some(map) = object.as_map_mut() else { return };
     match zero.get("status") {
@@ -81,14 +81,14 @@ fn keep_all_but(ctx: &WriteContext, subresource: &str, resets: &[Str], object: &
         let members: BTreeSet<Str> = names.filter(|name| own(name)).cloned().collect();
         members.iter().for_each(|member| keep(ctx, object, old, member));
     }
-    let strategy = &ctx.target.resource.strategy;
+    let strategy = &ctx.endpoint.resource.strategy;
     let reset = resets.iter().filter(|member| strategy.resets_field(subresource, member));
     reset.for_each(|member| keep(ctx, object, old, member));
 }
 
 /// Restores a field from `old`. `metadata` as a whole is restored without `resourceVersion` and `managedFields`.
 fn keep(ctx: &WriteContext, object: &mut Value, old: &Value, member: &str) {
-    let schema = &ctx.target.version().schema;
+    let schema = &ctx.endpoint.version().schema;
     match member.split_once('.') {
         None if member == "metadata" => {
             let version = object.resource_version().to_owned();
@@ -106,8 +106,8 @@ fn keep(ctx: &WriteContext, object: &mut Value, old: &Value, member: &str) {
         },
         Some((section, key)) => {
             let value = old.at(&[section, key]).cloned().unwrap_or_default();
-            if let Some(place) = object.entry_at(&[section, key]) {
-                *place = value;
+            if let Some(slot) = object.entry_at(&[section, key]) {
+                *slot = value;
             }
         }
     }
@@ -116,7 +116,7 @@ fn keep(ctx: &WriteContext, object: &mut Value, old: &Value, member: &str) {
 fn keep_member(ctx: &WriteContext, object: &mut Value, old: &Value, member: &str) {
     let Some(map) = object.as_map_mut() else { return };
     match old.get(member) {
-        Some(value) => decode::set_field(&ctx.target.version().schema, map, member, value.clone()),
+        Some(value) => decode::set_field(&ctx.endpoint.version().schema, map, member, value.clone()),
         None => drop(map.remove(member)),
     }
 }
@@ -124,12 +124,12 @@ fn keep_member(ctx: &WriteContext, object: &mut Value, old: &Value, member: &str
 fn keep_managed_fields(ctx: &WriteContext, object: &mut Value, old: &Value) {
     let empty = Map::new();
     let fields = old.metadata().unwrap_or(&empty).get("managedFields").cloned().unwrap_or_default();
-    object_meta::set_meta(&ctx.target.version().schema, object, "managedFields", fields);
+    object_meta::set_meta(&ctx.endpoint.version().schema, object, "managedFields", fields);
 }
 
 /// Restores the canonical form and the defaults of an object that the server has changed.
 pub(super) fn canonical(ctx: &WriteContext, object: Value) -> Value {
-    let (resource, version) = (&ctx.target.resource, ctx.target.version());
+    let (resource, version) = (&ctx.endpoint.resource, ctx.endpoint.version());
     let kept = object.clone();
     let mut object = decode::changed(object, &version.schema).map_or(kept, |decoded| decoded.value);
     form::default(resource, version, &mut object);

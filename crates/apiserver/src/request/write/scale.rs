@@ -11,10 +11,10 @@ use pintle_schema::scale::{self, Replicas};
 
 /// The document that clients see of `live`, with its managed fields.
 pub(super) fn live_document(ctx: &WriteContext, live: &LiveObject) -> Value {
-    let View::Scale(paths) = ctx.target.view() else { return live.object.clone() };
-    let mut document = ctx.target.document_of(live.object.clone());
+    let View::Scale(paths) = ctx.endpoint.view() else { return live.object.clone() };
+    let mut document = ctx.endpoint.document_of(live.object.clone());
     let owners = scale::owners_shown(&replicas(ctx, paths), ManagedFields::of(&live.object));
-    owners.write_to(ctx.target.document_schema(), &mut document);
+    owners.write_to(ctx.endpoint.document_schema(), &mut document);
     document
 }
 
@@ -27,12 +27,12 @@ pub(super) fn to_object(
     mut mutated: Mutated,
     live: &LiveObject,
 ) -> Result<Mutated, Status> {
-    let View::Scale(paths) = ctx.target.view() else { return Ok(mutated) };
+    let View::Scale(paths) = ctx.endpoint.view() else { return Ok(mutated) };
     let document = &mutated.document;
     // Custom resources validate the replicas in the whole object.
-    let errors = if ctx.target.version().schema.is_open() { Vec::new() } else { scale::validate(document) };
+    let errors = if ctx.endpoint.version().schema.is_open() { Vec::new() } else { scale::validate(document) };
     if !errors.is_empty() {
-        let kind = ctx.target.document_kind();
+        let kind = ctx.endpoint.document_kind();
         return Err(Status::invalid(&kind.group, &kind.kind, &ctx.name, &errors));
     }
     let (uid, have) = (document.uid(), live.object.uid());
@@ -41,7 +41,7 @@ pub(super) fn to_object(
         scales.resource = format!("{}/scale", scales.resource).into();
         return Err(Status::conflict(&scales, &ctx.name, &metadata::precondition_failed("UID", uid, have)));
     }
-    let schema = &ctx.target.version().schema;
+    let schema = &ctx.endpoint.version().schema;
     let mut object = scale::apply(paths, schema, document, &live.object);
     let owners = scale::owners_of_object(
         &replicas(ctx, paths),
@@ -55,15 +55,15 @@ pub(super) fn to_object(
 
 /// Where the replicas of a Scale are in each version of the object.
 fn replicas<'a>(ctx: &'a WriteContext, paths: &'a ScalePaths) -> Replicas<'a> {
-    let resource = &ctx.target.resource;
+    let resource = &ctx.endpoint.resource;
     let current = resource.versions.iter().map(|version| &version.kind);
     // A write of the Scale keeps the managers of removed versions, unless they are of another group.
     let removed = resource.removed_versions().iter().map(|removed| &removed.kind);
     let kinds = current.chain(removed.filter(|kind| kind.group == resource.group));
     Replicas {
-        version: ctx.target.version().group_version().to_string(),
+        version: ctx.endpoint.version().group_version().to_string(),
         versions: kinds.map(|kind| kind.group_version().to_string()).collect(),
         path: &paths.spec_replicas,
-        shown_version: ctx.target.document_kind().group_version().to_string(),
+        shown_version: ctx.endpoint.document_kind().group_version().to_string(),
     }
 }

@@ -36,16 +36,16 @@ impl Cluster {
         cluster
     }
 
-    fn target(&self, group: &str, plural: &str) -> ResourceEndpoint {
+    fn endpoint(&self, group: &str, plural: &str) -> ResourceEndpoint {
         self.server.served().preferred(group, plural).unwrap()
     }
 
     async fn create(&self, group: &str, plural: &str, object: &str) -> Result<Value, Status> {
-        loopback::create(&self.server, &self.target(group, plural), parse(object.as_bytes()).unwrap()).await
+        loopback::create(&self.server, &self.endpoint(group, plural), parse(object.as_bytes()).unwrap()).await
     }
 
     async fn delete(&self, plural: &str, object: &Value, options: &str) -> Deleted {
-        let write = WriteContext::loopback(&self.server, &self.target("", plural), object).unwrap();
+        let write = WriteContext::loopback(&self.server, &self.endpoint("", plural), object).unwrap();
         let (options, _) = DeleteOptions::of(&parse(options.as_bytes()).unwrap());
         delete::delete_object(&write, object.name(), &options).await.unwrap()
     }
@@ -68,7 +68,7 @@ async fn create_with_taken_name_and_generate_name_returns_the_error_for_generate
 #[tokio::test]
 async fn update_with_uid_of_a_missing_object_conflicts() {
     let cluster = Cluster::start().await;
-    let leases = cluster.target("coordination.k8s.io", "leases");
+    let leases = cluster.endpoint("coordination.k8s.io", "leases");
     let put = async |meta: &str| {
         let lease = format!(r#"{{"metadata":{{"name":"l","namespace":"n"{meta}}}}}"#);
         loopback::update(&cluster.server, &leases, parse(lease.as_bytes()).unwrap()).await.map(drop)
@@ -111,7 +111,7 @@ async fn apply_to_scale_validates_uid_and_metadata() {
     let deployment = r#"{"metadata":{"name":"d","namespace":"n"},"spec":{"selector":{"matchLabels":{"a":"b"}},
         "template":{"metadata":{"labels":{"a":"b"}},"spec":{"containers":[{"name":"c","image":"i"}]}}}}"#;
     let deployment = cluster.create("apps", "deployments", deployment).await.unwrap();
-    let scales = cluster.target("apps", "deployments").with_subresource("scale").unwrap();
+    let scales = cluster.endpoint("apps", "deployments").with_subresource("scale").unwrap();
     let apply = async |meta: &str| {
         let scale = format!(
             r#"{{"kind":"Scale","apiVersion":"autoscaling/v1","metadata":{{"name":"d","namespace":"n",{meta}}},"spec":{{"replicas":3}}}}"#
@@ -135,7 +135,7 @@ async fn apply_to_scale_validates_uid_and_metadata() {
 #[tokio::test]
 async fn only_the_binding_subresource_of_pods_sets_the_zone_label() {
     let cluster = Cluster::start().await;
-    let (pods, bindings) = (cluster.target("", "pods"), cluster.target("", "bindings"));
+    let (pods, bindings) = (cluster.endpoint("", "pods"), cluster.endpoint("", "bindings"));
     let of_pod = pods.clone().with_subresource("binding").unwrap();
     for (name, endpoint, zone) in [("p", &of_pod, Some("z")), ("q", &bindings, None)] {
         let meta = format!(r#""metadata":{{"name":"{name}","namespace":"n"}}"#);

@@ -14,7 +14,7 @@ pub(super) async fn update(ctx: WriteContext, body: Incoming) -> Result<Response
     let body = ctx.read_body(body).await?;
     let options = WriteOptions::read(&ctx.query, OptionsKind::Update)?;
     let format = decode::body_format(&ctx.head.headers)?;
-    let mut object = decode::object(&ctx.target, format, &body, options.field_validation, &ctx.warnings)?;
+    let mut object = decode::object(&ctx.endpoint, format, &body, options.field_validation, &ctx.warnings)?;
     ctx.record(|audit| audit.record_object(&object));
     metadata::set_namespace(&ctx, &mut object)?;
     metadata::check_name_in_url(&ctx, &object)?;
@@ -35,7 +35,7 @@ impl UpdatedObjectInfo for Replacement {
 
     fn created(&self, ctx: &WriteContext, _: &WriteOptions) -> Result<Value, Status> {
         let Replacement(object) = self;
-        if !ctx.target.resource.flags.create_on_update {
+        if !ctx.endpoint.resource.flags.create_on_update {
             return Err(ctx.not_found());
         }
         // A UID means an existing object.

@@ -102,7 +102,7 @@ async fn validate(
     valid: Valid,
     is_dry_run: bool,
 ) -> Result<Admitted, Status> {
-    let document = ctx.target.document_of(valid.object.clone());
+    let document = ctx.endpoint.document_of(valid.object.clone());
     let charge = run(ctx, &ctx.admission_request(operation, is_dry_run), &document).await?;
     Ok(Admitted { object: valid.object, charge, _proof: () })
 }

@@ -12,7 +12,7 @@ const FRAME_HEAD: usize = 9;
 /// Maximum frame payload, in bytes: the default of SETTINGS_MAX_FRAME_SIZE, which this server does not change.
 const PAYLOAD_MAX: usize = 16 * 1024;
 /// Maximum size of request headers that still get a 431 response, in bytes. What exceeds [`HEAD_MAX`] is discarded.
-const ANSWERED_MAX: usize = 4 * HEAD_MAX;
+const DISCARDED_MAX: usize = 4 * HEAD_MAX;
 /// Maximum number of frames of one header block.
 const FRAMES_MAX: usize = 1024;
 
@@ -206,7 +206,7 @@ impl Block {
     fn read(&mut self, payload: &[u8], fields: &mut Fields) -> Result<(), Malformed> {
         self.frames += 1;
         self.received += payload.len();
-        if self.frames > FRAMES_MAX || self.received > ANSWERED_MAX {
+        if self.frames > FRAMES_MAX || self.received > DISCARDED_MAX {
             return Err(Malformed);
         }
         let skipped = self.skipping.min(payload.len());

@@ -12,7 +12,7 @@ pub use type_check::type_warnings;
 pub(super) use validating::validate;
 
 use super::configurations::PolicyCandidate;
-use super::context::{Subject, Versioned};
+use super::context::{AdmissionContext, VersionedAttributes};
 use super::expression::{Expression, Inputs};
 use super::matching::MatchResources;
 use crate::metrics::dynamic_admission::ConditionMetrics;
@@ -129,14 +129,14 @@ impl Invocation<'_> {
     /// If the namespace of the request can't be read.
     fn inputs<'a>(
         &'a self,
-        subject: &'a Subject<'a>,
-        versioned: &'a Versioned,
+        context: &'a AdmissionContext<'a>,
+        versioned: &'a VersionedAttributes,
     ) -> Result<Inputs<'a>, Status> {
         Ok(Inputs {
             params: self.params.as_deref().unwrap_or(&Value::Null),
-            namespace: subject.namespace_object().map_err(Status::clone)?.unwrap_or(&Value::Null),
+            namespace: context.namespace_object().map_err(Status::clone)?.unwrap_or(&Value::Null),
             variables: &self.policy.variables,
-            ..Inputs::new(subject, versioned)
+            ..Inputs::new(context, versioned)
         })
     }
 
@@ -160,12 +160,12 @@ impl ConfigurationError<'_> {
 /// Upstream: generic.policyDispatcher
 async fn invocations<'a>(
     candidates: &'a [PolicyCandidate],
-    subject: &Subject<'_>,
+    context: &AdmissionContext<'_>,
 ) -> Vec<Result<Invocation<'a>, ConfigurationError<'a>>> {
     let mut found = Vec::with_capacity(candidates.len());
     for PolicyCandidate { policy, matcher, bindings } in candidates {
         let error = |binding, why| Err(ConfigurationError { policy, binding, why });
-        let endpoint = match matcher.matches(subject) {
+        let endpoint = match matcher.matches(context) {
             Ok(Some(endpoint)) => endpoint,
             Ok(None) => continue,
             Err(status) => {
@@ -175,7 +175,7 @@ async fn invocations<'a>(
         };
         let params = match &policy.param_kind {
             None => None,
-            Some(kind) => match kind.endpoint(subject) {
+            Some(kind) => match kind.endpoint(context) {
                 Ok(served) => Some((kind, served)),
                 Err(why) => {
                     found.push(error(None, why));
@@ -185,12 +185,12 @@ async fn invocations<'a>(
         };
         for (binding, matcher) in bindings {
             let invocation = |params| Ok(Invocation { policy, binding, endpoint, params });
-            match (matcher.matches(subject), params.as_ref().zip(binding.param_ref.as_ref())) {
+            match (matcher.matches(context), params.as_ref().zip(binding.param_ref.as_ref())) {
                 (Err(status), _) => found.push(error(Some(binding), status.message)),
                 (Ok(None), _) => {}
                 (Ok(Some(_)), None) => found.push(invocation(None)),
                 (Ok(Some(_)), Some(((kind, served), reference))) => {
-                    match Box::pin(kind.collect(served, reference, subject)).await {
+                    match Box::pin(kind.collect(served, reference, context)).await {
                         Ok(all) => found.extend(all.into_iter().map(Some).map(invocation)),
                         Err(why) => found.push(error(Some(binding), why)),
                     }

@@ -6,7 +6,7 @@ use super::patch::{PatchFailure, patched};
 use super::{Binding, Invocation, Policy, invocations, yield_after};
 use crate::admission::dynamic::Reinvocation;
 use crate::admission::dynamic::configurations::PolicyCandidate;
-use crate::admission::dynamic::context::Subject;
+use crate::admission::dynamic::context::AdmissionContext;
 use crate::admission::dynamic::expression::BUDGET;
 use crate::metrics::dynamic_admission as metrics;
 use pintle_meta::status::Cause;
@@ -20,24 +20,24 @@ struct Errors(Vec<(Reason, String)>);
 /// Runs one round.
 pub(in crate::admission::dynamic) async fn mutate(
     candidates: &[PolicyCandidate],
-    subject: &mut Subject<'_>,
+    context: &mut AdmissionContext<'_>,
     rounds: &mut Reinvocation,
 ) -> Result<(), Status> {
     let (rounds, mut errors) = (&mut rounds.policies, Errors::default());
-    let invocations = invocations(candidates, subject).await;
+    let invocations = invocations(candidates, context).await;
     for error in invocations.iter().filter_map(|invocation| invocation.as_ref().err()) {
         errors.add(error.policy, error.binding, Reason::Forbidden, &error.message());
     }
-    rounds.begin(subject.object());
-    let input = subject.object().clone();
+    rounds.begin(context.object());
+    let input = context.object().clone();
     for invocation in invocations.iter().flatten() {
         let key = key(invocation);
         if !rounds.is_due(&key) {
             continue;
         }
-        let before = subject.object().clone();
-        let has_run = run(invocation, subject, &mut errors).await?;
-        if before != *subject.object() {
+        let before = context.object().clone();
+        let has_run = run(invocation, context, &mut errors).await?;
+        if before != *context.object() {
             rounds.changed();
         }
         if has_run && invocation.policy.is_reinvocable {
@@ -45,21 +45,21 @@ pub(in crate::admission::dynamic) async fn mutate(
         }
     }
     // Unlike a webhook, a policy also runs again after its own change.
-    if input != *subject.object() {
+    if input != *context.object() {
         rounds.changed();
     }
-    rounds.end(subject.object());
-    errors.into_result(subject)
+    rounds.end(context.object());
+    errors.into_result(context)
 }
 
 /// Applies the mutations of a policy. Returns whether its match conditions are met.
 async fn run(
     invocation: &Invocation<'_>,
-    subject: &mut Subject<'_>,
+    context: &mut AdmissionContext<'_>,
     errors: &mut Errors,
 ) -> Result<bool, Status> {
     let (policy, binding) = (invocation.policy, invocation.binding);
-    let versioned = match subject.in_version(invocation.endpoint).await {
+    let versioned = match context.in_version(invocation.endpoint).await {
         Ok(versioned) => versioned,
         Err(status) => {
             errors.add(policy, None, Reason::Forbidden, &format!("failed to configure policy: {status}"));
@@ -67,18 +67,18 @@ async fn run(
         }
     };
     let is_met =
-        invocation.inputs(subject, &versioned)?.meets(&policy.conditions, &policy.condition_metrics).await;
-    if !is_met.inspect_err(|why| errors.add_of_expression(invocation, subject, why)).unwrap_or(false) {
+        invocation.inputs(context, &versioned)?.meets(&policy.conditions, &policy.condition_metrics).await;
+    if !is_met.inspect_err(|why| errors.add_of_expression(invocation, context, why)).unwrap_or(false) {
         return Ok(false);
     }
     for (purpose, expression) in &policy.mutations {
-        let (versioned, begun) = (subject.in_version(invocation.endpoint).await?, Instant::now());
-        let inputs = invocation.inputs(subject, &versioned)?;
+        let (versioned, begun) = (context.in_version(invocation.endpoint).await?, Instant::now());
+        let inputs = invocation.inputs(context, &versioned)?;
         let evaluate = || {
             let evaluation = inputs.evaluation(BUDGET);
             (patched(&evaluation, *purpose, expression, &versioned), evaluation.spent())
         };
-        let (outcome, cost) = subject.with_decisions(evaluate).await;
+        let (outcome, cost) = context.with_decisions(evaluate).await;
         let error = outcome
             .as_ref()
             .err()
@@ -86,8 +86,8 @@ async fn run(
         metrics::mutating_policy_checked(&policy.name, &binding.name, error, begun.elapsed());
         match outcome {
             Ok(object) if object == versioned.object => {}
-            Ok(object) => subject.replace(&versioned, object).await?,
-            Err(PatchFailure::Policy(why)) => errors.add_of_expression(invocation, subject, &why),
+            Ok(object) => context.replace(&versioned, object).await?,
+            Err(PatchFailure::Policy(why)) => errors.add_of_expression(invocation, context, &why),
             Err(PatchFailure::Object(why)) => return Err(Status::internal(why)),
         }
         yield_after(cost).await;
@@ -112,8 +112,8 @@ impl Errors {
         }
     }
 
-    fn add_of_expression(&mut self, invocation: &Invocation<'_>, subject: &Subject<'_>, why: &str) {
-        let is_ignored = invocation.policy.ignores_failures && subject.may_ignore_errors();
+    fn add_of_expression(&mut self, invocation: &Invocation<'_>, context: &AdmissionContext<'_>, why: &str) {
+        let is_ignored = invocation.policy.ignores_failures && context.may_ignore_errors();
         if !is_ignored {
             self.deny(invocation.policy, Some(invocation.binding), Reason::Invalid, why);
         }
@@ -127,9 +127,9 @@ impl Errors {
         self.0.push((reason, format!("policy {who} denied request: {why}")));
     }
 
-    fn into_result(self, subject: &Subject<'_>) -> Result<(), Status> {
+    fn into_result(self, context: &AdmissionContext<'_>) -> Result<(), Status> {
         let Some((reason, message)) = self.0.first().cloned() else { return Ok(()) };
-        let mut status = subject.request.attributes.forbid(subject.object(), "").status;
+        let mut status = context.request.attributes.forbid(context.object(), "").status;
         let causes = self.0.into_iter().map(|(_, message)| Cause {
             reason: Str::new(),
             message,

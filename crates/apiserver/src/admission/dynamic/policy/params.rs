@@ -2,7 +2,7 @@
 //!
 //! Upstream: generic.CollectParams
 
-use crate::admission::dynamic::context::Subject;
+use crate::admission::dynamic::context::AdmissionContext;
 use crate::cached_resource::{EntryMemo, decode_entry};
 use crate::served::ResourceEndpoint;
 use crate::storage_errors::cache_status;
@@ -56,9 +56,9 @@ impl ParamKind {
     }
 
     /// The resource of the kind. It is looked up for each request, so a new custom resource is known at once.
-    pub(super) fn endpoint(&self, subject: &Subject<'_>) -> Result<ResourceEndpoint, String> {
+    pub(super) fn endpoint(&self, context: &AdmissionContext<'_>) -> Result<ResourceEndpoint, String> {
         let unknown = || format!("failed to find resource referenced by paramKind: '{}'", self.kind);
-        subject.request.served.of_kind(&self.kind).ok_or_else(unknown)
+        context.request.served.of_kind(&self.kind).ok_or_else(unknown)
     }
 
     /// The objects that a binding refers to.
@@ -66,10 +66,10 @@ impl ParamKind {
         &self,
         endpoint: &ResourceEndpoint,
         reference: &ParamRef,
-        subject: &Subject<'_>,
+        context: &AdmissionContext<'_>,
     ) -> Result<Vec<Arc<Value>>, String> {
         let namespace =
-            match (endpoint.is_namespaced(), reference.namespace.as_str(), subject.namespace.as_str()) {
+            match (endpoint.is_namespaced(), reference.namespace.as_str(), context.namespace.as_str()) {
                 (false, "", _) => None,
                 (false, _, _) => {
                     return Err(
@@ -87,7 +87,7 @@ impl ParamKind {
         let storage = endpoint.resource.storage.as_ref();
         let storage =
             storage.ok_or_else(|| format!("objects of the paramKind '{}' are not stored", self.kind))?;
-        let read = |freshness| entries(storage, namespace, reference, subject, freshness);
+        let read = |freshness| entries(storage, namespace, reference, context, freshness);
         let mut found = read(Freshness::Any).await?;
         if found.is_empty() && reference.is_required {
             found = read(Freshness::Latest).await?;
@@ -99,7 +99,7 @@ impl ParamKind {
         }
         let mut objects = Vec::with_capacity(found.len());
         for entry in found {
-            objects.push(self.object(endpoint, entry, subject).await.map_err(|status| status.message)?);
+            objects.push(self.object(endpoint, entry, context).await.map_err(|status| status.message)?);
         }
         Ok(objects)
     }
@@ -108,14 +108,14 @@ impl ParamKind {
         &self,
         endpoint: &ResourceEndpoint,
         entry: Arc<Entry>,
-        subject: &Subject<'_>,
+        context: &AdmissionContext<'_>,
     ) -> Result<Arc<Value>, Status> {
         let (id, size) = (entry.id(), entry.size());
         if let Some(object) = id.and_then(|id| self.decoded.get(id)) {
             return Ok(object);
         }
         let (resource, version) = (&endpoint.resource, endpoint.version());
-        let entry = subject.request.conversions.entry(resource, version, entry).await?;
+        let entry = context.request.conversions.entry(resource, version, entry).await?;
         let object = Arc::new(decode_entry(resource, version, &entry)?);
         if let Some(id) = id {
             self.decoded.keep(id, size, Arc::clone(&object));
@@ -128,10 +128,10 @@ async fn entries(
     storage: &Storage,
     namespace: Option<&str>,
     reference: &ParamRef,
-    subject: &Subject<'_>,
+    context: &AdmissionContext<'_>,
     freshness: Freshness,
 ) -> Result<Vec<Arc<Entry>>, String> {
-    let view = subject.cluster.cache.resource(&storage.prefix);
+    let view = context.cluster.cache.resource(&storage.prefix);
     let failed = |error| cache_status(error).message;
     if !reference.name.is_empty() {
         let found = view.get(&view.key(namespace, &reference.name), freshness).await.map_err(failed)?;

@@ -2,7 +2,7 @@
 //!
 //! Upstream: patch.applyConfigPatcher, patch.jsonPatcher
 
-use crate::admission::dynamic::context::Versioned;
+use crate::admission::dynamic::context::VersionedAttributes;
 use crate::admission::dynamic::expression::{Evaluation, Expression, OUT_OF_BUDGET, OutOfBudget};
 use pintle_catalog::admission_expressions::Purpose;
 use pintle_cel::{Key, Val};
@@ -33,7 +33,7 @@ pub(super) fn patched<'a>(
     evaluation: &Evaluation<'a>,
     purpose: Purpose,
     expression: &'a Expression,
-    versioned: &Versioned,
+    versioned: &VersionedAttributes,
 ) -> Result<Value, PatchFailure> {
     expression.0.as_ref().map_err(String::clone)?;
     let value = evaluation.run(expression).map_err(|OutOfBudget| OUT_OF_BUDGET.to_owned())??;
@@ -52,7 +52,11 @@ pub(super) fn patched<'a>(
     Ok(versioned.decode(merged.map_err(|why| format!("error applying patch: {why}"))?)?.0)
 }
 
-fn apply_json_patch(value: &Val<'_>, patch: &Value, versioned: &Versioned) -> Result<Value, PatchFailure> {
+fn apply_json_patch(
+    value: &Val<'_>,
+    patch: &Value,
+    versioned: &VersionedAttributes,
+) -> Result<Value, PatchFailure> {
     let Val::List(operations) = value else {
         return Err("type mismatch: JSONPatchType.expression should evaluate to array".to_owned().into());
     };

@@ -4,7 +4,7 @@
 
 use super::{Binding, Invocation, Policy, invocations, yield_after};
 use crate::admission::dynamic::configurations::PolicyCandidate;
-use crate::admission::dynamic::context::Subject;
+use crate::admission::dynamic::context::AdmissionContext;
 use crate::admission::dynamic::expression::{
     BUDGET, Evaluation, Expression, Inputs, OUT_OF_BUDGET, OutOfBudget,
 };
@@ -91,9 +91,9 @@ impl Validation {
 /// Runs all policies that match. They all run even after a denial, for their warnings and audit annotations.
 pub(in crate::admission::dynamic) async fn validate(
     candidates: &[PolicyCandidate],
-    subject: &mut Subject<'_>,
+    context: &mut AdmissionContext<'_>,
 ) -> Result<(), Status> {
-    let invocations = invocations(candidates, subject).await;
+    let invocations = invocations(candidates, context).await;
     let mut verdict = Verdict::default();
     for invocation in &invocations {
         let invocation = match invocation {
@@ -103,7 +103,7 @@ pub(in crate::admission::dynamic) async fn validate(
                 continue;
             }
         };
-        let versioned = match subject.in_version(invocation.endpoint).await {
+        let versioned = match context.in_version(invocation.endpoint).await {
             Ok(versioned) => versioned,
             Err(status) => {
                 let error = invocation.error(format!("failed to convert object version: {status}"));
@@ -112,11 +112,11 @@ pub(in crate::admission::dynamic) async fn validate(
             }
         };
         let (policy, inputs, begun) =
-            (invocation.policy, invocation.inputs(subject, &versioned)?, Instant::now());
+            (invocation.policy, invocation.inputs(context, &versioned)?, Instant::now());
         let outcome = match inputs.meets(&policy.conditions, &policy.condition_metrics).await {
             Ok(false) => continue,
             Ok(true) => {
-                subject
+                context
                     .with_decisions(|| {
                         evaluate(policy, inputs).unwrap_or_else(|OutOfBudget| Outcome::out_of_budget())
                     })
@@ -126,15 +126,15 @@ pub(in crate::admission::dynamic) async fn validate(
         };
         yield_after(outcome.cost).await;
         if !outcome.failures.is_empty() || !outcome.annotations.is_empty() {
-            verdict.add(invocation, outcome, subject, begun.elapsed());
+            verdict.add(invocation, outcome, context, begun.elapsed());
         }
     }
-    verdict.conclude(subject)
+    verdict.conclude(context)
 }
 
 fn evaluate<'a>(policy: &'a Policy, inputs: Inputs<'a>) -> Result<Outcome, OutOfBudget> {
     let whole_namespace = inputs.namespace;
-    let inputs = Inputs { namespace: inputs.subject.reduced_namespace(), ..inputs };
+    let inputs = Inputs { namespace: inputs.context.reduced_namespace(), ..inputs };
     let evaluation = inputs.evaluation(BUDGET);
     let mut outcome = Outcome::default();
     let mut false_ones = Vec::new();
@@ -193,7 +193,7 @@ impl<'a> Verdict<'a> {
         &mut self,
         invocation: &Invocation<'a>,
         outcome: Outcome,
-        subject: &Subject<'_>,
+        context: &AdmissionContext<'_>,
         duration: Duration,
     ) {
         let (policy, binding) = (invocation.policy, invocation.binding);
@@ -202,7 +202,7 @@ impl<'a> Verdict<'a> {
         };
         for failure in outcome.failures {
             let message = &failure.message;
-            if failure.is_error && policy.ignores_failures && subject.may_ignore_errors() {
+            if failure.is_error && policy.ignores_failures && context.may_ignore_errors() {
                 count("allow", message);
                 continue;
             }
@@ -210,14 +210,14 @@ impl<'a> Verdict<'a> {
                 match action {
                     "Warn" => {
                         let (policy, binding) = (&policy.name, &binding.name);
-                        subject.request.warnings.add(format!(
+                        context.request.warnings.add(format!(
                             "Validation failed for ValidatingAdmissionPolicy '{policy}' with binding '{binding}': {message}"
                         ));
                         count("warn", message);
                     }
                     "Audit" => {
                         let key = "validation.policy.admission.k8s.io/validation_failure";
-                        subject.request.annotations.add(key, || audit_entry(binding, &failure));
+                        context.request.annotations.add(key, || audit_entry(binding, &failure));
                         count("audit", message);
                     }
                     _ => {
@@ -260,12 +260,12 @@ impl<'a> Verdict<'a> {
         });
     }
 
-    fn conclude(self, subject: &Subject<'_>) -> Result<(), Status> {
+    fn conclude(self, context: &AdmissionContext<'_>) -> Result<(), Status> {
         for (key, values) in self.annotations {
-            subject.request.annotate(key, || values.join(", "));
+            context.request.annotate(key, || values.join(", "));
         }
         let Some((reason, message)) = self.denial else { return Ok(()) };
-        let mut status = subject.request.attributes.forbid(subject.object(), &message).status;
+        let mut status = context.request.attributes.forbid(context.object(), &message).status;
         status.details.get_or_insert_default().causes.push(Cause {
             reason: Str::new(),
             message,

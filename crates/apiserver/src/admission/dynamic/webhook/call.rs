@@ -3,7 +3,7 @@
 use super::Webhook;
 use super::clients::CallError;
 use super::review::{self, Patch, Response};
-use crate::admission::dynamic::context::{Subject, Versioned};
+use crate::admission::dynamic::context::{AdmissionContext, VersionedAttributes};
 use crate::sources::Sources;
 use crate::webhook_client::WebhookError;
 use pintle_meta::Status;
@@ -60,19 +60,19 @@ impl Webhook {
     /// Its denial, or 500 if it fails and its failure policy is Fail.
     pub(super) async fn call(
         &self,
-        subject: &Subject<'_>,
-        versioned: &Versioned,
+        context: &AdmissionContext<'_>,
+        versioned: &VersionedAttributes,
         call: &str,
     ) -> Result<Option<Patch>, Status> {
-        let (request, name, begun) = (subject.request, &self.name, Instant::now());
+        let (request, name, begun) = (context.request, &self.name, Instant::now());
         let operation = request.attributes.operation.name();
         if request.attributes.is_dry_run && !self.supports_dry_run {
             self.metrics.failed_internally(operation);
             return Err(Status::bad_request(format!("admission webhook {name:?} does not support dry run")));
         }
-        let failure = match self.ask(subject, versioned).await {
+        let failure = match self.ask(context, versioned).await {
             Ok(response) => {
-                self.metrics.answered(
+                self.metrics.responded(
                     operation,
                     response.denial.as_ref().map(|denial| denial.code),
                     begun.elapsed(),
@@ -101,20 +101,24 @@ impl Webhook {
         Ok(None)
     }
 
-    async fn ask(&self, subject: &Subject<'_>, versioned: &Versioned) -> Result<Response, Failure> {
+    async fn ask(
+        &self,
+        context: &AdmissionContext<'_>,
+        versioned: &VersionedAttributes,
+    ) -> Result<Response, Failure> {
         let unknown = "could not create admission objects: webhook does not accept known AdmissionReview versions (v1, v1beta1)";
         let version = self.review_version.ok_or_else(|| Failure::new(400, unknown.to_owned()))?;
         let server = self
             .server
             .as_ref()
             .map_err(|why| Failure::new(500, format!("could not get REST client: {why}")))?;
-        let timeout = match subject.request.deadline {
+        let timeout = match context.request.deadline {
             Some(deadline) => self.timeout.min(deadline.saturating_duration_since(Instant::now())),
             None => self.timeout,
         };
 
         let uid = Sources.uuid();
-        let body = || review::request(version, &uid, subject, versioned);
+        let body = || review::request(version, &uid, context, versioned);
         let response = server.call(body, timeout).await?;
         if response.starts_with(PROTOBUF_PREFIX) {
             let why = "failed to call webhook: the response is protobuf, but JSON was requested".to_owned();

@@ -11,7 +11,7 @@ pub(super) use clients::Clients;
 
 use super::Reinvocation;
 use super::configurations::WebhookCandidate;
-use super::context::{Subject, Versioned};
+use super::context::{AdmissionContext, VersionedAttributes};
 use super::expression::{Expression, Inputs};
 use super::matching::MatchResources;
 use crate::metrics::AdmissionPhase;
@@ -116,19 +116,19 @@ impl Webhook {
 /// Runs one round of the mutating webhooks.
 pub(super) async fn mutate(
     candidates: &[WebhookCandidate],
-    subject: &mut Subject<'_>,
+    context: &mut AdmissionContext<'_>,
     rounds: &mut Reinvocation,
 ) -> Result<(), Status> {
-    let (request, rounds) = (subject.request, &mut rounds.webhooks);
-    rounds.begin(subject.object());
+    let (request, rounds) = (context.request, &mut rounds.webhooks);
+    rounds.begin(context.object());
     for candidate in candidates {
         if !rounds.is_due(&candidate.position) {
             continue;
         }
-        let Some(versioned) = matched(candidate, subject).await? else { continue };
+        let Some(versioned) = matched(candidate, context).await? else { continue };
         let (webhook, call) =
             (&candidate.webhook, format!("round_{}_index_{}", rounds.round(), candidate.position));
-        let changed = webhook.call(subject, &versioned, &call).await.and_then(|patch| {
+        let changed = webhook.call(context, &versioned, &call).await.and_then(|patch| {
             let Some(patch) = patch else { return Ok(None) };
             let object = apply(webhook, &patch, &versioned)
                 .inspect_err(|_| webhook.metrics.failed_internally(request.attributes.operation.name()))?;
@@ -142,49 +142,49 @@ pub(super) async fn mutate(
         let annotation = || webhook.annotation([("mutated", matches!(changed, Ok(Some(_))).into())]);
         request.annotations.add(&format!("mutation.webhook.admission.k8s.io/{call}"), annotation);
         if let Some(object) = changed? {
-            subject.replace(&versioned, object).await.map_err(|status| Status::internal(status.message))?;
+            context.replace(&versioned, object).await.map_err(|status| Status::internal(status.message))?;
             rounds.changed();
         }
         if webhook.is_reinvocable {
             rounds.invoked(candidate.position);
         }
     }
-    rounds.end(subject.object());
+    rounds.end(context.object());
     Ok(())
 }
 
 /// Calls the validating webhooks. Returns the error of the first one in their order, whichever answers first.
 pub(super) async fn validate(
     candidates: &[WebhookCandidate],
-    subject: &mut Subject<'_>,
+    context: &mut AdmissionContext<'_>,
 ) -> Result<(), Status> {
     let mut matching = Vec::new();
     for candidate in candidates {
-        if let Some(versioned) = matched(candidate, subject).await? {
+        if let Some(versioned) = matched(candidate, context).await? {
             matching.push((&candidate.webhook, versioned, format!("round_0_index_{}", matching.len())));
         }
     }
-    let calls = matching.iter().map(|(webhook, versioned, call)| webhook.call(subject, versioned, call));
+    let calls = matching.iter().map(|(webhook, versioned, call)| webhook.call(context, versioned, call));
     join_all(calls).await.into_iter().try_for_each(|outcome| outcome.map(drop))
 }
 
 /// The objects that the webhook gets; `None` if its selectors or match conditions exclude the request.
 async fn matched(
     candidate: &WebhookCandidate,
-    subject: &mut Subject<'_>,
-) -> Result<Option<Arc<Versioned>>, Status> {
+    context: &mut AdmissionContext<'_>,
+) -> Result<Option<Arc<VersionedAttributes>>, Status> {
     let webhook = &candidate.webhook;
-    let Some(endpoint) = candidate.matcher.matches(subject)? else { return Ok(None) };
-    let versioned = subject.in_version(endpoint).await.map_err(|status| Status::internal(status.message))?;
-    match Inputs::new(subject, &versioned).meets(&webhook.conditions, &webhook.condition_metrics).await {
+    let Some(endpoint) = candidate.matcher.matches(context)? else { return Ok(None) };
+    let versioned = context.in_version(endpoint).await.map_err(|status| Status::internal(status.message))?;
+    match Inputs::new(context, &versioned).meets(&webhook.conditions, &webhook.condition_metrics).await {
         Ok(is_met) => Ok(is_met.then_some(versioned)),
-        Err(_) if webhook.ignores_failures && subject.may_ignore_errors() => Ok(None),
-        Err(why) => Err(Status::forbidden(&subject.request.attributes.resource, &subject.name, &why)),
+        Err(_) if webhook.ignores_failures && context.may_ignore_errors() => Ok(None),
+        Err(why) => Err(Status::forbidden(&context.request.attributes.resource, &context.name, &why)),
     }
 }
 
 /// The patched object. These errors fail the request, whatever the failure policy is.
-fn apply(webhook: &Webhook, patch: &Patch, versioned: &Versioned) -> Result<Value, Status> {
+fn apply(webhook: &Webhook, patch: &Patch, versioned: &VersionedAttributes) -> Result<Value, Status> {
     if versioned.object.is_null() {
         let name = &webhook.name;
         let why = format!(

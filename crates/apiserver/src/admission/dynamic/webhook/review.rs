@@ -4,7 +4,7 @@
 
 use super::Webhook;
 use crate::admission::AdmissionRequest;
-use crate::admission::dynamic::context::{Subject, Versioned};
+use crate::admission::dynamic::context::{AdmissionContext, VersionedAttributes};
 use bytes::Bytes;
 use pintle_meta::field::go_quote;
 use pintle_meta::value::{parse, syntax_error, to_json};
@@ -33,8 +33,13 @@ pub(super) struct Patch {
 }
 
 /// The encoded review.
-pub(super) fn request(version: &str, uid: &str, subject: &Subject<'_>, versioned: &Versioned) -> Bytes {
-    let mut request = subject.description(versioned).clone();
+pub(super) fn request(
+    version: &str,
+    uid: &str,
+    context: &AdmissionContext<'_>,
+    versioned: &VersionedAttributes,
+) -> Bytes {
+    let mut request = context.description(versioned).clone();
     if let Value::Map(members) = &mut request {
         members.insert("uid", uid);
         members.insert("object", versioned.object.clone());

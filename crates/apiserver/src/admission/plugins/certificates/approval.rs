@@ -34,13 +34,13 @@ mod tests {
         let csr = |signer: &str| {
             format!(r#"{{"metadata":{{"name":"c"}},"spec":{{"request":"","signerName":"{signer}"}}}}"#)
         };
-        let refused = "certificatesigningrequests.certificates.k8s.io \"c\" is forbidden: user not permitted to approve \
+        let rejected = "certificatesigningrequests.certificates.k8s.io \"c\" is forbidden: user not permitted to approve \
             requests with signerName \"a.com/x\"";
         for (allowed, outcome) in [
             ("approve signers a.com/x", Ok(())),
             ("approve signers a.com/*", Ok(())),
-            ("approve signers a.com/y", Err(refused.to_owned())),
-            ("sign signers a.com/x", Err(refused.to_owned())),
+            ("approve signers a.com/y", Err(rejected.to_owned())),
+            ("sign signers a.com/x", Err(rejected.to_owned())),
         ] {
             let lister = FakeLister::default().allowing(allowed);
             // The signer of the stored request counts.

@@ -44,14 +44,14 @@ mod tests {
                 r#"{{"metadata":{{"name":"c"}},"spec":{{"request":"","signerName":"a.com/x"}},"status":{{{status}}}}}"#
             )
         };
-        let refused = "certificatesigningrequests.certificates.k8s.io \"c\" is forbidden: user not permitted to sign \
+        let rejected = "certificatesigningrequests.certificates.k8s.io \"c\" is forbidden: user not permitted to sign \
             requests with signerName \"a.com/x\"";
         for status in [r#""certificate":"YQ==""#, r#""conditions":[{"type":"Failed","status":"True"}]"#] {
             let request = || TestRequest::update(kind, &csr(""), &csr(status)).through("status");
             let stranger = FakeLister::default().allowing("approve signers a.com/x");
             assert_eq!(
                 request().validated(&CertificateSigning, &stranger),
-                Err(refused.to_owned()),
+                Err(rejected.to_owned()),
                 "{status}"
             );
             let signer = FakeLister::default().allowing("sign signers a.com/x");

@@ -42,9 +42,9 @@ mod tests {
             TestRequest::create(kind, &object)
                 .validated(&CertificateSubjectRestriction, &FakeLister::default())
         };
-        let refused = "certificatesigningrequests.certificates.k8s.io \"c\" is forbidden: use of \
+        let rejected = "certificatesigningrequests.certificates.k8s.io \"c\" is forbidden: use of \
             kubernetes.io/kube-apiserver-client signer with system:masters group is not allowed";
-        assert_eq!(validate(CLIENT_SIGNER, MASTERS), Err(refused.to_owned()));
+        assert_eq!(validate(CLIENT_SIGNER, MASTERS), Err(rejected.to_owned()));
         assert_eq!(validate(CLIENT_SIGNER, "dev"), Ok(()));
         assert_eq!(validate("a.com/x", MASTERS), Ok(()));
     }

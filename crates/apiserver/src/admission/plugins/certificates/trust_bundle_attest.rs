@@ -42,19 +42,19 @@ mod tests {
                 r#"{{"metadata":{{"name":"b"{metadata}}},"spec":{{"signerName":"{signer}","trustBundle":"{anchors}"}}}}"#
             )
         };
-        let refused = "clustertrustbundles.certificates.k8s.io \"b\" is forbidden: user not permitted to attest for \
+        let rejected = "clustertrustbundles.certificates.k8s.io \"b\" is forbidden: user not permitted to attest for \
             signerName \"a.com/x\"";
         let validate = |request: TestRequest, allowed: &str| {
             request.validated(&ClusterTrustBundleAttest, &FakeLister::default().allowing(allowed))
         };
         let create = |signer: &str| TestRequest::create(kind, &bundle(signer, "", "a"));
         assert_eq!(validate(create("a.com/x"), "attest signers a.com/x"), Ok(()));
-        assert_eq!(validate(create("a.com/x"), "sign signers a.com/x"), Err(refused.to_owned()));
+        assert_eq!(validate(create("a.com/x"), "sign signers a.com/x"), Err(rejected.to_owned()));
         assert_eq!(validate(create(""), ""), Ok(()));
         let old = bundle("a.com/x", "", "a");
         let finalizer = bundle("a.com/x", r#","finalizers":["a.com/f"]"#, "a");
         assert_eq!(validate(TestRequest::update(kind, &old, &finalizer), ""), Ok(()));
         let anchors = TestRequest::update(kind, &old, &bundle("a.com/x", "", "b"));
-        assert_eq!(validate(anchors, ""), Err(refused.to_owned()));
+        assert_eq!(validate(anchors, ""), Err(rejected.to_owned()));
     }
 }

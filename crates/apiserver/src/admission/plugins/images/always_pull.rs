@@ -77,19 +77,19 @@ mod tests {
     fn new_images_are_always_pulled() {
         let pod = r#"{"metadata":{"name":"p"},"spec":{"containers":[{"name":"a","image":"a:1"}],
             "volumes":[{"name":"e"},{"name":"i","image":{"reference":"b:1"}}]}}"#;
-        let known = FakeLister::default();
-        let mutated = TestRequest::create("v1/Pod", pod).mutated(&AlwaysPullImages, &known).unwrap();
+        let lister = FakeLister::default();
+        let mutated = TestRequest::create("v1/Pod", pod).mutated(&AlwaysPullImages, &lister).unwrap();
         assert_eq!(mutated.items_at(&["spec", "containers"])[0].text_at(&["imagePullPolicy"]), "Always");
         let volumes = mutated.items_at(&["spec", "volumes"]);
         assert_eq!(
             (&volumes[0]["image"], volumes[1].text_at(&["image", "pullPolicy"])),
             (&Value::Null, "Always")
         );
-        let error = TestRequest::create("v1/Pod", pod).validated(&AlwaysPullImages, &known).unwrap_err();
+        let error = TestRequest::create("v1/Pod", pod).validated(&AlwaysPullImages, &lister).unwrap_err();
         assert!(
             error.contains(r#"spec.containers[0].imagePullPolicy: Unsupported value: "IfNotPresent""#),
             "{error}"
         );
-        assert_eq!(TestRequest::update("v1/Pod", pod, pod).validated(&AlwaysPullImages, &known), Ok(()));
+        assert_eq!(TestRequest::update("v1/Pod", pod, pod).validated(&AlwaysPullImages, &lister), Ok(()));
     }
 }

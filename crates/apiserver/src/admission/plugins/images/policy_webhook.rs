@@ -39,7 +39,7 @@ struct Backend {
     allow_ttl: Duration,
     deny_ttl: Duration,
     /// Answers with the end of their life, by the digest of their question.
-    answers: Mutex<LruCache<Vec<u8>, (Value, Instant)>>,
+    responses: Mutex<LruCache<Vec<u8>, (Value, Instant)>>,
 }
 
 impl ImagePolicyWebhook {
@@ -69,7 +69,7 @@ impl ImagePolicyWebhook {
             client: Kubeconfig::read(Path::new(file))
                 .and_then(WebhookClient::new)
                 .map_err(|error| error.to_string())?,
-            answers: Mutex::new(LruCache::new(CACHE_SIZE)),
+            responses: Mutex::new(LruCache::new(CACHE_SIZE)),
         };
         Ok(ImagePolicyWebhook {
             backend: Arc::new(backend),
@@ -97,7 +97,7 @@ impl Backend {
     /// `status` of the ImageReview with this `spec`.
     async fn review(self: Arc<Self>, spec: Value) -> Result<Value, String> {
         let key = digest(&SHA256, &to_json(&spec)).as_ref().to_vec();
-        if let Some((status, _)) = self.answers.lock().get(&key).filter(|(_, end)| Instant::now() < *end) {
+        if let Some((status, _)) = self.responses.lock().get(&key).filter(|(_, end)| Instant::now() < *end) {
             return Ok(status.clone());
         }
         let review = Value::from([
@@ -107,11 +107,11 @@ impl Backend {
             ("spec", spec),
             ("status", Value::from([("allowed", false.into())])),
         ]);
-        let answer = self.backoff.retry(Sources, || self.client.post(&review, TIMEOUT)).await;
-        let status = answer.map_err(|error| error.to_string())?["status"].clone();
+        let response = self.backoff.retry(Sources, || self.client.post(&review, TIMEOUT)).await;
+        let status = response.map_err(|error| error.to_string())?["status"].clone();
         if to_json(&status).len() <= CACHED_MAX {
             let ttl = if status["allowed"] == Value::Bool(true) { self.allow_ttl } else { self.deny_ttl };
-            self.answers.lock().put(key, (status.clone(), Instant::now() + ttl));
+            self.responses.lock().put(key, (status.clone(), Instant::now() + ttl));
         }
         Ok(status)
     }
@@ -122,7 +122,7 @@ impl Validates for ImagePolicyWebhook {
         &self,
         attributes: &Attributes<'_>,
         pod: &Value,
-        known: &dyn Lister,
+        lister: &dyn Lister,
     ) -> Result<(), Rejection> {
         let lists: &[&str] = match (attributes.operation, attributes.subresource) {
             (Operation::Create | Operation::Update { .. }, "") => &["initContainers", "containers"],
@@ -132,12 +132,12 @@ impl Validates for ImagePolicyWebhook {
         };
         let spec = question(attributes, pod, lists);
         let annotate = |key: &str, value: &str| {
-            known.report(Finding::Annotation(
+            lister.report(Finding::Annotation(
                 format!("{ANNOTATION_PREFIX}{key}").into(),
                 value.to_owned().into(),
             ));
         };
-        let status = match known.call(&spec, &|| Arc::clone(&self.backend).review(spec.clone()).boxed())? {
+        let status = match lister.call(&spec, &|| Arc::clone(&self.backend).review(spec.clone()).boxed())? {
             Ok(status) => status,
             Err(error) if self.default_allow => {
                 tracing::warn!(%error, "image policy webhook failed; allowing the pod");

@@ -23,10 +23,10 @@ impl Mutates for LimitRanger {
         &self,
         attributes: &Attributes<'_>,
         pod: &mut Value,
-        known: &dyn Lister,
+        lister: &dyn Lister,
     ) -> Result<(), Rejection> {
         if attributes.is_about("", "pods") {
-            for range in ranges(attributes, known)? {
+            for range in ranges(attributes, lister)? {
                 defaults::complete(attributes.schema, pod, &range);
             }
         }
@@ -39,9 +39,9 @@ impl Validates for LimitRanger {
         &self,
         attributes: &Attributes<'_>,
         object: &Value,
-        known: &dyn Lister,
+        lister: &dyn Lister,
     ) -> Result<(), Rejection> {
-        for range in ranges(attributes, known)? {
+        for range in ranges(attributes, lister)? {
             let mut problems = Vec::new();
             for limit in range.items_at(&["spec", "limits"]) {
                 check(attributes, object, limit, &mut problems);
@@ -56,7 +56,7 @@ impl Validates for LimitRanger {
 
 /// LimitRanges that apply: for creates of pods and claims, resizes of pods, and updates of claims. None if the object
 /// is being deleted.
-fn ranges(attributes: &Attributes<'_>, known: &dyn Lister) -> Result<Vec<Arc<Value>>, Rejection> {
+fn ranges(attributes: &Attributes<'_>, lister: &dyn Lister) -> Result<Vec<Arc<Value>>, Rejection> {
     let applies = match (attributes.operation, attributes.subresource) {
         (Operation::Create, "") => true,
         (Operation::Update { .. }, "") => !attributes.is_about("", "pods"),
@@ -64,7 +64,7 @@ fn ranges(attributes: &Attributes<'_>, known: &dyn Lister) -> Result<Vec<Arc<Val
         _ => false,
     };
     let is_terminating = attributes.old().is_some_and(|old| old.deletion_timestamp().is_some());
-    if applies && !is_terminating { known.all(WatchedResource::LimitRanges) } else { Ok(Vec::new()) }
+    if applies && !is_terminating { lister.all(WatchedResource::LimitRanges) } else { Ok(Vec::new()) }
 }
 
 fn check(attributes: &Attributes<'_>, object: &Value, limit: &Value, problems: &mut Vec<String>) {

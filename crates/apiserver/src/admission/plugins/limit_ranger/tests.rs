@@ -10,8 +10,8 @@ fn pod(containers: &str) -> TestRequest {
     TestRequest::create("v1/Pod", &format!(r#"{{"metadata":{{"name":"p"}},"spec":{{{containers}}}}}"#))
 }
 
-fn refused(asked: &TestRequest, limits: &str) -> String {
-    match asked.validated(&LimitRanger, &ranges(limits)) {
+fn rejected(request: &TestRequest, limits: &str) -> String {
+    match request.validated(&LimitRanger, &ranges(limits)) {
         Ok(()) => String::new(),
         Err(text) => text.split_once(" is forbidden: ").unwrap().1.to_owned(),
     }
@@ -19,13 +19,13 @@ fn refused(asked: &TestRequest, limits: &str) -> String {
 
 #[test]
 fn containers_get_default_requests_and_limits() {
-    let facts = ranges(
+    let lister = ranges(
         r#"{"type":"Container","default":{"memory":"64Mi","cpu":"1"},"defaultRequest":{"cpu":"100m"}}"#,
     );
-    let asked =
+    let request =
         pod(r#""containers":[{"name":"a","resources":{"requests":{"cpu":"1"},"limits":{"cpu":"2"}}}],
            "initContainers":[{"name":"i"}]"#);
-    let made = asked.mutated(&LimitRanger, &facts).unwrap();
+    let made = request.mutated(&LimitRanger, &lister).unwrap();
     assert_eq!(
         made.text_at(&["metadata", "annotations", "kubernetes.io/limit-ranger"]),
         "LimitRanger plugin set: memory limit for container a; cpu request for init container i; \
@@ -37,7 +37,7 @@ fn containers_get_default_requests_and_limits() {
     let full = pod(
         r#""containers":[{"name":"a","resources":{"requests":{"cpu":"1"},"limits":{"cpu":"1","memory":"1"}}}]"#,
     );
-    assert!(full.mutated(&LimitRanger, &facts).unwrap().annotations().is_none());
+    assert!(full.mutated(&LimitRanger, &lister).unwrap().annotations().is_none());
 }
 
 #[test]
@@ -103,7 +103,7 @@ fn containers_outside_limits_are_rejected() {
         ),
     ] {
         let range = format!(r#"{{"type":"Container",{bounds}}}"#);
-        assert_eq!(refused(&container(requests, limits), &range), wanted);
+        assert_eq!(rejected(&container(requests, limits), &range), wanted);
     }
 }
 
@@ -112,9 +112,9 @@ fn pod_limits_apply_to_total_of_containers() {
     let range = r#"{"type":"Pod","max":{"cpu":"3"}}"#;
     let limits = |cpu: &str| format!(r#"{{"name":"c","resources":{{"limits":{{"cpu":"{cpu}"}}}}}}"#);
     let two = format!(r#""containers":[{},{}]"#, limits("2"), limits("1500m"));
-    assert_eq!(refused(&pod(&two), range), "maximum cpu usage per Pod is 3, but limit is 3500m");
+    assert_eq!(rejected(&pod(&two), range), "maximum cpu usage per Pod is 3, but limit is 3500m");
     let pod_level = format!(r#""resources":{{"limits":{{"cpu":"3"}}}},{two}"#);
-    assert_eq!(refused(&pod(&pod_level), range), "maximum cpu usage per Pod is 3, but request is 3500m");
+    assert_eq!(rejected(&pod(&pod_level), range), "maximum cpu usage per Pod is 3, but request is 3500m");
 }
 
 #[test]
@@ -130,8 +130,8 @@ fn claim_limits_apply_to_requested_storage() {
         ("3Gi", "maximum storage usage per PersistentVolumeClaim is 2Gi, but request is 3Gi"),
     ] {
         let kind = "v1/PersistentVolumeClaim";
-        assert_eq!(refused(&TestRequest::create(kind, &claim(size)), range), wanted);
-        assert_eq!(refused(&TestRequest::update(kind, &claim("1Gi"), &claim(size)), range), wanted);
+        assert_eq!(rejected(&TestRequest::create(kind, &claim(size)), range), wanted);
+        assert_eq!(rejected(&TestRequest::update(kind, &claim("1Gi"), &claim(size)), range), wanted);
     }
 }
 
@@ -140,8 +140,8 @@ fn pod_updates_are_checked_only_on_resize() {
     let pod = r#"{"metadata":{"name":"p"},"spec":{"containers":[{"name":"c"}]}}"#;
     let range = r#"{"type":"Container","min":{"cpu":"1"}}"#;
     let update = || TestRequest::update("v1/Pod", pod, pod);
-    assert_eq!(refused(&update(), range), "");
-    assert_eq!(refused(&update().through("status"), range), "");
+    assert_eq!(rejected(&update(), range), "");
+    assert_eq!(rejected(&update().through("status"), range), "");
     let wanted = "minimum cpu usage per Container is 1.  No request is specified";
-    assert_eq!(refused(&update().through("resize"), range), wanted);
+    assert_eq!(rejected(&update().through("resize"), range), wanted);
 }

@@ -26,8 +26,8 @@ fn only_kubelets_are_restricted() {
     };
     assert_eq!(admit("bob", "dev"), Ok(()));
     assert_eq!(admit("system:node:n1", "dev"), Ok(()));
-    let refused = forbidden("nodes \"n2\"", "node \"n1\" is not allowed to modify node \"n2\"");
-    assert_eq!(admit("system:node:n1", NODES), refused);
+    let rejected = forbidden("nodes \"n2\"", "node \"n1\" is not allowed to modify node \"n2\"");
+    assert_eq!(admit("system:node:n1", NODES), rejected);
     let unknown = forbidden("nodes \"n2\"", "could not determine node from user \"system:node:\"");
     assert_eq!(admit("system:node:", NODES), unknown);
 }
@@ -101,20 +101,20 @@ fn kubelets_change_only_pods_of_their_node() {
     let (here, there) = (pod("", r#""nodeName":"n1""#), pod("", r#""nodeName":"n2""#));
     let lister = FakeLister::default().with(WatchedResource::Pods, &here);
     let elsewhere = FakeLister::default().with(WatchedResource::Pods, &there);
-    let refused = |why: &str| forbidden("pods \"p\"", why);
+    let rejected = |why: &str| forbidden("pods \"p\"", why);
     assert_eq!(admit(TestRequest::delete("v1/Pod", &here), &lister), Ok(()));
     assert_eq!(
         admit(TestRequest::delete("v1/Pod", &there), &lister),
-        refused("node \"n1\" can only delete pods with spec.nodeName set to itself")
+        rejected("node \"n1\" can only delete pods with spec.nodeName set to itself")
     );
     assert_eq!(
         admit(TestRequest::update("v1/Pod", &here, &here), &lister),
-        refused("unexpected operation \"UPDATE\", node \"n1\" can only create and delete mirror pods")
+        rejected("unexpected operation \"UPDATE\", node \"n1\" can only create and delete mirror pods")
     );
     let status = |old: &str, new: &str| TestRequest::update("v1/Pod", old, new).through("status");
     assert_eq!(
         admit(status(&there, &there), &lister),
-        refused("node \"n1\" can only update pod status for pods with spec.nodeName set to itself")
+        rejected("node \"n1\" can only update pod status for pods with spec.nodeName set to itself")
     );
     let running = here.replace("\"spec\"", r#""status":{"phase":"Running"},"spec""#);
     assert_eq!(admit(status(&here, &running), &lister), Ok(()));
@@ -132,18 +132,18 @@ fn kubelets_change_only_pods_of_their_node() {
             "node \"n1\" cannot update extended resource claim status",
         ),
     ] {
-        assert_eq!(admit(status(&here, &new), &lister), refused(why), "{new}");
+        assert_eq!(admit(status(&here, &new), &lister), rejected(why), "{new}");
     }
     let evict = || TestRequest::create("v1/Pod", r#"{"metadata":{"name":"p"}}"#).through("eviction");
     assert_eq!(admit(evict(), &lister), Ok(()));
     assert_eq!(
         admit(evict(), &elsewhere),
-        refused("node n1 can only evict pods with spec.nodeName set to itself")
+        rejected("node n1 can only evict pods with spec.nodeName set to itself")
     );
     assert_eq!(admit(evict(), &FakeLister::default()), Err("pod \"p\" not found".to_owned()));
     assert_eq!(
         admit(TestRequest::create("v1/Pod", &here).through("binding"), &lister),
-        refused("unexpected pod subresource \"binding\", only 'status' and 'eviction' are allowed")
+        rejected("unexpected pod subresource \"binding\", only 'status' and 'eviction' are allowed")
     );
 }
 
@@ -165,29 +165,29 @@ fn kubelets_do_not_decide_what_runs_on_their_node() {
     let source = r#""configSource":{"configMap":{"namespace":"a","name":"b","kubeletConfigKey":"c"}}"#;
     assert_eq!(create(r#","labels":{"role":"a","kubernetes.io/os":"linux"}"#, taints), Ok(()));
     assert_eq!(update(labels, ""), Ok(()));
-    let refused = |why: &str| forbidden("nodes \"n1\"", why);
+    let rejected = |why: &str| forbidden("nodes \"n1\"", why);
     let restricted = r#","labels":{"node-restriction.kubernetes.io/a":"b","a.k8s.io/x":"1"}"#;
     assert_eq!(
         create(restricted, ""),
-        refused(
+        rejected(
             "node \"n1\" is not allowed to set the following labels: a.k8s.io/x, node-restriction.kubernetes.io/a"
         )
     );
     assert_eq!(
         create("", source),
-        refused("node \"n1\" is not allowed to create pods with a non-nil configSource")
+        rejected("node \"n1\" is not allowed to create pods with a non-nil configSource")
     );
     assert_eq!(
         update(labels, source),
-        refused("node \"n1\" is not allowed to update configSource to a new non-nil configSource")
+        rejected("node \"n1\" is not allowed to update configSource to a new non-nil configSource")
     );
-    assert_eq!(update(labels, taints), refused("node \"n1\" is not allowed to modify taints"));
+    assert_eq!(update(labels, taints), rejected("node \"n1\" is not allowed to modify taints"));
     // CVE-2025-5187
     let owned = format!(
         r#"{labels},"ownerReferences":[{{"apiVersion":"v1","kind":"ConfigMap","name":"gone","uid":"1"}}]"#
     );
-    assert_eq!(update(&owned, ""), refused("node \"n1\" is not allowed to modify ownerReferences"));
-    assert_eq!(update("", ""), refused("is not allowed to modify labels: kubernetes.io/x"));
+    assert_eq!(update(&owned, ""), rejected("node \"n1\" is not allowed to modify ownerReferences"));
+    assert_eq!(update("", ""), rejected("is not allowed to modify labels: kubernetes.io/x"));
 }
 
 #[test]
@@ -273,8 +273,8 @@ fn kubelets_create_leases_csi_nodes_and_slices_of_their_node() {
         admit(TestRequest::create("storage.k8s.io/v1/CSINode", &object), &lister)
     };
     assert_eq!(csi("n1"), Ok(()));
-    let refused = "can only access CSINode with the same name as the requesting node";
-    assert_eq!(csi("n2"), forbidden("csinodes.storage.k8s.io \"n2\"", refused));
+    let rejected = "can only access CSINode with the same name as the requesting node";
+    assert_eq!(csi("n2"), forbidden("csinodes.storage.k8s.io \"n2\"", rejected));
     let slice = |node: &str| {
         format!(
             r#"{{"metadata":{{"name":"s"}},"spec":{{"driver":"d","nodeName":"{node}","pool":{{"name":"p","generation":1,
@@ -284,12 +284,12 @@ fn kubelets_create_leases_csi_nodes_and_slices_of_their_node() {
     let kind = "resource.k8s.io/v1/ResourceSlice";
     assert_eq!(admit(TestRequest::create(kind, &slice("n1")), &lister), Ok(()));
     assert_eq!(admit(TestRequest::delete(kind, &slice("n1")), &lister), Ok(()));
-    let refused = |verb: &str| {
+    let rejected = |verb: &str| {
         let why = format!("can only {verb} ResourceSlice with the same NodeName as the requesting node");
         forbidden("resourceslices.resource.k8s.io \"s\"", &why)
     };
-    assert_eq!(admit(TestRequest::create(kind, &slice("n2")), &lister), refused("create"));
-    assert_eq!(admit(TestRequest::delete(kind, &slice("n2")), &lister), refused("delete"));
+    assert_eq!(admit(TestRequest::create(kind, &slice("n2")), &lister), rejected("create"));
+    assert_eq!(admit(TestRequest::delete(kind, &slice("n2")), &lister), rejected("delete"));
 }
 
 #[test]
@@ -299,10 +299,10 @@ fn kubelets_request_certificates_in_their_name() {
         let kind = "certificates.k8s.io/v1/CertificateSigningRequest";
         admit(TestRequest::create(kind, &request), &FakeLister::default())
     };
-    let refused = |why: &str| forbidden("certificatesigningrequests.certificates.k8s.io \"c\"", why);
+    let rejected = |why: &str| forbidden("certificatesigningrequests.certificates.k8s.io \"c\"", why);
     for signer in ["kubernetes.io/kubelet-serving", "kubernetes.io/kube-apiserver-client-kubelet"] {
         assert_eq!(create(signer, "system:node:n1"), Ok(()));
-        let other = refused("can only create a node CSR with CN=system:node:n1");
+        let other = rejected("can only create a node CSR with CN=system:node:n1");
         assert_eq!(create(signer, "system:node:n2"), other);
     }
     assert_eq!(create("example.com/signer", "system:node:n2"), Ok(()));
@@ -311,7 +311,7 @@ fn kubelets_request_certificates_in_their_name() {
     let kind = "certificates.k8s.io/v1/CertificateSigningRequest";
     assert_eq!(
         admit(TestRequest::create(kind, invalid), &FakeLister::default()),
-        refused("unable to parse csr: PEM block type must be CERTIFICATE REQUEST")
+        rejected("unable to parse csr: PEM block type must be CERTIFICATE REQUEST")
     );
 }
 
@@ -351,21 +351,21 @@ fn request_token(binding: &str, audiences: &str, volumes: &str, allowed: &str) -
 
 #[test]
 fn kubelets_get_tokens_only_for_pods_of_their_node() {
-    let refused = |why: &str| forbidden("serviceaccounts \"sa\"", why);
+    let rejected = |why: &str| forbidden("serviceaccounts \"sa\"", why);
     let bound = r#""apiVersion":"v1","kind":"Pod","name":"p""#;
     let token = r#"{"name":"t","projected":{"sources":[{"serviceAccountToken":{"path":"t"}}]}}"#;
     for (binding, outcome) in [
         (format!(r#"{bound},"uid":"pod-uid""#), Ok(())),
-        (String::new(), refused("node requested token not bound to a pod")),
+        (String::new(), rejected("node requested token not bound to a pod")),
         (
             r#""apiVersion":"v1","kind":"Secret","name":"p","uid":"pod-uid""#.to_owned(),
-            refused("node requested token not bound to a pod"),
+            rejected("node requested token not bound to a pod"),
         ),
-        (bound.to_owned(), refused("node requested token with a pod binding without a uid")),
+        (bound.to_owned(), rejected("node requested token with a pod binding without a uid")),
         (bound.replace("\"p\"", "\"q\"") + r#","uid":"pod-uid""#, Err("pod \"q\" not found".to_owned())),
         (
             format!(r#"{bound},"uid":"old""#),
-            refused(
+            rejected(
                 "the UID in the bound object reference (old) does not match the UID in record. The object might have been \
                  deleted and then recreated",
             ),
@@ -377,10 +377,10 @@ fn kubelets_get_tokens_only_for_pods_of_their_node() {
 
 #[test]
 fn kubelets_get_tokens_only_for_audiences_of_the_pod() {
-    let refused = |why: &str| forbidden("serviceaccounts \"sa\"", why);
+    let rejected = |why: &str| forbidden("serviceaccounts \"sa\"", why);
     let bound = r#""apiVersion":"v1","kind":"Pod","name":"p","uid":"pod-uid""#;
     let not_found = |audience: &str| {
-        refused(&format!(
+        rejected(&format!(
             "audience \"{audience}\" not found in pod spec volume, system:node:n1 is not authorized to request tokens for \
              this audience"
         ))
@@ -403,19 +403,19 @@ fn kubelets_get_tokens_only_for_audiences_of_the_pod() {
             r#""a","b""#,
             r#"{"name":"v","emptyDir":{}}"#,
             "",
-            refused("node may only request 0 or 1 audiences"),
+            rejected("node may only request 0 or 1 audiences"),
         ),
         (
             r#""a""#,
             r#"{"name":"v","persistentVolumeClaim":{"claimName":"x"}}"#,
             "request-serviceaccounts-token-audience a sa",
-            refused("error validating audience \"a\": persistentvolumeclaim \"x\" not found"),
+            rejected("error validating audience \"a\": persistentvolumeclaim \"x\" not found"),
         ),
         (
             r#""a""#,
             r#"{"name":"v","csi":{"driver":"x"}},{"name":"w","persistentVolumeClaim":{"claimName":"x"}}"#,
             "",
-            refused(
+            rejected(
                 "error validating audience \"a\": [csidriver.storage.k8s.io \"x\" not found, persistentvolumeclaim \"x\" not \
                  found]",
             ),

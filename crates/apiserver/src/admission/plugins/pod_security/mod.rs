@@ -31,7 +31,7 @@ pub(in crate::admission) struct PodSecurity {
 /// Check of a pod or of a pod template.
 struct PodCheck<'a> {
     attributes: &'a Attributes<'a>,
-    known: &'a dyn Lister,
+    lister: &'a dyn Lister,
     recorder: Recorder<'a>,
     is_pod: bool,
 }
@@ -41,7 +41,7 @@ impl Validates for PodSecurity {
         &self,
         attributes: &Attributes<'_>,
         object: &Value,
-        known: &dyn Lister,
+        lister: &dyn Lister,
     ) -> Result<(), Rejection> {
         let is_pod = attributes.is_about("", "pods");
         let is_checked = match attributes.operation {
@@ -54,11 +54,11 @@ impl Validates for PodSecurity {
             return Ok(());
         }
         if attributes.is_about("", "namespaces") {
-            return self.validate_namespace(attributes, object, known);
+            return self.validate_namespace(attributes, object, lister);
         }
         let recorder =
             Recorder { is_create: attributes.is_create(), is_pod, subresource: attributes.subresource };
-        self.validate_pod(&PodCheck { attributes, known, recorder, is_pod }, object)
+        self.validate_pod(&PodCheck { attributes, lister, recorder, is_pod }, object)
     }
 }
 
@@ -71,7 +71,7 @@ impl PodSecurity {
         if has(&self.exempt_users, &attributes.user.name) {
             return check.exempt("user");
         }
-        let (policy, errors) = self.defaults.of_namespace(&*namespace_of(attributes, check.known)?);
+        let (policy, errors) = self.defaults.of_namespace(&*namespace_of(attributes, check.lister)?);
         if errors.is_empty() && policy.is_privileged() {
             if check.is_pod {
                 check.annotate(ENFORCED, "privileged:latest");
@@ -100,7 +100,7 @@ impl PodCheck<'_> {
                 "pod-security.kubernetes.io/error",
                 format!("Failed to parse policy: {}", aggregate(errors)),
             );
-            self.known.report(Finding::Count(self.recorder.error()));
+            self.lister.report(Finding::Count(self.recorder.error()));
         }
         let violated = |mode: Mode| {
             let standard = policy.get(mode);
@@ -120,23 +120,23 @@ impl PodCheck<'_> {
             }
         }
         if let Some(text) = violated(Mode::Warn) {
-            self.known.report(Finding::Warning(format!("would violate {text}")));
+            self.lister.report(Finding::Warning(format!("would violate {text}")));
         }
         Ok(())
     }
 
     fn exempt(&self, reason: &'static str) -> Result<(), Rejection> {
         self.annotate("pod-security.kubernetes.io/exempt", reason);
-        self.known.report(Finding::Count(self.recorder.exemption()));
+        self.lister.report(Finding::Count(self.recorder.exemption()));
         Ok(())
     }
 
     fn annotate(&self, key: &'static str, value: impl Into<Cow<'static, str>>) {
-        self.known.report(Finding::Annotation(key.into(), value.into()));
+        self.lister.report(Finding::Annotation(key.into(), value.into()));
     }
 
     fn count(&self, mode: Mode, standard: Standard, is_allowed: bool) {
-        self.known.report(Finding::Count(self.recorder.evaluation(mode, standard, is_allowed)));
+        self.lister.report(Finding::Count(self.recorder.evaluation(mode, standard, is_allowed)));
     }
 }
 
@@ -159,5 +159,5 @@ fn images(pod: &Value) -> impl Iterator<Item = (&Value, &Value)> {
 }
 
 fn has(names: &[String], name: &str) -> bool {
-    names.iter().any(|known| known == name)
+    names.iter().any(|listed| listed == name)
 }

@@ -15,7 +15,7 @@ impl PodSecurity {
         &self,
         attributes: &Attributes<'_>,
         namespace: &Value,
-        known: &dyn Lister,
+        lister: &dyn Lister,
     ) -> Result<(), Rejection> {
         let (policy, errors) = self.defaults.of_namespace(namespace);
         let old = attributes.old().map(|old| self.defaults.of_namespace(old));
@@ -32,10 +32,10 @@ impl PodSecurity {
             _ if has(&self.exempt_namespaces, namespace.name()) => {
                 Vec::from_iter(self.ignored_labels(namespace, &policy))
             }
-            Some(_) => self.violating_pods(namespace.name(), enforced, known)?,
+            Some(_) => self.violating_pods(namespace.name(), enforced, lister)?,
             None => Vec::new(),
         };
-        warnings.into_iter().for_each(|text| known.report(Finding::Warning(text)));
+        warnings.into_iter().for_each(|text| lister.report(Finding::Warning(text)));
         Ok(())
     }
 
@@ -63,9 +63,9 @@ impl PodSecurity {
         &self,
         namespace: &str,
         standard: Standard,
-        known: &dyn Lister,
+        lister: &dyn Lister,
     ) -> Result<Vec<String>, Rejection> {
-        let (pods, total) = known.first(WatchedResource::Pods, PODS_MAX)?;
+        let (pods, total) = lister.first(WatchedResource::Pods, PODS_MAX)?;
         // The first pod with each list of reasons, and the number of the others.
         let mut groups: HashMap<String, (&str, usize)> = HashMap::new();
         for pod in pods

@@ -15,7 +15,7 @@ impl Validates for NodeDeclaredFeatureValidator {
         &self,
         attributes: &Attributes<'_>,
         pod: &Value,
-        known: &dyn Lister,
+        lister: &dyn Lister,
     ) -> Result<(), Rejection> {
         let (Operation::Update { old }, "" | "resize") = (attributes.operation, attributes.subresource)
         else {
@@ -29,7 +29,7 @@ impl Validates for NodeDeclaredFeatureValidator {
         if needed.is_empty() {
             return Ok(());
         }
-        let node = known.get(WatchedResource::Nodes, name)?;
+        let node = lister.get(WatchedResource::Nodes, name)?;
         let node = node.ok_or_else(|| attributes.forbid(pod, format!("node {name:?} not found")))?;
         needed.retain(|feature| {
             !node.texts_at(&["status", "declaredFeatures"]).any(|declared| declared == *feature)
@@ -76,10 +76,10 @@ mod tests {
         let resize = |features: &str| {
             let node =
                 format!(r#"{{"metadata":{{"name":"n"}},"status":{{"declaredFeatures":[{features}]}}}}"#);
-            let known = FakeLister::default().with(WatchedResource::Nodes, &node);
+            let lister = FakeLister::default().with(WatchedResource::Nodes, &node);
             TestRequest::update("v1/Pod", &pod(1), &pod(2))
                 .through("resize")
-                .validated(&NodeDeclaredFeatureValidator, &known)
+                .validated(&NodeDeclaredFeatureValidator, &lister)
         };
         assert_eq!(resize(r#""InPlacePodLevelResourcesVerticalScaling""#), Ok(()));
         assert!(

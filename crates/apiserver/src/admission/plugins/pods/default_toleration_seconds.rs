@@ -80,9 +80,9 @@ mod tests {
                 "unreachable:7 not-ready:5",
             ),
         ] {
-            let asked =
+            let request =
                 TestRequest::create("v1/Pod", &format!(r#"{{"spec":{{"tolerations":[{tolerations}]}}}}"#));
-            let pod = asked.mutated(&plugin, &FakeLister::default()).unwrap();
+            let pod = request.mutated(&plugin, &FakeLister::default()).unwrap();
             let text = |toleration: &Value| {
                 let seconds = toleration["tolerationSeconds"].as_int().unwrap_or_default();
                 format!(

@@ -45,15 +45,15 @@ impl PodNodeSelector {
         &self,
         attributes: &Attributes<'_>,
         pod: &Value,
-        known: &dyn Lister,
+        lister: &dyn Lister,
         merges: bool,
     ) -> Result<Map, Rejection> {
         let forbid = |why: &str| Rejection::from(Status::forbidden(&attributes.resource, pod.name(), why));
-        let of_namespace = match namespace_of(attributes, known)?.at(&["metadata", "annotations", ANNOTATION])
-        {
-            Some(text) => labels(text.as_str().unwrap_or_default()).map_err(Status::unclassified)?,
-            None => self.configured.get(CLUSTER_DEFAULT).cloned().unwrap_or_default(),
-        };
+        let of_namespace =
+            match namespace_of(attributes, lister)?.at(&["metadata", "annotations", ANNOTATION]) {
+                Some(text) => labels(text.as_str().unwrap_or_default()).map_err(Status::unclassified)?,
+                None => self.configured.get(CLUSTER_DEFAULT).cloned().unwrap_or_default(),
+            };
         let mut selector = pod["spec"]["nodeSelector"].as_map().cloned().unwrap_or_default();
         for (key, value) in of_namespace.iter() {
             match selector.get(key) {
@@ -81,10 +81,10 @@ impl Mutates for PodNodeSelector {
         &self,
         attributes: &Attributes<'_>,
         pod: &mut Value,
-        known: &dyn Lister,
+        lister: &dyn Lister,
     ) -> Result<(), Rejection> {
         if attributes.is_create() && attributes.writes_object() {
-            let selector = self.checked(attributes, pod, known, true)?;
+            let selector = self.checked(attributes, pod, lister, true)?;
             set_at(attributes.schema, pod, &["spec", "nodeSelector"], selector);
         }
         Ok(())
@@ -96,10 +96,10 @@ impl Validates for PodNodeSelector {
         &self,
         attributes: &Attributes<'_>,
         pod: &Value,
-        known: &dyn Lister,
+        lister: &dyn Lister,
     ) -> Result<(), Rejection> {
         if attributes.is_create() && attributes.writes_object() {
-            self.checked(attributes, pod, known, false)?;
+            self.checked(attributes, pod, lister, false)?;
         }
         Ok(())
     }

@@ -23,13 +23,13 @@ impl Mutates for Priority {
         &self,
         attributes: &Attributes<'_>,
         pod: &mut Value,
-        known: &dyn Lister,
+        lister: &dyn Lister,
     ) -> Result<(), Rejection> {
         if !attributes.is_about("", "pods") || !attributes.subresource.is_empty() {
             return Ok(());
         }
         match attributes.operation {
-            Operation::Create => resolve(attributes, pod, known),
+            Operation::Create => resolve(attributes, pod, lister),
             Operation::Update { old } => {
                 [PRIORITY, PREEMPTION].iter().for_each(|path| keep(attributes, pod, old, path));
                 Ok(())
@@ -50,11 +50,11 @@ fn keep(attributes: &Attributes<'_>, pod: &mut Value, old: &Value, path: &[&str]
     }
 }
 
-fn resolve(attributes: &Attributes<'_>, pod: &mut Value, known: &dyn Lister) -> Result<(), Rejection> {
+fn resolve(attributes: &Attributes<'_>, pod: &mut Value, lister: &dyn Lister) -> Result<(), Rejection> {
     let name = pod.text_at(&CLASS);
     let class = match name {
-        "" => default_class(known)?,
-        name => match known.get(WatchedResource::PriorityClasses, name)? {
+        "" => default_class(lister)?,
+        name => match lister.get(WatchedResource::PriorityClasses, name)? {
             None => {
                 let why = format!("no PriorityClass with name {name} was found");
                 return Err(attributes.forbid(pod, why));
@@ -90,8 +90,8 @@ fn resolve(attributes: &Attributes<'_>, pod: &mut Value, known: &dyn Lister) -> 
 }
 
 /// Default class: that of pods without a class. If several are marked as default, the one with the lowest value.
-fn default_class(known: &dyn Lister) -> Result<Option<Arc<Value>>, Rejection> {
-    let classes = known.all(WatchedResource::PriorityClasses)?.into_iter();
+fn default_class(lister: &dyn Lister) -> Result<Option<Arc<Value>>, Rejection> {
+    let classes = lister.all(WatchedResource::PriorityClasses)?.into_iter();
     let defaults = classes.filter(|class| class["globalDefault"] == Value::Bool(true));
     Ok(defaults.min_by_key(|class| class["value"].as_int().unwrap_or_default()))
 }
@@ -101,14 +101,14 @@ impl Validates for Priority {
         &self,
         attributes: &Attributes<'_>,
         object: &Value,
-        known: &dyn Lister,
+        lister: &dyn Lister,
     ) -> Result<(), Rejection> {
         let is_written = matches!(attributes.operation, Operation::Create | Operation::Update { .. });
         let is_class = attributes.is_about("scheduling.k8s.io", "priorityclasses");
         if !is_class || !is_written || object["globalDefault"] != Value::Bool(true) {
             return Ok(());
         }
-        match default_class(known)? {
+        match default_class(lister)? {
             Some(other) if attributes.is_create() || other.name() != object.name() => {
                 let name = other.name();
                 let why =
@@ -137,10 +137,10 @@ mod tests {
             )
     }
 
-    fn resolved(facts: &FakeLister, spec: &str) -> Result<(String, i64, String), String> {
+    fn resolved(lister: &FakeLister, spec: &str) -> Result<(String, i64, String), String> {
         let pod =
             TestRequest::create("v1/Pod", &format!(r#"{{"metadata":{{"name":"p"}},"spec":{{{spec}}}}}"#));
-        let pod = pod.mutated(&Priority, facts)?;
+        let pod = pod.mutated(&Priority, lister)?;
         let text = |path: &[&str]| pod.text_at(path).to_owned();
         Ok((text(&CLASS), pod.at(&PRIORITY).and_then(Value::as_int).unwrap(), text(&PREEMPTION)))
     }
@@ -191,10 +191,10 @@ mod tests {
                  default. Only one default can exist"
             )
         };
-        let refused = |asked: TestRequest| asked.validated(&Priority, &classes());
-        assert_eq!(refused(TestRequest::create(KIND, &class("new"))), Err(words("new")));
-        assert_eq!(refused(TestRequest::update(KIND, &class("high"), &class("high"))), Err(words("high")));
-        assert_eq!(refused(TestRequest::update(KIND, &class("low"), &class("low"))), Ok(()));
-        assert_eq!(refused(TestRequest::create(KIND, r#"{"metadata":{"name":"new"}}"#)), Ok(()));
+        let rejected = |request: TestRequest| request.validated(&Priority, &classes());
+        assert_eq!(rejected(TestRequest::create(KIND, &class("new"))), Err(words("new")));
+        assert_eq!(rejected(TestRequest::update(KIND, &class("high"), &class("high"))), Err(words("high")));
+        assert_eq!(rejected(TestRequest::update(KIND, &class("low"), &class("low"))), Ok(()));
+        assert_eq!(rejected(TestRequest::create(KIND, r#"{"metadata":{"name":"new"}}"#)), Ok(()));
     }
 }

@@ -19,7 +19,7 @@ impl Validates for PodResizeValidator {
         &self,
         attributes: &Attributes<'_>,
         pod: &Value,
-        known: &dyn Lister,
+        lister: &dyn Lister,
     ) -> Result<(), Rejection> {
         let Operation::Update { old } = attributes.operation else { return Ok(()) };
         let name = pod.text_at(&["spec", "nodeName"]);
@@ -27,7 +27,7 @@ impl Validates for PodResizeValidator {
         if attributes.subresource != "resize" || name.is_empty() || old.generation() == pod.generation() {
             return Ok(());
         }
-        let Some(node) = known.get(WatchedResource::Nodes, name)? else {
+        let Some(node) = lister.get(WatchedResource::Nodes, name)? else {
             return Err(attributes.forbid(pod, format!("node {} not found", go_quote(name))));
         };
         let system = node.labels().and_then(|labels| labels.get(SYSTEM)?.as_str()).unwrap_or("linux");
@@ -53,8 +53,8 @@ fn lacking(pod: &Value, node: &Value) -> Vec<String> {
         let mut requested = requests.get(resource).cloned().unwrap_or_default();
         overhead.get(resource).into_iter().for_each(|more| requested.add(more));
         let most = allocatable.get(resource).cloned().unwrap_or_default();
-        let (asked, have) = (number(&requested), number(&most));
-        (requested > most).then(|| format!("{resource}, requested: {asked}, allocatable: {have}"))
+        let (needed, have) = (number(&requested), number(&most));
+        (requested > most).then(|| format!("{resource}, requested: {needed}, allocatable: {have}"))
     };
     [lacks("cpu", Quantity::milli_value), lacks("memory", Quantity::value)].into_iter().flatten().collect()
 }
@@ -73,7 +73,7 @@ mod tests {
 
     #[test]
     fn resize_beyond_allocatable_is_rejected() {
-        let facts = FakeLister::default()
+        let lister = FakeLister::default()
             .with(
                 WatchedResource::Nodes,
                 r#"{"metadata":{"name":"n"},"status":{"allocatable":{"cpu":"2","memory":"1Ki"}}}"#,
@@ -105,10 +105,10 @@ mod tests {
             (2, "w", "", Some("pod resize is only supported on linux nodes, node \"w\" is \"windows\"")),
             (2, "x", "", Some("node \"x\" not found")),
         ] {
-            let asked = TestRequest::update("v1/Pod", &pod(1, node, ""), &pod(generation, node, requests));
-            let refused = asked.through("resize").validated(&PodResizeValidator, &facts);
+            let request = TestRequest::update("v1/Pod", &pod(1, node, ""), &pod(generation, node, requests));
+            let rejected = request.through("resize").validated(&PodResizeValidator, &lister);
             let wanted = wanted.map_or(Ok(()), |why| Err(format!("pods \"p\" is forbidden: {why}")));
-            assert_eq!(refused, wanted, "{generation} {node}");
+            assert_eq!(rejected, wanted, "{generation} {node}");
         }
     }
 }

@@ -19,9 +19,9 @@ impl Mutates for RuntimeClass {
         &self,
         attributes: &Attributes<'_>,
         pod: &mut Value,
-        known: &dyn Lister,
+        lister: &dyn Lister,
     ) -> Result<(), Rejection> {
-        let Some(class) = class_of(attributes, pod, known)? else { return Ok(()) };
+        let Some(class) = class_of(attributes, pod, lister)? else { return Ok(()) };
         if let Some(overhead) = overhead_of(&class) {
             if pod.at(&OVERHEAD).is_some_and(|have| !have.is_null() && !are_equal(have, overhead)) {
                 return Err(attributes.forbid(pod, OTHER_OVERHEAD));
@@ -42,12 +42,12 @@ impl Validates for RuntimeClass {
         &self,
         attributes: &Attributes<'_>,
         pod: &Value,
-        known: &dyn Lister,
+        lister: &dyn Lister,
     ) -> Result<(), Rejection> {
         if !attributes.is_create() || !attributes.subresource.is_empty() {
             return Ok(());
         }
-        let class = class_of(attributes, pod, known)?;
+        let class = class_of(attributes, pod, lister)?;
         let have = pod.at(&OVERHEAD).unwrap_or(&Value::Null);
         match class.as_deref().and_then(overhead_of) {
             Some(overhead) if !are_equal(have, overhead) => Err(attributes.forbid(pod, OTHER_OVERHEAD)),
@@ -65,12 +65,12 @@ impl Validates for RuntimeClass {
 fn class_of(
     attributes: &Attributes<'_>,
     pod: &Value,
-    known: &dyn Lister,
+    lister: &dyn Lister,
 ) -> Result<Option<Arc<Value>>, Rejection> {
     let name = pod.at(&["spec", "runtimeClassName"]).and_then(Value::as_str);
     let is_new = attributes.is_create() && attributes.subresource.is_empty();
     let Some(name) = name.filter(|_| is_new) else { return Ok(None) };
-    match known.get(WatchedResource::RuntimeClasses, name)? {
+    match lister.get(WatchedResource::RuntimeClasses, name)? {
         None => Err(attributes.forbid(pod, format!("pod rejected: RuntimeClass {name:?} not found"))),
         found => Ok(found),
     }
@@ -141,14 +141,14 @@ mod tests {
             .with(WatchedResource::RuntimeClasses, r#"{"metadata":{"name":"plain"}}"#)
     }
 
-    fn asked(spec: &str) -> TestRequest {
+    fn request(spec: &str) -> TestRequest {
         TestRequest::create("v1/Pod", &format!(r#"{{"metadata":{{"name":"p"}},"spec":{{{spec}}}}}"#))
     }
 
     #[test]
     fn create_merges_overhead_and_scheduling_of_class() {
         let own = r#""runtimeClassName":"r","overhead":{"cpu":"0.1"},"nodeSelector":{"c":"2"},"tolerations":[{"key":"k"}]"#;
-        let pod = asked(own).mutated(&RuntimeClass, &classes()).unwrap();
+        let pod = request(own).mutated(&RuntimeClass, &classes()).unwrap();
         let wanted = r#"{"overhead":{"cpu":"100m"},"nodeSelector":{"b":"1","c":"2"},"tolerations":[{"key":"k","operator":"Exists"}]}"#;
         let wanted = pintle_meta::value::parse(wanted.as_bytes()).unwrap();
         for member in ["overhead", "nodeSelector", "tolerations"] {
@@ -169,7 +169,7 @@ mod tests {
                 "conflict: runtimeClass.scheduling.nodeSelector[b] = 1; pod.spec.nodeSelector[b] = 2",
             ),
         ] {
-            assert_eq!(asked(spec).mutated(&RuntimeClass, &classes()).map(drop), forbidden(why));
+            assert_eq!(request(spec).mutated(&RuntimeClass, &classes()).map(drop), forbidden(why));
         }
         for (spec, wanted) in [
             (r#""runtimeClassName":"r""#, forbidden(unequal)),
@@ -178,7 +178,7 @@ mod tests {
             (r#""runtimeClassName":"r","overhead":{"cpu":"100m"}"#, Ok(())),
             (r#""runtimeClassName":"plain""#, Ok(())),
         ] {
-            assert_eq!(asked(spec).validated(&RuntimeClass, &classes()), wanted, "{spec}");
+            assert_eq!(request(spec).validated(&RuntimeClass, &classes()), wanted, "{spec}");
         }
     }
 }

@@ -45,14 +45,14 @@ impl Mutates for PodTolerationRestriction {
         &self,
         attributes: &Attributes<'_>,
         pod: &mut Value,
-        known: &dyn Lister,
+        lister: &dyn Lister,
     ) -> Result<(), Rejection> {
         if !attributes.writes_object() {
             return Ok(());
         }
         let mut added = Vec::new();
         if attributes.is_create() {
-            added = of_namespace(attributes, known, DEFAULTS)?.unwrap_or_else(|| self.defaults.clone());
+            added = of_namespace(attributes, lister, DEFAULTS)?.unwrap_or_else(|| self.defaults.clone());
         }
         if quality_of_service(pod) != "BestEffort" {
             added.push(tolerations::of_no_schedule("node.kubernetes.io/memory-pressure"));
@@ -61,7 +61,7 @@ impl Mutates for PodTolerationRestriction {
             let merged = tolerations::merged(pod.items_at(&TOLERATIONS), &added);
             set_at(attributes.schema, pod, &TOLERATIONS, merged);
         }
-        self.validate(attributes, pod, known)
+        self.validate(attributes, pod, lister)
     }
 }
 
@@ -70,13 +70,13 @@ impl Validates for PodTolerationRestriction {
         &self,
         attributes: &Attributes<'_>,
         pod: &Value,
-        known: &dyn Lister,
+        lister: &dyn Lister,
     ) -> Result<(), Rejection> {
         let present = pod.items_at(&TOLERATIONS);
         if !attributes.writes_object() || present.is_empty() {
             return Ok(());
         }
-        let own = of_namespace(attributes, known, ALLOWED)?;
+        let own = of_namespace(attributes, lister, ALLOWED)?;
         let (allowed, scope) = own.as_ref().map_or((&self.allowed, "cluster"), |own| (own, "namespace"));
         let is_allowed = |toleration| allowed.iter().any(|wide| tolerations::includes(wide, toleration));
         if allowed.is_empty() || present.iter().all(is_allowed) {
@@ -92,10 +92,10 @@ impl Validates for PodTolerationRestriction {
 /// Tolerations in an annotation of the namespace, if it has the annotation.
 fn of_namespace(
     attributes: &Attributes<'_>,
-    known: &dyn Lister,
+    lister: &dyn Lister,
     key: &str,
 ) -> Result<Option<Vec<Value>>, Rejection> {
-    let namespace = namespace_of(attributes, known)?;
+    let namespace = namespace_of(attributes, lister)?;
     let listed = namespace
         .at(&["metadata", "annotations", key])
         .and_then(Value::as_str)
@@ -149,12 +149,12 @@ mod tests {
         let allowed = r#"[{"Key":"a","operator":"Exists"},{"KEY":"b","Operator":"Exists"}]"#;
         let namespace =
             format!(r#"{{"metadata":{{"name":"ns","annotations":{{"{ALLOWED}":{allowed:?}}}}}}}"#);
-        let known = FakeLister::default().with(WatchedResource::Namespaces, &namespace);
+        let lister = FakeLister::default().with(WatchedResource::Namespaces, &namespace);
         let plugin = PodTolerationRestriction { defaults: Vec::new(), allowed: Vec::new() };
 
         for (key, is_allowed) in [("a", true), ("b", true), ("c", false)] {
             let pod = format!(r#"{{"spec":{{"tolerations":[{{"key":"{key}","operator":"Exists"}}]}}}}"#);
-            let result = TestRequest::create("v1/Pod", &pod).validated(&plugin, &known);
+            let result = TestRequest::create("v1/Pod", &pod).validated(&plugin, &lister);
             assert_eq!(result.is_ok(), is_allowed, "{key}: {result:?}");
         }
     }

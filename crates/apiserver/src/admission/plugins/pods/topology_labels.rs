@@ -16,7 +16,7 @@ impl Mutates for PodTopologyLabels {
         &self,
         attributes: &Attributes<'_>,
         object: &mut Value,
-        known: &dyn Lister,
+        lister: &dyn Lister,
     ) -> Result<(), Rejection> {
         let node = match attributes.subresource {
             _ if !attributes.is_create() => "",
@@ -28,7 +28,7 @@ impl Mutates for PodTopologyLabels {
         if node.is_empty() {
             return Ok(());
         }
-        let Some(node) = known.get(WatchedResource::Nodes, node)? else { return Ok(()) };
+        let Some(node) = lister.get(WatchedResource::Nodes, node)? else { return Ok(()) };
         for key in LABELS {
             if let Some(value) = node.labels().and_then(|labels| labels.get(key)) {
                 set_at(attributes.schema, object, &["metadata", "labels", key], value.clone());
@@ -45,7 +45,7 @@ mod tests {
 
     #[test]
     fn pod_gets_zone_label_of_its_node() {
-        let facts = FakeLister::default().with(
+        let lister = FakeLister::default().with(
             WatchedResource::Nodes,
             r#"{"metadata":{"name":"n","labels":{"topology.kubernetes.io/zone":"z","other":"o"}}}"#,
         );
@@ -58,7 +58,7 @@ mod tests {
             (r#"{"spec":{"nodeName":"absent"}}"#, None),
             (r#"{"spec":{}}"#, None),
         ] {
-            let pod = TestRequest::create("v1/Pod", pod).mutated(&PodTopologyLabels, &facts).unwrap();
+            let pod = TestRequest::create("v1/Pod", pod).mutated(&PodTopologyLabels, &lister).unwrap();
             let zone = pod.labels().and_then(|labels| labels.get("topology.kubernetes.io/zone"));
             assert_eq!(zone.and_then(Value::as_str), wanted);
             assert!(pod.labels().is_none_or(|labels| !labels.contains_key("other")));

@@ -42,7 +42,7 @@ impl Mutates for ServiceAccount {
         &self,
         attributes: &Attributes<'_>,
         pod: &mut Value,
-        known: &dyn Lister,
+        lister: &dyn Lister,
     ) -> Result<(), Rejection> {
         if !attributes.is_create() || !attributes.subresource.is_empty() {
             return Ok(());
@@ -56,7 +56,7 @@ impl Mutates for ServiceAccount {
                 set_at(attributes.schema, pod, &["spec", name], DEFAULT);
             }
         }
-        let account = account_of(attributes, pod, known)?;
+        let account = account_of(attributes, pod, lister)?;
         if mounts_token(pod, &account) {
             self.volume.mount(attributes.schema, pod);
         }
@@ -74,16 +74,16 @@ impl Validates for ServiceAccount {
         &self,
         attributes: &Attributes<'_>,
         pod: &Value,
-        known: &dyn Lister,
+        lister: &dyn Lister,
     ) -> Result<(), Rejection> {
         match (attributes.operation, attributes.subresource) {
             (Operation::Create, "") if is_mirror(pod) => check_mirror(attributes, pod),
             (Operation::Create, "") => {
-                let account = account_of(attributes, pod, known)?;
+                let account = account_of(attributes, pod, lister)?;
                 secrets::check(attributes, pod, &account)
             }
             (Operation::Update { .. }, "ephemeralcontainers") => {
-                let account = account_of(attributes, pod, known)?;
+                let account = account_of(attributes, pod, lister)?;
                 secrets::check_ephemeral(pod, &account)
             }
             _ => Ok(()),
@@ -109,13 +109,17 @@ fn check_mirror(attributes: &Attributes<'_>, pod: &Value) -> Result<(), Rejectio
     Err(attributes.forbid(pod, why))
 }
 
-fn account_of(attributes: &Attributes<'_>, pod: &Value, known: &dyn Lister) -> Result<Arc<Value>, Rejection> {
+fn account_of(
+    attributes: &Attributes<'_>,
+    pod: &Value,
+    lister: &dyn Lister,
+) -> Result<Arc<Value>, Rejection> {
     let (namespace, name) = (attributes.namespace, pod.text_at(&NAME));
     if name.is_empty() {
         let why = format!("no service account specified for pod {namespace}/{}", pod.name());
         return Err(attributes.forbid(pod, why));
     }
-    if let Some(account) = known.get(WatchedResource::ServiceAccounts, name)? {
+    if let Some(account) = lister.get(WatchedResource::ServiceAccounts, name)? {
         return Ok(account);
     }
     let missing = Status::not_found(&GroupResource::new("", "serviceaccount"), name);

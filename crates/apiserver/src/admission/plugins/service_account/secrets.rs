@@ -55,8 +55,8 @@ fn named_by<'a>(container: &'a Value, kind: &'a str) -> impl Iterator<Item = (&'
     let variables = container.items_at(&["env"]).iter().filter_map(move |variable| {
         let secret = secret_at(variable, &["valueFrom", "secretKeyRef"])?;
         let name = variable.text_at(&["name"]);
-        let place = format!("{kind} {own} with envVar {name} referencing secret.secretName=\"{secret}\"");
-        Some((secret, place))
+        let location = format!("{kind} {own} with envVar {name} referencing secret.secretName=\"{secret}\"");
+        Some((secret, location))
     });
     let whole = container.items_at(&["envFrom"]).iter().filter_map(move |from| {
         let secret = secret_at(from, &["secretRef"])?;
@@ -71,9 +71,11 @@ fn secret_at<'a>(object: &'a Value, path: &[&str]) -> Option<&'a str> {
 
 fn unlisted<'a>(mut named: impl Iterator<Item = (&'a str, String)>, account: &Value) -> Option<String> {
     let referenced = referenced(account, "secrets");
-    let (_, place) = named.find(|(secret, _)| !referenced.contains(secret))?;
+    let (_, location) = named.find(|(secret, _)| !referenced.contains(secret))?;
     let account = account.name();
-    Some(format!("{place} is not allowed because service account {account} does not reference that secret"))
+    Some(format!(
+        "{location} is not allowed because service account {account} does not reference that secret"
+    ))
 }
 
 fn unlisted_pull_secret(pod: &Value, account: &Value) -> Option<String> {

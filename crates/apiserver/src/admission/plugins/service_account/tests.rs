@@ -20,12 +20,12 @@ fn accounts() -> FakeLister {
         )
 }
 
-fn asked(spec: &str) -> TestRequest {
+fn request(spec: &str) -> TestRequest {
     TestRequest::create("v1/Pod", &format!(r#"{{"metadata":{{"name":"p"}},"spec":{{{spec}}}}}"#))
 }
 
 fn made(spec: &str) -> Result<Value, String> {
-    asked(spec).mutated(&ServiceAccount::new(), &accounts())
+    request(spec).mutated(&ServiceAccount::new(), &accounts())
 }
 
 fn forbidden(why: &str) -> String {
@@ -105,9 +105,9 @@ fn enforced_account_rejects_unlisted_secrets() {
         assert_eq!(outcome, why.map_or(Ok(()), |why| Err(forbidden(&why))), "{spec}");
     }
     let pod = r#"{"spec":{"serviceAccountName":"strict","ephemeralContainers":[{"name":"e","envFrom":[{"secretRef":{"name":"other"}}]}]}}"#;
-    let asked = TestRequest::update("v1/Pod", pod, pod).through("ephemeralcontainers");
+    let request = TestRequest::update("v1/Pod", pod, pod).through("ephemeralcontainers");
     let words = format!("ephemeral container e with envFrom referencing secret.secretName=\"other\" {tail}");
-    assert_eq!(asked.validated(&ServiceAccount::new(), &accounts()), Err(words));
+    assert_eq!(request.validated(&ServiceAccount::new(), &accounts()), Err(words));
 }
 
 #[test]

@@ -50,8 +50,8 @@ mod tests {
             ("v1/PersistentVolumeClaim", r#""kubernetes.io/pvc-protection""#, "kubernetes.io/pvc-protection"),
             ("storage.k8s.io/v1/VolumeAttributesClass", "", "kubernetes.io/vac-protection"),
         ] {
-            let asked = TestRequest::create(kind, &format!(r#"{{"metadata":{{"finalizers":[{had}]}}}}"#));
-            let made = asked.mutated(&StorageObjectInUseProtection, &FakeLister::default()).unwrap();
+            let request = TestRequest::create(kind, &format!(r#"{{"metadata":{{"finalizers":[{had}]}}}}"#));
+            let made = request.mutated(&StorageObjectInUseProtection, &FakeLister::default()).unwrap();
             assert_eq!(made.finalizers().collect::<Vec<_>>().join(" "), wanted);
         }
     }

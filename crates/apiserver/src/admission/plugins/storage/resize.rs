@@ -15,7 +15,7 @@ impl Validates for PersistentVolumeClaimResize {
         &self,
         attributes: &Attributes<'_>,
         claim: &Value,
-        known: &dyn Lister,
+        lister: &dyn Lister,
     ) -> Result<(), Rejection> {
         let Operation::Update { old } = attributes.operation else { return Ok(()) };
         if !attributes.subresource.is_empty() || size(claim) <= size(old) {
@@ -27,7 +27,7 @@ impl Validates for PersistentVolumeClaimResize {
         let class = class(claim);
         let grows = !class.is_empty()
             && class == self::class(old)
-            && known
+            && lister
                 .get(WatchedResource::StorageClasses, class)?
                 .is_some_and(|class| class["allowVolumeExpansion"] == Value::Bool(true));
         if grows {
@@ -56,7 +56,7 @@ mod tests {
 
     #[test]
     fn expansion_requires_bound_claim_and_class_that_allows_it() {
-        let facts = FakeLister::default()
+        let lister = FakeLister::default()
             .with(
                 WatchedResource::StorageClasses,
                 r#"{"metadata":{"name":"grows"},"allowVolumeExpansion":true}"#,
@@ -80,14 +80,14 @@ mod tests {
             ("2Gi", "absent", "Bound", fixed),
             ("2Gi", "", "Bound", fixed),
         ] {
-            let asked = TestRequest::update(
+            let request = TestRequest::update(
                 "v1/PersistentVolumeClaim",
                 &claim("1Gi", class, phase),
                 &claim(size, class, phase),
             );
-            let refused = asked.validated(&PersistentVolumeClaimResize, &facts);
+            let rejected = request.validated(&PersistentVolumeClaimResize, &lister);
             let wanted = if wanted.is_empty() { Ok(()) } else { Err(format!("{prefix}{wanted}")) };
-            assert_eq!(refused, wanted, "{size} {class} {phase}");
+            assert_eq!(rejected, wanted, "{size} {class} {phase}");
         }
     }
 }

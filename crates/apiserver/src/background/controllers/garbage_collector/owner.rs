@@ -2,7 +2,7 @@
 //!
 //! Upstream: garbagecollector.isDangling
 
-use super::super::informer::Stored;
+use super::super::informer::Informer;
 use super::FOREGROUND;
 use crate::aggregation::Extension;
 use crate::identity::User;
@@ -42,20 +42,20 @@ pub(super) async fn state(
             .await?
             .ok_or_else(unknown);
     }
-    let stored = server
+    let informer = server
         .served()
         .of_kind(&kind)
-        .and_then(|endpoint| Stored::of(server, &endpoint.resource))
+        .and_then(|endpoint| Informer::of(server, &endpoint.resource))
         .ok_or_else(unknown)?;
-    if stored.endpoint.is_namespaced() && namespace.is_empty() {
+    if informer.endpoint.is_namespaced() && namespace.is_empty() {
         return Ok(OwnerState::Unresolvable);
     }
     // A cached owner that is gone does no harm: its deletion will be seen. Only a consistent read shows that there is none.
     for freshness in [Freshness::Any, Freshness::Latest] {
-        let Some(entry) = stored.entry(namespace, text("name"), freshness).await?.0 else { continue };
+        let Some(entry) = informer.entry(namespace, text("name"), freshness).await?.0 else { continue };
         // An object whose UID can't be read may be the owner, and then fails to decode.
-        if entry.uid() == text("uid") || stored.decode(&entry)?.uid() == text("uid") {
-            let waits = entry.is_terminating() && waits_for_dependents(&stored.decode(&entry)?);
+        if entry.uid() == text("uid") || informer.decode(&entry)?.uid() == text("uid") {
+            let waits = entry.is_terminating() && waits_for_dependents(&informer.decode(&entry)?);
             return Ok(if waits { OwnerState::WaitsForDependents } else { OwnerState::Alive });
         }
     }

@@ -4,7 +4,7 @@
 
 mod conditions;
 
-use super::informer::{Stored, follow_all};
+use super::informer::{Informer, watch_all};
 use super::queue::{Queue, Synced};
 use crate::aggregation::{Extension, ExtensionResource};
 use crate::identity::User;
@@ -34,7 +34,7 @@ const INTERVAL: Duration = Duration::from_secs(5);
 
 struct Deleter<'a> {
     client: ControllerClient<'a>,
-    namespaces: Stored,
+    namespaces: Informer,
     queue: Queue<Str>,
     /// Terminating namespaces, and those that went a moment ago, with that time. A create that was admitted before the
     /// deletion can be stored after it, and its object is deleted too.
@@ -44,21 +44,21 @@ struct Deleter<'a> {
 pub(super) async fn run(server: Arc<Server>) {
     let deleter = Deleter {
         client: ControllerClient { server: &server, name: "namespace-controller" },
-        namespaces: Stored::built_in(&server, "", "namespaces"),
+        namespaces: Informer::built_in(&server, "", "namespaces"),
         queue: Queue::new("namespace"),
         watched: Mutex::default(),
     };
     tokio::join!(
-        follow_all(&server, |stored, delivery| deleter.observe(stored, delivery)),
+        watch_all(&server, |informer, delivery| deleter.observe(informer, delivery)),
         deleter.queue.run(|name| deleter.sync(name))
     );
 }
 
 impl Deleter<'_> {
-    fn observe(&self, stored: &Stored, delivery: &Delivery) {
+    fn observe(&self, informer: &Informer, delivery: &Delivery) {
         let Delivery::Event(event) = delivery else { return };
         let (entry, mut watched) = (&event.entry, self.watched.lock());
-        if stored.prefix != self.namespaces.prefix {
+        if informer.prefix != self.namespaces.prefix {
             if watched.contains_key(entry.namespace()) {
                 self.queue.add_after(entry.namespace().into(), BATCH_DELAY);
             }
@@ -82,12 +82,12 @@ impl Deleter<'_> {
         {
             return Ok(None);
         }
-        if !self.client.server.definitions.is_loaded() {
+        if !self.client.server.crds.is_loaded() {
             return Ok(Some(BATCH_DELAY));
         }
         let mut progress = Progress::default();
         // Pods go first, so that none runs without its NetworkPolicies (CVE-2024-7598).
-        let pods = Stored::built_in(self.client.server, "", "pods");
+        let pods = Informer::built_in(self.client.server, "", "pods");
         self.delete_stored(&pods, &name, revision, &mut progress).await;
         if !progress.has_remaining() {
             self.delete_all_stored(&name, revision, &mut progress).await;
@@ -133,20 +133,20 @@ impl Deleter<'_> {
     }
 
     async fn delete_all_stored(&self, namespace: &str, revision: Revision, progress: &mut Progress) {
-        for stored in &Stored::namespaced(self.client.server) {
-            self.delete_stored(stored, namespace, revision, progress).await;
+        for informer in &Informer::namespaced(self.client.server) {
+            self.delete_stored(informer, namespace, revision, progress).await;
         }
     }
 
     /// Deletes the objects that existed at `revision`. Later ones may belong to a new namespace with the same name.
     async fn delete_stored(
         &self,
-        stored: &Stored,
+        informer: &Informer,
         namespace: &str,
         revision: Revision,
         progress: &mut Progress,
     ) {
-        let listed = match stored.list(Some(namespace), Freshness::NotOlderThan(revision)).await {
+        let listed = match informer.list(Some(namespace), Freshness::NotOlderThan(revision)).await {
             Ok(listed) => listed,
             Err(status) => return progress.failed(&status),
         };
@@ -154,13 +154,13 @@ impl Deleter<'_> {
             listed.iter().filter(|entry| entry.create_revision() <= revision).cloned().collect();
         let delete = |entry: Arc<Entry>| async move {
             if entry.is_terminating() {
-                return stored.decode(&entry).map(Some);
+                return informer.decode(&entry).map(Some);
             }
             let mut object = named(namespace, entry.name());
             object.set_meta("uid", entry.uid());
-            self.client.delete(&stored.endpoint, &object, "Background").await
+            self.client.delete(&informer.endpoint, &object, "Background").await
         };
-        let resource = &stored.endpoint.resource;
+        let resource = &informer.endpoint.resource;
         let mut outcomes = stream::iter(entries).map(delete).buffer_unordered(PARALLEL_DELETES);
         while let Some(outcome) = outcomes.next().await {
             match outcome {

@@ -53,14 +53,14 @@ async fn run_with_keys(server: &Arc<Server>) {
     let address = server.config.advertise_address.to_string();
     let mut key = ServerKey::new(format!("{}{address}", keys::prefix(server)), object(&address));
     let mut renewals = Renewals::new("endpoint", "the endpoint of this server");
-    let mut follower = Follower::new(server);
+    let mut controller = EndpointsController::new(server);
     loop {
         // Not cancelled by a shutdown: a write that is applied after the deletion would stay.
         let next = renewals.run(key.renew(server)).await;
         tokio::select! {
             () = stopping(server) => break,
             () = sleep_until(next) => {}
-            () = follower.run() => {}
+            () = controller.run() => {}
         }
     }
     let removal = async {
@@ -75,7 +75,7 @@ async fn run_with_keys(server: &Arc<Server>) {
 }
 
 /// Updates the endpoints when API servers come and go.
-struct Follower<'a> {
+struct EndpointsController<'a> {
     server: &'a Arc<Server>,
     changes: Changes,
     /// The first update after the start also sets the port, which may have changed.
@@ -84,9 +84,9 @@ struct Follower<'a> {
     outage: Outage,
 }
 
-impl Follower<'_> {
-    fn new(server: &Arc<Server>) -> Follower<'_> {
-        Follower {
+impl EndpointsController<'_> {
+    fn new(server: &Arc<Server>) -> EndpointsController<'_> {
+        EndpointsController {
             server,
             changes: Changes::new(server),
             ports: Ports::Replace,

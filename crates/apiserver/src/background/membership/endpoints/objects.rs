@@ -101,9 +101,9 @@ pub(super) fn endpoints(
     });
     if wanted.is_empty() {
         object.take_at(&["subsets"]);
-    } else if let Some(place) = object.entry_at(&["subsets"]) {
+    } else if let Some(slot) = object.entry_at(&["subsets"]) {
         let subset = Value::from([("addresses", wanted_addresses), ("ports", wanted_ports)]);
-        *place = [subset].into_iter().collect();
+        *slot = [subset].into_iter().collect();
     }
     (found != Some(&object)).then_some(object)
 }
@@ -139,8 +139,8 @@ pub(super) fn slice(endpoints: &Value) -> Value {
         ("endpoints", listed),
         ("ports", ports.into_iter().flat_map(|ports| ports.iter()).map(port).collect()),
     ] {
-        if let Some(place) = slice.entry_at(&[member]) {
-            *place = value;
+        if let Some(slot) = slice.entry_at(&[member]) {
+            *slot = value;
         }
     }
     slice
@@ -159,8 +159,8 @@ pub(super) fn updated_slice(found: &Value, wanted: &Value) -> Option<Value> {
     }
     let mut slice = found.clone();
     for part in parts {
-        if let (Some(place), Some(value)) = (slice.entry_at(part), wanted.at(part)) {
-            *place = value.clone();
+        if let (Some(slot), Some(value)) = (slice.entry_at(part), wanted.at(part)) {
+            *slot = value.clone();
         }
     }
     Some(slice)

@@ -32,17 +32,17 @@ pub(super) async fn publish(
 }
 
 async fn try_publish(server: &Arc<Server>, required: Addresses<'_>, ports: Ports) -> Result<(), Status> {
-    let Some(target) = server.served().preferred("", "endpoints") else { return Ok(()) };
-    let found = loopback::get_stored(server, &target, &named()).await?;
+    let Some(endpoint) = server.served().preferred("", "endpoints") else { return Ok(()) };
+    let found = loopback::get_stored(server, &endpoint, &named()).await?;
     let changed = objects::endpoints(found.as_ref(), required, server.address.port(), ports);
     let endpoints = match (found, changed) {
         // A server that stops does not create them.
         (None, _) if stopping(server).now_or_never().is_some() => return Ok(()),
         (None, None) => return Ok(()),
         (Some(found), None) => found,
-        (None, Some(created)) => loopback::create(server, &target, created).await?,
+        (None, Some(created)) => loopback::create(server, &endpoint, created).await?,
         (Some(_), Some(changed)) => {
-            let changed = loopback::update(server, &target, changed).await?;
+            let changed = loopback::update(server, &endpoint, changed).await?;
             tracing::info!(
                 subsets = %String::from_utf8_lossy(&pintle_meta::value::to_json(&changed["subsets"])),
                 "endpoints of the Service `kubernetes` updated"
@@ -54,17 +54,19 @@ async fn try_publish(server: &Arc<Server>, required: Addresses<'_>, ports: Ports
 }
 
 async fn publish_slice(server: &Arc<Server>, wanted: &Value) -> Result<(), Status> {
-    let Some(target) = server.served().preferred("discovery.k8s.io", "endpointslices") else { return Ok(()) };
-    let Some(found) = loopback::get_stored(server, &target, &named()).await? else {
-        return loopback::create(server, &target, wanted.clone()).await.map(drop);
+    let Some(endpoint) = server.served().preferred("discovery.k8s.io", "endpointslices") else {
+        return Ok(());
+    };
+    let Some(found) = loopback::get_stored(server, &endpoint, &named()).await? else {
+        return loopback::create(server, &endpoint, wanted.clone()).await.map(drop);
     };
     // The type can't be changed.
     if found.get("addressType") != wanted.get("addressType") {
-        loopback::delete(server, &target, &found).await?;
-        return loopback::create(server, &target, wanted.clone()).await.map(drop);
+        loopback::delete(server, &endpoint, &found).await?;
+        return loopback::create(server, &endpoint, wanted.clone()).await.map(drop);
     }
     match objects::updated_slice(&found, wanted) {
-        Some(updated) => loopback::update(server, &target, updated).await.map(drop),
+        Some(updated) => loopback::update(server, &endpoint, updated).await.map(drop),
         None => Ok(()),
     }
 }

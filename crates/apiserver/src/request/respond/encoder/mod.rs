@@ -34,7 +34,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug)]
 pub struct ResponseEncoder {
     server: Arc<Server>,
-    target: ResourceEndpoint,
+    endpoint: ResourceEndpoint,
     negotiated: Negotiated,
     include: IncludeObject,
     group_version: Str,
@@ -67,7 +67,7 @@ impl ResponseEncoder {
     /// 400 for an invalid `includeObject` in a request for a table.
     pub fn new(
         server: &Arc<Server>,
-        target: &ResourceEndpoint,
+        endpoint: &ResourceEndpoint,
         negotiated: Negotiated,
         query: &Query,
     ) -> Result<ResponseEncoder, Status> {
@@ -79,10 +79,10 @@ impl ResponseEncoder {
             }
             _ => IncludeObject::default(),
         };
-        let group_version = Str::from(target.version().group_version().to_string());
+        let group_version = Str::from(endpoint.version().group_version().to_string());
         Ok(ResponseEncoder {
             server: Arc::clone(server),
-            target: target.clone(),
+            endpoint: endpoint.clone(),
             negotiated,
             include,
             group_version,
@@ -94,11 +94,11 @@ impl ResponseEncoder {
     /// # Errors
     /// 500 if the stored bytes can't be decoded, 406 for a representation that only lists have.
     pub fn entry(&self, code: u16, entry: &Entry) -> Result<Response, Status> {
-        let form = self.shared_form().filter(|_| *self.target.view() == View::Whole);
+        let form = self.shared_form().filter(|_| *self.endpoint.view() == View::Whole);
         let Some(form) = form else {
             let object = self.value(entry, entry.mod_revision())?;
-            self.target.check_document(&object)?;
-            return self.object(code, self.target.document_of(object));
+            self.endpoint.check_document(&object)?;
+            return self.object(code, self.endpoint.document_of(object));
         };
         let encoded = self.encoded(form, entry, entry.mod_revision())?;
         let body = match form {
@@ -111,7 +111,7 @@ impl ResponseEncoder {
     /// Whether a webhook has to convert objects before they are encoded. Metadata is the same in all versions.
     pub fn has_webhook(&self) -> bool {
         let is_whole = !matches!(self.negotiated.shape, As::Partial(_) | As::PartialList(_));
-        is_whole && self.target.resource.strategy.conversion_webhook().is_some()
+        is_whole && self.endpoint.resource.strategy.conversion_webhook().is_some()
     }
 
     /// The entry, converted if a webhook has to do that.
@@ -122,7 +122,7 @@ impl ResponseEncoder {
         if !self.has_webhook() {
             return Ok(entry);
         }
-        self.server.conversions.entry(&self.target.resource, self.target.version(), entry).await
+        self.server.conversions.entry(&self.endpoint.resource, self.endpoint.version(), entry).await
     }
 
     /// Response with an object.
@@ -136,7 +136,7 @@ impl ResponseEncoder {
             As::PartialList(_) => return Err(self.not_a_list()),
             As::Table(version) => {
                 let meta = Value::from([("resourceVersion", object.resource_version().into())]);
-                let columns = self.target.own_columns().unwrap_or(&self.target.version().columns);
+                let columns = self.endpoint.own_columns().unwrap_or(&self.endpoint.version().columns);
                 table::table(version, Some(columns), meta, vec![self.row(&object)])
             }
         };
@@ -172,7 +172,7 @@ impl ResponseEncoder {
     /// Converts an object to an item of a list.
     fn item(&self, object: Value) -> Result<Value, Status> {
         match self.negotiated.shape {
-            As::Object if self.target.version().schema.is_open() => Ok(object),
+            As::Object if self.endpoint.version().schema.is_open() => Ok(object),
             As::Object => Ok(untyped(object)),
             _ => self.shaped(object),
         }
@@ -192,7 +192,7 @@ impl ResponseEncoder {
     fn empty_list(&self, meta: Value) -> Result<Value, Status> {
         Ok(match &self.negotiated.shape {
             As::Table(version) => {
-                table::table(version, Some(self.target.version().columns.as_slice()), meta, Vec::new())
+                table::table(version, Some(self.endpoint.version().columns.as_slice()), meta, Vec::new())
             }
             As::PartialList(version) => partial::list(Vec::new(), meta, version),
             As::Object => self.list_document(meta),
@@ -229,7 +229,7 @@ impl ResponseEncoder {
         initial_events_end: bool,
         first: bool,
     ) -> Result<Bytes, Status> {
-        let version = self.target.version();
+        let version = self.endpoint.version();
         let mut object = pintle_schema::decode::zero(&version.schema);
         form::stamp(version, &mut object, revision.get());
         if initial_events_end {
@@ -252,18 +252,18 @@ impl ResponseEncoder {
             As::Partial(version) | As::PartialList(version) => self.partial(object, version),
             As::Table(version) => {
                 let meta = Value::from([("resourceVersion", object.resource_version().into())]);
-                let columns = first.then_some(self.target.version().columns.as_slice());
+                let columns = first.then_some(self.endpoint.version().columns.as_slice());
                 table::table(version, columns, meta, vec![self.row(object)])
             }
         }
     }
 
     fn list_document(&self, meta: Value) -> Value {
-        let version = self.target.version();
+        let version = self.endpoint.version();
         let api_version = Value::String(self.group_version.clone());
         let items = Value::List(List::default());
         if version.schema.is_open() {
-            return open_list(&self.target.resource.names.list_kind, api_version, meta, items);
+            return open_list(&self.endpoint.resource.names.list_kind, api_version, meta, items);
         }
         Value::from([
             ("kind", format!("{}List", version.kind.kind).into()),
@@ -275,14 +275,14 @@ impl ResponseEncoder {
 
     fn value(&self, entry: &Entry, revision: Revision) -> Result<Value, Status> {
         let bytes = entry.value().map_err(Status::internal)?;
-        let (resource, version) = (&self.target.resource, self.target.version());
+        let (resource, version) = (&self.endpoint.resource, self.endpoint.version());
         let storage = resource.storage.as_ref().ok_or_else(Status::method_not_allowed)?;
         form::from_stored(resource, storage, version, bytes, revision.get())
             .map_err(|error| undecodable_status(entry.key(), &error))
     }
 
     fn partial(&self, object: &Value, version: &str) -> Value {
-        partial::object(object, version, self.target.resource.strategy.conversion_annotations())
+        partial::object(object, version, self.endpoint.resource.strategy.conversion_annotations())
     }
 
     fn row(&self, object: &Value) -> Value {
@@ -291,14 +291,19 @@ impl ResponseEncoder {
             As::Table(version) => version,
             _ => "v1",
         };
-        match self.target.own_columns() {
+        match self.endpoint.own_columns() {
             Some(columns) => {
-                let schema = self.target.document_schema();
+                let schema = self.endpoint.document_schema();
                 table::view_row(columns, schema, object, self.include, version, now)
             }
-            None => {
-                table::row(&self.target.resource, self.target.version(), object, self.include, version, now)
-            }
+            None => table::row(
+                &self.endpoint.resource,
+                self.endpoint.version(),
+                object,
+                self.include,
+                version,
+                now,
+            ),
         }
     }
 }

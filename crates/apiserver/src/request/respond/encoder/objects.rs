@@ -78,8 +78,8 @@ impl ConvertedObjects {
                 None => break,
             }
         }
-        let ResponseEncoder { server, target, .. } = &self.encoder;
-        let converted = server.conversions.entries(&target.resource, target.version(), entries).await?;
+        let ResponseEncoder { server, endpoint, .. } = &self.encoder;
+        let converted = server.conversions.entries(&endpoint.resource, endpoint.version(), entries).await?;
         self.ready = converted.into_iter();
         Ok(self.ready.next().map(Object::Stored))
     }
@@ -93,7 +93,7 @@ impl ResponseEncoder {
         }
         let (mut ahead, mut sorted) = (objects.clone(), Vec::new());
         while let Some(object) = ahead.next().await? {
-            let order = self.target.resource.strategy.row_order(&self.object_value(object.clone())?);
+            let order = self.endpoint.resource.strategy.row_order(&self.object_value(object.clone())?);
             match object {
                 // 0 means that the kind has no order of its own.
                 Object::Stored(entry) if order != 0 => sorted.push((order, entry)),
@@ -105,7 +105,7 @@ impl ResponseEncoder {
         Ok(Objects::Sorted(entries.into_iter()))
     }
 
-    /// The object in the target's version.
+    /// The object in the endpoint's version.
     pub(super) fn object_value(&self, object: Object) -> Result<Value, Status> {
         match object {
             Object::Stored(entry) => self.value(&entry, entry.mod_revision()),

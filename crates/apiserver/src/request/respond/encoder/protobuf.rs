@@ -56,7 +56,7 @@ impl ResponseEncoder {
         let head = head.finish().map_err(internal)?.to_vec();
         let tail = [after, protobuf::END].concat();
         let items = ProtobufItems { encoder: self, kept, rest, field, length, tail };
-        streamed_list::answer(Format::Protobuf.content_type(), head, items).await
+        streamed_list::respond(Format::Protobuf.content_type(), head, items).await
     }
 
     /// Encodes an object without its envelope.

@@ -87,7 +87,7 @@ impl ResponseEncoder {
 
     /// Copies the encoding from the stored bytes, if the object is stored as it is served.
     fn as_stored(&self, form: SharedForm, entry: &Entry, revision: Revision) -> Option<Bytes> {
-        let (resource, version) = (&self.target.resource, self.target.version());
+        let (resource, version) = (&self.endpoint.resource, self.endpoint.version());
         let stored = entry.value().ok()?;
         match form {
             SharedForm::Json => serve::json(resource, version, stored, revision.get()).map(Bytes::from),
@@ -115,7 +115,7 @@ impl ResponseEncoder {
         revision: Revision,
         make: impl FnOnce() -> Result<Bytes, Status>,
     ) -> Result<Bytes, Status> {
-        let generation = self.target.resource.generation;
+        let generation = self.endpoint.resource.generation;
         let key = EncodingKey::current(entry, generation, self.group_version.clone(), form);
         let key = key.map(|key| if revision == entry.mod_revision() { key } else { key.shown_at(revision) });
         let encodings = self.server.cache.encodings();

@@ -32,7 +32,7 @@ pub(super) trait Items: Send + 'static {
 ///
 /// # Errors
 /// If one of the first objects can't be read. A later error aborts the response.
-pub(super) async fn answer<I: Items>(
+pub(super) async fn respond<I: Items>(
     content_type: &'static str,
     head: Vec<u8>,
     mut items: I,
@@ -42,7 +42,7 @@ pub(super) async fn answer<I: Items>(
         more = items.add_next(&mut first).await?;
     }
     let body: Body = match more {
-        true => Long::new(first, items).boxed_unsync(),
+        true => StreamedBody::new(first, items).boxed_unsync(),
         false => crate::transport::response::whole(first),
     };
     let mut response = http::Response::new(body);
@@ -51,7 +51,7 @@ pub(super) async fn answer<I: Items>(
 }
 
 /// Body of a long list.
-struct Long {
+struct StreamedBody {
     /// Unsent part of the current piece.
     piece: Bytes,
     /// Minimum length of the body, in bytes.
@@ -61,10 +61,10 @@ struct Long {
     more: bool,
 }
 
-impl Long {
-    fn new(first: Vec<u8>, items: impl Items) -> Long {
+impl StreamedBody {
+    fn new(first: Vec<u8>, items: impl Items) -> StreamedBody {
         let rest = stream::unfold(Some(items), next_piece).boxed();
-        Long { min_length: first.len() as u64, piece: Bytes::from(first), rest, more: true }
+        StreamedBody { min_length: first.len() as u64, piece: Bytes::from(first), rest, more: true }
     }
 }
 
@@ -80,7 +80,7 @@ async fn next_piece<I: Items>(items: Option<I>) -> Option<(Result<(Bytes, bool),
     }
 }
 
-impl http_body::Body for Long {
+impl http_body::Body for StreamedBody {
     type Data = Bytes;
     type Error = BodyError;
 
@@ -149,21 +149,21 @@ mod tests {
         }
     }
 
-    async fn answered(left: usize, broken: Option<usize>) -> Result<Response, Status> {
-        answer("text/x", b"[".to_vec(), Plain { left, broken, ..Plain::default() }).await
+    async fn response_for(left: usize, broken: Option<usize>) -> Result<Response, Status> {
+        respond("text/x", b"[".to_vec(), Plain { left, broken, ..Plain::default() }).await
     }
 
     #[tokio::test]
     async fn only_long_lists_are_streamed_and_compressed() {
         for (left, is_whole) in [(0, true), (131, true), (133, false), (5000, false)] {
-            let response = answered(left, None).await.unwrap();
+            let response = response_for(left, None).await.unwrap();
             let accepts = HeaderMap::from_iter([(header::ACCEPT_ENCODING, HeaderValue::from_static("gzip"))]);
             let body = response.into_body();
             assert_eq!(http_body::Body::size_hint(&body).exact().is_some(), is_whole, "{left}");
             let all = body.collect().await.unwrap().to_bytes();
             assert_eq!(all.len(), left * 1000 + 2);
             assert!(all.starts_with(b"[") && all.ends_with(b"]"));
-            let response = compressed(&accepts, answered(left, None).await.unwrap());
+            let response = compressed(&accepts, response_for(left, None).await.unwrap());
             assert_eq!(response.headers().contains_key(header::CONTENT_ENCODING), !is_whole, "{left}");
         }
     }
@@ -172,7 +172,7 @@ mod tests {
     async fn items_are_encoded_only_as_fast_as_the_client_reads() {
         let encoded = Arc::new(AtomicUsize::new(0));
         let items = Plain { left: 5000, encoded: Arc::clone(&encoded), ..Plain::default() };
-        let mut body = answer("text/x", Vec::new(), items).await.unwrap().into_body();
+        let mut body = respond("text/x", Vec::new(), items).await.unwrap().into_body();
         let mut taken = 0;
         while let Some(frame) = body.frame().await {
             taken += frame.unwrap().data_ref().map_or(0, Bytes::len);
@@ -184,8 +184,8 @@ mod tests {
 
     #[tokio::test]
     async fn unreadable_object_returns_500_or_aborts_the_response() {
-        assert_eq!(answered(5000, Some(4990)).await.unwrap_err().code, 500);
-        let body = answered(5000, Some(100)).await.unwrap().into_body();
+        assert_eq!(response_for(5000, Some(4990)).await.unwrap_err().code, 500);
+        let body = response_for(5000, Some(100)).await.unwrap().into_body();
         assert!(body.collect().await.is_err());
     }
 }

@@ -22,12 +22,12 @@ impl ResponseEncoder {
         };
         let (head, frame) = Frame::new(text, empty);
         let content_type = self.negotiated.format.content_type();
-        let typed = match self.target.version().schema.is_open() {
+        let typed = match self.endpoint.version().schema.is_open() {
             // Items of these lists are whole objects.
             true => 1,
-            false => typed_prefix_len(&self.target.version().kind.kind, &self.group_version),
+            false => typed_prefix_len(&self.endpoint.version().kind.kind, &self.group_version),
         };
-        streamed_list::answer(content_type, head, TextItems { encoder: self, objects, frame, typed }).await
+        streamed_list::respond(content_type, head, TextItems { encoder: self, objects, frame, typed }).await
     }
 }
 

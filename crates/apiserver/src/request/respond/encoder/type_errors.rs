@@ -19,10 +19,10 @@ impl ResponseEncoder {
 
     /// Go type of kube-apiserver's internal version, as in its error messages.
     fn go_type(&self, suffix: &str) -> String {
-        if self.target.version().schema.is_open() {
+        if self.endpoint.version().schema.is_open() {
             return format!("*unstructured.Unstructured{suffix}");
         }
-        let kind = &self.target.version().kind;
+        let kind = &self.endpoint.version().kind;
         let package =
             if kind.group.is_empty() { "core" } else { kind.group.split('.').next().unwrap_or_default() };
         format!("*{package}.{}{suffix}", kind.kind)

@@ -22,21 +22,21 @@ pub(super) fn streamed(body: Incoming) -> Body {
 }
 
 /// Response to a client whose upgrade the backend refused: errors are proxied, other status codes are invalid.
-pub(super) fn refused(answer: http::Response<Incoming>) -> Result<Response, Status> {
-    let code = answer.status().as_u16();
+pub(super) fn rejected(response: http::Response<Incoming>) -> Result<Response, Status> {
+    let code = response.status().as_u16();
     if code < 400 {
         return Err(Status::unclassified(format!("invalid upgrade response: status code {code}")));
     }
-    Ok(proxied(answer))
+    Ok(proxied(response))
 }
 
 /// Response of a backend, without the headers that only this server may set.
-pub(in crate::request::route) fn proxied(answer: http::Response<Incoming>) -> Response {
-    let mut answer = answer.map(streamed);
-    answer.extensions_mut().insert(ProxiedResponse);
-    headers::drop_of_connection(answer.headers_mut());
-    CROSS_ORIGIN.iter().for_each(|name| drop(answer.headers_mut().remove(name)));
-    answer
+pub(in crate::request::route) fn proxied(response: http::Response<Incoming>) -> Response {
+    let mut response = response.map(streamed);
+    response.extensions_mut().insert(ProxiedResponse);
+    headers::drop_of_connection(response.headers_mut());
+    CROSS_ORIGIN.iter().for_each(|name| drop(response.headers_mut().remove(name)));
+    response
 }
 
 /// The first bytes of a body, as text.

@@ -35,7 +35,7 @@ use std::sync::Arc;
 /// Data of a connect request, for all subresources.
 struct Connect {
     server: Arc<Server>,
-    target: ResourceEndpoint,
+    endpoint: ResourceEndpoint,
     info: RequestInfo,
     head: Arc<http::request::Parts>,
     user: User,
@@ -51,14 +51,14 @@ struct Connect {
 pub(super) async fn connect(
     server: Arc<Server>,
     request: Authorized,
-    target: ResourceEndpoint,
+    endpoint: ResourceEndpoint,
     warnings: Arc<Warnings>,
 ) -> Result<Response, Status> {
     let (received, user) = (request.received, request.user);
-    let options = options::read(&target, &received.info, &received.query)?;
+    let options = options::read(&endpoint, &received.info, &received.query)?;
     let mut connect = Connect {
         server,
-        target,
+        endpoint,
         info: received.info,
         head: received.head,
         user,
@@ -86,10 +86,10 @@ impl Connect {
         annotations: &AuditAnnotations,
         audit: Option<&AuditContext>,
     ) -> Result<(), Status> {
-        let kind = self.target.document_kind();
+        let kind = self.endpoint.document_kind();
         let attributes = Attributes {
             operation: Operation::Connect,
-            resource: self.target.group_resource(),
+            resource: self.endpoint.group_resource(),
             subresource: &self.info.subresource,
             schema: catalog().kind(kind).ok_or_else(|| Status::internal(format!("{kind} is not known")))?,
             namespace: &self.info.namespace,
@@ -97,11 +97,11 @@ impl Connect {
             user: &self.user,
             version: &self.info.version,
             is_dry_run: false,
-            is_own: false,
+            is_loopback: false,
         };
         let request = AdmissionRequest {
             attributes,
-            endpoint: &self.target,
+            endpoint: &self.endpoint,
             options: &(),
             deadline: None,
             warnings,
@@ -124,10 +124,10 @@ impl Connect {
     /// Returns the current object with this name, in the namespace of the request. As in kube-apiserver, a 404 names
     /// the requested resource, whatever kind is missing.
     async fn object(&self, plural: &str, name: &str) -> Result<Value, Status> {
-        let target = self.server.served().preferred("", plural).ok_or_else(Status::no_such_path)?;
-        let namespace = Some(self.info.namespace.as_str()).filter(|_| target.is_namespaced());
-        let found = read::object(&self.server, &target, namespace, name).await?;
-        found.ok_or_else(|| Status::not_found(&self.target.group_resource(), name))
+        let endpoint = self.server.served().preferred("", plural).ok_or_else(Status::no_such_path)?;
+        let namespace = Some(self.info.namespace.as_str()).filter(|_| endpoint.is_namespaced());
+        let found = read::object(&self.server, &endpoint, namespace, name).await?;
+        found.ok_or_else(|| Status::not_found(&self.endpoint.group_resource(), name))
     }
 
     /// Returns the address of the kubelet of a node.

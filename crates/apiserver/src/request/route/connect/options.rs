@@ -10,15 +10,15 @@ use pintle_schema::resource::Access;
 use pintle_schema::types::{Special, Type};
 use pintle_schema::{Struct, decode};
 
-/// Decodes the options of a request for `target`.
+/// Decodes the options of a request for `endpoint`.
 ///
 /// # Errors
 /// 400 for an invalid value.
-pub(super) fn read(target: &ResourceEndpoint, info: &RequestInfo, query: &Query) -> Result<Value, Status> {
-    let access = target.subresource().map(|sub| &sub.access);
+pub(super) fn read(endpoint: &ResourceEndpoint, info: &RequestInfo, query: &Query) -> Result<Value, Status> {
+    let access = endpoint.subresource().map(|sub| &sub.access);
     let (kind, path) = match access {
-        Some(Access::Text { options }) => (kind_of(target, options), None),
-        Some(Access::Connect { subpath }) => (target.document_kind().clone(), subpath.then(|| path(info))),
+        Some(Access::Text { options }) => (kind_of(endpoint, options), None),
+        Some(Access::Connect { subpath }) => (endpoint.document_kind().clone(), subpath.then(|| path(info))),
         _ => return Err(Status::method_not_allowed()),
     };
     let schema = catalog().kind(&kind).ok_or_else(|| Status::internal(format!("{kind} is not known")))?;
@@ -39,8 +39,8 @@ pub(super) fn read(target: &ResourceEndpoint, info: &RequestInfo, query: &Query)
     Ok(decoded.map_err(|error| Status::bad_request(error.to_string()))?.value)
 }
 
-fn kind_of(target: &ResourceEndpoint, options: &Struct) -> GroupVersionKind {
-    target.version().group_version().with_kind(options.go_name.clone())
+fn kind_of(endpoint: &ResourceEndpoint, options: &Struct) -> GroupVersionKind {
+    endpoint.version().group_version().with_kind(options.go_name.clone())
 }
 
 /// Returns the value of an option, if the query has it.
@@ -96,8 +96,9 @@ mod tests {
         let query = Query::parse(query);
         let info = RequestInfo::of(&Method::GET, path, &query).unwrap();
         let pods = catalog().resources().iter().find(|resource| resource.names.plural == "pods").unwrap();
-        let target = ResourceEndpoint::new(Arc::clone(pods), 0).with_subresource(&info.subresource).unwrap();
-        let read = read(&target, &info, &query).map_err(|status| status.message)?;
+        let endpoint =
+            ResourceEndpoint::new(Arc::clone(pods), 0).with_subresource(&info.subresource).unwrap();
+        let read = read(&endpoint, &info, &query).map_err(|status| status.message)?;
         Ok(String::from_utf8(to_json(&read)).unwrap())
     }
 

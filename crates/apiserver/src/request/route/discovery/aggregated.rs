@@ -25,7 +25,7 @@ pub(super) fn wanted(head: &Parts) -> Option<Negotiated> {
 }
 
 /// Returns the document of `/api` (core group) or `/apis` (all other groups); 304 if the ETag matches.
-pub(super) fn answer(
+pub(super) fn respond(
     groups: &[ListedGroup<'_>],
     core: bool,
     negotiated: &Negotiated,

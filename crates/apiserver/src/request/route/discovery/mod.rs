@@ -32,28 +32,28 @@ enum DiscoveryPath<'a> {
 ///
 /// # Errors
 /// 404 for an unknown version, 405, 406.
-pub(super) fn answer(server: &Server, head: &Parts, path: &str) -> Result<Response, Status> {
+pub(super) fn respond(server: &Server, head: &Parts, path: &str) -> Result<Response, Status> {
     let Some(parsed) = DiscoveryPath::of(path) else { return Ok(not_found()) };
     let (served, api_services) = (server.served(), server.aggregation.api_services().unwrap_or_default());
     let listed = || listing::groups(&served, &api_services);
     let document = match parsed {
         // kube-aggregator serves these two for every method, and its routes do not check media types.
         DiscoveryPath::Group(name) => match listed().iter().find(|group| group.name == name) {
-            Some(group) => return respond(head, &legacy::group(group, true)),
+            Some(group) => return document_response(head, &legacy::group(group, true)),
             None => return Ok(not_found()),
         },
         DiscoveryPath::Groups => {
             let aggregated = aggregated::wanted(head).filter(|_| !path.ends_with('/'));
             return match aggregated {
-                Some(negotiated) => Ok(aggregated::answer(&listed(), false, &negotiated, head)),
-                None => respond(head, &legacy::groups(&listed())),
+                Some(negotiated) => Ok(aggregated::respond(&listed(), false, &negotiated, head)),
+                None => document_response(head, &legacy::groups(&listed())),
             };
         }
         DiscoveryPath::CoreVersions => {
             only_get(head)?;
             DISCOVERY.check(head)?;
             if let Some(negotiated) = aggregated::wanted(head) {
-                return Ok(aggregated::answer(&listed(), true, &negotiated, head));
+                return Ok(aggregated::respond(&listed(), true, &negotiated, head));
             }
             legacy::core(&served, server.advertised_address())
         }
@@ -69,7 +69,7 @@ pub(super) fn answer(server: &Server, head: &Parts, path: &str) -> Result<Respon
             legacy::resources(name, version)
         }
     };
-    respond(head, &document)
+    document_response(head, &document)
 }
 
 impl<'a> DiscoveryPath<'a> {
@@ -90,7 +90,7 @@ fn only_get(head: &Parts) -> Result<(), Status> {
     if head.method == Method::GET { Ok(()) } else { Err(Status::method_not_allowed()) }
 }
 
-fn respond(head: &Parts, document: &Value) -> Result<Response, Status> {
+fn document_response(head: &Parts, document: &Value) -> Result<Response, Status> {
     let negotiated = respond::negotiate_plain(head)?;
     Ok(respond::document(200, &negotiated, document))
 }

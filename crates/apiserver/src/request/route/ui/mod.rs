@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; \
     base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'";
 
-pub(super) async fn answer(server: &Server, head: &Parts, path: &str) -> Result<Response, Status> {
+pub(super) async fn respond(server: &Server, head: &Parts, path: &str) -> Result<Response, Status> {
     if !matches!(head.method, Method::GET | Method::HEAD) {
         return Err(Status::method_not_allowed());
     }

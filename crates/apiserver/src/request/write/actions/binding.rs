@@ -52,8 +52,8 @@ pub(super) async fn bind(
 /// kube-apiserver has no reason for these errors, so clients see 500 without one.
 fn validate_binding(ctx: &WriteContext, document: &Value) -> Result<(), Status> {
     let mut errors = ErrorList::new();
-    let place = FieldValue::root(document, ctx.target.document_schema());
-    pintle_catalog::validation::of("", "Binding").validate(&place, &ctx.validation_context(), &mut errors);
+    let root = FieldValue::root(document, ctx.endpoint.document_schema());
+    pintle_catalog::validation::of("", "Binding").validate(&root, &ctx.validation_context(), &mut errors);
     if errors.is_empty() {
         Ok(())
     } else {
@@ -101,8 +101,8 @@ impl Binding {
 
     fn applied_to(&self, pod: &Value, now: &str) -> Value {
         let mut pod = pod.clone();
-        if let Some(place) = pod.entry_at(&["spec", "nodeName"]) {
-            *place = self.node.as_str().into();
+        if let Some(slot) = pod.entry_at(&["spec", "nodeName"]) {
+            *slot = self.node.as_str().into();
         }
         // The scheduler's nomination has no use any more.
         pod.take_at(&["status", "nominatedNodeName"]);

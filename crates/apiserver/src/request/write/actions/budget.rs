@@ -47,15 +47,15 @@ pub(super) fn decrement(budget: &Value, pod: &str, now: &str) -> Result<Value, S
         return Err(because(too_many(0), exhausted(budget)));
     }
     let mut budget = budget.clone();
-    if let Some(place) = budget.entry_at(&["status", "disruptionsAllowed"]) {
-        *place = Value::Int(allowed - 1);
+    if let Some(slot) = budget.entry_at(&["status", "disruptionsAllowed"]) {
+        *slot = Value::Int(allowed - 1);
     }
     if allowed == 1 {
         let generation = count(&budget, "observedGeneration");
         condition::replace(&mut budget, insufficient(generation), now);
     }
-    if let Some(place) = budget.entry_at(&["status", "disruptedPods", pod]) {
-        *place = now.into();
+    if let Some(slot) = budget.entry_at(&["status", "disruptedPods", pod]) {
+        *slot = now.into();
     }
     Ok(budget)
 }
@@ -72,12 +72,12 @@ pub(super) fn busy(name: &str) -> Status {
 fn exhausted(budget: &Value) -> String {
     let name = budget.name();
     let conditions = budget.at(&["status", "conditions"]).and_then(Value::as_list);
-    let mut refusals = conditions.into_iter().flatten().filter(|condition| {
+    let mut rejections = conditions.into_iter().flatten().filter(|condition| {
         condition.text_at(&["type"]) == "DisruptionAllowed" && condition.text_at(&["status"]) == "False"
     });
-    let refusal = refusals.next().map(|found| (found.text_at(&["reason"]), found.text_at(&["message"])));
+    let rejection = rejections.next().map(|found| (found.text_at(&["reason"]), found.text_at(&["message"])));
     let (healthy, wanted) = (count(budget, "currentHealthy"), count(budget, "desiredHealthy"));
-    match refusal.filter(|(_, message)| !message.is_empty()) {
+    match rejection.filter(|(_, message)| !message.is_empty()) {
         // After a failed sync the numbers are not reliable.
         Some(("SyncFailed", message)) => format!(
             "The disruption budget {name} does not allow evicting pods currently because it failed sync: {message}"
@@ -195,9 +195,9 @@ mod tests {
             ),
             (&failed("Odd"), 429, "does not allow evicting pods currently (Odd): why"),
         ] {
-            let refused = decrement(&budget("{}", status), "p", "now").unwrap_err();
-            assert_eq!(refused.code, code, "{status}");
-            let causes = refused.details.unwrap().causes;
+            let rejected = decrement(&budget("{}", status), "p", "now").unwrap_err();
+            assert_eq!(rejected.code, code, "{status}");
+            let causes = rejected.details.unwrap().causes;
             assert_eq!(causes[0].message, format!("The disruption budget b {cause}"));
         }
     }

@@ -4,11 +4,11 @@ use pintle_meta::{List, Value};
 
 /// Replaces the condition of the same type, or appends it. `lastTransitionTime` changes only with the status.
 pub(super) fn replace(object: &mut Value, mut condition: Value, now: &str) {
-    let Some(place) = object.entry_at(&["status", "conditions"]) else { return };
-    if place.is_null() {
-        *place = Value::List(List::new());
+    let Some(slot) = object.entry_at(&["status", "conditions"]) else { return };
+    if slot.is_null() {
+        *slot = Value::List(List::new());
     }
-    let Some(conditions) = place.as_list_mut() else { return };
+    let Some(conditions) = slot.as_list_mut() else { return };
     let is_same = |old: &Value| old.text_at(&["type"]) == condition.text_at(&["type"]);
     let before = conditions.iter().position(is_same);
     let kept = before

@@ -105,9 +105,9 @@ pub(super) async fn evict(ctx: &WriteContext, document: &Value) -> Result<(), St
 
 /// The PodDisruptionBudget that selects `pod`.
 async fn budget_of(ctx: &WriteContext, pod: &Value) -> Result<Option<Value>, Status> {
-    let target = ctx.server.served().preferred("policy", "poddisruptionbudgets");
-    let target = target.ok_or_else(Status::no_such_path)?;
-    let budgets = read::objects(&ctx.server, &target, pod.namespace(), &Query::default()).await?;
+    let endpoint = ctx.server.served().preferred("policy", "poddisruptionbudgets");
+    let endpoint = endpoint.ok_or_else(Status::no_such_path)?;
+    let budgets = read::objects(&ctx.server, &endpoint, pod.namespace(), &Query::default()).await?;
     let mut found = None;
     for budget in budgets {
         if budget::selects(&budget, pod) && found.replace(budget).is_some() {
@@ -121,8 +121,8 @@ async fn budget_of(ctx: &WriteContext, pod: &Value) -> Result<Option<Value>, Sta
 /// Decrements the allowed disruptions of the live budget, and deletes the pod. A rejected delete does not use
 /// up the budget. After a server error it stays decremented, because the pod may be deleted.
 async fn disrupt(pods: &WriteContext, eviction: &EvictionRequest, budget: &Value) -> Result<(), Status> {
-    let target = pods.server.served().preferred("policy", "poddisruptionbudgets");
-    let status = target.and_then(|target| target.with_subresource("status"));
+    let endpoint = pods.server.served().preferred("policy", "poddisruptionbudgets");
+    let status = endpoint.and_then(|endpoint| endpoint.with_subresource("status"));
     let budgets = WriteContext::loopback(&pods.server, &status.ok_or_else(Status::no_such_path)?, budget)?;
     let dry_run = eviction.options.dry_run || eviction.problem.is_some();
     let options = WriteOptions { dry_run, ..WriteOptions::default() };
@@ -174,8 +174,8 @@ fn read_options(ctx: &WriteContext, document: &Value) -> Result<EvictionRequest,
     let in_body: Vec<&str> = in_body.into_iter().flatten().filter_map(Value::as_str).collect();
     if in_body.is_empty() {
         let dry_run = in_query.iter().map(|word| Value::from(*word)).collect::<Value>();
-        if let Some(place) = delete.entry_at(&["dryRun"]) {
-            *place = dry_run;
+        if let Some(slot) = delete.entry_at(&["dryRun"]) {
+            *slot = dry_run;
         }
     } else if !in_query.is_empty() && in_query != in_body {
         return Err(Status::unclassified(format!(

@@ -32,9 +32,9 @@ pub enum Action {
 }
 
 impl Action {
-    /// Action that a POST to `target` requests.
-    pub fn of(target: &ResourceEndpoint) -> Option<Action> {
-        let kind = target.document_kind();
+    /// Action that a POST to `endpoint` requests.
+    pub fn of(endpoint: &ResourceEndpoint) -> Option<Action> {
+        let kind = endpoint.document_kind();
         match (kind.group.as_str(), kind.kind.as_str()) {
             ("", "Binding") => Some(Action::Bind),
             ("policy", "Eviction") => Some(Action::Evict),
@@ -56,18 +56,18 @@ impl Action {
 pub async fn act(
     server: Arc<Server>,
     request: Authorized,
-    target: ResourceEndpoint,
+    endpoint: ResourceEndpoint,
     action: Action,
     warnings: Arc<Warnings>,
 ) -> Result<Response, Status> {
     if action == Action::IssueToken {
-        return token_request::respond(server, request, target, warnings).await;
+        return token_request::respond(server, request, endpoint, warnings).await;
     }
-    let endpoint = target.clone();
+    let posted_to = endpoint.clone();
     // `bindings` is also a resource of its own, which stores nothing.
-    let target = if endpoint.subresource().is_none() { pod_binding(&server)? } else { target };
-    let (ctx, body) = begin(server, request, target, warnings)?;
-    Box::pin(respond(ctx, action, body, endpoint)).await
+    let endpoint = if posted_to.subresource().is_none() { pod_binding(&server)? } else { endpoint };
+    let (ctx, body) = begin(server, request, endpoint, warnings)?;
+    Box::pin(respond(ctx, action, body, posted_to)).await
 }
 
 fn pod_binding(server: &Server) -> Result<ResourceEndpoint, Status> {
@@ -79,39 +79,39 @@ async fn respond(
     ctx: WriteContext,
     action: Action,
     body: Incoming,
-    endpoint: ResourceEndpoint,
+    posted_to: ResourceEndpoint,
 ) -> Result<Response, Status> {
     let format = decode::body_format(&ctx.head.headers)?;
     let body = ctx.read_body(body).await?;
     let options = WriteOptions::read(&ctx.query, OptionsKind::Create)?;
     let expected = Expected {
-        kind: ctx.target.document_kind(),
-        schema: ctx.target.document_schema(),
+        kind: ctx.endpoint.document_kind(),
+        schema: ctx.endpoint.document_schema(),
         also: action.also_reads(),
     };
     let document = decode::document(&expected, format, &body, options.field_validation, &ctx.warnings)?;
     ctx.record(|audit| audit.record_object(&document));
     let negotiated = ctx.negotiated.clone();
-    carry_out(ctx, action, document, endpoint, &options).await?;
+    carry_out(ctx, action, document, posted_to, &options).await?;
     Ok(respond::status_document(201, &negotiated, Status::created()))
 }
 
-/// Runs the action of a document that was posted to `endpoint`.
+/// Runs the action of a document that was posted to `posted_to`.
 pub(super) async fn carry_out(
     mut ctx: WriteContext,
     action: Action,
     mut document: Value,
-    endpoint: ResourceEndpoint,
+    posted_to: ResourceEndpoint,
     options: &WriteOptions,
 ) -> Result<(), Status> {
-    let is_collection = endpoint.subresource().is_none();
+    let is_collection = posted_to.subresource().is_none();
     // UID and resourceVersion of a binding are preconditions, except in the `bindings` resource.
     if action != Action::Bind || is_collection {
         object_meta::wipe_system(&mut document);
     }
     metadata::set_namespace(&ctx, &mut document)?;
     // Plugins for pods ignore the `bindings` resource.
-    let posted = WriteContext { target: endpoint, ..ctx.clone() };
+    let posted = WriteContext { endpoint: posted_to, ..ctx.clone() };
     let (document, permit) = validating_admission::action(&posted, document, options.dry_run).await?;
     match action {
         Action::Bind => {
@@ -127,10 +127,10 @@ pub(super) async fn carry_out(
 
 /// Context for the whole object, or for another subresource of it.
 fn with_subresource(ctx: &WriteContext, subresource: Option<&str>) -> Result<WriteContext, Status> {
-    let whole = ctx.target.clone().whole();
-    let target = match subresource {
+    let whole = ctx.endpoint.clone().whole();
+    let endpoint = match subresource {
         Some(name) => whole.with_subresource(name).ok_or_else(Status::no_such_path)?,
         None => whole,
     };
-    Ok(WriteContext { target, ..ctx.clone() })
+    Ok(WriteContext { endpoint, ..ctx.clone() })
 }

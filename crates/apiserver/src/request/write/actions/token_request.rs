@@ -35,11 +35,11 @@ enum Bound {
 pub(super) async fn respond(
     server: Arc<Server>,
     request: Authorized,
-    target: ResourceEndpoint,
+    endpoint: ResourceEndpoint,
     warnings: Arc<Warnings>,
 ) -> Result<Response, Status> {
     let annotations = Arc::clone(&request.received.annotations);
-    let (ctx, body) = begin(server, request, target, warnings)?;
+    let (ctx, body) = begin(server, request, endpoint, warnings)?;
     // Without a signing key, kube-apiserver does not have this subresource.
     let issuer = ctx.server.authentication.token_issuer.as_ref().ok_or_else(Status::no_such_path)?;
     let (document, options) = read(&ctx, body).await?;
@@ -54,8 +54,8 @@ async fn read(ctx: &WriteContext, body: Incoming) -> Result<(Value, WriteOptions
     let format = decode::body_format(&ctx.head.headers)?;
     let body = ctx.read_body(body).await?;
     let options = WriteOptions::read(&ctx.query, OptionsKind::Create)?;
-    let kind_schema = ctx.target.document_schema();
-    let expected = Expected { kind: ctx.target.document_kind(), schema: kind_schema, also: None };
+    let kind_schema = ctx.endpoint.document_schema();
+    let expected = Expected { kind: ctx.endpoint.document_kind(), schema: kind_schema, also: None };
     let mut document = decode::document(&expected, format, &body, options.field_validation, &ctx.warnings)?;
     defaults::apply(kind_schema, &mut document);
     ctx.record(|audit| audit.record_object(&document));
@@ -111,8 +111,8 @@ async fn issue(
         let reported = lifetime.reported;
         ctx.warnings
             .add(format!("requested expiration of {requested} seconds shortened to {reported} seconds"));
-        if let Some(place) = document.entry_at(&["spec", "expirationSeconds"]) {
-            *place = reported.into();
+        if let Some(slot) = document.entry_at(&["spec", "expirationSeconds"]) {
+            *slot = reported.into();
         }
     }
     let id = ctx.server.sources.uuid();
@@ -137,7 +137,7 @@ async fn issue(
 
 /// Sets what the client left out, and removes a status.
 fn complete(ctx: &WriteContext, issuer: &TokenIssuer, account: &Value, now: i64, document: &mut Value) {
-    let schema = ctx.target.document_schema();
+    let schema = ctx.endpoint.document_schema();
     set_meta(schema, document, "name", account.name());
     set_meta(schema, document, "uid", account.uid());
     set_meta(schema, document, "creationTimestamp", Time::from_unix(now).to_value());
@@ -151,7 +151,7 @@ fn complete(ctx: &WriteContext, issuer: &TokenIssuer, account: &Value, now: i64,
 
 fn set(ctx: &WriteContext, document: &mut Value, field: &str, value: Value) {
     if let Some(map) = document.as_map_mut() {
-        schema::set_field(ctx.target.document_schema(), map, field, value);
+        schema::set_field(ctx.endpoint.document_schema(), map, field, value);
     }
 }
 

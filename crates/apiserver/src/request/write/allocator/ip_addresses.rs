@@ -48,7 +48,7 @@ pub(super) enum Failure {
     Full,
     /// The IPAddress could not be created.
     #[error("{0}")]
-    Refused(Status),
+    Rejected(Status),
 }
 
 impl Failure {
@@ -57,7 +57,7 @@ impl Failure {
         let name = &service.name;
         match self {
             // A server error, which may be gone after a retry.
-            Failure::Refused(status) if status.code >= 500 || status.code == 429 => status,
+            Failure::Rejected(status) if status.code >= 500 || status.code == 429 => status,
             Failure::Full => {
                 let name = go_quote(name);
                 Status::internal(format!("failed to allocate a serviceIP for Service {name}: {self}"))
@@ -110,12 +110,13 @@ impl AddressAllocator<'_> {
 
     async fn allocate_from(&self, range: &Range, freshness: Freshness) -> Result<Allocated, Failure> {
         let server = &self.ctx.server;
-        let view = server.cache.resource(target(server)?.storage_prefix().ok_or(Failure::NoRange)?);
+        let view =
+            server.cache.resource(ip_address_endpoint(server)?.storage_prefix().ok_or(Failure::NoRange)?);
         let request = ListRequest::new(view.range(None), freshness);
         let used = view
             .list(request)
             .await
-            .map_err(|error| Failure::Refused(crate::storage_errors::cache_status(error)))?;
+            .map_err(|error| Failure::Rejected(crate::storage_errors::cache_status(error)))?;
         let candidates = range.candidates(&mut |below| server.sources.below(below));
         for address in candidates.filter(|address| used.get(&view.key(None, &address.to_string())).is_none())
         {
@@ -141,13 +142,17 @@ impl AddressAllocator<'_> {
 
     async fn create(&self, address: IpAddr) -> Result<Allocated, Failure> {
         let server = &self.ctx.server;
-        match server.loopback.create(server, &target(server)?, ip_address(self.owner, address)).await {
+        match server
+            .loopback
+            .create(server, &ip_address_endpoint(server)?, ip_address(self.owner, address))
+            .await
+        {
             Ok(_) => Ok(Allocated { address, is_new: true }),
             Err(status) if status.code == 409 && self.was_allocated(address).await? => {
                 Ok(Allocated { address, is_new: false })
             }
             Err(status) if status.code == 409 => Err(Failure::Taken),
-            Err(status) => Err(Failure::Refused(status)),
+            Err(status) => Err(Failure::Rejected(status)),
         }
     }
 
@@ -158,12 +163,15 @@ impl AddressAllocator<'_> {
             return Ok(false);
         }
         let server = &self.ctx.server;
-        let found = server.loopback.get(server, &target(server)?, &ip_address(self.owner, address)).await;
-        Ok(found.map_err(Failure::Refused)?.and_then(|found| parent(&found)).as_ref() == Some(self.owner))
+        let found = server
+            .loopback
+            .get(server, &ip_address_endpoint(server)?, &ip_address(self.owner, address))
+            .await;
+        Ok(found.map_err(Failure::Rejected)?.and_then(|found| parent(&found)).as_ref() == Some(self.owner))
     }
 
     async fn ranges(&self, family: IpFamily, freshness: Freshness) -> Result<Vec<Range>, Failure> {
-        let mut ranges = ranges(&self.ctx.server, freshness).await.map_err(Failure::Refused)?;
+        let mut ranges = ranges(&self.ctx.server, freshness).await.map_err(Failure::Rejected)?;
         ranges.retain(|range| range.family() == family);
         Ok(ranges)
     }
@@ -171,11 +179,11 @@ impl AddressAllocator<'_> {
 
 /// Deletes the IPAddress if it belongs to `owner`.
 pub(super) async fn release(server: &Arc<Server>, owner: &Owner, address: IpAddr) -> Result<(), Status> {
-    let target = target(server).map_err(|failure| Status::internal(failure.to_string()))?;
+    let endpoint = ip_address_endpoint(server).map_err(|failure| Status::internal(failure.to_string()))?;
     let named = ip_address(owner, address);
-    match server.loopback.get(server, &target, &named).await? {
+    match server.loopback.get(server, &endpoint, &named).await? {
         Some(found) if parent(&found).as_ref() == Some(owner) => {
-            server.loopback.delete(server, &target, &found).await
+            server.loopback.delete(server, &endpoint, &found).await
         }
         _ => Ok(()),
     }
@@ -208,6 +216,6 @@ pub fn ip_address(owner: &Owner, address: IpAddr) -> Value {
     Value::from([("metadata", metadata), ("spec", Value::from([("parentRef", parent)]))])
 }
 
-fn target(server: &Server) -> Result<ResourceEndpoint, Failure> {
+fn ip_address_endpoint(server: &Server) -> Result<ResourceEndpoint, Failure> {
     server.served().preferred("networking.k8s.io", "ipaddresses").ok_or(Failure::NoRange)
 }

@@ -38,7 +38,7 @@ pub(super) async fn allocate(
     live: Option<&LiveObject>,
     dry_run: bool,
 ) -> Result<Allocation, Status> {
-    if !ctx.target.resource.strategy.allocates_addresses() || ctx.target.subresource().is_some() {
+    if !ctx.endpoint.resource.strategy.allocates_addresses() || ctx.endpoint.subresource().is_some() {
         return Ok(Allocation::default());
     }
 
@@ -80,7 +80,7 @@ async fn allocate_service(
 
 /// Releases the addresses and ports of a deleted object.
 pub(super) async fn release_deleted(ctx: &WriteContext, gone: &Value) {
-    if ctx.target.resource.strategy.allocates_addresses() {
+    if ctx.endpoint.resource.strategy.allocates_addresses() {
         // It logs its own errors, and fails only when the runtime shuts down.
         let _ = service::release_deleted(&ctx.server, gone.clone()).await;
     }
@@ -114,7 +114,7 @@ impl Allocation {
     /// Empty allocation for a write of `object`.
     pub(super) fn of(ctx: &WriteContext, object: &Value) -> Allocation {
         let mut allocation = Allocation::default();
-        if ctx.target.resource.strategy.allocates_addresses() {
+        if ctx.endpoint.resource.strategy.allocates_addresses() {
             allocation.owner = Some((Arc::clone(&ctx.server), Owner::of(object)));
         }
         allocation

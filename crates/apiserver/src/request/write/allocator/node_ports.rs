@@ -213,8 +213,8 @@ fn to_stored(server: &Server, ports: &NodePortRange) -> Result<Bytes, Status> {
     for (member, value) in
         [("range", Value::from(ports.range())), ("data", base64::encode(&ports.data()).into())]
     {
-        if let Some(place) = record.entry_at(&[member]) {
-            *place = value;
+        if let Some(slot) = record.entry_at(&[member]) {
+            *slot = value;
         }
     }
     form::stored_bytes(&storage, &record, server.config.stored_as)

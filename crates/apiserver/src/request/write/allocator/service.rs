@@ -45,9 +45,9 @@ pub(super) fn release_deleted(server: &Arc<Server>, gone: Value) -> JoinHandle<(
 }
 
 async fn delete_endpoints(server: &Arc<Server>, service: &Value) -> Result<(), Status> {
-    let Some(target) = server.served().preferred("", "endpoints") else { return Ok(()) };
-    match server.loopback.get(server, &target, service).await? {
-        Some(endpoints) => server.loopback.delete(server, &target, &endpoints).await,
+    let Some(endpoint) = server.served().preferred("", "endpoints") else { return Ok(()) };
+    match server.loopback.get(server, &endpoint, service).await? {
+        Some(endpoints) => server.loopback.delete(server, &endpoint, &endpoints).await,
         None => Ok(()),
     }
 }

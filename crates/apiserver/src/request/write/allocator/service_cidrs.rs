@@ -39,8 +39,8 @@ pub(super) struct Range {
 /// Those of a list of ServiceCIDRs.
 pub(super) async fn ranges(server: &Server, freshness: Freshness) -> Result<Vec<Range>, Status> {
     let served = server.served();
-    let Some(target) = served.preferred("networking.k8s.io", "servicecidrs") else { return Ok(Vec::new()) };
-    let mut found = read::all_objects(server, &target, freshness).await?;
+    let Some(endpoint) = served.preferred("networking.k8s.io", "servicecidrs") else { return Ok(Vec::new()) };
+    let mut found = read::all_objects(server, &endpoint, freshness).await?;
     found.retain(is_ready);
     found.sort_by_key(|range| range.name() != DEFAULT);
     let texts = found.iter().filter_map(|range| range.at(&["spec", "cidrs"])?.as_list());

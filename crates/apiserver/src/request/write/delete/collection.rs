@@ -17,11 +17,11 @@ pub(in crate::request::write) async fn delete_collection(
     ctx: WriteContext,
     body: Incoming,
 ) -> Result<Response, Status> {
-    let listing = ListOptions::read(&ctx.query, &ctx.target, false)?;
+    let listing = ListOptions::read(&ctx.query, &ctx.endpoint, false)?;
     let body = ctx.read_body(body).await?;
     let options = DeleteOptions::read(&ctx, &body)?;
     delete::warn_of_dependents(&ctx, &options);
-    let encoder = ResponseEncoder::new(&ctx.server, &ctx.target, ctx.negotiated.clone(), &ctx.query)?;
+    let encoder = ResponseEncoder::new(&ctx.server, &ctx.endpoint, ctx.negotiated.clone(), &ctx.query)?;
     let deleted = delete_listed(&ctx, listing, &options).await?;
     encoder.list(deleted).await
 }
@@ -39,7 +39,7 @@ async fn delete_listed(
         listing.limit = PAGE;
     }
     let namespace = Some(ctx.namespace.as_str()).filter(|namespace| !namespace.is_empty());
-    let listing = ListQuery::new(ctx.view(), &ctx.target, namespace, &listing)?;
+    let listing = ListQuery::new(ctx.view(), &ctx.endpoint, namespace, &listing)?;
     let all = listing.read().await?;
     let page = listing.page(all.clone()).await?;
     let listed = if is_one_page { page } else { ListPage { objects: all, ..page } };

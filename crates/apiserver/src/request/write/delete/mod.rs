@@ -26,7 +26,7 @@ pub(super) async fn delete(ctx: WriteContext, body: Incoming) -> Result<Response
     let options = DeleteOptions::read(&ctx, &body)?;
     warn_of_dependents(&ctx, &options);
     check_object_name(&ctx.name)?;
-    if let Some(why) = ctx.target.resource.validation.delete_forbidden(&ctx.name) {
+    if let Some(why) = ctx.endpoint.resource.validation.delete_forbidden(&ctx.name) {
         return Err(Status::forbidden(&ctx.group_resource(), &ctx.name, why));
     }
     let deleted = delete_object(&ctx, &ctx.name, &options).await?;
@@ -35,7 +35,7 @@ pub(super) async fn delete(ctx: WriteContext, body: Incoming) -> Result<Response
         _ => 200,
     };
     match deleted {
-        Deleted::Gone(object) if !ctx.target.resource.flags.returns_deleted_object => {
+        Deleted::Gone(object) if !ctx.endpoint.resource.flags.returns_deleted_object => {
             Ok(respond::status_document(code, &ctx.negotiated, success(&ctx, &object)))
         }
         Deleted::Gone(object) | Deleted::Pending(object) => ctx.respond(code, object),
@@ -53,7 +53,7 @@ pub(super) enum Deleted {
 /// Adds a warning for kinds that orphan their dependents by default, unless the request has a propagation policy.
 fn warn_of_dependents(ctx: &WriteContext, options: &DeleteOptions) {
     if options.orphan_dependents.is_none() && options.propagation.is_none() {
-        let warning = ctx.target.resource.strategy.delete_warning();
+        let warning = ctx.endpoint.resource.strategy.delete_warning();
         warning.into_iter().for_each(|text| ctx.warnings.add(text.to_owned()));
     }
 }
@@ -124,7 +124,7 @@ async fn remove(
         // The watch event of the deletion has the same resourceVersion.
         let mut object = live.object.clone();
         object_meta::set_meta(
-            &ctx.target.version().schema,
+            &ctx.endpoint.version().schema,
             &mut object,
             "resourceVersion",
             revision.to_string(),
@@ -155,7 +155,7 @@ async fn admit(
     grace: Option<i64>,
 ) -> Result<validating_admission::AdmissionPermit, Status> {
     let grace_period_seconds =
-        if ctx.target.resource.flags.graceful_deletion { grace } else { options.grace_period_seconds };
+        if ctx.endpoint.resource.flags.graceful_deletion { grace } else { options.grace_period_seconds };
     validating_admission::delete(
         ctx,
         live,

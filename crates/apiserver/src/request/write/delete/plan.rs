@@ -26,7 +26,7 @@ pub(super) enum Plan {
 
 /// Plans the delete of `object`.
 pub(super) fn plan(ctx: &WriteContext, object: &Value, options: &DeleteOptions) -> Plan {
-    if object.deletion_timestamp().is_some() && !ctx.target.resource.strategy.may_finish_deletion(object) {
+    if object.deletion_timestamp().is_some() && !ctx.endpoint.resource.strategy.may_finish_deletion(object) {
         return Plan::Wait;
     }
     let mut marked = object.clone();
@@ -42,7 +42,7 @@ pub(super) fn plan(ctx: &WriteContext, object: &Value, options: &DeleteOptions) 
         let over = marked.deletion_grace_period_seconds() == Some(0) && !finalizers;
         return if over { Plan::MarkAndRemove(marked) } else { Plan::Mark(marked) };
     }
-    if !finalizers && ctx.target.resource.strategy.may_finish_deletion(&marked) {
+    if !finalizers && ctx.endpoint.resource.strategy.may_finish_deletion(&marked) {
         return Plan::Remove;
     }
     let marked = mark_deleted(ctx, marked);
@@ -51,7 +51,7 @@ pub(super) fn plan(ctx: &WriteContext, object: &Value, options: &DeleteOptions) 
 
 /// Starts or shortens the grace period of a resource that has one.
 fn grace(ctx: &WriteContext, marked: &mut Value, object: &Value, options: &DeleteOptions) -> Grace {
-    let resource = &ctx.target.resource;
+    let resource = &ctx.endpoint.resource;
     if !resource.flags.graceful_deletion {
         return Grace::None;
     }
@@ -73,7 +73,7 @@ fn grace(ctx: &WriteContext, marked: &mut Value, object: &Value, options: &Delet
     let Some(seconds) = resource.strategy.grace_period(object, requested) else { return Grace::None };
     set_deletion(ctx, marked, now + period(seconds), seconds);
     if object.generation() > 0 {
-        let schema = &ctx.target.version().schema;
+        let schema = &ctx.endpoint.version().schema;
         object_meta::set_meta(schema, marked, "generation", object.generation() + 1);
     }
     Grace::Started
@@ -81,9 +81,9 @@ fn grace(ctx: &WriteContext, marked: &mut Value, object: &Value, options: &Delet
 
 /// Marks an object that is deleted as soon as it has no finalizers.
 fn mark_deleted(ctx: &WriteContext, mut object: Value) -> Value {
-    let schema = &ctx.target.version().schema;
+    let schema = &ctx.endpoint.version().schema;
     let now = ctx.server.sources.unix_seconds();
-    let strategy = &ctx.target.resource.strategy;
+    let strategy = &ctx.endpoint.resource.strategy;
     if strategy.has_custom_delete() && object.deletion_timestamp().is_none() {
         let stamp = Time::from_unix(now).to_string();
         object_meta::set_meta(schema, &mut object, "deletionTimestamp", stamp);
@@ -101,19 +101,20 @@ fn mark_deleted(ctx: &WriteContext, mut object: Value) -> Value {
 }
 
 fn set_deletion(ctx: &WriteContext, object: &mut Value, until: i64, seconds: i64) {
-    let schema = &ctx.target.version().schema;
+    let schema = &ctx.endpoint.version().schema;
     object_meta::set_meta(schema, object, "deletionTimestamp", Time::from_unix(until).to_string());
     object_meta::set_meta(schema, object, "deletionGracePeriodSeconds", seconds);
 }
 
 /// Sets the finalizers that tell the garbage collector what to do with dependents.
 fn set_propagation(ctx: &WriteContext, object: &mut Value, options: &DeleteOptions) {
-    let default = ctx.target.resource.flags.propagation;
+    let default = ctx.endpoint.resource.flags.propagation;
     if default == DefaultPropagation::Unsupported {
         return replace_finalizers(ctx, object, false, false);
     }
     let has = |name: &str| object.finalizers().any(|finalizer| finalizer == name);
-    let is_custom = ctx.target.resource.strategy.has_custom_delete() && object.deletion_timestamp().is_none();
+    let is_custom =
+        ctx.endpoint.resource.strategy.has_custom_delete() && object.deletion_timestamp().is_none();
     let (orphan, foreground) = match (options.orphan_dependents, options.propagation) {
         // A custom delete treats `orphanDependents: false` as foreground deletion.
         (Some(orphan), _) => (orphan, !orphan && is_custom),
@@ -141,7 +142,7 @@ fn replace_finalizers(ctx: &WriteContext, object: &mut Value, orphan: bool, fore
         object.remove_meta("finalizers");
     } else {
         let list: Value = names.into_iter().map(Value::from).collect();
-        object_meta::set_meta(&ctx.target.version().schema, object, "finalizers", list);
+        object_meta::set_meta(&ctx.endpoint.version().schema, object, "finalizers", list);
     }
 }
 

@@ -32,9 +32,9 @@ pub enum Review {
 }
 
 impl Review {
-    /// Review that a POST to `target` requests.
-    pub fn of(target: &ResourceEndpoint) -> Option<Review> {
-        let kind = target.document_kind();
+    /// Review that a POST to `endpoint` requests.
+    pub fn of(endpoint: &ResourceEndpoint) -> Option<Review> {
+        let kind = endpoint.document_kind();
         match (kind.group.as_str(), kind.kind.as_str()) {
             ("authorization.k8s.io", "SubjectAccessReview" | "LocalSubjectAccessReview") => {
                 Some(Review::SubjectAccess)
@@ -59,11 +59,11 @@ impl Review {
 pub async fn review(
     server: Arc<Server>,
     request: Authorized,
-    target: ResourceEndpoint,
+    endpoint: ResourceEndpoint,
     review: Review,
     warnings: Arc<Warnings>,
 ) -> Result<Response, Status> {
-    let (ctx, body) = begin(server, request, target, warnings)?;
+    let (ctx, body) = begin(server, request, endpoint, warnings)?;
     let workload = Arc::clone(&ctx.workload);
     workload.run(Box::pin(respond(ctx, review, body))).await
 }
@@ -72,21 +72,21 @@ async fn respond(ctx: WriteContext, review: Review, body: Incoming) -> Result<Re
     let format = decode::body_format(&ctx.head.headers)?;
     let body = ctx.read_body(body).await?;
     let options = WriteOptions::read(&ctx.query, OptionsKind::Create)?;
-    let mut document = decode::object(&ctx.target, format, &body, options.field_validation, &ctx.warnings)?;
+    let mut document = decode::object(&ctx.endpoint, format, &body, options.field_validation, &ctx.warnings)?;
     ctx.record(|audit| audit.record_object(&document));
     object_meta::wipe_system(&mut document);
     metadata::set_namespace(&ctx, &mut document)?;
     field_manager::track_create(&ctx, &mut document);
     let document =
         validating_admission::review(&ctx, document, review.is_validated(), options.dry_run).await?;
-    let answer = match review {
+    let reviewed = match review {
         Review::SubjectAccess => access::subject(&ctx, document).await,
         Review::SelfSubjectAccess => access::self_subject(&ctx, document).await,
         Review::SelfSubjectRules => rules::review(&ctx, &document).await?,
         Review::SelfSubject => subject::review(&ctx),
         Review::Token => authentication::review(&ctx.server.authentication.tokens, document).await?,
     };
-    ctx.respond(201, answer)
+    ctx.respond(201, reviewed)
 }
 
 /// Sets the status of a review.

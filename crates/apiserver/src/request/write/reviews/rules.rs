@@ -28,7 +28,7 @@ pub(super) async fn review(ctx: &WriteContext, document: &Value) -> Result<Value
     if !errors.is_empty() {
         status.insert("evaluationError", pintle_meta::field::aggregate(errors));
     }
-    let kind = ctx.target.document_kind();
+    let kind = ctx.endpoint.document_kind();
     Ok(Value::from([
         ("kind", Value::from(kind.kind.clone())),
         ("apiVersion", Str::from(kind.group_version().to_string()).into()),

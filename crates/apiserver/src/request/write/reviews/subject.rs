@@ -8,7 +8,7 @@ use pintle_meta::{Str, Value};
 
 /// The user of the request.
 pub(super) fn review(ctx: &WriteContext) -> Value {
-    let kind = ctx.target.document_kind();
+    let kind = ctx.endpoint.document_kind();
     Value::from([
         ("kind", Value::from(kind.kind.clone())),
         ("apiVersion", Str::from(kind.group_version().to_string()).into()),

@@ -49,7 +49,7 @@ async fn denied(ctx: &WriteContext, object: &Value, old: Option<&Value>) -> Resu
 
 impl Guard {
     fn of(ctx: &WriteContext) -> Option<Guard> {
-        let resource = &ctx.target.resource;
+        let resource = &ctx.endpoint.resource;
         match (resource.group.as_str(), resource.names.plural.as_str()) {
             (policy_params::GROUP, "validatingadmissionpolicies" | "mutatingadmissionpolicies") => {
                 Some(Guard::Policy)
@@ -77,7 +77,7 @@ impl Guard {
             (Guard::ClaimTemplate, None) => {
                 denied.always = resource_claims::check_spec(ctx, &object["spec"]["spec"]).await?;
             }
-            (Guard::Claim, Some(old)) if ctx.target.subresource().is_some() => {
+            (Guard::Claim, Some(old)) if ctx.endpoint.subresource().is_some() => {
                 denied.always = resource_claims::check_status(ctx, object, old).await?;
             }
             // The spec is immutable, and the status is restored.
@@ -97,13 +97,13 @@ pub(super) async fn create(ctx: &WriteContext, prepared: Prepared) -> Result<Val
     errors.extend(denied.always);
     {
         let hub = hub_form(ctx, storage, &object);
-        let root = FieldValue::root(&hub, form::hub_schema(storage, ctx.target.version()));
-        ctx.target.resource.validation.validate(&root, &ctx.validation_context(), &mut errors);
+        let root = FieldValue::root(&hub, form::hub_schema(storage, ctx.endpoint.version()));
+        ctx.endpoint.resource.validation.validate(&root, &ctx.validation_context(), &mut errors);
         if errors.is_empty() {
             errors.extend(denied.if_valid);
         }
         if errors.is_empty() {
-            errors.extend(object_meta::validate(&object, ctx.target.is_namespaced(), path_segment));
+            errors.extend(object_meta::validate(&object, ctx.endpoint.is_namespaced(), path_segment));
         }
         if errors.is_empty() {
             warn(ctx, &root, None);
@@ -124,15 +124,15 @@ pub(super) async fn update(
 
     let storage = ctx.storage()?;
     let mut errors = ErrorList::new();
-    errors.extend(object_meta::validate(&object, ctx.target.is_namespaced(), path_segment));
+    errors.extend(object_meta::validate(&object, ctx.endpoint.is_namespaced(), path_segment));
     errors.extend(object_meta::validate_update(&object, old));
     let metadata_errors = errors.len();
     errors.extend(denied.always);
     {
         let (hub, old_hub) = (hub_form(ctx, storage, &object), hub_form(ctx, storage, old));
-        let schema = form::hub_schema(storage, ctx.target.version());
+        let schema = form::hub_schema(storage, ctx.endpoint.version());
         let (root, old) = (FieldValue::root(&hub, schema), FieldValue::root(&old_hub, schema));
-        ctx.target.resource.validation.validate_update(&root, &old, &ctx.validation_context(), &mut errors);
+        ctx.endpoint.resource.validation.validate_update(&root, &old, &ctx.validation_context(), &mut errors);
         if errors.len() == metadata_errors {
             errors.extend(denied.if_valid);
         }
@@ -146,23 +146,23 @@ pub(super) async fn update(
 /// Validates a document that is answered and not stored. As in kube-apiserver, the error does not name its kind.
 pub(super) fn review(ctx: &WriteContext, document: &Value) -> Result<(), Status> {
     let mut errors = ErrorList::new();
-    let root = FieldValue::root(document, &ctx.target.version().schema);
-    ctx.target.resource.validation.validate(&root, &ctx.validation_context(), &mut errors);
+    let root = FieldValue::root(document, &ctx.endpoint.version().schema);
+    ctx.endpoint.resource.validation.validate(&root, &ctx.validation_context(), &mut errors);
     if errors.is_empty() {
         return Ok(());
     }
-    Err(Status::invalid(&ctx.target.resource.group, "", "", &errors))
+    Err(Status::invalid(&ctx.endpoint.resource.group, "", "", &errors))
 }
 
 /// Converts the object to the version that its validation uses, whatever version the request has.
 fn hub_form<'a>(ctx: &WriteContext, storage: &Storage, object: &'a Value) -> Cow<'a, Value> {
-    form::hub(&ctx.target.resource, storage, ctx.target.version(), object)
+    form::hub(&ctx.endpoint.resource, storage, ctx.endpoint.version(), object)
 }
 
 /// Adds the warnings of the kind.
 fn warn(ctx: &WriteContext, object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) {
-    let validation = &ctx.target.resource.validation;
-    let warnings = match (ctx.target.subresource(), old) {
+    let validation = &ctx.endpoint.resource.validation;
+    let warnings = match (ctx.endpoint.subresource(), old) {
         (Some(sub), Some(old)) => validation.subresource_warnings(object, old, &sub.name),
         _ => validation.warnings(object, old),
     };
@@ -174,9 +174,9 @@ fn accept(ctx: &WriteContext, object: Value, errors: &ErrorList) -> Result<Valid
     if errors.is_empty() {
         return Ok(Valid { object, _proof: () });
     }
-    let kind = ctx.target.storage_kind();
+    let kind = ctx.endpoint.storage_kind();
     // A custom object may have another kind than its resource, which is one of the errors.
-    let shown = if ctx.target.resource.is_custom() { object.kind() } else { &kind.kind };
+    let shown = if ctx.endpoint.resource.is_custom() { object.kind() } else { &kind.kind };
     Err(Status::invalid(&kind.group, shown, object.name(), errors))
 }
 

@@ -92,7 +92,7 @@ async fn check_admin_access(ctx: &WriteContext, path: String) -> Result<Option<F
 }
 
 fn changes_binding(ctx: &WriteContext, claim: &Value, old: &Value) -> bool {
-    let schema = &ctx.target.version().schema;
+    let schema = &ctx.endpoint.version().schema;
     let claim = FieldValue::root(claim, schema);
     let old = FieldValue::root(old, schema);
     ["status.allocation", "status.reservedFor"]
@@ -125,7 +125,7 @@ fn modified_drivers<'a>(ctx: &WriteContext, claim: &'a Value, old: &'a Value) ->
     let old_devices = old.items_at(&["status", "devices"]);
     let mut old_devices: HashMap<_, _> = old_devices.iter().map(|device| (key(device), device)).collect();
 
-    let root = FieldValue::root(claim, &ctx.target.version().schema);
+    let root = FieldValue::root(claim, &ctx.endpoint.version().schema);
     let fields = root.get("status.devices");
     let mut drivers = BTreeSet::new();
     for (device, field) in claim.items_at(&["status", "devices"]).iter().zip(fields.items()) {

@@ -6,10 +6,10 @@ use hyper::body::Incoming;
 use pintle_meta::status::Details;
 use pintle_meta::{GroupResource, Status};
 
-/// Returns the Status for `answer`, the response to a log request for the pod `name`.
-pub(super) async fn status(answer: http::Response<Incoming>, name: &str) -> Status {
-    let code = answer.status().as_u16();
-    let text = read_text(answer.into_body()).await;
+/// Returns the Status for `response`, the response to a log request for the pod `name`.
+pub(super) async fn status(response: http::Response<Incoming>, name: &str) -> Status {
+    let code = response.status().as_u16();
+    let text = read_text(response.into_body()).await;
     match code {
         500 => Status::internal(text),
         400 => Status::bad_request(text),

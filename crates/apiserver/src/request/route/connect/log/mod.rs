@@ -27,30 +27,30 @@ impl Connect {
             *nothing.status_mut() = StatusCode::NO_CONTENT;
             return Ok(nothing);
         }
-        let place = self.kubelet(node).await?.authority();
+        let address = self.kubelet(node).await?.authority();
         let (namespace, name, query) = (pod.namespace(), pod.name(), self.log_query());
-        let url = format!("https://{place}/containerLogs/{namespace}/{name}/{container}{query}");
+        let url = format!("https://{address}/containerLogs/{namespace}/{name}/{container}{query}");
         let unverified = self.options.get("insecureSkipTLSVerifyBackend").and_then(Value::as_bool);
         let peer = if unverified == Some(true) { Backend::AnyKubelet } else { Backend::Kubelet };
         let request = http::Request::get(&url).body(response::whole(Bytes::new()));
         let request = request.map_err(|error| Status::unclassified(error.to_string()))?;
-        let answer = self.server.kubelets.send(peer, request).await;
-        let answer = answer.map_err(|error| Status::unclassified(format!("Get \"{url}\": {error}")))?;
-        if !(200..=206).contains(&answer.status().as_u16()) {
-            return Err(error_status::status(answer, &self.info.name).await);
+        let response = self.server.kubelets.send(peer, request).await;
+        let response = response.map_err(|error| Status::unclassified(format!("Get \"{url}\": {error}")))?;
+        if !(200..=206).contains(&response.status().as_u16()) {
+            return Err(error_status::status(response, &self.info.name).await);
         }
         if websocket::is_wanted(&self.head.headers) {
-            return self.in_messages(answer.into_body());
+            return self.in_messages(response.into_body());
         }
-        let mut log = http::Response::new(streamed(answer.into_body()));
+        let mut log = http::Response::new(streamed(response.into_body()));
         log.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("text/plain"));
         log.extensions_mut().insert(ProxiedResponse);
         Ok(log)
     }
 
     fn validate_log_options(&self) -> Result<(), Status> {
-        let schema =
-            pintle_catalog::catalog().kind(&self.target.version().group_version().with_kind("PodLogOptions"));
+        let schema = pintle_catalog::catalog()
+            .kind(&self.endpoint.version().group_version().with_kind("PodLogOptions"));
         let schema = schema.ok_or_else(|| Status::internal("the catalog lacks PodLogOptions"))?;
         let mut errors = ErrorList::new();
         let rules = pintle_catalog::validation::of("", "PodLogOptions");

@@ -9,15 +9,15 @@ use pintle_meta::{Status, Value};
 /// Returns `host:port` of a pod behind the service, for the service port with this name.
 pub(super) async fn choose(connect: &Connect, service: &str, port: &str) -> Result<String, Status> {
     let server = &connect.server;
-    let target = server.served().preferred("discovery.k8s.io", "endpointslices");
-    let target = target.ok_or_else(Status::no_such_path)?;
+    let slice_endpoint = server.served().preferred("discovery.k8s.io", "endpointslices");
+    let slice_endpoint = slice_endpoint.ok_or_else(Status::no_such_path)?;
     let label = format!("kubernetes.io/service-name={service}");
     let selector =
         form_urlencoded::Serializer::new(String::new()).append_pair("labelSelector", &label).finish();
     let query = Query::parse(&selector);
-    let slices = read::objects(server, &target, &connect.info.namespace, &query).await?;
+    let slices = read::objects(server, &slice_endpoint, &connect.info.namespace, &query).await?;
     if slices.is_empty() {
-        return Err(Status::not_found(&connect.target.group_resource(), service));
+        return Err(Status::not_found(&connect.endpoint.group_resource(), service));
     }
     let family = match server.config.service_cidrs.first() {
         Some(range) if range.network.is_ipv6() => "IPv6",

@@ -123,12 +123,12 @@ impl Connect {
         if let Ok(host) = HeaderValue::from_str(&host) {
             request.headers_mut().insert(header::HOST, host);
         }
-        let answer = self.server.kubelets.send(location.peer, request).await;
-        let answer = answer.map_err(|error| {
+        let response = self.server.kubelets.send(location.peer, request).await;
+        let response = response.map_err(|error| {
             Status::service_unavailable(format!("error trying to reach service: {error}"))
         })?;
-        let mut answer = proxied(answer);
-        let fields = answer.headers_mut();
+        let mut response = proxied(response);
+        let fields = response.headers_mut();
         if let Some(target) = fields.get(header::LOCATION).and_then(|target| target.to_str().ok()) {
             let target = path.rewrite_link(target, [&location.authority, &host]);
             if let Ok(target) = HeaderValue::from_str(&target) {
@@ -139,9 +139,9 @@ impl Connect {
             fields.remove(header::CONTENT_ENCODING);
             let (path, authority) = (path.clone(), location.authority.clone());
             let rewrite = move |link: &str| path.rewrite_link(link, [&authority, &host]);
-            return Ok(answer.map(|page| links::led(page, packing, rewrite)));
+            return Ok(response.map(|page| links::led(page, packing, rewrite)));
         }
-        Ok(answer)
+        Ok(response)
     }
 
     fn method(&self) -> &Method {

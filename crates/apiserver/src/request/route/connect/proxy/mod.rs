@@ -74,24 +74,24 @@ impl Connect {
     /// Returns the backend on a node: its kubelet, unless the request names another port.
     async fn node(&self) -> Result<Location, Status> {
         let parts = self.scheme_name_port("node")?;
-        let place = self.kubelet(parts.name).await?;
-        let addresses = lookup_host((place.host.as_str(), place.port)).await;
+        let kubelet = self.kubelet(parts.name).await?;
+        let addresses = lookup_host((kubelet.host.as_str(), kubelet.port)).await;
         let addresses =
-            addresses.map_err(|error| Status::bad_request(format!("lookup {}: {error}", place.host)))?;
+            addresses.map_err(|error| Status::bad_request(format!("lookup {}: {error}", kubelet.host)))?;
         for address in addresses {
             allow(address.ip())?;
         }
-        if parts.port.is_empty() || parts.port == place.port.to_string() {
+        if parts.port.is_empty() || parts.port == kubelet.port.to_string() {
             return Ok(Location {
                 peer: Backend::ProxiedKubelet,
                 scheme: "https",
-                authority: place.authority(),
+                authority: kubelet.authority(),
             });
         }
         Ok(Location {
             peer: Backend::Pod,
             scheme: parts.scheme,
-            authority: at_port(&place.host, parts.port)?,
+            authority: at_port(&kubelet.host, parts.port)?,
         })
     }
 

@@ -10,7 +10,7 @@ pub(super) fn of_status(status: &Status) -> Value {
 }
 
 /// Returns the Status when the kubelet rejects the upgrade. `text` is its response, which may be a Status itself.
-pub(super) fn of_refusal(text: &str) -> Value {
+pub(super) fn of_rejection(text: &str) -> Value {
     match parse(text.as_bytes()) {
         Ok(status) if status.kind() == "Status" => bare(status),
         _ => of_status(&Status::internal(format!("unable to upgrade connection: {}", text.trim()))),
@@ -97,8 +97,8 @@ mod tests {
                 r#"{"metadata":{},"status":"Failure","message":"command terminated with non-zero exit code: command terminated with exit code 3","reason":"NonZeroExitCode","details":{"causes":[{"reason":"ExitCode","message":"3"}]}}"#,
             ),
             (of_command(br#"{"status":"Failure","message":"why"}"#), &internal("why")),
-            (of_refusal("no such container\n"), &internal("unable to upgrade connection: no such container")),
-            (of_refusal(r#"{"kind":"Status","apiVersion":"v1","code":403}"#), r#"{"code":403}"#),
+            (of_rejection("no such container\n"), &internal("unable to upgrade connection: no such container")),
+            (of_rejection(r#"{"kind":"Status","apiVersion":"v1","code":403}"#), r#"{"code":403}"#),
         ] {
             assert_eq!(String::from_utf8(to_json(&outcome)).unwrap(), want);
         }

@@ -37,18 +37,19 @@ impl Connect {
         if node.is_empty() {
             return Err(Status::bad_request(format!("pod {} does not have a host assigned", self.info.name)));
         }
-        let place = self.kubelet(node).await?;
+        let kubelet = self.kubelet(node).await?;
         let path = if forwards { "portForward" } else { self.info.subresource.as_str() };
         let slash = if forwards { "" } else { "/" };
         let (namespace, name, query) = (pod.namespace(), pod.name(), self.stream_query());
-        let url = format!("https://{}/{path}/{namespace}/{name}{slash}{container}{query}", place.authority());
+        let url =
+            format!("https://{}/{path}/{namespace}/{name}{slash}{container}{query}", kubelet.authority());
         let url: Uri = url.parse().map_err(|_| Status::unclassified("the kubelet URL is invalid"))?;
         if !headers::asks_upgrade(&self.head.headers) {
             return Err(Status::bad_request("Upgrade request required"));
         }
         let protocols = crate::transport::websocket::protocols(&self.head.headers);
         let offers = |wanted: fn(&str) -> bool| protocols.iter().any(|protocol| wanted(protocol));
-        if place.speaks_websockets {
+        if kubelet.speaks_websockets {
             return self.hand_over(Backend::Kubelet, url).await;
         }
         if !forwards && offers(|protocol| protocol == session::PROTOCOL) {

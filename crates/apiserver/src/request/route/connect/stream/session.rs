@@ -116,18 +116,18 @@ async fn run(server: Arc<Server>, client: OnUpgrade, upgrade: Upgrade, streams: 
 /// Opens a SPDY connection to the kubelet. The error is the Status for the client.
 async fn connect(server: &Server, upgrade: Upgrade) -> Result<TokioIo<Upgraded>, Value> {
     let url = upgrade.url.clone();
-    let answer = upgrade.send(server).await;
-    let mut answer = answer.map_err(|error| {
+    let response = upgrade.send(server).await;
+    let mut response = response.map_err(|error| {
         exec_status::of_status(&Status::internal(format!("error sending request: Post \"{url}\": {error}")))
     })?;
-    if answer.status() != StatusCode::SWITCHING_PROTOCOLS {
-        return Err(exec_status::of_refusal(&read_text(answer.into_body()).await));
+    if response.status() != StatusCode::SWITCHING_PROTOCOLS {
+        return Err(exec_status::of_rejection(&read_text(response.into_body()).await));
     }
-    if answer.headers().get(&STREAM_PROTOCOL).is_none_or(|chosen| chosen != TO_KUBELET) {
+    if response.headers().get(&STREAM_PROTOCOL).is_none_or(|chosen| chosen != TO_KUBELET) {
         let why = format!("the kubelet does not support {TO_KUBELET}");
         return Err(exec_status::of_status(&Status::internal(why)));
     }
-    let upgraded = hyper::upgrade::on(&mut answer).await;
+    let upgraded = hyper::upgrade::on(&mut response).await;
     upgraded.map(TokioIo::new).map_err(|error| exec_status::of_status(&Status::internal(error.to_string())))
 }
 
@@ -177,7 +177,7 @@ async fn open(
     let mut missing = streams.len();
     while missing > 0 {
         match from_kubelet.next().await? {
-            Some(Frame::Answered { .. }) => missing -= 1,
+            Some(Frame::Accepted { .. }) => missing -= 1,
             Some(Frame::Ping(number)) => to_kubelet.ping(number).await?,
             Some(Frame::Reset(_)) | None => return Err(io::Error::other("the kubelet rejected a stream")),
             Some(_) => {}
@@ -274,7 +274,7 @@ async fn down(
                 let _ = pings.try_send(number);
                 continue;
             }
-            Frame::Opened { .. } | Frame::Answered { .. } | Frame::GoAway => continue,
+            Frame::Opened { .. } | Frame::Accepted { .. } | Frame::GoAway => continue,
         };
         let Some(at) = outputs.iter().position(|stream| stream.number == number) else { continue };
         let channel = outputs[at].channel;

@@ -1,7 +1,7 @@
 //! Port-forward with SPDY tunneled through a WebSocket of the client.
 
 use super::super::Connect;
-use super::super::backend_response::refused;
+use super::super::backend_response::rejected;
 use super::copy::{self, BUFFER, Clock};
 use super::upgrade::STREAM_PROTOCOL;
 use crate::transport::{Response, websocket};
@@ -40,16 +40,16 @@ impl Connect {
             .into_iter()
             .filter_map(|protocol| protocol.strip_prefix(TUNNEL.0))
             .collect();
-        let answer = self.spdy_upgrade(url, &inner).send(&self.server).await;
-        let mut answer =
-            answer.map_err(|error| Status::unclassified(format!("error dialing backend: {error}")))?;
-        if answer.status() != StatusCode::SWITCHING_PROTOCOLS {
-            return refused(answer);
+        let response = self.spdy_upgrade(url, &inner).send(&self.server).await;
+        let mut response =
+            response.map_err(|error| Status::unclassified(format!("error dialing backend: {error}")))?;
+        if response.status() != StatusCode::SWITCHING_PROTOCOLS {
+            return rejected(response);
         }
-        let chosen = answer.headers().get(&STREAM_PROTOCOL).and_then(|chosen| chosen.to_str().ok());
+        let chosen = response.headers().get(&STREAM_PROTOCOL).and_then(|chosen| chosen.to_str().ok());
         let protocol = format!("{}{}", TUNNEL.0, chosen.unwrap_or_default());
         let accepted = websocket::accept(&self.head.headers, &protocol)?;
-        let other = hyper::upgrade::on(&mut answer);
+        let other = hyper::upgrade::on(&mut response);
         Ok(self.server.upgraded_connections.serve(accepted, carry(client, other)))
     }
 }

@@ -1,7 +1,7 @@
 //! Proxies protocol upgrades: the client gets 101 only after the backend has accepted.
 
 use super::super::Connect;
-use super::super::backend_response::refused;
+use super::super::backend_response::rejected;
 use super::copy;
 use crate::kubelet::{Backend, Unreachable};
 use crate::server::Server;
@@ -50,10 +50,10 @@ impl Connect {
     /// backend.
     pub(super) async fn upgrade(&self, upgrade: Upgrade) -> Result<Response, Status> {
         let client = websocket::takeover(&self.head)?;
-        let answer = upgrade.send(&self.server).await;
-        let answer =
-            answer.map_err(|error| Status::unclassified(format!("error dialing backend: {error}")))?;
-        join(&self.server, client, answer)
+        let response = upgrade.send(&self.server).await;
+        let response =
+            response.map_err(|error| Status::unclassified(format!("error dialing backend: {error}")))?;
+        join(&self.server, client, response)
     }
 }
 
@@ -61,12 +61,12 @@ impl Connect {
 pub(in crate::request::route) fn join(
     server: &Server,
     client: hyper::upgrade::OnUpgrade,
-    mut answer: http::Response<Incoming>,
+    mut response: http::Response<Incoming>,
 ) -> Result<Response, Status> {
-    if answer.status() != StatusCode::SWITCHING_PROTOCOLS {
-        return refused(answer);
+    if response.status() != StatusCode::SWITCHING_PROTOCOLS {
+        return rejected(response);
     }
-    let other = hyper::upgrade::on(&mut answer);
-    let accepted = answer.map(|_| response::whole(Bytes::new()));
+    let other = hyper::upgrade::on(&mut response);
+    let accepted = response.map(|_| response::whole(Bytes::new()));
     Ok(server.upgraded_connections.serve(accepted, copy::between(client, other)))
 }
