@@ -1,4 +1,4 @@
-//! CustomResourceDefinitions in the watch cache, and how far the served resources follow them.
+//! CustomResourceDefinitions in the watch cache, and how far the served resources are synced with them.
 
 use crate::cached_resource::{CachedResource, decode_entry};
 use crate::storage_errors::cache_status;
@@ -13,34 +13,34 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
-/// API group of definitions.
+/// API group of CRDs.
 pub const GROUP: &str = "apiextensions.k8s.io";
-/// Plural of definitions.
+/// Plural of CRDs.
 pub const PLURAL: &str = "customresourcedefinitions";
-/// Version in which definitions are read.
+/// Version in which CRDs are read.
 const VERSION: &str = "v1";
 
-/// How long a request waits for a definition that was created just now.
+/// How long a request waits for a CRD that was created just now.
 const WAIT: Duration = Duration::from_secs(5);
 /// Seconds after which clients should try again while the server starts.
 const RETRY_AFTER: u32 = 5;
 /// Number of the last writes that are remembered.
 const OWN_WRITES: usize = 1000;
 
-/// Definitions of custom resources.
+/// CustomResourceDefinitions.
 #[derive(Debug)]
 pub struct Crds {
     cached: CachedResource,
-    /// The definitions that the served resources include; `None` until all are loaded.
+    /// The CRDs that the served resources include; `None` until all are loaded.
     synced: watch::Sender<Option<HashMap<Str, SyncedCrd>>>,
-    /// Revisions of definitions that this server wrote. It accepts their names; other servers wait.
+    /// Revisions of CRDs that this server wrote. It accepts their names; other servers wait.
     own_writes: Mutex<VecDeque<Revision>>,
 }
 
-/// State of a definition that the served resources include.
+/// State of a CRD that the served resources include.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SyncedCrd {
-    /// Revision of the definition.
+    /// Revision of the CRD.
     pub(crate) revision: Revision,
     /// Generation of its resource; `None` while the names are not accepted.
     pub(crate) generation: Option<u64>,
@@ -55,29 +55,29 @@ impl Crds {
         }
     }
 
-    /// Whether the served resources include the definitions that existed at the start.
+    /// Whether the served resources include the CRDs that existed at the start.
     pub fn is_loaded(&self) -> bool {
         self.synced.borrow().is_some()
     }
 
-    /// Definitions in the watch cache.
+    /// CRDs in the watch cache.
     pub fn cached(&self) -> &CachedResource {
         &self.cached
     }
 
-    /// Definition in v1.
+    /// CRD in v1.
     ///
     /// # Errors
-    /// 500 if the stored bytes are not a definition.
+    /// 500 if the stored bytes are not a CRD.
     pub fn read(&self, entry: &Entry) -> Result<Value, Status> {
         read(self.cached.resource(), entry)
     }
 
-    /// Waits until the served resources include the definition of a resource. False if there is none, or if its names are
-    /// in use.
+    /// Waits until the served resources include the CRD of a resource. False if there is none, or if its
+    /// names are in use.
     ///
     /// # Errors
-    /// 503 until the definitions are loaded, and errors of storage.
+    /// 503 until the CRDs are loaded, and errors of storage.
     pub async fn wait_for(&self, group: &str, plural: &str) -> Result<bool, Status> {
         let unavailable = || {
             let text = "the definitions of custom resources are not loaded yet";
@@ -108,14 +108,14 @@ impl Crds {
         }
     }
 
-    /// Condition of a transaction: the definition still makes this resource. `None` for built-in resources.
+    /// Condition of a transaction: the CRD still makes this resource. `None` for built-in resources.
     pub fn unchanged(&self, resource: &Resource) -> Option<Compare> {
         if !resource.is_custom() {
             return None;
         }
         let name = Str::from(format!("{}.{}", resource.names.plural, resource.group));
         let synced = self.synced.borrow().as_ref().and_then(|all| all.get(&name).copied());
-        // The served resources may have changed since the request began, and the definition may be deleted. The
+        // The served resources may have changed since the request began, and the CRD may be deleted. The
         // generation is the revision that first made this resource.
         let revision = synced
             .filter(|state| state.generation == Some(resource.generation))
@@ -123,7 +123,7 @@ impl Crds {
         Some(Compare::unchanged(self.cached.key("", &name), revision))
     }
 
-    /// Sets the definitions that the served resources include.
+    /// Sets the CRDs that the served resources include.
     pub(crate) fn set_synced(&self, crds: HashMap<Str, SyncedCrd>) {
         self.synced.send_replace(Some(crds));
     }
@@ -139,16 +139,16 @@ impl Crds {
         }
     }
 
-    /// Whether this server wrote that revision of a definition.
+    /// Whether this server wrote that revision of a CRD.
     pub(crate) fn is_own_write(&self, revision: Revision) -> bool {
         self.own_writes.lock().contains(&revision)
     }
 }
 
-/// Definition of an entry in v1.
+/// CRD of an entry in v1.
 ///
 /// # Errors
-/// 500 if the stored bytes are not a definition.
+/// 500 if the stored bytes are not a CRD.
 pub(crate) fn read(resource: &Resource, entry: &Entry) -> Result<Value, Status> {
     let version = resource.version(VERSION).ok_or_else(Status::method_not_allowed)?;
     decode_entry(resource, version, entry)

@@ -54,7 +54,7 @@ pub struct Server {
     pub storage: Arc<dyn Storage>,
     /// Watch cache of the storage cluster.
     pub cache: Arc<WatchCache>,
-    /// Definitions of custom resources.
+    /// CustomResourceDefinitions.
     pub crds: Crds,
     /// Webhooks that convert custom objects.
     pub conversions: Conversions,

@@ -231,8 +231,8 @@ impl QuotaReservation<'_> {
         *head = NamespaceQuotas { revision, quotas: self.snapshot.quotas };
     }
 
-    /// Checks the quotas until they are charged at the head of the queue, or need no charge. `is_current`: whether `snapshot`
-    /// was read after the request began.
+    /// Checks the quotas until they are charged at the head of the queue, or need no charge. `is_current`:
+    /// whether `snapshot` was read after the request began.
     async fn check_in_order(&mut self, mut is_current: bool) -> Result<(), Status> {
         let QuotaCharge { quotas, namespace, .. } = self.charge;
         loop {

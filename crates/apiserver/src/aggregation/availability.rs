@@ -14,7 +14,8 @@ use tokio::time::Instant;
 
 /// Timeout of a request for the discovery document.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// Parallel requests of a check after the first has failed. Each may reach another endpoint, and one answer is enough.
+/// Parallel requests of a check after the first has failed. Each may reach another endpoint, and one response
+/// is enough.
 const RETRIES: usize = 4;
 const PASSED: &str = "Passed";
 

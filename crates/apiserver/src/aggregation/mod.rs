@@ -39,7 +39,7 @@ pub struct ApiServices {
     priorities: BTreeMap<Str, Priority>,
 }
 
-/// Place of a version in discovery; higher numbers come first.
+/// Priority of a version in discovery; higher numbers come first.
 #[derive(Clone, Copy, Debug)]
 pub struct Priority {
     /// The group has the highest of those of its versions.
@@ -49,7 +49,8 @@ pub struct Priority {
 }
 
 impl Aggregation {
-    /// Checks the client certificate for extension servers. There are none until [`sync`](Self::sync) is called.
+    /// Checks the client certificate for extension servers. There are none until [`sync`](Self::sync) is
+    /// called.
     ///
     /// # Errors
     /// If the certificate or its key is unusable.
@@ -110,7 +111,7 @@ impl ApiServices {
         self.extensions.values()
     }
 
-    /// Priorities of a version. One without an APIService belongs to a definition that is very new.
+    /// Priorities of a version. One without an APIService belongs to a CRD that is very new.
     pub fn priority(&self, group: &str, version: &str) -> Priority {
         self.priorities.get(format!("{version}.{group}").as_str()).copied().unwrap_or(CUSTOM_PRIORITY)
     }

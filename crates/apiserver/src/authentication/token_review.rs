@@ -1,4 +1,4 @@
-//! TokenReview: an answer to the question whose token this is.
+//! TokenReview: returns the user of a token.
 //!
 //! Upstream: tokenreview.REST.Create
 
@@ -23,7 +23,7 @@ pub async fn review(tokens: &Tokens, mut document: Value) -> Result<Value, Statu
     let token = bearer::token_of(format!("Bearer {token}").as_bytes())
         .map(|token| String::from_utf8_lossy(token).into_owned())
         .unwrap_or_default();
-    // As in kube-apiserver, fields of the client's status stay if the answer does not set them.
+    // As in kube-apiserver, fields of the client's status stay if the response does not set them.
     let given = |field: &str| document.at(&["status", field]).filter(|value| !value.is_empty()).cloned();
     let mut status = Map::new();
     match tokens.review(&token, audiences).await {

@@ -4,8 +4,8 @@
 //! denied. Members of `system:masters` are allowed before the authorizers run.
 //!
 //! Authorizers that use objects of the cluster read the watch cache, which may be behind. They may allow a request by that
-//! state, as in kube-apiserver, but a request is only refused by current state: the authorizers first catch up with
-//! storage, and decide again.
+//! state, as in kube-apiserver, but a request is only rejected by current state: the authorizers first catch
+//! up with storage, and decide again.
 
 mod abac;
 mod attributes;

@@ -2,7 +2,7 @@ use super::*;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 
-/// Answers with each evaluation in turn. Was behind if there is another one.
+/// Returns each evaluation in turn. Was behind if there is another one.
 #[derive(Debug)]
 struct Planned(Mutex<Vec<Evaluation>>);
 

@@ -1,5 +1,6 @@
-//! Follows the APIServices, and checks their extension servers. Each API server routes by its own checks, because their
-//! networks may differ. Only the one that holds a Lease writes the condition `Available`, so that it does not flap.
+//! Watches the APIServices, and checks their extension servers. Each API server routes by its own checks,
+//! because their networks may differ. Only the one that holds a Lease writes the condition `Available`, so
+//! that it does not flap.
 
 use super::{changed, leader, watch};
 use crate::aggregation::{Availability, Extension, GROUP};
@@ -64,7 +65,7 @@ async fn watch_api_services(
         if !changed(&mut changes).await {
             return Ok(());
         }
-        // Thousands of definitions may be created at once, each with an APIService.
+        // Thousands of CRDs may be created at once, each with an APIService.
         sleep(CHECK_INTERVAL_MIN).await;
     }
 }

@@ -1,4 +1,5 @@
-//! Metrics that have to be asked from storage: its size, and the number of objects that the watch cache does not contain.
+//! Metrics that are read from storage: its size, and the number of objects that the watch cache does not
+//! contain.
 //!
 //! Upstream: metrics.monitorCollector, registry.Store.startObservingCount
 

@@ -101,6 +101,6 @@ pub struct TokenWebhookConfig {
     pub config_file: PathBuf,
     /// Version of the TokenReview: `v1` or `v1beta1`.
     pub version: String,
-    /// How long answers are cached.
+    /// How long responses are cached.
     pub cache_ttl: Duration,
 }

@@ -1,4 +1,4 @@
-//! Conversion of custom objects by the webhook of their definition.
+//! Conversion of custom objects by the webhook of their CRD.
 //!
 //! All other code converts objects without I/O. So the objects of such a resource are converted before: stored bytes in
 //! another version than that of the request are replaced by the converted object. The webhook gets several objects at once,
@@ -22,19 +22,19 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Time that a webhook has for an answer.
+/// Timeout of a webhook call.
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Number of converted objects in the keys of the cache of encodings.
 const CONVERTED: u32 = 1 << 16;
 
-/// Conversion webhooks of all definitions.
+/// Conversion webhooks of all CRDs.
 #[derive(Debug)]
 pub struct Conversions {
     cache: Arc<WatchCache>,
     clients: WebhookClients,
 }
 
-/// What has to be converted: objects of a resource whose definition has a webhook.
+/// What has to be converted: objects of a resource whose CRD has a webhook.
 struct Conversion<'a> {
     resource: &'a Resource,
     storage: &'a Storage,

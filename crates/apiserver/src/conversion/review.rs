@@ -1,4 +1,4 @@
-//! ConversionReview: what a webhook is asked, and what it may answer.
+//! ConversionReview: the request to a webhook, and the checks of its response.
 //!
 //! Upstream: conversion.webhookConverter
 

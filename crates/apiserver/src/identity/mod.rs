@@ -48,7 +48,7 @@ impl User {
     }
 
     /// Name of the user's node if the user is a kubelet: `system:node:NAME` in the group `system:nodes`. It can be empty:
-    /// then the user is a kubelet whose node is not known, and must be refused.
+    /// then the user is a kubelet whose node is not known, and must be rejected.
     ///
     /// Upstream: nodeidentifier.NodeIdentity
     pub fn node_name(&self) -> Option<&str> {

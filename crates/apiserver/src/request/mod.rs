@@ -6,7 +6,8 @@
 //!                                             +-> write  (decode, compute, mutate, validate, admit, commit)
 //!                                             +-> discovery, openapi, health, version
 //! ```
-//! [`respond_to`] is around them: it opens the audit record once the user is known, and turns every outcome into a response.
+//! [`respond_to`] is around them: it opens the audit record once the user is known, and turns every outcome
+//! into a response.
 
 mod measure;
 pub mod read;

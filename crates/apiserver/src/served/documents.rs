@@ -208,7 +208,7 @@ impl CustomDocument {
     fn hash(&self, version: &ServedVersion) -> &str {
         self.hash.get_or_init(|| {
             let mut inputs = Context::new(&SHA512);
-            // A newer program can make another document of the same definitions.
+            // A newer program can make another document of the same CRDs.
             inputs.update(env!("CARGO_PKG_VERSION").as_bytes());
             for (resource, at) in &version.resources {
                 inputs.update(&published(resource, &resource.versions[*at]));

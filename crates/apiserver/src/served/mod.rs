@@ -59,7 +59,7 @@ impl ServedResources {
     ) -> ServedResources {
         let mut groups = self.built_in.to_vec();
         for group in custom {
-            // Definitions can add resources to a built-in group.
+            // CRDs can add resources to a built-in group.
             match groups.iter_mut().find(|other| other.name == group.name) {
                 Some(other) => *other = Arc::new(other.extended_by(group)),
                 None => groups.push(Arc::clone(group)),

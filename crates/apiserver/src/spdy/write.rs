@@ -56,7 +56,7 @@ impl<W: AsyncWrite + Unpin> Writer<W> {
         self.control(RST_STREAM, &[stream.to_be_bytes(), CANCEL.to_be_bytes()].concat()).await
     }
 
-    /// Sends PING, as a request or as the reply to one.
+    /// Sends PING, as a request or as the response to one.
     pub async fn ping(&mut self, number: u32) -> io::Result<()> {
         self.control(PING, &number.to_be_bytes()).await
     }

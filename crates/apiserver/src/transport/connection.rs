@@ -138,8 +138,8 @@ fn http1() -> Builder<TokioExecutor> {
     builder
 }
 
-/// HTTP/2 without keepalive pings: a suspended client (Ctrl-Z) does not answer them, and TCP keepalive detects dead
-/// ones.
+/// HTTP/2 without keepalive pings: a suspended client (Ctrl-Z) does not respond to them, and TCP keepalive
+/// detects dead ones.
 fn http2(streams_max: u32) -> Builder<TokioExecutor> {
     let mut builder = Builder::new(TokioExecutor::new()).http2_only();
     builder

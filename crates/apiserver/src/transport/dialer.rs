@@ -106,7 +106,7 @@ impl Dialer {
     /// Opens a connection to the server of a URL.
     pub(crate) async fn dial(self, to: Uri) -> io::Result<TokioIo<Stream>> {
         let (host, port) = host_and_port(&to);
-        let address = authority(&host, &port.to_string());
+        let host_port = authority(&host, &port.to_string());
         let open = async {
             let address = match &self.resolver {
                 Some(resolver) => resolver.resolve().await.map_err(io::Error::other)?,
@@ -116,7 +116,7 @@ impl Dialer {
         };
 
         let opened = timeout(self.limit, open).await;
-        opened.map_err(|_late| io::Error::other(format!("dial tcp {address}: i/o timeout")))?
+        opened.map_err(|_late| io::Error::other(format!("dial tcp {host_port}: i/o timeout")))?
     }
 
     /// Connects to all servers that [`dial`](Self::dial) may choose, without a timeout. Succeeds with the first connection.

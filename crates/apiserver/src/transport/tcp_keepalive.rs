@@ -4,7 +4,7 @@ use socket2::{SockRef, TcpKeepalive};
 use std::time::Duration;
 use tokio::net::TcpStream;
 
-/// Interval between keepalive probes. Linux closes the connection after nine unanswered probes.
+/// Interval between keepalive probes. Linux closes the connection after nine unacknowledged probes.
 const PROBE_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Enables keepalive probes after `silence` without data.

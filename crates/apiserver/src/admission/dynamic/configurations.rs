@@ -10,7 +10,7 @@ use parking_lot::RwLock;
 use pintle_meta::{GroupResource, Str};
 use std::sync::Arc;
 
-/// Maximum number of entries in the index. Each change of a custom resource's definition leaves unused ones.
+/// Maximum number of entries in the index. Each change of a CRD leaves unused ones.
 const INDEX_MAX: usize = 10_000;
 
 /// Policies and webhooks of one phase, in the order in which they run.

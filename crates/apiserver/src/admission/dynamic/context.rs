@@ -12,7 +12,7 @@ use pintle_watchcache::Freshness;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
-/// Request under review.
+/// Request under review by admission policies and webhooks.
 pub(super) struct AdmissionContext<'a> {
     pub(super) request: &'a AdmissionRequest<'a>,
     pub(super) cluster: &'a Cluster,

@@ -1,7 +1,7 @@
 //! Dynamic admission: the policies and webhooks that objects of the group admissionregistration.k8s.io configure.
 //!
 //! ```text
-//! watch cache > Configurations (compiled once) > Candidates (by resource and operation) > Subject (one request)
+//! watch cache > Configurations (compiled once) > Candidates (by resource and operation) > AdmissionContext
 //!                                                                                          policy/, webhook/
 //! ```
 //! A request that no rule matches costs one lookup.

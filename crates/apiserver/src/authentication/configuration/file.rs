@@ -5,7 +5,7 @@ use crate::authentication::JwtAuthenticators;
 use crate::config::check_single_document;
 use std::path::{Path, PathBuf};
 
-/// Invalid AuthenticationConfiguration, a file that can't be read, or an issuer that does not answer.
+/// Invalid AuthenticationConfiguration, a file that can't be read, or an issuer that does not respond.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("failed to load authentication configuration from file {path:?}: {reason}")]
 pub struct AuthenticationFileError {
@@ -50,8 +50,9 @@ impl AuthenticationFile {
         &self.configuration
     }
 
-    /// Reads the file again. If it has changed, replaces the issuers of `authenticators` when all new ones answer.
-    /// Returns whether it did. An invalid text is one error. Issuers that do not answer are tried again by the next call.
+    /// Reads the file again. If it has changed, replaces the issuers of `authenticators` when all new ones
+    /// respond. Returns whether it did. An invalid text is one error. Issuers that do not respond are tried
+    /// again by the next call.
     ///
     /// Upstream: options.BuiltInAuthenticationOptions.ApplyTo
     ///

@@ -78,7 +78,7 @@ impl DistributedClaims {
         let cell = {
             let mut by_issuer = self.by_issuer.lock();
             if by_issuer.len() >= ISSUERS_MAX && !by_issuer.contains_key(issuer) {
-                // Issuers that never answered.
+                // Issuers that never responded.
                 by_issuer.retain(|_, verifier| verifier.initialized());
                 if by_issuer.len() >= ISSUERS_MAX {
                     return Err("too many issuers of distributed claims".to_owned());

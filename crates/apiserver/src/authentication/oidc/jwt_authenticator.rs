@@ -26,7 +26,7 @@ const KEYS_FETCHED_EVERY: Duration = Duration::from_secs(300);
 #[derive(Debug)]
 pub(super) struct JwtAuthenticator {
     issuer: JwtIssuer,
-    /// Error until the issuer has answered.
+    /// Error until the issuer has responded.
     verifier: watch::Receiver<Result<Arc<Verifier>, String>>,
     distributed_claims: Option<DistributedClaims>,
     sources: Sources,
@@ -35,7 +35,7 @@ pub(super) struct JwtAuthenticator {
 }
 
 impl JwtAuthenticator {
-    /// Starts to fetch the issuer's keys. The issuer may answer later, because it may run in this cluster.
+    /// Starts to fetch the issuer's keys. The issuer may respond later, because it may run in this cluster.
     pub(super) fn new(issuer: JwtIssuer, sources: Sources) -> Result<JwtAuthenticator, String> {
         let verifiers = Verifiers::new(&issuer, ProviderClient::new(&issuer.certificate_authority)?);
         let not_ready =
@@ -52,7 +52,7 @@ impl JwtAuthenticator {
         &self.issuer.url
     }
 
-    /// Returns when the issuer has answered.
+    /// Returns when the issuer has responded.
     pub(super) async fn ready(&self) {
         // The sender ends with this value.
         let _ = self.verifier.clone().wait_for(Result::is_ok).await;
@@ -82,7 +82,7 @@ impl JwtAuthenticator {
     }
 }
 
-/// Fetches the discovery document until the issuer answers, and then its keys from time to time.
+/// Fetches the discovery document until the issuer responds, and then its keys from time to time.
 async fn fetch(issuer: String, verifiers: Verifiers, ready: watch::Sender<Result<Arc<Verifier>, String>>) {
     let mut wait = RETRY_MIN;
     let verifier = loop {

@@ -35,7 +35,7 @@ use parking_lot::RwLock;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Time limit for the answers of new issuers, before they replace the old ones.
+/// Time limit for the responses of new issuers, before they replace the old ones.
 const READY_MAX: Duration = Duration::from_secs(60);
 /// Issuer of Google's tokens, which may omit the scheme.
 const GOOGLE: &str = "https://accounts.google.com";
@@ -60,12 +60,12 @@ impl JwtAuthenticators {
         Ok(JwtAuthenticators(Arc::new(Shared { current, sources })))
     }
 
-    /// Replaces the issuers when all new ones have answered. Requests in flight keep the old ones.
+    /// Replaces the issuers when all new ones have responded. Requests in flight keep the old ones.
     ///
     /// Upstream: authenticator.authenticationConfigUpdater
     ///
     /// # Errors
-    /// If an issuer does not answer in time. The old ones stay.
+    /// If an issuer does not respond in time. The old ones stay.
     pub async fn replace(&self, issuers: Vec<JwtIssuer>) -> Result<(), String> {
         let new = create(issuers, self.0.sources)?;
         let ready = join_all(new.iter().map(JwtAuthenticator::ready));

@@ -1,4 +1,4 @@
-//! Cache of a webhook's answers: users and refusals, but no errors.
+//! Cache of a webhook's responses: users and rejections, but no errors.
 
 use crate::authentication::TokenUser;
 use crate::authentication::token::{CacheKey, CacheSecret};
@@ -8,13 +8,13 @@ use std::fmt;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Maximum number of cached answers.
+/// Maximum number of cached responses.
 const RESPONSES_MAX: usize = 32 * 1024;
 
-/// Answers by token and audiences.
+/// Responses by token and audiences.
 pub(super) struct ResponseCache {
     secret: CacheSecret,
-    /// How long answers are valid; zero disables the cache.
+    /// How long responses are valid; zero disables the cache.
     ttl: Duration,
     responses: Mutex<HashMap<CacheKey, (Option<TokenUser>, Instant)>>,
 }
@@ -48,7 +48,7 @@ impl ResponseCache {
     }
 }
 
-/// Prints the number of answers.
+/// Prints the number of responses.
 impl fmt::Debug for ResponseCache {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "ResponseCache({} responses)", self.responses.lock().len())

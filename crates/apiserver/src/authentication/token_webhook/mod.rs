@@ -26,7 +26,7 @@ pub struct TokenWebhook {
     client: WebhookClient,
     /// `apiVersion` of the reviews.
     api_version: String,
-    /// Audiences of this API server, for answers without audiences.
+    /// Audiences of this API server, for responses without audiences.
     implicit: Vec<String>,
     responses: ResponseCache,
     sources: Sources,
@@ -61,7 +61,7 @@ impl TokenWebhook {
         let response = Backoff::default().retry(self.sources, post).await.map_err(|error| error.to_string());
         let status =
             response.and_then(|review| ReviewStatus::read(&review, &self.api_version)).map_err(|error| {
-                // The webhook may repeat the question in its error.
+                // The webhook may repeat the request in its error.
                 let error = error.replace(token, "[token]");
                 tracing::error!(error, "token webhook request failed; rejecting the token");
                 TokenError(error)

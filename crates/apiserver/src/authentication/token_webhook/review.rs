@@ -1,4 +1,4 @@
-//! TokenReview: the question to a webhook, and its answer.
+//! TokenReview: the request to a webhook, and its response.
 
 use crate::authentication::token::intersect_audiences;
 use crate::authentication::{TokenError, TokenUser};

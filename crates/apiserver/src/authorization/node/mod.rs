@@ -70,7 +70,7 @@ impl Authorizer for NodeAuthorizer {
         Box::pin(std::future::ready(rules))
     }
 
-    /// It is not known whether an earlier decision used older objects, so each refusal is checked again.
+    /// It is not known whether an earlier decision used older objects, so each rejection is checked again.
     fn catch_up<'a>(&'a self, attributes: &'a Attributes<'a>) -> BoxFuture<'a, bool> {
         Box::pin(async move { attributes.user.node_name().is_some() && self.objects.catch_up().await })
     }

@@ -14,7 +14,7 @@ use tokio::time::timeout;
 /// Maximum size of the references of all pods, in bytes: enough for about 100,000 pods.
 const REFERENCES_MAX: usize = 32 * 1024 * 1024;
 
-/// How long a refusal waits for the watch cache. Only a failure of storage takes that long.
+/// How long a rejection waits for the watch cache. Only a failure of storage takes that long.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Kind of an object that can be related to a node.

@@ -193,7 +193,7 @@ async fn claim_gives_access_only_to_volumes_that_name_it() {
     assert!(cluster.ask("get /secrets t/of-n1").await.is_err());
 }
 
-/// Upstream's graph follows pods late: kubernetes/kubernetes#104108.
+/// Upstream's graph lags behind pods: kubernetes/kubernetes#104108.
 #[tokio::test]
 async fn secret_of_a_new_pod_is_readable_after_catching_up() {
     let cluster = Cluster::start().await;

@@ -37,7 +37,8 @@ struct Informer<'a> {
 }
 
 impl Rbac {
-    /// Follows the changes of roles and bindings until it is dropped. While a watch is lost, the last index stays.
+    /// Watches the changes of roles and bindings until it is dropped. While a watch is lost, the last index
+    /// stays.
     pub async fn run_informer(&self) {
         loop {
             let error = match Informer::start(&self.0).await {

@@ -1,7 +1,7 @@
 //! Role-based access control: `--authorization-mode=RBAC`, and the checks that nobody grants more than they have.
 //!
-//! An index of all roles and bindings follows their changes in the watch cache. It states the revision up to which it is
-//! complete, so that a decision can wait for a newer one.
+//! An index of all roles and bindings is kept in sync with the watch cache. It states the revision up to
+//! which it is complete, so that a decision can wait for a newer one.
 //!
 //! Upstream: rbac.RBACAuthorizer
 
@@ -31,8 +31,8 @@ use tokio::time::timeout;
 /// API group of roles and bindings.
 pub const GROUP: &str = "rbac.authorization.k8s.io";
 
-/// How long a refusal or a write waits until the index has a revision. Only a failure of storage takes that long: a busy
-/// machine must not refuse a right that was just granted.
+/// How long a rejection or a write waits until the index has a revision. Only a failure of storage takes that
+/// long: a busy machine must not deny a right that was just granted.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long requests wait for the first index.
 const LOAD_TIMEOUT: Duration = Duration::from_secs(5);
@@ -90,7 +90,7 @@ impl Rbac {
     /// An index with every write that completed before the call.
     ///
     /// # Errors
-    /// [`NotCurrent`] if storage or the watch cache doesn't answer in time.
+    /// [`NotCurrent`] if storage or the watch cache doesn't respond in time.
     pub async fn latest(&self) -> Result<Arc<Index>, NotCurrent> {
         let view = self.0.resources[0].view();
         let probe = timeout(CATCH_UP_TIMEOUT, view.get(view.prefix(), Freshness::Latest)).await;

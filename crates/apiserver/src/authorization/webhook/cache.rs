@@ -1,4 +1,4 @@
-//! Cache of a webhook's answers.
+//! Cache of a webhook's responses.
 
 use super::review::ReviewStatus;
 use aws_lc_rs::digest::{SHA256, digest};
@@ -10,7 +10,7 @@ use std::num::NonZeroUsize;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Maximum number of cached answers. The least recently used one is removed first.
+/// Maximum number of cached responses. The least recently used one is removed first.
 const RESPONSES_MAX: NonZeroUsize = NonZeroUsize::new(8192).expect("not zero");
 
 /// SHA-256 of the `spec` of a review. It has all that the webhook knows of the request, and can be long.
@@ -25,7 +25,7 @@ impl Key {
     }
 }
 
-/// Answers by request.
+/// Responses by request.
 #[derive(Debug)]
 pub(super) struct ResponseCache {
     responses: Mutex<LruCache<Key, (Instant, ReviewStatus)>>,
@@ -34,7 +34,7 @@ pub(super) struct ResponseCache {
 }
 
 impl ResponseCache {
-    /// Keeps answers for these times; zero for not at all.
+    /// Keeps responses for these times; zero for not at all.
     pub(super) fn new(authorized_ttl: Duration, unauthorized_ttl: Duration) -> ResponseCache {
         ResponseCache {
             responses: Mutex::new(LruCache::new(RESPONSES_MAX)),

@@ -1,5 +1,5 @@
 //! `--authorization-mode=Webhook`: a server that decides about requests. It gets a SubjectAccessReview for each request
-//! whose answer is not cached.
+//! whose response is not cached.
 
 mod cache;
 pub(super) mod match_conditions;
@@ -86,7 +86,7 @@ impl Authorizer for Webhook {
     }
 }
 
-/// An answer that both allows and denies the request is an error, and denies it.
+/// A response that both allows and denies the request is an error, and denies it.
 impl From<ReviewStatus> for Evaluation {
     fn from(status: ReviewStatus) -> Evaluation {
         let ReviewStatus { is_allowed, is_denied, reason } = status;

@@ -1,4 +1,4 @@
-//! SubjectAccessReview: the question to a webhook, and its answer.
+//! SubjectAccessReview: the request to a webhook, and its response.
 
 use crate::authorization::Attributes;
 use crate::identity::User;
@@ -6,8 +6,8 @@ use pintle_meta::selector::{FieldRequirement, LabelOperator, LabelRequirement};
 use pintle_meta::{Map, Str, Value};
 
 const KIND: &str = "SubjectAccessReview";
-/// Answers for requests whose attributes have this length or more, in bytes, are not cached. The same limit applies to
-/// the reason in an answer.
+/// Responses for requests whose attributes have this length or more, in bytes, are not cached. The same limit
+/// applies to the reason in a response.
 const CACHEABLE_MAX: usize = 10_000;
 
 /// `status` of a review.
@@ -55,7 +55,7 @@ pub(super) fn document(spec: Value, version: &str) -> Value {
     ])
 }
 
-/// Whether the answer may be cached: the user chooses the attributes, and could fill the memory.
+/// Whether the response may be cached: the user chooses the attributes, and could fill the memory.
 ///
 /// Upstream: webhook.shouldCache
 pub(super) fn is_cacheable(attributes: &Attributes<'_>) -> bool {
@@ -101,7 +101,7 @@ impl ReviewStatus {
         })
     }
 
-    /// Whether the answer is small enough for the cache.
+    /// Whether the response is small enough for the cache.
     pub(super) fn is_cacheable(&self) -> bool {
         self.reason.len() < CACHEABLE_MAX
     }

@@ -1,4 +1,4 @@
-//! Stored resources as controllers read and watch them, whether they are built in or custom.
+//! Informers: controllers read and watch built-in and custom resources through them.
 
 use crate::cached_resource::decode_entry;
 use crate::served::ResourceEndpoint;
@@ -19,7 +19,7 @@ use std::time::Duration;
 /// Wait before a watch that has ended is started again.
 const RESTART: Duration = Duration::from_millis(100);
 
-/// Resource in the version in which it is stored, so that reading it needs no conversion webhook.
+/// Reads and watches a resource in its storage version, which needs no conversion webhook.
 #[derive(Clone, Debug)]
 pub(super) struct Informer {
     pub(super) endpoint: ResourceEndpoint,
@@ -28,7 +28,7 @@ pub(super) struct Informer {
     pub(super) view: ResourceView,
 }
 
-/// Object of a [`Informer`] resource.
+/// Key of an object of an [`Informer`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Key {
     pub(super) group: Str,
@@ -154,7 +154,7 @@ impl Informer {
                 }
                 delivery.iter().for_each(|delivery| handle(self, delivery));
             };
-            // Each change of a definition stops its watches, and so does the deletion, right before its objects go.
+            // Each change of a CRD stops its watches, and so does the deletion, right before its objects go.
             if reason != EndReason::Stopped || position.is_none() || !is_served {
                 break reason;
             }

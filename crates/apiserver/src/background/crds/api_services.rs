@@ -26,7 +26,8 @@ pub(super) struct ApiServices {
 }
 
 impl ApiServices {
-    /// Waits until an APIService is changed or deleted, and has it checked by the next `sync`. False if the watch has ended.
+    /// Waits until an APIService is changed or deleted, and has it checked by the next `sync`. False if the
+    /// watch has ended.
     pub(super) async fn edited(&mut self, changes: &mut Watcher) -> bool {
         loop {
             match changes.next().await {

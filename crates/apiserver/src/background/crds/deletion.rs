@@ -1,4 +1,4 @@
-//! Deletion of a definition: first its objects, then the finalizer that keeps it.
+//! Deletion of a CRD: first its objects, then the finalizer that keeps it.
 //!
 //! Upstream: finalizer.CRDFinalizer
 
@@ -20,11 +20,12 @@ use tokio::time::{sleep, timeout};
 const RETRY: Duration = Duration::from_secs(1);
 /// Longest time between two looks at the objects that are left.
 const LOOK: Duration = Duration::from_secs(5);
-/// Resources of kube-apiserver whose keys are those of custom resources. A definition of them does not own their objects.
+/// Resources of kube-apiserver whose keys are those of custom resources. A CRD of them does not own their
+/// objects.
 const OVERLAPPING: [&str; 2] =
     ["apiservices.apiregistration.k8s.io", "customresourcedefinitions.apiextensions.k8s.io"];
 
-/// Deletes the objects of `resource` and removes the finalizer. Ends when the definition is gone.
+/// Deletes the objects of `resource` and removes the finalizer. Ends when the CRD is gone.
 pub(super) async fn run(server: &Arc<Server>, name: &str, resource: Option<&Arc<Resource>>) {
     let mut is_logged = false;
     while let Err(status) = finish(server, name, resource).await {

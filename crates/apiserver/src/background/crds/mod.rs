@@ -1,8 +1,8 @@
-//! Follows the CustomResourceDefinitions: serves their resources, accepts their names, and deletes the objects of deleted
-//! definitions.
+//! CRD controller: serves the resources of CRDs, accepts their names, and deletes the objects of deleted
+//! CRDs.
 //!
 //! ```text
-//! watch > read changed definitions > resources > served groups
+//! watch > read changed CRDs > resources > served groups
 //!                                       |-> names: status.acceptedNames and conditions
 //!                                       |-> deletion: objects, then the finalizer
 //!                                       '-> APIServices of the served versions
@@ -36,10 +36,10 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 const RETRY: Duration = Duration::from_secs(1);
 /// Shortest interval between two changes of the served resources.
 const INTERVAL: Duration = Duration::from_millis(20);
-/// Time that another server has to accept the names of a definition that it stored.
+/// Time that another server has to accept the names of a CRD that it stored.
 const NAMING_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Follows the definitions until the future is dropped.
+/// Syncs CRDs until the future is dropped.
 pub(super) async fn run(server: Arc<Server>) {
     let queue = WorkQueue::new("crd_naming_condition_controller");
     let mut controller = CrdController::default();
@@ -61,12 +61,12 @@ pub(super) async fn run(server: Arc<Server>) {
 /// Time after which compiled schemas are dropped that no request uses.
 const IDLE: Duration = Duration::from_secs(5 * 60);
 
-/// Definitions and what was made of them.
+/// State of all CRDs, and the API groups that they define.
 #[derive(Default)]
 struct CrdController {
     crds: BTreeMap<Str, CrdState>,
     groups: BTreeMap<Str, Arc<Group>>,
-    /// Names of the definitions whose objects are being deleted.
+    /// Names of the CRDs whose objects are being deleted.
     deleted: BTreeSet<Str>,
     deletions: JoinSet<Str>,
     api_services: ApiServices,
@@ -78,7 +78,7 @@ struct Changed {
     groups: BTreeSet<Str>,
     /// Resources that return other objects now.
     outdated: Vec<Arc<Resource>>,
-    /// Resources without a definition.
+    /// Resources without a CRD.
     gone: Vec<Arc<Resource>>,
 }
 
@@ -112,8 +112,8 @@ impl CrdController {
         }
     }
 
-    /// Serves the resources of the definitions as they are now, and accepts their names. True if another server has to
-    /// accept some first.
+    /// Serves the resources of the CRDs as they are now, and accepts their names. True if another server has
+    /// to accept some first.
     async fn update(&mut self, server: &Arc<Server>) -> Result<bool, Status> {
         let listed = server.crds.cached().list("", Freshness::Any).await?;
         let mut changed = Changed::default();
@@ -129,7 +129,7 @@ impl CrdController {
                 // Its objects stay as they are, and all others are served.
                 Err(status) => tracing::error!(crd = entry.name(), %status, "CRD decoding failed"),
             }
-            // Requests share this thread, and at the start all definitions are read.
+            // Requests share this thread, and at the start all CRDs are read.
             tokio::task::yield_now().await;
         }
         for name in gone {
@@ -191,7 +191,7 @@ impl CrdController {
         }
     }
 
-    /// Accepts the names of new and changed definitions, as long as no other definition of the group uses them.
+    /// Accepts the names of new and changed CRDs, as long as no other CRD of the group uses them.
     async fn accept_names(&mut self, server: &Arc<Server>) -> Result<bool, Status> {
         let unnamed = self.crds.iter().filter(|(_, state)| state.needs_names());
         let names: Vec<Str> = unnamed.map(|(name, _)| name.clone()).collect();
@@ -231,7 +231,7 @@ impl CrdController {
         Ok(is_waiting)
     }
 
-    /// Starts to delete the objects of definitions that were deleted.
+    /// Starts to delete the objects of CRDs that were deleted.
     fn delete_objects(&mut self, server: &Arc<Server>) {
         for (name, state) in self.crds.iter().filter(|(_, state)| state.is_deleted) {
             if self.deleted.insert(name.clone()) {
@@ -245,7 +245,7 @@ impl CrdController {
     }
 }
 
-/// Endpoint of definitions.
+/// Endpoint of CRDs.
 fn endpoint(server: &Server) -> Option<ResourceEndpoint> {
     server.served().preferred(GROUP, PLURAL)
 }

@@ -1,4 +1,4 @@
-//! Accepted names of a definition: those that no other definition of the group uses.
+//! Accepted names of a CRD: those that no other CRD of the group uses.
 //!
 //! Upstream: status.NamingConditionController
 
@@ -7,8 +7,8 @@ use pintle_meta::field::{aggregate, go_quote};
 use pintle_meta::{Map, Value};
 use std::collections::BTreeSet;
 
-/// The definition with the names that it can have, and the conditions about them; `None` if nothing changes. `accepted`
-/// has the accepted names of all definitions of the group, also of this one.
+/// The CRD with the names that it can have, and the conditions about them; `None` if nothing changes.
+/// `accepted` has the accepted names of all CRDs of the group, also of this one.
 ///
 /// Unlike kube-apiserver, which waits for other servers, this sets Established together with NamesAccepted: requests for
 /// a new resource wait until their server knows it.
@@ -24,7 +24,7 @@ pub(super) fn reviewed(crd: &Value, accepted: &[&Value], now: &str) -> Option<Va
     let mut reviewed = crd.clone();
     *reviewed.entry_at(&["status", "acceptedNames"])? = names;
     set_condition(&mut reviewed, "NamesAccepted", named, now);
-    // An established definition stays so.
+    // An established CRD stays so.
     if !is_true(crd, "Established") {
         let established = match conflict {
             None => ("True", "InitialNamesAccepted", "the initial names have been accepted"),
@@ -50,7 +50,7 @@ pub(super) fn are_same(a: &Value, b: &Value) -> bool {
 /// Reason and message of a conflict.
 type Conflict = (&'static str, String);
 
-/// Names that the definition can have, and the last conflict.
+/// Names that the CRD can have, and the last conflict.
 fn compare(requested: &Value, former: &Value, accepted: &[&Value]) -> (Value, Option<Conflict>) {
     let used = |keys: &[&str]| -> BTreeSet<&str> {
         let single = accepted.iter().flat_map(|names| keys.iter().map(|key| names.text_at(&[key])));
@@ -99,7 +99,7 @@ impl Review<'_> {
         }
     }
 
-    /// Accepts what the definition requests.
+    /// Accepts what the CRD requests.
     fn take(&mut self, key: &str) {
         let Some(names) = self.names.as_map_mut() else { return };
         match self.requested.get(key) {

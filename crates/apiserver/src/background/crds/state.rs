@@ -1,4 +1,4 @@
-//! What the server keeps of each definition: its names, and the resource that is made of it.
+//! State of each CRD: its names, and the resource that is made of it.
 
 use crate::crds::{self, SyncedCrd};
 use crate::server::Server;
@@ -10,9 +10,9 @@ use pintle_watchcache::Entry;
 use std::sync::Arc;
 use tokio::time::Instant;
 
-/// Definition at one revision.
+/// State of a CRD at one revision.
 pub(super) struct CrdState {
-    /// Revision of the definition.
+    /// Revision of the CRD.
     pub(super) revision: Revision,
     /// When the server saw this revision.
     pub(super) since: Instant,
@@ -23,19 +23,20 @@ pub(super) struct CrdState {
     /// `status.acceptedNames`
     pub(super) accepted: Value,
     is_reviewed: bool,
-    /// Whether the definition was deleted and still has the finalizer.
+    /// Whether the CRD was deleted and still has the finalizer.
     pub(super) is_deleted: bool,
     /// The resource; `None` while the names are not accepted.
     pub(super) resource: Option<Arc<Resource>>,
-    /// What the answers of the resource depend on.
+    /// Hash of what the responses of the resource depend on.
     response_hash: u64,
     source: DefinitionSource,
-    /// The source is the answer to a write. The watch cache will have the stored bytes, which take less memory.
+    /// The source is the response to a write. The watch cache will have the stored bytes, which take less
+    /// memory.
     is_provisional: bool,
 }
 
 impl CrdState {
-    /// Reads a definition. `old` is its previous state.
+    /// Reads a CRD. `old` is its previous state.
     pub(super) fn read(
         server: &Server,
         entry: &Arc<Entry>,
@@ -92,7 +93,7 @@ impl CrdState {
         }
     }
 
-    /// What writes compare with the stored definition.
+    /// What writes compare with the stored CRD.
     pub(super) fn synced(&self) -> SyncedCrd {
         let generation = self.resource.as_ref().map(|resource| resource.generation);
         SyncedCrd { revision: self.revision, generation }
@@ -102,7 +103,7 @@ impl CrdState {
     pub(super) fn drop_idle_schemas(&mut self) -> bool {
         let Some(resource) = &self.resource else { return false };
         let schemas = resource.versions.iter().filter_map(|version| version.schema.open());
-        // All are asked, because that begins their next interval.
+        // All are checked, because that begins their next interval.
         let (idle, busy): (Vec<_>, Vec<_>) = schemas.partition(|schema| schema.is_idle());
         if idle.is_empty() || busy.iter().any(|schema| schema.is_compiled()) {
             return false;
@@ -117,12 +118,12 @@ impl CrdState {
         self.revision > entry.mod_revision() || self.revision == entry.mod_revision() && !self.is_provisional
     }
 
-    /// The definition in v1; `None` if it cannot be read.
+    /// The CRD in v1; `None` if it cannot be read.
     pub(super) fn crd(&self) -> Option<Value> {
         Some((self.source)()).filter(|crd| !crd.is_null())
     }
 
-    /// Whether names of the definition are not accepted, or conditions are missing.
+    /// Whether names of the CRD are not accepted, or conditions are missing.
     pub(super) fn needs_names(&self) -> bool {
         !self.is_reviewed || !super::names::are_same(&self.names, &self.accepted)
     }

@@ -1,4 +1,4 @@
-//! Definitions in a running server: their resources are served, and their objects are deleted with them.
+//! CRDs in a running server: their resources are served, and their objects are deleted with them.
 
 use super::*;
 use crate::background::server_in_test;
@@ -10,7 +10,7 @@ use pintle_storage::memory::Memory;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
 
-/// Server that follows its definitions.
+/// Server that runs the CRD controller.
 struct Cluster {
     server: Arc<Server>,
     _shutdown: DropGuard,

@@ -53,7 +53,7 @@ pub(super) async fn watch(
         _ => view.watch(watch).await,
     };
     let events = match watcher {
-        // The definition changed before the watch began, which would have ended it.
+        // The CRD changed before the watch began, which would have ended it.
         Ok(_) if is_outdated(&server, &endpoint) => whole(Bytes::new()),
         Ok(watcher) => {
             let draining = request.received.client.draining.clone();
@@ -70,7 +70,7 @@ pub(super) async fn watch(
     Ok(streamed(content_type, events))
 }
 
-/// Whether the definition of a custom resource has changed since the request was routed.
+/// Whether the CRD has changed since the request was routed.
 fn is_outdated(server: &Server, endpoint: &ResourceEndpoint) -> bool {
     let resource = &endpoint.resource;
     if !resource.is_custom() {

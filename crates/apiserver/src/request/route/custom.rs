@@ -9,11 +9,11 @@ use pintle_meta::Status;
 use pintle_schema::resource::Verb;
 use std::sync::Arc;
 
-/// Resources that are served now. If the requested one is not among them, but has a definition, waits until it is: the
-/// garbage collector deletes dependents after a wrong 404.
+/// Resources that are served now. If the requested one is not among them, but has a CRD, waits until it is:
+/// the garbage collector deletes dependents after a wrong 404.
 ///
 /// # Errors
-/// 503 until the definitions are loaded, and errors of storage.
+/// 503 until the CRDs are loaded, and errors of storage.
 pub(super) async fn served(server: &Server, info: &RequestInfo) -> Result<Arc<ServedResources>, Status> {
     let served = server.served();
     let is_known = served.resource(&info.group, &info.version, &info.resource).is_some();

@@ -80,8 +80,8 @@ pub async fn route(
     }
 }
 
-/// Returns the endpoint and verb of a resource request. `None` where kube-apiserver has no such API group, or does not
-/// recognize the path as one of a resource.
+/// Returns the endpoint and verb of a resource request. `None` where kube-apiserver has no such API group, or
+/// does not recognize the path as one of a resource.
 fn find(served: &ServedResources, request: &Authorized) -> Option<Result<(ResourceEndpoint, Verb), Status>> {
     let info = &request.received.info;
     if info.path.starts_with("//") {

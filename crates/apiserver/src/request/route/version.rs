@@ -35,7 +35,7 @@ pub(crate) fn build_info(server: &Server) -> [(&'static str, String); 9] {
 ///
 /// - `+` begins build metadata, which comparisons of versions ignore: those of client-go, of `kubectl version` and of Helm's
 ///   `.Capabilities.KubeVersion`. After `-` the version would be a pre-release, and charts with `kubeVersion: ">=1.36.0"` would
-///   refuse the server.
+///   reject the server.
 /// - `kubectl --match-server-version` compares this text, the commit and the tree state with its own, and so accepts only
 ///   a server that was built together with it. This server was not, so the option fails. With the values of an official
 ///   release it would succeed, but only for one build of kubectl, and bug reports would name the wrong program.

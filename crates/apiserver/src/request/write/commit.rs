@@ -158,7 +158,8 @@ async fn put(
         if now.as_ref().map(|now| now.revision) != expected {
             return Ok(CommitOutcome::Conflict(now));
         }
-        // The object is as expected, so a quota or the definition has changed. Admission need not run again for that.
+        // The object is as expected, so a quota or the CRD has changed. Admission need not run again for
+        // that.
         let is_recharged = match &mut reservation {
             Some(reservation) => Box::pin(reservation.recharge(revision)).await?,
             None => false,
@@ -176,7 +177,7 @@ async fn put(
     }
 }
 
-/// The part of the transaction that is not about the object itself: the definition of its resource, and quotas.
+/// The part of the transaction that is not about the object itself: the CRD of its resource, and quotas.
 fn other_keys(
     ctx: &WriteContext,
     reservation: Option<&QuotaReservation<'_>>,
@@ -191,11 +192,11 @@ fn other_keys(
     charged.map(|((quota, _), (_, bytes))| Op::put(quota.key.clone(), bytes.clone())).fold(txn, Txn::then)
 }
 
-/// Waits until this server knows the latest definition of the resource. The object was prepared by an older one.
+/// Waits until this server knows the latest CRD of the resource. The object was prepared by an older one.
 ///
 /// # Errors
-/// 404 if the definition was deleted, and 503 if the new one makes another object of the request: the client sends it
-/// again.
+/// 404 if the CRD was deleted, and 503 if the new one makes another object of the request: the client sends
+/// it again.
 async fn wait_for_crd(ctx: &WriteContext) -> Result<(), Status> {
     let (resource, version) = (&ctx.endpoint.resource, ctx.endpoint.version());
     if !ctx.server.crds.wait_for(&resource.group, &resource.names.plural).await? {

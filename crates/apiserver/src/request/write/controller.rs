@@ -1,5 +1,5 @@
 //! Writes of the server's controllers. They pass all stages as the service accounts of
-//! kube-controller-manager. [`ControllerAuthorizer`] answers the authorization checks of these stages,
+//! kube-controller-manager. [`ControllerAuthorizer`] decides the authorization checks of these stages,
 //! whatever the authorization mode is, and [`is_allowed_on_extension`] those of extension servers.
 
 use super::delete::{DeleteOptions, Deleted, delete_object};

@@ -69,8 +69,8 @@ pub(super) fn object(
     Ok(defaulted(endpoint, document))
 }
 
-/// Why kube-apiserver can't convert a document of `endpoint` to its internal version; views have no conversion that
-/// fails.
+/// Why kube-apiserver can't convert a document of `endpoint` to its internal version; views have no
+/// conversion that fails.
 pub(super) fn conversion_error(endpoint: &ResourceEndpoint, document: &Value) -> Option<String> {
     if *endpoint.view() == View::Whole { endpoint.resource.strategy.conversion_error(document) } else { None }
 }

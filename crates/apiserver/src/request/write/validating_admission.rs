@@ -78,7 +78,8 @@ pub(super) async fn action(
     Ok((document, AdmissionPermit(())))
 }
 
-/// Runs both phases, and validation between them if `is_validated`, for a document that is answered and not stored.
+/// Runs both phases, and validation between them if `is_validated`, for a document that is evaluated and not
+/// stored.
 ///
 /// # Errors
 /// Those of the plugins and of validation.

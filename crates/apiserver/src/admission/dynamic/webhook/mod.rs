@@ -153,7 +153,8 @@ pub(super) async fn mutate(
     Ok(())
 }
 
-/// Calls the validating webhooks. Returns the error of the first one in their order, whichever answers first.
+/// Calls the validating webhooks. Returns the error of the first one in their order, whichever responds
+/// first.
 pub(super) async fn validate(
     candidates: &[WebhookCandidate],
     context: &mut AdmissionContext<'_>,

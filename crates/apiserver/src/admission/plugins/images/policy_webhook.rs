@@ -21,7 +21,7 @@ const ANNOTATION_PREFIX: &str = "imagepolicywebhook.image-policy.k8s.io/";
 const FIELDS: [&str; 5] = ["kubeConfigFile", "allowTTL", "denyTTL", "retryBackoff", "defaultAllow"];
 const TIMEOUT: Duration = Duration::from_secs(30);
 const CACHE_SIZE: NonZero<usize> = NonZero::new(1024).expect("it is not zero");
-/// Maximum size of an answer that is cached, in bytes.
+/// Maximum size of a response that is cached, in bytes.
 const CACHED_MAX: usize = 16 * 1024;
 
 /// ImagePolicyWebhook plugin.
@@ -38,7 +38,7 @@ struct Backend {
     backoff: Backoff,
     allow_ttl: Duration,
     deny_ttl: Duration,
-    /// Answers with the end of their life, by the digest of their question.
+    /// Responses with their expiry time, by the digest of their request.
     responses: Mutex<LruCache<Vec<u8>, (Value, Instant)>>,
 }
 

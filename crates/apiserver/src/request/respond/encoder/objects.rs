@@ -55,7 +55,7 @@ impl Objects {
         })
     }
 
-    /// The same objects, converted by the webhook of their definition.
+    /// The same objects, converted by the webhook of their CRD.
     pub(super) fn converted(self, encoder: &ResponseEncoder) -> Objects {
         let ready = Vec::new().into_iter();
         Objects::Converted(Box::new(ConvertedObjects { source: self, encoder: encoder.clone(), ready }))

@@ -21,7 +21,8 @@ pub(super) fn streamed(body: Incoming) -> Body {
     body.map_err(|error| BodyError(error.to_string())).boxed_unsync()
 }
 
-/// Response to a client whose upgrade the backend refused: errors are proxied, other status codes are invalid.
+/// Response to a client whose upgrade the backend rejected: errors are proxied, other status codes are
+/// invalid.
 pub(super) fn rejected(response: http::Response<Incoming>) -> Result<Response, Status> {
     let code = response.status().as_u16();
     if code < 400 {

@@ -77,7 +77,7 @@ pub(super) fn resources(group: &str, version: &ServedVersion) -> Value {
         entries.push((plural.to_string(), whole(resource, shown.verbs)));
         for sub in &shown.subresources {
             let name = format!("{plural}/{}", sub.name);
-            // Custom resources have their subresources in the order of their definition.
+            // Custom resources have their subresources in the order of their CRD.
             let order = if resource.is_custom() { plural.to_string() } else { name.clone() };
             entries.push((order, part(resource, sub, &shown.kind.group, &shown.kind.version, name)));
         }
@@ -125,7 +125,7 @@ fn part(resource: &Resource, sub: &Subresource, group: &str, version: &str, name
 }
 
 /// Verbs of a resource. Those of custom resources have another order, and no objects can be written while their
-/// definition is being deleted.
+/// CRD is being deleted.
 pub(super) fn resource_verbs(resource: &Resource, verbs: Verbs) -> Value {
     if !resource.is_custom() {
         return words(verbs);

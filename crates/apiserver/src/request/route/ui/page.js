@@ -12,7 +12,7 @@ const duration = (micros) => (micros < 1000 ? `${micros} µs` : `${(micros / 100
 const nameOf = ({ namespace, name }) => (namespace ? `${namespace}/${name}` : name);
 
 let resources = [];
-let following = new AbortController();
+let watching = new AbortController();
 let shownObject = "";
 
 function element(tag, ...children) {
@@ -109,9 +109,9 @@ async function listAndWatch(resource, signal) {
   }
 }
 
-async function follow(resource) {
-  following.abort();
-  const { signal } = (following = new AbortController());
+async function watchResource(resource) {
+  watching.abort();
+  const { signal } = (watching = new AbortController());
   byId("objects-title").textContent = resource.name;
   for (const id of ["objects-head", "objects", "events"]) byId(id).replaceChildren();
   while (!signal.aborted) {
@@ -184,7 +184,7 @@ async function refresh() {
   if (!byId("paused").checked) showRequests(state.requests);
   if (isFirst) {
     byId("resources").value = "namespaces";
-    follow(resources.find(({ name }) => name === "namespaces"));
+    watchResource(resources.find(({ name }) => name === "namespaces"));
   }
 }
 
@@ -200,7 +200,7 @@ addEventListener("keydown", (event) => {
   byId("filter").focus();
 });
 byId("filter").addEventListener("input", showResources);
-byId("resources").addEventListener("change", ({ target }) => follow(resources.find(({ name }) => name === target.value)));
+byId("resources").addEventListener("change", ({ target }) => watchResource(resources.find(({ name }) => name === target.value)));
 showView();
 for (;;) {
   const problem = await refresh().then(() => "", explain);

@@ -1,4 +1,4 @@
-//! Reviews: documents that ask the server a question. They are answered and not stored.
+//! Reviews: documents that the server evaluates and returns, but does not store.
 
 mod access;
 mod rules;
@@ -52,7 +52,7 @@ impl Review {
     }
 }
 
-/// Answers a review.
+/// Handles a review.
 ///
 /// # Errors
 /// Those of the document and of admission, with kube-apiserver's messages.

@@ -143,7 +143,8 @@ pub(super) async fn update(
     accept(ctx, object, &errors)
 }
 
-/// Validates a document that is answered and not stored. As in kube-apiserver, the error does not name its kind.
+/// Validates a document that is evaluated and not stored. As in kube-apiserver, the error does not name its
+/// kind.
 pub(super) fn review(ctx: &WriteContext, document: &Value) -> Result<(), Status> {
     let mut errors = ErrorList::new();
     let root = FieldValue::root(document, &ctx.endpoint.version().schema);

@@ -50,7 +50,7 @@ const UPGRADE_MAX: Duration = Duration::from_secs(150);
 const OPEN_MAX: Duration = Duration::from_secs(30);
 /// Maximum length of the Status from the kubelet, in bytes.
 const STATUS_MAX: usize = 64 * 1024;
-/// Maximum number of queued pings while the kubelet reads nothing. Further pings are not answered.
+/// Maximum number of queued pings while the kubelet reads nothing. Further pings are ignored.
 const PINGS_MAX: usize = 8;
 
 /// SPDY stream to the kubelet, and the channel of the client for it.

@@ -57,7 +57,8 @@ impl Connect {
     }
 }
 
-/// Connects the client to a backend that has accepted its upgrade. No other answer leaves a tunnel (CVE-2018-1002105).
+/// Connects the client to a backend that has accepted its upgrade. No other response leaves a tunnel
+/// (CVE-2018-1002105).
 pub(in crate::request::route) fn join(
     server: &Server,
     client: hyper::upgrade::OnUpgrade,
