@@ -61,8 +61,12 @@ impl Subtrees {
             match base.tag {
                 DNS => subtrees.dns.push(text(base.content, "dnsName", is_domain_constraint)?),
                 IP => subtrees.networks.push(network(base.content)?),
-                EMAIL => drop(rules.excuse(text(base.content, "rfc822Name", is_email_constraint))?),
-                URI => drop(rules.excuse(text(base.content, "URI", is_uri_constraint))?),
+                EMAIL => {
+                    rules.excuse(text(base.content, "rfc822Name", is_email_constraint))?;
+                }
+                URI => {
+                    rules.excuse(text(base.content, "URI", is_uri_constraint))?;
+                }
                 _ => subtrees.has_unhandled = true,
             }
         }
