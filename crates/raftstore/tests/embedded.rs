@@ -136,9 +136,9 @@ async fn a_read_only_transaction_adds_no_log_entry() {
             success: vec![range("a"), range("b")],
             failure: vec![range("b")],
         };
-        let answer = node.txn(request).await.unwrap();
-        assert_eq!((answer.succeeded, answer.header.unwrap().revision), (holds, written));
-        let values = answer.responses.into_iter().map(|response| match response.response {
+        let response = node.txn(request).await.unwrap();
+        assert_eq!((response.succeeded, response.header.unwrap().revision), (holds, written));
+        let values = response.responses.into_iter().map(|op| match op.response {
             Some(pb::response_op::Response::ResponseRange(range)) => range.kvs[0].value.clone(),
             other => panic!("{other:?}"),
         });
@@ -150,7 +150,7 @@ async fn a_read_only_transaction_adds_no_log_entry() {
         success: vec![pb::RequestOp { request: Some(pb::request_op::Request::RequestRange(future)) }],
         ..pb::TxnRequest::default()
     };
-    let refused = node.txn(request).await.unwrap_err().to_string();
-    assert_eq!(refused, "etcdserver: mvcc: required revision is a future revision");
+    let error = node.txn(request).await.unwrap_err().to_string();
+    assert_eq!(error, "etcdserver: mvcc: required revision is a future revision");
     node.stop().await;
 }

@@ -249,10 +249,10 @@ fn a_record_of_any_length_can_be_read() {
     let mut at = 0;
     let mut write = |start: &[u8], zeros: usize| {
         let length = start.len() + zeros;
-        let mut place = [1u64.to_le_bytes(), [0; 8], [0; 8]].concat();
-        place[8..16].copy_from_slice(&(at as u64).to_le_bytes());
-        place[16..].copy_from_slice(&(length as u64).to_le_bytes());
-        let crc = crc32c::crc32c_append(crc32c::crc32c(&place), start);
+        let mut case = [1u64.to_le_bytes(), [0; 8], [0; 8]].concat();
+        case[8..16].copy_from_slice(&(at as u64).to_le_bytes());
+        case[16..].copy_from_slice(&(length as u64).to_le_bytes());
+        let crc = crc32c::crc32c_append(crc32c::crc32c(&case), start);
         let crc = if zeros > 0 { crc_of_zeros(crc) } else { crc };
         let record = [&(length as u32).to_le_bytes(), &crc.to_le_bytes(), start].concat();
         file.write_at(&record, at as u64).unwrap();
@@ -286,7 +286,7 @@ fn misleading_values() -> Vec<Vec<u8>> {
 
 #[test]
 fn an_incomplete_record_is_dropped_regardless_of_its_value() {
-    for (place, value) in misleading_values().into_iter().enumerate() {
+    for (case, value) in misleading_values().into_iter().enumerate() {
         let files = MemoryFiles::new();
         let options = Options { segment_bytes: 20 << 20, ..SMALL };
         let mut log = Log::open(Arc::new(files.clone()), options).unwrap();
@@ -297,16 +297,16 @@ fn an_incomplete_record_is_dropped_regardless_of_its_value() {
         let end: usize = record_lengths(&files).iter().sum();
         files.open(name).unwrap().write_at(&[0; 4096], end as u64 - 4096).unwrap();
         let mut log = Log::open(Arc::new(files.clone()), options).unwrap();
-        assert_eq!(log.range(), Some((0, 0)), "value {place}");
+        assert_eq!(log.range(), Some((0, 0)), "value {case}");
         append(&mut log, Entry { index: 1, payload: Bytes::from_static(b"second") }).unwrap();
         drop(log);
-        assert_eq!(Log::open(Arc::new(files), options).unwrap().range(), Some((0, 1)), "value {place}");
+        assert_eq!(Log::open(Arc::new(files), options).unwrap().range(), Some((0, 1)), "value {case}");
     }
 }
 
 #[test]
 fn a_damaged_record_is_detected_regardless_of_its_value() {
-    for (place, value) in misleading_values().into_iter().enumerate() {
+    for (case, value) in misleading_values().into_iter().enumerate() {
         let files = MemoryFiles::new();
         let options = Options { segment_bytes: 20 << 20, ..SMALL };
         let mut log = Log::open(Arc::new(files.clone()), options).unwrap();
@@ -319,7 +319,7 @@ fn a_damaged_record_is_detected_regardless_of_its_value() {
             files.flip(&name, flipped);
             match Log::open(Arc::new(files.clone()), options).map(|log| log.range()) {
                 Err(OpenError::Damaged { offset, .. }) => assert_eq!(offset, bad as u64),
-                other => panic!("value {place}, byte {flipped}: {other:?}"),
+                other => panic!("value {case}, byte {flipped}: {other:?}"),
             }
             files.flip(&name, flipped);
         }
@@ -357,11 +357,11 @@ fn a_missing_segment_is_detected() {
     let mut names = files.list().unwrap();
     names.sort();
     files.remove(&names[1]).unwrap();
-    let refused = Log::open(Arc::new(files.clone()), SMALL).unwrap_err();
-    assert!(refused.to_string().contains(&names[1]), "{refused}");
+    let error = Log::open(Arc::new(files.clone()), SMALL).unwrap_err();
+    assert!(error.to_string().contains(&names[1]), "{error}");
     files.remove(&names[0]).unwrap();
-    let refused = Log::open(Arc::new(files), SMALL).unwrap_err();
-    assert!(refused.to_string().contains("missing"), "{refused}");
+    let error = Log::open(Arc::new(files), SMALL).unwrap_err();
+    assert!(error.to_string().contains("missing"), "{error}");
 }
 
 #[test]

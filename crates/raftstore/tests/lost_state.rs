@@ -1,5 +1,5 @@
-//! Members whose disks have lost data: they recover everything that they acknowledged, fetch it from others, or refuse
-//! to start and name the damaged file.
+//! Members whose disks have lost data: they recover everything that they acknowledged, fetch it from others,
+//! or fail to start and name the damaged file.
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
 use parking_lot::Mutex;
@@ -91,11 +91,11 @@ impl Memory {
     }
 }
 
-fn options(place: usize, members: usize) -> Options {
-    let member = |place: usize| (place.to_string(), vec![format!("http://member-{place}:2380")]);
+fn options(index: usize, members: usize) -> Options {
+    let member = |index: usize| (index.to_string(), vec![format!("http://member-{index}:2380")]);
     Options {
         directory: PathBuf::new(),
-        name: place.to_string(),
+        name: index.to_string(),
         members: (0..members).map(member).collect::<BTreeMap<_, _>>(),
         existing: false,
         token: "test".to_owned(),
@@ -108,12 +108,12 @@ fn options(place: usize, members: usize) -> Options {
 
 async fn start(
     memory: &Memory,
-    place: usize,
+    index: usize,
     members: usize,
-    board: &InProcessTransport,
+    transport: &InProcessTransport,
 ) -> Result<Node, StartError> {
-    let node = Node::start_at(Arc::new(memory.clone()), options(place, members), board).await?;
-    board.join(node.clone());
+    let node = Node::start_at(Arc::new(memory.clone()), options(index, members), transport).await?;
+    transport.join(node.clone());
     Ok(node)
 }
 
@@ -147,8 +147,8 @@ async fn until(is_so: impl Fn() -> bool) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_single_member_uses_the_older_snapshot_or_names_the_damaged_one() {
-    let (memory, board) = (Memory::default(), InProcessTransport::default());
-    let node = start(&memory, 0, 1, &board).await.unwrap();
+    let (memory, transport) = (Memory::default(), InProcessTransport::default());
+    let node = start(&memory, 0, 1, &transport).await.unwrap();
     until(|| node.leadership().is_leader).await;
     for _ in 0..3 {
         put(&node, 20).await;
@@ -159,33 +159,33 @@ async fn a_single_member_uses_the_older_snapshot_or_names_the_damaged_one() {
     let (revision, hash) = (node.revision(), node.hash_kv(0).unwrap());
     node.stop().await;
     drop(node);
-    board.leave(memory.identity.lock().as_ref().unwrap().0.member);
+    transport.leave(memory.identity.lock().as_ref().unwrap().0.member);
 
     let names = memory.names();
     memory.damage(&names[1]);
     let without_state = Memory { volume: MemoryVolume::new(), ..memory.clone() };
-    let node = start(&without_state, 0, 1, &board).await.unwrap();
+    let node = start(&without_state, 0, 1, &transport).await.unwrap();
     until(|| node.revision() == revision).await;
     assert_eq!(node.hash_kv(0).unwrap(), hash);
     assert_eq!(memory.names(), names[..1], "damaged snapshots do not count");
     node.stop().await;
-    board.leave(node.identity().member);
+    transport.leave(node.identity().member);
 
     memory.damage(&names[0]);
     let nothing = Memory { volume: MemoryVolume::new(), ..memory.clone() };
-    let refusal = start(&nothing, 0, 1, &board).await.unwrap_err().to_string();
+    let error = start(&nothing, 0, 1, &transport).await.unwrap_err().to_string();
     for word in [names[0].as_str(), "is damaged at byte", "pintle ctl snapshot restore"] {
-        assert!(refusal.contains(word), "{word} is missing in: {refusal}");
+        assert!(error.contains(word), "{word} is missing in: {error}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_with_a_damaged_installed_snapshot_fetches_another() {
-    let board = InProcessTransport::default();
+    let transport = InProcessTransport::default();
     let memories: Vec<Memory> = (0..3).map(|_| Memory::default()).collect();
     let mut nodes = Vec::new();
-    for (place, memory) in memories.iter().enumerate() {
-        nodes.push(start(memory, place, 3, &board).await.unwrap());
+    for (index, memory) in memories.iter().enumerate() {
+        nodes.push(start(memory, index, 3, &transport).await.unwrap());
     }
     until(|| nodes.iter().any(|node| node.leadership().is_leader)).await;
     put(&nodes[0], 5).await;
@@ -196,37 +196,37 @@ async fn a_member_with_a_damaged_installed_snapshot_fetches_another() {
     let before = memories[victim].volume.left_behind(None);
     // While it is down, the others purge the log entries that it would need.
     for other in (0..3).filter(|other| *other != victim) {
-        board.cut(ids[victim], ids[other]);
+        transport.cut(ids[victim], ids[other]);
     }
     for _ in 0..3 {
         put(&nodes[leader], 20).await;
         snapshot(&nodes[leader]).await;
     }
     until(|| nodes[leader].progress().purged > nodes[victim].progress().last).await;
-    board.mend();
+    transport.heal();
     until(|| nodes[victim].progress().purged > 0 && nodes[victim].revision() == nodes[leader].revision())
         .await;
 
     let hash = nodes[leader].hash_kv(0).unwrap();
     nodes[victim].stop().await;
-    board.leave(ids[victim]);
+    transport.leave(ids[victim]);
     let names = memories[victim].names();
     memories[victim].damage(names.last().unwrap());
     // Its state database is the one from before the snapshot was installed: like sled, it guarantees no durability.
     let lost = Memory { volume: before, ..memories[victim].clone() };
-    let node = start(&lost, victim, 3, &board).await.unwrap();
+    let node = start(&lost, victim, 3, &transport).await.unwrap();
     until(|| node.hash_kv(0).is_ok_and(|found| found == hash)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failed_snapshot_stops_no_member() {
-    let (memory, board) = (Memory::default(), InProcessTransport::default());
-    let node = start(&memory, 0, 1, &board).await.unwrap();
+    let (memory, transport) = (Memory::default(), InProcessTransport::default());
+    let node = start(&memory, 0, 1, &transport).await.unwrap();
     until(|| node.leadership().is_leader).await;
     put(&node, 5).await;
     memory.snapshots.fail_once_after(1);
-    let refusal = node.snapshot_now().await.unwrap_err().to_string();
-    assert!(refusal.contains("the disk failed"), "{refusal}");
+    let error = node.snapshot_now().await.unwrap_err().to_string();
+    assert!(error.contains("the disk failed"), "{error}");
     put(&node, 5).await;
     snapshot(&node).await;
     put(&node, 5).await;
@@ -234,8 +234,8 @@ async fn a_failed_snapshot_stops_no_member() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_state_ahead_of_its_log_has_a_snapshot_at_the_beginning_of_the_log() {
-    let (memory, board) = (Memory::default(), InProcessTransport::default());
-    let node = start(&memory, 0, 1, &board).await.unwrap();
+    let (memory, transport) = (Memory::default(), InProcessTransport::default());
+    let node = start(&memory, 0, 1, &transport).await.unwrap();
     until(|| node.leadership().is_leader).await;
     put(&node, 10).await;
     // Entries that its own disk lost, but the other members had.
@@ -243,9 +243,9 @@ async fn a_state_ahead_of_its_log_has_a_snapshot_at_the_beginning_of_the_log() {
     put(&node, 10).await;
     let (revision, applied) = (node.revision(), node.progress().applied);
     node.stop().await;
-    board.leave(node.identity().member);
+    transport.leave(node.identity().member);
     let lost = Memory { log: shorter, ..memory.clone() };
-    let node = start(&lost, 0, 1, &board).await.unwrap();
+    let node = start(&lost, 0, 1, &transport).await.unwrap();
     assert_eq!(node.revision(), revision);
     let progress = node.progress();
     assert!(progress.snapshot >= applied && progress.snapshot >= progress.purged, "{progress:?}");
@@ -254,16 +254,16 @@ async fn a_state_ahead_of_its_log_has_a_snapshot_at_the_beginning_of_the_log() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_without_its_log_refuses_to_start() {
-    let (memory, board) = (Memory::default(), InProcessTransport::default());
-    let node = start(&memory, 0, 1, &board).await.unwrap();
+async fn a_member_without_its_log_does_not_start() {
+    let (memory, transport) = (Memory::default(), InProcessTransport::default());
+    let node = start(&memory, 0, 1, &transport).await.unwrap();
     until(|| node.leadership().is_leader).await;
     put(&node, 10).await;
     snapshot(&node).await;
     let (revision, member) = (node.revision(), node.identity().member);
     node.stop().await;
     drop(node);
-    board.leave(member);
+    transport.leave(member);
 
     let fresh = Memory::default();
     let without = |log: bool, snapshots: bool, volume: bool, has_log: bool| Memory {
@@ -273,21 +273,22 @@ async fn a_member_without_its_log_refuses_to_start() {
         identity: Arc::clone(&memory.identity),
         has_log: Arc::new(AtomicBool::new(has_log)),
     };
-    // The data directory of earlier versions, which did not record that there is a log, and that of this version.
+    // The data directory of earlier versions, which did not record that there is a log, and that of this
+    // version.
     let cases = [
         without(true, false, false, false),
         without(true, true, false, false),
         without(true, false, true, false),
         without(true, true, true, true),
     ];
-    for (place, lost) in cases.iter().enumerate() {
-        match start(lost, 0, 1, &board).await {
+    for (index, lost) in cases.iter().enumerate() {
+        match start(lost, 0, 1, &transport).await {
             Err(StartError::LostLog { member: named, .. }) => assert_eq!(named, member),
-            other => panic!("case {place}: {other:?}"),
+            other => panic!("case {index}: {other:?}"),
         }
-        assert!(lost.log.list().unwrap().is_empty(), "case {place}");
+        assert!(lost.log.list().unwrap().is_empty(), "case {index}");
     }
     // It starts when the log's disk is mounted again.
-    let node = start(&without(false, false, false, true), 0, 1, &board).await.unwrap();
+    let node = start(&without(false, false, false, true), 0, 1, &transport).await.unwrap();
     until(|| node.revision() == revision).await;
 }

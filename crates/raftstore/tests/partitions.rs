@@ -16,7 +16,7 @@ use std::time::Duration;
 
 /// Cluster members in one process.
 struct Cluster {
-    board: InProcessTransport,
+    transport: InProcessTransport,
     size: usize,
     nodes: Vec<Node>,
     directory: PathBuf,
@@ -28,20 +28,20 @@ impl Cluster {
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
         let directory = std::env::temp_dir().join(format!("pintle-cut-{}-{number}", std::process::id()));
         let mut cluster =
-            Cluster { board: InProcessTransport::default(), size, nodes: Vec::new(), directory };
-        for place in 0..size {
-            let node = Node::start(cluster.options(place), &cluster.board).await.unwrap();
-            cluster.board.join(node.clone());
+            Cluster { transport: InProcessTransport::default(), size, nodes: Vec::new(), directory };
+        for index in 0..size {
+            let node = Node::start(cluster.options(index), &cluster.transport).await.unwrap();
+            cluster.transport.join(node.clone());
             cluster.nodes.push(node);
         }
         cluster
     }
 
-    fn options(&self, place: usize) -> Options {
-        let member = |place: usize| (place.to_string(), vec![format!("http://member-{place}:2380")]);
+    fn options(&self, index: usize) -> Options {
+        let member = |index: usize| (index.to_string(), vec![format!("http://member-{index}:2380")]);
         Options {
-            directory: self.directory.join(place.to_string()),
-            name: place.to_string(),
+            directory: self.directory.join(index.to_string()),
+            name: index.to_string(),
             members: (0..self.size).map(member).collect::<BTreeMap<_, _>>(),
             existing: false,
             token: "test".to_owned(),
@@ -55,33 +55,33 @@ impl Cluster {
         }
     }
 
-    fn id(&self, place: usize) -> u64 {
-        self.nodes[place].identity().member
+    fn id(&self, index: usize) -> u64 {
+        self.nodes[index].identity().member
     }
 
     /// Returns the index of the leader that these members agree on.
     async fn leader(&self, among: &[usize]) -> usize {
         for _ in 0..1000 {
-            let known = among.iter().map(|place| self.nodes[*place].leadership().leader);
+            let known = among.iter().map(|index| self.nodes[*index].leadership().leader);
             let known: Vec<Option<u64>> = known.collect();
-            let place = among.iter().find(|place| Some(self.id(**place)) == known[0]);
-            if let Some(place) = place.filter(|_| known.iter().all(|leader| *leader == known[0])) {
-                return *place;
+            let index = among.iter().find(|index| Some(self.id(**index)) == known[0]);
+            if let Some(index) = index.filter(|_| known.iter().all(|leader| *leader == known[0])) {
+                return *index;
             }
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
         panic!("no leader among {among:?}");
     }
 
-    fn cut_off(&self, place: usize) {
-        self.cut(place, |_| true);
+    fn cut_off(&self, index: usize) {
+        self.cut(index, |_| true);
     }
 
     /// Blocks connections between a member and those selected by `is_cut`.
-    fn cut(&self, place: usize, is_cut: impl Fn(usize) -> bool) {
+    fn cut(&self, index: usize, is_cut: impl Fn(usize) -> bool) {
         (0..self.size)
-            .filter(|other| *other != place && is_cut(*other))
-            .for_each(|other| self.board.cut(self.id(place), self.id(other)));
+            .filter(|other| *other != index && is_cut(*other))
+            .for_each(|other| self.transport.cut(self.id(index), self.id(other)));
     }
 }
 
@@ -110,12 +110,12 @@ async fn an_isolated_leader_serves_no_linearizable_reads_and_no_writes() {
         tokio::join!(cluster.nodes[old].linearize(), cluster.nodes[old].put(put("key", "lost")));
     assert!(read.is_err(), "a read without a quorum");
     assert!(matches!(written, Err(error) if error.to_string().contains("timed out")));
-    let others: Vec<usize> = (0..3).filter(|place| *place != old).collect();
+    let others: Vec<usize> = (0..3).filter(|index| *index != old).collect();
     let new = cluster.leader(&others).await;
     cluster.nodes[new].put(put("key", "after")).await.unwrap();
     let stale = cluster.nodes[old].range(&range("key", true)).await.unwrap();
     assert_eq!(stale.kvs[0].value, "before", "serializable reads return its own state");
-    cluster.board.mend();
+    cluster.transport.heal();
     let read = cluster.nodes[old].range(&range("key", false)).await.unwrap();
     assert_eq!(read.kvs[0].value, "after", "its unfinished write was dropped");
     assert_eq!(cluster.leader(&[0, 1, 2]).await, new, "a returning member does not cause an election");
@@ -130,7 +130,7 @@ async fn watches_of_an_isolated_member_end_and_continue_elsewhere() {
         let storage = Embedded::new(cluster.nodes[lonely].clone());
         let mut watch = storage.watch(WatchRequest::new(KeyRange::all())).await.unwrap();
         cluster.cut_off(lonely);
-        let others: Vec<usize> = (0..3).filter(|place| *place != lonely).collect();
+        let others: Vec<usize> = (0..3).filter(|index| *index != lonely).collect();
         cluster.leader(&others).await;
         let written = cluster.nodes[elsewhere].put(put("key", "value")).await.unwrap();
         assert_eq!(watch.next().await, Some(Err(Error::LeaderLost)));
@@ -139,7 +139,7 @@ async fn watches_of_an_isolated_member_end_and_continue_elsewhere() {
         let mut watch = Embedded::new(cluster.nodes[elsewhere].clone()).watch(request).await.unwrap();
         let Some(Ok(WatchUpdate::Events(events))) = watch.next().await else { panic!("expected no events") };
         assert_eq!(events[0].revision().get(), revision);
-        cluster.board.mend();
+        cluster.transport.heal();
         cluster.nodes[lonely].linearize().await.unwrap();
         assert!(cluster.nodes[lonely].has_leader());
     }
@@ -153,7 +153,7 @@ async fn leases_survive_a_leader_change_and_expire_once() {
     let on_lease = PutRequest { lease: id, ..put("leased", "value") };
     cluster.nodes[old].put(on_lease).await.unwrap();
     cluster.cut_off(old);
-    let others: Vec<usize> = (0..3).filter(|place| *place != old).collect();
+    let others: Vec<usize> = (0..3).filter(|index| *index != old).collect();
     let new = cluster.leader(&others).await;
     // A new leader renews the lease.
     assert_eq!(cluster.nodes[new].lease_keep_alive(id).await.unwrap(), ttl);
@@ -168,7 +168,7 @@ async fn leases_survive_a_leader_change_and_expire_once() {
     };
     let revision = tokio::time::timeout(Duration::from_secs(30), gone).await.unwrap();
     assert!(cluster.nodes[new].lease_keep_alive(id).await.is_err());
-    cluster.board.mend();
+    cluster.transport.heal();
     cluster.nodes[old].linearize().await.unwrap();
     assert_eq!(
         i64::try_from(cluster.nodes[old].revision()).unwrap(),
@@ -187,7 +187,7 @@ async fn a_forwarded_write_does_not_wait_for_a_replaced_leader() {
     cluster.cut(old, |other| other != asked);
     let lost = cluster.nodes[asked].put(put("key", "lost")).await.unwrap_err();
     assert_eq!(lost, NodeError::from(Error::Unknown(Reason::TimedOutByLeaderFailure)));
-    let others: Vec<usize> = (0..5).filter(|place| *place != old).collect();
+    let others: Vec<usize> = (0..5).filter(|index| *index != old).collect();
     cluster.leader(&others).await;
     cluster.nodes[asked].put(put("key", "after")).await.unwrap();
 }
@@ -201,10 +201,10 @@ async fn a_write_that_a_former_leader_drops_has_an_unknown_outcome() {
     cluster.cut_off(old);
 
     let replace_leader = async {
-        let others: Vec<usize> = (0..3).filter(|place| *place != old).collect();
+        let others: Vec<usize> = (0..3).filter(|index| *index != old).collect();
         let new = cluster.leader(&others).await;
         cluster.nodes[new].put(put("key", "after")).await.unwrap();
-        cluster.board.mend();
+        cluster.transport.heal();
     };
     let (written, ()) = tokio::join!(cluster.nodes[old].put(put("key", "dropped")), replace_leader);
     assert_eq!(written, Err(Error::Unknown(Reason::TimedOutByLeaderFailure).into()));

@@ -1,5 +1,6 @@
-//! Reads a backup file: a snapshot followed by its hash. Snapshot files from a data directory have no hash behind them,
-//! but checksums of their own. Snapshots of etcd, and the `db` file of a stopped etcd member, are supported, too.
+//! Reads a backup file: a snapshot followed by its hash. Snapshot files from a data directory have no hash
+//! behind them, but checksums of their own. Snapshots of etcd, and the `db` file of a stopped etcd member,
+//! are supported, too.
 
 use super::read_only::ReadOnlyFile;
 use super::status::damaged;
@@ -68,7 +69,8 @@ impl BackupFile {
         Ok(BackupFile { path: path.to_owned(), file, etcd: None, size, digest, hashed })
     }
 
-    /// Opens a snapshot of etcd: a bbolt file with a hash, or without one if it was copied from a data directory.
+    /// Opens a snapshot of etcd: a bbolt file with a hash, or without one if it was copied from a data
+    /// directory.
     fn open_etcd(
         path: &Path,
         mut file: ReadOnlyFile,

@@ -65,8 +65,8 @@ pub struct Restored {
     pub discarded_auth: EtcdAuth,
 }
 
-/// Creates the data directory of one member. Blocks while the backup is read three times and written once. A node
-/// refuses to start with the directory before the last step is done.
+/// Creates the data directory of one member. Blocks while the backup is read three times and written once. A
+/// node does not start with the directory before the last step is done.
 ///
 /// # Errors
 /// [`BackupError`]; the directory is unchanged then.
@@ -305,8 +305,8 @@ impl Drop for NewDataDir {
         if self.finished {
             return;
         }
-        // All files were created here, because the directory was empty and is locked. Ignore errors: a node refuses to
-        // start with what is left.
+        // All files were created here, because the directory was empty and is locked. Ignore errors: a node
+        // does not start with what is left.
         for directory in ["log", "snapshots"] {
             let _ = fs::remove_dir_all(self.path.join(directory));
         }

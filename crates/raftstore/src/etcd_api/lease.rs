@@ -49,19 +49,19 @@ impl Lease for Service {
         let requests = self.admit(request)?;
         let service = Arc::new(self.clone());
         let responder = Arc::clone(&service);
-        let answers = requests.map(move |request| {
+        let responses = requests.map(move |request| {
             let service = Arc::clone(&responder);
             async move { service.keep_alive(request?).await }
         });
         let leader_lost = stream::once(async move { Err(service.leader_lost(is_leader_required).await) });
-        let answers = answers.buffered(CONCURRENT_MAX).map(Some).chain(stream::iter([None])).boxed();
-        let both = stream::select(answers, leader_lost.map(Some).boxed());
+        let responses = responses.buffered(CONCURRENT_MAX).map(Some).chain(stream::iter([None])).boxed();
+        let both = stream::select(responses, leader_lost.map(Some).boxed());
         // The stream ends with the client's stream or the first error.
         let mut is_finished = false;
-        let until = both.scan((), move |(), answer| {
-            let answer = if is_finished { None } else { answer };
-            is_finished = is_finished || !matches!(answer, Some(Ok(_)));
-            std::future::ready(answer)
+        let until = both.scan((), move |(), response| {
+            let response = if is_finished { None } else { response };
+            is_finished = is_finished || !matches!(response, Some(Ok(_)));
+            std::future::ready(response)
         });
         Ok(Response::new(until.boxed()))
     }

@@ -41,8 +41,8 @@ impl Maintenance for Service {
                 Vec::from_iter(self.node.disarm(alarm).await?.then_some(alarm))
             }
             (Ok(AlarmAction::Get), _) => {
-                let asked = |alarm: &Alarm| kind.is_none_or(|kind| kind == alarm.kind);
-                self.node.current_alarms().await?.into_iter().filter(asked).collect()
+                let is_requested = |alarm: &Alarm| kind.is_none_or(|kind| kind == alarm.kind);
+                self.node.current_alarms().await?.into_iter().filter(is_requested).collect()
             }
             // As in etcd, an alarm without a type is ignored, and an unknown action does nothing.
             _ => Vec::new(),

@@ -46,10 +46,10 @@ const CLIENT_TIMEOUTS: ClientTimeouts = ClientTimeouts {
     per_mebibyte: Duration::from_secs(4),
 };
 
-type Answer = Result<SnapshotResponse, Status>;
+type SnapshotResult = Result<SnapshotResponse, Status>;
 
 /// Streams a backup of the applied state.
-pub(super) fn stream(store: Arc<Store>, header: ResponseHeader) -> BoxStream<'static, Answer> {
+pub(super) fn stream(store: Arc<Store>, header: ResponseHeader) -> BoxStream<'static, SnapshotResult> {
     stream_to(store, header, CLIENT_TIMEOUTS)
 }
 
@@ -57,7 +57,7 @@ fn stream_to(
     store: Arc<Store>,
     header: ResponseHeader,
     timeouts: ClientTimeouts,
-) -> BoxStream<'static, Answer> {
+) -> BoxStream<'static, SnapshotResult> {
     let (sender, receiver) = mpsc::channel(WAITING_MAX);
     let (end, ended) = oneshot::channel();
     let runtime = Handle::current();
@@ -239,9 +239,9 @@ mod tests {
         let mut whole = Vec::new();
         let mut stream = stream(Arc::clone(&store), ResponseHeader::default());
         let mut remaining = 1;
-        while let Some(answer) = stream.next().await {
+        while let Some(response) = stream.next().await {
             assert!(remaining > 0, "only the last message says that nothing remains");
-            let SnapshotResponse { blob, remaining_bytes, .. } = answer.unwrap();
+            let SnapshotResponse { blob, remaining_bytes, .. } = response.unwrap();
             whole.extend_from_slice(&blob);
             remaining = remaining_bytes;
         }

@@ -94,16 +94,16 @@ impl MemoryFiles {
         }
     }
 
-    /// A copy of this directory as it would be after a power loss now, see [`lose_power`](Self::lose_power). Later
-    /// writes to the original don't change it.
+    /// A copy of this directory as it would be after a power loss now, see [`lose_power`](Self::lose_power).
+    /// Later writes to the original don't change it.
     pub fn after_power_loss(&self, keeps: impl FnMut() -> bool) -> MemoryFiles {
         let left = self.after_exit();
         left.lose_power(keeps);
         left
     }
 
-    /// A copy of this directory as another process finds it after this one has exited: everything that was written.
-    /// Bytes that were not synced can still be lost. Later writes to the original don't change it.
+    /// A copy of this directory as another process finds it after this one has exited: everything that was
+    /// written. Bytes that were not synced can still be lost. Later writes to the original don't change it.
     pub fn after_exit(&self) -> MemoryFiles {
         let disk = self.0.lock();
         // A file with one name in the page cache and another on disk is still one file.

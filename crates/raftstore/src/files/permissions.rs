@@ -23,8 +23,9 @@ pub(crate) fn file_options() -> OpenOptions {
     options
 }
 
-/// Removes all permissions but the owner's from `directory`, and from its entries in `names` recursively. Symbolic links
-/// are not followed, except for `directory` itself. A shared directory such as /tmp keeps its mode.
+/// Removes all permissions but the owner's from `directory`, and from its entries in `names` recursively.
+/// Symbolic links are not followed, except for `directory` itself. A shared directory such as /tmp keeps its
+/// mode.
 ///
 /// # Errors
 /// The first I/O error. All other entries are still changed.

@@ -80,10 +80,10 @@ impl Record {
 }
 
 fn checksum(at: ChangeId, content: &[u8]) -> u32 {
-    let mut place = [0; 12];
-    place[..8].copy_from_slice(&at.revision.to_le_bytes());
-    place[8..].copy_from_slice(&at.sub.to_le_bytes());
-    crc32c::crc32c_append(crc32c::crc32c(&place), content)
+    let mut position = [0; 12];
+    position[..8].copy_from_slice(&at.revision.to_le_bytes());
+    position[8..].copy_from_slice(&at.sub.to_le_bytes());
+    crc32c::crc32c_append(crc32c::crc32c(&position), content)
 }
 
 #[cfg(test)]

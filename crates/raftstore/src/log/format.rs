@@ -139,16 +139,16 @@ impl RecordBuilder {
 
 /// Checksum of a body at this offset.
 pub(super) fn checksum(segment: u64, offset: u64, body: &[u8]) -> u32 {
-    crc32c::crc32c_append(place_checksum(segment, offset, body.len()), body)
+    crc32c::crc32c_append(position_checksum(segment, offset, body.len()), body)
 }
 
 /// Checksum of segment, offset and length, which the checksum of the body continues.
-pub(super) fn place_checksum(segment: u64, offset: u64, length: usize) -> u32 {
-    let mut place = [0; 24];
-    place[..8].copy_from_slice(&segment.to_le_bytes());
-    place[8..16].copy_from_slice(&offset.to_le_bytes());
-    place[16..].copy_from_slice(&(length as u64).to_le_bytes());
-    crc32c::crc32c(&place)
+pub(super) fn position_checksum(segment: u64, offset: u64, length: usize) -> u32 {
+    let mut position = [0; 24];
+    position[..8].copy_from_slice(&segment.to_le_bytes());
+    position[8..16].copy_from_slice(&offset.to_le_bytes());
+    position[16..].copy_from_slice(&(length as u64).to_le_bytes());
+    crc32c::crc32c(&position)
 }
 
 /// Whether these bytes can be the body of a batch or a seal, judging by the fixed part of the first operation. True for

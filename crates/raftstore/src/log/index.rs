@@ -26,7 +26,7 @@ struct IndexedEntry {
     /// Distinguishes an entry from a later one at the same log index.
     number: u64,
     length: usize,
-    place: Option<EntryLocation>,
+    location: Option<EntryLocation>,
     bytes: Option<Bytes>,
 }
 
@@ -74,31 +74,31 @@ impl Index {
     }
 
     /// Adds an entry that is already on disk.
-    pub(super) fn add_placed(&mut self, index: u64, length: usize, place: EntryLocation) {
-        self.push(index, length, Some(place), None);
+    pub(super) fn add_written(&mut self, index: u64, length: usize, location: EntryLocation) {
+        self.push(index, length, Some(location), None);
     }
 
-    fn push(&mut self, index: u64, length: usize, place: Option<EntryLocation>, bytes: Option<Bytes>) {
+    fn push(&mut self, index: u64, length: usize, location: Option<EntryLocation>, bytes: Option<Bytes>) {
         match self.range() {
             Some((_, last)) => assert!(index == last + 1, "entry {index} does not follow {last}"),
             None => {
                 let purged = self.state.purged.as_ref().map(|purged| purged.index);
                 assert!(
-                    place.is_some() || purged.is_none_or(|purged| index == purged + 1),
+                    location.is_some() || purged.is_none_or(|purged| index == purged + 1),
                     "entry {index} leaves a gap"
                 );
                 self.first = index;
             }
         }
         self.cached += bytes.as_ref().map_or(0, Bytes::len);
-        self.entries.push_back(IndexedEntry { number: self.next_number, length, place, bytes });
+        self.entries.push_back(IndexedEntry { number: self.next_number, length, location, bytes });
         self.next_number += 1;
     }
 
     /// Records the location of an entry that became durable, unless it was replaced meanwhile.
-    pub(super) fn set_place(&mut self, index: u64, number: u64, place: EntryLocation) {
+    pub(super) fn set_location(&mut self, index: u64, number: u64, location: EntryLocation) {
         if let Some(entry) = self.slot_mut(index).filter(|entry| entry.number == number) {
-            entry.place = Some(place);
+            entry.location = Some(location);
         }
     }
 
@@ -107,7 +107,7 @@ impl Index {
         self.cached_from = self.cached_from.max(self.first);
         while self.cached > self.cached_max {
             let index = self.cached_from;
-            let Some(entry) = self.slot_mut(index).filter(|entry| entry.place.is_some()) else { return };
+            let Some(entry) = self.slot_mut(index).filter(|entry| entry.location.is_some()) else { return };
             let freed = entry.bytes.take().map_or(0, |bytes| bytes.len());
             self.cached -= freed;
             self.cached_from = index + 1;
@@ -149,9 +149,9 @@ impl Index {
     /// Length and payload of the entry at this log index.
     pub(super) fn find(&self, index: u64) -> Option<(usize, FoundEntry)> {
         let entry = self.entries.get(usize::try_from(index.checked_sub(self.first)?).ok()?)?;
-        let found = match (&entry.bytes, &entry.place) {
+        let found = match (&entry.bytes, &entry.location) {
             (Some(bytes), _) => FoundEntry::Cached(bytes.clone()),
-            (None, Some(place)) => FoundEntry::OnDisk(place.clone(), entry.length),
+            (None, Some(location)) => FoundEntry::OnDisk(location.clone(), entry.length),
             (None, None) => unreachable!("an entry is in memory until it is on disk"),
         };
         Some((entry.length, found))

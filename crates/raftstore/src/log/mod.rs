@@ -46,7 +46,7 @@ use writer::{Command, Writer};
 pub struct Options {
     /// Size of a segment in bytes; a larger record gets a segment of its own size.
     pub segment_bytes: u64,
-    /// Bytes of payloads cached in memory, beside those that are not durable yet.
+    /// Bytes of payloads cached in memory, in addition to those that are not durable yet.
     pub cached_bytes: usize,
     /// Maximum bytes of a record, unless a single entry is larger.
     pub batch_bytes: usize,

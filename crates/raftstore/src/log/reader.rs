@@ -8,7 +8,7 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// Approximate bytes that an entry takes in a segment beside its payload.
+/// Approximate bytes that an entry takes in a segment in addition to its payload.
 const ENTRY_OVERHEAD: u64 = 48;
 
 /// Reads a log; cheap to clone.
@@ -51,12 +51,12 @@ impl LogReader {
             let Some((first, last)) = index.range() else { return Ok(Vec::new()) };
             let mut bytes = 0;
             for at in range.start.max(first)..range.end.min(last + 1) {
-                let Some((length, place)) = index.find(at) else { break };
+                let Some((length, entry)) = index.find(at) else { break };
                 if bytes > 0 && bytes + length > bytes_max {
                     break;
                 }
                 bytes += length.max(1);
-                found.push((at, place));
+                found.push((at, entry));
             }
         }
         found.into_iter().map(|(index, found)| Ok(Entry { index, payload: fetch(index, found)? })).collect()
@@ -64,14 +64,15 @@ impl LogReader {
 }
 
 fn fetch(index: u64, found: FoundEntry) -> io::Result<Bytes> {
-    let (place, length) = match found {
+    let (location, length) = match found {
         FoundEntry::Cached(bytes) => return Ok(bytes),
-        FoundEntry::OnDisk(place, length) => (place, length),
+        FoundEntry::OnDisk(location, length) => (location, length),
     };
     let mut payload = vec![0; length];
-    place.file.read_at(&mut payload, place.offset)?;
-    if crc32c::crc32c(&payload) != place.crc {
-        let text = format!("entry {index} is damaged in segment {} at byte {}", place.segment, place.offset);
+    location.file.read_at(&mut payload, location.offset)?;
+    if crc32c::crc32c(&payload) != location.crc {
+        let text =
+            format!("entry {index} is damaged in segment {} at byte {}", location.segment, location.offset);
         return Err(io::Error::new(io::ErrorKind::InvalidData, text));
     }
     Ok(Bytes::from(payload))

@@ -189,13 +189,13 @@ fn replay(index: &mut Index, found: &FoundSegment) -> Result<u64, OpenError> {
                         return Err(damaged(found.number, *at, "an entry does not follow the one before it"));
                     }
                     let offset = at + *offset as u64;
-                    let place = EntryLocation {
+                    let location = EntryLocation {
                         file: Arc::clone(&found.file),
                         segment: found.number,
                         offset,
                         crc: *crc,
                     };
-                    index.add_placed(*entry, payload.len(), place);
+                    index.add_written(*entry, payload.len(), location);
                     last = *entry;
                 }
                 Operation::Vote(vote) => index.state_mut().vote = Some(copied(vote)),

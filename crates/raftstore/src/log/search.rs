@@ -29,8 +29,9 @@ pub(super) fn find_record(
         }
         let Some((length, crc)) = frame(&bytes[start..]) else { continue };
         let body = start + FRAME..start + FRAME + length;
-        let place = format::place_checksum(segment, start as u64, length);
-        if checksums.append(place, body.start, body.end) == crc && is_batch_or_seal(&bytes.slice(body)) {
+        let position_crc = format::position_checksum(segment, start as u64, length);
+        if checksums.append(position_crc, body.start, body.end) == crc && is_batch_or_seal(&bytes.slice(body))
+        {
             return Some(start);
         }
     }

@@ -278,9 +278,9 @@ impl WriterState {
         let mut index = self.index.write();
         for (entry, number, offset, crc) in batch.entries {
             let offset = written.offset + offset as u64;
-            let place =
+            let location =
                 EntryLocation { file: Arc::clone(&written.file), segment: written.segment, offset, crc };
-            index.set_place(entry, number, place);
+            index.set_location(entry, number, location);
         }
         index.trim();
         drop(index);

@@ -142,11 +142,11 @@ impl Inner {
         let (own, members) = (self.identity.member, self.consensus.members());
         let requests = members.iter().filter(|member| member.id != own).map(|member| async {
             let peer = self.peers.peer(member.id, &member.member);
-            // The last report of a member that does not answer stays valid until it is too old.
-            if let Ok(Ok(answer)) = timeout(TICK, peer.introduce()).await
-                && answer.cluster == self.identity.cluster
+            // The last report of a member that does not respond stays valid until it is too old.
+            if let Ok(Ok(response)) = timeout(TICK, peer.introduce()).await
+                && response.cluster == self.identity.cluster
             {
-                self.disk_quota.note_report(member.id, answer.no_space);
+                self.disk_quota.note_report(member.id, response.no_space);
             }
         });
         join_all(requests).await;
@@ -182,8 +182,8 @@ impl Inner {
     }
 }
 
-/// Follows the alarms and the disk space of the other members.
-pub(super) async fn follow(inner: Arc<Inner>) {
+/// Monitors the alarms and the disk space of the other members.
+pub(super) async fn monitor(inner: Arc<Inner>) {
     let mut handed_over = None::<Instant>;
     loop {
         inner.update_corrupt_flag();

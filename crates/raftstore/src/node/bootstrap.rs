@@ -1,7 +1,7 @@
-//! First start of an initial member, that is, one in `--initial-cluster`. Its data directory may be empty because its
-//! disk was lost. It has then forgotten its votes and acknowledged entries, and voting again could undo acknowledged
-//! writes. So an initial member with a new data directory neither votes nor announces its client URLs until one of
-//! these conditions is met:
+//! First start of an initial member, that is, one in `--initial-cluster`. Its data directory may be empty
+//! because its disk was lost. It has then forgotten its votes and acknowledged entries, and voting again
+//! could undo acknowledged writes. So an initial member with a new data directory neither votes nor announces
+//! its client URLs until one of these conditions is met:
 //!
 //! - A majority of the *other* initial members has no data. Then no majority can have acknowledged anything, even if
 //!   this member lost its disk. A majority that includes this member proves nothing: of three members, one that lost
@@ -12,7 +12,8 @@
 //!   have grown since the flags were written, and only the other members know that (`data_loss.rs`).
 //!
 //! An initial member that was in the cluster before stops with [`StartError::LostDataDir`]. etcd checks this only with
-//! the members that answer during its start, and continues if none does (`member has already been bootstrapped`).
+//! the members that respond during its start, and continues if none does
+//! (`member has already been bootstrapped`).
 
 use super::local_data_dir::BootstrapState;
 use super::start::initial_members;
@@ -123,8 +124,8 @@ impl Bootstrap {
     }
 }
 
-/// Waits until the member may vote, records that in the data directory, and initializes the cluster with the other
-/// members. A founder waits for `founder_delay`.
+/// Waits until the member may vote, records that in the data directory, and initializes the cluster with the
+/// other members. A founder waits for `founder_delay`.
 pub(super) async fn complete_bootstrap(inner: Arc<Inner>, founder_delay: Duration) {
     let completing = async {
         if inner.bootstrap.is_alone() {
@@ -200,16 +201,16 @@ async fn ask_initial_members(inner: &Inner) -> Finding {
         let peer = inner.peers.peer(*id, member);
         (member, peer.introduce().await)
     });
-    let answers = join_all(requests).await;
-    let (mut missing, others, cluster) = (Vec::new(), answers.len(), inner.identity.cluster);
-    for (member, answer) in answers {
-        if answer
+    let responses = join_all(requests).await;
+    let (mut missing, others, cluster) = (Vec::new(), responses.len(), inner.identity.cluster);
+    for (member, response) in responses {
+        if response
             .as_ref()
-            .is_ok_and(|answer| answer.cluster == cluster && has_taken_part(&answer.members, own))
+            .is_ok_and(|response| response.cluster == cluster && has_taken_part(&response.members, own))
         {
             return Finding::LostData;
         }
-        if let Some(why) = why_missing(&answer, cluster) {
+        if let Some(why) = why_missing(&response, cluster) {
             missing.push(format!("{} at {}: {why}", member.name, member.peer_urls.join(", ")));
         }
     }
@@ -219,15 +220,15 @@ async fn ask_initial_members(inner: &Inner) -> Finding {
 }
 
 /// Returns the reason why another initial member does not count as one without data; `None` if it does.
-fn why_missing(answer: &Result<IntroduceResponse, PeerError>, cluster: u64) -> Option<String> {
-    match answer {
+fn why_missing(response: &Result<IntroduceResponse, PeerError>, cluster: u64) -> Option<String> {
+    match response {
         Err(error) => Some(error.to_string()),
-        Ok(answer) if answer.cluster != cluster => Some(format!(
+        Ok(response) if response.cluster != cluster => Some(format!(
             "it belongs to cluster {:x}, this member to {cluster:x}: --initial-cluster or --initial-cluster-token of one \
              of them is wrong",
-            answer.cluster
+            response.cluster
         )),
-        Ok(answer) if !answer.fresh => Some("it has data, but there is no leader yet".to_owned()),
+        Ok(response) if !response.fresh => Some("it has data, but there is no leader yet".to_owned()),
         Ok(_) => None,
     }
 }
@@ -298,12 +299,12 @@ mod tests {
 
     #[test]
     fn reports_why_an_initial_member_does_not_count() {
-        let answer =
+        let response =
             |cluster, fresh| Ok(IntroduceResponse { cluster, fresh, ..IntroduceResponse::default() });
-        let why = |answer| why_missing(&answer, 0xa).unwrap_or_default();
-        assert_eq!(why(answer(0xa, true)), "");
-        assert!(why(answer(0xa, false)).contains("has data"));
-        let typo = why(answer(0xb, true));
+        let why = |response| why_missing(&response, 0xa).unwrap_or_default();
+        assert_eq!(why(response(0xa, true)), "");
+        assert!(why(response(0xa, false)).contains("has data"));
+        let typo = why(response(0xb, true));
         assert!(typo.contains("cluster b") && typo.contains("--initial-cluster"), "{typo}");
         assert!(why(Err(PeerError::Unreachable("connection refused".to_owned()))).contains("refused"));
     }

@@ -138,7 +138,7 @@ mod tests {
         RequestOp { request: Some(Request::RequestTxn(inner)) }
     }
 
-    fn refusal(success: Vec<RequestOp>) -> Option<String> {
+    fn rejection(success: Vec<RequestOp>) -> Option<String> {
         let request = TxnRequest { compare: Vec::new(), success, failure: Vec::new() };
         check_txn(&request, 128).err().map(|error| error.to_string())
     }
@@ -146,17 +146,17 @@ mod tests {
     #[test]
     fn rejects_two_changes_of_a_key() {
         let twice = Some("etcdserver: duplicate key given in txn request".to_owned());
-        assert_eq!(refusal(vec![put("a"), put("b")]), None);
-        assert_eq!(refusal(vec![put("a"), put("a")]), twice);
-        assert_eq!(refusal(vec![put("b"), delete("a", "c")]), twice);
-        assert_eq!(refusal(vec![put("c"), delete("a", "c"), delete("a", "")]), None);
-        assert_eq!(refusal(vec![put("a"), inner(vec![put("a")], vec![])]), twice);
-        assert_eq!(refusal(vec![inner(vec![put("a")], vec![put("a")])]), None, "both can run");
-        assert_eq!(refusal(vec![inner(vec![put("a")], vec![delete("a", "")])]), None);
-        assert_eq!(refusal(vec![inner(vec![put("a")], vec![]), inner(vec![put("a")], vec![])]), twice);
-        assert_eq!(refusal(vec![inner(vec![delete("a", "z")], vec![]), put("b")]), twice);
+        assert_eq!(rejection(vec![put("a"), put("b")]), None);
+        assert_eq!(rejection(vec![put("a"), put("a")]), twice);
+        assert_eq!(rejection(vec![put("b"), delete("a", "c")]), twice);
+        assert_eq!(rejection(vec![put("c"), delete("a", "c"), delete("a", "")]), None);
+        assert_eq!(rejection(vec![put("a"), inner(vec![put("a")], vec![])]), twice);
+        assert_eq!(rejection(vec![inner(vec![put("a")], vec![put("a")])]), None, "both can run");
+        assert_eq!(rejection(vec![inner(vec![put("a")], vec![delete("a", "")])]), None);
+        assert_eq!(rejection(vec![inner(vec![put("a")], vec![]), inner(vec![put("a")], vec![])]), twice);
+        assert_eq!(rejection(vec![inner(vec![delete("a", "z")], vec![]), put("b")]), twice);
         assert_eq!(
-            refusal(vec![inner(vec![put("b")], vec![]), inner(vec![delete("a", "z")], vec![])]),
+            rejection(vec![inner(vec![put("b")], vec![]), inner(vec![delete("a", "z")], vec![])]),
             twice
         );
     }
@@ -182,6 +182,9 @@ mod tests {
         );
         let put = PutRequest { key: "k".into(), ignore_lease: true, lease: 1, ..PutRequest::default() };
         assert_eq!(check_put(&put).unwrap_err().to_string(), "etcdserver: lease is provided");
-        assert_eq!(refusal(vec![RequestOp { request: None }]), Some("etcdserver: key not found".to_owned()));
+        assert_eq!(
+            rejection(vec![RequestOp { request: None }]),
+            Some("etcdserver: key not found".to_owned())
+        );
     }
 }

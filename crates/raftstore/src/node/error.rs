@@ -77,8 +77,8 @@ impl NodeError {
     pub(super) const NO_LEADER: NodeError = NodeError::Storage(Error::NotApplied(Reason::NoLeader));
 
     /// Converts the error of a command that was rejected by a state compacted at `compacted`.
-    pub(super) fn from_command(refusal: CommandError, compacted: u64) -> NodeError {
-        NodeError::Storage(match refusal {
+    pub(super) fn from_command(error: CommandError, compacted: u64) -> NodeError {
+        NodeError::Storage(match error {
             CommandError::Compacted => Error::Compacted { revision: Revision::new(compacted) },
             CommandError::FutureRevision => Error::FutureRevision,
             CommandError::LeaseNotFound => Error::LeaseNotFound,
@@ -90,7 +90,7 @@ impl NodeError {
     /// Converts the error of a read from a state compacted at `compacted`.
     pub(crate) fn from_store_read(error: ReadError, compacted: u64) -> NodeError {
         match error {
-            ReadError::Rejected(refusal) => NodeError::from_command(refusal, compacted),
+            ReadError::Rejected(error) => NodeError::from_command(error, compacted),
             ReadError::Damaged(damaged) => NodeError::Damaged(damaged),
             ReadError::Stopped => Error::NotApplied(Reason::Stopped).into(),
         }

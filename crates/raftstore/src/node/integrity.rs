@@ -126,15 +126,17 @@ impl Inner {
             let others =
                 self.consensus.members().into_iter().filter(|other| other.id != self.identity.member);
             let requests = others.map(|other| async move { (other.id, self.peer_hash(other.id, own).await) });
-            let answers = join_all(requests).await;
+            let responses = join_all(requests).await;
             tries += 1;
-            if tries < TRIES && answers.iter().any(|(_, answer)| matches!(answer, HashReply::NotComparable)) {
+            if tries < TRIES
+                && responses.iter().any(|(_, response)| matches!(response, HashReply::NotComparable))
+            {
                 tokio::time::sleep(PAUSE).await;
                 continue;
             }
             let mut hashes = BTreeMap::from([(self.identity.member, own.hash)]);
-            for (id, answer) in answers {
-                match answer {
+            for (id, response) in responses {
+                match response {
                     HashReply::Hash(hash) => drop(hashes.insert(id, hash)),
                     HashReply::NotComparable => tracing::info!(
                         member = format!("{id:x}"),

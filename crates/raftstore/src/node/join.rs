@@ -21,8 +21,8 @@ use tokio::time::timeout;
 /// Timeout for one part of a snapshot.
 const PART_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Returns the identity from the data directory. For a new one, it is computed from the flags or requested from the
-/// cluster that the member was added to.
+/// Returns the identity from the data directory. For a new one, it is computed from the flags or requested
+/// from the cluster that the member was added to.
 pub(super) async fn identify(
     data_dir: &dyn DataDir,
     options: &Options,
@@ -39,8 +39,8 @@ pub(super) async fn identify(
         // Only its data directory knows the ID of a member that was added later.
         if !options.existing && options.members.len() > 1 && found.member != initial_id {
             let ids = initial_members(options);
-            // Either the data directory belongs to another member or, by its token, to another cluster, or the cluster
-            // is not initialized yet and starts with the members in the flags.
+            // Either the data directory belongs to another member or, by its token, to another cluster, or
+            // the cluster is not initialized yet and starts with the members in the flags.
             let is_begun = state != BootstrapState::Pending || found.is_founder();
             if ids.contains_key(&found.member) || found.token != options.token || !is_begun {
                 data_dir.check(&found, initial_id)?;
@@ -74,15 +74,15 @@ async fn added(
     urls: &[String],
     transport: &dyn Transport,
 ) -> Result<Identity, StartError> {
-    let mut answers = Vec::new();
+    let mut responses = Vec::new();
     let mut failure = None;
-    for answer in introduce_all(options, transport).await {
-        match answer {
-            Ok(answer) => answers.push(answer),
+    for response in introduce_all(options, transport).await {
+        match response {
+            Ok(response) => responses.push(response),
             Err(error) => failure = Some(error.to_string()),
         }
     }
-    if answers.is_empty() {
+    if responses.is_empty() {
         return Err(StartError::NoResponse(
             failure.unwrap_or_else(|| "there are no other members".to_owned()),
         ));
@@ -90,9 +90,9 @@ async fn added(
 
     let mut candidates = BTreeMap::new();
     let mut started = BTreeSet::new();
-    for answer in &answers {
-        for member in answer.members.iter().filter(|member| has_same_urls(&member.peer_urls, urls)) {
-            candidates.insert(member.id, answer.cluster);
+    for response in &responses {
+        for member in response.members.iter().filter(|member| has_same_urls(&member.peer_urls, urls)) {
+            candidates.insert(member.id, response.cluster);
             if !member.client_urls.is_empty() {
                 started.insert(member.id);
             }
@@ -108,7 +108,7 @@ async fn added(
     let identity = Identity { cluster, member, token: options.token.clone() };
     if let Some(why) = failure {
         // Those that have responded may all be behind.
-        let confirmed = confirmed_members(&identity, answers, transport).await;
+        let confirmed = confirmed_members(&identity, responses, transport).await;
         let confirmed =
             confirmed.ok_or_else(|| StartError::NoResponse(format!("{why}; the others have no quorum")))?;
         if has_taken_part(&confirmed.members, member) {
@@ -118,41 +118,42 @@ async fn added(
     Ok(identity)
 }
 
-/// Asks the members that `answers` name for the membership that a quorum confirms.
+/// Asks the members that `responses` name for the membership that a quorum confirms.
 async fn confirmed_members(
     own: &Identity,
-    answers: Vec<IntroduceResponse>,
+    responses: Vec<IntroduceResponse>,
     transport: &dyn Transport,
 ) -> Option<MembersResponse> {
     let peers = transport.peers(own.cluster, own.member);
     let mut requests = FuturesUnordered::new();
-    for (id, member) in members_in(answers, own.cluster).into_iter().filter(|(id, _)| *id != own.member) {
+    for (id, member) in members_in(responses, own.cluster).into_iter().filter(|(id, _)| *id != own.member) {
         let peer = peers.peer(id, &member);
         requests.push(async move { peer.members().await });
     }
-    while let Some(answer) = requests.next().await {
-        if let Ok(confirmed) = answer {
+    while let Some(response) = requests.next().await {
+        if let Ok(confirmed) = response {
             return Some(confirmed);
         }
     }
     None
 }
 
-/// Returns the members of `cluster` that any of the answers names.
-fn members_in(answers: Vec<IntroduceResponse>, cluster: u64) -> BTreeMap<u64, Member> {
-    let answers = answers.into_iter().filter(|answer| answer.cluster == cluster);
-    answers.flat_map(|answer| answer.members).map(|member| (member.id, read_member(member))).collect()
+/// Returns the members of `cluster` that any of the responses names.
+fn members_in(responses: Vec<IntroduceResponse>, cluster: u64) -> BTreeMap<u64, Member> {
+    let responses = responses.into_iter().filter(|response| response.cluster == cluster);
+    responses.flat_map(|response| response.members).map(|member| (member.id, read_member(member))).collect()
 }
 
-/// Rejects an initial member with an empty data directory if it was in the cluster before: the other members then know
-/// its client URLs. If no member responds, this stays unknown, and the member does not vote until it is known.
+/// Rejects an initial member with an empty data directory if it was in the cluster before: the other members
+/// then know its client URLs. If no member responds, this stays unknown, and the member does not vote until
+/// it is known.
 async fn check_data_dir_not_lost(
     options: &Options,
     own: &Identity,
     transport: &dyn Transport,
 ) -> Result<(), StartError> {
-    let answers = introduce_all(options, transport).await;
-    if answers.iter().flatten().any(|answer| has_taken_part(&answer.members, own.member)) {
+    let responses = introduce_all(options, transport).await;
+    if responses.iter().flatten().any(|response| has_taken_part(&response.members, own.member)) {
         return Err(StartError::LostDataDir { member: own.member });
     }
     Ok(())
@@ -181,7 +182,8 @@ pub(super) struct MissingState {
     pub(super) damaged: Vec<String>,
 }
 
-/// Fetches a snapshot that reaches the needed index from another member and stores it in the snapshot directory.
+/// Fetches a snapshot that reaches the needed index from another member and stores it in the snapshot
+/// directory.
 pub(super) async fn fetch_snapshot(
     others: BTreeMap<u64, Member>,
     peers: &dyn Peers,
@@ -207,8 +209,8 @@ pub(super) async fn others(
     own: &Identity,
     transport: &dyn Transport,
 ) -> BTreeMap<u64, Member> {
-    let answers = introduce_all(options, transport).await.into_iter().flatten().collect();
-    let mut known = members_in(answers, own.cluster);
+    let responses = introduce_all(options, transport).await.into_iter().flatten().collect();
+    let mut known = members_in(responses, own.cluster);
     if known.is_empty() {
         known = initial_members(options);
     }

@@ -178,7 +178,7 @@ impl Node {
 impl super::Inner {
     /// Returns the response of an applied command, or the error if it was rejected.
     pub(super) fn accepted(&self, done: AppliedCommand) -> Result<CommandResponse> {
-        done.answer.map_err(|refusal| NodeError::from_command(refusal, self.store.compacted()))
+        done.result.map_err(|error| NodeError::from_command(error, self.store.compacted()))
     }
 }
 

@@ -91,7 +91,7 @@ impl Node {
         self.inner
             .ask_leader(id, Inner::keep_alive_as_leader, |peer, id| {
                 Box::pin(async move {
-                    peer.keep_alive(wire::KeepAliveRequest { id }).await.map(|answer| answer.ttl)
+                    peer.keep_alive(wire::KeepAliveRequest { id }).await.map(|response| response.ttl)
                 })
             })
             .await
@@ -105,8 +105,8 @@ impl Node {
         self.inner
             .ask_leader(id, Inner::time_to_live_as_leader, |peer, id| {
                 Box::pin(async move {
-                    let answer = peer.time_to_live(wire::TimeToLiveRequest { id }).await?;
-                    Ok(RemainingTtl { ttl: answer.ttl, granted: answer.granted_ttl })
+                    let response = peer.time_to_live(wire::TimeToLiveRequest { id }).await?;
+                    Ok(RemainingTtl { ttl: response.ttl, granted: response.granted_ttl })
                 })
             })
             .await
@@ -140,7 +140,7 @@ impl Inner {
         let deadline = Instant::now() + LEADER_TIMEOUT;
         loop {
             let leadership = self.consensus.leadership();
-            let answer = match leadership.leader {
+            let response = match leadership.leader {
                 Some(leader) if leader == self.identity.member => Some(here(self, id).await),
                 Some(leader) => match self.peer(leader) {
                     // A frozen leader never responds, so the wait ends when another member becomes the leader.
@@ -149,8 +149,8 @@ impl Inner {
                 },
                 None => None,
             };
-            match answer {
-                Some(Ok(answer)) => return Ok(answer),
+            match response {
+                Some(Ok(response)) => return Ok(response),
                 Some(Err(PeerError::Rejected(Rejection::LeaseNotFound))) => {
                     return Err(Error::LeaseNotFound.into());
                 }
@@ -247,7 +247,7 @@ pub(super) async fn revoke_expired_leases(inner: Arc<Inner>) {
         let leases = inner.store.all_granted();
         let expired = {
             let mut deadlines = inner.lease_expiry.deadlines.lock();
-            deadlines.follow(leadership.term, &leases);
+            deadlines.sync(leadership.term, &leases);
             deadlines.take_expired(Instant::now())
         };
         let revocations = stream::iter(expired).map(|(id, grant)| inner.end(id, grant, leadership));

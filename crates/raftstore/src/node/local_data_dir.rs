@@ -166,8 +166,8 @@ impl LocalDataDir {
         self.path.join("state")
     }
 
-    /// Returns the identity of its member. `None` for a new directory. It is an error if the directory was used but has
-    /// no `member.json`.
+    /// Returns the identity of its member. `None` for a new directory. It is an error if the directory was
+    /// used but has no `member.json`.
     pub(crate) fn identity(&self) -> Result<Option<Identity>, DataDirError> {
         let Some(written) = self.written()? else { return Ok(None) };
         let id = |text: &str| u64::from_str_radix(text, 16).map_err(|error| self.unreadable(error));

@@ -206,7 +206,7 @@ impl Inner {
     pub(super) fn measure_space(&self) {
         if let Ok(free) = self.data_dir.free() {
             self.disk_quota.note_free(self.bounds.reserve_bytes, free);
-            if self.disk_quota.is_low() || self.disk_quota.refuses_growth() {
+            if self.disk_quota.is_low() || self.disk_quota.rejects_growth() {
                 self.decide_growth();
             }
         }

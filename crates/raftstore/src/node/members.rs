@@ -195,7 +195,7 @@ impl Inner {
     ) -> Result<()> {
         let peer = self.peer(leader).ok_or(NodeError::NO_LEADER)?;
         match timeout_at(deadline, peer.change_membership(request)).await {
-            Ok(Ok(response)) => match refusal(&response.refused) {
+            Ok(Ok(response)) => match parse_rejection(&response.refused) {
                 Some(error) => Err(error),
                 None => Ok(()),
             },
@@ -253,7 +253,7 @@ pub(super) fn check_peer_urls(urls: &[String]) -> Result<()> {
 }
 
 /// Returns the error that a leader sent as text.
-fn refusal(words: &str) -> Option<NodeError> {
+fn parse_rejection(message: &str) -> Option<NodeError> {
     const KNOWN: [NodeError; 8] = [
         NodeError::MemberNotFound,
         NodeError::MemberNotLearner,
@@ -264,8 +264,8 @@ fn refusal(words: &str) -> Option<NodeError> {
         NodeError::NotEnoughMembers,
         NodeError::Unhealthy,
     ];
-    if words.is_empty() {
+    if message.is_empty() {
         return None;
     }
-    Some(KNOWN.into_iter().find(|error| error.to_string() == words).unwrap_or(NodeError::NotEnoughMembers))
+    Some(KNOWN.into_iter().find(|error| error.to_string() == message).unwrap_or(NodeError::NotEnoughMembers))
 }

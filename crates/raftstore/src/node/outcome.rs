@@ -5,12 +5,12 @@ use pintle_storage::{Error, Reason};
 use pintle_wire::pintle::command as wire;
 use pintle_wire::pintle::command::outcome::Outcome;
 
-pub(super) fn wire(answer: &Result<CommandResponse, CommandError>) -> wire::Outcome {
-    let outcome = match answer {
+pub(super) fn wire(result: &Result<CommandResponse, CommandError>) -> wire::Outcome {
+    let outcome = match result {
         Ok(CommandResponse::Txn(response)) => Outcome::Txn(response.clone()),
         Ok(CommandResponse::Done) => Outcome::Done(wire::Done {}),
         Ok(CommandResponse::Lease { id, ttl }) => Outcome::Lease(wire::LeaseGranted { id: *id, ttl: *ttl }),
-        Err(refusal) => Outcome::Refusal(i32::from(number(*refusal))),
+        Err(error) => Outcome::Refusal(i32::from(number(*error))),
     };
     wire::Outcome { outcome: Some(outcome) }
 }
@@ -25,14 +25,14 @@ pub(super) fn read(outcome: Option<wire::Outcome>) -> Result<Result<CommandRespo
         Outcome::Done(_) => Ok(Ok(CommandResponse::Done)),
         Outcome::Lease(lease) => Ok(Ok(CommandResponse::Lease { id: lease.id, ttl: lease.ttl })),
         Outcome::Refusal(number) => {
-            let refusal = wire::Refusal::try_from(number).ok().and_then(refusal);
-            refusal.map(Err).ok_or_else(unknown)
+            let error = wire::Refusal::try_from(number).ok().and_then(command_error);
+            error.map(Err).ok_or_else(unknown)
         }
     }
 }
 
-fn number(refusal: CommandError) -> wire::Refusal {
-    match refusal {
+fn number(error: CommandError) -> wire::Refusal {
+    match error {
         CommandError::Compacted => wire::Refusal::Compacted,
         CommandError::FutureRevision => wire::Refusal::FutureRevision,
         CommandError::LeaseNotFound => wire::Refusal::LeaseNotFound,
@@ -41,7 +41,7 @@ fn number(refusal: CommandError) -> wire::Refusal {
     }
 }
 
-fn refusal(number: wire::Refusal) -> Option<CommandError> {
+fn command_error(number: wire::Refusal) -> Option<CommandError> {
     match number {
         wire::Refusal::Unspecified => None,
         wire::Refusal::Compacted => Some(CommandError::Compacted),

@@ -10,7 +10,7 @@ use futures_util::stream::BoxStream;
 use pintle_wire::pintle::peer as wire;
 use std::sync::Arc;
 
-type Answer<T> = std::result::Result<T, PeerError>;
+type PeerResult<T> = std::result::Result<T, PeerError>;
 
 impl Node {
     /// Returns the members of the cluster. The caller may be unknown.
@@ -29,15 +29,15 @@ impl Node {
     ///
     /// # Errors
     /// [`PeerError::Rejected`] if no quorum confirms them.
-    pub async fn members_for_peer(&self, _: wire::MembersRequest) -> Answer<wire::MembersResponse> {
+    pub async fn members_for_peer(&self, _: wire::MembersRequest) -> PeerResult<wire::MembersResponse> {
         self.inner.linearizable_members().await
     }
 
     /// Handles the append stream of a leader.
     pub fn append_for_peer(
         &self,
-        requests: BoxStream<'static, Answer<wire::AppendRequest>>,
-    ) -> BoxStream<'static, Answer<wire::AppendResponse>> {
+        requests: BoxStream<'static, PeerResult<wire::AppendRequest>>,
+    ) -> BoxStream<'static, PeerResult<wire::AppendResponse>> {
         // A leader's stream does not end by itself, and its reader may wait for more.
         let stopping = || self.stop.clone().cancelled_owned();
         let requests = requests.take_until(stopping()).boxed();
@@ -48,7 +48,7 @@ impl Node {
     ///
     /// # Errors
     /// [`PeerError::Rejected`].
-    pub async fn vote_for_peer(&self, request: wire::VoteRequest) -> Answer<wire::VoteResponse> {
+    pub async fn vote_for_peer(&self, request: wire::VoteRequest) -> PeerResult<wire::VoteResponse> {
         self.inner.consensus.vote(request).await
     }
 
@@ -59,7 +59,7 @@ impl Node {
     pub async fn transfer_leader_for_peer(
         &self,
         request: wire::TransferLeaderRequest,
-    ) -> Answer<wire::TransferLeaderResponse> {
+    ) -> PeerResult<wire::TransferLeaderResponse> {
         self.inner.consensus.handle_transfer_leader(request).await
     }
 
@@ -69,8 +69,8 @@ impl Node {
     /// [`PeerError::Rejected`].
     pub async fn install_snapshot_for_peer(
         &self,
-        requests: BoxStream<'static, Answer<wire::InstallSnapshotRequest>>,
-    ) -> Answer<wire::InstallSnapshotResponse> {
+        requests: BoxStream<'static, PeerResult<wire::InstallSnapshotRequest>>,
+    ) -> PeerResult<wire::InstallSnapshotResponse> {
         self.inner.consensus.install_snapshot(requests).await
     }
 
@@ -82,7 +82,7 @@ impl Node {
     pub async fn snapshot_for_peer(
         &self,
         request: &wire::FetchSnapshotRequest,
-    ) -> Answer<BoxStream<'static, wire::SnapshotPart>> {
+    ) -> PeerResult<BoxStream<'static, wire::SnapshotPart>> {
         let store = &self.inner.store;
         let find_snapshot = || store.newest_snapshot().filter(|file| file.entry_id.index >= request.needed);
         if find_snapshot().is_none() && store.applied().is_some_and(|applied| applied.index >= request.needed)
@@ -104,7 +104,10 @@ impl Node {
     ///
     /// # Errors
     /// [`PeerError::Rejected`].
-    pub async fn read_index_for_peer(&self, _: wire::ReadIndexRequest) -> Answer<wire::ReadIndexResponse> {
+    pub async fn read_index_for_peer(
+        &self,
+        _: wire::ReadIndexRequest,
+    ) -> PeerResult<wire::ReadIndexResponse> {
         match self.inner.consensus.read_index().await {
             Ok(entry_id) => {
                 let read = pintle_wire::pintle::raft::LogId { term: entry_id.term, index: entry_id.index };
@@ -119,7 +122,7 @@ impl Node {
     ///
     /// # Errors
     /// [`PeerError::Rejected`] if it was certainly not proposed, [`PeerError::ConnectionLost`] if it may have been.
-    pub async fn propose_for_peer(&self, request: wire::ProposeRequest) -> Answer<wire::ProposeResponse> {
+    pub async fn propose_for_peer(&self, request: wire::ProposeRequest) -> PeerResult<wire::ProposeResponse> {
         self.inner.propose_for_peer(request).await
     }
 
@@ -130,7 +133,7 @@ impl Node {
     pub async fn change_for_peer(
         &self,
         request: wire::ChangeMembershipRequest,
-    ) -> Answer<wire::ChangeMembershipResponse> {
+    ) -> PeerResult<wire::ChangeMembershipResponse> {
         self.inner.change_for_peer(request).await
     }
 
@@ -141,7 +144,7 @@ impl Node {
     pub async fn keep_alive_for_peer(
         &self,
         request: wire::KeepAliveRequest,
-    ) -> Answer<wire::KeepAliveResponse> {
+    ) -> PeerResult<wire::KeepAliveResponse> {
         self.inner.keep_alive_as_leader(request.id).await.map(|ttl| wire::KeepAliveResponse { ttl })
     }
 
@@ -152,7 +155,7 @@ impl Node {
     pub async fn time_to_live_for_peer(
         &self,
         request: wire::TimeToLiveRequest,
-    ) -> Answer<wire::TimeToLiveResponse> {
+    ) -> PeerResult<wire::TimeToLiveResponse> {
         let left = self.inner.time_to_live_as_leader(request.id).await?;
         Ok(wire::TimeToLiveResponse { ttl: left.ttl, granted_ttl: left.granted })
     }
@@ -161,7 +164,7 @@ impl Node {
     ///
     /// # Errors
     /// [`PeerError::Rejected`].
-    pub async fn lead_for_peer(&self, request: wire::LeadRequest) -> Answer<wire::LeadResponse> {
+    pub async fn lead_for_peer(&self, request: wire::LeadRequest) -> PeerResult<wire::LeadResponse> {
         if !self.inner.consensus.leadership().is_leader {
             return Err(PeerError::Rejected(Rejection::NotLeader(self.inner.consensus.leadership().leader)));
         }
@@ -175,13 +178,13 @@ impl Node {
     ///
     /// # Errors
     /// [`PeerError::Rejected`].
-    pub fn hash_for_peer(&self, request: &wire::HashRequest) -> Answer<wire::HashResponse> {
+    pub fn hash_for_peer(&self, request: &wire::HashRequest) -> PeerResult<wire::HashResponse> {
         match self.inner.store.hash_kv(request.revision) {
             Ok(hash) => {
                 Ok(wire::HashResponse { hash: hash.hash, compacted: hash.compacted, revision: hash.revision })
             }
-            Err(ReadError::Rejected(refusal @ (CommandError::Compacted | CommandError::FutureRevision))) => {
-                Err(unavailable(&refusal.to_string()))
+            Err(ReadError::Rejected(error @ (CommandError::Compacted | CommandError::FutureRevision))) => {
+                Err(unavailable(&error.to_string()))
             }
             Err(error) => Err(unavailable(&error.to_string())),
         }

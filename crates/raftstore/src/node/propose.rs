@@ -29,7 +29,7 @@ const RELEASE_MAX: Duration = Duration::from_secs(1);
 /// Result of an applied command.
 #[derive(Debug)]
 pub(super) struct AppliedCommand {
-    pub(super) answer: std::result::Result<CommandResponse, CommandError>,
+    pub(super) result: std::result::Result<CommandResponse, CommandError>,
     /// Revision after the command.
     pub(super) revision: u64,
 }
@@ -136,8 +136,8 @@ impl Inner {
         let queued = queued.map_err(|error| ProposeError::Final(NodeError::from_write(error)))?;
         self.check_space(&command).await.map_err(|error| ProposeError::Final(error.into()))?;
         match timeout_at(deadline, self.consensus.propose(command, queued)).await {
-            Ok(Ok((index, ApplyResult::Applied { answer, revision }))) => {
-                Ok((index, AppliedCommand { answer, revision }))
+            Ok(Ok((index, ApplyResult::Applied { result, revision }))) => {
+                Ok((index, AppliedCommand { result, revision }))
             }
             Ok(Ok((_, ApplyResult::Nothing))) => Err(ProposeError::Final(
                 Error::Unknown(Reason::Unavailable("the command has no result".into())).into(),
@@ -166,8 +166,8 @@ impl Inner {
             Ok(Err(PeerError::Rejected(Rejection::NoSpace))) => {
                 return Err(ProposeError::Final(Error::NoSpace.into()));
             }
-            Ok(Err(PeerError::Rejected(refused))) => {
-                return Err(ProposeError::Final(Error::NotApplied(reason(&refused)).into()));
+            Ok(Err(PeerError::Rejected(rejection))) => {
+                return Err(ProposeError::Final(Error::NotApplied(reason(&rejection)).into()));
             }
             Ok(Err(PeerError::ConnectionLost(_))) => {
                 let is_replaced = self.consensus.leadership().leader != Some(leader);
@@ -187,8 +187,8 @@ impl Inner {
             Ok(Err(error)) => return Err(ProposeError::Final(NodeError::from_write(error))),
             Err(_) => return Err(ProposeError::Final(NodeError::TIMED_OUT)),
         }
-        let answer = outcome::read(response.outcome).map_err(|error| ProposeError::Final(error.into()))?;
-        Ok(AppliedCommand { answer, revision: response.revision })
+        let result = outcome::read(response.outcome).map_err(|error| ProposeError::Final(error.into()))?;
+        Ok(AppliedCommand { result, revision: response.revision })
     }
 
     /// Proposes a command that another member forwarded.
@@ -210,7 +210,7 @@ impl Inner {
             Ok((index, done)) => Ok(ProposeResponse {
                 index,
                 revision: done.revision,
-                outcome: Some(outcome::wire(&done.answer)),
+                outcome: Some(outcome::wire(&done.result)),
             }),
             Err(ProposeError::NotDelivered) => {
                 Err(PeerError::Rejected(Rejection::NotLeader(self.consensus.leadership().leader)))
@@ -232,7 +232,7 @@ impl Inner {
     async fn check_space(&self, command: &Bytes) -> std::result::Result<(), Error> {
         let bytes = self.disk_quota.over_quota().max(command.len() as u64);
         let (exceeds_quota, is_exhausted) = (self.exceeds_quota(bytes), self.disk_quota.is_exhausted());
-        if !(exceeds_quota || is_exhausted || self.disk_quota.refuses_growth()) {
+        if !(exceeds_quota || is_exhausted || self.disk_quota.rejects_growth()) {
             return Ok(());
         }
         if grows_data(command) {
@@ -279,8 +279,8 @@ fn has_put(txn: &TxnRequest) -> bool {
 }
 
 /// Converts the reason why a leader did not propose a command.
-fn reason(refused: &Rejection) -> Reason {
-    let message = refused.to_string();
+fn reason(rejection: &Rejection) -> Reason {
+    let message = rejection.to_string();
     [Reason::TooManyRequests, Reason::Corrupt]
         .into_iter()
         .find(|reason| reason.to_string() == message)

@@ -22,19 +22,19 @@ type Waiting = oneshot::Sender<Result<()>>;
 /// Queue of waiting reads.
 #[derive(Debug)]
 pub(super) struct LinearizableReads {
-    ask: mpsc::Sender<Waiting>,
+    queue: mpsc::Sender<Waiting>,
 }
 
 impl LinearizableReads {
     pub(super) fn new() -> (LinearizableReads, mpsc::Receiver<Waiting>) {
-        let (ask, asked) = mpsc::channel(WAITING_MAX);
-        (LinearizableReads { ask }, asked)
+        let (queue, receiver) = mpsc::channel(WAITING_MAX);
+        (LinearizableReads { queue }, receiver)
     }
 
     /// Waits until all writes acknowledged before this call can be read on this member.
     pub(super) async fn linearize(&self) -> Result<()> {
-        let (answer, answered) = oneshot::channel();
-        match self.ask.try_send(answer) {
+        let (sender, receiver) = oneshot::channel();
+        match self.queue.try_send(sender) {
             Ok(()) => {}
             Err(mpsc::error::TrySendError::Full(_)) => {
                 return Err(Error::NotApplied(Reason::TooManyRequests).into());
@@ -43,7 +43,7 @@ impl LinearizableReads {
                 return Err(Error::NotApplied(Reason::Stopped).into());
             }
         }
-        answered.await.unwrap_or(Err(Error::NotApplied(Reason::Stopped).into()))
+        receiver.await.unwrap_or(Err(Error::NotApplied(Reason::Stopped).into()))
     }
 }
 
@@ -56,9 +56,9 @@ pub(super) async fn confirm_reads(inner: Arc<Inner>, mut queue: mpsc::Receiver<W
             waiting.push(another);
         }
         let outcome = inner.confirm_read().await;
-        for answer in waiting {
+        for sender in waiting {
             // The reader may no longer wait.
-            let _ = answer.send(outcome.clone());
+            let _ = sender.send(outcome.clone());
         }
     }
 }
@@ -86,14 +86,14 @@ impl Inner {
     async fn leader_read_index(&self) -> Result<u64> {
         loop {
             let leadership = self.consensus.leadership();
-            let asked = match leadership.leader {
+            let result = match leadership.leader {
                 Some(leader) if leader == self.identity.member => {
                     self.consensus.read_index().await.map(|entry_id| entry_id.index).map_err(Retry::of)
                 }
                 Some(leader) => self.ask_index(leader).await,
                 None => Err(Retry::Changed),
             };
-            match asked {
+            match result {
                 Ok(index) => return Ok(index),
                 Err(Retry::Stopped(error)) => return Err(error),
                 Err(Retry::Later) => tokio::time::sleep(PAUSE).await,
@@ -111,7 +111,7 @@ impl Inner {
     async fn ask_index(&self, leader: u64) -> std::result::Result<u64, Retry> {
         let peer = self.peer(leader).ok_or(Retry::Changed)?;
         match self.consensus.while_leads(leader, peer.read_index(ReadIndexRequest {})).await {
-            Ok(answer) => Ok(answer.read.map_or(0, |read| read.index)),
+            Ok(response) => Ok(response.read.map_or(0, |read| read.index)),
             Err(PeerError::Rejected(Rejection::NotLeader(_))) => Err(Retry::Later),
             Err(error) => {
                 tracing::debug!(%error, leader = format!("{leader:x}"), "can't get the read index");

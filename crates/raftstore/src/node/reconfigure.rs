@@ -171,22 +171,22 @@ impl Inner {
         check: impl Fn(&[MemberHealth]) -> Result<()>,
     ) -> Result<()> {
         let (started, timeout) = (Instant::now(), 2 * self.settings.election);
-        let answered = |id: u64| self.consensus.last_ack_age(id);
+        let ack_age = |id: u64| self.consensus.last_ack_age(id);
         let health = |is_reachable: &dyn Fn(u64) -> bool| {
             let health = members.iter().map(|member| MemberHealth {
                 id: member.id,
                 role: role(member),
-                is_started: !member.member.name.is_empty() || answered(member.id).is_some(),
+                is_started: !member.member.name.is_empty() || ack_age(member.id).is_some(),
                 is_reachable: member.id == self.identity.member || is_reachable(member.id),
             });
             check(&health.collect::<Vec<_>>())
         };
         loop {
-            let checked = health(&|id| answered(id).is_some_and(|ago| ago <= started.elapsed()));
+            let checked = health(&|id| ack_age(id).is_some_and(|ago| ago <= started.elapsed()));
             if checked.is_ok() || started.elapsed() >= timeout {
                 return checked;
             }
-            health(&|id| answered(id).is_none_or(|ago| ago < timeout))?;
+            health(&|id| ack_age(id).is_none_or(|ago| ago < timeout))?;
             tokio::time::sleep(self.settings.heartbeat / 4).await;
         }
     }

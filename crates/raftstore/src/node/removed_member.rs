@@ -42,8 +42,8 @@ impl Inner {
             async move { peer.members().await }
         });
         // Members that don't respond or have no quorum say nothing about it.
-        let answers = join_all(requests).await.into_iter().flatten();
-        answers.into_iter().any(|answer| answer.members.iter().all(|member| member.id != own))
+        let responses = join_all(requests).await.into_iter().flatten();
+        responses.into_iter().any(|response| response.members.iter().all(|member| member.id != own))
     }
 
     /// Returns the members, confirmed by a quorum.

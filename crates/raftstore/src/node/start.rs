@@ -177,8 +177,9 @@ pub enum StartError {
 }
 
 impl StartError {
-    /// Whether each further start fails in the same way, until somebody changes the flags, the data directory or the
-    /// program. Other errors can end by themselves, for example when a disk is mounted or other members start.
+    /// Whether each further start fails in the same way, until somebody changes the flags, the data directory
+    /// or the program. Other errors can end by themselves, for example when a disk is mounted or other
+    /// members start.
     pub fn is_permanent(&self) -> bool {
         match self {
             StartError::DataDir(DataDirError::Foreign { .. })
@@ -282,7 +283,7 @@ impl Node {
         } else if !options.existing {
             consensus.initialize(bootstrap.initial_members().clone()).await?;
         }
-        let (reads, asked) = LinearizableReads::new();
+        let (reads, read_queue) = LinearizableReads::new();
         let millis = u64::try_from((options.since_epoch)().as_millis()).unwrap_or_default();
         let ids = IdGenerator::new(identity.member, millis);
         let inner = Arc::new(Inner {
@@ -316,7 +317,7 @@ impl Node {
             leaving: CancellationToken::new(),
             stop: CancellationToken::new(),
         };
-        node.run(confirm_reads(Arc::clone(&inner), asked));
+        node.run(confirm_reads(Arc::clone(&inner), read_queue));
         node.run(revoke_expired_leases(Arc::clone(&inner)));
         node.run(maintenance::snapshot_and_purge_log(Arc::clone(&inner)));
         node.run(maintenance::watch_leadership(Arc::clone(&inner)));
@@ -331,7 +332,7 @@ impl Node {
         node.run(async move { consensus.permit_log_reversions().await });
         node.run(members::complete_changes(Arc::clone(&inner)));
         node.run(removed_member::watch(Arc::clone(&inner)));
-        node.run(alarms::follow(Arc::clone(&inner)));
+        node.run(alarms::monitor(Arc::clone(&inner)));
         node.run(versions::raise(Arc::clone(&inner)));
         node.run(round_trips::measure(Arc::clone(&inner)));
         node.run(integrity::compare_states(inner));

@@ -52,7 +52,7 @@ impl raft::Transport for GrpcTransport {
             let (transport, origin) = connected(&connection, self.advice).await?;
             let mut client = PeerClient::with_origin(transport, origin);
             match timeout(INTRODUCE_TIMEOUT, client.introduce(wire::IntroduceRequest {})).await {
-                Ok(Ok(answer)) => Ok(answer.into_inner()),
+                Ok(Ok(response)) => Ok(response.into_inner()),
                 Ok(Err(status)) => Err(read_status(&status, self.advice)),
                 Err(_) => Err(PeerError::TimedOut),
             }
@@ -167,11 +167,11 @@ impl GrpcPeer {
     async fn ask<T>(
         &self,
         time: Duration,
-        question: impl AsyncFnOnce(Client) -> Result<Response<T>, Status>,
+        request: impl AsyncFnOnce(Client) -> Result<Response<T>, Status>,
     ) -> Result<T, PeerError> {
         let client = self.client(&self.connection).await?;
-        match timeout(time, question(client)).await {
-            Ok(answer) => self.answer(answer),
+        match timeout(time, request(client)).await {
+            Ok(result) => self.record_result(result),
             Err(_) => Err(self.timed_out()),
         }
     }
@@ -182,10 +182,10 @@ impl GrpcPeer {
     }
 
     /// Returns the response and records whether the member is reachable.
-    fn answer<T>(&self, answer: Result<Response<T>, Status>) -> Result<T, PeerError> {
-        match answer {
+    fn record_result<T>(&self, result: Result<Response<T>, Status>) -> Result<T, PeerError> {
+        match result {
             Ok(response) => {
-                self.reachability.note(&Contact::Answered);
+                self.reachability.note(&Contact::Responded);
                 Ok(response.into_inner())
             }
             Err(status) => {
@@ -198,7 +198,7 @@ impl GrpcPeer {
                     // A status with a source was created on this side, not by the member.
                     _ if status.source().is_some() => Contact::Broken(&why),
                     PeerError::Rejected(Rejection::PermissionDenied(_)) => Contact::Rejected(&why),
-                    _ => Contact::Answered,
+                    _ => Contact::Responded,
                 });
                 if matches!(error, PeerError::Rejected(Rejection::PermissionDenied(_))) {
                     self.connection.note_wrong_member();
@@ -240,21 +240,21 @@ impl Peer for GrpcPeer {
         let request = self.credentials.with(Requests(requests));
         Box::pin(async move {
             let mut client = self.client(&self.connection).await?;
-            let answers = match timeout(REQUEST_TIMEOUT, client.append(request)).await {
-                Ok(answers) => self.answer(answers)?,
+            let responses = match timeout(REQUEST_TIMEOUT, client.append(request)).await {
+                Ok(result) => self.record_result(result)?,
                 Err(_) => return Err(self.timed_out()),
             };
             let reachability = Arc::clone(&self.reachability);
             let failures = self.traffic.failures.clone();
-            let record_response = move |answer: Result<_, Status>| {
-                let answer = answer.map_err(|status| {
+            let record_response = move |result: Result<_, Status>| {
+                let response = result.map_err(|status| {
                     failures.increment(u64::from(status.source().is_some()));
                     status::read(&status)
                 })?;
-                reachability.note(&Contact::Answered);
-                Ok(answer)
+                reachability.note(&Contact::Responded);
+                Ok(response)
             };
-            Ok(answers.map(record_response).boxed())
+            Ok(responses.map(record_response).boxed())
         })
     }
 
@@ -279,7 +279,7 @@ impl Peer for GrpcPeer {
         let request = self.credentials.with(Requests(requests));
         Box::pin(async move {
             let response = self.client(&self.bulk_connection).await?.install_snapshot(request).await;
-            self.answer(response)
+            self.record_result(response)
         })
     }
 
@@ -291,7 +291,7 @@ impl Peer for GrpcPeer {
             let mut client = self.client(&self.bulk_connection).await?;
             let request = client.fetch_snapshot(self.credentials.with(request));
             let parts = match timeout(REQUEST_TIMEOUT, request).await {
-                Ok(parts) => self.answer(parts)?,
+                Ok(parts) => self.record_result(parts)?,
                 Err(_) => return Err(self.timed_out()),
             };
             Ok(parts.map(|part| part.map_err(|status| status::read(&status))).boxed())

@@ -38,7 +38,7 @@ impl InProcessTransport {
     }
 
     /// Removes all blocks.
-    pub fn mend(&self) {
+    pub fn heal(&self) {
         self.0.write().cut.clear();
     }
 
@@ -103,9 +103,9 @@ struct InProcessPeer {
 impl InProcessPeer {
     /// Sends a request. Its response is lost if the connection is blocked meanwhile.
     async fn ask<T>(&self, call: impl AsyncFnOnce(Node) -> Result<T, PeerError>) -> Result<T, PeerError> {
-        let answer = call(self.transport.reach(self.from, self.to)?).await?;
+        let response = call(self.transport.reach(self.from, self.to)?).await?;
         match self.transport.reach(self.from, self.to) {
-            Ok(_) => Ok(answer),
+            Ok(_) => Ok(response),
             Err(error) => Err(PeerError::ConnectionLost(error.to_string())),
         }
     }

@@ -15,7 +15,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(super) enum Contact<'a> {
     /// The member responded.
-    Answered,
+    Responded,
     /// The connection failed.
     Unreachable(&'a str),
     /// The connection was lost. This also happens when a member is restarted, so only the next attempts decide.
@@ -38,7 +38,7 @@ struct State {
     failing: Option<Instant>,
     rejects: bool,
     /// First and last request since its last response.
-    unanswered: Option<(Instant, Instant)>,
+    silent: Option<(Instant, Instant)>,
     /// Error of the last attempt.
     error: String,
 }
@@ -85,11 +85,11 @@ impl Reachability {
 
 impl State {
     fn ask(&mut self, now: Instant) -> Option<Change> {
-        let first = match self.unanswered {
+        let first = match self.silent {
             Some((first, last)) if now - last < PAUSE_MAX => first,
             _ => now,
         };
-        self.unanswered = Some((first, now));
+        self.silent = Some((first, now));
         if self.failing.is_some() || now - first < SILENCE_TIMEOUT {
             return None;
         }
@@ -100,8 +100,8 @@ impl State {
 
     fn end(&mut self, contact: &Contact<'_>, now: Instant) -> Option<Change> {
         match contact {
-            Contact::Answered => {
-                self.unanswered = None;
+            Contact::Responded => {
+                self.silent = None;
                 self.rejects = false;
                 self.error.clear();
                 self.failing.take().map(|since| Change::Reachable(now - since))
@@ -120,7 +120,7 @@ impl State {
                 Some(Change::Unreachable((*error).to_owned()))
             }
             Contact::Rejected(error) => {
-                self.unanswered = None;
+                self.silent = None;
                 self.failing.get_or_insert(now);
                 (!std::mem::replace(&mut self.rejects, true)).then(|| Change::Rejects((*error).to_owned()))
             }
@@ -136,16 +136,19 @@ mod tests {
     fn logs_once_that_a_member_is_down_and_once_that_it_is_back() {
         let (mut state, begun) = (State::default(), Instant::now());
         let at = |millis| begun + Duration::from_millis(millis);
-        let refused = Contact::Unreachable("connection refused");
-        assert_eq!(state.end(&Contact::Answered, at(0)), None, "nothing has changed");
-        assert_eq!(state.end(&refused, at(10)), Some(Change::Unreachable("connection refused".to_owned())));
+        let unreachable = Contact::Unreachable("connection refused");
+        assert_eq!(state.end(&Contact::Responded, at(0)), None, "nothing has changed");
+        assert_eq!(
+            state.end(&unreachable, at(10)),
+            Some(Change::Unreachable("connection refused".to_owned()))
+        );
         for tried in 1..1000 {
             assert_eq!(state.ask(at(10 + tried * 100)), None);
-            assert_eq!(state.end(&refused, at(20 + tried * 100)), None);
+            assert_eq!(state.end(&unreachable, at(20 + tried * 100)), None);
         }
         let away = Duration::from_secs(200);
-        assert_eq!(state.end(&Contact::Answered, at(10) + away), Some(Change::Reachable(away)));
-        assert_eq!(state.end(&Contact::Answered, at(20) + away), None);
+        assert_eq!(state.end(&Contact::Responded, at(10) + away), Some(Change::Reachable(away)));
+        assert_eq!(state.end(&Contact::Responded, at(20) + away), None);
     }
 
     #[test]

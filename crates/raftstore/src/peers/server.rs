@@ -86,8 +86,8 @@ fn check_vote(vote: Option<&Vote>, from: u64) -> Result<(), PeerError> {
     }
 }
 
-fn answer<T>(answer: Result<T, PeerError>) -> Result<Response<T>, Status> {
-    answer.map(Response::new).map_err(status::status)
+fn respond<T>(result: Result<T, PeerError>) -> Result<Response<T>, Status> {
+    result.map(Response::new).map_err(status::status)
 }
 
 #[async_trait]
@@ -108,16 +108,16 @@ impl Peer for PeerService {
     ) -> Result<Response<wire::MembersResponse>, Status> {
         // Removed members are accepted, because this is how they learn of their removal.
         self.sender(request.metadata())?;
-        answer(self.node().members_for_peer(request.into_inner()).await)
+        respond(self.node().members_for_peer(request.into_inner()).await)
     }
 
     async fn append(
         &self,
         request: Request<Streaming<wire::AppendRequest>>,
     ) -> Result<Response<Self::AppendStream>, Status> {
-        let answers =
+        let responses =
             self.node().append_for_peer(self.admit_stream(request, |request| request.vote.as_ref()).await?);
-        Ok(Response::new(answers.map(|answer| answer.map_err(status::status)).boxed()))
+        Ok(Response::new(responses.map(|result| result.map_err(status::status)).boxed()))
     }
 
     async fn vote(
@@ -125,7 +125,7 @@ impl Peer for PeerService {
         request: Request<wire::VoteRequest>,
     ) -> Result<Response<wire::VoteResponse>, Status> {
         let request = self.admit_consensus(request, |request| request.vote.as_ref()).await?;
-        answer(self.node().vote_for_peer(request).await)
+        respond(self.node().vote_for_peer(request).await)
     }
 
     async fn transfer_leader(
@@ -133,7 +133,7 @@ impl Peer for PeerService {
         request: Request<wire::TransferLeaderRequest>,
     ) -> Result<Response<wire::TransferLeaderResponse>, Status> {
         let request = self.admit_consensus(request, |request| request.from.as_ref()).await?;
-        answer(self.node().transfer_leader_for_peer(request).await)
+        respond(self.node().transfer_leader_for_peer(request).await)
     }
 
     async fn install_snapshot(
@@ -141,7 +141,7 @@ impl Peer for PeerService {
         request: Request<Streaming<wire::InstallSnapshotRequest>>,
     ) -> Result<Response<wire::InstallSnapshotResponse>, Status> {
         let requests = self.admit_stream(request, |request| request.vote.as_ref()).await?;
-        answer(self.node().install_snapshot_for_peer(requests).await)
+        respond(self.node().install_snapshot_for_peer(requests).await)
     }
 
     async fn fetch_snapshot(
@@ -157,42 +157,42 @@ impl Peer for PeerService {
         &self,
         request: Request<wire::ReadIndexRequest>,
     ) -> Result<Response<wire::ReadIndexResponse>, Status> {
-        answer(self.node().read_index_for_peer(self.admit(request).await?).await)
+        respond(self.node().read_index_for_peer(self.admit(request).await?).await)
     }
 
     async fn propose(
         &self,
         request: Request<wire::ProposeRequest>,
     ) -> Result<Response<wire::ProposeResponse>, Status> {
-        answer(self.node().propose_for_peer(self.admit(request).await?).await)
+        respond(self.node().propose_for_peer(self.admit(request).await?).await)
     }
 
     async fn change_membership(
         &self,
         request: Request<wire::ChangeMembershipRequest>,
     ) -> Result<Response<wire::ChangeMembershipResponse>, Status> {
-        answer(self.node().change_for_peer(self.admit(request).await?).await)
+        respond(self.node().change_for_peer(self.admit(request).await?).await)
     }
 
     async fn keep_alive(
         &self,
         request: Request<wire::KeepAliveRequest>,
     ) -> Result<Response<wire::KeepAliveResponse>, Status> {
-        answer(self.node().keep_alive_for_peer(self.admit(request).await?).await)
+        respond(self.node().keep_alive_for_peer(self.admit(request).await?).await)
     }
 
     async fn time_to_live(
         &self,
         request: Request<wire::TimeToLiveRequest>,
     ) -> Result<Response<wire::TimeToLiveResponse>, Status> {
-        answer(self.node().time_to_live_for_peer(self.admit(request).await?).await)
+        respond(self.node().time_to_live_for_peer(self.admit(request).await?).await)
     }
 
     async fn lead(
         &self,
         request: Request<wire::LeadRequest>,
     ) -> Result<Response<wire::LeadResponse>, Status> {
-        answer(self.node().lead_for_peer(self.admit(request).await?).await)
+        respond(self.node().lead_for_peer(self.admit(request).await?).await)
     }
 
     async fn hash(
@@ -201,6 +201,6 @@ impl Peer for PeerService {
     ) -> Result<Response<wire::HashResponse>, Status> {
         let (request, node) = (self.admit(request).await?, self.node().clone());
         let hashing = tokio::task::spawn_blocking(move || node.hash_for_peer(&request));
-        answer(hashing.await.map_err(|error| Status::internal(error.to_string()))?)
+        respond(hashing.await.map_err(|error| Status::internal(error.to_string()))?)
     }
 }

@@ -13,13 +13,13 @@ use tonic::{Code, Status};
 const LEADER: &str = "pintle-leader";
 
 pub(super) fn status(error: PeerError) -> Status {
-    let words = error.to_string();
+    let message = error.to_string();
     match error {
         PeerError::Unreachable(why) | PeerError::ConnectionLost(why) => Status::new(Code::Unknown, why),
-        PeerError::TimedOut => Status::new(Code::DeadlineExceeded, words),
-        PeerError::Rejected(refused) => match refused {
+        PeerError::TimedOut => Status::new(Code::DeadlineExceeded, message),
+        PeerError::Rejected(rejection) => match rejection {
             Rejection::NotLeader(leader) => {
-                let mut status = Status::new(Code::FailedPrecondition, words);
+                let mut status = Status::new(Code::FailedPrecondition, message);
                 if let Some(leader) = leader.and_then(|id| MetadataValue::try_from(format!("{id:x}")).ok()) {
                     status.metadata_mut().insert(LEADER, leader);
                 }
@@ -28,8 +28,8 @@ pub(super) fn status(error: PeerError) -> Status {
             Rejection::PermissionDenied(why) => Status::new(Code::PermissionDenied, why),
             Rejection::Unavailable(why) => Status::new(Code::Aborted, why),
             Rejection::Invalid(why) => Status::new(Code::InvalidArgument, why),
-            Rejection::NoSpace => Status::new(Code::ResourceExhausted, words),
-            Rejection::LeaseNotFound => Status::new(Code::NotFound, words),
+            Rejection::NoSpace => Status::new(Code::ResourceExhausted, message),
+            Rejection::LeaseNotFound => Status::new(Code::NotFound, message),
         },
     }
 }
@@ -43,7 +43,7 @@ pub(super) fn read(status: &Status) -> PeerError {
             _ => PeerError::ConnectionLost(why),
         };
     }
-    let refused = match status.code() {
+    let rejection = match status.code() {
         Code::FailedPrecondition => {
             let leader = status.metadata().get(LEADER).and_then(|value| value.to_str().ok());
             Rejection::NotLeader(leader.and_then(|text| u64::from_str_radix(text, 16).ok()))
@@ -57,15 +57,15 @@ pub(super) fn read(status: &Status) -> PeerError {
         _ => return PeerError::ConnectionLost(why),
     };
     // gRPC also returns "resource exhausted" if a response is too large, after the request was processed.
-    let refusal = PeerError::Rejected(refused);
+    let error = PeerError::Rejected(rejection);
     let has_own_text = matches!(
-        refusal,
+        error,
         PeerError::Rejected(Rejection::NoSpace | Rejection::LeaseNotFound | Rejection::NotLeader(_))
     );
-    if has_own_text && refusal.to_string() != status.message() {
+    if has_own_text && error.to_string() != status.message() {
         return PeerError::ConnectionLost(status.message().to_owned());
     }
-    refusal
+    error
 }
 
 #[cfg(test)]
@@ -123,7 +123,7 @@ mod tests {
 
     #[test]
     fn an_error_of_grpc_itself_is_never_a_rejection() {
-        let said = |code, words: &str| read(&Status::new(code, words));
+        let said = |code, message: &str| read(&Status::new(code, message));
         let too_large = "Error, encoded message length too large: found 9 bytes, the limit is: 8 bytes";
         for code in [Code::ResourceExhausted, Code::NotFound, Code::FailedPrecondition, Code::OutOfRange] {
             assert_eq!(said(code, too_large), PeerError::ConnectionLost(too_large.to_owned()), "{code:?}");

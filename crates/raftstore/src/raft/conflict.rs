@@ -1,7 +1,7 @@
 //! Makes log and state consistent before openraft starts. A member that was killed while it installed a snapshot, or
 //! that fetched one because its state was lost, may still have the log that the snapshot replaces. That log may end
-//! before the snapshot, or contain entries of a former leader at the same indexes. openraft refuses to start with such
-//! a log.
+//! before the snapshot, or contain entries of a former leader at the same indexes. openraft does not start
+//! with such a log.
 
 use super::codec::{decode_entry, encode_log_id};
 use super::state_machine::log_id;

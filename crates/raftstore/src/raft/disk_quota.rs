@@ -26,7 +26,7 @@ pub struct DiskQuota(Arc<Shared>);
 struct Shared {
     disk: watch::Sender<Disk>,
     over_quota: AtomicU64,
-    refuses_growth: AtomicBool,
+    rejects_growth: AtomicBool,
     reports: RwLock<Reports>,
 }
 
@@ -155,15 +155,15 @@ impl DiskQuota {
     }
 
     /// Whether writes that grow the data are rejected because no majority has space for them.
-    pub fn refuses_growth(&self) -> bool {
-        self.0.refuses_growth.load(Ordering::Relaxed)
+    pub fn rejects_growth(&self) -> bool {
+        self.0.rejects_growth.load(Ordering::Relaxed)
     }
 
     /// Decides whether a majority of `voters` has space. `own` is the ID of this member.
     pub fn decide_growth(&self, own: u64, voters: &[u64]) {
         let low_since = self.0.disk.borrow().low_since;
-        let refuses = self.0.reports.read().majority_lacks_space(own, low_since, voters);
-        self.0.refuses_growth.store(refuses, Ordering::Relaxed);
+        let rejects = self.0.reports.read().majority_lacks_space(own, low_since, voters);
+        self.0.rejects_growth.store(rejects, Ordering::Relaxed);
     }
 }
 

@@ -2,8 +2,8 @@
 //! learn of such a conflict without its one-time permission, `allow_next_revert`.
 //!
 //! The permission is given only if the entries never counted for a commit or the member does not vote. Any
-//! other member could help to elect a leader that lacks acknowledged writes. It is told to stop, as a member
-//! of etcd does ("tocommit is out of range").
+//! other member could help to elect a leader that lacks acknowledged writes. It is instructed to stop, as a
+//! member of etcd does ("tocommit is out of range").
 
 use super::types::LogId;
 use parking_lot::Mutex;

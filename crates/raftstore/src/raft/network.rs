@@ -113,14 +113,14 @@ impl RaftNetworkV2<Config> for Connection {
                 wire_append(&request, required)
             });
             let peer = self.peers.peer(self.target, &member);
-            let answers = peer.append(requests.boxed()).await.map_err(failed)?;
-            let reading = AppendResponses { answers, sent, answered: 0, follower };
+            let responses = peer.append(requests.boxed()).await.map_err(failed)?;
+            let reading = AppendResponses { responses, sent, received: 0, follower };
             Ok(stream::unfold(Some(reading), |reading| async move {
                 let mut reading = reading?;
                 match reading.next().await {
                     Ok(Some(Ok(matched))) => Some((Ok(Ok(matched)), Some(reading))),
                     // The stream ends after the first rejection.
-                    Ok(Some(refused)) => Some((Ok(refused), None)),
+                    Ok(Some(rejection)) => Some((Ok(rejection), None)),
                     Ok(None) => None,
                     Err(error) => Some((Err(error), None)),
                 }
@@ -182,7 +182,7 @@ impl RaftNetworkV2<Config> for Connection {
             return Ok(Ok(()));
         }
         // openraft treats both kinds of rejection alike: the leader stays the leader.
-        tracing::info!(refused = %response.refused, "the member does not take over leadership");
+        tracing::info!(reason = %response.refused, "the member does not take over leadership");
         let expected = request.last_log_id().copied();
         Ok(Err(TransferLeaderError::LogNotFlushed { expected, actual: None }))
     }
@@ -259,28 +259,28 @@ impl FollowerLog {
 
 /// Responses to append requests, each with a timeout that starts when there is a pending request.
 struct AppendResponses {
-    answers: BoxStream<'static, Result<pintle_wire::pintle::peer::AppendResponse, PeerError>>,
+    responses: BoxStream<'static, Result<pintle_wire::pintle::peer::AppendResponse, PeerError>>,
     sent: Arc<AtomicU64>,
-    answered: u64,
+    received: u64,
     follower: FollowerLog,
 }
 
 impl AppendResponses {
     async fn next(&mut self) -> Rpc<Option<StreamAppendResult<Config>>> {
         let mut due = self.sent.load(Ordering::Relaxed);
-        let answer = loop {
-            match tokio::time::timeout(APPEND_TIMEOUT, self.answers.next()).await {
-                Ok(answer) => break answer,
-                // A request sent before this wait began has not been answered during all of it.
-                Err(_) if due > self.answered => {
-                    return Err(connection_lost("the member did not answer an append request in time"));
+        let response = loop {
+            match tokio::time::timeout(APPEND_TIMEOUT, self.responses.next()).await {
+                Ok(response) => break response,
+                // A request sent before this wait began has had no response during all of it.
+                Err(_) if due > self.received => {
+                    return Err(connection_lost("the member did not respond to an append request in time"));
                 }
                 Err(_) => due = self.sent.load(Ordering::Relaxed),
             }
         };
-        let Some(answer) = answer else { return Ok(None) };
-        self.answered += 1;
-        match read_appended(answer.map_err(failed)?).map_err(invalid_message)? {
+        let Some(response) = response else { return Ok(None) };
+        self.received += 1;
+        match read_appended(response.map_err(failed)?).map_err(invalid_message)? {
             Some(result) if self.follower.admit(&result) => Ok(Some(result)),
             Some(_) => Err(RPCError::Unreachable(Unreachable::from_string("it lacks acknowledged entries"))),
             None => Err(RPCError::Unreachable(Unreachable::from_string("there is no room on its disk"))),
@@ -290,7 +290,7 @@ impl AppendResponses {
 
 async fn within<T>(time: Duration, asking: impl Future<Output = Result<T, PeerError>>) -> Rpc<T> {
     match tokio::time::timeout(time, asking).await {
-        Ok(answer) => answer.map_err(failed),
+        Ok(response) => response.map_err(failed),
         Err(_) => Err(failed(PeerError::TimedOut)),
     }
 }
@@ -369,9 +369,9 @@ mod tests {
         let vote = Vote { leader_id, committed: true };
         let request =
             AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
-        let asked = connection.append_entries(request, option()).await;
-        assert!(matches!(asked, Err(RPCError::Unreachable(_))), "{asked:?}");
+        let result = connection.append_entries(request, option()).await;
+        assert!(matches!(result, Err(RPCError::Unreachable(_))), "{result:?}");
         let silent = connection.stream_append(stream::empty(), option()).await;
-        assert_eq!(silent.map(|answers| answers.boxed().count().now_or_never()).ok(), Some(Some(0)));
+        assert_eq!(silent.map(|responses| responses.boxed().count().now_or_never()).ok(), Some(Some(0)));
     }
 }

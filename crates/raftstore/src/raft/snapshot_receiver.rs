@@ -57,17 +57,19 @@ impl SnapshotReceiver {
         &self,
         mut requests: BoxStream<'static, Result<InstallSnapshotRequest, PeerError>>,
     ) -> Result<Received, PeerError> {
-        let first = requests.next().await.ok_or_else(|| refused("the stream has no message"))??;
-        let leader = vote(first.vote).map_err(|error| refused(&error.to_string()))?;
-        let head =
-            first.part.and_then(|part| part.head).ok_or_else(|| refused("the snapshot has no header"))?;
+        let first = requests.next().await.ok_or_else(|| invalid_snapshot("the stream has no message"))??;
+        let leader = vote(first.vote).map_err(|error| invalid_snapshot(&error.to_string()))?;
+        let head = first
+            .part
+            .and_then(|part| part.head)
+            .ok_or_else(|| invalid_snapshot("the snapshot has no header"))?;
         if let Some(file) = self.have(&head)? {
             return Ok(Received::Complete(leader, file));
         }
         // Two concurrent streams can only come from an old and a new leader. The second one waits and continues.
         let mut current = self.current.lock().await;
         if let Some((_, why)) = current.rejected.as_ref().filter(|(rejected, _)| *rejected == head) {
-            return Err(refused(why));
+            return Err(invalid_snapshot(why));
         }
         let received = self.take_parts(&mut current.partial, head.clone(), requests).await;
         match received {
@@ -81,7 +83,7 @@ impl SnapshotReceiver {
             )) => {
                 tracing::error!(%error, "rejected the leader's snapshot; this member's data is unchanged");
                 let why = error.to_string();
-                let rejection = refused(&why);
+                let rejection = invalid_snapshot(&why);
                 current.rejected = Some((head, why));
                 Err(rejection)
             }
@@ -116,7 +118,7 @@ impl SnapshotReceiver {
 
     /// Returns the newest snapshot if it is the one described by `head`.
     fn have(&self, head: &SnapshotHead) -> Result<Option<SnapshotFile>, PeerError> {
-        let head = read_head(head.clone()).map_err(|error| refused(&error.to_string()))?;
+        let head = read_head(head.clone()).map_err(|error| invalid_snapshot(&error.to_string()))?;
         let newest = self.store.newest_snapshot();
         Ok(newest.filter(|file| {
             file.entry_id == head.last && file.membership == head.membership && file.size == head.bytes
@@ -129,10 +131,10 @@ impl PartialSnapshot {
     async fn with(mut self, part: SnapshotPart) -> Result<PartialSnapshot, ReceiveError> {
         let end = part.offset.saturating_add(part.data.len() as u64);
         if part.offset != self.receiving.received() || end > self.head.bytes {
-            return Err(refused("the part of the snapshot is not the next one").into());
+            return Err(invalid_snapshot("the part of the snapshot is not the next one").into());
         }
         if crc32c::crc32c(&part.data) != part.crc32c {
-            return Err(refused("the part of the snapshot was damaged during the transfer").into());
+            return Err(invalid_snapshot("the part of the snapshot was damaged during the transfer").into());
         }
         let writing = executor::blocking(move || {
             let written: Result<(), SnapshotError> = self.receiving.write_chunk(&part.data);
@@ -162,7 +164,7 @@ impl From<SnapshotError> for ReceiveError {
     }
 }
 
-fn refused(why: &str) -> PeerError {
+fn invalid_snapshot(why: &str) -> PeerError {
     PeerError::Rejected(Rejection::Invalid(invalid(why.to_owned()).to_string()))
 }
 

@@ -33,12 +33,12 @@ pub(super) async fn send_snapshot(
         vote: Some(wire_vote(leader)),
         part: Some(SnapshotPart { head: Some(head), ..SnapshotPart::default() }),
     };
-    let question = stream::iter([first.clone()]).boxed();
-    let answer = peer.install_snapshot(question).await?;
-    if answer.vote.is_some() {
-        return Ok(answer);
+    let probe = stream::iter([first.clone()]).boxed();
+    let response = peer.install_snapshot(probe).await?;
+    if response.vote.is_some() {
+        return Ok(response);
     }
-    let parts = parts(file, answer.offset);
+    let parts = parts(file, response.offset);
     let requests = parts.map(|part| InstallSnapshotRequest { vote: None, part: Some(part) });
     peer.install_snapshot(stream::iter([first]).chain(requests).boxed()).await
 }

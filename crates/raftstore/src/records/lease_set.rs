@@ -6,7 +6,7 @@
 //! ```
 //!
 //! Checkpoints have keys of their own, which releases without checkpoints ignore: these then see the newer cluster
-//! version and refuse to start, instead of taking the database for a damaged one.
+//! version and do not start, instead of taking the database for a damaged one.
 
 use super::set_checksum::{SetChecksum, mix};
 use crate::disk::Batch;

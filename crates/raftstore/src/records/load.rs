@@ -171,13 +171,13 @@ fn each(
     keys: Range<&[u8]>,
     mut visit: impl FnMut(&[u8], &[u8]) -> Result<(), String>,
 ) -> Result<(), LoadError> {
-    let mut refused = None;
+    let mut damage = None;
     disk.scan(keys.start, keys.end, &mut |key, value| match visit(key, value) {
         Ok(()) => ControlFlow::Continue(()),
         Err(reason) => {
-            refused = Some(reason);
+            damage = Some(reason);
             ControlFlow::Break(())
         }
     })?;
-    refused.map_or(Ok(()), |reason| Err(LoadError::Damaged(reason)))
+    damage.map_or(Ok(()), |reason| Err(LoadError::Damaged(reason)))
 }

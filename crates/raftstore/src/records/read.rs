@@ -27,15 +27,15 @@ impl Records {
     /// Reads records in the given order.
     pub(crate) fn find_all(&self, ids: &[ChangeId]) -> Result<Vec<Option<Record>>, Damaged> {
         let mut found = Vec::with_capacity(ids.len());
-        for places in ids.chunks(AT_ONCE) {
+        for chunk in ids.chunks(AT_ONCE) {
             let start = found.len();
             {
                 let recent = self.shared.recent.read();
-                found.extend(places.iter().map(|at| recent.get(*at)));
+                found.extend(chunk.iter().map(|at| recent.get(*at)));
             }
             let found = &mut found[start..];
             if found.iter().any(Option::is_none) {
-                self.shared.find_cached(places, found);
+                self.shared.find_cached(chunk, found);
             }
         }
         if found.iter().any(Option::is_none) {
@@ -52,24 +52,24 @@ impl RecordReader for Records {
 }
 
 impl Shared {
-    fn find_cached(&self, places: &[ChangeId], found: &mut [Option<Record>]) {
+    fn find_cached(&self, ids: &[ChangeId], found: &mut [Option<Record>]) {
         let mut cache = self.cache.lock();
-        for (at, found) in places.iter().zip(found).filter(|(_, found)| found.is_none()) {
+        for (at, found) in ids.iter().zip(found).filter(|(_, found)| found.is_none()) {
             *found = cache.get(*at);
         }
     }
 
     /// Reads each block once, for all records in it.
-    fn find_on_disk(&self, places: &[ChangeId], found: &mut [Option<Record>]) -> Result<(), Damaged> {
-        let mut missing: Vec<(ChangeId, usize)> = places.iter().copied().zip(0..).collect();
+    fn find_on_disk(&self, ids: &[ChangeId], found: &mut [Option<Record>]) -> Result<(), Damaged> {
+        let mut missing: Vec<(ChangeId, usize)> = ids.iter().copied().zip(0..).collect();
         missing.retain(|(_, position)| found[*position].is_none());
         missing.sort_unstable();
         self.counters.read_from_disk.fetch_add(missing.len() as u64, Ordering::Relaxed);
         let mut rest = missing.as_slice();
         while !rest.is_empty() {
-            let (blocks, places): (Vec<_>, Vec<_>) = self.find_blocks(rest).into_iter().unzip();
-            for (frames, places) in self.read_blocks(&blocks)?.into_iter().zip(&places) {
-                let (now, later) = rest.split_at(*places);
+            let (blocks, counts): (Vec<_>, Vec<_>) = self.find_blocks(rest).into_iter().unzip();
+            for (frames, count) in self.read_blocks(&blocks)?.into_iter().zip(&counts) {
+                let (now, later) = rest.split_at(*count);
                 rest = later;
                 if let Some(frames) = frames {
                     pick(frames, now, found)?;
@@ -103,9 +103,9 @@ impl Shared {
         let end = ChangeId { revision: last.revision + 1, sub: 0 };
         let neighbours = self.block_index.read().between(*from, end, BLOCKS_AT_ONCE.min(2 * sorted.len()));
         let (mut wanted, mut rest) = (Vec::new(), sorted);
-        for (place, (first, entry)) in neighbours.into_iter().enumerate() {
+        for (index, (first, entry)) in neighbours.into_iter().enumerate() {
             let inside = rest.iter().take_while(|(at, _)| *at <= entry.last).count();
-            if place > 2 * wanted.len() + 1 {
+            if index > 2 * wanted.len() + 1 {
                 break;
             }
             if inside > 0 {

@@ -33,17 +33,17 @@ impl Shared {
         let mut found = Vec::with_capacity(blocks.len());
         found.resize_with(blocks.len(), || None);
         let mut damaged_at = None;
-        let mut place = 0;
+        let mut index = 0;
         let mut visit = |key: &[u8], value: &[u8]| {
             let Some((at, 0)) = read_block_key(key) else { return ControlFlow::Continue(()) };
-            while blocks.get(place).is_some_and(|(first, _)| *first < at) {
-                place += 1;
+            while blocks.get(index).is_some_and(|(first, _)| *first < at) {
+                index += 1;
             }
-            if blocks.get(place).is_none_or(|(first, _)| *first != at) {
+            if blocks.get(index).is_none_or(|(first, _)| *first != at) {
                 return ControlFlow::Continue(());
             }
             match read_first_piece(Bytes::copy_from_slice(value)) {
-                Some((frames, length)) if frames.len() == length => found[place] = Some(Frames(frames)),
+                Some((frames, length)) if frames.len() == length => found[index] = Some(Frames(frames)),
                 _ => {
                     damaged_at = Some(at);
                     return ControlFlow::Break(());

@@ -201,8 +201,8 @@ mod tests {
     async fn a_bound_port_is_reserved_before_listening() {
         let bound = Listener::bind("http://127.0.0.1:0").await.unwrap();
         let address = bound.url.trim_start_matches("http://").to_owned();
-        let refused = std::net::TcpListener::bind(&address).unwrap_err();
-        assert_eq!(refused.kind(), io::ErrorKind::AddrInUse);
+        let error = std::net::TcpListener::bind(&address).unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::AddrInUse);
         let Listening::Tcp(listening) = bound.socket.listen().unwrap() else {
             panic!("expected a TCP socket")
         };
@@ -223,8 +223,8 @@ mod tests {
         // Left by a killed process.
         drop(std::os::unix::net::UnixListener::bind(&path).unwrap());
         let running = Listener::bind(&url).await.unwrap();
-        let refused = Listener::bind(&url).await.unwrap_err().to_string();
-        assert!(refused.contains("another process listens on this socket"), "{refused}");
+        let error = Listener::bind(&url).await.unwrap_err().to_string();
+        assert!(error.contains("another process listens on this socket"), "{error}");
         UnixStream::connect(&path).await.expect("the first socket is still reachable");
         // The file is removed, and another process creates its own with the same name. That one must stay.
         std::fs::remove_file(&path).unwrap();

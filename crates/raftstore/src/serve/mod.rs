@@ -23,7 +23,8 @@ use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
 use tonic::transport::Server;
 
-/// Maximum number of concurrent streams on a connection. A frontend sends thousands of requests on few connections.
+/// Maximum number of concurrent streams on a connection. An API server sends thousands of requests on few
+/// connections.
 const STREAMS_MAX: u32 = 10_000;
 /// Flow control window of a stream and of a connection in bytes.
 const STREAM_WINDOW: u32 = 2 << 20;

@@ -38,11 +38,11 @@ impl Rejections {
         if logged.len() >= ADDRESSES_MAX {
             logged.retain(|_, at| now < *at + SILENCE);
         }
-        let has_room = logged.len() < ADDRESSES_MAX;
-        if has_room {
+        let has_capacity = logged.len() < ADDRESSES_MAX;
+        if has_capacity {
             logged.insert(client, now);
         }
-        has_room
+        has_capacity
     }
 }
 

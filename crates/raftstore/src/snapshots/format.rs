@@ -62,8 +62,8 @@ pub(super) fn read_chunk_head(header: [u8; CHUNK_HEAD]) -> Option<(Kind, usize, 
 
 /// Checksum of a chunk at this offset.
 pub(super) fn checksum(offset: u64, kind: Kind, body: &[u8]) -> u32 {
-    let place = crc32c::crc32c_append(crc32c::crc32c(&offset.to_le_bytes()), &[kind as u8]);
-    crc32c::crc32c_append(place, body)
+    let position_crc = crc32c::crc32c_append(crc32c::crc32c(&offset.to_le_bytes()), &[kind as u8]);
+    crc32c::crc32c_append(position_crc, body)
 }
 
 /// Content of a snapshot except its records.

@@ -28,7 +28,8 @@ use bytes::Bytes;
 use std::io;
 use std::sync::Arc;
 
-/// A snapshot on disk. It stays readable while this value exists, even after its file was removed from the directory.
+/// A snapshot on disk. It stays readable while this value exists, even after its file was removed from the
+/// directory.
 #[derive(Clone, Debug)]
 pub struct SnapshotFile {
     /// File name in the snapshot directory.

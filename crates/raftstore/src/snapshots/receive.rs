@@ -30,8 +30,9 @@ pub(super) struct TemporaryFile {
 }
 
 impl IncomingSnapshot {
-    /// Begins to receive a snapshot into `directory`, see [`Options::snapshots`](crate::store::Options). Needs no
-    /// [`Store`](crate::store::Store), so a member that can't start without a snapshot can receive one.
+    /// Begins to receive a snapshot into `directory`, see [`Options::snapshots`](crate::store::Options).
+    /// Needs no [`Store`](crate::store::Store), so a member that can't start without a snapshot can receive
+    /// one.
     ///
     /// # Errors
     /// [`SnapshotError::Io`].

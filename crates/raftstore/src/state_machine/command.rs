@@ -84,7 +84,7 @@ mod tests {
     fn commands_and_responses_of_maximum_depth_can_be_decoded() {
         let command = decode(encoded(nested(NESTED_TXNS_MAX))).unwrap();
         let applied = State::default().apply(&NoRecords, command).unwrap();
-        let Ok(CommandResponse::Txn(response)) = applied.answer else { panic!("{applied:?}") };
+        let Ok(CommandResponse::Txn(response)) = applied.result else { panic!("{applied:?}") };
         let outcome = Some(Outcome { outcome: Some(outcome::Outcome::Txn(response)) });
         let response = ProposeResponse { outcome, ..ProposeResponse::default() };
         assert_eq!(ProposeResponse::decode(&*response.encode_to_vec()), Ok(response));
@@ -96,13 +96,13 @@ mod tests {
         assert!(TxnRequest::decode(&*nested(49).encode_to_vec()).is_ok(), "it was accepted");
         assert!(Command::decode(bytes.clone()).is_err(), "and could not be applied");
         let mut state = State::default();
-        let mut answer = state.apply(&NoRecords, decode(bytes).unwrap()).unwrap().answer.unwrap();
+        let mut response = state.apply(&NoRecords, decode(bytes).unwrap()).unwrap().result.unwrap();
         for _ in 0..49 {
-            let CommandResponse::Txn(mut outer) = answer else { panic!("{answer:?}") };
+            let CommandResponse::Txn(mut outer) = response else { panic!("{response:?}") };
             let Some(Response::ResponseTxn(inner)) = outer.responses.remove(0).response else {
                 panic!("{outer:?}")
             };
-            answer = CommandResponse::Txn(inner);
+            response = CommandResponse::Txn(inner);
         }
         assert_eq!(keys(&state), ["k"]);
         assert!(decode(encoded(nested(50))).is_err(), "it exceeds the limit");

@@ -83,7 +83,7 @@ impl StateGuard for State {
 #[derive(Debug)]
 pub struct Applied {
     /// Response to the client.
-    pub answer: Result<CommandResponse, CommandError>,
+    pub result: Result<CommandResponse, CommandError>,
     /// The changes of one revision, in order; empty when nothing was written.
     pub changes: Vec<Change>,
 }
@@ -172,8 +172,8 @@ pub fn apply(
         Body::Txn(request) => {
             let mut writing = txn::TxnWriter::begin(guard, values, is_awaited);
             match writing.run(&request)? {
-                Ok(answer) => Ok(Applied { answer: Ok(answer), changes: writing.commit() }),
-                Err(refusal) => Ok(without_changes(Err(refusal))),
+                Ok(response) => Ok(Applied { result: Ok(response), changes: writing.commit() }),
+                Err(error) => Ok(without_changes(Err(error))),
             }
         }
         Body::LeaseRevoke(request) => Ok(revoke(guard, values, request.id)),
@@ -203,7 +203,7 @@ fn revoke(guard: &mut impl StateGuard, values: &dyn RecordReader, id: i64) -> Ap
     writing.delete_all(keys);
     let changes = writing.commit();
     guard.state_mut().leases.remove(id);
-    Applied { answer: Ok(CommandResponse::Done), changes }
+    Applied { result: Ok(CommandResponse::Done), changes }
 }
 
 impl State {
@@ -249,8 +249,8 @@ impl State {
     }
 }
 
-fn without_changes(answer: Result<CommandResponse, CommandError>) -> Applied {
-    Applied { answer, changes: Vec::new() }
+fn without_changes(result: Result<CommandResponse, CommandError>) -> Applied {
+    Applied { result, changes: Vec::new() }
 }
 
 #[cfg(test)]
@@ -346,7 +346,7 @@ mod tests {
         assert!(matches!(state.clone().apply(&NoRecords, reading.clone()), Err(ApplyError::Damaged(_))));
         for command in [reading, txn([Request::RequestDeleteRange(all(true))])] {
             let applied = apply(&mut state, &NoRecords, command, false).unwrap();
-            assert_eq!((applied.answer, applied.changes.len()), (Ok(CommandResponse::Done), 1));
+            assert_eq!((applied.result, applied.changes.len()), (Ok(CommandResponse::Done), 1));
         }
         assert_eq!(state.revision, 4);
     }

@@ -16,7 +16,7 @@ use pintle_wire::mvccpb::KeyValue;
 use prost::Message;
 
 /// Maximum size of a response in bytes, which gRPC clients accept.
-const ANSWER_MAX: usize = i32::MAX as usize;
+const RESPONSE_MAX: usize = i32::MAX as usize;
 /// Number of changes after which waiting threads can access the state.
 const CHANGES_AT_ONCE: usize = 1024;
 
@@ -26,7 +26,7 @@ pub(super) struct TxnWriter<'a, G> {
     values: &'a dyn RecordReader,
     changes: Vec<Change>,
     /// Remaining bytes for the response; with 0, nothing is read for it.
-    answer_left: usize,
+    response_bytes_left: usize,
 }
 
 /// The branch that a transaction takes, and those of the nested transactions in it, in order.
@@ -43,8 +43,8 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
         values: &'a dyn RecordReader,
         is_awaited: bool,
     ) -> TxnWriter<'a, G> {
-        let answer_left = if is_awaited { ANSWER_MAX } else { 0 };
-        TxnWriter { guard, values, changes: Vec::new(), answer_left }
+        let response_bytes_left = if is_awaited { RESPONSE_MAX } else { 0 };
+        TxnWriter { guard, values, changes: Vec::new(), response_bytes_left }
     }
 
     fn state(&self) -> &State {
@@ -58,11 +58,11 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
         request: &TxnRequest,
     ) -> Result<Result<CommandResponse, CommandError>, ApplyError> {
         let path = self.path(request)?;
-        if let Err(refusal) = self.check(request, &path) {
-            return Ok(Err(refusal));
+        if let Err(error) = self.check(request, &path) {
+            return Ok(Err(error));
         }
         let response = self.take(request, &path)?;
-        Ok(Ok(if self.is_answered() { CommandResponse::Txn(response) } else { CommandResponse::Done }))
+        Ok(Ok(if self.builds_response() { CommandResponse::Txn(response) } else { CommandResponse::Done }))
     }
 
     /// Deletes keys that exist.
@@ -156,17 +156,17 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
         fetch(self.state(), self.values, &self.changes, at)
     }
 
-    fn is_answered(&self) -> bool {
-        self.answer_left > 0
+    fn builds_response(&self) -> bool {
+        self.response_bytes_left > 0
     }
 
     /// Subtracts the size of a part of the response.
-    fn add_to_answer(&mut self, read: &impl Message) {
-        self.answer_left = self.answer_left.saturating_sub(read.encoded_len());
+    fn add_to_response(&mut self, read: &impl Message) {
+        self.response_bytes_left = self.response_bytes_left.saturating_sub(read.encoded_len());
     }
 
     fn range(&mut self, request: &RangeRequest) -> Result<RangeResponse, Damaged> {
-        if !self.is_answered() {
+        if !self.builds_response() {
             return Ok(RangeResponse::default());
         }
         let selection = select(self.state(), request, self.now());
@@ -181,7 +181,7 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
             }
         }
         let response = selection.finish(values);
-        self.add_to_answer(&response);
+        self.add_to_response(&response);
         Ok(response)
     }
 
@@ -209,11 +209,11 @@ impl<'a, G: StateGuard> TxnWriter<'a, G> {
 
     /// The previous version of a key, if the response contains it.
     fn prev_kv(&mut self, key: &Bytes, version: &Version) -> Result<Option<KeyValue>, Damaged> {
-        if !self.is_answered() {
+        if !self.builds_response() {
             return Ok(None);
         }
         let kv = key_value(key.clone(), version, self.fetch(version.at)?.value);
-        self.add_to_answer(&kv);
+        self.add_to_response(&kv);
         Ok(Some(kv))
     }
 
@@ -275,8 +275,8 @@ pub fn choose(
     let mut selections = Vec::new();
     for operation in branch(request, succeeded) {
         let Some(Request::RequestRange(range)) = &operation.request else { continue };
-        if let Err(refusal) = state.check_readable(range.revision) {
-            return Ok(Err(refusal));
+        if let Err(error) = state.check_readable(range.revision) {
+            return Ok(Err(error));
         }
         selections.push(select(state, range, state.revision));
     }

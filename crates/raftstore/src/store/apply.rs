@@ -139,13 +139,13 @@ fn apply_command(
     let record = |state: &State, id| state.leases.granted(id).map(|granted| granted.lease);
     let before: Vec<_> =
         changed_leases(&command).into_iter().map(|id| (id, record(&inner.state, id))).collect();
-    let Applied { answer, changes } = state_machine::apply(inner, records, command, is_awaited)?;
+    let Applied { result, changes } = state_machine::apply(inner, records, command, is_awaited)?;
     let leases =
         before.into_iter().map(|(id, before)| LeaseChange { before, after: record(&inner.state, id) });
     let leases = leases.filter(|change| change.before != change.after).collect();
     Ok(Outcome {
-        is_compaction: is_compaction && answer.is_ok(),
-        reply: ApplyResult::Applied { answer, revision: inner.state.revision },
+        is_compaction: is_compaction && result.is_ok(),
+        reply: ApplyResult::Applied { result, revision: inner.state.revision },
         changes: (!changes.is_empty()).then(|| changes.into()),
         leases,
     })

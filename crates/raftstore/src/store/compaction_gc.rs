@@ -79,7 +79,7 @@ impl CompactionGc {
                 }
             }
         };
-        let thread = std::thread::Builder::new().name("clearing".to_owned()).spawn(run);
+        let thread = std::thread::Builder::new().name("compaction-gc".to_owned()).spawn(run);
         let thread = thread.expect("the system can start a thread");
         CompactionGc { queue, driver: Driver::Thread(Some(thread)) }
     }

@@ -161,7 +161,7 @@ fn copy(
     // Snapshots and hashes select records by the index, and the new database has no compacted revisions.
     let _no_other_pins = loop {
         check()?;
-        copy.follow(shared, LOCKED_REVISIONS)?;
+        copy.catch_up(shared, LOCKED_REVISIONS)?;
         copy.fill.flush()?;
         match shared.pins.try_remove_as_owner(&pin) {
             Some(guard) => break guard,
@@ -170,7 +170,7 @@ fn copy(
     };
     let before = {
         let _nothing_is_applied = shared.applying.lock();
-        copy.follow(shared, 0)?;
+        copy.catch_up(shared, 0)?;
         copy.switch(shared)?
     };
     before.abandon();
@@ -188,7 +188,7 @@ struct Copy {
 
 impl Copy {
     /// Copies newer revisions until at most `left` are missing.
-    fn follow(&mut self, shared: &Shared, left: u64) -> Result<(), DefragmentError> {
+    fn catch_up(&mut self, shared: &Shared, left: u64) -> Result<(), DefragmentError> {
         loop {
             let revision = shared.state.read().state.revision;
             if revision - self.through <= left {

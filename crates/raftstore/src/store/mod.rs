@@ -63,7 +63,7 @@ pub enum ApplyResult {
     /// The entry was a command.
     Applied {
         /// Response to the client.
-        answer: Result<CommandResponse, CommandError>,
+        result: Result<CommandResponse, CommandError>,
         /// Revision of the store after the command.
         revision: u64,
     },

@@ -25,14 +25,14 @@ impl Pins {
 
     /// Permission to remove revisions, while the guard is held. `None` if there are pins.
     pub(super) fn try_remove(&self) -> Option<MutexGuard<'_, ()>> {
-        let clearing = self.removing.lock();
-        (self.count.load(Ordering::Relaxed) == 0).then_some(clearing)
+        let guard = self.removing.lock();
+        (self.count.load(Ordering::Relaxed) == 0).then_some(guard)
     }
 
     /// Permission to remove revisions for the owner of a pin. `None` if there are other pins.
     pub(super) fn try_remove_as_owner(&self, _own: &Pin<'_>) -> Option<MutexGuard<'_, ()>> {
-        let clearing = self.removing.lock();
-        (self.count.load(Ordering::Relaxed) == 1).then_some(clearing)
+        let guard = self.removing.lock();
+        (self.count.load(Ordering::Relaxed) == 1).then_some(guard)
     }
 }
 

@@ -70,8 +70,8 @@ impl Store {
     ) -> Result<T, ReadError> {
         self.shared.counters.ranges.fetch_add(1, Ordering::Relaxed);
         for _ in 0..TRIES {
-            if let Ok(answer) = read()? {
-                return Ok(answer);
+            if let Ok(result) = read()? {
+                return Ok(result);
             }
             self.shared.counters.range_retries.fetch_add(1, Ordering::Relaxed);
         }
@@ -191,15 +191,15 @@ pub(super) fn for_each_visible<E: From<Damaged>>(
     let ids = visible(shared, records, compacted, revision)?;
     let (mut left, mut at_once) = (ids.as_slice(), 1);
     while !left.is_empty() {
-        let (places, rest) = left.split_at(at_once.min(left.len()));
+        let (change_ids, rest) = left.split_at(at_once.min(left.len()));
         let mut bytes = 1;
-        for (at, record) in places.iter().zip(records.find_all(places)?) {
+        for (at, record) in change_ids.iter().zip(records.find_all(change_ids)?) {
             let record = record.ok_or_else(|| missing(*at))?;
             bytes += record.encoded_len();
             visit(&record)?;
         }
         // A value can have more than a megabyte.
-        at_once = (BYTES_AT_ONCE * places.len() / bytes).clamp(1, AT_ONCE.min(2 * at_once));
+        at_once = (BYTES_AT_ONCE * change_ids.len() / bytes).clamp(1, AT_ONCE.min(2 * at_once));
         left = rest;
     }
     Ok(())
@@ -212,7 +212,7 @@ fn visible(
     compacted: u64,
     revision: u64,
 ) -> Result<Vec<ChangeId>, Damaged> {
-    let mut places = Vec::new();
+    let mut change_ids = Vec::new();
     let mut from = Some(Bytes::new());
     while let Some(key) = from {
         let inner = shared.state.read();
@@ -222,11 +222,11 @@ fn visible(
         }
         from = inner.state.index.walk(&key, STEP, |_, versions| {
             let visible = versions.visible(compacted).map(|version| version.at);
-            places.extend(visible.filter(|at| at.revision <= revision));
+            change_ids.extend(visible.filter(|at| at.revision <= revision));
         });
     }
-    places.sort_unstable();
-    Ok(places)
+    change_ids.sort_unstable();
+    Ok(change_ids)
 }
 
 pub(super) fn missing(at: ChangeId) -> Damaged {

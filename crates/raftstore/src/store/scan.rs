@@ -76,7 +76,7 @@ impl Scan {
     fn missing_record(&self, at: ChangeId) -> ReadError {
         let revision = i64::try_from(self.revision).unwrap_or(i64::MAX);
         match self.store.shared.state.read().state.check_readable(revision) {
-            Err(refusal) => refusal.into(),
+            Err(error) => error.into(),
             Ok(()) => missing(at).into(),
         }
     }

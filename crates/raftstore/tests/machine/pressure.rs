@@ -23,8 +23,8 @@ fn an_io_error_stops_the_store_and_the_log_restores_its_state() {
         assert!(matches!(&fatal, ApplyError::Disk(_)), "{fatal}");
         assert!(fatal.to_string().contains("the disk failed"), "{fatal}");
         assert!(store.flush().is_err());
-        let refused = everything(&store, 0).unwrap_err();
-        assert_eq!(refused, ReadError::Stopped);
+        let error = everything(&store, 0).unwrap_err();
+        assert_eq!(error, ReadError::Stopped);
         assert!(matches!(store.apply(Vec::new()), Err(ApplyError::Stopped)));
         drop(store);
         world.volume.newest().unwrap().lose_power(|| true);

@@ -88,8 +88,8 @@ fn a_state_behind_the_beginning_of_the_log_needs_a_snapshot() {
     let mut world = World::new();
     world.grow(&mut rng, 50);
     world.needed = Some(20);
-    let refused = world.open().unwrap_err();
-    assert!(refused.to_string().contains("needs a snapshot"), "{refused}");
+    let error = world.open().unwrap_err();
+    assert!(error.to_string().contains("needs a snapshot"), "{error}");
     world.needed = None;
     let store = world.open().unwrap();
     world.catch_up(&store, &mut rng).unwrap();

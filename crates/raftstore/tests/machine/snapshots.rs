@@ -54,8 +54,8 @@ fn a_store_without_its_database_starts_from_the_newest_intact_snapshot() {
     world.files.flip(&newest.name, 100);
     world.files.flip(&older.name, 100);
     let world = World { volume: MemoryVolume::new(), ..world };
-    let refused = world.open().unwrap_err();
-    assert!(refused.to_string().contains("needs a snapshot"), "{refused}");
+    let error = world.open().unwrap_err();
+    assert!(error.to_string().contains("needs a snapshot"), "{error}");
 }
 
 #[test]
@@ -139,8 +139,8 @@ fn a_truncated_or_changed_snapshot_is_rejected() {
     }
     let mut newer = bytes.to_vec();
     newer[8] = 2;
-    let refused = receive(&newer).unwrap_err();
-    assert!(matches!(refused, SnapshotError::UnknownFormat { format: 2, .. }), "{refused}");
+    let error = receive(&newer).unwrap_err();
+    assert!(matches!(error, SnapshotError::UnknownFormat { format: 2, .. }), "{error}");
 }
 
 #[test]
@@ -254,8 +254,8 @@ fn a_full_disk_is_reported_and_existing_snapshots_stay() {
     world.grow(&mut rng, 50);
     world.catch_up(&store, &mut rng).unwrap();
     world.files.set_full(true);
-    let refused = store.snapshot().unwrap_err();
-    assert!(matches!(refused, SnapshotError::Io { .. }), "{refused}");
+    let error = store.snapshot().unwrap_err();
+    assert!(matches!(error, SnapshotError::Io { .. }), "{error}");
     world.files.set_full(false);
     for operations in 0..8 {
         world.files.fail_after(operations);

@@ -36,7 +36,7 @@ fn observed(event: &Event) -> ObservedEvent {
 
 /// Events of a watch, and how it ended.
 #[derive(Debug)]
-struct Seen {
+struct WatchResult {
     request: WatchOptions,
     from: u64,
     observed: Vec<ObservedEvent>,
@@ -44,10 +44,17 @@ struct Seen {
     ended: Option<WatchError>,
 }
 
-/// Follows a watch until `last` is delivered or the watch ends. A slow one yields to other tasks between batches.
-async fn follow(mut watcher: Watcher, request: WatchOptions, last: u64, max_bytes: usize, slow: u64) -> Seen {
+/// Reads a watch until `last` is delivered or the watch ends. A slow one yields to other tasks between
+/// batches.
+async fn collect_events(
+    mut watcher: Watcher,
+    request: WatchOptions,
+    last: u64,
+    max_bytes: usize,
+    slow: u64,
+) -> WatchResult {
     let from = watcher.position();
-    let mut seen = Seen { request, from, observed: Vec::new(), through: 0, ended: None };
+    let mut seen = WatchResult { request, from, observed: Vec::new(), through: 0, ended: None };
     while seen.through < last {
         match watcher.next(max_bytes).await {
             // The watch has caught up without events.
@@ -55,8 +62,8 @@ async fn follow(mut watcher: Watcher, request: WatchOptions, last: u64, max_byte
             Ok(batch) => {
                 assert!(batch.events.last().unwrap().revision() <= batch.through);
                 assert!(batch.events[0].revision() > seen.through);
-                let places = batch.events.iter().map(|event| event.record().version.at);
-                assert!(places.is_sorted(), "events must be in order");
+                let indexes = batch.events.iter().map(|event| event.record().version.at);
+                assert!(indexes.is_sorted(), "events must be in order");
                 seen.through = batch.through;
                 seen.observed.extend(batch.events.iter().map(observed));
             }
@@ -83,8 +90,8 @@ fn spans() -> Vec<Span> {
     spans
 }
 
-fn check(seen: &Seen, model: &Model, seed: u64) {
-    let Seen { request, from, observed, through, ended } = seen;
+fn check(seen: &WatchResult, model: &Model, seed: u64) {
+    let WatchResult { request, from, observed, through, ended } = seen;
     let last = model.revision();
     let up_to = match ended {
         None => last,
@@ -153,7 +160,7 @@ fn every_watch_gets_each_change_once_or_a_compaction_error() {
                     };
                     let watcher = store.watch(request.clone());
                     let max_bytes = rng.below(6000) as usize;
-                    watchers.spawn(follow(watcher, request, last, max_bytes, rng.below(40)));
+                    watchers.spawn(collect_events(watcher, request, last, max_bytes, rng.below(40)));
                 }
             }
             let feeding = Arc::clone(&store);

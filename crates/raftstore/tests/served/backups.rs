@@ -65,10 +65,10 @@ pub(crate) async fn backup_of(url: &str) -> Vec<u8> {
     }
 }
 
-/// Returns restore options for the member at `place`, with the name and URLs used by these tests.
-pub(crate) fn order(backup: &Path, directory: PathBuf, place: usize, peer_urls: &[String]) -> RestoreOptions {
-    let members = options(Path::new(""), place, peer_urls).members;
-    let (backup, name, token) = (backup.to_owned(), place.to_string(), Some("test".to_owned()));
+/// Returns restore options for the member at `index`, with the name and URLs used by these tests.
+pub(crate) fn order(backup: &Path, directory: PathBuf, index: usize, peer_urls: &[String]) -> RestoreOptions {
+    let members = options(Path::new(""), index, peer_urls).members;
+    let (backup, name, token) = (backup.to_owned(), index.to_string(), Some("test".to_owned()));
     RestoreOptions {
         backup,
         directory,
@@ -106,18 +106,18 @@ async fn three_restored_members_have_the_same_state_and_no_history() {
     let revision = before.header.unwrap().revision.cast_unsigned();
     let mut restored = Vec::new();
     let mut members = Members::start_on(3, |urls, directories| {
-        for place in 0..3 {
-            let order = order(&file, directories.join(place.to_string()), place, urls);
+        for index in 0..3 {
+            let order = order(&file, directories.join(index.to_string()), index, urls);
             restored.push(restore(&order).unwrap());
         }
     })
     .await;
     let raised = revision + BUMP;
-    for (place, made) in restored.iter().enumerate() {
+    for (index, made) in restored.iter().enumerate() {
         assert_eq!((made.revision, made.compacted, made.backed_up), (raised, raised, revision));
-        assert_eq!(&made.identity, members.node(place).identity());
+        assert_eq!(&made.identity, members.node(index).identity());
         assert_eq!(made.records, before.kvs.len() as u64);
-        let node = members.node(place);
+        let node = members.node(index);
         node.linearize().await.unwrap();
         assert_eq!((node.revision(), node.compacted()), (raised, raised));
         let after = everything(node).await;
@@ -126,8 +126,8 @@ async fn three_restored_members_have_the_same_state_and_no_history() {
         assert_eq!(node.store().lease_ttl(77), Some(3600));
         for old in [1, 20, revision, raised - 1] {
             let range = RangeRequest { revision: old.cast_signed(), ..all() };
-            let refused = node.range(&range).await.unwrap_err();
-            assert_eq!(refused.to_string(), "etcdserver: mvcc: required revision has been compacted");
+            let error = node.range(&range).await.unwrap_err();
+            assert_eq!(error.to_string(), "etcdserver: mvcc: required revision has been compacted");
         }
         let now = RangeRequest { revision: raised.cast_signed(), ..all() };
         assert_eq!(node.range(&now).await.unwrap().kvs, before.kvs);
@@ -150,7 +150,7 @@ async fn members_restored_with_different_options_reject_each_other() {
     let directory = Directory::new();
     let (file, _) = backed_up(&directory).await;
     let urls = ["http://127.0.0.1:1".to_owned(), "http://127.0.0.1:2".to_owned()];
-    let order = |place: usize, name: &str| order(&file, directory.0.join(name), place, &urls);
+    let order = |index: usize, name: &str| order(&file, directory.0.join(name), index, &urls);
     let cluster = |order: &RestoreOptions| restore(order).unwrap().identity.cluster;
     let first = cluster(&order(0, "first"));
     assert_eq!(cluster(&order(1, "same")), first);
@@ -340,8 +340,8 @@ async fn a_check_detects_a_flipped_byte_in_each_kind_of_file_and_changes_nothing
         assert!(damaged(&report, kind), "{kind}: {report:#?}");
         assert!(!report.is_good());
         assert!(contents(&path) == before, "nothing is changed");
-        let refuses = matches!(report.expected_start, ExpectedStart::Fails(_));
-        assert_eq!(refuses, kind == "log" || kind == "member.json", "{kind}: {report:#?}");
+        let start_fails = matches!(report.expected_start, ExpectedStart::Fails(_));
+        assert_eq!(start_fails, kind == "log" || kind == "member.json", "{kind}: {report:#?}");
         if kind == "state" {
             let ExpectedStart::Starts(how) = &report.expected_start else { panic!("{report:#?}") };
             assert!(how.contains("built from snapshots/"), "{how}");

@@ -1,4 +1,5 @@
-//! First start of a cluster: new members initialize it, and a member that lost its data directory does not vote.
+//! First start of a cluster: new members initialize it, and a member that lost its data directory does not
+//! vote.
 
 use crate::members::Members;
 use pintle_raftstore::node::Node;
@@ -20,9 +21,9 @@ async fn has(node: &Node, key: &'static str) -> bool {
 }
 
 async fn announce_all(members: &Members) {
-    for (place, member) in members.running.iter().enumerate() {
+    for (index, member) in members.running.iter().enumerate() {
         let node = &member.as_ref().unwrap().node;
-        node.announce(&place.to_string(), vec![format!("http://client-{place}")]).await.unwrap();
+        node.announce(&index.to_string(), vec![format!("http://client-{index}")]).await.unwrap();
     }
 
     // A majority suffices for an announcement, but each member must know all of them.
@@ -41,14 +42,14 @@ async fn a_member_that_lost_its_data_does_not_vote_even_if_it_starts_first() {
     members.stop(behind).await;
     members.leader().await;
     put(members.node(lost), "key").await;
-    for place in 0..3 {
-        members.stop(place).await;
+    for index in 0..3 {
+        members.stop(index).await;
     }
     std::fs::remove_dir_all(members.path(lost)).unwrap();
 
     members.restart(lost).await;
-    let refused = members.node(lost).vote_for_peer(VoteRequest::default()).await;
-    assert!(refused.unwrap_err().to_string().contains("does not vote"));
+    let result = members.node(lost).vote_for_peer(VoteRequest::default()).await;
+    assert!(result.unwrap_err().to_string().contains("does not vote"));
     // There is no leader while only the member that lags could become one.
     members.restart(behind).await;
     let why = timeout(SOON, members.node(lost).failure()).await.unwrap();
@@ -100,24 +101,24 @@ async fn two_members_without_data_do_not_initialize_a_cluster_while_the_third_ma
     announce_all(&members).await;
     let leader = members.leader().await;
     put(members.node(leader), "key").await;
-    for place in 0..3 {
-        members.stop(place).await;
+    for index in 0..3 {
+        members.stop(index).await;
     }
     let (lost, empty) = ((leader + 1) % 3, (leader + 2) % 3);
-    for place in [lost, empty] {
-        std::fs::remove_dir_all(members.path(place)).unwrap();
-        members.restart(place).await;
+    for index in [lost, empty] {
+        std::fs::remove_dir_all(members.path(index)).unwrap();
+        members.restart(index).await;
     }
     // Long enough for elections, if there were any.
     tokio::time::sleep(3 * crate::members::settings().election).await;
-    for place in [lost, empty] {
-        assert_eq!(members.node(place).leadership().leader, None);
-        assert_eq!(members.node(place).progress().last, 0);
+    for index in [lost, empty] {
+        assert_eq!(members.node(index).leadership().leader, None);
+        assert_eq!(members.node(index).progress().last, 0);
     }
     members.restart(leader).await;
     // It knows them, and none of its data is erased.
-    for place in [lost, empty] {
-        let why = timeout(SOON, members.node(place).failure()).await.unwrap();
+    for index in [lost, empty] {
+        let why = timeout(SOON, members.node(index).failure()).await.unwrap();
         assert!(why.contains("has been in this cluster before"), "{why}");
     }
     let request = RangeRequest { key: "key".into(), serializable: true, ..RangeRequest::default() };

@@ -73,9 +73,9 @@ async fn members_return_the_same_hash_for_a_revision() {
     let compaction = pintle_wire::etcdserverpb::CompactionRequest { revision: 30, physical: true };
     members.node(0).compact(compaction).await.unwrap();
     let mut hashes = Vec::new();
-    for place in 0..3 {
-        members.node(place).linearize().await.unwrap();
-        let hash = members.node(place).hash_kv(40).unwrap();
+    for index in 0..3 {
+        members.node(index).linearize().await.unwrap();
+        let hash = members.node(index).hash_kv(40).unwrap();
         hashes.push((hash.hash, hash.compacted, hash.revision));
     }
     assert_eq!((hashes[0], hashes[1]), (hashes[1], hashes[2]));
@@ -88,8 +88,8 @@ async fn without_a_quorum_only_serializable_reads_succeed() {
     let leader = members.leader().await;
     let stays = (leader + 1) % 3;
     members.node(stays).linearize().await.unwrap();
-    for place in (0..3).filter(|place| *place != stays) {
-        members.stop(place).await;
+    for index in (0..3).filter(|index| *index != stays) {
+        members.stop(index).await;
     }
     let range = |serializable| WireRange { key: "before".into(), serializable, ..WireRange::default() };
     let node = members.node(stays);

@@ -19,9 +19,9 @@ fn as_founder(options: &mut Options) {
     options.members.retain(|name, _| name == "0");
 }
 
-async fn announce(members: &Members, place: usize) {
+async fn announce(members: &Members, index: usize) {
     let announce =
-        async || members.node(place).announce(&place.to_string(), vec!["http://client".to_owned()]).await;
+        async || members.node(index).announce(&index.to_string(), vec!["http://client".to_owned()]).await;
     until("the member has announced itself", async || announce().await.is_ok()).await;
 }
 
@@ -32,8 +32,8 @@ async fn grown(count: usize) -> Members {
     for _ in 1..count {
         let socket = Listener::bind("http://127.0.0.1:0").await.unwrap();
         members.node(0).add_member(vec![socket.url.clone()], false).await.unwrap();
-        let place = members.join(socket).await;
-        announce(&members, place).await;
+        let index = members.join(socket).await;
+        announce(&members, index).await;
         let all_vote =
             async || members.node(0).members(true).await.unwrap().iter().all(|member| !member.is_learner);
         until("the new member votes", all_vote).await;
@@ -42,17 +42,17 @@ async fn grown(count: usize) -> Members {
     members
 }
 
-async fn wipe(members: &mut Members, place: usize) {
-    members.stop(place).await;
-    fs::remove_dir_all(members.path(place)).unwrap();
+async fn wipe(members: &mut Members, index: usize) {
+    members.stop(index).await;
+    fs::remove_dir_all(members.path(index)).unwrap();
 }
 
-async fn failure(members: &Members, place: usize) -> String {
-    timeout(FAILURE_TIMEOUT, members.node(place).failure()).await.expect("the member stops")
+async fn failure(members: &Members, index: usize) -> String {
+    timeout(FAILURE_TIMEOUT, members.node(index).failure()).await.expect("the member stops")
 }
 
-async fn start_error(members: &Members, place: usize, change: impl FnOnce(&mut Options)) -> StartError {
-    let mut options = options(&members.path(place), place, members.peer_urls());
+async fn start_error(members: &Members, index: usize, change: impl FnOnce(&mut Options)) -> StartError {
+    let mut options = options(&members.path(index), index, members.peer_urls());
     change(&mut options);
     Node::start(options, &GrpcTransport::new(PeerTls::default()).unwrap()).await.unwrap_err()
 }
@@ -73,8 +73,8 @@ async fn a_wiped_founder_does_not_found_a_second_cluster() {
     assert_eq!(members.node(0).progress().last, 0);
 
     // It remembers that when nobody contacts it.
-    for place in 0..3 {
-        members.stop(place).await;
+    for index in 0..3 {
+        members.stop(index).await;
     }
     assert!(matches!(start_error(&members, 0, as_founder).await, StartError::LostDataDir { .. }));
 }
@@ -143,8 +143,8 @@ async fn a_founder_of_an_earlier_release_starts_with_the_flags_of_its_grown_clus
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_unproven_member_does_not_vote_when_its_flags_say_that_it_was_added() {
     let mut members = Members::start(3).await;
-    for place in 0..3 {
-        members.stop(place).await;
+    for index in 0..3 {
+        members.stop(index).await;
     }
     wipe(&mut members, 0).await;
     members.restart(0).await;
@@ -176,8 +176,8 @@ async fn a_wiped_member_does_not_take_its_old_id_from_a_member_that_is_behind() 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_with_an_older_copy_of_its_data_stops() {
     let mut members = Members::start(3).await;
-    for place in 0..3 {
-        announce(&members, place).await;
+    for index in 0..3 {
+        announce(&members, index).await;
     }
     let leader = members.leader().await;
     let follower = (leader + 1) % 3;

@@ -28,7 +28,7 @@ const RESERVE: u64 = 800;
 /// Free bytes on a disk with sufficient space.
 const PLENTY: u64 = 1 << 40;
 /// Timeout of all conditions.
-const PATIENCE: Duration = Duration::from_secs(60);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Disk of a member in memory. The test sets how many bytes other programs leave free, and the write speed.
 #[derive(Debug)]
@@ -230,13 +230,13 @@ impl Drop for Cluster {
 
 impl Cluster {
     pub(crate) async fn start(count: usize, bounds: ResourceLimits, speed: Option<u64>) -> Cluster {
-        let (board, mut cluster) =
+        let (transport, mut cluster) =
             (InProcessTransport::default(), Cluster { disks: Vec::new(), nodes: Vec::new() });
-        let member = |place: usize| (place.to_string(), vec![format!("http://member-{place}:2380")]);
-        for place in 0..count {
+        let member = |index: usize| (index.to_string(), vec![format!("http://member-{index}:2380")]);
+        for index in 0..count {
             let options = Options {
                 directory: PathBuf::new(),
-                name: place.to_string(),
+                name: index.to_string(),
                 members: (0..count).map(member).collect::<BTreeMap<_, _>>(),
                 existing: false,
                 token: "test".to_owned(),
@@ -249,8 +249,9 @@ impl Cluster {
                 since_epoch: || Duration::from_secs(1_000_000_000),
             };
             let disk = Disk::new(speed);
-            let node = Node::start_at(Arc::clone(&disk) as Arc<dyn DataDir>, options, &board).await.unwrap();
-            board.join(node.clone());
+            let node =
+                Node::start_at(Arc::clone(&disk) as Arc<dyn DataDir>, options, &transport).await.unwrap();
+            transport.join(node.clone());
             cluster.disks.push(disk);
             cluster.nodes.push(node);
         }
@@ -269,7 +270,7 @@ impl Cluster {
     /// Waits until every member knows that exactly these members lack space.
     async fn until_known_full(&self, full: &[usize]) {
         let alarm =
-            |place: &usize| Alarm { member: self.nodes[*place].identity().member, kind: AlarmKind::NoSpace };
+            |index: &usize| Alarm { member: self.nodes[*index].identity().member, kind: AlarmKind::NoSpace };
         let expected: Vec<Alarm> = full.iter().map(alarm).collect();
         let knows = |node: &Node| {
             let alarms = node.alarms();
@@ -285,7 +286,7 @@ pub(crate) async fn until(what: &str, is_true: impl AsyncFn() -> bool) {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    assert!(tokio::time::timeout(PATIENCE, waiting).await.is_ok(), "timeout: {what}");
+    assert!(tokio::time::timeout(WAIT_TIMEOUT, waiting).await.is_ok(), "timeout: {what}");
 }
 
 pub(crate) fn bounds() -> ResourceLimits {
@@ -373,9 +374,9 @@ async fn all_members_know_which_disks_are_full_and_a_majority_decides() {
     // It accepts no more entries; the others are a majority.
     cluster.disks[one].set_free(0);
     cluster.until_known_full(&[one]).await;
-    for (place, node) in cluster.nodes.iter().enumerate() {
-        node.put(put(&format!("by-{place}"), 10)).await.unwrap();
-        assert_eq!(node.delete_range(delete(&format!("by-{place}"))).await.unwrap().deleted, 1);
+    for (index, node) in cluster.nodes.iter().enumerate() {
+        node.put(put(&format!("by-{index}"), 10)).await.unwrap();
+        assert_eq!(node.delete_range(delete(&format!("by-{index}"))).await.unwrap().deleted, 1);
     }
     let behind = cluster.nodes[one].range(&RangeRequest { key: "x".into(), ..RangeRequest::default() }).await;
     assert!(is_no_space(behind), "it lacks the last writes");

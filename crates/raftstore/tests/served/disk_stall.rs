@@ -10,16 +10,16 @@ use std::sync::atomic::Ordering;
 const SPEED: u64 = 1 << 30;
 
 /// Makes the disk of a member hang, and waits until the member reports it.
-async fn stall(cluster: &Cluster, place: usize, writer: usize) {
-    cluster.disks[place].hangs.store(true, Ordering::Relaxed);
+async fn stall(cluster: &Cluster, index: usize, writer: usize) {
+    cluster.disks[index].hangs.store(true, Ordering::Relaxed);
     // Whether it succeeds depends on the other disks.
     drop(cluster.nodes[writer].put(put("stalled", 1)).await);
-    until("the stall is noticed", async || cluster.nodes[place].disk_stall() == Some(DiskStall::Log)).await;
+    until("the stall is noticed", async || cluster.nodes[index].disk_stall() == Some(DiskStall::Log)).await;
 }
 
-async fn recover(cluster: &Cluster, place: usize) {
-    cluster.disks[place].hangs.store(false, Ordering::Relaxed);
-    let node = &cluster.nodes[place];
+async fn recover(cluster: &Cluster, index: usize) {
+    cluster.disks[index].hangs.store(false, Ordering::Relaxed);
+    let node = &cluster.nodes[index];
     until("the member recovers", async || {
         node.disk_stall().is_none() && node.put(put("after", 1)).await.is_ok()
     })

@@ -24,8 +24,8 @@ async fn two_backups(directory: &Directory) -> [PathBuf; 2] {
 async fn restored(backups: &[&PathBuf], compare_every: Option<Duration>) -> Members {
     let setup = Setup { compare_every, ..Setup::default() };
     Members::start_as(backups.len(), setup, |urls, directories| {
-        for (place, backup) in backups.iter().enumerate() {
-            restore(&order(backup, directories.join(place.to_string()), place, urls)).unwrap();
+        for (index, backup) in backups.iter().enumerate() {
+            restore(&order(backup, directories.join(index.to_string()), index, urls)).unwrap();
         }
     })
     .await
@@ -45,9 +45,9 @@ async fn alarmed(members: &Members, about: &[u64]) {
     tokio::time::timeout(Duration::from_secs(30), known).await.expect("all members know the alarms in time");
 }
 
-async fn refusal(node: &Node) -> String {
+async fn write_error(node: &Node) -> String {
     // Members check the alarms of others periodically.
-    let refused = async {
+    let rejected = async {
         loop {
             match node.put(put("key", "more")).await {
                 Ok(_) => tokio::time::sleep(Duration::from_millis(20)).await,
@@ -55,7 +55,7 @@ async fn refusal(node: &Node) -> String {
             }
         }
     };
-    tokio::time::timeout(Duration::from_secs(20), refused).await.expect("writes are rejected in time")
+    tokio::time::timeout(Duration::from_secs(20), rejected).await.expect("writes are rejected in time")
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -76,12 +76,12 @@ async fn without_a_majority_all_members_are_corrupt_and_writes_stop_until_the_al
     let directory = Directory::new();
     let [right, wrong] = two_backups(&directory).await;
     let members = restored(&[&right, &wrong], None).await;
-    let ids = [0, 1].map(|place| members.node(place).identity().member);
+    let ids = [0, 1].map(|index| members.node(index).identity().member);
     let mut sorted = ids;
     sorted.sort_unstable();
     alarmed(&members, &sorted).await;
-    assert_eq!(refusal(members.node(0)).await, "etcdserver: corrupt cluster");
-    assert_eq!(refusal(members.node(1)).await, "etcdserver: corrupt cluster");
+    assert_eq!(write_error(members.node(0)).await, "etcdserver: corrupt cluster");
+    assert_eq!(write_error(members.node(1)).await, "etcdserver: corrupt cluster");
     assert!(members.node(1).lease_grant(60, 0).await.is_err());
     // As in etcd, reads are still served.
     let range = pintle_wire::etcdserverpb::RangeRequest { key: "same".into(), ..Default::default() };
@@ -105,7 +105,7 @@ async fn the_leader_compares_states_periodically() {
     let directory = Directory::new();
     let [right, wrong] = two_backups(&directory).await;
     let members = restored(&[&right, &wrong], Some(Duration::from_millis(200))).await;
-    let mut ids = [0, 1].map(|place| members.node(place).identity().member);
+    let mut ids = [0, 1].map(|index| members.node(index).identity().member);
     ids.sort_unstable();
     alarmed(&members, &ids).await;
     for member in ids {
@@ -127,11 +127,11 @@ async fn identical_members_raise_no_alarm() {
             members.node(0).compact(compaction).await.unwrap();
         }
     }
-    for place in 0..3 {
-        members.stop(place).await;
-        members.restart(place).await;
+    for index in 0..3 {
+        members.stop(index).await;
+        members.restart(index).await;
         members.leader().await;
-        members.node(place).linearize().await.unwrap();
+        members.node(index).linearize().await.unwrap();
     }
     members.node(0).put(put("key", "more")).await.unwrap();
     assert_eq!(members.node(0).alarms(), []);

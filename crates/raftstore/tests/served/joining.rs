@@ -35,9 +35,9 @@ async fn an_added_member_gets_all_data_and_a_removed_one_is_gone() {
     }
     let socket = Listener::bind("http://127.0.0.1:0").await.unwrap();
     let id = members.node(1).add_member(vec![socket.url.clone()], true).await.unwrap();
-    let place = members.join(socket).await;
-    assert_eq!(members.node(place).identity().member, id);
-    assert_eq!(members.node(place).identity().cluster, members.node(0).identity().cluster);
+    let index = members.join(socket).await;
+    assert_eq!(members.node(index).identity().member, id);
+    assert_eq!(members.node(index).identity().cluster, members.node(0).identity().cluster);
     members.node(0).put(put("after")).await.unwrap();
     // Promote the learner when it has caught up.
     let promoted = async {
@@ -50,12 +50,12 @@ async fn an_added_member_gets_all_data_and_a_removed_one_is_gone() {
         }
     };
     tokio::time::timeout(std::time::Duration::from_secs(20), promoted).await.unwrap();
-    assert_eq!(keys(members.node(place)).await, 21);
+    assert_eq!(keys(members.node(index)).await, 21);
     let gone = members.node(0).identity().member;
-    members.node(place).remove_member(gone).await.unwrap();
+    members.node(index).remove_member(gone).await.unwrap();
     members.stop(0).await;
     members.leader().await;
-    members.node(place).put(put("without")).await.unwrap();
+    members.node(index).put(put("without")).await.unwrap();
     let left: Vec<u64> =
         members.node(1).members(true).await.unwrap().iter().map(|member| member.id).collect();
     assert!(left.len() == 3 && left.contains(&id) && !left.contains(&gone), "{left:x?}");
@@ -70,8 +70,8 @@ async fn end_of(node: &Node) -> String {
 async fn a_removed_member_stops_and_says_why() {
     let mut members = Members::start(5).await;
     let leader = members.leader().await;
-    let others: Vec<usize> = (0..5).filter(|place| *place != leader).collect();
-    let id = |members: &Members, place: usize| members.node(place).identity().member;
+    let others: Vec<usize> = (0..5).filter(|index| *index != leader).collect();
+    let id = |members: &Members, index: usize| members.node(index).identity().member;
     // A stopped member learns it from the others when it starts.
     let (stopped, asked) = (others[0], others[1]);
     let gone = id(&members, stopped);
@@ -84,8 +84,8 @@ async fn a_removed_member_stops_and_says_why() {
     members.node(asked).remove_member(gone).await.unwrap();
     assert!(end_of(members.node(leader)).await.contains(&format!("member {gone:x} was removed")));
     // The remaining members continue.
-    for place in [leader, stopped] {
-        members.stop(place).await;
+    for index in [leader, stopped] {
+        members.stop(index).await;
     }
     members.node(asked).put(put("left")).await.unwrap();
     assert_eq!(members.node(others[2]).members(true).await.unwrap().len(), 3);
@@ -94,8 +94,8 @@ async fn a_removed_member_stops_and_says_why() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_without_its_data_must_be_added_again() {
     let mut members = Members::start(3).await;
-    for place in 0..3 {
-        members.node(place).announce(&place.to_string(), vec!["http://client".to_owned()]).await.unwrap();
+    for index in 0..3 {
+        members.node(index).announce(&index.to_string(), vec!["http://client".to_owned()]).await.unwrap();
     }
     members.node(0).put(put("key")).await.unwrap();
     let lost = 2;
@@ -103,17 +103,17 @@ async fn a_member_without_its_data_must_be_added_again() {
     members.stop(lost).await;
     std::fs::remove_dir_all(members.path(lost)).unwrap();
     let remote = GrpcTransport::new(PeerTls::default()).unwrap();
-    let refused = Node::start(options(&members.path(lost), lost, members.peer_urls()), &remote).await;
-    assert!(matches!(refused, Err(StartError::LostDataDir { member }) if member == old), "{refused:?}");
+    let result = Node::start(options(&members.path(lost), lost, members.peer_urls()), &remote).await;
+    assert!(matches!(result, Err(StartError::LostDataDir { member }) if member == old), "{result:?}");
     assert!(!members.path(lost).join("member.json").exists(), "nothing is written");
     members.leader().await;
     members.node(0).remove_member(old).await.unwrap();
     let socket = Listener::bind("http://127.0.0.1:0").await.unwrap();
     let id = members.node(0).add_member(vec![socket.url.clone()], false).await.unwrap();
     assert_ne!(id, old);
-    let place = members.join(socket).await;
+    let index = members.join(socket).await;
     members.leader().await;
-    assert_eq!(keys(members.node(place)).await, 1);
+    assert_eq!(keys(members.node(index)).await, 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -123,8 +123,8 @@ async fn an_unknown_member_must_be_added_first() {
     urls.push("http://127.0.0.1:1".to_owned());
     let mut options = options(&members.path(7), 1, &urls);
     options.existing = true;
-    let refused = Node::start(options, &GrpcTransport::new(PeerTls::default()).unwrap()).await;
-    assert!(matches!(refused, Err(StartError::NotAdded(_))), "{refused:?}");
+    let result = Node::start(options, &GrpcTransport::new(PeerTls::default()).unwrap()).await;
+    assert!(matches!(result, Err(StartError::NotAdded(_))), "{result:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -137,8 +137,8 @@ async fn a_member_that_lost_its_state_fetches_a_snapshot() {
     members.node(lost).linearize().await.unwrap();
     // Two snapshots, so that the log is purged up to the older one.
     for round in 0..2 {
-        for place in 0..3 {
-            snapshot(members.node(place)).await;
+        for index in 0..3 {
+            snapshot(members.node(index)).await;
         }
         members.node(0).put(put(&format!("round-{round}"))).await.unwrap();
         members.node(lost).linearize().await.unwrap();

@@ -33,8 +33,8 @@ async fn elect_another_leader(members: &Members) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn frequent_elections_do_not_keep_a_lease() {
     let members = start(Duration::from_millis(100)).await;
-    for place in 0..3 {
-        announce(&members, place).await;
+    for index in 0..3 {
+        announce(&members, index).await;
     }
     rises(&members).await;
     members.node(0).lease_grant(4, LEASE).await.unwrap();
@@ -53,8 +53,8 @@ async fn frequent_elections_do_not_keep_a_lease() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_keep_alive_replaces_the_checkpoint_before_it_is_acknowledged() {
     let members = start(Duration::from_secs(5)).await;
-    for place in 0..3 {
-        announce(&members, place).await;
+    for index in 0..3 {
+        announce(&members, index).await;
     }
     rises(&members).await;
     members.node(0).lease_grant(600, LEASE).await.unwrap();

@@ -30,12 +30,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// A client that keeps its members running.
-struct Served {
+struct ClusterClient {
     storage: Arc<Etcd>,
     _members: Members,
 }
 
-impl Subject for Served {
+impl Subject for ClusterClient {
     fn storage(&self) -> Arc<dyn Storage> {
         Arc::clone(&self.storage) as Arc<dyn Storage>
     }
@@ -48,7 +48,7 @@ impl Subject for Served {
 async fn served(count: usize) -> Arc<dyn Subject> {
     let members = Members::start(count).await;
     let storage = Arc::new(Etcd::new(Options::new(members.client_urls())).unwrap());
-    Arc::new(Served { storage, _members: members })
+    Arc::new(ClusterClient { storage, _members: members })
 }
 
 macro_rules! a_test_each {

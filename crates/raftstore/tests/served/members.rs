@@ -100,7 +100,7 @@ impl Members {
         ready(&members.peer_urls, &members.directory.0);
         // Start all members together. A single one would fail its first election and wait for the next.
         let starting = peers.into_iter().zip(clients).enumerate();
-        let starting = starting.map(|(place, (peer, client))| members.run(place, peer, client));
+        let starting = starting.map(|(index, (peer, client))| members.run(index, peer, client));
         let running = join_all(starting).await;
         members.running = running.into_iter().map(Some).collect();
         join_all(members.client_urls.iter().map(|url| taken(url))).await;
@@ -117,13 +117,13 @@ impl Members {
         &self.setup.tls.as_ref().expect("the members use TLS").pki
     }
 
-    pub(crate) fn path(&self, place: usize) -> PathBuf {
-        self.directory.0.join(place.to_string())
+    pub(crate) fn path(&self, index: usize) -> PathBuf {
+        self.directory.0.join(index.to_string())
     }
 
     /// Stops a member properly.
-    pub(crate) async fn stop(&mut self, place: usize) {
-        if let Some(mut member) = self.running[place].take() {
+    pub(crate) async fn stop(&mut self, index: usize) {
+        if let Some(mut member) = self.running[index].take() {
             member.closing.cancel();
             member.node.stop().await;
             while member.serving.join_next().await.is_some() {}
@@ -131,28 +131,28 @@ impl Members {
     }
 
     /// Restarts a stopped member with the same URLs.
-    pub(crate) async fn restart(&mut self, place: usize) {
-        let peer = Listener::bind(&self.peer_urls[place]).await.unwrap();
-        let client = Listener::bind(&self.client_urls[place]).await.unwrap();
-        let member = self.run(place, peer, client).await;
-        self.running[place] = Some(member);
+    pub(crate) async fn restart(&mut self, index: usize) {
+        let peer = Listener::bind(&self.peer_urls[index]).await.unwrap();
+        let client = Listener::bind(&self.client_urls[index]).await.unwrap();
+        let member = self.run(index, peer, client).await;
+        self.running[index] = Some(member);
     }
 
     /// Restarts a stopped member with the same URLs and other flags.
-    pub(crate) async fn restart_with(&mut self, place: usize, change: impl FnOnce(&mut Options)) {
-        let peer = Listener::bind(&self.peer_urls[place]).await.unwrap();
-        let client = Listener::bind(&self.client_urls[place]).await.unwrap();
-        let mut options = options(&self.path(place), place, &self.peer_urls);
+    pub(crate) async fn restart_with(&mut self, index: usize, change: impl FnOnce(&mut Options)) {
+        let peer = Listener::bind(&self.peer_urls[index]).await.unwrap();
+        let client = Listener::bind(&self.client_urls[index]).await.unwrap();
+        let mut options = options(&self.path(index), index, &self.peer_urls);
         change(&mut options);
-        self.running[place] = Some(self.run_with(options, peer, client).await);
+        self.running[index] = Some(self.run_with(options, peer, client).await);
     }
 
     /// Restarts a stopped member with a new peer URL.
-    pub(crate) async fn restart_at(&mut self, place: usize, peer: Listener) {
-        self.peer_urls[place] = peer.url.clone();
-        let client = Listener::bind(&self.client_urls[place]).await.unwrap();
-        let member = self.run(place, peer, client).await;
-        self.running[place] = Some(member);
+    pub(crate) async fn restart_at(&mut self, index: usize, peer: Listener) {
+        self.peer_urls[index] = peer.url.clone();
+        let client = Listener::bind(&self.client_urls[index]).await.unwrap();
+        let member = self.run(index, peer, client).await;
+        self.running[index] = Some(member);
     }
 
     pub(crate) fn peer_urls(&self) -> &[String] {
@@ -164,12 +164,12 @@ impl Members {
         let client = Listener::bind("http://127.0.0.1:0").await.unwrap();
         self.peer_urls.push(peer.url.clone());
         self.client_urls.push(client.url.clone());
-        let place = self.running.len();
-        let mut options = options(&self.path(place), place, &self.peer_urls);
+        let index = self.running.len();
+        let mut options = options(&self.path(index), index, &self.peer_urls);
         options.existing = true;
         let member = self.run_with(options, peer, client).await;
         self.running.push(Some(member));
-        place
+        index
     }
 
     /// Waits until all running members agree on a leader and returns its index.
@@ -179,11 +179,11 @@ impl Members {
             let leaders: Vec<_> = running().map(|member| member.node.leadership().leader).collect();
             let first = leaders[0];
             if first.is_some() && leaders.iter().all(|leader| *leader == first) {
-                let place = self.running.iter().position(|member| {
+                let index = self.running.iter().position(|member| {
                     member.as_ref().is_some_and(|member| Some(member.node.identity().member) == first)
                 });
-                if let Some(place) = place {
-                    return place;
+                if let Some(index) = index {
+                    return index;
                 }
             }
             tokio::time::sleep(Duration::from_millis(10)).await;
@@ -191,12 +191,12 @@ impl Members {
         panic!("no leader");
     }
 
-    pub(crate) fn node(&self, place: usize) -> &Node {
-        &self.running[place].as_ref().expect("the member runs").node
+    pub(crate) fn node(&self, index: usize) -> &Node {
+        &self.running[index].as_ref().expect("the member runs").node
     }
 
-    async fn run(&self, place: usize, peer_socket: Listener, client_socket: Listener) -> Running {
-        self.run_with(options(&self.path(place), place, &self.peer_urls), peer_socket, client_socket).await
+    async fn run(&self, index: usize, peer_socket: Listener, client_socket: Listener) -> Running {
+        self.run_with(options(&self.path(index), index, &self.peer_urls), peer_socket, client_socket).await
     }
 
     async fn run_with(
@@ -258,14 +258,14 @@ impl Drop for Running {
     }
 }
 
-pub(crate) fn options(directory: &Path, place: usize, peer_urls: &[String]) -> Options {
+pub(crate) fn options(directory: &Path, index: usize, peer_urls: &[String]) -> Options {
     let members: BTreeMap<_, _> =
-        peer_urls.iter().enumerate().map(|(place, url)| (place.to_string(), vec![url.clone()])).collect();
+        peer_urls.iter().enumerate().map(|(index, url)| (index.to_string(), vec![url.clone()])).collect();
     // Small segments, because a start reads all of the last one.
     let log = log::Options { segment_bytes: 1 << 20, ..log::Options::default() };
     Options {
         directory: directory.to_owned(),
-        name: place.to_string(),
+        name: index.to_string(),
         members,
         existing: false,
         token: "test".to_owned(),

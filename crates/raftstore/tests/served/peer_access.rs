@@ -12,28 +12,30 @@ use pintle_wire::pintle::peer::{
 use pintle_wire::pintle::raft::{LogId, Vote};
 use std::sync::Arc;
 
-/// Connects to the member at `place` as member `from`.
-fn way(members: &Members, from: u64, place: usize) -> Arc<dyn Peer> {
-    let identity = members.node(place).identity();
+/// Connects to the member at `index` as member `from`.
+fn connect(members: &Members, from: u64, index: usize) -> Arc<dyn Peer> {
+    let identity = members.node(index).identity();
     let remote = GrpcTransport::new(PeerTls::default()).unwrap();
-    let member = Member { peer_urls: vec![members.peer_urls()[place].clone()], ..Member::default() };
+    let member = Member { peer_urls: vec![members.peer_urls()[index].clone()], ..Member::default() };
     remote.peers(identity.cluster, from).peer(identity.member, &member)
 }
 
-fn is_stranger<T>(answer: Result<T, PeerError>) -> bool {
-    matches!(answer, Err(PeerError::Rejected(Rejection::PermissionDenied(why))) if why.contains("is not in this cluster"))
+fn is_rejected_as_non_member<T>(result: Result<T, PeerError>) -> bool {
+    matches!(result, Err(PeerError::Rejected(Rejection::PermissionDenied(why))) if why.contains("is not in this cluster"))
 }
 
-async fn is_refused(peer: &dyn Peer, from: u64) {
-    assert!(is_stranger(peer.propose(ProposeRequest { command: "anything".into() }).await));
-    assert!(is_stranger(peer.fetch_snapshot(FetchSnapshotRequest { needed: 0, offset: 0 }).await));
-    assert!(is_stranger(peer.read_index(ReadIndexRequest {}).await));
-    assert!(is_stranger(peer.hash(HashRequest { revision: 0 }).await));
+async fn assert_rejected(peer: &dyn Peer, from: u64) {
+    assert!(is_rejected_as_non_member(peer.propose(ProposeRequest { command: "anything".into() }).await));
+    assert!(is_rejected_as_non_member(
+        peer.fetch_snapshot(FetchSnapshotRequest { needed: 0, offset: 0 }).await
+    ));
+    assert!(is_rejected_as_non_member(peer.read_index(ReadIndexRequest {}).await));
+    assert!(is_rejected_as_non_member(peer.hash(HashRequest { revision: 0 }).await));
     let change = ChangeMembershipRequest { change: Some(Change::Remove(1)), ..Default::default() };
-    assert!(is_stranger(peer.change_membership(change).await));
+    assert!(is_rejected_as_non_member(peer.change_membership(change).await));
     let vote = Some(Vote { term: 1 << 40, node: from, committed: false });
     let last = Some(LogId { term: 1 << 40, index: 1 << 40 });
-    assert!(is_stranger(peer.vote(VoteRequest { vote, last, ..VoteRequest::default() }).await));
+    assert!(is_rejected_as_non_member(peer.vote(VoteRequest { vote, last, ..VoteRequest::default() }).await));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -43,15 +45,15 @@ async fn removed_and_unknown_members_are_rejected_with_a_reason() {
     let gone = (leader + 1) % 3;
     let removed = members.node(gone).identity().member;
     members.stop(gone).await;
-    assert!(way(&members, removed, leader).read_index(ReadIndexRequest {}).await.is_ok());
+    assert!(connect(&members, removed, leader).read_index(ReadIndexRequest {}).await.is_ok());
     members.node(leader).remove_member(removed).await.unwrap();
-    for place in [leader, (leader + 2) % 3] {
-        let term = members.node(place).leadership().term;
+    for index in [leader, (leader + 2) % 3] {
+        let term = members.node(index).leadership().term;
         for from in [removed, 0xabc] {
-            is_refused(&*way(&members, from, place), from).await;
+            assert_rejected(&*connect(&members, from, index), from).await;
         }
-        assert_eq!(members.node(place).leadership().term, term);
-        let known = way(&members, removed, place).members().await.unwrap();
+        assert_eq!(members.node(index).leadership().term, term);
+        let known = connect(&members, removed, index).members().await.unwrap();
         assert!(known.members.iter().all(|member| member.id != removed), "it can learn that it was removed");
     }
 }
@@ -63,8 +65,8 @@ async fn no_member_can_vote_for_another() {
     let (one, other) = ((leader + 1) % 3, (leader + 2) % 3);
     let (one, other) = (members.node(one).identity().member, members.node(other).identity().member);
     let vote = Some(Vote { term: 1 << 40, node: other, committed: false });
-    let answer = way(&members, one, leader).vote(VoteRequest { vote, ..VoteRequest::default() }).await;
-    assert!(matches!(answer, Err(PeerError::Rejected(Rejection::Invalid(_)))), "{answer:?}");
+    let result = connect(&members, one, leader).vote(VoteRequest { vote, ..VoteRequest::default() }).await;
+    assert!(matches!(result, Err(PeerError::Rejected(Rejection::Invalid(_)))), "{result:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -74,8 +76,8 @@ async fn a_member_without_a_certificate_logs_the_missing_flags() {
     let remote = GrpcTransport::new(members.pki().client(None)).unwrap();
     let member = Member { peer_urls: members.peer_urls().to_vec(), ..Member::default() };
     let known = remote.peers(1, 2).peer(3, &member);
-    for answer in [remote.introduce(members.peer_urls()).await, known.introduce().await] {
-        let error = answer.unwrap_err().to_string();
+    for result in [remote.introduce(members.peer_urls()).await, known.introduce().await] {
+        let error = result.unwrap_err().to_string();
         assert!(error.contains("--peer-cert-file"), "{error}");
     }
 }

@@ -16,8 +16,8 @@ async fn put(node: &Node, key: &'static str) {
     timeout(SOON, node.put(request)).await.unwrap().unwrap();
 }
 
-fn id(members: &Members, place: usize) -> u64 {
-    members.node(place).identity().member
+fn id(members: &Members, index: usize) -> u64 {
+    members.node(index).identity().member
 }
 
 async fn until(is_so: impl AsyncFn() -> bool) {
@@ -80,8 +80,8 @@ async fn a_single_member_keeps_its_quorum_until_the_second_one_has_joined() {
     let mut members = Members::start(1).await;
     let own = members.peer_urls()[0].clone();
     for bad in ["http://127.0.0.1", "http://127.0.0.1:2380/", "127.0.0.1:2380", "", "ftp://127.0.0.1:1"] {
-        let refused = members.node(0).add_member(vec![bad.to_owned()], false).await;
-        assert_eq!(refused, Err(NodeError::BadUrls), "{bad}");
+        let result = members.node(0).add_member(vec![bad.to_owned()], false).await;
+        assert_eq!(result, Err(NodeError::BadUrls), "{bad}");
     }
     let itself = members.node(0).add_member(vec![own.replace("http://", "HTTP://")], false).await;
     assert_eq!(itself, Err(NodeError::PeerUrlExists));
@@ -94,10 +94,10 @@ async fn a_single_member_keeps_its_quorum_until_the_second_one_has_joined() {
     let socket = Listener::bind("http://127.0.0.1:0").await.unwrap();
     let added = members.node(0).add_member(vec![socket.url.clone()], false).await.unwrap();
     assert!(!votes(members.node(0), added).await);
-    let place = members.join(socket).await;
+    let index = members.join(socket).await;
     until(async || votes(members.node(0), added).await).await;
-    assert!(!members.node(place).is_learner());
-    put(members.node(place), "by two").await;
+    assert!(!members.node(index).is_learner());
+    put(members.node(index), "by two").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -119,8 +119,8 @@ async fn a_member_added_again_gets_a_new_id() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_can_move_to_a_new_url_without_an_election() {
     let mut members = Members::start(3).await;
-    for place in 0..3 {
-        members.node(place).announce(&place.to_string(), vec!["http://client".to_owned()]).await.unwrap();
+    for index in 0..3 {
+        members.node(index).announce(&index.to_string(), vec!["http://client".to_owned()]).await.unwrap();
     }
     let leader = members.leader().await;
     let moving = (leader + 1) % 3;

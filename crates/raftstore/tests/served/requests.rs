@@ -37,25 +37,25 @@ async fn is_over(node: &Node, id: i64) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_nested_transaction_is_rejected_or_applied_by_every_member() {
     let members = Members::start(3).await;
-    let (mut accepted, mut refused) = (0, 0);
+    let (mut accepted, mut rejected) = (0, 0);
     for levels in 40..60 {
         let key = format!("nested-{levels}");
         let inner = txn(Request::RequestPut(put(&key, 0)));
         let nested = (0..levels).fold(inner, |inner, _| txn(Request::RequestTxn(inner)));
         match members.node(levels % 3).txn(nested).await {
             Ok(_) => accepted += 1,
-            Err(NodeError::Storage(Error::TooManyOps)) => refused += 1,
+            Err(NodeError::Storage(Error::TooManyOps)) => rejected += 1,
             Err(error) => panic!("{levels} levels: {error}"),
         }
-        for place in 0..3 {
+        for index in 0..3 {
             assert_eq!(
-                count(members.node(place), &key, "").await,
-                i64::from(refused == 0),
+                count(members.node(index), &key, "").await,
+                i64::from(rejected == 0),
                 "{levels} levels"
             );
         }
     }
-    assert!(accepted > 0 && refused > 0);
+    assert!(accepted > 0 && rejected > 0);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -132,8 +132,8 @@ async fn a_long_deletion_is_atomic_and_does_not_block_others() {
     };
     assert_eq!(deleted.deleted, KEYS as i64);
     assert!(reads > 0);
-    for place in 0..3 {
-        members.node(place).put(put("after", 0)).await.unwrap();
-        assert_eq!(count(members.node(place), "many/", "many0").await, 0);
+    for index in 0..3 {
+        members.node(index).put(put("after", 0)).await.unwrap();
+        assert_eq!(count(members.node(index), "many/", "many0").await, 0);
     }
 }

@@ -45,23 +45,23 @@ async fn a_former_leader_starts_with_a_newer_snapshot_and_a_longer_log() {
     let mut members = Members::start(3).await;
     let former = members.leader().await;
     members.node(former).put(put("before", "1")).await.unwrap();
-    let others: Vec<usize> = (0..3).filter(|place| *place != former).collect();
-    for place in &others {
-        members.stop(*place).await;
+    let others: Vec<usize> = (0..3).filter(|index| *index != former).collect();
+    for index in &others {
+        members.stop(*index).await;
     }
     let node = members.node(former).clone();
     let last = node.progress().last;
-    let mut unanswered = tokio::task::JoinSet::new();
+    let mut pending = tokio::task::JoinSet::new();
     for number in 0..100 {
         let node = node.clone();
-        unanswered.spawn(async move { drop(node.put(put(&format!("lost-{number}"), "1")).await) });
+        pending.spawn(async move { drop(node.put(put(&format!("lost-{number}"), "1")).await) });
     }
     until("entries that no other member has", || node.progress().last >= last + 50).await;
-    unanswered.shutdown().await;
+    pending.shutdown().await;
     drop(node);
     members.stop(former).await;
-    for place in &others {
-        members.restart(*place).await;
+    for index in &others {
+        members.restart(*index).await;
     }
     let leader = members.leader().await;
     members.node(leader).put(put("after", "1")).await.unwrap();

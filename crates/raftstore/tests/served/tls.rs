@@ -21,12 +21,12 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 /// A client of members with TLS.
-struct Served {
+struct ClusterClient {
     storage: Arc<Etcd>,
     _members: Members,
 }
 
-impl Suite for Served {
+impl Suite for ClusterClient {
     fn storage(&self) -> Arc<dyn Storage> {
         Arc::clone(&self.storage) as Arc<dyn Storage>
     }
@@ -47,7 +47,7 @@ fn client(members: &Members, tls: PeerTls) -> Etcd {
 async fn served() -> Arc<dyn Suite> {
     let members = three(&Authority::new(), AllowedClients::Any).await;
     let storage = Arc::new(client(&members, members.pki().client(Some("client"))));
-    Arc::new(Served { storage, _members: members })
+    Arc::new(ClusterClient { storage, _members: members })
 }
 
 macro_rules! some_cases {
@@ -166,11 +166,11 @@ async fn certificates_are_reloaded_while_members_serve() {
     let mixed = PeerTls { ca: only_new.client(None).ca, ..only_old.client(Some("client")) };
     assert!(client(&members, mixed).revision().await.is_err(), "the old authority is no longer trusted");
     // A restarted member has only the new files. The others were not restarted and must accept it.
-    let place = (members.leader().await + 1) % 3;
-    members.stop(place).await;
-    members.restart(place).await;
+    let index = (members.leader().await + 1) % 3;
+    members.stop(index).await;
+    members.restart(index).await;
     members.leader().await;
-    members.node(place).linearize().await.unwrap();
+    members.node(index).linearize().await.unwrap();
     more(&mut seen).await;
     assert!(traffic.try_join_next().is_none(), "no write failed permanently");
 }
@@ -214,10 +214,10 @@ async fn http1(url: &str, request: &str, host: &str, content: &str, body: &[u8])
         body.len()
     );
     connection.write_all(&[head.as_bytes(), body].concat()).await.unwrap();
-    let mut answer = Vec::new();
-    connection.read_to_end(&mut answer).await.unwrap();
-    let answer = String::from_utf8_lossy(&answer).into_owned();
-    (answer.split(' ').nth(1).unwrap().parse().unwrap(), answer)
+    let mut response = Vec::new();
+    connection.read_to_end(&mut response).await.unwrap();
+    let response = String::from_utf8_lossy(&response).into_owned();
+    (response.split(' ').nth(1).unwrap().parse().unwrap(), response)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -229,8 +229,8 @@ async fn a_web_page_cannot_call_grpc_methods() {
     for content in ["text/plain", "application/grpc", "application/grpc-web+proto"] {
         for path in ["/etcdserverpb.KV/Put", "//etcdserverpb.KV/Put"] {
             let request = format!("POST {path}");
-            let (status, answer) = http1(&url, &request, "localhost", content, &frame).await;
-            assert_eq!(status, 415, "{request} {content}: {answer}");
+            let (status, response) = http1(&url, &request, "localhost", content, &frame).await;
+            assert_eq!(status, 415, "{request} {content}: {response}");
         }
     }
     let range = RangeRequest { key: "k".into(), ..RangeRequest::default() };
@@ -255,7 +255,7 @@ async fn plain_requests_without_tls_need_an_allowed_host() {
     // gRPC clients are not browsers and are allowed.
     assert!(Etcd::new(Options::new(vec![url.clone()])).unwrap().revision().await.is_ok());
     for (host, status) in [("localhost:2379", 404), ("evil.example:2379", 421)] {
-        let answer = http1(&url, "GET /nothing", host, "text/plain", b"").await;
-        assert_eq!(answer.0, status, "{host}: {}", answer.1);
+        let response = http1(&url, "GET /nothing", host, "text/plain", b"").await;
+        assert_eq!(response.0, status, "{host}: {}", response.1);
     }
 }

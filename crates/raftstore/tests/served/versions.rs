@@ -6,8 +6,8 @@ use std::time::Duration;
 
 pub(crate) async fn rises(members: &Members) {
     let risen = async {
-        for place in 0..3 {
-            while members.node(place).store().cluster_version() < CLUSTER_VERSION_MAX {
+        for index in 0..3 {
+            while members.node(index).store().cluster_version() < CLUSTER_VERSION_MAX {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
         }
@@ -15,9 +15,9 @@ pub(crate) async fn rises(members: &Members) {
     tokio::time::timeout(Duration::from_secs(20), risen).await.expect("the version rises in time");
 }
 
-pub(crate) async fn announce(members: &Members, place: usize) {
-    let url = members.client_urls()[place].clone();
-    members.node(place).announce(&place.to_string(), vec![url]).await.unwrap();
+pub(crate) async fn announce(members: &Members, index: usize) {
+    let url = members.client_urls()[index].clone();
+    members.node(index).announce(&index.to_string(), vec![url]).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -27,16 +27,16 @@ async fn the_version_rises_when_all_members_have_reported_their_support() {
     announce(&members, 1).await;
     // Wait longer than the leader's check interval of one second.
     tokio::time::sleep(Duration::from_millis(1500)).await;
-    for place in 0..3 {
-        assert_eq!(members.node(place).store().cluster_version(), 0, "one member has not reported yet");
+    for index in 0..3 {
+        assert_eq!(members.node(index).store().cluster_version(), 0, "one member has not reported yet");
     }
     announce(&members, 2).await;
     rises(&members).await;
     // The version is part of the persistent state.
-    let place = (members.leader().await + 1) % 3;
-    members.stop(place).await;
-    members.restart(place).await;
+    let index = (members.leader().await + 1) % 3;
+    members.stop(index).await;
+    members.restart(index).await;
     members.leader().await;
-    members.node(place).linearize().await.unwrap();
-    assert_eq!(members.node(place).store().cluster_version(), CLUSTER_VERSION_MAX);
+    members.node(index).linearize().await.unwrap();
+    assert_eq!(members.node(index).store().cluster_version(), CLUSTER_VERSION_MAX);
 }

@@ -205,13 +205,13 @@ async fn clients_resume_after_any_response_without_missing_events() {
                 continue;
             }
             responses += 1;
-            for place in 0..2 {
-                if response.watch_id == place as i64 + 1 {
-                    seen[place].extend(revisions(&response));
+            for index in 0..2 {
+                if response.watch_id == index as i64 + 1 {
+                    seen[index].extend(revisions(&response));
                 }
                 // Progress reported before a watch is created does not apply to it.
-                if is_created[place] && [ALL, place as i64 + 1].contains(&response.watch_id) {
-                    next[place] = header(&response) + 1;
+                if is_created[index] && [ALL, index as i64 + 1].contains(&response.watch_id) {
+                    next[index] = header(&response) + 1;
                 }
             }
         }
@@ -220,7 +220,7 @@ async fn clients_resume_after_any_response_without_missing_events() {
         }
     }
     let written = writing.join_all().await.remove(0);
-    let of = |place: usize| written.iter().skip(place).step_by(2).copied().collect::<Vec<_>>();
+    let of = |index: usize| written.iter().skip(index).step_by(2).copied().collect::<Vec<_>>();
     assert_eq!(seen, [of(0), of(1)]);
 }
 

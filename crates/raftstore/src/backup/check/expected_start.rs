@@ -116,7 +116,7 @@ mod tests {
         }
     }
 
-    fn refuses(found: &FoundState) -> String {
+    fn start_error(found: &FoundState) -> String {
         match found.expected_start() {
             ExpectedStart::Fails(why) => why,
             other => panic!("{other:?}"),
@@ -154,7 +154,7 @@ mod tests {
         let short = FoundState { state: Some(Some(9)), snapshots: vec![("a".to_owned(), 8)], ..found() };
         needs_others(&short);
         let log = FoundState { log_is_damaged: Some("log/1.log".to_owned()), ..found() };
-        assert!(refuses(&log).contains("log/1.log is damaged"));
-        refuses(&FoundState { identity_is_lost: true, ..found() });
+        assert!(start_error(&log).contains("log/1.log is damaged"));
+        start_error(&FoundState { identity_is_lost: true, ..found() });
     }
 }

@@ -62,30 +62,30 @@ impl CheckReport {
     }
 }
 
-/// Verifies all files of a stopped member. `scratch` is a directory for a temporary copy of the state database and
-/// needs enough space for it. Blocks.
+/// Verifies all files of a stopped member. `scratch` is a directory for a temporary copy of the state
+/// database and needs enough space for it. Blocks.
 ///
 /// # Errors
-/// If the directory is in use or not a data directory, or on I/O errors. Damaged files are not errors but part of the
-/// report.
+/// If the directory is in use or not a data directory, or on I/O errors. Damaged files are not errors but
+/// part of the report.
 pub fn check(path: &Path, scratch: &Path, progress: Progress<'_>) -> Result<CheckReport, BackupError> {
     let is_data_dir = ["member.json", "log", "snapshots"].iter().any(|name| path.join(name).exists());
     if !is_data_dir {
         return Err(BackupError::NotANode(path.to_owned()));
     }
     let directory = LocalDataDir::lock_as_it_is(path)?;
-    let mut checking = Checking { files: Vec::new(), facts: FoundState::default() };
+    let mut checking = Checking { files: Vec::new(), found: FoundState::default() };
     let identity = checking.identity(&directory)?;
     checking.log(&directory)?;
     checking.snapshots(&directory)?;
     checking.state(&directory, scratch, progress)?;
-    let expected_start = checking.facts.expected_start();
+    let expected_start = checking.found.expected_start();
     Ok(CheckReport { identity, files: checking.files, expected_start })
 }
 
 struct Checking {
     files: Vec<CheckedFile>,
-    facts: FoundState,
+    found: FoundState,
 }
 
 impl Checking {
@@ -103,12 +103,12 @@ impl Checking {
             }
             Ok(None) => {
                 self.note(file, FileCondition::Damaged("it is missing".to_owned()));
-                self.facts.identity_is_lost = true;
+                self.found.identity_is_lost = true;
                 Ok(None)
             }
             Err(DataDirError::Unreadable { reason, .. }) => {
                 self.note(file, FileCondition::Damaged(reason));
-                self.facts.identity_is_lost = true;
+                self.found.identity_is_lost = true;
                 Ok(None)
             }
             Err(error) => Err(error.into()),
@@ -119,9 +119,9 @@ impl Checking {
         let files = Arc::new(ReadOnlyFiles::new(&directory.log()));
         match Log::open(Arc::clone(&files) as Arc<dyn crate::files::Files>, log::Options::default()) {
             Ok(log) => {
-                self.facts.needed = required_index(&log)
+                self.found.needed = required_index(&log)
                     .map_err(|source| BackupError::Io { path: directory.log(), source })?;
-                self.facts.log = log.range();
+                self.found.log = log.range();
                 let what = match log.range() {
                     Some((first, last)) => format!("entries {first} to {last}, {} bytes", log.size()),
                     None => format!("no entries, {} bytes", log.size()),
@@ -129,7 +129,7 @@ impl Checking {
                 self.note("log".to_owned(), FileCondition::Good(what));
             }
             Err(OpenError::Damaged { file, offset, reason }) => {
-                self.facts.log_is_damaged = Some(format!("log/{file}"));
+                self.found.log_is_damaged = Some(format!("log/{file}"));
                 let what = format!("at byte {offset}: {reason}");
                 self.note(format!("log/{file}"), FileCondition::Damaged(what));
             }
@@ -149,7 +149,7 @@ impl Checking {
             let file = format!("snapshots/{name}");
             match snapshots::verify(&files, &name) {
                 Ok(snapshot) => {
-                    self.facts.snapshots.push((name, snapshot.entry_id.index));
+                    self.found.snapshots.push((name, snapshot.entry_id.index));
                     let (revision, index) = (snapshot.revision, snapshot.entry_id.index);
                     let what = format!("revision {revision} at entry {index}, {} bytes", snapshot.size);
                     self.note(file, FileCondition::Good(what));
@@ -171,12 +171,12 @@ impl Checking {
     ) -> Result<(), BackupError> {
         match state::read(&directory.state(), scratch, progress)? {
             state::Read::None => {}
-            state::Read::Good(facts) => {
-                let applied = facts.applied.map_or(0, |applied| applied.index);
-                self.facts.state = Some(facts.applied.map(|applied| applied.index));
-                let what = format!("revision {} at entry {applied}", facts.revision);
+            state::Read::Good(metadata) => {
+                let applied = metadata.applied.map_or(0, |applied| applied.index);
+                self.found.state = Some(metadata.applied.map(|applied| applied.index));
+                let what = format!("revision {} at entry {applied}", metadata.revision);
                 // The state database is flushed before a snapshot is written.
-                let newest = self.facts.snapshots.first().map_or(0, |(_, index)| *index);
+                let newest = self.found.snapshots.first().map_or(0, |(_, index)| *index);
                 self.note(
                     "state".to_owned(),
                     if applied < newest {
@@ -189,7 +189,7 @@ impl Checking {
                 );
             }
             state::Read::Damaged(why) => {
-                self.facts.state_is_damaged = true;
+                self.found.state_is_damaged = true;
                 self.note("state".to_owned(), FileCondition::Damaged(why));
             }
         }

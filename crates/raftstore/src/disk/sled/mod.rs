@@ -25,7 +25,7 @@ const _: () = assert!(16 * VALUE_MAX <= SEGMENT / 4, "values that sled stores to
 /// Length from which on a value gets a placeholder first.
 const LARGE: usize = 1 << 10;
 /// Placeholder of a value that is not written yet. Real values are never empty.
-const PLACE: &[u8] = &[];
+const PLACEHOLDER: &[u8] = &[];
 
 /// Approximate number of values in a node that was filled in order.
 const NODE_VALUES: usize = 8;
@@ -152,7 +152,7 @@ impl Disk for SledDisk {
         let value = catch_panics("can't be read", || self.db().get(key))?;
         // sled reads the whole node.
         self.note_cached(value.as_ref().map_or(0, |value| value.len()) * NODE_VALUES)?;
-        Ok(value.filter(|value| *value != PLACE).map(|value| value.to_vec()))
+        Ok(value.filter(|value| *value != PLACEHOLDER).map(|value| value.to_vec()))
     }
 
     fn scan(&self, from: &[u8], to: &[u8], visit: Visit<'_>) -> Result<(), DiskError> {
@@ -162,7 +162,7 @@ impl Disk for SledDisk {
         let mut found = self.db().range(from..to);
         while let Some((key, value)) = catch_panics("can't be read", || found.next().transpose())? {
             self.note_cached(value.len())?;
-            if value != PLACE && visit(&key, &value).is_break() {
+            if value != PLACEHOLDER && visit(&key, &value).is_break() {
                 break;
             }
         }
@@ -204,7 +204,8 @@ impl SledDisk {
             .filter(|(_, value)| value.as_ref().is_some_and(|value| value.len() >= LARGE));
         for (key, _) in large {
             // Fails when the key exists already.
-            let insert_placeholder = || self.db().compare_and_swap(key, None::<&[u8]>, Some(PLACE)).map(drop);
+            let insert_placeholder =
+                || self.db().compare_and_swap(key, None::<&[u8]>, Some(PLACEHOLDER)).map(drop);
             catch_panics("can't be written", insert_placeholder)?;
         }
         Ok(())
@@ -235,7 +236,7 @@ impl Drop for SledDisk {
 /// Calls sled and returns a panic as an error.
 fn catch_panics<T>(doing: &'static str, call: impl FnOnce() -> sled::Result<T>) -> Result<T, DiskError> {
     let (details, reason) = match catch_unwind(AssertUnwindSafe(call)) {
-        Ok(Ok(answer)) => return Ok(answer),
+        Ok(Ok(value)) => return Ok(value),
         Ok(Err(error)) => (format!("{error:?}"), error.to_string()),
         Err(panic) => {
             let text = panic.downcast_ref::<String>().map(String::as_str);

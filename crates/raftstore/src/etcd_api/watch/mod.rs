@@ -28,7 +28,7 @@ impl Watch for Service {
         let requests = self.admit(request)?;
         let service = Arc::new(self.clone());
         let stream = ServerWatchStream::new(Arc::clone(&service), requests.boxed());
-        let answers = stream::unfold(Some(stream), |stream| async move {
+        let responses = stream::unfold(Some(stream), |stream| async move {
             let mut stream = stream?;
             match stream.next().await {
                 Ok(response) => Some((Ok(response), Some(stream))),
@@ -36,20 +36,20 @@ impl Watch for Service {
             }
         });
         let leader_lost = stream::once(async move { service.leader_lost(is_leader_required).await });
-        Ok(Response::new(until(answers.boxed(), leader_lost.boxed())))
+        Ok(Response::new(until(responses.boxed(), leader_lost.boxed())))
     }
 }
 
-/// Forwards `answers` until they end or `over` returns the status with which the stream has to end.
+/// Forwards `responses` until they end or `over` returns the status with which the stream has to end.
 fn until(
-    answers: BoxStream<'static, Result<WatchResponse, Status>>,
+    responses: BoxStream<'static, Result<WatchResponse, Status>>,
     end: BoxStream<'static, Status>,
 ) -> BoxStream<'static, Result<WatchResponse, Status>> {
-    stream::unfold(Some((answers, end)), |streams| async move {
-        let (mut answers, mut over) = streams?;
+    stream::unfold(Some((responses, end)), |streams| async move {
+        let (mut responses, mut over) = streams?;
         tokio::select! {
             biased;
-            response = answers.next() => response.map(|response| (response, Some((answers, over)))),
+            response = responses.next() => response.map(|response| (response, Some((responses, over)))),
             Some(status) = over.next() => Some((Err(status), None)),
         }
     })

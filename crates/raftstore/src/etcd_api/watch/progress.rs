@@ -16,7 +16,7 @@ pub(super) struct ProgressRequest {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Decision {
     /// Respond with this revision: every watch has received all events up to it.
-    Answer(u64),
+    Respond(u64),
     /// Wait: a watch is behind.
     Wait,
     /// Never respond, as in etcd: there are no watches, or one starts in the future, and its client would resume it too
@@ -37,8 +37,8 @@ impl ProgressRequest {
         if waits_for.is_some_and(|watch| watch.sent.coverage(revision) == Coverage::Behind) {
             return Decision::Wait;
         }
-        for (id, place) in watches {
-            match place.sent.coverage(revision) {
+        for (id, watch) in watches {
+            match watch.sent.coverage(revision) {
                 Coverage::Complete => {}
                 Coverage::Future => return Decision::Drop,
                 Coverage::Behind => {
@@ -47,6 +47,6 @@ impl ProgressRequest {
                 }
             }
         }
-        if watches.is_empty() { Decision::Drop } else { Decision::Answer(revision) }
+        if watches.is_empty() { Decision::Drop } else { Decision::Respond(revision) }
     }
 }

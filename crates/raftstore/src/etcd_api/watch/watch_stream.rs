@@ -30,7 +30,7 @@ pub(super) struct ServerWatchStream {
     watches: HashMap<i64, OpenWatch>,
     next_id: i64,
     /// Responses to send next.
-    answers: VecDeque<WatchResponse>,
+    responses: VecDeque<WatchResponse>,
     /// Highest revision of an event sent on this stream.
     last_event: u64,
     progress_request: Option<ProgressRequest>,
@@ -55,7 +55,7 @@ impl ServerWatchStream {
             tasks: FuturesUnordered::new(),
             watches: HashMap::new(),
             next_id: 0,
-            answers: VecDeque::new(),
+            responses: VecDeque::new(),
             last_event: 0,
             progress_request: None,
         }
@@ -67,8 +67,8 @@ impl ServerWatchStream {
     /// The status with which the stream ends: an error of the client's stream, or of this member.
     pub(super) async fn next(&mut self) -> Result<WatchResponse, Status> {
         loop {
-            if let Some(answer) = self.answers.pop_front() {
-                return Ok(answer);
+            if let Some(response) = self.responses.pop_front() {
+                return Ok(response);
             }
             tokio::select! {
                 biased;
@@ -93,7 +93,7 @@ impl ServerWatchStream {
         let id = match self.choose_id(&request) {
             Ok(id) => id,
             Err(reason) => {
-                self.answers.push_back(WatchResponse {
+                self.responses.push_back(WatchResponse {
                     header: Some(self.service.node.header()),
                     watch_id: NO_WATCH,
                     created: true,
@@ -110,7 +110,7 @@ impl ServerWatchStream {
         // A client that requested no revision resumes after the one in this header.
         let revision = if from_now { watcher.position() - 1 } else { self.service.node.revision() };
         // The response to the creation must come before the events.
-        self.answers.push_back(WatchResponse {
+        self.responses.push_back(WatchResponse {
             header: Some(self.service.node.header_at(revision)),
             watch_id: id,
             created: true,
@@ -122,7 +122,7 @@ impl ServerWatchStream {
         let notify = request.progress_notify.then(|| ProgressNotify::every(interval));
         let task = WatchTask { id, watcher, fragment: request.fragment, notify, cancel };
         self.tasks.push(task.next().boxed());
-        self.answer_progress();
+        self.respond_to_progress_request();
     }
 
     /// Returns the ID of a new watch.
@@ -153,30 +153,30 @@ impl ServerWatchStream {
     }
 
     fn cancel(&mut self, id: i64) {
-        let Some(place) = self.watches.remove(&id) else { return };
-        place.cancel.cancel();
-        self.answers.push_back(WatchResponse {
+        let Some(watch) = self.watches.remove(&id) else { return };
+        watch.cancel.cancel();
+        self.responses.push_back(WatchResponse {
             header: Some(self.service.node.header()),
             watch_id: id,
             canceled: true,
             ..WatchResponse::default()
         });
-        self.answer_progress();
+        self.respond_to_progress_request();
     }
 
     fn request_progress(&mut self) {
         // As in etcd, there is no progress without watches.
-        let Some(place) = self.watches.values().next() else { return };
-        self.progress_request = Some(ProgressRequest::new(place.sent.published()));
-        self.answer_progress();
+        let Some(watch) = self.watches.values().next() else { return };
+        self.progress_request = Some(ProgressRequest::new(watch.sent.published()));
+        self.respond_to_progress_request();
     }
 
     /// Responds to the pending progress request if all watches have caught up.
-    fn answer_progress(&mut self) {
+    fn respond_to_progress_request(&mut self) {
         let Some(request) = &mut self.progress_request else { return };
         match request.decide(self.last_event, &self.watches) {
             Decision::Wait => return,
-            Decision::Answer(revision) => self.push_progress(NO_WATCH, revision),
+            Decision::Respond(revision) => self.push_progress(NO_WATCH, revision),
             Decision::Drop => {}
         }
         self.progress_request = None;
@@ -184,7 +184,7 @@ impl ServerWatchStream {
 
     fn push_progress(&mut self, watch_id: i64, revision: u64) {
         let header = Some(self.service.node.header_at(revision));
-        self.answers.push_back(WatchResponse { header, watch_id, ..WatchResponse::default() });
+        self.responses.push_back(WatchResponse { header, watch_id, ..WatchResponse::default() });
     }
 
     fn handle_outcome(&mut self, task: WatchTask, outcome: WatchOutcome) -> Result<(), Status> {
@@ -193,14 +193,14 @@ impl ServerWatchStream {
         if task.cancel.is_cancelled() {
             return Ok(());
         }
-        let Some(place) = self.watches.get_mut(&id) else { return Ok(()) };
+        let Some(watch) = self.watches.get_mut(&id) else { return Ok(()) };
         match outcome {
             WatchOutcome::Batch(batch) => {
-                place.sent.advance(batch.through);
+                watch.sent.advance(batch.through);
                 self.send(&task, &batch);
             }
             WatchOutcome::Idle => {
-                if let Some(revision) = place.sent.progress() {
+                if let Some(revision) = watch.sent.progress() {
                     self.push_progress(id, revision);
                 }
             }
@@ -212,7 +212,7 @@ impl ServerWatchStream {
             WatchOutcome::Cancelled => return Ok(()),
         }
         self.tasks.push(task.next().boxed());
-        self.answer_progress();
+        self.respond_to_progress_request();
         Ok(())
     }
 
@@ -221,20 +221,20 @@ impl ServerWatchStream {
         self.last_event = self.last_event.max(last.revision());
         let node = &self.service.node;
         let piece_max = task.fragment.then_some(node.limits().request_bytes + OVERHEAD);
-        self.answers.extend(events(node.header_at(batch.through), task.id, &batch.events, piece_max));
+        self.responses.extend(events(node.header_at(batch.through), task.id, &batch.events, piece_max));
     }
 
     /// Ends a watch that needs compacted revisions.
     fn end(&mut self, id: i64, compacted: u64) {
         self.watches.remove(&id);
-        self.answers.push_back(WatchResponse {
+        self.responses.push_back(WatchResponse {
             header: Some(self.service.node.header()),
             watch_id: id,
             canceled: true,
             compact_revision: signed(compacted),
             ..WatchResponse::default()
         });
-        self.answer_progress();
+        self.respond_to_progress_request();
     }
 }
 

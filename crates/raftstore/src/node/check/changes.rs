@@ -199,7 +199,7 @@ mod tests {
         };
         all.iter()
             .enumerate()
-            .any(|(place, one)| all[..place].iter().any(|other| overlap(one, other) && !exclude(one, other)))
+            .any(|(index, one)| all[..index].iter().any(|other| overlap(one, other) && !exclude(one, other)))
     }
 
     struct Random(u64);

@@ -24,7 +24,7 @@ impl Inner {
         // The log must not grow while the disk is full: only deletions help then.
         let is_possible = self.store.cluster_version() >= Checkpoint::CLUSTER_VERSION
             && !self.disk_quota.is_low()
-            && !self.disk_quota.refuses_growth();
+            && !self.disk_quota.rejects_growth();
         if !is_possible {
             return;
         }

@@ -120,7 +120,7 @@ impl LeaseDeadlines {
     }
 
     /// Adds and removes deadlines to match the existing leases, which are ordered by ID.
-    pub(super) fn follow(&mut self, term: u64, leases: &[GrantedLease]) {
+    pub(super) fn sync(&mut self, term: u64, leases: &[GrantedLease]) {
         if !self.enter(term) {
             return;
         }
@@ -204,7 +204,7 @@ mod tests {
 
     const LEASE: GrantedLease =
         GrantedLease { lease: LeaseRecord { id: 7, ttl: 10, checkpoint: None }, grant: 1 };
-    const GRANTED_ANEW: GrantedLease = GrantedLease { grant: 2, ..LEASE };
+    const REGRANTED: GrantedLease = GrantedLease { grant: 2, ..LEASE };
 
     fn after(seconds: u64) -> Instant {
         Instant::now() + Duration::from_secs(seconds)
@@ -218,14 +218,14 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_new_grant_starts_with_the_full_ttl() {
         let mut deadlines = LeaseDeadlines::default();
-        deadlines.follow(1, &[LEASE]);
+        deadlines.sync(1, &[LEASE]);
         tokio::time::advance(Duration::from_secs(8)).await;
-        deadlines.follow(1, &[GRANTED_ANEW]);
+        deadlines.sync(1, &[REGRANTED]);
         assert_eq!(deadlines.take_expired(after(5)), []);
         assert_eq!(deadlines.take_expired(after(10)), [(7, 2)]);
         // The revocation of the earlier grant does not affect it.
         deadlines.proposed(7, 1, true);
-        assert!(matches!(deadlines.renew(1, GRANTED_ANEW, after(10)), Renewal::Ending(_)));
+        assert!(matches!(deadlines.renew(1, REGRANTED, after(10)), Renewal::Ending(_)));
         let granted = GrantedLease { grant: 3, ..LEASE };
         assert!(matches!(deadlines.renew(1, granted, after(0)), Renewal::Renewed));
     }
@@ -234,7 +234,7 @@ mod tests {
     async fn an_expired_lease_is_not_renewed() {
         let mut deadlines = LeaseDeadlines::default();
         let other = GrantedLease { lease: LeaseRecord::new(8, 10), grant: 1 };
-        deadlines.follow(1, &[LEASE, other]);
+        deadlines.sync(1, &[LEASE, other]);
         let Renewal::Ending(mut ended) = deadlines.renew(1, LEASE, after(10)) else {
             panic!("it was renewed")
         };
@@ -254,9 +254,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_new_term_renews_leases_without_checkpoint_and_forgets_old_deadlines() {
         let mut deadlines = LeaseDeadlines::default();
-        deadlines.follow(1, &[LEASE]);
+        deadlines.sync(1, &[LEASE]);
         assert_eq!(deadlines.take_expired(after(10)), [(7, 1)]);
-        deadlines.follow(2, &[LEASE]);
+        deadlines.sync(2, &[LEASE]);
         assert_eq!(deadlines.take_expired(after(9)), []);
         assert!(matches!(deadlines.renew(1, LEASE, after(0)), Renewal::Outdated));
         assert_eq!(deadlines.take_expired(after(10)), [(7, 1)]);
@@ -265,17 +265,17 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_new_term_continues_from_the_last_checkpoint() {
         let mut deadlines = LeaseDeadlines::default();
-        deadlines.follow(1, &[with_checkpoint(5, 3000)]);
+        deadlines.sync(1, &[with_checkpoint(5, 3000)]);
         assert_eq!(deadlines.take_expired(after(2)), []);
         assert_eq!(deadlines.take_expired(after(3)), [(7, 1)]);
-        deadlines.follow(2, &[with_checkpoint(6, 0)]);
+        deadlines.sync(2, &[with_checkpoint(6, 0)]);
         assert_eq!(deadlines.take_expired(after(9)), [], "it was renewed");
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_checkpoint_is_due_when_a_new_leader_would_give_too_much_time() {
         let mut deadlines = LeaseDeadlines::default();
-        deadlines.follow(1, &[LEASE]);
+        deadlines.sync(1, &[LEASE]);
         let mut due = |lease, number, at| {
             let due = deadlines.take_checkpoints(&[lease], number, Duration::from_secs(3), 9, after(at));
             due.first().map(|due| (due.remaining_millis, due.previous))
@@ -285,14 +285,14 @@ mod tests {
         assert_eq!(due(with_checkpoint(1, 0), 2, 4), Some((6000, 1)));
         assert_eq!(due(with_checkpoint(2, 6000), 3, 6), None);
         assert_eq!(due(with_checkpoint(2, 6000), 3, 7), Some((3000, 2)));
-        assert_eq!(due(GRANTED_ANEW, 4, 9), None, "its deadline is not known yet");
+        assert_eq!(due(REGRANTED, 4, 9), None, "its deadline is not known yet");
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_renewal_replaces_the_checkpoint_first() {
         let mut deadlines = LeaseDeadlines::default();
         let mut lease = with_checkpoint(1, 0);
-        deadlines.follow(1, &[lease]);
+        deadlines.sync(1, &[lease]);
         assert!(matches!(deadlines.renew(1, lease, after(0)), Renewal::Renewed), "it has the whole TTL");
         // The checkpoint is proposed, but not yet applied.
         assert_eq!(deadlines.take_checkpoints(&[lease], 2, Duration::from_secs(3), 9, after(5)).len(), 1);
@@ -311,7 +311,7 @@ mod tests {
         let mut deadlines = LeaseDeadlines::default();
         let leases: Vec<GrantedLease> =
             (1..=5).map(|id| GrantedLease { lease: LeaseRecord::new(id, 10 * id), grant: 1 }).collect();
-        deadlines.follow(1, &leases);
+        deadlines.sync(1, &leases);
         // 35 s later, those with the longest TTL have the most to lose.
         let due = deadlines.take_checkpoints(&leases, 1, Duration::from_secs(3), 2, after(35));
         assert_eq!(due.iter().map(|due| due.id).collect::<std::collections::BTreeSet<_>>(), [4, 5].into());

@@ -8,29 +8,29 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 
-/// Maximum size of the entries in unanswered requests, in bytes. A single request may be larger.
+/// Maximum size of the entries of requests in flight, in bytes. A single request may be larger.
 const BYTES_MAX: u32 = 32 << 20;
 
 /// Limits the requests of one append stream. Used by the task that reads requests.
 #[derive(Clone, Debug)]
-pub(super) struct AppendWindow(Arc<Unanswered>);
+pub(super) struct AppendWindow(Arc<InFlight>);
 
 /// Frees space in the window. Used by the task that sends responses. After it is dropped, there is no limit.
 #[derive(Debug)]
-pub(super) struct AnswerCounter(Arc<Unanswered>);
+pub(super) struct ResponseCounter(Arc<InFlight>);
 
 #[derive(Debug)]
-struct Unanswered {
+struct InFlight {
     free_bytes: Semaphore,
     /// Size of each request in bytes, in order of arrival.
     requests: Mutex<VecDeque<u32>>,
 }
 
 /// Creates the window of a new append stream.
-pub(super) fn append_window() -> (AppendWindow, AnswerCounter) {
-    let unanswered =
-        Arc::new(Unanswered { free_bytes: Semaphore::new(BYTES_MAX as usize), requests: Mutex::default() });
-    (AppendWindow(Arc::clone(&unanswered)), AnswerCounter(unanswered))
+pub(super) fn append_window() -> (AppendWindow, ResponseCounter) {
+    let in_flight =
+        Arc::new(InFlight { free_bytes: Semaphore::new(BYTES_MAX as usize), requests: Mutex::default() });
+    (AppendWindow(Arc::clone(&in_flight)), ResponseCounter(in_flight))
 }
 
 impl AppendWindow {
@@ -45,8 +45,8 @@ impl AppendWindow {
     }
 }
 
-impl AnswerCounter {
-    /// Marks the oldest request as answered.
+impl ResponseCounter {
+    /// Counts the response to the oldest request.
     pub(super) fn count(&self) {
         if let Some(bytes) = self.0.requests.lock().pop_front() {
             self.0.free_bytes.add_permits(bytes as usize);
@@ -54,7 +54,7 @@ impl AnswerCounter {
     }
 }
 
-impl Drop for AnswerCounter {
+impl Drop for ResponseCounter {
     fn drop(&mut self) {
         self.0.free_bytes.close();
     }
@@ -70,24 +70,24 @@ mod tests {
     }
 
     #[test]
-    fn delays_requests_until_earlier_ones_are_answered() {
-        let (window, answers) = append_window();
+    fn delays_requests_until_earlier_ones_have_responses() {
+        let (window, responses) = append_window();
         let enter = |request: &AppendRequest| window.enter(request).now_or_never().is_some();
         assert!(enter(&entries(2 * BYTES_MAX as usize)), "a single request may have any size");
         assert!(enter(&AppendRequest::default()), "a heartbeat has no entries");
         assert!(!enter(&entries(1)));
-        answers.count();
+        responses.count();
         assert!(enter(&entries(1)));
     }
 
     #[test]
     fn delays_nothing_after_the_responses_are_dropped() {
-        let (window, answers) = append_window();
+        let (window, responses) = append_window();
         assert!(window.enter(&entries(BYTES_MAX as usize)).now_or_never().is_some());
         let request = entries(1);
         let mut waiting = Box::pin(window.enter(&request));
         assert!((&mut waiting).now_or_never().is_none());
-        drop(answers);
+        drop(responses);
         assert!(waiting.now_or_never().is_some());
     }
 }

@@ -17,12 +17,12 @@ impl Consensus {
     ) -> Result<T, PeerError> {
         let replaced = async {
             self.other_leader_than(leader).await;
-            // A leader that transferred leadership still answers earlier requests.
+            // A leader that transferred leadership still responds to earlier requests.
             tokio::time::sleep(self.settings.heartbeat * 2).await;
         };
         tokio::select! {
             biased;
-            answer = request => answer,
+            response = request => response,
             () = replaced => Err(PeerError::ConnectionLost("another member is the leader now".to_owned())),
         }
     }

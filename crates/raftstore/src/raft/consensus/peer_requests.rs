@@ -23,9 +23,9 @@ impl Consensus {
         &self,
         requests: BoxStream<'static, Result<wire::AppendRequest, PeerError>>,
     ) -> BoxStream<'static, Result<wire::AppendResponse, PeerError>> {
-        let (refusal, refused) = oneshot::channel();
-        let mut refusal = Some(refusal);
-        let (window, answered) = append_window();
+        let (rejection_sender, rejection_receiver) = oneshot::channel();
+        let mut rejection_sender = Some(rejection_sender);
+        let (window, response_counter) = append_window();
         let requests = requests.then(move |request| {
             let window = window.clone();
             async move {
@@ -45,13 +45,13 @@ impl Consensus {
             }
             let outcome = consensus
                 .check_append(request)
-                .map_err(|error| refusal.take().map(|refusal| refusal.send(error)));
+                .map_err(|error| rejection_sender.take().map(|sender| sender.send(error)));
             std::future::ready(outcome.ok())
         });
 
         let is_log_reverted = self.is_log_reverted.clone();
-        let answers = self.raft.stream_append(checked).map(move |result| {
-            answered.count();
+        let responses = self.raft.stream_append(checked).map(move |result| {
+            response_counter.count();
             if let Ok(Err(StreamAppendError::Conflict(missing))) = &result
                 && missing.index < acknowledged.load(Ordering::SeqCst)
             {
@@ -64,15 +64,15 @@ impl Consensus {
         });
         // The error that ended the requests, if the leader did not end them itself. It is sent after all earlier
         // responses.
-        let last = stream::once(refused).filter_map(|refused| {
-            std::future::ready(refused.ok().map(|refusal| match refusal {
+        let last = stream::once(rejection_receiver).filter_map(|received| {
+            std::future::ready(received.ok().map(|rejection| match rejection {
                 AppendRejection::NoSpace => Ok(wire::AppendResponse {
                     outcome: Some(wire::append_response::Outcome::NoSpace(wire::NoSpace {})),
                 }),
                 AppendRejection::Failed(error) => Err(error),
             }))
         });
-        answers.chain(last).boxed()
+        responses.chain(last).boxed()
     }
 
     fn check_append(

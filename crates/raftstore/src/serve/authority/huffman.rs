@@ -56,17 +56,17 @@ impl Code {
             offset: [0; LONGEST + 1],
             bytes: [0; 256],
         };
-        let (mut length, mut next, mut place) = (1, 0, 0);
+        let (mut length, mut next, mut index) = (1, 0, 0);
         while length <= LONGEST {
             next <<= 1;
             code.first[length] = next;
-            code.offset[length] = place;
+            code.offset[length] = index;
             let mut byte = 0;
             while byte < LENGTHS.len() {
                 if LENGTHS[byte] as usize == length {
-                    code.bytes[place as usize] = byte as u8;
+                    code.bytes[index as usize] = byte as u8;
                     code.count[length] += 1;
-                    (next, place) = (next + 1, place + 1);
+                    (next, index) = (next + 1, index + 1);
                 }
                 byte += 1;
             }
