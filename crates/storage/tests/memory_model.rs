@@ -56,17 +56,17 @@ async fn play(seed: u64, options: Options) {
     let storage = Memory::with_options(options);
     let mut model = Model { maps: vec![Map::new()], compacted: 0 };
     for step in 0..400 {
-        let place = format!("seed {seed}, step {step}");
+        let context = format!("seed {seed}, step {step}");
         match dice.roll(0..20) {
-            0..=12 => write(&storage, &mut model, &mut dice, &place).await,
-            13..=16 => read(&storage, &mut model, &mut dice, &place).await,
-            17 | 18 => replay(&storage, &mut model, &mut dice, &place).await,
-            _ => compact(&storage, &mut model, &mut dice, &place).await,
+            0..=12 => write(&storage, &mut model, &mut dice, &context).await,
+            13..=16 => read(&storage, &mut model, &mut dice, &context).await,
+            17 | 18 => replay(&storage, &mut model, &mut dice, &context).await,
+            _ => compact(&storage, &mut model, &mut dice, &context).await,
         }
     }
 }
 
-async fn write(storage: &Memory, model: &mut Model, dice: &mut Dice, place: &str) {
+async fn write(storage: &Memory, model: &mut Model, dice: &mut Dice, context: &str) {
     let next = model.maps.len() as u64 + 1;
     let mut map = model.maps.last().unwrap().clone();
     let mut txn = Txn::new();
@@ -95,36 +95,36 @@ async fn write(storage: &Memory, model: &mut Model, dice: &mut Dice, place: &str
         model.maps.push(map);
     }
     let revision = storage.txn(txn).await.unwrap().revision;
-    assert_eq!(revision.get(), model.maps.len() as u64, "{place}");
+    assert_eq!(revision.get(), model.maps.len() as u64, "{context}");
 }
 
-async fn read(storage: &Memory, model: &mut Model, dice: &mut Dice, place: &str) {
+async fn read(storage: &Memory, model: &mut Model, dice: &mut Dice, context: &str) {
     let at = dice.roll(1..model.maps.len() as u64 + 2);
     let limit = dice.roll(0..12);
     let range = KeyRange::starting_at(dice.key());
     let request = RangeRequest::new(range.clone()).at(Revision::new(at)).limit(limit);
     match storage.range(request).await {
-        Err(Error::FutureRevision) => assert_eq!(at, model.maps.len() as u64 + 1, "{place}"),
+        Err(Error::FutureRevision) => assert_eq!(at, model.maps.len() as u64 + 1, "{context}"),
         Err(Error::Compacted { revision }) => {
-            assert!(revision.get() >= model.compacted && at < revision.get(), "{place}");
+            assert!(revision.get() >= model.compacted && at < revision.get(), "{context}");
             model.compacted = revision.get();
         }
-        Err(error) => panic!("{place}: {error}"),
+        Err(error) => panic!("{context}: {error}"),
         Ok(response) => {
-            assert!(at >= model.compacted, "{place}");
+            assert!(at >= model.compacted, "{context}");
             let map = &model.maps[at as usize - 1];
             let expected: Vec<_> = map.iter().filter(|(key, _)| range.contains(key.as_bytes())).collect();
             let shown = if limit == 0 { expected.len() } else { expected.len().min(limit as usize) };
-            assert_eq!(response.count, expected.len() as u64, "{place}");
-            assert_eq!(response.more, shown < expected.len(), "{place}");
+            assert_eq!(response.count, expected.len() as u64, "{context}");
+            assert_eq!(response.more, shown < expected.len(), "{context}");
             let found: Map = response.kvs.iter().map(entry).collect();
-            assert_eq!(found.iter().collect::<Vec<_>>(), expected[..shown], "{place} at {at}");
+            assert_eq!(found.iter().collect::<Vec<_>>(), expected[..shown], "{context} at {at}");
         }
     }
 }
 
 /// Applies a watch's events to the map before its first revision. The result must match the map after each revision.
-async fn replay(storage: &Memory, model: &mut Model, dice: &mut Dice, place: &str) {
+async fn replay(storage: &Memory, model: &mut Model, dice: &mut Dice, context: &str) {
     let from = dice.roll(2..model.maps.len() as u64 + 2);
     let request = WatchRequest::new(KeyRange::all()).from(Revision::new(from)).with_prev();
     let mut watch = storage.watch(request).await.unwrap();
@@ -136,25 +136,25 @@ async fn replay(storage: &Memory, model: &mut Model, dice: &mut Dice, place: &st
             Ok(WatchUpdate::Events(events)) => events,
             Ok(WatchUpdate::Progress(_)) => break,
             Err(Error::Compacted { revision }) => {
-                assert!(from < revision.get(), "{place}");
+                assert!(from < revision.get(), "{context}");
                 return;
             }
-            Err(error) => panic!("{place}: {error}"),
+            Err(error) => panic!("{context}: {error}"),
         };
         for event in events {
             let revision = event.revision().get();
             if revision != reached {
-                assert_eq!((revision, &map), (reached + 1, &model.maps[reached as usize - 1]), "{place}");
+                assert_eq!((revision, &map), (reached + 1, &model.maps[reached as usize - 1]), "{context}");
                 reached = revision;
             }
-            apply(&mut map, event, place);
+            apply(&mut map, event, context);
         }
     }
-    assert_eq!(reached, model.maps.len() as u64, "{place}: all events");
-    assert_eq!(map, model.maps[reached as usize - 1], "{place}");
+    assert_eq!(reached, model.maps.len() as u64, "{context}: all events");
+    assert_eq!(map, model.maps[reached as usize - 1], "{context}");
 }
 
-fn apply(map: &mut Map, event: Event, place: &str) {
+fn apply(map: &mut Map, event: Event, context: &str) {
     let prev = event.prev().map(entry);
     let key = String::from_utf8(event.key().to_vec()).unwrap();
     let before = match event {
@@ -165,17 +165,17 @@ fn apply(map: &mut Map, event: Event, place: &str) {
         Event::Delete { .. } => map.remove(&key),
     };
     if let Some((_, value)) = prev {
-        assert_eq!(Some(value), before, "{place}");
+        assert_eq!(Some(value), before, "{context}");
     }
 }
 
-async fn compact(storage: &Memory, model: &mut Model, dice: &mut Dice, place: &str) {
+async fn compact(storage: &Memory, model: &mut Model, dice: &mut Dice, context: &str) {
     let at = dice.roll(1..model.maps.len() as u64 + 2);
     match storage.compact(Revision::new(at)).await {
         Ok(_) => model.compacted = at,
-        Err(Error::FutureRevision) => assert_eq!(at, model.maps.len() as u64 + 1, "{place}"),
-        Err(Error::Compacted { revision }) => assert!(at <= revision.get(), "{place}"),
-        Err(error) => panic!("{place}: {error}"),
+        Err(Error::FutureRevision) => assert_eq!(at, model.maps.len() as u64 + 1, "{context}"),
+        Err(Error::Compacted { revision }) => assert!(at <= revision.get(), "{context}"),
+        Err(error) => panic!("{context}: {error}"),
     }
 }
 

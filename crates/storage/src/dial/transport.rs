@@ -86,8 +86,8 @@ impl Service<Request<Body>> for Transport {
 fn was_not_sent(error: &hyper::Error) -> bool {
     let cause = error.source().and_then(|cause| cause.downcast_ref::<h2::Error>());
     cause.is_some_and(|cause| {
-        let is_refused = cause.is_reset() && cause.reason() == Some(h2::Reason::REFUSED_STREAM);
-        cause.is_remote() && (is_refused || cause.is_go_away())
+        let is_refused_stream = cause.is_reset() && cause.reason() == Some(h2::Reason::REFUSED_STREAM);
+        cause.is_remote() && (is_refused_stream || cause.is_go_away())
     })
 }
 
@@ -122,14 +122,15 @@ mod tests {
     }
 
     /// RST_STREAM with REFUSED_STREAM.
-    fn refuse(stream: u32) -> Vec<u8> {
+    fn refused_stream(stream: u32) -> Vec<u8> {
         let head = [0, 0, 4, 3, 0];
         [&head[..], &stream.to_be_bytes(), &7_u32.to_be_bytes()].concat()
     }
 
     #[tokio::test]
     async fn unprocessed_requests_count_as_not_sent() {
-        for (frame, not_sent) in [(go_away(0), true), (refuse(1), true), (go_away(1), false), (vec![], false)]
+        for (frame, not_sent) in
+            [(go_away(0), true), (refused_stream(1), true), (go_away(1), false), (vec![], false)]
         {
             let (client, mut server) = duplex(4096);
             let (mut transport, driver) = http2_handshake(client).await.unwrap();

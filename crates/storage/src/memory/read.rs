@@ -4,7 +4,7 @@ use super::state::State;
 use crate::{Error, RangeRequest, RangeResponse, Result, Revision, Select};
 
 impl State {
-    /// Answers a validated range request.
+    /// Serves a validated range request.
     pub(super) fn range(&self, request: &RangeRequest) -> Result<RangeResponse> {
         self.check_readable(request.revision)?;
         Ok(self.collect(request, self.revision))

@@ -39,7 +39,8 @@ impl Server {
         Server::start_in(directory, "unix://etcd:1", &endpoint, &[])
     }
 
-    /// Starts a single member in an existing directory. It listens on `url`, which clients reach as `endpoint`.
+    /// Starts a single member in an existing directory. It listens on `url`, which clients reach as
+    /// `endpoint`.
     pub(crate) fn start_in(directory: PathBuf, url: &str, endpoint: &str, more: &[&str]) -> Server {
         let alone = [
             "--listen-peer-urls=http://127.0.0.1:0",

@@ -137,7 +137,7 @@ async fn progress_requires_reliable_versions_on_all_members() {
     let (new, old) = (Fake::start(), Fake::start());
     *old.script.version.lock() = "3.5.12";
     let client = Etcd::new(new.options()).expect("the options are valid");
-    assert_eq!(client.features(), Features { progress: false }, "nobody has answered yet");
+    assert_eq!(client.features(), Features { progress: false }, "no member has responded yet");
     until(|| client.connected() == 1).await;
     assert_eq!(client.features(), Features { progress: true });
     let both = Etcd::new(Options::new([new.endpoint(), old.endpoint()])).expect("the options are valid");
@@ -151,17 +151,17 @@ async fn watches_move_from_lagging_member() {
     let (mut one, mut other, client) =
         two(|options| Options { lag_timeout: Duration::from_millis(300), ..options }).await;
     let play = async {
-        let (mut call, place) = tokio::select! {
+        let (mut call, index) = tokio::select! {
             call = one.watches.next() => (call, 0),
             call = other.watches.next() => (call, 1),
         };
         crate::watches::accept(&mut call, 7).await;
-        (call, place)
+        (call, index)
     };
     let from = || WatchRequest::new(KeyRange::all()).from(Revision::new(8));
-    let (watch, (mut call, place)) = tokio::join!(client.watch(from()), play);
+    let (watch, (mut call, index)) = tokio::join!(client.watch(from()), play);
     let mut watch = watch.expect("it is opened");
-    let (hung, mut going) = if place == 0 { (one, other) } else { (other, one) };
+    let (hung, mut going) = if index == 0 { (one, other) } else { (other, one) };
     // Both members have the same revision while nothing is written.
     tokio::time::sleep(Duration::from_millis(600)).await;
     assert!(watch.next().now_or_never().is_none());

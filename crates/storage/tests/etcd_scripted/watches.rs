@@ -236,11 +236,11 @@ async fn watches_share_streams_up_to_the_limit() {
     let client = Etcd::new(options).expect("the options are valid");
     let mut calls = [None, None, None];
     let mut watches = Vec::new();
-    for place in [0, 0, 1, 1, 2] {
-        watches.push(open(&mut fake, &client, &mut calls[place], everything()).await);
+    for index in [0, 0, 1, 1, 2] {
+        watches.push(open(&mut fake, &client, &mut calls[index], everything()).await);
     }
-    for (place, (watch, id)) in [0, 0, 1, 1, 2].into_iter().zip(&mut watches) {
-        calls[place].as_ref().expect("it is open").send(events(*id, &[8], 1)).await;
+    for (index, (watch, id)) in [0, 0, 1, 1, 2].into_iter().zip(&mut watches) {
+        calls[index].as_ref().expect("it is open").send(events(*id, &[8], 1)).await;
         assert_eq!(revisions(watch).await, [8]);
     }
     assert!(fake.watches.is_empty());
@@ -272,8 +272,8 @@ async fn progress_request_reaches_all_streams_and_watches() {
     let client = Etcd::new(options).expect("the options are valid");
     let mut calls = [None, None];
     let mut watches = Vec::new();
-    for place in [0, 0, 1] {
-        watches.push(open(&mut fake, &client, &mut calls[place], everything()).await.0);
+    for index in [0, 0, 1] {
+        watches.push(open(&mut fake, &client, &mut calls[index], everything()).await.0);
     }
     client.request_progress().await.expect("progress can be requested");
     for call in &mut calls {

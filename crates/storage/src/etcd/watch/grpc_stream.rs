@@ -222,8 +222,8 @@ impl GrpcStream {
             let creates = |request: &wire::WatchRequest| {
                 matches!(&request.request_union, Some(RequestUnion::CreateRequest(create)) if create.watch_id == id)
             };
-            let place = requests.iter().position(creates);
-            place.and_then(|place| requests.remove(place)).is_some()
+            let index = requests.iter().position(creates);
+            index.and_then(|index| requests.remove(index)).is_some()
         })
     }
 }

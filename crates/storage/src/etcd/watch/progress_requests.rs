@@ -6,7 +6,7 @@
 
 use crate::Revision;
 
-/// Most unanswered requests on a stream. etcd drops further ones.
+/// Maximum number of pending requests on a stream. etcd drops further ones.
 const MAX_OUTSTANDING: u64 = 128;
 
 /// Progress requests on a stream without a response. A member responds to each at most once, in order.
@@ -41,7 +41,7 @@ pub(super) struct ProgressFilter {
 
 impl ProgressFilter {
     /// Creates the filter of a watch that starts at `from`. It was created at `created` or before, after `outstanding`
-    /// unanswered requests.
+    /// pending requests.
     pub(super) fn new(from: Option<Revision>, created: Revision, outstanding: u64) -> ProgressFilter {
         let replays = from.is_some_and(|from| from <= created);
         ProgressFilter { created, stale: if replays { outstanding } else { 0 } }

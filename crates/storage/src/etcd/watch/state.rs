@@ -17,7 +17,7 @@ pub(super) struct State {
     pub(super) watches: HashMap<WatchKey, Watch>,
     /// By etcd's watch ID. IDs are not reused, so late responses to an old one are ignored.
     pub(super) ids: HashMap<i64, WatchKey>,
-    /// IDs of unanswered create requests, in order.
+    /// IDs of pending create requests, in order.
     pub(super) creating: VecDeque<i64>,
     pub(super) last_id: i64,
     pub(super) last_key: u64,

@@ -180,8 +180,8 @@ pub(super) async fn putting_and_deleting_a_key_is_rejected(subject: &dyn Subject
         let after = Txn::new().then(put_op("/a", "1")).then(delete);
         assert_eq!(txn_error(&*storage, after).await, Error::DuplicateKey);
     }
-    let beside = Txn::new().then(put_op("/a", "1")).then(Op::delete_range(KeyRange::between("/", "/a")));
-    assert!(txn(&*storage, beside).await.succeeded);
+    let adjacent = Txn::new().then(put_op("/a", "1")).then(Op::delete_range(KeyRange::between("/", "/a")));
+    assert!(txn(&*storage, adjacent).await.succeeded);
 }
 
 pub(super) async fn both_operation_lists_are_validated(subject: &dyn Subject) {
