@@ -50,7 +50,7 @@ pub enum EventKind {
 pub enum EndReason {
     /// The events that the watcher needs next were dropped. The client must list again.
     Expired,
-    /// The cache stopped, or the definition of the resource changed. The client can resume after the last event.
+    /// The cache stopped, or the resource's CRD changed. The client can resume after the last event.
     Stopped,
     /// The storage watch has been disconnected for too long. Another API server may still be connected.
     StorageLost,

@@ -1,5 +1,5 @@
 //! Watch cache: an in-memory copy of everything below the storage prefix. It serves gets, lists and watches of one API
-//! server, and follows `storage` with one watch per key range.
+//! server, and syncs with `storage` through one watch per key range.
 //!
 //! ```text
 //!   storage             initial list, then one watch
@@ -55,7 +55,7 @@ mod watch;
 pub use cache::WatchCache;
 pub use config::{Config, ResourceConfig, SeparatePrefix, Timing};
 pub use encodings::{EncodingKey, Encodings};
-pub use entry::{DefinitionId, Entry, IndexedField, Labels};
+pub use entry::{Entry, IndexedField, Labels, SelectableFieldsId};
 pub use error::{Error, Result};
 pub use event::{Delivery, EndReason, EventKind, WatchEvent};
 pub use freshness::Freshness;

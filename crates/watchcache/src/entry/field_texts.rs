@@ -6,39 +6,39 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use pintle_meta::Str;
 
-/// Identifies a version of a resource definition, which decides the selectable fields.
+/// Identifies the selectable fields of a resource in one API version.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DefinitionId {
+pub struct SelectableFieldsId {
     /// API group.
     pub group: Str,
     /// Version in which the fields are read.
     pub version: Str,
-    /// Incremented with every change of the definition.
+    /// Incremented with every change of the resource's CRD.
     pub generation: u64,
 }
 
-/// Texts of the last definition that was used.
+/// Texts of the selectable fields that were last used.
 #[derive(Debug, Default)]
 pub(super) struct FieldTexts(Mutex<Option<Arc<Extracted>>>);
 
 #[derive(Debug)]
 struct Extracted {
-    of: DefinitionId,
+    id: SelectableFieldsId,
     texts: Arc<[Str]>,
 }
 
 impl FieldTexts {
     pub(super) fn get_or_extract(
         &self,
-        of: &DefinitionId,
+        id: &SelectableFieldsId,
         extract: impl FnOnce() -> Arc<[Str]>,
     ) -> Arc<[Str]> {
         let known =
-            self.0.lock().as_ref().filter(|known| known.of == *of).map(|known| Arc::clone(&known.texts));
+            self.0.lock().as_ref().filter(|known| known.id == *id).map(|known| Arc::clone(&known.texts));
         // The lock is released meanwhile, so that two callers may extract the same.
         known.unwrap_or_else(|| {
             let texts = extract();
-            let extracted = Extracted { of: of.clone(), texts: Arc::clone(&texts) };
+            let extracted = Extracted { id: id.clone(), texts: Arc::clone(&texts) };
             *self.0.lock() = Some(Arc::new(extracted));
             texts
         })
@@ -50,11 +50,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fields_are_extracted_once_per_definition() {
+    fn fields_are_extracted_once_per_generation() {
         let (fields, mut extracted) = (FieldTexts::default(), Vec::new());
         for generation in [1, 1, 2, 2, 2] {
-            let of = DefinitionId { group: "example.com".into(), version: Str::new(), generation };
-            let texts = fields.get_or_extract(&of, || {
+            let id = SelectableFieldsId { group: "example.com".into(), version: Str::new(), generation };
+            let texts = fields.get_or_extract(&id, || {
                 extracted.push(generation);
                 Arc::from([Str::from(generation.to_string())])
             });

@@ -8,7 +8,7 @@ mod labels;
 mod metadata;
 mod protobuf;
 
-pub use field_texts::DefinitionId;
+pub use field_texts::SelectableFieldsId;
 pub use indexed_field::IndexedField;
 pub use labels::Labels;
 
@@ -191,9 +191,10 @@ impl Entry {
         Labels::new(spans.as_deref(), bytes)
     }
 
-    /// Texts of the fields that field selectors can name, in the order of `extract`. It is called once per definition.
-    pub fn field_texts(&self, of: &DefinitionId, extract: impl FnOnce() -> Arc<[Str]>) -> Arc<[Str]> {
-        self.fields.get_or_extract(of, extract)
+    /// Texts of the fields that field selectors can name, in the order of `extract`. It is called once per
+    /// `id`.
+    pub fn field_texts(&self, id: &SelectableFieldsId, extract: impl FnOnce() -> Arc<[Str]>) -> Arc<[Str]> {
+        self.fields.get_or_extract(id, extract)
     }
 
     /// Estimated bytes that the entry keeps alive.

@@ -32,7 +32,7 @@ pub(crate) async fn run(reflector: Arc<Reflector>, context: Arc<CacheContext>) {
                 reflector.replace(entries, revision, history, floor);
                 context.budget.keep();
                 watch_loop.mark_connected();
-                replays = watch_loop.follow(revision).await;
+                replays = watch_loop.watch_changes(revision).await;
             }
             // Compacted while pages were read. List again at once, at a newer revision.
             Err(Error::Compacted { .. }) => {}
@@ -41,7 +41,7 @@ pub(crate) async fn run(reflector: Arc<Reflector>, context: Arc<CacheContext>) {
     }
 }
 
-/// Why a storage watch is no longer followed.
+/// Why a storage watch ended.
 #[derive(Debug)]
 enum WatchError {
     Failed(Error),
@@ -73,7 +73,7 @@ struct WatchLoop<'a> {
 impl WatchLoop<'_> {
     /// Applies every change after `reached`, until some cannot be read. Returns whether the history before the next
     /// list may be backfilled.
-    async fn follow(&mut self, mut reached: Revision) -> bool {
+    async fn watch_changes(&mut self, mut reached: Revision) -> bool {
         let mut stuck_at = None;
         loop {
             let ended = match self.open(reached.next()).await {

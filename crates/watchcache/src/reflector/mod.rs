@@ -1,4 +1,4 @@
-//! Reflectors: each copies one key range of storage into the resources that have keys there, and follows it with a watch.
+//! Reflectors: each copies one key range of storage into the resources that have keys there, and watches it.
 //!
 //! ```text
 //!   storage --pages at one revision---> initial list -----.
