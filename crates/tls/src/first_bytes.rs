@@ -1,4 +1,5 @@
-//! Records the first bytes of a connection, to detect servers that answer a TLS handshake with plain HTTP.
+//! Records the first bytes of a connection, to detect servers that respond to a TLS handshake with plain
+//! HTTP.
 
 use std::io;
 use std::pin::Pin;
