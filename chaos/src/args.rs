@@ -42,7 +42,7 @@ pub(crate) struct Args {
     /// Program of the members; by default the one that was built with this command
     #[arg(long, value_name = "FILE")]
     pub(crate) binary: Option<PathBuf>,
-    /// Directory of logs and data directories; by default a temporary one that is removed after a successful run
+    /// Directory for logs and member data; by default a temporary one, removed after a successful run
     #[arg(long = "folder", value_name = "DIR")]
     pub(crate) directory: Option<PathBuf>,
 }

@@ -25,10 +25,10 @@ pub(crate) enum Failure {
     Client(#[from] pintle_storage::dial::ConfigError),
     /// The cluster did not recover.
     #[error("{what}; the logs of the members are in {}", directory.display())]
-    Unwell {
+    Unhealthy {
         /// The awaited condition.
         what: String,
-        /// Directory of logs and data directories.
+        /// Directory with the logs and data of the members.
         directory: PathBuf,
     },
     /// A watch, read or lease failed with an error that can't be retried.

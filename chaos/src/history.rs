@@ -30,7 +30,7 @@ pub enum CallOutcome {
     /// A write was acknowledged at this revision.
     Written(Revision),
     /// The comparison of a swap failed, or there was no key to delete.
-    Refused,
+    Rejected,
     /// It is unknown whether the operation was applied.
     Unknown,
 }

@@ -32,12 +32,12 @@ impl Model for Key {
             (KeyRequest::Get, CallOutcome::Found(found)) => (matches(found), *state),
             (KeyRequest::Put(value), CallOutcome::Written(_) | CallOutcome::Unknown) => (true, Some(value)),
             (KeyRequest::Swap { from, to }, CallOutcome::Written(_)) => (matches(from), Some(to)),
-            (KeyRequest::Swap { from, .. }, CallOutcome::Refused) => (!matches(from), *state),
+            (KeyRequest::Swap { from, .. }, CallOutcome::Rejected) => (!matches(from), *state),
             (KeyRequest::Swap { from, to }, CallOutcome::Unknown) => {
                 (true, if matches(from) { Some(to) } else { *state })
             }
             (KeyRequest::Delete, CallOutcome::Written(_)) => (state.is_some(), None),
-            (KeyRequest::Delete, CallOutcome::Refused) => (state.is_none(), None),
+            (KeyRequest::Delete, CallOutcome::Rejected) => (state.is_none(), None),
             (KeyRequest::Delete, CallOutcome::Unknown) => (true, None),
             // Impossible combination of request and outcome.
             _ => (false, *state),

@@ -1,6 +1,6 @@
 //! Observations of all clients, and the checks on them.
 
-use crate::clients::{Outages, Refusals, Watched};
+use crate::clients::{Outages, Rejections, Watched};
 use crate::cluster::Cluster;
 use crate::failure::Failure;
 use bytes::Bytes;
@@ -30,7 +30,7 @@ pub(crate) struct Observations {
     /// Events of regular watchers; the others are compared with the first.
     pub(crate) watched: Vec<Watched>,
     pub(crate) slow: Vec<Vec<Step>>,
-    pub(crate) refusals: Arc<Refusals>,
+    pub(crate) rejections: Arc<Rejections>,
     /// Real time of each acknowledged write.
     pub(crate) acknowledged: Vec<(Revision, Instant)>,
     pub(crate) outages: Arc<Outages>,

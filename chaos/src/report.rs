@@ -49,7 +49,7 @@ impl Report {
 
     fn calls(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let calls = &self.evidence.calls;
-        writeln!(f, "\n{:10} {:>8} {:>8} {:>8}", "calls", "answered", "refused", "unknown")?;
+        writeln!(f, "\n{:10} {:>8} {:>8} {:>8}", "calls", "ok", "rejected", "unknown")?;
         type IsKind = fn(KeyRequest) -> bool;
         let kinds: [(&str, IsKind); 4] = [
             ("get", |request| request == KeyRequest::Get),
@@ -61,15 +61,15 @@ impl Report {
             let count = |wanted: fn(CallOutcome) -> bool| {
                 calls.iter().filter(|call| is_kind(call.request) && wanted(call.outcome)).count()
             };
-            let answered =
+            let succeeded =
                 count(|outcome| matches!(outcome, CallOutcome::Found(_) | CallOutcome::Written(_)));
-            let refused = count(|outcome| outcome == CallOutcome::Refused);
+            let rejected = count(|outcome| outcome == CallOutcome::Rejected);
             let unknown = count(|outcome| outcome == CallOutcome::Unknown);
-            writeln!(f, "{name:10} {answered:8} {refused:8} {unknown:8}")?;
+            writeln!(f, "{name:10} {succeeded:8} {rejected:8} {unknown:8}")?;
         }
-        let refusals = &self.evidence.refusals;
+        let rejections = &self.evidence.rejections;
         let (no_space, others) =
-            (refusals.no_space.load(Ordering::Relaxed), refusals.others.load(Ordering::Relaxed));
+            (rejections.no_space.load(Ordering::Relaxed), rejections.others.load(Ordering::Relaxed));
         writeln!(
             f,
             "rejected without effect: {no_space} because disks were full, {others} without a leader or connection"

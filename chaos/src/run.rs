@@ -133,7 +133,7 @@ impl Clients {
     async fn end(self, cluster: &mut Cluster, nemesis: &mut Nemesis) -> Result<Observations, Failure> {
         cluster.heal().await?;
         self.outages.begin(NO_FAULT);
-        let refusals = Arc::clone(&self.workload.refusals);
+        let rejections = Arc::clone(&self.workload.rejections);
         let (acknowledged, unused) = self.workload.stop().await;
         let readings = self.readers.stop().await?;
         let (held, gone) = self.holders.stop().await?;
@@ -149,7 +149,18 @@ impl Clients {
         reversions(cluster, &mut nemesis.statistics.broken)?;
         let calls = self.history.take();
         let outages = self.outages;
-        Ok(Observations { calls, readings, held, gone, end, watched, slow, refusals, acknowledged, outages })
+        Ok(Observations {
+            calls,
+            readings,
+            held,
+            gone,
+            end,
+            watched,
+            slow,
+            rejections,
+            acknowledged,
+            outages,
+        })
     }
 }
 

@@ -29,7 +29,7 @@ const TOGETHER: &str = "/together/";
 /// Prefix of keys with leases.
 pub(crate) const LEASED: &str = "/leased/";
 /// Timeout of client requests.
-const PATIENCE: Duration = Duration::from_secs(9);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(9);
 
 /// Observations of all clients.
 #[derive(Debug, Default)]
@@ -55,7 +55,7 @@ pub(crate) struct Records {
 #[derive(Debug, Default)]
 pub(crate) struct Counts {
     pub(crate) done: AtomicU64,
-    pub(crate) refused: AtomicU64,
+    pub(crate) rejected: AtomicU64,
     pub(crate) unknown: AtomicU64,
 }
 
@@ -135,9 +135,9 @@ impl Client {
             KeyRequest::Delete | KeyRequest::Get => Txn::new().then(Op::delete(name(key))),
         };
         match self.txn(txn).await {
-            Ok(response) if !response.succeeded => Some(CallOutcome::Refused),
+            Ok(response) if !response.succeeded => Some(CallOutcome::Rejected),
             Ok(response) => match response.responses.first() {
-                Some(OpResponse::Delete { deleted: 0 }) => Some(CallOutcome::Refused),
+                Some(OpResponse::Delete { deleted: 0 }) => Some(CallOutcome::Rejected),
                 _ => Some(CallOutcome::Written(response.revision)),
             },
             Err(error) if error.may_have_applied() => Some(CallOutcome::Unknown),
@@ -319,7 +319,7 @@ impl Client {
         kind: &'static str,
         call: impl FnOnce(&Embedded) -> StorageFuture<'_, T> + Send + 'static,
     ) -> Result<T, Error> {
-        let options = RequestOptions { from: CLIENTS, to: host, member: None, time: PATIENCE, kind };
+        let options = RequestOptions { from: CLIENTS, to: host, member: None, time: REQUEST_TIMEOUT, kind };
         let response = self.net.call(options, move |node| {
             async move {
                 let storage = Embedded::new(node);
@@ -345,7 +345,7 @@ impl Client {
             }
             Err(error) => {
                 let unknown = error.may_have_applied();
-                let count = if unknown { &counts.unknown } else { &counts.refused };
+                let count = if unknown { &counts.unknown } else { &counts.rejected };
                 count.fetch_add(1, Ordering::Relaxed);
                 self.net.note(format_args!("client {} receives an error: {error}", self.number));
                 None

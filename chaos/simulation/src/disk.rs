@@ -70,8 +70,8 @@ impl Disk {
         let Some(disk) = self.volume.newest() else { return false };
         let mut done = false;
         disk.damage(|map| {
-            let place = usize::try_from(random.below((map.len() as u64).max(1))).unwrap_or_default();
-            if let Some(value) = map.values_mut().nth(place).filter(|value| !value.is_empty()) {
+            let index = usize::try_from(random.below((map.len() as u64).max(1))).unwrap_or_default();
+            if let Some(value) = map.values_mut().nth(index).filter(|value| !value.is_empty()) {
                 let at = usize::try_from(random.below(value.len() as u64)).unwrap_or_default();
                 value[at] ^= 0x10;
                 done = true;

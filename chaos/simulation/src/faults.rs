@@ -195,7 +195,7 @@ impl Simulation {
         for (_, undo) in due {
             self.net.note(format_args!("{undo:?} ends"));
             match undo {
-                Undo::Cut => self.net.mend(),
+                Undo::Cut => self.net.heal(),
                 Undo::NetworkQuality => self.net.set_quality(NetworkQuality::GOOD),
                 Undo::Full(address) => self.hosts[address].disk.set_full(false),
             }

@@ -79,7 +79,7 @@ pub(crate) enum ProcessEvent {
     None,
     Started,
     /// The node failed to start.
-    Refused(StartError),
+    StartFailed(StartError),
     /// The node stopped by itself.
     Ended(String),
 }
@@ -98,11 +98,12 @@ impl Host {
         net.note(format_args!("{} starts", self.address));
         let runtime = clock(seed);
         let results = Arc::new(Mutex::new(ProcessResults::default()));
-        let (reported, place, options) = (Arc::clone(&results), Arc::new(self.disk.clone()), self.options());
+        let (reported, data_dir, options) =
+            (Arc::clone(&results), Arc::new(self.disk.clone()), self.options());
         let transport = NodeTransport { net: net.clone(), address: self.address };
         let name = options.name.clone();
         runtime.spawn(async move {
-            let started = Node::start_at(place, options, &transport).await;
+            let started = Node::start_at(data_dir, options, &transport).await;
             let node = started.as_ref().ok().cloned();
             reported.lock().started = Some(started);
             if let Some(node) = node {
@@ -136,7 +137,7 @@ impl Host {
         }
         match started {
             None => ProcessEvent::None,
-            Some(Err(error)) => ProcessEvent::Refused(error),
+            Some(Err(error)) => ProcessEvent::StartFailed(error),
             Some(Ok(node)) => {
                 net.join(
                     self.address,

@@ -143,7 +143,7 @@ impl Total {
     }
 
     fn print(&self, took: Duration) {
-        let [done, refused, unknown] = self.calls;
+        let [done, rejected, unknown] = self.calls;
         let minutes = took.as_secs_f64() / 60.0;
         println!(
             "{} seeds in {:.1} s ({:.0} per minute), {:.0} s of simulated time, {} events",
@@ -154,7 +154,7 @@ impl Total {
             self.events
         );
         println!(
-            "{} revisions; requests: {done} successful, {refused} rejected, {unknown} unknown",
+            "{} revisions; requests: {done} successful, {rejected} rejected, {unknown} unknown",
             self.revisions
         );
         let faults = self.faults.iter().map(|(fault, count)| format!("{fault} {count}"));

@@ -14,7 +14,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// Timeout of a membership change.
-const PATIENCE: Duration = Duration::from_secs(20);
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Number of addresses without a machine: if all of them became voting members, the others would lose their quorum.
 const TYPOS: usize = 3;
@@ -159,10 +159,11 @@ impl Operator {
         work: impl FnOnce(Node) -> BoxFuture<'static, Outcome<T>> + Send + 'static,
     ) -> Option<Outcome<T>> {
         let to = usize::try_from(self.random.below(self.hosts)).unwrap_or_default();
-        let options = RequestOptions { from: CLIENTS, to, member: None, time: PATIENCE, kind: "operate" };
-        let answered: Result<Outcome<T>, PeerError> =
+        let options =
+            RequestOptions { from: CLIENTS, to, member: None, time: CHANGE_TIMEOUT, kind: "operate" };
+        let response: Result<Outcome<T>, PeerError> =
             self.net.call(options, move |node| async move { Ok(work(node).await) }.boxed()).await;
-        answered.ok()
+        response.ok()
     }
 
     fn address(&self) -> Address {

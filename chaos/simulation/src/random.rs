@@ -37,7 +37,7 @@ impl Random {
 
     /// Random element; `None` if the slice is empty.
     pub(crate) fn pick<'a, T>(&mut self, among: &'a [T]) -> Option<&'a T> {
-        let place = usize::try_from(self.below((among.len() as u64).max(1))).ok()?;
-        among.get(place)
+        let index = usize::try_from(self.below((among.len() as u64).max(1))).ok()?;
+        among.get(index)
     }
 }

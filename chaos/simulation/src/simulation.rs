@@ -86,10 +86,10 @@ pub(crate) struct Simulation {
     /// Time at which the log of each node failed.
     log_failed: Vec<Option<u64>>,
     /// IDs of members that have detected their removal.
-    departed: BTreeSet<u64>,
+    removed_members: BTreeSet<u64>,
     /// The only node whose stored data may be damaged: a cluster of three can't always recover if two are damaged.
     decays: Option<Address>,
-    refusals: u64,
+    failed_starts: u64,
 }
 
 /// Simulates a seed. With `prints_trace`, the trace is printed.
@@ -126,9 +126,9 @@ impl Simulation {
             broken: Vec::new(),
             restarts: vec![None; HOSTS],
             log_failed: vec![None; HOSTS],
-            departed: BTreeSet::new(),
+            removed_members: BTreeSet::new(),
             decays: None,
-            refusals: 0,
+            failed_starts: 0,
         }
     }
 
@@ -239,12 +239,12 @@ impl Simulation {
                         self.broken.push(format!("node {address} started without its log"));
                     }
                 }
-                ProcessEvent::Refused(error) => {
+                ProcessEvent::StartFailed(error) => {
                     self.net.note(format_args!("{address} failed to start: {error}"));
-                    if !self.may_refuse(address, &error) {
+                    if !self.may_fail_to_start(address, &error) {
                         self.broken.push(format!("node {address} failed to start: {error}"));
                     }
-                    self.refusals += 1;
+                    self.failed_starts += 1;
                     self.end(address, false);
                 }
                 ProcessEvent::Ended(why) => {
@@ -270,7 +270,7 @@ impl Simulation {
         let departs =
             why.contains("was removed from the cluster") && self.pending.lock().unwanted.contains(&id);
         if departs {
-            self.departed.insert(id);
+            self.removed_members.insert(id);
             self.wipe(address);
         }
         departs
@@ -287,7 +287,7 @@ impl Simulation {
     }
 
     /// Whether the error is a consequence of an injected fault.
-    fn may_refuse(&mut self, address: Address, error: &StartError) -> bool {
+    fn may_fail_to_start(&mut self, address: Address, error: &StartError) -> bool {
         let disk = &mut self.hosts[address].disk;
         match error {
             // The log is mounted again for the next start.
@@ -413,7 +413,7 @@ impl Simulation {
                 self.check_node(address, true);
                 let Some(node) = self.hosts[address].node() else { continue };
                 let members = self.clients.block_on(node.members(false)).unwrap_or_default();
-                let stayed = members.iter().filter(|member| self.departed.contains(&member.id));
+                let stayed = members.iter().filter(|member| self.removed_members.contains(&member.id));
                 self.broken.extend(
                     stayed.map(|member| format!("{:x} was removed, but is still a member", member.id)),
                 );
@@ -426,11 +426,11 @@ impl Simulation {
         let (trace, events) = self.net.trace();
         let counts = &self.records.counts;
         let calls =
-            [&counts.done, &counts.refused, &counts.unknown].map(|count| count.load(Ordering::Relaxed));
+            [&counts.done, &counts.rejected, &counts.unknown].map(|count| count.load(Ordering::Relaxed));
         let mut faults: Vec<(String, u64)> =
             self.faults.iter().map(|(fault, count)| (format!("{fault:?}"), *count)).collect();
         faults.push(("MembersChanged".to_owned(), self.pending.lock().changes));
-        faults.push(("StartsRefused".to_owned(), self.refusals));
+        faults.push(("FailedStarts".to_owned(), self.failed_starts));
         let millis = self.net.now() / 1000;
         for address in 0..HOSTS {
             self.hosts[address].crash(&self.net, None);

@@ -18,7 +18,7 @@ use streams::{End, Opening, Update};
 use tokio::runtime::Handle;
 
 /// Timeout for starting a watch.
-const PATIENCE: Duration = Duration::from_secs(5);
+const START_TIMEOUT: Duration = Duration::from_secs(5);
 /// One out of this many progress notifications makes the client disconnect.
 const LEAVES: u64 = 12;
 
@@ -43,7 +43,7 @@ impl Watcher {
             let host = usize::try_from(self.random.below(self.hosts)).unwrap_or_default();
             if let Some(updates) = self.begin(host, next).await {
                 self.watched.lock().begin(next);
-                if let Some(compacted) = self.follow(updates, &mut next).await {
+                if let Some(compacted) = self.record_events(updates, &mut next).await {
                     self.net.note(format_args!("a watch is restarted at the compact revision {compacted}"));
                     next = Revision::new(compacted);
                 }
@@ -61,7 +61,8 @@ impl Watcher {
         let over_etcd_api = self.random.one_in(2);
         let progress_interval = Duration::from_millis(self.random.within(10, 400));
         let opening = Opening { range, prev, from, over_etcd_api, progress_interval };
-        let options = RequestOptions { from: CLIENTS, to: host, member: None, time: PATIENCE, kind: "watch" };
+        let options =
+            RequestOptions { from: CLIENTS, to: host, member: None, time: START_TIMEOUT, kind: "watch" };
         let begun = self.net.call(options, move |node| {
             async move {
                 Handle::current().spawn(streams::serve(node, opening, outlet));
@@ -73,7 +74,7 @@ impl Watcher {
     }
 
     /// Records events until the watch ends. Returns the compact revision if it was canceled by compaction.
-    async fn follow(&mut self, mut updates: Updates, next: &mut Revision) -> Option<u64> {
+    async fn record_events(&mut self, mut updates: Updates, next: &mut Revision) -> Option<u64> {
         while let Some(update) = updates.next().await {
             match update {
                 Ok(update) => {

@@ -14,8 +14,8 @@ pub struct LeasedKey {
     pub ttl: Duration,
     /// Time of the last successful grant or keepalive request; the lease must live for at least its TTL from then on.
     pub renewed: Instant,
-    /// Time at which a keepalive was answered with "lease not found".
-    pub refused: Option<Instant>,
+    /// Time at which a keepalive returned "lease not found".
+    pub not_found_at: Option<Instant>,
 }
 
 /// Finds leases that expired too early or not at all. `gone` contains the deletions that a watch received, with their
@@ -28,10 +28,10 @@ pub fn leases(held: &[LeasedKey], gone: &[(Bytes, Instant)], broken: &mut Vec<St
     for lease in held {
         let due = lease.renewed + lease.ttl;
         let deletions = deletions.get(&lease.key).map_or(&[] as &[_], Vec::as_slice);
-        if let Some(refused) = lease.refused
-            && refused < due
+        if let Some(not_found_at) = lease.not_found_at
+            && not_found_at < due
         {
-            let early = due - refused;
+            let early = due - not_found_at;
             broken
                 .push(format!("the lease of {:?} was not found {early:?} before it could expire", lease.key));
         }
@@ -58,7 +58,8 @@ mod tests {
     fn early_repeated_and_missing_expirations_are_detected() {
         let begun = Instant::now();
         let after = |seconds| begun + Duration::from_secs(seconds);
-        let held = LeasedKey { key: "k".into(), ttl: Duration::from_secs(5), renewed: begun, refused: None };
+        let held =
+            LeasedKey { key: "k".into(), ttl: Duration::from_secs(5), renewed: begun, not_found_at: None };
         let broken = |held: &LeasedKey, gone: &[u64]| {
             let gone: Vec<_> = gone.iter().map(|seconds| (held.key.clone(), after(*seconds))).collect();
             let mut broken = Vec::new();
@@ -70,10 +71,10 @@ mod tests {
         assert_eq!(broken(&held, &[]), 1, "never");
         assert_eq!(broken(&held, &[6, 7]), 1, "twice");
         assert_eq!(
-            broken(&LeasedKey { refused: Some(after(3)), ..held.clone() }, &[6]),
+            broken(&LeasedKey { not_found_at: Some(after(3)), ..held.clone() }, &[6]),
             1,
             "not found too early"
         );
-        assert_eq!(broken(&LeasedKey { refused: Some(after(8)), ..held }, &[6]), 0);
+        assert_eq!(broken(&LeasedKey { not_found_at: Some(after(8)), ..held }, &[6]), 0);
     }
 }

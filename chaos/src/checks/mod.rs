@@ -202,9 +202,9 @@ mod tests {
     fn missing_repeated_reordered_and_invented_events_are_detected() {
         let calls = [written(0, 0, 1, 2, 0), written(0, 1, 2, 3, 2)];
         let (one, two) = (event(0, Some(1), 2), event(1, Some(2), 3));
-        let is_found = |events: &[KeyEvent], left: &[(u32, u64)], words: &str| {
+        let is_found = |events: &[KeyEvent], left: &[(u32, u64)], message: &str| {
             let broken = broken(&calls, events, left);
-            assert!(broken.iter().any(|broken| broken.contains(words)), "{words}: {broken:?}");
+            assert!(broken.iter().any(|broken| broken.contains(message)), "{message}: {broken:?}");
         };
         let both = [(0, 1), (1, 2)];
         is_found(std::slice::from_ref(&two), &both, "never delivered");

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, HashMap};
 /// Response of one read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeyRead {
-    /// Member that answered; `None` if any member may have answered.
+    /// Member that responded; `None` if it may have been any member.
     pub member: Option<usize>,
     /// Incarnation of the member's process, if it did not change during the read.
     pub life: Option<u64>,

@@ -131,14 +131,14 @@ async fn hold(storage: &Etcd, key: Bytes, keeps: u32) -> Result<Option<LeasedKey
         Err(Error::LeaseNotFound) => return Ok(None),
         written => drop(written?),
     }
-    let mut refused = None;
+    let mut not_found_at = None;
     for _ in 0..keeps {
         tokio::time::sleep(KEEP).await;
         let begun = Instant::now();
         match storage.lease_keep_alive(id).await {
             Ok(_) => renewed = begun,
             Err(Error::LeaseNotFound) => {
-                refused = Some(Instant::now());
+                not_found_at = Some(Instant::now());
                 break;
             }
             // The keepalive may not have been applied, so the last known one still counts.
@@ -146,7 +146,7 @@ async fn hold(storage: &Etcd, key: Bytes, keeps: u32) -> Result<Option<LeasedKey
             Err(error) => return Err(error),
         }
     }
-    Ok(Some(LeasedKey { key, ttl, renewed, refused }))
+    Ok(Some(LeasedKey { key, ttl, renewed, not_found_at }))
 }
 
 async fn watch(storage: Arc<Etcd>, gone: Gone, revision: Arc<AtomicU64>) -> Result<(), Error> {

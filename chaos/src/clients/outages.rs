@@ -7,10 +7,10 @@ use tokio::time::Instant;
 
 /// Longest outages.
 #[derive(Debug)]
-pub(crate) struct Outages(Mutex<Known>);
+pub(crate) struct Outages(Mutex<OutageState>);
 
 #[derive(Debug)]
-struct Known {
+struct OutageState {
     fault: &'static str,
     writes: Gap,
     reads: Gap,
@@ -27,7 +27,7 @@ struct Gap {
 impl Outages {
     pub(crate) fn new(fault: &'static str) -> Outages {
         let gap = || Gap { since: Instant::now(), fault, longest: BTreeMap::new() };
-        Outages(Mutex::new(Known { fault, writes: gap(), reads: gap() }))
+        Outages(Mutex::new(OutageState { fault, writes: gap(), reads: gap() }))
     }
 
     /// Attributes outages to this fault from now on.
@@ -37,23 +37,23 @@ impl Outages {
 
     /// Records an acknowledged write.
     pub(crate) fn written(&self) {
-        let mut known = self.0.lock();
-        let fault = known.fault;
-        known.writes.end(fault);
+        let mut state = self.0.lock();
+        let fault = state.fault;
+        state.writes.end(fault);
     }
 
     /// Records a successful linearizable read.
     pub(crate) fn read(&self) {
-        let mut known = self.0.lock();
-        let fault = known.fault;
-        known.reads.end(fault);
+        let mut state = self.0.lock();
+        let fault = state.fault;
+        state.reads.end(fault);
     }
 
     /// Longest outages of writes and reads during a fault.
     pub(crate) fn longest(&self, fault: &str) -> (Duration, Duration) {
-        let known = self.0.lock();
+        let state = self.0.lock();
         let of = |gap: &Gap| gap.longest.get(fault).copied().unwrap_or_default();
-        (of(&known.writes), of(&known.reads))
+        (of(&state.writes), of(&state.reads))
     }
 }
 

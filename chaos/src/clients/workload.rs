@@ -26,7 +26,7 @@ const PAUSE_MAX: u64 = 30;
 pub(crate) struct Workload {
     clients: JoinSet<()>,
     over: Arc<AtomicBool>,
-    pub(crate) refusals: Arc<Refusals>,
+    pub(crate) rejections: Arc<Rejections>,
     /// Real time of each acknowledged write, for the report.
     acknowledged: Arc<Mutex<Vec<(Revision, Instant)>>>,
     values: Arc<AtomicU64>,
@@ -34,7 +34,7 @@ pub(crate) struct Workload {
 
 /// Number of operations that were certainly not applied.
 #[derive(Debug, Default)]
-pub(crate) struct Refusals {
+pub(crate) struct Rejections {
     /// Writes that were rejected because disks were full.
     pub(crate) no_space: AtomicU64,
     /// All others: no leader, or no connection.
@@ -48,7 +48,7 @@ struct Client {
     history: Arc<History>,
     values: Arc<AtomicU64>,
     random: StdRng,
-    refusals: Arc<Refusals>,
+    rejections: Arc<Rejections>,
     outages: Arc<Outages>,
     acknowledged: Arc<Mutex<Vec<(Revision, Instant)>>>,
 }
@@ -66,7 +66,7 @@ impl Workload {
         let mut workload = Workload {
             clients: JoinSet::new(),
             over: Arc::default(),
-            refusals: Arc::default(),
+            rejections: Arc::default(),
             acknowledged: Arc::default(),
             values: Arc::new(AtomicU64::new(1)),
         };
@@ -80,7 +80,7 @@ impl Workload {
                 history: Arc::clone(history),
                 values: Arc::clone(&workload.values),
                 random: StdRng::seed_from_u64(seed.wrapping_add(u64::from(index) + 1)),
-                refusals: Arc::clone(&workload.refusals),
+                rejections: Arc::clone(&workload.rejections),
                 outages: Arc::clone(outages),
                 acknowledged: Arc::clone(&workload.acknowledged),
             };
@@ -144,7 +144,7 @@ impl Client {
         let found = match self.storage.range(RangeRequest::new(KeyRange::key(name(key)))).await {
             Ok(found) => found,
             Err(_) => {
-                self.refusals.others.fetch_add(1, Ordering::Relaxed);
+                self.rejections.others.fetch_add(1, Ordering::Relaxed);
                 return None;
             }
         };
@@ -154,9 +154,9 @@ impl Client {
 
     async fn write(&self, key: u32, request: KeyRequest) -> Option<CallOutcome> {
         match self.storage.txn(txn(key, request)).await {
-            Ok(response) if !response.succeeded => Some(CallOutcome::Refused),
+            Ok(response) if !response.succeeded => Some(CallOutcome::Rejected),
             Ok(response) => match response.responses.first() {
-                Some(OpResponse::Delete { deleted: 0 }) => Some(CallOutcome::Refused),
+                Some(OpResponse::Delete { deleted: 0 }) => Some(CallOutcome::Rejected),
                 _ => {
                     self.outages.written();
                     self.acknowledged.lock().push((response.revision, Instant::now()));
@@ -164,12 +164,12 @@ impl Client {
                 }
             },
             Err(error) if is_full(&error) => {
-                self.refusals.no_space.fetch_add(1, Ordering::Relaxed);
+                self.rejections.no_space.fetch_add(1, Ordering::Relaxed);
                 None
             }
             Err(error) if error.may_have_applied() => Some(CallOutcome::Unknown),
             Err(_) => {
-                self.refusals.others.fetch_add(1, Ordering::Relaxed);
+                self.rejections.others.fetch_add(1, Ordering::Relaxed);
                 None
             }
         }

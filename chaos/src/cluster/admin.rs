@@ -124,7 +124,7 @@ impl Admin {
         let mut member = MaintenanceClient::new(self.channel(index)?);
         let response = member.hash_kv(wire::HashKvRequest { revision }).await;
         let response =
-            response.map_err(|status| self.unwell(format!("m{index} returned no hash: {status}")))?;
+            response.map_err(|status| self.unhealthy(format!("m{index} returned no hash: {status}")))?;
         let response = response.into_inner();
         Ok((response.hash, response.compact_revision))
     }
@@ -154,16 +154,16 @@ impl Admin {
             }
             tokio::time::sleep(PAUSE).await;
         }
-        Err(self.unwell(format!("m{index} could not be {what}: {why}")))
+        Err(self.unhealthy(format!("m{index} could not be {what}: {why}")))
     }
 
     fn channel(&self, index: usize) -> Result<Channel, Failure> {
         let endpoint = Endpoint::from_shared(self.client_urls[index].clone());
-        let endpoint = endpoint.map_err(|error| self.unwell(format!("m{index}: {error}")))?;
+        let endpoint = endpoint.map_err(|error| self.unhealthy(format!("m{index}: {error}")))?;
         Ok(endpoint.timeout(ASK_MAX).connect_timeout(CONNECT_MAX).connect_lazy())
     }
 
-    fn unwell(&self, what: String) -> Failure {
-        Failure::Unwell { what, directory: self.directory.clone() }
+    fn unhealthy(&self, what: String) -> Failure {
+        Failure::Unhealthy { what, directory: self.directory.clone() }
     }
 }

@@ -60,10 +60,10 @@ impl Member {
         let log = File::options().create(true).append(true).open(&self.log)?;
         let (client, peer) = (self.client_url(), self.peer_url());
         // A write beyond the file size limit must fail with an error, not with the signal SIGXFSZ.
-        let words = self.enter.iter().map(String::as_str).chain(["env", "--ignore-signal=XFSZ"]);
-        let words: Vec<&str> = words.collect();
-        let child = Command::new(words[0])
-            .args(&words[1..])
+        let argv = self.enter.iter().map(String::as_str).chain(["env", "--ignore-signal=XFSZ"]);
+        let argv: Vec<&str> = argv.collect();
+        let child = Command::new(argv[0])
+            .args(&argv[1..])
             .arg(binary)
             .args(["storage", "--name", &self.name])
             .arg("--data-dir")

@@ -29,7 +29,7 @@ pub(crate) struct Cluster {
     binary: PathBuf,
     /// Directory of the logs, and of the data directories of a failed run.
     directory: PathBuf,
-    is_ours: bool,
+    is_temporary: bool,
     pub(crate) environment: Environment,
     pub(crate) members: Vec<Member>,
 }
@@ -42,14 +42,14 @@ impl Cluster {
         directory: Option<&Path>,
         why_not: Option<String>,
     ) -> Result<Cluster, Failure> {
-        let binary = binary.map_or_else(beside, |binary| Ok(binary.to_owned()))?;
+        let binary = binary.map_or_else(sibling_binary, |binary| Ok(binary.to_owned()))?;
         if !binary.is_file() {
             return Err(Failure::NoBinary(binary));
         }
         // Process IDs are not unique across PID namespaces.
-        let ours = || std::env::temp_dir().join(format!("pintle-chaos-{:08x}", rand::random::<u32>()));
-        let is_ours = directory.is_none();
-        let directory = directory.map_or_else(ours, Path::to_owned);
+        let temporary = || std::env::temp_dir().join(format!("pintle-chaos-{:08x}", rand::random::<u32>()));
+        let is_temporary = directory.is_none();
+        let directory = directory.map_or_else(temporary, Path::to_owned);
         std::fs::create_dir_all(&directory)?;
         let environment = Environment::prepare(count, &directory, why_not)?;
         let ports = if environment.network.supports_faults() {
@@ -71,7 +71,7 @@ impl Cluster {
             process: None,
         };
         let members = ports.chunks(2).enumerate().map(member).collect();
-        let mut cluster = Cluster { binary, directory, is_ours, environment, members };
+        let mut cluster = Cluster { binary, directory, is_temporary, environment, members };
         for index in 0..count {
             cluster.run(index)?;
         }
@@ -137,8 +137,8 @@ impl Cluster {
     }
 
     /// Waits until a member has ended by itself. Returns false after the timeout.
-    pub(crate) async fn await_end(&mut self, index: usize, patience: Duration) -> Result<bool, Failure> {
-        let deadline = Instant::now() + patience;
+    pub(crate) async fn await_end(&mut self, index: usize, timeout: Duration) -> Result<bool, Failure> {
+        let deadline = Instant::now() + timeout;
         while !self.members[index].has_exited() {
             if Instant::now() > deadline {
                 return Ok(false);
@@ -169,7 +169,7 @@ impl Cluster {
 
     /// Removes all faults, starts stopped members, and waits until all members respond.
     pub(crate) async fn heal(&mut self) -> Result<(), Failure> {
-        self.environment.network.mend()?;
+        self.environment.network.heal()?;
         for index in 0..self.len() {
             if self.is_running(index) {
                 self.hold(index, false)?;
@@ -182,12 +182,14 @@ impl Cluster {
             let client = self.client_of(index)?;
             while let Err(error) = client.revision().await {
                 if self.members[index].has_exited() {
-                    let words = self.members[index].log_tail();
-                    return Err(self.unwell(format!("m{index} ended during recovery:\n{words}")));
+                    let log = self.members[index].log_tail();
+                    return Err(self.unhealthy(format!("m{index} ended during recovery:\n{log}")));
                 }
                 if Instant::now() > deadline {
                     let within = HEAL_MAX.as_secs();
-                    return Err(self.unwell(format!("m{index} does not respond within {within} s: {error}")));
+                    return Err(
+                        self.unhealthy(format!("m{index} does not respond within {within} s: {error}"))
+                    );
                 }
                 tokio::time::sleep(PAUSE).await;
             }
@@ -195,8 +197,8 @@ impl Cluster {
         Ok(())
     }
 
-    pub(crate) fn unwell(&self, what: String) -> Failure {
-        Failure::Unwell { what, directory: self.directory.clone() }
+    pub(crate) fn unhealthy(&self, what: String) -> Failure {
+        Failure::Unhealthy { what, directory: self.directory.clone() }
     }
 
     /// Kills all members. Their files are kept after a failed run.
@@ -205,7 +207,7 @@ impl Cluster {
             // Member processes end with this one in any case.
             let _ = self.kill(index).await;
         }
-        if is_good && self.is_ours {
+        if is_good && self.is_temporary {
             let removed = self.environment.disks.iter().try_for_each(Disk::remove);
             if let Err(failure) = removed.and_then(|()| Ok(std::fs::remove_dir_all(&self.directory)?)) {
                 println!("can't remove {}: {failure}", self.directory.display());
@@ -221,10 +223,10 @@ impl Cluster {
         let disks = self.members.iter().zip(&self.environment.disks);
         for (member, _) in disks.filter(|(_, disk)| disk.is_device()) {
             let copy = self.directory.join(format!("files-of-{}", member.name));
-            let words = ["cp", "-a", "--sparse=always"].map(str::to_owned);
+            let argv = ["cp", "-a", "--sparse=always"].map(str::to_owned);
             let paths = [&member.disk, &copy].map(|path| path.display().to_string());
-            let words: Vec<&str> = words.iter().chain(&paths).map(String::as_str).collect();
-            if let Err(failure) = crate::environment::tool::run(&words) {
+            let argv: Vec<&str> = argv.iter().chain(&paths).map(String::as_str).collect();
+            if let Err(failure) = crate::environment::tool::run(&argv) {
                 println!("can't copy the data directory of {}: {failure}", member.name);
             }
         }
@@ -232,6 +234,6 @@ impl Cluster {
 }
 
 /// Path of `pintle` in the directory of this program.
-fn beside() -> Result<PathBuf, Failure> {
+fn sibling_binary() -> Result<PathBuf, Failure> {
     Ok(std::env::current_exe()?.with_file_name("pintle"))
 }

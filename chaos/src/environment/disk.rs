@@ -36,7 +36,7 @@ pub(crate) enum Disk {
     /// A separate file system on a loop device.
     Device {
         /// Mount point of the tmpfs.
-        stuff: PathBuf,
+        tmpfs: PathBuf,
         /// Whether a power loss can be simulated.
         can_lose_power: bool,
     },
@@ -45,15 +45,15 @@ pub(crate) enum Disk {
 impl Disk {
     /// Creates a device in `directory`. Requires separate mount namespaces.
     pub(crate) fn device(directory: &Path, index: usize) -> Result<Disk, Failure> {
-        let stuff = directory.join(format!("disk-{index}"));
-        std::fs::create_dir_all(&stuff)?;
+        let tmpfs = directory.join(format!("disk-{index}"));
+        std::fs::create_dir_all(&tmpfs)?;
         let size = format!("size={}", DEVICE_BYTES + OVERHEAD_BYTES);
-        run(&["mount", "-t", "tmpfs", "-o", &size, "pintle-chaos", text(&stuff)])?;
-        let device = stuff.join("device");
+        run(&["mount", "-t", "tmpfs", "-o", &size, "pintle-chaos", text(&tmpfs)])?;
+        let device = tmpfs.join("device");
         File::create(&device)?.set_len(DEVICE_BYTES)?;
         run(&["mkfs.ext4", "-q", "-F", "-b", "4096", text(&device)])?;
-        std::fs::create_dir(stuff.join("mounted"))?;
-        let disk = Disk::Device { stuff, can_lose_power: exists("python3") };
+        std::fs::create_dir(tmpfs.join("mounted"))?;
+        let disk = Disk::Device { tmpfs, can_lose_power: exists("python3") };
         disk.mount()?;
         Ok(disk)
     }
@@ -62,7 +62,7 @@ impl Disk {
     pub(crate) fn path(&self) -> PathBuf {
         match self {
             Disk::Directory(path) => path.clone(),
-            Disk::Device { stuff, .. } => stuff.join("mounted"),
+            Disk::Device { tmpfs, .. } => tmpfs.join("mounted"),
         }
     }
 
@@ -95,13 +95,13 @@ impl Disk {
 
     /// Makes writes to unused blocks fail.
     pub(crate) fn breaks(&self) -> Result<(), Failure> {
-        let Disk::Device { stuff, .. } = self else { return Ok(()) };
+        let Disk::Device { tmpfs, .. } = self else { return Ok(()) };
         // Concurrent writes increase the usage, so the limit is raised until it is accepted.
         let mut slack = SLACK_BYTES;
         loop {
-            let made_of = rustix::fs::statvfs(stuff).map_err(std::io::Error::from)?;
+            let made_of = rustix::fs::statvfs(tmpfs).map_err(std::io::Error::from)?;
             let used = made_of.f_blocks.saturating_sub(made_of.f_bfree) * made_of.f_frsize;
-            match run(&["mount", "-o", &format!("remount,size={}", used + slack), text(stuff)]) {
+            match run(&["mount", "-o", &format!("remount,size={}", used + slack), text(tmpfs)]) {
                 Ok(_) => return Ok(()),
                 Err(failure) if slack > SLACK_MAX => return Err(failure),
                 Err(_) => slack *= 2,
@@ -110,12 +110,12 @@ impl Disk {
     }
 
     /// Repairs the device and its file system, which must not be in use.
-    pub(crate) fn mend(&self) -> Result<(), Failure> {
-        let Disk::Device { stuff, .. } = self else { return Ok(()) };
+    pub(crate) fn repair(&self) -> Result<(), Failure> {
+        let Disk::Device { tmpfs, .. } = self else { return Ok(()) };
         run(&["umount", text(&self.path())])?;
         let size = format!("remount,size={}", DEVICE_BYTES + OVERHEAD_BYTES);
-        run(&["mount", "-o", &size, text(stuff)])?;
-        match run(&["e2fsck", "-y", text(&stuff.join("device"))]) {
+        run(&["mount", "-o", &size, text(tmpfs)])?;
+        match run(&["e2fsck", "-y", text(&tmpfs.join("device"))]) {
             // Exit status 1 means that errors were corrected.
             Ok(_) | Err(Failure::Tool { .. }) => {}
             Err(failure) => return Err(failure),
@@ -136,15 +136,15 @@ impl Disk {
 
     /// Unmounts the device and deletes its contents.
     pub(crate) fn remove(&self) -> Result<(), Failure> {
-        let Disk::Device { stuff, .. } = self else { return Ok(()) };
+        let Disk::Device { tmpfs, .. } = self else { return Ok(()) };
         run(&["umount", text(&self.path())])?;
-        run(&["umount", text(stuff)]).map(drop)
+        run(&["umount", text(tmpfs)]).map(drop)
     }
 
     /// Mounts the device with `discard`, so that deleted files free space on the tmpfs.
     fn mount(&self) -> Result<(), Failure> {
-        let Disk::Device { stuff, .. } = self else { return Ok(()) };
-        run(&["mount", "-o", "loop,discard", text(&stuff.join("device")), text(&self.path())])?;
+        let Disk::Device { tmpfs, .. } = self else { return Ok(()) };
+        run(&["mount", "-o", "loop,discard", text(&tmpfs.join("device")), text(&self.path())])?;
         // Linux (6.18) reports a partial write to a loop device as a success, also to fsync. Requests of a single page
         // can't be partial.
         let device = std::fs::metadata(self.path())?.dev();

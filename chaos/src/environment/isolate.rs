@@ -26,9 +26,9 @@ pub(crate) fn obstacle() -> Option<String> {
     if let Some(missing) = TOOLS.iter().find(|tool| !exists(tool)) {
         return Some(format!("the program `{missing}` is not installed"));
     }
-    let mut words = UNSHARE.to_vec();
-    words.push("true");
-    run(&words).err().map(|failure| failure.to_string())
+    let mut argv = UNSHARE.to_vec();
+    argv.push("true");
+    run(&argv).err().map(|failure| failure.to_string())
 }
 
 /// Executes this program again inside of new namespaces. Only returns on failure.

@@ -89,7 +89,7 @@ impl Network {
         }
     }
 
-    /// Drops all packets from one member to another until [`mend`](Self::mend).
+    /// Drops all packets from one member to another until [`heal`](Self::heal).
     pub(crate) fn cut(&mut self, from: usize, to: usize) -> Result<(), Failure> {
         let Network::Namespaces { cut, .. } = self else { return Ok(()) };
         if cut.insert((from, to)) {
@@ -98,8 +98,8 @@ impl Network {
         Ok(())
     }
 
-    /// Drops all packets from a member to clients until [`mend`](Self::mend): requests are executed, but their
-    /// responses are lost.
+    /// Drops all packets from a member to clients until [`heal`](Self::heal): requests are executed, but
+    /// their responses are lost.
     pub(crate) fn mute(&mut self, index: usize) -> Result<(), Failure> {
         let Network::Namespaces { mute, .. } = self else { return Ok(()) };
         if mute.insert(index) {
@@ -108,7 +108,7 @@ impl Network {
         Ok(())
     }
 
-    /// Makes the link to a member slow or lossy until [`mend`](Self::mend).
+    /// Makes the link to a member slow or lossy until [`heal`](Self::heal).
     pub(crate) fn spoil(&mut self, index: usize, line: LinkFault) -> Result<(), Failure> {
         let Network::Namespaces { bad, .. } = self else { return Ok(()) };
         bad.insert(index);
@@ -131,7 +131,7 @@ impl Network {
     }
 
     /// Removes all faults.
-    pub(crate) fn mend(&mut self) -> Result<(), Failure> {
+    pub(crate) fn heal(&mut self) -> Result<(), Failure> {
         let Network::Namespaces { cut, mute, bad } = self else { return Ok(()) };
         for (from, to) in std::mem::take(cut) {
             rule("del", from, to)?;

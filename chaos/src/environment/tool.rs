@@ -7,9 +7,9 @@ use std::process::{Command, Stdio};
 ///
 /// # Errors
 /// [`Failure::Tool`] with its standard error.
-pub(crate) fn run(words: &[&str]) -> Result<String, Failure> {
-    let failed = |why: String| Failure::Tool { command: words.join(" "), why };
-    let (program, arguments) = words.split_first().ok_or_else(|| failed("empty command".to_owned()))?;
+pub(crate) fn run(argv: &[&str]) -> Result<String, Failure> {
+    let failed = |why: String| Failure::Tool { command: argv.join(" "), why };
+    let (program, arguments) = argv.split_first().ok_or_else(|| failed("empty command".to_owned()))?;
     let output = Command::new(program).args(arguments).stdin(Stdio::null()).output();
     let output = output.map_err(|error| failed(error.to_string()))?;
     if output.status.success() {

@@ -12,7 +12,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Timeout for a member to reject its data directory.
-const REFUSE_MAX: Duration = Duration::from_secs(30);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Timeout until another member has a suitable snapshot.
 const FETCH_MAX: Duration = Duration::from_secs(90);
 /// A member that is still running after this time has started successfully.
@@ -32,8 +32,8 @@ impl Nemesis {
             let offset = self.random.random_range(0..largest.1.max(1));
             flip(&largest.0, offset)?;
         }
-        let words = self.up(cluster, index).await?;
-        self.note(if words.contains("set aside") { "state rebuilt" } else { "not detected" });
+        let log = self.up(cluster, index).await?;
+        self.note(if log.contains("set aside") { "state rebuilt" } else { "not detected" });
         Ok(())
     }
 
@@ -61,11 +61,11 @@ impl Nemesis {
             }
         }
         cluster.heal().await?;
-        let words = cluster.members[index].log_since(length);
-        if !snapshots.is_empty() && !words.contains("a snapshot can't be used") {
+        let log = cluster.members[index].log_since(length);
+        if !snapshots.is_empty() && !log.contains("a snapshot can't be used") {
             self.broken(format!("m{index} did not detect a bit flip in its latest snapshot"));
         }
-        self.note(match (words.contains("asking the other members"), snapshots.len() > flipped) {
+        self.note(match (log.contains("asking the other members"), snapshots.len() > flipped) {
             (true, _) => "restored from another member",
             (false, true) => "restored from the older snapshot",
             (false, false) => "restored from the log",
@@ -73,7 +73,7 @@ impl Nemesis {
         Ok(())
     }
 
-    /// The member must refuse to start and report the position of the damage. It is then replaced.
+    /// The member must fail to start and report the position of the damage. It is then replaced.
     pub(super) async fn flip_log(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
         let index = self.down(cluster).await?;
         let mut segments = files(&cluster.members[index].directory().join("log"))?;
@@ -91,7 +91,7 @@ impl Nemesis {
         let (path, at, length) = records[self.random.random_range(0..records.len())];
         flip(path, at + self.random.random_range(0..length))?;
         let expected = "is damaged at byte";
-        self.must_refuse(cluster, index, expected).await?;
+        self.expect_failed_start(cluster, index, expected).await?;
         cluster.replace(index).await?;
         self.note("rejected, member replaced");
         cluster.heal().await
@@ -104,7 +104,7 @@ impl Nemesis {
         cluster.admin().is_announced(index).await?;
         self.kill(cluster, index).await?;
         cluster.lose_directory(index)?;
-        self.must_refuse(cluster, index, "can't come back under its old id").await?;
+        self.expect_failed_start(cluster, index, "can't come back under its old id").await?;
         cluster.replace(index).await?;
         self.note("rejected, member replaced");
         cluster.heal().await
@@ -126,16 +126,21 @@ impl Nemesis {
         Ok(cluster.members[index].log_since(length))
     }
 
-    async fn must_refuse(&mut self, cluster: &mut Cluster, index: usize, words: &str) -> Result<(), Failure> {
+    async fn expect_failed_start(
+        &mut self,
+        cluster: &mut Cluster,
+        index: usize,
+        message: &str,
+    ) -> Result<(), Failure> {
         let length = cluster.members[index].log_length();
         cluster.run(index)?;
-        if !cluster.await_end(index, REFUSE_MAX).await? {
-            self.broken(format!("m{index} started, but must be rejected: {words}"));
+        if !cluster.await_end(index, EXIT_TIMEOUT).await? {
+            self.broken(format!("m{index} started, but must be rejected: {message}"));
             return cluster.kill(index).await;
         }
         let output = cluster.members[index].log_since(length);
-        if !output.contains(words) {
-            self.broken(format!("m{index} was rejected without the message {words:?}:\n{output}"));
+        if !output.contains(message) {
+            self.broken(format!("m{index} was rejected without the message {message:?}:\n{output}"));
         }
         Ok(())
     }

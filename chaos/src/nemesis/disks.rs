@@ -93,7 +93,7 @@ impl Nemesis {
             self.note("no write failed");
             self.kill(cluster, index).await?;
         }
-        cluster.environment.disks[index].mend()?;
+        cluster.environment.disks[index].repair()?;
         cluster.run(index)?;
         cluster.heal().await
     }
@@ -152,8 +152,8 @@ async fn write(client: &Etcd, op: Op) -> Result<(), Error> {
 }
 
 /// Whether a condition becomes true before the timeout.
-async fn within(patience: Duration, is_true: impl AsyncFn() -> bool) -> bool {
-    let deadline = Instant::now() + patience;
+async fn within(timeout: Duration, is_true: impl AsyncFn() -> bool) -> bool {
+    let deadline = Instant::now() + timeout;
     while !is_true().await {
         if Instant::now() > deadline {
             return false;

@@ -115,8 +115,8 @@ impl Nemesis {
     async fn check_for_exits(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
         for index in 0..cluster.len() {
             if cluster.members[index].has_exited() {
-                let words = cluster.members[index].log_tail();
-                self.broken(format!("m{index} stopped by itself; end of its log:\n{words}"));
+                let log = cluster.members[index].log_tail();
+                self.broken(format!("m{index} stopped by itself; end of its log:\n{log}"));
                 cluster.kill(index).await?;
                 cluster.run(index)?;
             }

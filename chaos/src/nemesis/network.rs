@@ -18,7 +18,7 @@ impl Nemesis {
             cluster.environment.network.cut(other, index)?;
         }
         self.rest(1000..7000).await;
-        cluster.environment.network.mend()
+        cluster.environment.network.heal()
     }
 
     pub(super) async fn cut_one_way(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
@@ -30,7 +30,7 @@ impl Nemesis {
         }
         self.note(if outwards { "from the leader" } else { "to the leader" });
         self.rest(1000..7000).await;
-        cluster.environment.network.mend()
+        cluster.environment.network.heal()
     }
 
     pub(super) async fn cut_pair(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
@@ -39,14 +39,14 @@ impl Nemesis {
         cluster.environment.network.cut(one, other)?;
         cluster.environment.network.cut(other, one)?;
         self.rest(1000..7000).await;
-        cluster.environment.network.mend()
+        cluster.environment.network.heal()
     }
 
     pub(super) async fn mute(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
         let index = self.any(cluster);
         cluster.environment.network.mute(index)?;
         self.rest(500..6000).await;
-        cluster.environment.network.mend()
+        cluster.environment.network.heal()
     }
 
     pub(super) async fn spoil(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
@@ -57,7 +57,7 @@ impl Nemesis {
         };
         cluster.environment.network.spoil(index, line)?;
         self.rest(2000..6000).await;
-        cluster.environment.network.mend()
+        cluster.environment.network.heal()
     }
 
     pub(super) async fn flap(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
@@ -68,7 +68,7 @@ impl Nemesis {
                 cluster.environment.network.cut(other, index)?;
             }
             self.rest(50..800).await;
-            cluster.environment.network.mend()?;
+            cluster.environment.network.heal()?;
             self.rest(20..600).await;
         }
         Ok(())

@@ -49,7 +49,7 @@ struct State {
     /// Simulated time, in microseconds.
     now: u64,
     number: u64,
-    under_way: BTreeMap<(u64, u64), Delivery>,
+    in_flight: BTreeMap<(u64, u64), Delivery>,
     random: Random,
     quality: NetworkQuality,
     /// Pairs of addresses (sender, receiver) whose messages are dropped.
@@ -98,7 +98,7 @@ impl Network {
         Network(Arc::new(Mutex::new(State {
             now: 0,
             number: 0,
-            under_way: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
             random,
             quality: NetworkQuality::GOOD,
             cut: BTreeSet::new(),
@@ -116,7 +116,7 @@ impl Network {
             let due = {
                 let mut state = self.0.lock();
                 let now = state.now;
-                match state.under_way.first_entry() {
+                match state.in_flight.first_entry() {
                     Some(first) if first.key().0 <= now => Some(first.remove()),
                     _ => None,
                 }
@@ -135,7 +135,7 @@ impl Network {
             let left = {
                 let mut state = self.0.lock();
                 state.up.clear();
-                std::mem::take(&mut state.under_way)
+                std::mem::take(&mut state.in_flight)
             };
             if left.is_empty() {
                 return;
@@ -175,7 +175,7 @@ impl Network {
         self.0.lock().cut.insert((from, to));
     }
 
-    pub(crate) fn mend(&self) {
+    pub(crate) fn heal(&self) {
         self.0.lock().cut.clear();
     }
 
@@ -219,7 +219,7 @@ impl Network {
     /// Schedules a delivery.
     fn at(&self, due: u64, delivery: Delivery) {
         let number = self.number();
-        self.0.lock().under_way.insert((due, number), delivery);
+        self.0.lock().in_flight.insert((due, number), delivery);
     }
 
     /// Unique number.
@@ -234,7 +234,7 @@ impl Network {
     fn after_end(&self, number: u64, delivery: Delivery) {
         let mut state = self.0.lock();
         let due = state.now + NOTICED;
-        state.under_way.insert((due, number), delivery);
+        state.in_flight.insert((due, number), delivery);
     }
 
     /// Sends a message. If it is lost, the delivery is dropped later.

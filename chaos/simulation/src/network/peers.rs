@@ -84,14 +84,14 @@ struct PeerConnection {
 }
 
 type Received<T> = BoxStream<'static, Result<T, PeerError>>;
-type Served<T> = futures_util::future::BoxFuture<'static, Result<T, PeerError>>;
+type ResponseFuture<T> = futures_util::future::BoxFuture<'static, Result<T, PeerError>>;
 
 impl PeerConnection {
     async fn call<T: Send + 'static>(
         &self,
         kind: &'static str,
         time: Duration,
-        work: impl FnOnce(Node) -> Served<T> + Send + 'static,
+        work: impl FnOnce(Node) -> ResponseFuture<T> + Send + 'static,
     ) -> Result<T, PeerError> {
         let options = RequestOptions {
             from: self.from.address,

@@ -12,7 +12,7 @@ use tokio::sync::{Semaphore, mpsc};
 /// Maximum number of undelivered messages per stream.
 const WINDOW: usize = 32;
 /// Duration of a partition after which a stream is reset, in microseconds.
-const PATIENCE: u64 = 2_500_000;
+const RESET_TIMEOUT: u64 = 2_500_000;
 /// Interval of delivery attempts, in microseconds.
 const AGAIN: u64 = 20_000;
 
@@ -31,13 +31,13 @@ struct Pipe<T> {
     kind: &'static str,
     /// Creates the item that reports a reset to the receiver.
     torn: fn() -> T,
-    room: Semaphore,
+    window: Semaphore,
     state: Mutex<State<T>>,
 }
 
 struct State<T> {
     /// `None` marks the end of the stream.
-    under_way: VecDeque<(u64, Option<T>)>,
+    in_flight: VecDeque<(u64, Option<T>)>,
     inlet: Option<mpsc::Sender<T>>,
     held_since: Option<u64>,
 }
@@ -51,14 +51,14 @@ pub(crate) fn pipe<T: Send + 'static>(
     torn: fn() -> T,
 ) -> (StreamSender<T>, BoxStream<'static, T>) {
     let (inlet, messages) = mpsc::channel(2 * WINDOW);
-    let state = State { under_way: VecDeque::new(), inlet: Some(inlet), held_since: None };
+    let state = State { in_flight: VecDeque::new(), inlet: Some(inlet), held_since: None };
     let pipe = Pipe {
         number: net.number(),
         from,
         to,
         kind,
         torn,
-        room: Semaphore::new(WINDOW),
+        window: Semaphore::new(WINDOW),
         state: Mutex::new(state),
     };
     let outlet = StreamSender { net: net.clone(), pipe: Arc::new(pipe), finished: false };
@@ -71,8 +71,8 @@ pub(crate) fn pipe<T: Send + 'static>(
 impl<T: Send + 'static> StreamSender<T> {
     /// Sends a message, after waiting for capacity. Returns false if the receiver is gone.
     pub(crate) async fn send(&self, message: T) -> bool {
-        let Ok(room) = self.pipe.room.acquire().await else { return false };
-        room.forget();
+        let Ok(window) = self.pipe.window.acquire().await else { return false };
+        window.forget();
         let quality = self.net.quality();
         if self.net.one_in(quality.lost) {
             self.tear();
@@ -92,8 +92,8 @@ impl<T: Send + 'static> StreamSender<T> {
         let due = self.net.arrival();
         let due = {
             let mut state = self.pipe.state.lock();
-            let due = state.under_way.back().map_or(due, |(last, _)| due.max(*last));
-            state.under_way.push_back((due, message));
+            let due = state.in_flight.back().map_or(due, |(last, _)| due.max(*last));
+            state.in_flight.push_back((due, message));
             due
         };
         let Pipe { from, to, kind, .. } = *self.pipe;
@@ -124,35 +124,35 @@ impl<T: Send + 'static> Pipe<T> {
         let now = net.now();
         if net.is_cut(self.from, self.to) {
             let since = *self.state.lock().held_since.get_or_insert(now);
-            if now > since + PATIENCE {
+            if now > since + RESET_TIMEOUT {
                 return self.tear(net);
             }
             return net.at(now + AGAIN, Box::new(move |net| self.deliver(net)));
         }
         let mut state = self.state.lock();
         state.held_since = None;
-        while state.under_way.front().is_some_and(|(due, _)| *due <= now) {
+        while state.in_flight.front().is_some_and(|(due, _)| *due <= now) {
             let Some(inlet) = state.inlet.clone() else { return };
-            let Ok(place) = inlet.try_reserve() else {
+            let Ok(permit) = inlet.try_reserve() else {
                 if inlet.is_closed() {
                     state.inlet = None;
-                    self.room.close();
+                    self.window.close();
                     return;
                 }
                 drop(state);
                 return net.at(now + AGAIN, Box::new(move |net| self.deliver(net)));
             };
-            let message = state.under_way.pop_front().and_then(|(_, message)| message);
+            let message = state.in_flight.pop_front().and_then(|(_, message)| message);
             let (from, to, kind) = (self.from, self.to, self.kind);
             net.note(format_args!("{from} -> {to} {kind} stream arrives, {}", message.is_some()));
             match message {
                 Some(message) => {
-                    place.send(message);
-                    self.room.add_permits(1);
+                    permit.send(message);
+                    self.window.add_permits(1);
                 }
                 None => {
                     state.inlet = None;
-                    self.room.close();
+                    self.window.close();
                     return;
                 }
             }
@@ -167,7 +167,7 @@ impl<T: Send + 'static> Pipe<T> {
             // If the channel is full, the receiver only sees the end of the stream.
             let _ = inlet.try_send((self.torn)());
         }
-        state.under_way.clear();
-        self.room.close();
+        state.in_flight.clear();
+        self.window.close();
     }
 }
