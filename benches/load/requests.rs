@@ -2,7 +2,7 @@
 
 use crate::args::{Encoding, Kind, Lists, Requests};
 use crate::client::{Client, RequestOptions};
-use crate::definitions;
+use crate::crds;
 use crate::endpoint::Endpoint;
 use crate::failure::Failure;
 use crate::frames::Stamp;
@@ -380,7 +380,7 @@ async fn list(client: &mut Client, args: &Lists) -> Result<Result<usize, String>
 /// If the server rejects a request.
 pub(crate) async fn clean(endpoint: &Endpoint) -> Result<u64, Failure> {
     let mut client = Client::connect(endpoint).await?;
-    definitions::clean(&mut client).await?;
+    crds::clean(&mut client).await?;
     let accept = Encoding::Json.media_type();
     let mut namespaces = namespaces(&mut client).await?;
     namespaces.retain(is_managed);

@@ -2,20 +2,20 @@
 //!
 //! Only names, versions and columns are read at once. Schemas are read at first use.
 
-mod answers;
 mod columns;
 mod conditions;
 mod openapi;
+mod response_hash;
 mod strategy;
 mod subresources;
 mod validation;
 mod version_order;
 
-pub use answers::answers_hash;
 pub use conditions::{
     has_condition, has_current_spec_conditions, is_true, set_condition, set_spec_conditions,
 };
 pub use openapi::{WithCustom, published};
+pub use response_hash::answers_hash;
 pub use version_order::compare_versions;
 
 use crate::cells::flag_at;
