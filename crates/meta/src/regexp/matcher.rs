@@ -43,7 +43,7 @@ impl Program {
         if text.len() >= LONG_TEXT {
             return matcher.search_remembering();
         }
-        Ok(matcher.search(0, Wanted::Any)?.is_some())
+        Ok(matcher.search(0, MatchKind::Any)?.is_some())
     }
 
     /// The first `most` matches that do not overlap. Subtracts the steps from `steps`.
@@ -64,7 +64,7 @@ impl Program {
         let mut previous_end = None;
 
         while matches.len() < most && position <= text.len() {
-            let Some(found) = matcher.search(position, Wanted::Preferred)? else { break };
+            let Some(found) = matcher.search(position, MatchKind::Preferred)? else { break };
             // An empty match right after another match does not count.
             if previous_end != Some(found.end) {
                 matches.push(&text[found.clone()]);
@@ -82,7 +82,7 @@ impl Program {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Wanted {
+enum MatchKind {
     /// The match that ends first.
     Any,
     /// Of the matches that start first, the one that the expression prefers.
@@ -173,7 +173,7 @@ impl<'a> Matcher<'a> {
     }
 
     /// Match that starts at `position` or later.
-    fn search(&mut self, mut position: usize, wanted: Wanted) -> Result<Option<Range<usize>>, OutOfSteps> {
+    fn search(&mut self, mut position: usize, wanted: MatchKind) -> Result<Option<Range<usize>>, OutOfSteps> {
         let start = self.program.start;
         let is_anchored = self.is_anchored();
         let mut found = None;
@@ -189,7 +189,7 @@ impl<'a> Matcher<'a> {
             let character = self.text[position..].chars().next();
             if let Some(start) = self.advance(position, character)? {
                 found = Some(start..position);
-                if wanted == Wanted::Any {
+                if wanted == MatchKind::Any {
                     return Ok(found);
                 }
             }

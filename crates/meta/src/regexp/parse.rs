@@ -12,7 +12,7 @@ const SIZE_MAX: u64 = (128 << 20) / 40;
 /// Levels of a syntax tree.
 const HEIGHT_MAX: u32 = 1_000;
 
-/// Syntax tree. Groups leave no trace in it, because nobody asks what they captured.
+/// Syntax tree. Groups leave no trace in it, because captures are not used.
 #[derive(Debug)]
 pub(super) enum Node {
     Character(char),
@@ -46,7 +46,7 @@ pub(super) struct Repetition {
 }
 
 impl Repetition {
-    /// Turns that must be told apart. Without a limit, all turns from `min` on are alike.
+    /// Turns that must be distinguished. Without a limit, all turns from `min` on are alike.
     pub(super) fn turns(self) -> u32 {
         self.max.unwrap_or(self.min).max(1)
     }

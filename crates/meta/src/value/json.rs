@@ -27,7 +27,7 @@ pub enum ParseError {
 }
 
 /// Parses one JSON document. The last of several equal keys counts. Invalid text becomes U+FFFD, as in Go.
-/// Whoever must reject what Go rejects calls [`check_depth`] first.
+/// To reject what Go rejects, call [`check_depth`] first.
 ///
 /// # Errors
 /// [`ParseError`] when the bytes are not a single JSON document or have more than [`STORED_DEPTH_MAX`]
