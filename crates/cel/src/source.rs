@@ -8,14 +8,14 @@ const SNIPPET_MAX: usize = 16_384;
 /// Maximum number of errors of one expression.
 pub(crate) const ERRORS_MAX: usize = 100;
 
-/// Place in an expression: the number of code points before it.
+/// Position in an expression: the number of code points before it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Position(pub(crate) u32);
 
 /// Error at a place in an expression. Errors that concern the whole expression have no place.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    /// Place, if there is one.
+    /// Position, if there is one.
     pub position: Option<Position>,
     /// Message.
     pub message: String,

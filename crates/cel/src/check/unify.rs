@@ -21,7 +21,7 @@ pub(super) struct Substitutions {
     known: HashMap<Str, Type>,
     /// Previous values of the variables that the current assignment has changed.
     undo: Vec<(Str, Option<Type>)>,
-    /// Steps that are left. Without any, all answers are useless.
+    /// Steps that are left. Without any, all results are invalid.
     steps: Cell<usize>,
 }
 

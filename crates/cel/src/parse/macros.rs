@@ -34,7 +34,7 @@ impl Macros {
         if target.iter().chain(arguments).any(|id| *id == ExprId::default()) {
             return None;
         }
-        let mut make = Maker { ast, position };
+        let mut make = ExprBuilder { ast, position };
         Some(match (name, target, arguments) {
             ("has", None, [field]) => make.has(*field),
             ("all" | "exists" | "exists_one" | "existsOne", Some(range), [variable, test]) => {
@@ -76,13 +76,13 @@ impl Macros {
     }
 }
 
-/// Makes expressions at the place of the macro.
-struct Maker<'a> {
+/// Builds expressions at the position of the macro.
+struct ExprBuilder<'a> {
     ast: &'a mut Ast,
     position: Position,
 }
 
-impl Maker<'_> {
+impl ExprBuilder<'_> {
     fn add(&mut self, kind: ExprKind) -> ExprId {
         self.ast.add(kind, self.position)
     }

@@ -48,7 +48,7 @@ pub struct NamedFormat {
 /// Function that makes the decision of an [`Authorizer`].
 pub type Authorize = dyn Fn(&Authorizer, &Attributes<'_>) -> Decision + Send + Sync;
 
-/// Answers whether a user may do something.
+/// Decides whether a user may do something.
 #[derive(Clone)]
 pub struct Authorizer {
     /// User name if it is not the user of the request: that of a service account.
