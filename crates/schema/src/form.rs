@@ -43,7 +43,7 @@ pub enum StoredError {
     /// Message that is nested too deeply.
     #[error(transparent)]
     TooDeep(#[from] TooDeep),
-    /// Custom object in a version that its definition does not have any more.
+    /// Custom object in a version that its CRD does not have any more.
     #[error("request to convert CR from an invalid group/version: {0}")]
     UnknownVersion(Str),
     /// Object of a built-in resource whose kind or version kube-apiserver does not decode for this resource.
@@ -280,7 +280,7 @@ pub fn set_revision(schema: &Struct, object: &mut Value, revision: u64) {
 }
 
 /// Object in the version that is validated: the storage version, or that of the request for custom resources.
-pub fn hub<'a>(
+pub fn to_validated_version<'a>(
     resource: &Resource,
     storage: &Storage,
     version: &Version,
@@ -292,8 +292,8 @@ pub fn hub<'a>(
     Cow::Owned(to_stored_version(resource, storage, version, object.clone()))
 }
 
-/// Type of [`hub`]'s result.
-pub fn hub_schema<'a>(storage: &'a Storage, version: &'a Version) -> &'a Struct {
+/// Type of [`to_validated_version`]'s result.
+pub fn validated_schema<'a>(storage: &'a Storage, version: &'a Version) -> &'a Struct {
     if version.schema.is_open() { &version.schema } else { &storage.schema }
 }
 

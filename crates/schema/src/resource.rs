@@ -23,7 +23,7 @@ pub struct Resource {
     pub removed_versions_of: fn(&str) -> &'static [RemovedVersion],
     /// Storage; `None` for resources without storage (reviews).
     pub storage: Option<Storage>,
-    /// Incremented on each change of the definition, which invalidates cached encodings. 0 for built-in resources.
+    /// Incremented on each change of the CRD, which invalidates cached encodings. 0 for built-in resources.
     pub generation: u64,
     /// Strategy settings that are data.
     pub flags: StrategyFlags,
@@ -199,7 +199,7 @@ pub struct Storage {
     pub kind: GroupVersionKind,
     /// Schema of the storage version.
     pub schema: Arc<Struct>,
-    /// Always stored as JSON, which keeps empty lists and maps: custom resources, their definitions and APIServices.
+    /// Always stored as JSON, which keeps empty lists and maps: custom resources, CRDs and APIServices.
     pub keeps_empty: bool,
     /// Text fields with an index for field selectors: `spec.nodeName`.
     pub indexed: Vec<Str>,

@@ -17,9 +17,10 @@ pub fn of(paths: &ScalePaths, schema: &Struct, object: &Value) -> Value {
         .iter()
         .filter_map(|key| Some((Str::from(*key), object.metadata()?.get(key)?.clone())))
         .collect();
-    let number = |path: &[Str]| Value::Int(follow(object, path).and_then(Value::as_int).unwrap_or_default());
+    let number =
+        |path: &[Str]| Value::Int(value_at(object, path).and_then(Value::as_int).unwrap_or_default());
     let selector = Some(&paths.selector).filter(|path| !path.is_empty());
-    let selector = selector.and_then(|path| follow(object, path)).map(selector_text).unwrap_or_default();
+    let selector = selector.and_then(|path| value_at(object, path)).map(selector_text).unwrap_or_default();
     let document = Value::from([
         ("metadata", Value::Map(meta)),
         ("spec", Value::from([("replicas", number(&paths.spec_replicas))])),
@@ -33,7 +34,7 @@ pub fn of(paths: &ScalePaths, schema: &Struct, object: &Value) -> Value {
 
 /// Whether the object has a desired number of replicas.
 pub fn has_replicas(paths: &ScalePaths, object: &Value) -> bool {
-    follow(object, &paths.spec_replicas).is_some()
+    value_at(object, &paths.spec_replicas).is_some()
 }
 
 /// Errors of a Scale in a request.
@@ -147,7 +148,7 @@ fn set(schema: Option<&Struct>, document: &mut Value, path: &[Str], value: Value
     }
 }
 
-fn follow<'a>(object: &'a Value, path: &[Str]) -> Option<&'a Value> {
+fn value_at<'a>(object: &'a Value, path: &[Str]) -> Option<&'a Value> {
     path.iter().try_fold(object, |value, key| value.get(key))
 }
 

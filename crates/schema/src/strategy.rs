@@ -11,7 +11,7 @@ use std::fmt::Debug;
 /// Webhook that converts the objects of a custom resource.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ConversionWebhook {
-    /// Where it is: `clientConfig` of the definition.
+    /// Where it is: `clientConfig` of the CRD.
     pub client_config: Value,
     /// Versions of ConversionReview that it accepts, preferred first.
     pub review_versions: Vec<Str>,

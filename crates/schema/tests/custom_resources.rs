@@ -149,8 +149,8 @@ fn v3_document_of_custom_group_names_its_kinds() {
     let item = ["paths", "/apis/stable.example.com/v1/namespaces/{namespace}/tabs/{name}"];
     let patches = keys(&[&item[..], &["patch", "requestBody", "content"]].concat());
     assert!(!patches.iter().any(|media| media.contains("strategic")), "{patches:?}");
-    let answers = keys(&[&item[..], &["get", "responses", "200", "content"]].concat());
-    assert_eq!(answers, ["application/json", "application/yaml"]);
+    let media_types = keys(&[&item[..], &["get", "responses", "200", "content"]].concat());
+    assert_eq!(media_types, ["application/json", "application/yaml"]);
 }
 
 #[test]
@@ -165,7 +165,7 @@ fn v2_document_includes_custom_resources() {
     assert!(document["paths"].get("/apis/stable.example.com/").is_none());
 }
 
-/// Default of one field, as a definition gives it.
+/// Default of one field, as a CRD gives it.
 #[derive(Debug)]
 struct FieldDefault {
     name: String,
@@ -182,7 +182,7 @@ impl Strategy for FieldDefault {
     }
 }
 
-/// Upper bound of one field, as a definition gives it.
+/// Upper bound of one field, as a CRD gives it.
 #[derive(Debug)]
 struct Maximum {
     name: String,

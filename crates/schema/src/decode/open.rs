@@ -50,13 +50,13 @@ fn too_large(value: &Value) -> Option<&Str> {
 pub(super) fn value(document: Value, ty: &Struct) -> Result<Decoded, DecodeError> {
     let Decoded { mut value, mut strict } = object(document, ty, Nulls::Nil)?;
     let mut unknown = Vec::new();
-    follow_schema(&mut value, ty, MalformedMetadata::Reject, Some(&mut unknown))?;
+    apply_schema(&mut value, ty, MalformedMetadata::Reject, Some(&mut unknown))?;
     strict.extend(unknown.into_iter().map(|path| format!("unknown field \"{path}\"")));
     Ok(Decoded { value, strict })
 }
 
 /// Removes members that the schema does not have, and decodes the metadata of embedded objects.
-fn follow_schema(
+fn apply_schema(
     value: &mut Value,
     ty: &Struct,
     malformed: MalformedMetadata,
@@ -82,7 +82,7 @@ pub fn stored(document: Value, ty: &Struct) -> Result<Value, DecodeError> {
         Ok(decoded) => decoded.value,
         Err(_) => readable(document, ty)?,
     };
-    follow_schema(&mut value, ty, MalformedMetadata::Drop, None)?;
+    apply_schema(&mut value, ty, MalformedMetadata::Drop, None)?;
     // Very old objects have none.
     if value.generation() == 0 {
         set_meta(ty, &mut value, "generation", 1);

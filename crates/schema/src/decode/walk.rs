@@ -192,11 +192,11 @@ impl<'a> Walk<'a, '_> {
                     }
                 };
                 self.errors.abort(text);
-                Err(E::custom("refused by its type"))
+                Err(E::custom("rejected by its type"))
             }
             Err(special::UnmarshalError::Text(text)) => {
                 self.errors.abort(text);
-                Err(E::custom("refused by its type"))
+                Err(E::custom("rejected by its type"))
             }
         }
     }

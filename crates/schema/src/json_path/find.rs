@@ -7,9 +7,9 @@ use std::cmp::Ordering;
 /// The path does not fit the document: an index is out of range, or a filter compares values of different
 /// types. Or the search has no steps left.
 #[derive(Debug, PartialEq, Eq)]
-struct Unfit;
+struct SearchError;
 
-type Found<'a> = Result<Vec<&'a Value>, Unfit>;
+type Matches<'a> = Result<Vec<&'a Value>, SearchError>;
 
 impl JsonPath {
     /// First value at the path. Missing members are allowed. Each value that the search looks at is
@@ -18,21 +18,21 @@ impl JsonPath {
     ///
     /// Upstream: jsonpath.JSONPath.FindResults
     pub fn first<'a>(&'a self, document: &'a Value, steps: &mut usize) -> Option<&'a Value> {
-        follow(&self.0, vec![document], steps).ok()?.first().copied()
+        evaluate(&self.0, vec![document], steps).ok()?.first().copied()
     }
 }
 
-fn spend(steps: &mut usize, count: usize) -> Result<(), Unfit> {
+fn spend(steps: &mut usize, count: usize) -> Result<(), SearchError> {
     *steps = steps.saturating_sub(count);
-    if *steps == 0 { Err(Unfit) } else { Ok(()) }
+    if *steps == 0 { Err(SearchError) } else { Ok(()) }
 }
 
-fn follow<'a>(nodes: &'a [Node], from: Vec<&'a Value>, steps: &mut usize) -> Found<'a> {
+fn follow<'a>(nodes: &'a [Node], from: Vec<&'a Value>, steps: &mut usize) -> Matches<'a> {
     spend(steps, from.len())?;
     nodes.iter().try_fold(from, |values, node| step(node, &values, steps))
 }
 
-fn step<'a>(node: &'a Node, values: &[&'a Value], steps: &mut usize) -> Found<'a> {
+fn step<'a>(node: &'a Node, values: &[&'a Value], steps: &mut usize) -> Matches<'a> {
     spend(steps, 1 + values.len())?;
 
     let present = values.iter().copied().filter(|value| !value.is_null());
@@ -58,7 +58,7 @@ fn step<'a>(node: &'a Node, values: &[&'a Value], steps: &mut usize) -> Found<'a
         }
         Node::Filter(filter) => {
             for value in values {
-                let Value::List(list) = value else { return Err(Unfit) };
+                let Value::List(list) = value else { return Err(SearchError) };
                 for item in list.iter() {
                     if passes(filter, item, steps)? {
                         found.push(item);
@@ -68,17 +68,17 @@ fn step<'a>(node: &'a Node, values: &[&'a Value], steps: &mut usize) -> Found<'a
         }
         Node::Union(paths) => {
             for path in paths {
-                found.extend(follow(path, values.to_vec(), steps)?);
+                found.extend(evaluate(path, values.to_vec(), steps)?);
             }
         }
         Node::Text(text) => found.push(text),
         Node::Literal(value) => found.resize(values.len(), value),
-        Node::Word => return Err(Unfit),
+        Node::Word => return Err(SearchError),
     }
     Ok(found)
 }
 
-fn children<'a>(value: &'a Value, steps: &mut usize) -> Found<'a> {
+fn children<'a>(value: &'a Value, steps: &mut usize) -> Matches<'a> {
     let children: Vec<&Value> = match value {
         Value::Map(map) => map.values().collect(),
         Value::List(list) => list.iter().collect(),
@@ -89,7 +89,7 @@ fn children<'a>(value: &'a Value, steps: &mut usize) -> Found<'a> {
 }
 
 /// Adds the value and those below it that have members or items.
-fn descend<'a>(value: &'a Value, found: &mut Vec<&'a Value>, steps: &mut usize) -> Result<(), Unfit> {
+fn descend<'a>(value: &'a Value, found: &mut Vec<&'a Value>, steps: &mut usize) -> Result<(), SearchError> {
     let children = children(value, steps)?;
     if !children.is_empty() {
         found.push(value);
@@ -98,8 +98,8 @@ fn descend<'a>(value: &'a Value, found: &mut Vec<&'a Value>, steps: &mut usize) 
 }
 
 /// Adds the items of a slice. Negative positions count from the end.
-fn items<'a>(slice: &Slice, value: &'a Value, found: &mut Vec<&'a Value>) -> Result<(), Unfit> {
-    let Value::List(list) = value else { return Err(Unfit) };
+fn items<'a>(slice: &Slice, value: &'a Value, found: &mut Vec<&'a Value>) -> Result<(), SearchError> {
+    let Value::List(list) = value else { return Err(SearchError) };
     let length = i64::try_from(list.len()).unwrap_or(i64::MAX);
     let from_end = |at: i64| if at < 0 { at + length } else { at };
     let start = from_end(slice.start);
@@ -115,26 +115,26 @@ fn items<'a>(slice: &Slice, value: &'a Value, found: &mut Vec<&'a Value>) -> Res
     }
     let is_position = |at: i64| (0..=length).contains(&at);
     if start >= length || !is_position(start) || !is_position(end) || start > end || slice.step <= 0 {
-        return Err(Unfit);
+        return Err(SearchError);
     }
-    let bound = |at: i64| usize::try_from(at).map_err(|_| Unfit);
+    let bound = |at: i64| usize::try_from(at).map_err(|_| SearchError);
     found.extend(list[bound(start)?..bound(end)?].iter().step_by(bound(slice.step)?));
     Ok(())
 }
 
-fn passes(filter: &Filter, item: &Value, steps: &mut usize) -> Result<bool, Unfit> {
+fn passes(filter: &Filter, item: &Value, steps: &mut usize) -> Result<bool, SearchError> {
     spend(steps, 1)?;
-    let left = follow(&filter.left, vec![item], steps);
+    let left = evaluate(&filter.left, vec![item], steps);
     let Some((operator, right)) = &filter.compared else {
         return Ok(left.is_ok_and(|left| !left.is_empty()));
     };
-    let right = follow(right, vec![item], steps);
+    let right = evaluate(right, vec![item], steps);
     let (left, right) = match (&left?[..], &right?[..]) {
         ([], _) | (_, []) => return Ok(false),
         ([left], [right]) => (*left, *right),
-        _ => return Err(Unfit),
+        _ => return Err(SearchError),
     };
-    let ordering = compare(left, right).ok_or(Unfit)?;
+    let ordering = compare(left, right).ok_or(SearchError)?;
     let has_order = !matches!(left, Value::Bool(_));
     match operator.as_str() {
         "==" => Ok(ordering.is_eq()),
@@ -143,7 +143,7 @@ fn passes(filter: &Filter, item: &Value, steps: &mut usize) -> Result<bool, Unfi
         ">" if has_order => Ok(ordering.is_gt()),
         "<=" if has_order => Ok(ordering.is_le()),
         ">=" if has_order => Ok(ordering.is_ge()),
-        _ => Err(Unfit),
+        _ => Err(SearchError),
     }
 }
 

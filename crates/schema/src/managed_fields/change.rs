@@ -94,7 +94,7 @@ pub(super) fn reconcile_all(write: &Write<'_>, managers: &mut ManagedFields) -> 
 /// Changes of a write by version.
 pub(super) struct Changes {
     /// In the version of the write.
-    pub(super) own: Comparison,
+    pub(super) in_write_version: Comparison,
     others: Vec<(Str, Comparison)>,
 }
 
@@ -111,7 +111,8 @@ impl Changes {
             Ok(comparison) => Ok(comparison.without(write.ignored)),
             Err(error) => Err(ManagedFieldsError(format!("failed to compare objects: {error}"))),
         };
-        let mut changes = Changes { own: compare(write.schema, live, after)?, others: Vec::new() };
+        let mut changes =
+            Changes { in_write_version: compare(write.schema, live, after)?, others: Vec::new() };
         for owned in managers.0.values() {
             let version = &owned.api_version;
             if version == write.api_version || changes.others.iter().any(|(have, _)| have == version) {
@@ -127,7 +128,7 @@ impl Changes {
 
     fn in_version(&self, write: &Write<'_>, version: &str) -> Option<&Comparison> {
         if version == write.api_version {
-            return Some(&self.own);
+            return Some(&self.in_write_version);
         }
         self.others.iter().find(|(have, _)| have == version).map(|(_, comparison)| comparison)
     }

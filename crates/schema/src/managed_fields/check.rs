@@ -1,6 +1,6 @@
 //! Type check of applied configurations. Like structured-merge-diff's typed.Validate.
 
-use super::shape::{Place, Scalar, Shape, item_element};
+use super::shape::{FieldType, Scalar, Shape, item_element};
 use super::{PathElement, go_text};
 use crate::types::{ListMarker, ListType, Struct};
 use pintle_meta::{Map, Value};
@@ -24,7 +24,7 @@ pub(super) enum Duplicates {
 /// # Errors
 /// kube-apiserver's text: one error alone, several on separate lines.
 pub(super) fn check(ty: &Struct, document: &Value, repeated: Duplicates) -> Result<(), String> {
-    let mut mistakes = Mistakes { repeated, ..Mistakes::default() };
+    let mut mistakes = TypeErrors { repeated, ..TypeErrors::default() };
     match document {
         Value::Map(map) => mistakes.members(Shape::Struct(ty), map),
         Value::Null => {}
@@ -38,13 +38,13 @@ pub(super) fn check(ty: &Struct, document: &Value, repeated: Duplicates) -> Resu
 }
 
 #[derive(Default)]
-struct Mistakes {
+struct TypeErrors {
     repeated: Duplicates,
     path: Vec<PathElement>,
     found: Vec<String>,
 }
 
-impl Mistakes {
+impl TypeErrors {
     fn add(&mut self, text: String) {
         if self.found.len() >= ERRORS_MAX {
             return;
@@ -53,14 +53,14 @@ impl Mistakes {
         self.found.push(if path.is_empty() { text } else { format!("{path}: {text}") });
     }
 
-    fn step(&mut self, element: PathElement, place: Place<'_>, value: &Value) {
+    fn step(&mut self, element: PathElement, field_type: FieldType<'_>, value: &Value) {
         self.path.push(element);
-        self.value(place, value);
+        self.value(field_type, value);
         self.path.pop();
     }
 
-    fn value(&mut self, place: Place<'_>, value: &Value) {
-        match (place.shape(), value) {
+    fn value(&mut self, field_type: FieldType<'_>, value: &Value) {
+        match (field_type.shape(), value) {
             (_, Value::Null) | (Shape::Any, _) => {}
             (Shape::Scalar(scalar), value) => self.scalar(scalar, value),
             (Shape::List(ty), Value::List(list)) => self.items(ty, list),
@@ -91,7 +91,7 @@ impl Mistakes {
     fn members(&mut self, shape: Shape<'_>, map: &Map) {
         for (name, value) in map.iter() {
             match shape.member(name) {
-                Some(place) => self.step(PathElement::field(name), place, value),
+                Some(field_type) => self.step(PathElement::field(name), field_type, value),
                 None => {
                     self.path.push(PathElement::field(name));
                     self.add("field not declared in schema".to_owned());
@@ -114,7 +114,7 @@ impl Mistakes {
             if is_associative && !seen.insert(element.clone()) && self.repeated == Duplicates::Rejected {
                 self.add(format!("duplicate entries for key {element}"));
             }
-            self.step(element, Place::of(&ty.item), item);
+            self.step(element, FieldType::of(&ty.item), item);
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Fields that a write added, modified and removed. Like structured-merge-diff's typed.Compare.
 
 use super::set::Node;
-use super::shape::{self, Place, Shape, Unkeyed, item_element, items};
+use super::shape::{self, FieldType, Shape, Unkeyed, item_element, items};
 use super::{FieldSet, PathElement};
 use crate::types::{ListType, Struct};
 use pintle_meta::{Map, Str, Value};
@@ -68,7 +68,7 @@ type Pair<'a> = (Option<&'a Value>, Option<&'a Value>);
 
 /// Change of a value as a whole.
 #[derive(Clone, Copy)]
-enum Fate {
+enum ChangeKind {
     Removed,
     Modified,
     Added,
@@ -88,24 +88,29 @@ impl Level {
         self.depth < EQUAL_DEPTH_MAX && pair.0 == pair.1
     }
 
-    fn mark(&mut self, element: PathElement, fate: Fate) {
+    fn mark(&mut self, element: PathElement, fate: ChangeKind) {
         let nodes = match fate {
-            Fate::Removed => &mut self.removed,
-            Fate::Modified => &mut self.modified,
-            Fate::Added => &mut self.added,
+            ChangeKind::Removed => &mut self.removed,
+            ChangeKind::Modified => &mut self.modified,
+            ChangeKind::Added => &mut self.added,
         };
         nodes.push(Node::member(element));
     }
 
     /// Compares the values at `element`.
-    fn step(&mut self, element: PathElement, place: Place<'_>, pair: Pair<'_>) -> Result<(), Unkeyed> {
+    fn step(
+        &mut self,
+        element: PathElement,
+        field_type: FieldType<'_>,
+        pair: Pair<'_>,
+    ) -> Result<(), Unkeyed> {
         let mut below = Level { depth: self.depth + 1, ..Level::default() };
-        let is_leaf = place.is_atomic() || !below.inside(place.shape(), pair)?;
+        let is_leaf = field_type.is_atomic() || !below.inside(field_type.shape(), pair)?;
         match (is_leaf, pair) {
-            (_, (None, _)) => self.mark(element.clone(), Fate::Added),
-            (_, (_, None)) => self.mark(element.clone(), Fate::Removed),
+            (_, (None, _)) => self.mark(element.clone(), ChangeKind::Added),
+            (_, (_, None)) => self.mark(element.clone(), ChangeKind::Removed),
             (true, (Some(before), Some(after))) if !same(before, after) => {
-                self.mark(element.clone(), Fate::Modified);
+                self.mark(element.clone(), ChangeKind::Modified);
             }
             _ => {}
         }
@@ -154,8 +159,8 @@ impl Level {
             if pair == (None, None) || self.is_unchanged(pair) {
                 continue;
             }
-            if let Some(place) = shape.member(name) {
-                self.step(PathElement::field(name), place, pair)?;
+            if let Some(field_type) = shape.member(name) {
+                self.step(PathElement::field(name), field_type, pair)?;
             }
         }
         Ok(())
@@ -180,30 +185,30 @@ impl Level {
         before: &[Keyed<'_>],
         after: &[Keyed<'_>],
     ) -> Result<(), Unkeyed> {
-        let place = Place::of(&ty.item);
+        let field_type = FieldType::of(&ty.item);
         let (old, new) = (before.first().map(|(_, item)| *item), after.first().map(|(_, item)| *item));
         match (before, after) {
             ([] | [_], [] | [_]) => {
                 if !self.is_unchanged((old, new)) {
-                    self.step(element, place, (old, new))?;
+                    self.step(element, field_type, (old, new))?;
                 }
             }
             ([_, _, ..], [_, _, ..]) => {
                 if !before.iter().map(|(_, item)| item).eq(after.iter().map(|(_, item)| item)) {
-                    self.mark(element, Fate::Modified);
+                    self.mark(element, ChangeKind::Modified);
                 }
             }
             ([_, _, ..], _) => {
                 if let Some(item) = new {
-                    self.step(element.clone(), place, (None, Some(item)))?;
+                    self.step(element.clone(), field_type, (None, Some(item)))?;
                 }
-                self.mark(element, Fate::Removed);
+                self.mark(element, ChangeKind::Removed);
             }
             (_, _) => {
                 if let Some(item) = old {
-                    self.step(element.clone(), place, (Some(item), None))?;
+                    self.step(element.clone(), field_type, (Some(item), None))?;
                 }
-                self.mark(element, Fate::Added);
+                self.mark(element, ChangeKind::Added);
             }
         }
         Ok(())

@@ -1,7 +1,7 @@
 //! Fields that a document sets. Like structured-merge-diff's typed.ToFieldSet.
 
 use super::set::Node;
-use super::shape::{Place, Shape, item_element, items};
+use super::shape::{FieldType, Shape, item_element, items};
 use super::{FieldSet, PathElement};
 use crate::types::{ListType, Struct};
 use pintle_meta::{Map, Value};
@@ -12,9 +12,9 @@ pub fn fields_of(ty: &Struct, document: &Value) -> FieldSet {
 }
 
 /// Whether the value is a field itself, and the fields below it.
-fn value(place: Place<'_>, value: &Value) -> (bool, FieldSet) {
-    let shape = place.shape();
-    if matches!(shape, Shape::Scalar(_)) || place.is_atomic() {
+fn value(field_type: FieldType<'_>, value: &Value) -> (bool, FieldSet) {
+    let shape = field_type.shape();
+    if matches!(shape, Shape::Scalar(_)) || field_type.is_atomic() {
         return (true, FieldSet::new());
     }
     match (shape, value) {
@@ -45,7 +45,7 @@ fn list(ty: &ListType, items: &[Value]) -> FieldSet {
     let mut rest = &found[..];
     while let Some(((element, item), _)) = rest.split_first() {
         let same = rest.iter().take_while(|(other, _)| other == element).count();
-        let below = if same == 1 { value(Place::of(&ty.item), item).1 } else { FieldSet::new() };
+        let below = if same == 1 { value(FieldType::of(&ty.item), item).1 } else { FieldSet::new() };
         nodes.push(Node { element: element.clone(), member: true, below });
         rest = &rest[same..];
     }
@@ -63,8 +63,8 @@ impl FieldSet {
 fn named(set: &FieldSet, shape: Option<Shape<'_>>) -> FieldSet {
     let nodes = set.nodes().iter().map(|node| {
         let below = match (&node.element, shape) {
-            (PathElement::Field(name), Some(shape)) => shape.member(name).map(Place::shape),
-            (PathElement::Key(_), Some(Shape::List(ty))) => Some(Place::of(&ty.item).shape()),
+            (PathElement::Field(name), Some(shape)) => shape.member(name).map(FieldType::shape),
+            (PathElement::Key(_), Some(Shape::List(ty))) => Some(FieldType::of(&ty.item).shape()),
             _ => None,
         };
         let is_named =

@@ -2,7 +2,7 @@
 //! removed. Like structured-merge-diff's typed.Merge.
 
 use super::PathElement;
-use super::shape::{self, Place, Shape, Unkeyed, item_element, items};
+use super::shape::{self, FieldType, Shape, Unkeyed, item_element, items};
 use crate::types::{ListType, Struct};
 use pintle_meta::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,10 +33,10 @@ enum Merged {
 }
 
 /// Merged value; `live` is `None` if the live document does not have it.
-fn value(place: Place<'_>, live: Option<&Value>, new: &Value) -> Result<Merged, Unkeyed> {
+fn value(field_type: FieldType<'_>, live: Option<&Value>, new: &Value) -> Result<Merged, Unkeyed> {
     let Some(old) = live else { return Ok(Merged::Other(Some(new.clone()))) };
-    let shape = place.shape();
-    if place.is_atomic() {
+    let shape = field_type.shape();
+    if field_type.is_atomic() {
         return Ok(either(old, new));
     }
     match shape {
@@ -67,8 +67,8 @@ fn either(old: &Value, new: &Value) -> Merged {
 fn members(shape: Shape<'_>, live: Option<&Map>, config: Option<&Map>) -> Result<Merged, Unkeyed> {
     let (mut set, mut gone) = (Vec::new(), BTreeSet::new());
     for (name, new) in config.into_iter().flat_map(Map::iter) {
-        let Some(place) = shape.member(name) else { continue };
-        match value(place, live.and_then(|map| map.get(name)), new)? {
+        let Some(field_type) = shape.member(name) else { continue };
+        match value(field_type, live.and_then(|map| map.get(name)), new)? {
             Merged::Live => {}
             Merged::Other(Some(value)) => set.push((name.clone(), value)),
             Merged::Other(None) => drop(gone.insert(name.clone())),
@@ -98,7 +98,7 @@ fn list(ty: &ListType, live: &[Value], config: &[Value]) -> Result<Merged, Unkey
         && known.len() <= PAIRED_MAX
         && (1..known.len()).all(|at| !known[..at].contains(&known[at]))
     {
-        return pairs(Place::of(&ty.item), live, config);
+        return pairs(FieldType::of(&ty.item), live, config);
     }
     let mut merge = ListMerge::new(ty, (known, live), (wanted, config));
     let (mut at_live, mut at_config) = (0, 0);
@@ -144,10 +144,10 @@ fn list(ty: &ListType, live: &[Value], config: &[Value]) -> Result<Merged, Unkey
 }
 
 /// Lists of the same items in the same order, as most are.
-fn pairs(place: Place<'_>, live: &[Value], config: &[Value]) -> Result<Merged, Unkeyed> {
+fn pairs(field_type: FieldType<'_>, live: &[Value], config: &[Value]) -> Result<Merged, Unkeyed> {
     let mut merged: Option<Vec<Option<Value>>> = None;
     for (at, (old, new)) in live.iter().zip(config).enumerate() {
-        let Merged::Other(item) = value(place, Some(old), new)? else { continue };
+        let Merged::Other(item) = value(field_type, Some(old), new)? else { continue };
         let list = merged.get_or_insert_with(|| live.iter().cloned().map(Some).collect());
         list[at] = item;
     }
@@ -161,7 +161,7 @@ fn elements(ty: &ListType, items: &[Value]) -> Result<Vec<PathElement>, Unkeyed>
 }
 
 struct ListMerge<'a> {
-    place: Place<'a>,
+    field_type: FieldType<'a>,
     live: Vec<PathElement>,
     config: Vec<PathElement>,
     config_items: &'a [Value],
@@ -188,7 +188,7 @@ impl<'a> ListMerge<'a> {
         }
         let in_config = wanted.iter().cloned().enumerate().map(|(at, element)| (element, at)).collect();
         let mut merge = ListMerge {
-            place: Place::of(&ty.item),
+            field_type: FieldType::of(&ty.item),
             live: known,
             taken: vec![false; wanted.len()],
             config: wanted,
@@ -212,7 +212,7 @@ impl<'a> ListMerge<'a> {
     fn take_config(&mut self, at: usize) -> Result<(), Unkeyed> {
         let old = self.by_live.get(&self.config[at]).copied().flatten();
         self.taken[at] = true;
-        match value(self.place, old, &self.config_items[at])? {
+        match value(self.field_type, old, &self.config_items[at])? {
             Merged::Live => self.out.extend(old.cloned()),
             Merged::Other(value) => self.out.extend(value),
         }

@@ -2,7 +2,7 @@
 
 use super::check::{Duplicates, check};
 use super::merge::merge;
-use super::shape::{Place, Shape};
+use super::shape::{FieldType, Shape};
 use crate::Struct;
 use pintle_meta::Value;
 
@@ -31,24 +31,24 @@ pub fn merge_configuration(ty: &Struct, object: &Value, config: &Value) -> Resul
 
 /// Upstream: patch.findAtomics, which does not look into the values of maps
 fn find_atomics_below(shape: Shape<'_>, value: &Value, path: &str, found: &mut Vec<String>) {
-    let mut visit = |place: Place<'_>, value: &Value, path: String| {
+    let mut visit = |field_type: FieldType<'_>, value: &Value, path: String| {
         let is_container = matches!(value, Value::Map(_) | Value::List(_));
-        if is_container && place.is_atomic() {
+        if is_container && field_type.is_atomic() {
             found.push(path.clone());
         }
-        find_atomics_below(place.shape(), value, &path, found);
+        find_atomics_below(field_type.shape(), value, &path, found);
     };
     match (shape, value) {
         (Shape::Struct(_), Value::Map(members)) => {
             for (name, member) in members.iter().filter(|(name, _)| shape.names(name)) {
-                if let Some(place) = shape.member(name) {
-                    visit(place, member, format!("{path}.{name}"));
+                if let Some(field_type) = shape.member(name) {
+                    visit(field_type, member, format!("{path}.{name}"));
                 }
             }
         }
         (Shape::List(list), Value::List(items)) => {
             for (at, item) in items.iter().enumerate() {
-                visit(Place::of(&list.item), item, format!("{path}[{at}]"));
+                visit(FieldType::of(&list.item), item, format!("{path}[{at}]"));
             }
         }
         _ => {}

@@ -2,7 +2,7 @@
 //! ReconcileFieldSetWithSchema.
 
 use super::set::Node;
-use super::shape::{Place, Shape};
+use super::shape::{FieldType, Shape};
 use super::{FieldSet, PathElement};
 use crate::types::Struct;
 
@@ -15,18 +15,20 @@ pub(super) fn reconcile(set: &FieldSet, ty: &Struct) -> Option<FieldSet> {
 
 fn needs(set: &FieldSet, shape: Shape<'_>) -> bool {
     set.nodes().iter().filter(|node| !node.below.is_empty()).any(|node| {
-        let Some(place) = place_of(shape, &node.element) else { return false };
-        is_atomic(place) || needs(&node.below, place.shape())
+        let Some(field_type) = place_of(shape, &node.element) else { return false };
+        is_atomic(field_type) || needs(&node.below, field_type.shape())
     })
 }
 
 fn below(set: &FieldSet, shape: Shape<'_>) -> FieldSet {
     let nodes = set.nodes().iter().map(|node| match place_of(shape, &node.element) {
-        Some(place) if !node.below.is_empty() && is_atomic(place) => Node::member(node.element.clone()),
-        Some(place) => Node {
+        Some(field_type) if !node.below.is_empty() && is_atomic(field_type) => {
+            Node::member(node.element.clone())
+        }
+        Some(field_type) => Node {
             element: node.element.clone(),
             member: node.member,
-            below: below(&node.below, place.shape()),
+            below: below(&node.below, field_type.shape()),
         },
         None => node.clone(),
     });
@@ -34,15 +36,15 @@ fn below(set: &FieldSet, shape: Shape<'_>) -> FieldSet {
 }
 
 /// Whether this is an atomic list or map.
-fn is_atomic(place: Place<'_>) -> bool {
-    place.is_atomic() && !matches!(place.shape(), Shape::Scalar(_) | Shape::Any)
+fn is_atomic(field_type: FieldType<'_>) -> bool {
+    field_type.is_atomic() && !matches!(field_type.shape(), Shape::Scalar(_) | Shape::Any)
 }
 
 /// Type at `element`; `None` if it is unknown.
-fn place_of<'a>(shape: Shape<'a>, element: &PathElement) -> Option<Place<'a>> {
+fn place_of<'a>(shape: Shape<'a>, element: &PathElement) -> Option<FieldType<'a>> {
     match (shape, element) {
-        (Shape::List(ty), _) => Some(Place::of(&ty.item)),
-        (Shape::Map(value), _) => Some(Place::of(value)),
+        (Shape::List(ty), _) => Some(FieldType::of(&ty.item)),
+        (Shape::Map(value), _) => Some(FieldType::of(value)),
         (Shape::Struct(_), PathElement::Field(name)) => shape.member(name),
         (Shape::Struct(_) | Shape::Scalar(_) | Shape::Any, _) => None,
     }

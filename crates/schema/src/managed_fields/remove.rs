@@ -1,7 +1,7 @@
 //! Removal of fields from a document. Like structured-merge-diff's typed.RemoveItems.
 
 use super::FieldSet;
-use super::shape::{Place, Shape, item_element};
+use super::shape::{FieldType, Shape, item_element};
 use crate::types::{ListType, Struct};
 use pintle_meta::{List, Map, Value};
 
@@ -14,11 +14,13 @@ pub(super) fn remove(ty: &Struct, document: &Value, set: &FieldSet) -> Value {
 }
 
 /// `found` without the fields in `set`.
-fn value(place: Place<'_>, found: &Value, set: &FieldSet) -> Value {
-    match (place.shape(), found) {
-        (Shape::List(ty), Value::List(list)) if !place.is_atomic() => Value::List(list_items(ty, list, set)),
+fn value(field_type: FieldType<'_>, found: &Value, set: &FieldSet) -> Value {
+    match (field_type.shape(), found) {
+        (Shape::List(ty), Value::List(list)) if !field_type.is_atomic() => {
+            Value::List(list_items(ty, list, set))
+        }
         (Shape::List(_) | Shape::Any, Value::List(_)) => Value::List(List::new()),
-        (Shape::Struct(_) | Shape::Map(_), Value::Map(_)) if place.is_atomic() => Value::map(),
+        (Shape::Struct(_) | Shape::Map(_), Value::Map(_)) if field_type.is_atomic() => Value::map(),
         (shape @ (Shape::Struct(_) | Shape::Map(_) | Shape::Any), Value::Map(map)) => {
             Value::Map(members(shape, map, set))
         }
@@ -32,7 +34,7 @@ fn list_items(ty: &ListType, list: &List, set: &FieldSet) -> List {
         match node {
             None => Some(item.clone()),
             Some(node) if node.member => None,
-            Some(node) => Some(value(Place::of(&ty.item), item, &node.below)),
+            Some(node) => Some(value(FieldType::of(&ty.item), item, &node.below)),
         }
     });
     let mut left = List::new();
@@ -51,8 +53,8 @@ fn members(shape: Shape<'_>, map: &Map, set: &FieldSet) -> Map {
         None => true,
         Some(node) if node.member => false,
         Some(node) => {
-            if let Some(place) = shape.member(name) {
-                *found = value(place, found, &node.below);
+            if let Some(field_type) = shape.member(name) {
+                *found = value(field_type, found, &node.below);
             }
             true
         }

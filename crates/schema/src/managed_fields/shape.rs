@@ -10,7 +10,7 @@ use pintle_meta::{Map, Value};
 
 /// Type of a value, and the marker of the field that has it.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Place<'a> {
+pub(super) struct FieldType<'a> {
     ty: &'a Type,
     map_marker: MapMarker,
 }
@@ -48,15 +48,15 @@ pub(super) enum Scalar {
 /// Unknown type.
 static ANY: Type = Type::Special(Special::Json);
 
-impl<'a> Place<'a> {
+impl<'a> FieldType<'a> {
     /// Value of this type.
-    pub(super) fn of(ty: &'a Type) -> Place<'a> {
-        Place { ty, map_marker: MapMarker::Unset }
+    pub(super) fn of(ty: &'a Type) -> FieldType<'a> {
+        FieldType { ty, map_marker: MapMarker::Unset }
     }
 
     /// Field of a struct.
-    pub(super) fn of_field(field: &'a Field) -> Place<'a> {
-        Place { ty: &field.ty, map_marker: field.map_marker }
+    pub(super) fn of_field(field: &'a Field) -> FieldType<'a> {
+        FieldType { ty: &field.ty, map_marker: field.map_marker }
     }
 
     /// Type of the value.
@@ -89,15 +89,15 @@ impl<'a> Place<'a> {
 
 impl<'a> Shape<'a> {
     /// Type and marker of the field `name`; `None` if the type has no such field.
-    pub(super) fn member(self, name: &str) -> Option<Place<'a>> {
+    pub(super) fn member(self, name: &str) -> Option<FieldType<'a>> {
         match self {
             Shape::Struct(ty) => {
                 let ty = ty.for_apply();
-                let field = ty.field(name).map(|(_, field)| Place::of_field(field));
-                field.or_else(|| ty.accepts_unknown.then(|| Place::of(&ANY)))
+                let field = ty.field(name).map(|(_, field)| FieldType::of_field(field));
+                field.or_else(|| ty.accepts_unknown.then(|| FieldType::of(&ANY)))
             }
-            Shape::Map(value) => Some(Place::of(value)),
-            Shape::Any => Some(Place::of(&ANY)),
+            Shape::Map(value) => Some(FieldType::of(value)),
+            Shape::Any => Some(FieldType::of(&ANY)),
             Shape::Scalar(_) | Shape::List(_) => None,
         }
     }

@@ -63,15 +63,15 @@ pub(super) fn kind() -> Arc<Struct> {
     structure("Kind", vec![field("metadata", Type::Struct(meta)), field("spec", Type::Struct(spec))])
 }
 
-struct Story {
+struct Scenario {
     kind: Arc<Struct>,
     live: Value,
 }
 
-impl Story {
-    fn begin() -> Story {
+impl Scenario {
+    fn begin() -> Scenario {
         let kind = kind();
-        Story { live: decode::zero(&kind), kind }
+        Scenario { live: decode::zero(&kind), kind }
     }
 
     /// Replaces the object with `text` by `manager` at time `now`, and returns the managed fields.
@@ -98,7 +98,7 @@ impl Story {
 
 #[test]
 fn manager_owns_changed_fields() {
-    let mut story = Story::begin();
+    let mut story = Scenario::begin();
     let first = story.write("a", "1", r#"{"metadata":{"name":"x","labels":{"l":"1"}},"spec":{"items":[{"name":"i","size":1}],"set":["p"]}}"#);
     let wanted = r#"[{"manager":"a","operation":"Update","apiVersion":"v1","time":"1","fieldsType":"FieldsV1","fieldsV1":{"f:metadata":{"f:labels":{".":{},"f:l":{}}},"f:spec":{"f:items":{".":{},"k:{\"name\":\"i\"}":{".":{},"f:name":{},"f:size":{}}},"f:set":{".":{},"v:\"p\"":{}}}}}]"#;
     assert_eq!(first, wanted);
@@ -115,7 +115,7 @@ fn manager_owns_changed_fields() {
 
 #[test]
 fn atomic_list_has_one_owner() {
-    let mut story = Story::begin();
+    let mut story = Scenario::begin();
     story.write("a", "1", r#"{"metadata":{"name":"x"},"spec":{"whole":["p"]}}"#);
     let managed = story.write("b", "2", r#"{"metadata":{"name":"x"},"spec":{"whole":["p","q"]}}"#);
     assert_eq!(managed.matches("f:whole").count(), 1);
@@ -124,7 +124,7 @@ fn atomic_list_has_one_owner() {
 
 #[test]
 fn client_can_reset_managed_fields_but_not_set_them() {
-    let mut story = Story::begin();
+    let mut story = Scenario::begin();
     let first = story.write("a", "1", r#"{"metadata":{"name":"x","labels":{"l":"1"}}}"#);
     let forged =
         r#"{"metadata":{"name":"x","labels":{"l":"1"},"managedFields":[{"manager":"z","operation":"Own"}]}}"#;
@@ -135,7 +135,7 @@ fn client_can_reset_managed_fields_but_not_set_them() {
 
 #[test]
 fn merges_oldest_managers() {
-    let mut story = Story::begin();
+    let mut story = Scenario::begin();
     let mut managed = String::new();
     for n in 0..15 {
         let labels: Vec<String> = (0..=n).map(|l| format!("\"l{l:02}\":\"1\"")).collect();

@@ -46,7 +46,7 @@ pub(super) fn updated(
     reconcile_all(write, &mut managers);
     let changes = Changes::find(write, live, object, &managers)?;
     changes.take_from(write, &mut managers, None);
-    let taken = changes.own.modified.union(changes.own.added);
+    let taken = changes.in_write_version.modified.union(changes.in_write_version.added);
     take(write, &mut managers, taken.difference(unowned()));
     cap(&mut managers);
     Ok(managers)

@@ -2,7 +2,7 @@
 //! options in some places.
 
 use super::Types;
-use super::operation::{Operation, Parameter, Place, sort};
+use super::operation::{Operation, Parameter, ParameterLocation, sort};
 use super::parameter;
 use super::server::machinery;
 use crate::resource::Version;
@@ -26,11 +26,13 @@ fn one(types: &dyn Types, version: &Version, mut made: Operation) -> Operation {
         Some("get") => made.parameters.extend(options(machinery::GET_OPTIONS)),
         Some("patch") => {
             made.consumes = PATCHES;
-            made.answers.truncate(1);
+            made.responses.truncate(1);
         }
         Some("deletecollection") => {
             made.body = None;
-            made.parameters.retain(|parameter| parameter.place == Place::Path || parameter.name == "pretty");
+            made.parameters.retain(|parameter| {
+                parameter.location == ParameterLocation::Path || parameter.name == "pretty"
+            });
             made.parameters.extend(options(machinery::LIST_OPTIONS));
         }
         _ => {}

@@ -1,4 +1,4 @@
-//! OpenAPI definitions of a custom resource and its list: the schema of its definition, with the members that all
+//! OpenAPI definitions of a custom resource and its list: the schema of its CRD, with the members that all
 //! objects have. Version 2 has fewer keywords.
 
 use super::definition::{Dialect, kind_value};

@@ -9,15 +9,15 @@
 //! # Requirements for serving
 //!
 //! The *hash* of a document is the upper-case hexadecimal SHA-512 of its JSON. The ETag is the hash in double quotes,
-//! for the protobuf form too, which `Vary: Accept` distinguishes. All methods are answered like GET.
+//! for the protobuf form too, which `Vary: Accept` distinguishes. All methods are handled like GET.
 //!
 //! `/openapi/v2`, `/openapi/v3/NAME`:
 //! - The clauses of `Accept` (default: `*/*`) are tried by descending q, then in their order; for each clause, the
 //!   forms in the order `application/json`, `.../com.github.proto-openapi.spec.vN.v1.0+protobuf`, and the old name
-//!   of the latter with `@v1.0`, which is answered with the new name (version 2 tries the old one first). `*` matches
+//!   of the latter with `@v1.0`, which returns the new name (version 2 tries the old one first). `*` matches
 //!   in both parts of a clause. Without a match: 406 without a body.
 //! - Headers: `Vary: Accept`, `Etag`, and `Last-Modified`, the time when the document last changed. `If-None-Match`
-//!   (also `*`) and `If-Modified-Since` are answered with 304 without a body and Content-Type; ranges are supported.
+//!   (also `*`) and `If-Modified-Since` return 304 without a body and Content-Type; ranges are supported.
 //! - An unknown NAME is 404 without a body.
 //! - Version 3 with `?hash=`: another hash than that of the document is redirected (301) to [`v3_address`], with the
 //!   requested Content-Type; the right one adds `Cache-Control: public, immutable` and `Expires` in one year

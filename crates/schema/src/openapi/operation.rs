@@ -21,14 +21,14 @@ pub(super) struct Operation {
     pub(super) kind: Option<GroupVersionKind>,
     /// Media types of the body.
     pub(super) consumes: &'static [&'static str],
-    /// Media types of answers.
+    /// Media types of responses.
     pub(super) produces: &'static [&'static str],
     /// In query and path, sorted by name.
     pub(super) parameters: Vec<Parameter>,
     /// Request body.
     pub(super) body: Option<Body>,
     /// Successful responses.
-    pub(super) answers: Vec<(Answer, Model)>,
+    pub(super) responses: Vec<(ResponseCode, Model)>,
 }
 
 /// Methods in the order in which a path's item lists them.
@@ -63,7 +63,7 @@ pub(super) enum Model {
 
 /// Status codes of success.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Answer {
+pub(super) enum ResponseCode {
     Ok,
     Created,
     Accepted,
@@ -73,7 +73,7 @@ pub(super) enum Answer {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Parameter {
     pub(super) name: Str,
-    pub(super) place: Place,
+    pub(super) location: ParameterLocation,
     /// `string`, `integer`, `boolean`
     pub(super) ty: &'static str,
     pub(super) description: Str,
@@ -81,7 +81,7 @@ pub(super) struct Parameter {
 
 /// Location of a parameter. Parameters with the same name are sorted by it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Place {
+pub(super) enum ParameterLocation {
     Path,
     Query,
 }
@@ -112,30 +112,30 @@ impl Method {
     }
 }
 
-impl Answer {
+impl ResponseCode {
     /// Status code and its phrase.
     pub(super) fn code_and_phrase(self) -> (&'static str, &'static str) {
         match self {
-            Answer::Ok => ("200", "OK"),
-            Answer::Created => ("201", "Created"),
-            Answer::Accepted => ("202", "Accepted"),
+            ResponseCode::Ok => ("200", "OK"),
+            ResponseCode::Created => ("201", "Created"),
+            ResponseCode::Accepted => ("202", "Accepted"),
         }
     }
 }
 
-impl Place {
+impl ParameterLocation {
     /// Value of `in`.
     pub(super) fn as_str(self) -> &'static str {
         match self {
-            Place::Path => "path",
-            Place::Query => "query",
+            ParameterLocation::Path => "path",
+            ParameterLocation::Query => "query",
         }
     }
 }
 
 /// Brings parameters into the order of every document.
 pub(super) fn sort(parameters: &mut [Parameter]) {
-    parameters.sort_by(|a, b| (&a.name, a.place).cmp(&(&b.name, b.place)));
+    parameters.sort_by(|a, b| (&a.name, a.location).cmp(&(&b.name, b.location)));
 }
 
 /// Parameters that every operation of a path has.
@@ -147,7 +147,7 @@ pub(super) fn common(operations: &[Operation]) -> Vec<Parameter> {
 
 /// Whether `parameters` has one with this name and location.
 pub(super) fn has(parameters: &[Parameter], wanted: &Parameter) -> bool {
-    parameters.iter().any(|have| have.name == wanted.name && have.place == wanted.place)
+    parameters.iter().any(|have| have.name == wanted.name && have.location == wanted.location)
 }
 
 /// Identifier of a group: `rbac.authorization.k8s.io` is `rbacAuthorization.k8s.io`. Characters that identifiers cannot

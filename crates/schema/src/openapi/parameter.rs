@@ -1,7 +1,7 @@
 //! Parameters: common ones, and those for the fields of an options type.
 
 use super::Types;
-use super::operation::{Parameter, Place};
+use super::operation::{Parameter, ParameterLocation};
 use crate::types::{Struct, Type};
 use pintle_meta::Str;
 
@@ -24,7 +24,7 @@ pub(super) fn subpath() -> Parameter {
 pub(super) fn pretty() -> Parameter {
     let description =
         Str::from("Whether to indent the answer; off when absent, except for browsers, curl and wget.");
-    Parameter { name: Str::from("pretty"), place: Place::Query, ty: "string", description }
+    Parameter { name: Str::from("pretty"), location: ParameterLocation::Query, ty: "string", description }
 }
 
 /// Parameters for the fields of `options` that can be in a query, without `hidden`.
@@ -35,14 +35,24 @@ pub(super) fn of_options(types: &dyn Types, options: &Struct, hidden: &[&str]) -
         if let Some(ty) = query_type(&field.ty).filter(|_| own) {
             let description = types.describe(&options.openapi_name, Some(&field.name)).unwrap_or_default();
             let description = Str::from(description);
-            made.push(Parameter { name: field.name.clone(), place: Place::Query, ty, description });
+            made.push(Parameter {
+                name: field.name.clone(),
+                location: ParameterLocation::Query,
+                ty,
+                description,
+            });
         }
     }
     made
 }
 
 fn path_parameter(name: &str, description: &str) -> Parameter {
-    Parameter { name: name.into(), place: Place::Path, ty: "string", description: description.into() }
+    Parameter {
+        name: name.into(),
+        location: ParameterLocation::Path,
+        ty: "string",
+        description: description.into(),
+    }
 }
 
 /// Type of a query parameter: a list has the type of its items, and is repeated.

@@ -2,7 +2,9 @@
 
 use super::Types;
 use super::custom;
-use super::operation::{Answer, Body, Method, Model, Operation, Parameter, identifier, sort, tag_and_scope};
+use super::operation::{
+    Body, Method, Model, Operation, Parameter, ResponseCode, identifier, sort, tag_and_scope,
+};
 use super::parameter;
 use super::server::machinery;
 use crate::resource::{Access, Resource, Scope, Subresource, Verb, Version};
@@ -110,7 +112,7 @@ impl Paths<'_> {
         let mut made = self.operation(path, names);
         made.produces = WATCHED;
         made.parameters.extend(self.options(machinery::LIST_OPTIONS, &[]));
-        made.answers = vec![(Answer::Ok, self.list_model())];
+        made.responses = vec![(ResponseCode::Ok, self.list_model())];
         self.push(made);
     }
 
@@ -151,7 +153,7 @@ impl Paths<'_> {
         let mut made = self.operation(path, names);
         made.parameters.extend(self.options(machinery::LIST_OPTIONS, &["watch", "allowWatchBookmarks"]));
         self.take_delete_options(&mut made);
-        made.answers = vec![(Answer::Ok, Model::Definition(machinery::STATUS.into()))];
+        made.responses = vec![(ResponseCode::Ok, Model::Definition(machinery::STATUS.into()))];
         self.push(made);
     }
 
@@ -172,7 +174,7 @@ impl Paths<'_> {
                 kind,
             };
             let mut made = self.operation(path.to_owned(), names);
-            made.answers = answers(&[Answer::Ok], schema);
+            made.responses = responses(&[ResponseCode::Ok], schema);
             self.push(made);
         }
         // A subresource's create names its object; the resource's own belongs to the collection.
@@ -194,8 +196,8 @@ impl Paths<'_> {
         schema: Option<&Arc<Struct>>,
         sub: Option<&Subresource>,
     ) {
-        use Answer::{Accepted, Created, Ok};
-        let (method, word, action, options, codes): (_, _, _, _, &[Answer]) = match verb {
+        use ResponseCode::{Accepted, Created, Ok};
+        let (method, word, action, options, codes): (_, _, _, _, &[ResponseCode]) = match verb {
             Verb::Create => {
                 (Method::Post, "create", "post", machinery::CREATE_OPTIONS, &[Ok, Created, Accepted])
             }
@@ -221,7 +223,7 @@ impl Paths<'_> {
         if verb == Verb::Patch {
             made.consumes = PATCHES;
         }
-        made.answers = answers(codes, schema);
+        made.responses = responses(codes, schema);
         self.push(made);
     }
 
@@ -238,11 +240,11 @@ impl Paths<'_> {
         let mut made = self.operation(path.to_owned(), names);
         self.take_delete_options(&mut made);
         let strategy = &self.resource.flags;
-        let answer = match strategy.returns_deleted_object && !strategy.documents_status {
+        let model = match strategy.returns_deleted_object && !strategy.documents_status {
             true => model(&self.version.schema),
             false => Model::Definition(machinery::STATUS.into()),
         };
-        made.answers = vec![(Answer::Ok, answer.clone()), (Answer::Accepted, answer)];
+        made.responses = vec![(ResponseCode::Ok, model.clone()), (ResponseCode::Accepted, model)];
         self.push(made);
     }
 
@@ -270,7 +272,7 @@ impl Paths<'_> {
             produces: DOCUMENTS,
             parameters,
             body: None,
-            answers: Vec::new(),
+            responses: Vec::new(),
         }
     }
 
@@ -295,7 +297,7 @@ fn model(ty: &Arc<Struct>) -> Model {
     Model::Definition(ty.openapi_name.clone())
 }
 
-fn answers(codes: &[Answer], schema: Option<&Arc<Struct>>) -> Vec<(Answer, Model)> {
+fn responses(codes: &[ResponseCode], schema: Option<&Arc<Struct>>) -> Vec<(ResponseCode, Model)> {
     let model = schema.map_or(Model::Text, model);
     codes.iter().map(|code| (*code, model.clone())).collect()
 }

@@ -1,6 +1,6 @@
 //! Operations of the server: API groups, versions, resources, and the service account issuer.
 
-use super::operation::{Answer, Method, Model, Operation, tag_and_scope};
+use super::operation::{Method, Model, Operation, ResponseCode, tag_and_scope};
 use pintle_meta::GroupVersion;
 
 /// Definitions that all APIs share.
@@ -85,7 +85,7 @@ fn get(
     (name, description): (&str, &str),
     consumes: &'static [&'static str],
     produces: &'static [&'static str],
-    answer: Model,
+    response: Model,
 ) -> Operation {
     let (tag, scope) = tag_and_scope(&path);
     Operation {
@@ -100,6 +100,6 @@ fn get(
         produces,
         parameters: Vec::new(),
         body: None,
-        answers: vec![(Answer::Ok, answer)],
+        responses: vec![(ResponseCode::Ok, response)],
     }
 }

@@ -1,6 +1,6 @@
 //! Operations with streams: logs, exec, attach, port-forward, proxies, and deprecated watch paths.
 
-use super::operation::{Answer, Method, Model};
+use super::operation::{Method, Model, ResponseCode};
 use super::parameter;
 use super::resource::{ANYTHING, OperationNames, Paths, WATCHED, suffix_of, through};
 use super::server::machinery;
@@ -25,7 +25,7 @@ impl Paths<'_> {
         let mut made = self.operation(path, names);
         made.produces = TEXT;
         made.parameters.extend(parameter::of_options(self.types, options, &[]));
-        made.answers = vec![(Answer::Ok, Model::Text)];
+        made.responses = vec![(ResponseCode::Ok, Model::Text)];
         self.push(made);
     }
 
@@ -56,7 +56,7 @@ impl Paths<'_> {
                 if let Some(options) = &sub.schema {
                     made.parameters.extend(parameter::of_options(self.types, options, &[]));
                 }
-                made.answers = vec![(Answer::Ok, Model::Text)];
+                made.responses = vec![(ResponseCode::Ok, Model::Text)];
                 self.push(made);
             }
         }
@@ -79,7 +79,7 @@ impl Paths<'_> {
         let mut made = self.operation(path, names);
         made.produces = WATCHED;
         made.parameters.extend(self.options(machinery::LIST_OPTIONS, &[]));
-        made.answers = vec![(Answer::Ok, Model::Definition(machinery::WATCH_EVENT.into()))];
+        made.responses = vec![(ResponseCode::Ok, Model::Definition(machinery::WATCH_EVENT.into()))];
         self.push(made);
     }
 }

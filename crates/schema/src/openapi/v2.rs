@@ -3,7 +3,7 @@
 use super::Api;
 use super::definition::{Definitions, Dialect, kind_value};
 use super::document::{Object, single, texts};
-use super::operation::{self, Body, Method, Model, Operation, Parameter, Place, has};
+use super::operation::{self, Body, Method, Model, Operation, Parameter, ParameterLocation, has};
 use super::shared::Shared;
 use super::{server, v3};
 use pintle_meta::{List, Map, Str, Value};
@@ -93,8 +93,8 @@ impl Writer<'_> {
 
     fn responses(&mut self, operation: &Operation) -> Value {
         let mut made = Object::new();
-        for (answer, model) in &operation.answers {
-            let (code, phrase) = answer.code_and_phrase();
+        for (status, model) in &operation.responses {
+            let (code, phrase) = status.code_and_phrase();
             let schema = match model {
                 Model::Text => single("type", "string"),
                 Model::Definition(name) => {
@@ -115,8 +115,8 @@ fn parameter(parameter: &Parameter) -> Value {
     made.set("type", parameter.ty);
     made.describe(Some(&parameter.description));
     made.set("name", parameter.name.clone());
-    made.set("in", parameter.place.as_str());
-    if parameter.place == Place::Path {
+    made.set("in", parameter.location.as_str());
+    if parameter.location == ParameterLocation::Path {
         made.set("required", true);
     }
     made.finish()

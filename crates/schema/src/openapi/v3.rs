@@ -146,9 +146,9 @@ fn one(definitions: &mut Definitions<'_>, operation: &Operation, common: &[Param
 fn parameter(parameter: &Parameter) -> Value {
     let mut made = Object::new();
     made.set("name", parameter.name.clone());
-    made.set("in", parameter.place.as_str());
+    made.set("in", parameter.location.as_str());
     made.describe(Some(&parameter.description));
-    if parameter.place == operation::Place::Path {
+    if parameter.location == operation::ParameterLocation::Path {
         made.set("required", true);
     }
     made.set("schema", Value::from([("type", parameter.ty.into()), ("uniqueItems", true.into())]));
@@ -157,8 +157,8 @@ fn parameter(parameter: &Parameter) -> Value {
 
 fn responses(definitions: &mut Definitions<'_>, operation: &Operation) -> Value {
     let mut made = Object::new();
-    for (answer, model) in &operation.answers {
-        let (code, phrase) = answer.code_and_phrase();
+    for (status, model) in &operation.responses {
+        let (code, phrase) = status.code_and_phrase();
         let schema = match model {
             Model::Text => single("type", "string"),
             Model::Definition(name) => {

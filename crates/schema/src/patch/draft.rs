@@ -12,10 +12,10 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 /// Reason why an operation does not apply, in the words of kube-apiserver's library.
-pub(super) type Refusal = Cow<'static, str>;
+pub(super) type ErrorMessage = Cow<'static, str>;
 
-pub(super) const MISSING: Refusal = Cow::Borrowed("missing value");
-const TOO_DEEP: Refusal = Cow::Borrowed("exceeded max depth");
+pub(super) const MISSING: ErrorMessage = Cow::Borrowed("missing value");
+const TOO_DEEP: ErrorMessage = Cow::Borrowed("exceeded max depth");
 
 /// Document that is being patched.
 pub(super) struct Draft {
@@ -39,7 +39,7 @@ enum Container {
 }
 
 /// End of a path: a container and a key or index in it, which may be missing.
-pub(super) struct Target {
+pub(super) struct Location {
     container: usize,
     pub(super) key: String,
 }
@@ -52,21 +52,21 @@ impl Draft {
     }
 
     /// Resolves a JSON pointer. Text before the first slash is ignored, as in kube-apiserver.
-    pub(super) fn find(&mut self, path: &str) -> Result<Target, Refusal> {
+    pub(super) fn find(&mut self, path: &str) -> Result<Location, ErrorMessage> {
         let (parents, key) = path.rsplit_once('/').ok_or(MISSING)?;
         let mut container = self.enter(None)?;
         for part in parents.split('/').skip(1) {
-            container = self.enter(Some(&Target { container, key: unescape(part) }))?;
+            container = self.enter(Some(&Location { container, key: unescape(part) }))?;
         }
-        Ok(Target { container, key: unescape(key) })
+        Ok(Location { container, key: unescape(key) })
     }
 
-    /// Opens the container at `place`, or the whole document; returns its index.
-    fn enter(&mut self, place: Option<&Target>) -> Result<usize, Refusal> {
+    /// Opens the container at `location`, or the whole document; returns its index.
+    fn enter(&mut self, location: Option<&Location>) -> Result<usize, ErrorMessage> {
         let next = self.open.len();
-        let node = match place {
+        let node = match location {
             None => &mut self.root,
-            Some(place) => self.open[place.container].get_mut(&place.key)?,
+            Some(location) => self.open[location.container].get_mut(&location.key)?,
         };
         let container = match node {
             Node::Open(at) => return Ok(*at),
@@ -81,29 +81,29 @@ impl Draft {
         Ok(next)
     }
 
-    /// Value at `place`; null for a missing member of a map.
-    pub(super) fn get(&self, place: &Target) -> Result<Node, Refusal> {
-        self.open[place.container].get(&place.key)
+    /// Value at `location`; null for a missing member of a map.
+    pub(super) fn get(&self, location: &Location) -> Result<Node, ErrorMessage> {
+        self.open[location.container].get(&location.key)
     }
 
-    pub(super) fn remove(&mut self, place: &Target) -> Result<Node, Refusal> {
-        match &mut self.open[place.container] {
-            Container::Map(members) => members
-                .remove(place.key.as_str())
-                .ok_or_else(|| format!("Unable to remove nonexistent key: {}: {MISSING}", place.key).into()),
+    pub(super) fn remove(&mut self, location: &Location) -> Result<Node, ErrorMessage> {
+        match &mut self.open[location.container] {
+            Container::Map(members) => members.remove(location.key.as_str()).ok_or_else(|| {
+                format!("Unable to remove nonexistent key: {}: {MISSING}", location.key).into()
+            }),
             Container::List(items) => {
-                let at = index(&place.key, items.len())?;
+                let at = index(&location.key, items.len())?;
                 Ok(items.remove(at))
             }
         }
     }
 
     /// Replaces an item of a list; sets a member of a map.
-    pub(super) fn set(&mut self, place: Target, node: Node) -> Result<(), Refusal> {
-        match &mut self.open[place.container] {
-            Container::Map(members) => drop(members.insert(place.key.into(), node)),
+    pub(super) fn set(&mut self, location: Location, node: Node) -> Result<(), ErrorMessage> {
+        match &mut self.open[location.container] {
+            Container::Map(members) => drop(members.insert(location.key.into(), node)),
             Container::List(items) => {
-                let at = index(&place.key, items.len())?;
+                let at = index(&location.key, items.len())?;
                 items.set(at, node);
             }
         }
@@ -111,12 +111,12 @@ impl Draft {
     }
 
     /// Inserts an item into a list; sets a member of a map.
-    pub(super) fn add(&mut self, place: Target, node: Node) -> Result<(), Refusal> {
-        match &mut self.open[place.container] {
-            Container::Map(members) => drop(members.insert(place.key.into(), node)),
-            Container::List(items) if place.key == "-" => items.push_back(node),
+    pub(super) fn add(&mut self, location: Location, node: Node) -> Result<(), ErrorMessage> {
+        match &mut self.open[location.container] {
+            Container::Map(members) => drop(members.insert(location.key.into(), node)),
+            Container::List(items) if location.key == "-" => items.push_back(node),
             Container::List(items) => {
-                let at = index(&place.key, items.len() + 1)?;
+                let at = index(&location.key, items.len() + 1)?;
                 items.insert(at, node);
             }
         }
@@ -152,11 +152,11 @@ impl Draft {
     ///
     /// # Errors
     /// It is nested too deeply.
-    pub(super) fn value(&self, node: &Node) -> Result<Value, Refusal> {
+    pub(super) fn value(&self, node: &Node) -> Result<Value, ErrorMessage> {
         self.value_within(node, self.levels)
     }
 
-    fn value_within(&self, node: &Node, levels: usize) -> Result<Value, Refusal> {
+    fn value_within(&self, node: &Node, levels: usize) -> Result<Value, ErrorMessage> {
         let at = match node {
             Node::Closed(value) if value.nests_within(levels) => return Ok(value.clone()),
             Node::Closed(_) => return Err(TOO_DEEP),
@@ -183,14 +183,14 @@ impl Draft {
 }
 
 impl Container {
-    fn get(&self, key: &str) -> Result<Node, Refusal> {
+    fn get(&self, key: &str) -> Result<Node, ErrorMessage> {
         match self {
             Container::Map(members) => Ok(members.get(key).cloned().unwrap_or(Node::Closed(Value::Null))),
             Container::List(items) => Ok(items[index(key, items.len())?].clone()),
         }
     }
 
-    fn get_mut(&mut self, key: &str) -> Result<&mut Node, Refusal> {
+    fn get_mut(&mut self, key: &str) -> Result<&mut Node, ErrorMessage> {
         match self {
             Container::Map(members) => members.get_mut(key).ok_or(MISSING),
             Container::List(items) => {
@@ -202,7 +202,7 @@ impl Container {
 }
 
 /// Index in a list of `length` items; negative ones count from the end.
-fn index(text: &str, length: usize) -> Result<usize, Refusal> {
+fn index(text: &str, length: usize) -> Result<usize, ErrorMessage> {
     let number: i64 =
         text.parse().map_err(|_| format!("strconv.Atoi: parsing {}: invalid syntax", go_quote(text)))?;
     let at = if number < 0 { number + i64::try_from(length).unwrap_or(i64::MAX) } else { number };

@@ -2,7 +2,7 @@
 //! leading slash, `replace` adds a missing member, null equals a missing member, negative indexes count from the end.
 
 use super::PatchError;
-use super::draft::{Draft, MISSING, Node, Refusal, Target};
+use super::draft::{Draft, ErrorMessage, Location, MISSING, Node};
 use pintle_meta::Value;
 use pintle_meta::value::{check_depth, parse, syntax_error, to_json};
 
@@ -111,7 +111,7 @@ impl Operation {
         let path = self.path.as_deref().ok_or_else(|| undecoded("path"))?;
         let missing =
             |what: &str, at: &str| fail(format!("{op} operation does not apply: {what}: {at}: {MISSING}"));
-        let failed = |at: &str, why: Refusal| fail(format!("error in {op} for path: '{at}': {why}"));
+        let failed = |at: &str, why: ErrorMessage| fail(format!("error in {op} for path: '{at}': {why}"));
         let value = || Node::Closed(self.value.clone());
         match op {
             "add" | "remove" => {
@@ -160,7 +160,7 @@ impl Operation {
 }
 
 /// Copies a value, and adds its size to `copied`.
-fn copy(draft: &Draft, source: &Target, copied: &mut usize) -> Result<Node, Refusal> {
+fn copy(draft: &Draft, source: &Location, copied: &mut usize) -> Result<Node, ErrorMessage> {
     let value = draft.value(&draft.get(source)?)?;
     *copied += to_json(&value).len();
     if *copied > COPIED_MAX {

@@ -27,7 +27,7 @@ pub enum ProtobufError {
     /// More messages inside each other than are read.
     #[error("the message nests too deeply")]
     TooDeep,
-    /// A value that its type refuses.
+    /// A value that its type rejects.
     #[error("{0}")]
     Value(String),
 }

@@ -19,7 +19,7 @@ const MEMBER_SIZE: usize = 16;
 #[error("default values would make the object larger by more than {SIZE_MAX} bytes")]
 pub struct TooManyDefaults;
 
-/// Defaults of one schema. Sizes beyond the limit are not told apart.
+/// Defaults of one schema. Sizes beyond the limit are not distinguished.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Defaults {
     /// Bytes of the schema's own default, with the defaults below it.

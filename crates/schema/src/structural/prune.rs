@@ -38,7 +38,7 @@ pub fn has_unknown_members(schema: &Structural, value: &Value) -> bool {
 }
 
 struct Pruner {
-    /// Paths of unknown members, if somebody asks for them.
+    /// Paths of unknown members, if the caller collects them.
     paths: Option<Vec<String>>,
     path: String,
     size: usize,

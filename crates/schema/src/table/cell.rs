@@ -29,11 +29,11 @@ pub(super) const ROW_STEPS_MAX: usize = 4_000_000;
 /// left.
 pub(super) fn value(column: &Column, ty: &Struct, object: &Value, now: i64, steps: &mut usize) -> Value {
     match &column.cell {
-        Cell::Path(path) => follow(object, path).cloned().unwrap_or_else(|| zero(ty.type_at(path))),
-        Cell::Age(path) => age(follow(object, path), now),
-        Cell::Len(path) => Value::Int(follow(object, path).map_or(0, length)),
-        Cell::Labels(path) => labels(follow(object, path)),
-        Cell::Selector(path) => selector(follow(object, path)),
+        Cell::Path(path) => value_at(object, path).cloned().unwrap_or_else(|| zero(ty.type_at(path))),
+        Cell::Age(path) => age(value_at(object, path), now),
+        Cell::Len(path) => Value::Int(value_at(object, path).map_or(0, length)),
+        Cell::Labels(path) => labels(value_at(object, path)),
+        Cell::Selector(path) => selector(value_at(object, path)),
         Cell::Found(path) => {
             let cell = path.first(object, steps).map_or(Value::Null, |found| typed(found, &column.ty, now));
             *steps = steps.saturating_sub(cell.as_str().map_or(0, str::len));
@@ -44,7 +44,7 @@ pub(super) fn value(column: &Column, ty: &Struct, object: &Value, now: i64, step
 }
 
 /// Value at `path`; `None` if it is null.
-fn follow<'a>(object: &'a Value, path: &[Str]) -> Option<&'a Value> {
+fn value_at<'a>(object: &'a Value, path: &[Str]) -> Option<&'a Value> {
     path.iter().try_fold(object, |value, key| value.get(key)).filter(|value| !value.is_null())
 }
 

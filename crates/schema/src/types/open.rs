@@ -1,5 +1,5 @@
 //! Schema of custom objects. `apiVersion`, `kind` and `metadata` have types; all other members follow the OpenAPI schema
-//! of the definition. It is read when somebody needs it, because most definitions of a cluster are not used.
+//! of the CRD. It is read at first use, because most CRDs of a cluster are not used.
 
 use super::Struct;
 use super::open_api::{Unknown, struct_of};
@@ -12,9 +12,9 @@ use std::sync::{Arc, OnceLock};
 
 /// Schema of one version of a custom resource.
 pub struct OpenSchema {
-    /// Returns the `openAPIV3Schema` of the definition; null if it has none.
+    /// Returns the `openAPIV3Schema` of the CRD; null if it has none.
     read: Box<dyn Fn() -> Value + Send + Sync>,
-    /// Old definitions with `preserveUnknownFields`: members that the schema does not have are kept.
+    /// Old CRDs with `preserveUnknownFields`: members that the schema does not have are kept.
     keeps_unknown: bool,
     structural: OnceLock<Option<Arc<Structural>>>,
     rules: OnceLock<Option<ValidationRules>>,
@@ -48,7 +48,7 @@ impl OpenSchema {
         self.structural.get().is_some() || self.whole.get().is_some()
     }
 
-    /// The compiled schema; `None` if the definition has none, or one that only old servers accepted.
+    /// The compiled schema; `None` if the CRD has none, or one that only old servers accepted.
     pub fn structural(&self) -> Option<&Arc<Structural>> {
         self.is_used.store(true, Ordering::Relaxed);
         let compile = || match self.document() {
@@ -68,7 +68,7 @@ impl OpenSchema {
         self.keeps_unknown
     }
 
-    /// The `openAPIV3Schema` of the definition.
+    /// The `openAPIV3Schema` of the CRD.
     pub fn document(&self) -> Value {
         (self.read)()
     }

@@ -1,5 +1,5 @@
 //! List of field errors of limited size: errors show values, so a request of a few megabytes could otherwise get an
-//! answer of many gigabytes.
+//! response of many gigabytes.
 
 use pintle_meta::FieldError;
 use std::ops::Deref;

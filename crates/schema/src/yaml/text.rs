@@ -1,7 +1,7 @@
 //! Decodes bytes to text: byte order marks, UTF-16 and characters that YAML does not allow.
 //!
-//! go-yaml decodes 512 bytes at a time and refuses the whole window for one invalid character, but only when the
-//! scanner gets there. Errors before that window are reported first.
+//! go-yaml decodes 512 bytes at a time and rejects the whole window for one invalid character, but only when
+//! the scanner gets there. Errors before that window are reported first.
 
 use std::borrow::Cow;
 

@@ -45,7 +45,7 @@ fn list(value: Value) -> Result<List, PatchError> {
     }
 }
 
-/// Refuses a patch whose items are not in the order of its own `$setElementOrder`.
+/// Rejects a patch whose items are not in the order of its own `$setElementOrder`.
 ///
 /// Upstream: strategicpatch.validatePatchWithSetOrderList
 fn check(changes: Option<&List>, order: &List, merge_key: &str) -> Result<(), PatchError> {

@@ -106,7 +106,7 @@ impl Format {
     }
 
     /// Format that kube-apiserver checks for values of type `ty`; `None` if it ignores it, with a warning when the
-    /// definition is written.
+    /// CRD is written.
     ///
     /// Upstream: apiserver/validation.StripUnsupportedFormatsPostProcessorForVersion
     pub fn of(name: &str, ty: Option<SchemaType>) -> Option<Format> {

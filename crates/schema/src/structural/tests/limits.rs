@@ -19,7 +19,7 @@ fn too_many_checks_stop_validation() {
 }
 
 #[test]
-fn defaults_of_many_objects_are_refused() {
+fn defaults_of_many_objects_are_rejected() {
     let long = "x".repeat(1_000);
     let schema = schema(&format!(
         r#""a":{{"type":"array","items":{{"type":"object","properties":{{"b":{{"type":"string","default":"{long}"}}}}}}}}"#
@@ -115,7 +115,7 @@ fn deep_updates_take_linear_time() {
 }
 
 #[test]
-fn deep_schemas_are_refused() {
+fn deep_schemas_are_rejected() {
     let work = || {
         let deep = (0..2_000).fold("{}".to_owned(), |inner, _| format!(r#"{{"not":{inner}}}"#));
         let error = Structural::compile(&json(&deep)).unwrap_err();

@@ -92,7 +92,7 @@ fn duplicates_stay_allowed_where_an_object_has_some() {
     check_update(set, r#"{"a":["x"]}"#, r#"{"a":["x","x"]}"#, &[r#"a[1]: Duplicate value: "x""#]);
 }
 
-/// A definition became stricter, and a controller writes the status of an old object.
+/// A CRD became stricter, and a controller writes the status of an old object.
 #[test]
 fn status_update_only_validates_changes_of_status() {
     let schema = schema(

@@ -60,7 +60,7 @@ pub fn validate_values(
     }
 }
 
-/// Number of checks that are left for one object, or for all defaults of a definition.
+/// Number of checks that are left for one object, or for all defaults of a CRD.
 #[derive(Debug)]
 pub struct Checks(u64);
 
@@ -70,7 +70,7 @@ impl Default for Checks {
     }
 }
 
-/// Errors of the default of a schema, which is at `field`. The defaults of a definition share `checks`.
+/// Errors of the default of a schema, which is at `field`. The defaults of a CRD share `checks`.
 ///
 /// Upstream: apiserver/schema/defaulting.validate
 pub fn default_errors(

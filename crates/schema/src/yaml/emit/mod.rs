@@ -11,13 +11,13 @@ use super::number;
 use order::natural_order;
 use pintle_meta::value::{INDENTED_LEVELS_MAX, Map, float_text};
 use pintle_meta::{Str, Value};
-use scalar::Place;
+use scalar::NodePosition;
 use writer::Writer;
 
 /// `value` as a YAML document, with a line break at its end.
 pub fn emit(value: &Value) -> Vec<u8> {
     let mut emitter = Emitter { out: Writer::new(), open: Vec::new() };
-    emitter.node(value, Place::Root);
+    emitter.node(value, NodePosition::Root);
     while let Some(collection) = emitter.open.last_mut() {
         match collection {
             Collection::List { items, .. } => match items.next() {
@@ -55,40 +55,40 @@ impl<'v> Emitter<'v> {
     fn item(&mut self, item: &'v Value) {
         self.out.indent();
         self.out.indicator("-", true);
-        self.node(item, Place::Item);
+        self.node(item, NodePosition::Item);
     }
 
     /// A key that is long or has line breaks is announced by `?`.
     fn entry(&mut self, key: &'v Str, value: &'v Value) {
         self.out.indent();
         if scalar::is_simple_key(key) {
-            scalar::text(&mut self.out, key, Place::SimpleKey);
+            scalar::text(&mut self.out, key, NodePosition::SimpleKey);
             self.out.colon();
         } else {
             self.out.indicator("?", true);
-            scalar::text(&mut self.out, key, Place::Value);
+            scalar::text(&mut self.out, key, NodePosition::Value);
             self.out.indent();
             self.out.indicator(":", true);
         }
-        self.node(value, Place::Value);
+        self.node(value, NodePosition::Value);
     }
 
-    fn node(&mut self, value: &'v Value, place: Place) {
+    fn node(&mut self, value: &'v Value, position: NodePosition) {
         match value {
-            Value::Null => scalar::word(&mut self.out, "null", place),
-            Value::Bool(flag) => scalar::word(&mut self.out, if *flag { "true" } else { "false" }, place),
-            Value::Int(number) => scalar::word(&mut self.out, &number.to_string(), place),
-            Value::Float(number) => scalar::word(&mut self.out, &float(*number), place),
+            Value::Null => scalar::word(&mut self.out, "null", position),
+            Value::Bool(flag) => scalar::word(&mut self.out, if *flag { "true" } else { "false" }, position),
+            Value::Int(number) => scalar::word(&mut self.out, &number.to_string(), position),
+            Value::Float(number) => scalar::word(&mut self.out, &float(*number), position),
             Value::Number(text) => {
-                scalar::word(&mut self.out, &float(text.parse().unwrap_or_default()), place)
+                scalar::word(&mut self.out, &float(text.parse().unwrap_or_default()), position)
             }
-            Value::String(text) => scalar::text(&mut self.out, text, place),
+            Value::String(text) => scalar::text(&mut self.out, text, position),
             Value::List(list) if list.is_empty() => self.out.empty("[]"),
             Value::Map(map) if map.is_empty() => self.out.empty("{}"),
             Value::List(_) | Value::Map(_) if self.open.len() >= INDENTED_LEVELS_MAX => self.flow(value),
             Value::List(list) => {
                 // A list that is the value of a key at the start of a line is not indented.
-                let outer = self.out.deepen(place == Place::Value && !self.out.at_line_start());
+                let outer = self.out.deepen(position == NodePosition::Value && !self.out.at_line_start());
                 self.open.push(Collection::List { items: list.iter(), outer });
             }
             Value::Map(map) => {
@@ -125,7 +125,7 @@ impl<'v> Emitter<'v> {
                     }
                     pending.push(Flow::Mark("{"));
                 }
-                Flow::Value(word) => self.node(word, Place::Value),
+                Flow::Value(word) => self.node(word, NodePosition::Value),
             }
         }
     }

@@ -9,7 +9,7 @@ const SIMPLE_KEY_MAX: usize = 128;
 
 /// Position of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Place {
+pub(super) enum NodePosition {
     /// It is the document.
     Root,
     Item,
@@ -32,13 +32,13 @@ pub(super) fn is_simple_key(key: &str) -> bool {
 }
 
 /// Writes a scalar that needs no quotes.
-pub(super) fn word(out: &mut Writer, word: &str, place: Place) {
-    write(out, word, Style::Plain, place);
+pub(super) fn word(out: &mut Writer, word: &str, position: NodePosition) {
+    write(out, word, Style::Plain, position);
 }
 
 /// Writes text.
-pub(super) fn text(out: &mut Writer, text: &str, place: Place) {
-    write(out, text, style(text, place), place);
+pub(super) fn text(out: &mut Writer, text: &str, position: NodePosition) {
+    write(out, text, style(text, position), position);
 }
 
 /// Writes text in double quotes, on one line.
@@ -46,13 +46,13 @@ pub(super) fn quoted(out: &mut Writer, text: &str) {
     write_double_quoted(out, text, false);
 }
 
-fn style(text: &str, place: Place) -> Style {
+fn style(text: &str, position: NodePosition) -> Style {
     let Analysis { multiline, plain_allowed, single_quoted_allowed, literal_allowed } = analyze(text);
     if text.contains('\n') {
-        let literal = literal_allowed && place != Place::SimpleKey;
+        let literal = literal_allowed && position != NodePosition::SimpleKey;
         return if literal { Style::Literal } else { Style::DoubleQuoted };
     }
-    if !resolve::is_text(text) || is_base_60(text) || multiline && place == Place::SimpleKey {
+    if !resolve::is_text(text) || is_base_60(text) || multiline && position == NodePosition::SimpleKey {
         return Style::DoubleQuoted;
     }
     match (plain_allowed, single_quoted_allowed) {
@@ -82,9 +82,9 @@ fn is_base_60(text: &str) -> bool {
         && fraction.bytes().all(|byte| byte.is_ascii_digit() || byte == b'_')
 }
 
-fn write(out: &mut Writer, text: &str, style: Style, place: Place) {
+fn write(out: &mut Writer, text: &str, style: Style, position: NodePosition) {
     let outer = out.deepen_for_scalar();
-    let fold = place != Place::SimpleKey;
+    let fold = position != NodePosition::SimpleKey;
     match style {
         Style::Plain => write_plain(out, text, fold),
         Style::SingleQuoted => write_single_quoted(out, text, fold),

@@ -33,7 +33,7 @@ impl<'a> Grammar<'a> {
     pub(super) fn flow_pair_key(&mut self) -> Next<'a> {
         match self.peek()? {
             TokenKind::Value | TokenKind::FlowEntry | TokenKind::FlowSequenceEnd => {
-                // libyaml drops this token too, so that the next one is refused.
+                // libyaml drops this token too, so that the next one is rejected.
                 let line = self.scanner.take()?.line;
                 self.state = State::FlowPairValue;
                 Ok(empty_at(line))

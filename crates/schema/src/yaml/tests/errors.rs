@@ -74,7 +74,7 @@ fn rejects_window_with_invalid_characters() {
         (b"\xff\xfe\x3d\xd8", "incomplete UTF-16 surrogate pair"),
         (b"\xff\xfe\x3d\xd8a\0", "expected low surrogate area"),
         (b"\xff\xfe\x00\xdc", "unexpected low surrogate area"),
-        // The whole window is refused before the colons are looked at.
+        // The whole window is rejected before the colons are looked at.
         (b"a: b: c\x01", "control characters are not allowed"),
     ] {
         assert_eq!(json(bytes), format!("yaml: {error}"), "{bytes:?}");
