@@ -9,7 +9,7 @@ use std::{fs, io};
 
 /// Texts without duplicates.
 #[derive(Default)]
-struct Sentences {
+struct TextPool {
     text: String,
     places: HashMap<String, usize>,
 }
@@ -21,8 +21,8 @@ struct Documented {
     fields: BTreeMap<String, String>,
 }
 
-/// Writes `descriptions.text` and `descriptions.index` to the directory `out`: the published descriptions, and our own
-/// (lines `DEFINITION FIELD TEXT`) for fields without one.
+/// Writes `descriptions.text` and `descriptions.index` to the directory `out`: the published descriptions,
+/// and our own (lines `DEFINITION FIELD TEXT`) for fields without one.
 pub(crate) fn write(published: &BTreeMap<String, Schema>, own: &Path, out: &Path) -> io::Result<()> {
     let mut definitions: BTreeMap<String, Documented> =
         published.iter().map(|(name, schema)| (name.clone(), of_schema(schema))).collect();
@@ -33,12 +33,12 @@ pub(crate) fn write(published: &BTreeMap<String, Schema>, own: &Path, out: &Path
             definition.fields.insert(field.to_owned(), words.to_owned());
         }
     }
-    let (mut sentences, mut index) = (Sentences::default(), String::new());
+    let (mut pool, mut index) = (TextPool::default(), String::new());
     for (name, documented) in &definitions {
-        sentences.point(&mut index, "", name, &documented.itself);
-        documented.fields.iter().for_each(|(field, words)| sentences.point(&mut index, " ", field, words));
+        pool.point(&mut index, "", name, &documented.itself);
+        documented.fields.iter().for_each(|(field, words)| pool.point(&mut index, " ", field, words));
     }
-    fs::write(out.join("descriptions.text"), &sentences.text)?;
+    fs::write(out.join("descriptions.text"), &pool.text)?;
     fs::write(out.join("descriptions.index"), index)
 }
 
@@ -56,7 +56,7 @@ fn of_schema(schema: &Schema) -> Documented {
     }
 }
 
-impl Sentences {
+impl TextPool {
     fn point(&mut self, index: &mut String, indent: &str, name: &str, words: &str) {
         let start = *self.places.entry(words.to_owned()).or_insert_with(|| {
             let start = self.text.len();

@@ -67,7 +67,7 @@ fn posted_objects_are_read_as_by_kube_apiserver() {
 
 /// CustomResourceDefinitions are stored as JSON, so the stored objects can be compared too.
 #[test]
-fn stored_definitions_match_kube_apiserver() {
+fn stored_crds_match_kube_apiserver() {
     let mut problems = Vec::new();
     for entry in recorded() {
         let Some(wanted) = entry.get("stored_json") else { continue };

@@ -1,7 +1,7 @@
-//! Adds each field of the published fixtures, one at a time, to a valid object of its kind. It is accepted, or refused
-//! with an error that names a path; validation never panics.
+//! Adds each field of the published fixtures, one at a time, to a valid object of its kind. It is accepted,
+//! or rejected with an error that names a path; validation never panics.
 #![allow(clippy::unwrap_used, reason = "a test without its facts fails")]
-#![allow(clippy::print_stdout, reason = "shows why fields are refused")]
+#![allow(clippy::print_stdout, reason = "shows why fields are rejected")]
 
 mod shared;
 
@@ -23,11 +23,11 @@ enum Step {
 }
 
 #[test]
-fn each_field_is_accepted_or_refused_with_path() {
+fn each_field_is_accepted_or_rejected_with_path() {
     let Some(facts) = shared::facts() else { return };
     let only = std::env::var("KIND").ok();
     let entries = parse(&std::fs::read(facts.join("storage-keys.json")).unwrap()).unwrap();
-    let (mut taken, mut refused) = (0, 0);
+    let (mut taken, mut rejected) = (0, 0);
     for entry in entries.as_list().unwrap() {
         let kind = Kind::of(entry);
         if only.as_ref().is_some_and(|only| *only != kind.version.kind.kind) {
@@ -40,23 +40,23 @@ fn each_field_is_accepted_or_refused_with_path() {
             graft(&mut document, &way, value);
             // Fixtures have generated strings, which are not always valid quantities, times or numbers.
             let Some(object) = kind.created(document) else { continue };
-            let errors = kind.refusals(&object, &fine);
+            let errors = kind.validation_errors(&object, &fine);
             if errors.is_empty() {
                 taken += 1;
                 let again = kind.written_again(object);
                 assert!(
                     again.is_empty(),
-                    "{way:?} is accepted, but an unchanged update is refused: {again:?}"
+                    "{way:?} is accepted, but an unchanged update is rejected: {again:?}"
                 );
             } else {
-                refused += 1
+                rejected += 1
             }
             if only.is_some() {
                 println!("{way:?}: {errors:?}");
             }
         }
     }
-    println!("{taken} fields are accepted, {refused} refused");
+    println!("{taken} fields are accepted, {rejected} rejected");
     assert!(only.is_some() || taken > 1_000, "only {taken} fields are accepted");
 }
 
@@ -100,11 +100,11 @@ impl Kind {
         form::default(self.resource, self.version, &mut object);
         self.resource.strategy.prepare_for_create(&mut object, &self.validation_context());
         let storage = self.resource.storage.as_ref()?;
-        Some(form::hub(self.resource, storage, self.version, &object).into_owned())
+        Some(form::to_validated_version(self.resource, storage, self.version, &object).into_owned())
     }
 
     /// Errors of creating the object, and of updating `fine` to it through each subresource.
-    fn refusals(&self, object: &Value, fine: &Value) -> Vec<String> {
+    fn validation_errors(&self, object: &Value, fine: &Value) -> Vec<String> {
         let schema = &self.resource.storage.as_ref().unwrap().schema;
         let (place, before) = (FieldValue::root(object, schema), FieldValue::root(fine, schema));
         let mut errors = ErrorList::new();

@@ -99,12 +99,12 @@ fn decoded_stored_objects_match_responses() {
         let forms = entry["get_in_each_version"].as_map().unwrap().values().collect();
         (&entry["stored_base64"], forms)
     });
-    for (bytes, answers) in one.chain(each) {
+    for (bytes, responses) in one.chain(each) {
         let bytes = base64::decode(bytes.as_str().unwrap_or_default().as_bytes()).unwrap();
         if !bytes.starts_with(protobuf::MAGIC) {
             continue;
         }
-        for wanted in answers {
+        for wanted in responses {
             let kind = wanted.group_version_kind().unwrap();
             let is = |known: &&Arc<Resource>| {
                 known.version(&kind.version).is_some_and(|version| version.kind == kind)
@@ -135,7 +135,7 @@ fn damaged_messages_do_not_panic() {
         seed ^= seed << 17;
         seed as usize
     };
-    let (mut read_all_the_same, mut refused) = (0, 0);
+    let (mut read_all_the_same, mut rejected) = (0, 0);
     for Fixture { schema, protobuf, .. } in fixtures() {
         for _ in 0..60 {
             let mut damaged = protobuf.clone();
@@ -159,11 +159,11 @@ fn damaged_messages_do_not_panic() {
                     let written = protobuf::enveloped(&schema, &object).unwrap();
                     assert!(written.len() < damaged.len() * 4 + 4096);
                 }
-                Err(_) => refused += 1,
+                Err(_) => rejected += 1,
             }
         }
     }
-    eprintln!("{read_all_the_same} damaged messages are decoded, {refused} refused");
+    eprintln!("{read_all_the_same} damaged messages are decoded, {rejected} rejected");
 }
 
 fn read(schema: &Struct, bytes: &[u8]) -> Result<Value, String> {

@@ -54,7 +54,7 @@ fn errors_match_kube_apiserver() {
 }
 
 #[test]
-fn invalid_envelopes_are_refused() {
+fn invalid_envelopes_are_rejected() {
     let error = |bytes: &[u8]| Envelope::read(bytes).unwrap_err().to_string();
     assert_eq!(error(b""), "empty data");
     assert_eq!(error(b"k8s\0"), "empty body");

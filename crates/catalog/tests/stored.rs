@@ -62,8 +62,8 @@ fn stored_objects_match_responses() {
     assert!(compared > 140, "only {compared} objects");
 }
 
-/// Document after decoding, defaulting, creation with the uid and time of `answered`, storing and reading.
-fn read_back(request: &Value, answered: &Value) -> Value {
+/// Document after decoding, defaulting, creation with the uid and time of `response`, storing and reading.
+fn read_back(request: &Value, response: &Value) -> Value {
     let kind = request.group_version_kind().unwrap();
     let mut resources = catalog().resources().iter();
     let resource = resources.find(|one| one.group == kind.group && one.names.kind == kind.kind).unwrap();
@@ -72,8 +72,8 @@ fn read_back(request: &Value, answered: &Value) -> Value {
     form::default(resource, version, &mut object);
     // Managed fields have their own tests.
     object.remove_meta("managedFields");
-    object.set_meta("uid", answered.uid());
-    object.set_meta("creationTimestamp", answered.meta_text("creationTimestamp"));
+    object.set_meta("uid", response.uid());
+    object.set_meta("creationTimestamp", response.meta_text("creationTimestamp"));
     if resource.flags.resets.iter().any(|member| member == "status")
         && !resource.strategy.keeps_status_on_create()
     {

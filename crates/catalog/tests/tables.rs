@@ -27,11 +27,11 @@ fn rows_match_kube_apiserver() {
 }
 
 /// Objects by group version and name, in the order of tables.
-type Known = BTreeMap<(String, String), Value>;
+type ObjectsByName = BTreeMap<(String, String), Value>;
 
 /// Compares the tables of one conversation; returns how many rows there were.
 fn compare_tables(case: &Value, problems: &mut Vec<String>) -> usize {
-    let (mut compared, mut known) = (0, Known::new());
+    let (mut compared, mut known) = (0, ObjectsByName::new());
     for step in case["steps"].as_list().into_iter().flatten() {
         let body = &step["expect"]["body"];
         if body.text_at(&["kind"]) != "Table" {
@@ -64,7 +64,7 @@ fn compare_tables(case: &Value, problems: &mut Vec<String>) -> usize {
 }
 
 /// Adds the object to the known ones.
-fn remember(object: &Value, known: &mut Known) {
+fn remember(object: &Value, known: &mut ObjectsByName) {
     let name = object.text_at(&["metadata", "name"]);
     if !name.is_empty() && object.get("apiVersion").is_some() {
         known.insert((object.text_at(&["apiVersion"]).to_owned(), name.to_owned()), object.clone());

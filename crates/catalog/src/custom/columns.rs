@@ -1,4 +1,4 @@
-//! Table columns of custom resources: the name, and those that the definition declares.
+//! Table columns of custom resources: the name, and those that the CRD declares.
 
 use pintle_meta::{Str, Value};
 use pintle_schema::JsonPath;

@@ -1,17 +1,17 @@
-//! Conditions of definitions.
+//! Conditions of CRDs.
 
 use crate::cells::{condition, flag_at};
 use crate::validation::apiextensions::{approval_condition, non_structural_condition};
 use pintle_meta::Value;
 
 /// Whether the condition of this type is true.
-pub fn is_true(definition: &Value, kind: &str) -> bool {
-    condition(definition, kind).is_some_and(|condition| condition.text_at(&["status"]) == "True")
+pub fn is_true(crd: &Value, kind: &str) -> bool {
+    condition(crd, kind).is_some_and(|condition| condition.text_at(&["status"]) == "True")
 }
 
-/// Whether the definition has a condition of this type.
-pub fn has_condition(definition: &Value, kind: &str) -> bool {
-    condition(definition, kind).is_some()
+/// Whether the CRD has a condition of this type.
+pub fn has_condition(crd: &Value, kind: &str) -> bool {
+    condition(crd, kind).is_some()
 }
 
 /// Type of the condition about the approval of an API in a group of the Kubernetes project.
@@ -21,27 +21,26 @@ const APPROVAL: &str = "KubernetesAPIApprovalPolicyConformant";
 const NON_STRUCTURAL: &str = "NonStructuralSchema";
 
 /// Whether [`set_spec_conditions`] would change nothing.
-pub fn has_current_spec_conditions(definition: &Value) -> bool {
-    let mut current = definition.clone();
+pub fn has_current_spec_conditions(crd: &Value) -> bool {
+    let mut current = crd.clone();
     set_spec_conditions(&mut current, "");
-    current.get("status") == definition.get("status")
+    current.get("status") == crd.get("status")
 }
 
 /// Sets the conditions that follow from the CRD alone: about the approval of the API, if its group needs one,
 /// and about non-structural schemas.
-pub fn set_spec_conditions(definition: &mut Value, now: &str) {
-    if let Some((status, reason, message)) = approval_condition(definition) {
-        set_condition(definition, APPROVAL, (status, reason, &message), now);
+pub fn set_spec_conditions(crd: &mut Value, now: &str) {
+    if let Some((status, reason, message)) = approval_condition(crd) {
+        set_condition(crd, APPROVAL, (status, reason, &message), now);
     }
 
     // Validation requires structural schemas of all other CRDs, so theirs are not compiled at each start.
-    if !flag_at(definition, &["spec", "preserveUnknownFields"]) && !has_condition(definition, NON_STRUCTURAL)
-    {
+    if !flag_at(crd, &["spec", "preserveUnknownFields"]) && !has_condition(crd, NON_STRUCTURAL) {
         return;
     }
-    if let Some((status, reason, message)) = non_structural_condition(definition) {
-        set_condition(definition, NON_STRUCTURAL, (status, reason, &message), now);
-    } else if let Some(Value::List(conditions)) = definition.entry_at(&["status", "conditions"]) {
+    if let Some((status, reason, message)) = non_structural_condition(crd) {
+        set_condition(crd, NON_STRUCTURAL, (status, reason, &message), now);
+    } else if let Some(Value::List(conditions)) = crd.entry_at(&["status", "conditions"]) {
         conditions.retain(|condition| condition.text_at(&["type"]) != NON_STRUCTURAL);
     }
 }
@@ -49,13 +48,8 @@ pub fn set_spec_conditions(definition: &mut Value, now: &str) {
 /// Sets a condition: status, reason and message. The time changes with the status.
 ///
 /// Upstream: apihelpers.SetCRDCondition
-pub fn set_condition(
-    definition: &mut Value,
-    kind: &str,
-    (status, reason, message): (&str, &str, &str),
-    now: &str,
-) {
-    let Some(place) = definition.entry_at(&["status", "conditions"]) else { return };
+pub fn set_condition(crd: &mut Value, kind: &str, (status, reason, message): (&str, &str, &str), now: &str) {
+    let Some(place) = crd.entry_at(&["status", "conditions"]) else { return };
     let mut conditions: Vec<Value> = place.as_list().map(|list| list.to_vec()).unwrap_or_default();
     let found = conditions.iter().position(|condition| condition.text_at(&["type"]) == kind);
     let former = found.map(|at| conditions[at].clone()).unwrap_or_default();

@@ -15,7 +15,7 @@ pub use conditions::{
     has_condition, has_current_spec_conditions, is_true, set_condition, set_spec_conditions,
 };
 pub use openapi::{WithCustom, published};
-pub use response_hash::answers_hash;
+pub use response_hash::response_hash;
 pub use version_order::compare_versions;
 
 use crate::cells::flag_at;
@@ -31,36 +31,36 @@ use std::sync::{Arc, LazyLock};
 use strategy::CustomStrategy;
 use validation::{CustomValidation, ScaleRules};
 
-/// Finalizer that keeps a definition until its objects are deleted.
+/// Finalizer that keeps a CRD until its objects are deleted.
 pub const CLEANUP: &str = "customresourcecleanup.apiextensions.k8s.io";
-/// Reason why no objects of a definition that is being deleted can be created.
+/// Reason why no objects of a CRD that is being deleted can be created.
 pub const CREATE_FORBIDDEN: &str = "create not allowed while custom resource definition is terminating";
 
-/// Returns a definition in v1 whenever its schemas are needed.
-pub type DefinitionSource = Arc<dyn Fn() -> Value + Send + Sync>;
+/// Returns a CRD in v1 whenever its schemas are needed.
+pub type CrdSource = Arc<dyn Fn() -> Value + Send + Sync>;
 
 /// Types of the objects by version.
 type Schemas = Arc<[(Str, Arc<Struct>)]>;
 
-/// Resource of a definition in v1; `None` if its names are not accepted. `source` returns the same definition.
-pub fn resource(definition: &Value, generation: u64, source: &DefinitionSource) -> Option<Resource> {
-    if !is_true(definition, "NamesAccepted") && !is_true(definition, "Established") {
+/// Resource of a CRD in v1; `None` if its names are not accepted. `source` returns the same CRD.
+pub fn resource(crd: &Value, generation: u64, source: &CrdSource) -> Option<Resource> {
+    if !is_true(crd, "NamesAccepted") && !is_true(crd, "Established") {
         return None;
     }
-    let names = accepted_names(definition)?;
-    let group = Str::from(definition.text_at(&["spec", "group"]));
-    let is_terminating = definition.deletion_timestamp().is_some();
-    let scope = match definition.text_at(&["spec", "scope"]) {
+    let names = accepted_names(crd)?;
+    let group = Str::from(crd.text_at(&["spec", "group"]));
+    let is_terminating = crd.deletion_timestamp().is_some();
+    let scope = match crd.text_at(&["spec", "scope"]) {
         "Cluster" => Scope::Cluster,
         _ => Scope::Namespaced,
     };
-    let declared = definition.items_at(&["spec", "versions"]);
-    let keeps_unknown = flag_at(definition, &["spec", "preserveUnknownFields"]);
+    let declared = crd.items_at(&["spec", "versions"]);
+    let keeps_unknown = flag_at(crd, &["spec", "preserveUnknownFields"]);
     let mut versions: Vec<Version> = Vec::with_capacity(declared.len());
     for (at, version) in declared.iter().enumerate() {
         let schema = object_type(&names.kind, &group, version.text_at(&["name"]), at, keeps_unknown, source);
         versions.push(Version {
-            deprecated: deprecation(definition, version, &group),
+            deprecated: deprecation(crd, version, &group),
             ..self::version(version, &group, &names, scope, schema)
         });
     }
@@ -88,7 +88,7 @@ pub fn resource(definition: &Value, generation: u64, source: &DefinitionSource) 
             scales: scales.collect(),
             create_forbidden: is_terminating.then_some(CREATE_FORBIDDEN),
         }),
-        strategy: Arc::new(CustomStrategy { schemas, webhook: strategy::webhook(definition) }),
+        strategy: Arc::new(CustomStrategy { schemas, webhook: strategy::webhook(crd) }),
         group,
         names,
         scope,
@@ -109,8 +109,8 @@ pub fn resource(definition: &Value, generation: u64, source: &DefinitionSource) 
     })
 }
 
-fn accepted_names(definition: &Value) -> Option<Names> {
-    let names = definition.at(&["status", "acceptedNames"])?;
+fn accepted_names(crd: &Value) -> Option<Names> {
+    let names = crd.at(&["status", "acceptedNames"])?;
     let text = |key: &str| Some(Str::from(names.text_at(&[key]))).filter(|text| !text.is_empty());
     let texts = |key: &str| names.items_at(&[key]).iter().filter_map(Value::as_str).map(Str::from).collect();
     Some(Names {
@@ -147,19 +147,19 @@ fn version(version: &Value, group: &Str, names: &Names, scope: Scope, schema: Ar
     }
 }
 
-/// Type of the objects in the version at index `at` of the definition.
+/// Type of the objects in the version at index `at` of the CRD.
 fn object_type(
     kind: &str,
     group: &str,
     version: &str,
     at: usize,
     keeps_unknown: bool,
-    source: &DefinitionSource,
+    source: &CrdSource,
 ) -> Arc<Struct> {
     let source = Arc::clone(source);
     let schema = OpenSchema::new(keeps_unknown, move || {
-        let definition = source();
-        let versions = definition.items_at(&["spec", "versions"]);
+        let crd = source();
+        let versions = crd.items_at(&["spec", "versions"]);
         let schema = versions.get(at).and_then(|version| version.at(&["schema", "openAPIV3Schema"]));
         schema.cloned().unwrap_or_default()
     });
@@ -181,7 +181,7 @@ static METADATA: LazyLock<Arc<Struct>> = LazyLock::new(|| {
     decode::in_name_order(fields::definition("io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"))
 });
 
-/// Schema of a version; `None` if the definition has none.
+/// Schema of a version; `None` if the CRD has none.
 fn schema_of<'a>(schemas: &'a Schemas, version: &str) -> Option<&'a OpenSchema> {
     schemas.iter().find(|(name, _)| name == version)?.1.open()
 }
@@ -194,16 +194,16 @@ fn built_in(kind: &GroupVersionKind) -> Option<Arc<Struct>> {
 /// Warning for clients of a deprecated version.
 ///
 /// Upstream: apiserver.defaultDeprecationWarning
-fn deprecation(definition: &Value, version: &Value, group: &str) -> Option<String> {
+fn deprecation(crd: &Value, version: &Value, group: &str) -> Option<String> {
     if !flag_at(version, &["deprecated"]) {
         return None;
     }
     if let Some(text) = version.get("deprecationWarning").and_then(Value::as_str) {
         return Some(text.to_owned());
     }
-    let (name, kind) = (version.text_at(&["name"]), definition.text_at(&["spec", "names", "kind"]));
+    let (name, kind) = (version.text_at(&["name"]), crd.text_at(&["spec", "names", "kind"]));
     let text = format!("{group}/{name} {kind} is deprecated");
-    let usable = definition.items_at(&["spec", "versions"]).iter().filter(|other| {
+    let usable = crd.items_at(&["spec", "versions"]).iter().filter(|other| {
         flag_at(other, &["served"])
             && !flag_at(other, &["deprecated"])
             && compare_versions(name, other.text_at(&["name"])).is_lt()

@@ -52,7 +52,7 @@ impl<'a> WithCustom<'a> {
     }
 }
 
-/// Schema that is published. Old definitions can have one that is not structural, which is not.
+/// Schema that is published. Old CRDs can have one that is not structural, which is not.
 fn schema(version: &Version) -> Value {
     let Some(open) = version.schema.open() else { return Value::Null };
     let schema = open.document();

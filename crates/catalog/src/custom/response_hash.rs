@@ -1,4 +1,4 @@
-//! What the answers of a custom resource depend on. If it changes, clients have to list the objects again.
+//! Hash of the parts of a CRD that affect responses. If it changes, clients have to list the objects again.
 
 use pintle_meta::value::to_json;
 use pintle_meta::{Map, Object, Value};
@@ -15,21 +15,21 @@ const SHAPING: [&str; 7] = [
     "x-kubernetes-map-type",
 ];
 
-/// Hash of everything in a definition in v1 on which responses depend: names, versions, conversion, columns, selectable
-/// fields, and the shape of the schemas. It is only compared within a process.
-pub fn answers_hash(definition: &Value) -> u64 {
+/// Hash of everything in a CRD in v1 on which responses depend: names, versions, conversion, columns,
+/// selectable fields, and the shape of the schemas. It is only compared within a process.
+pub fn response_hash(crd: &Value) -> u64 {
     let mut hasher = DefaultHasher::new();
     let mut add = |value: Option<&Value>| to_json(value.unwrap_or(&Value::Null)).hash(&mut hasher);
     for path in
         [&["spec", "group"][..], &["spec", "scope"], &["spec", "conversion"], &["status", "acceptedNames"]]
     {
-        add(definition.at(path));
+        add(crd.at(path));
     }
-    add(Some(&definition.deletion_timestamp().is_some().into()));
+    add(Some(&crd.deletion_timestamp().is_some().into()));
     for condition in ["NamesAccepted", "Established"] {
-        add(Some(&super::is_true(definition, condition).into()));
+        add(Some(&super::is_true(crd, condition).into()));
     }
-    for version in definition.items_at(&["spec", "versions"]) {
+    for version in crd.items_at(&["spec", "versions"]) {
         let mut version = version.clone();
         let schema = version.take_at(&["schema"]).unwrap_or_default();
         add(Some(&version));
@@ -58,7 +58,7 @@ fn shape(schema: &Value) -> Value {
 
 #[cfg(test)]
 mod tests {
-    use super::answers_hash;
+    use super::response_hash;
     use pintle_meta::value::parse;
 
     #[test]
@@ -67,7 +67,7 @@ mod tests {
             let text = format!(
                 r#"{{"spec":{{"versions":[{{"name":"v1","schema":{{"openAPIV3Schema":{schema}}}{rest}}}]}}}}"#
             );
-            answers_hash(&parse(text.as_bytes()).unwrap())
+            response_hash(&parse(text.as_bytes()).unwrap())
         };
         let plain = hash(r#"{"type":"object","properties":{"pattern":{"type":"string"}}}"#, "");
         let checked = r#"{"type":"object","description":"x","required":["a"],"properties":{"pattern":{"type":"string","maxLength":3}}}"#;

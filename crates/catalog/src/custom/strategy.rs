@@ -15,9 +15,9 @@ pub(super) struct CustomStrategy {
     pub(super) webhook: Option<ConversionWebhook>,
 }
 
-/// Conversion webhook of a definition in v1; `None` if all versions have the same members.
-pub(super) fn webhook(definition: &Value) -> Option<ConversionWebhook> {
-    let conversion = definition.at(&["spec", "conversion"])?;
+/// Conversion webhook of a CRD in v1; `None` if all versions have the same members.
+pub(super) fn webhook(crd: &Value) -> Option<ConversionWebhook> {
+    let conversion = crd.at(&["spec", "conversion"])?;
     let webhook = conversion.get("webhook").filter(|_| conversion.text_at(&["strategy"]) == "Webhook")?;
     let versions = webhook.items_at(&["conversionReviewVersions"]).iter().filter_map(Value::as_str);
     Some(ConversionWebhook {

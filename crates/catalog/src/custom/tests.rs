@@ -1,4 +1,4 @@
-//! Resources of definitions.
+//! Resources of CRDs.
 
 use super::*;
 use pintle_meta::value::{parse, to_json};
@@ -6,7 +6,7 @@ use pintle_schema::resource::{StrategyFlags, View};
 use pintle_schema::validation::{ErrorList, FieldValue, ValidationContext};
 use pintle_schema::{form, table};
 
-const DEFINITION: &str = r#"{"metadata":{"name":"tabs.example.com"},"spec":{"group":"example.com","scope":"Namespaced",
+const CRD: &str = r#"{"metadata":{"name":"tabs.example.com"},"spec":{"group":"example.com","scope":"Namespaced",
     "names":{"plural":"tabs","kind":"Tab"},"versions":[
     {"name":"v1beta1","served":true,"storage":true,"deprecated":true,
      "schema":{"openAPIV3Schema":{"type":"object","x-kubernetes-preserve-unknown-fields":true}},
@@ -19,14 +19,14 @@ const DEFINITION: &str = r#"{"metadata":{"name":"tabs.example.com"},"spec":{"gro
     "conditions":[{"type":"NamesAccepted","status":"True"}]}}"#;
 
 fn tabs(change: impl FnOnce(&mut Value)) -> Option<Resource> {
-    let mut definition = parse(DEFINITION.as_bytes()).unwrap();
-    change(&mut definition);
-    let given = definition.clone();
-    resource(&definition, 7, &(Arc::new(move || given.clone()) as DefinitionSource))
+    let mut crd = parse(CRD.as_bytes()).unwrap();
+    change(&mut crd);
+    let given = crd.clone();
+    resource(&crd, 7, &(Arc::new(move || given.clone()) as CrdSource))
 }
 
 #[test]
-fn resource_has_everything_that_the_definition_declares() {
+fn resource_has_everything_that_the_crd_declares() {
     let tabs = tabs(|_| {}).unwrap();
     let versions: Vec<(&str, bool)> =
         tabs.versions.iter().map(|version| (version.name.as_str(), version.served)).collect();
@@ -52,9 +52,9 @@ fn resource_has_everything_that_the_definition_declares() {
 }
 
 #[test]
-fn definition_without_accepted_names_has_no_resource() {
-    assert!(tabs(|definition| drop(definition.take_at(&["status", "conditions"]))).is_none());
-    assert!(tabs(|definition| drop(definition.take_at(&["status", "acceptedNames", "kind"]))).is_none());
+fn crd_without_accepted_names_has_no_resource() {
+    assert!(tabs(|crd| drop(crd.take_at(&["status", "conditions"]))).is_none());
+    assert!(tabs(|crd| drop(crd.take_at(&["status", "acceptedNames", "kind"]))).is_none());
 }
 
 #[test]
@@ -128,10 +128,10 @@ fn finalizers_without_a_domain_are_warned_of() {
 }
 
 #[test]
-fn terminating_definition_forbids_creates() {
+fn terminating_crd_forbids_creates() {
     assert_eq!(tabs(|_| {}).unwrap().validation.create_forbidden(), None);
-    let terminating = tabs(|definition| {
-        *definition.entry_at(&["metadata", "deletionTimestamp"]).unwrap() = "2026-01-01T00:00:00Z".into();
+    let terminating = tabs(|crd| {
+        *crd.entry_at(&["metadata", "deletionTimestamp"]).unwrap() = "2026-01-01T00:00:00Z".into();
     });
     assert_eq!(terminating.unwrap().validation.create_forbidden(), Some(CREATE_FORBIDDEN));
 }

@@ -1,4 +1,4 @@
-//! Validation of custom objects: their kind and metadata, the schema of the definition, and replicas.
+//! Validation of custom objects: their kind and metadata, the schema of the CRD, and replicas.
 
 use super::subresources::path;
 use super::{Schemas, schema_of};
@@ -28,7 +28,7 @@ const BLOCKING: [FieldErrorKind; 5] = [
     FieldErrorKind::TypeInvalid,
 ];
 
-/// Rules of a definition.
+/// Rules of a CRD.
 ///
 /// Upstream: customresource.customResourceValidator
 #[derive(Debug)]
@@ -41,7 +41,7 @@ pub(super) struct CustomValidation {
     pub(super) create_forbidden: Option<&'static str>,
 }
 
-/// Fields of a Scale, with their paths as the definition has them.
+/// Fields of a Scale, with their paths as the CRD has them.
 #[derive(Debug)]
 pub(super) struct ScaleRules {
     api_version: String,
@@ -70,7 +70,7 @@ impl ScaleRules {
     /// Upstream: customresource.ValidateScaleStatus
     fn status(&self, object: &Value, errors: &mut ErrorList) {
         errors.extend(replicas_error(&self.status_replicas, object));
-        if let Some(other) = follow(object, &self.selector).filter(|found| found.as_str().is_none()) {
+        if let Some(other) = value_at(object, &self.selector).filter(|found| found.as_str().is_none()) {
             let detail = wrong_type(&self.selector, other, "string");
             errors.push(FieldError::invalid(self.selector.as_str(), &Value::from(""), detail));
         }
@@ -192,7 +192,7 @@ fn finalizer_warnings(name: &str) -> Vec<String> {
 }
 
 fn replicas_error(field: &Str, object: &Value) -> Option<FieldError> {
-    let found = follow(object, field)?;
+    let found = value_at(object, field)?;
     let invalid =
         |shown: i64, detail: String| FieldError::invalid(field.as_str(), &Value::Int(shown), detail);
     Some(match found.as_int() {
@@ -206,7 +206,7 @@ fn replicas_error(field: &Str, object: &Value) -> Option<FieldError> {
 }
 
 /// Value at a path such as `.spec.replicas`; `None` if the path is empty or the value is missing.
-fn follow<'a>(object: &'a Value, field: &str) -> Option<&'a Value> {
+fn value_at<'a>(object: &'a Value, field: &str) -> Option<&'a Value> {
     let mut names = path(field);
     let first = object.get(names.next()?)?;
     names.try_fold(first, |value, name| value.get(name))

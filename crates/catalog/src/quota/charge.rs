@@ -1,7 +1,7 @@
 //! Charging a create or an update to the quotas of its namespace.
 
 use super::scope::Scope;
-use super::{Evaluator, Rules, pods};
+use super::{Evaluator, EvaluatorKind, pods};
 use crate::amounts::{Amounts, plus, quantities};
 use pintle_meta::{GroupResource, Object, Str, Value};
 
@@ -14,7 +14,7 @@ pub struct Change {
     pub object: Value,
     /// Object before an update.
     pub old: Option<Value>,
-    /// Whether it is an update of `status`, which reports what has happened already and is never refused.
+    /// Whether it is an update of `status`, which reports what has happened already and is never rejected.
     pub is_status: bool,
     /// Current time.
     pub now_unix_seconds: i64,
@@ -100,7 +100,7 @@ impl Change {
         if limits.is_empty() || !self.evaluator.is_in_scopes(quota, &self.object) {
             return Ok(None);
         }
-        if self.evaluator.rules == Rules::Pods
+        if self.evaluator.kind == EvaluatorKind::Pods
             && let Some(why) = pods::unspecified(&self.object, &limits)
         {
             return Err(format!("failed quota: {}: {why}", quota.name()));

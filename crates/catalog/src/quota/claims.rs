@@ -60,12 +60,12 @@ pub(super) fn device_usage(claim: &Value) -> Amounts {
         // Any of the alternatives may be chosen.
         let alternatives = request.items_at(&["firstAvailable"]).iter().chain(request.get("exactly"));
         let mut worst = Amounts::new();
-        for asked in alternatives.filter(|asked| !asked.is_null()) {
-            let devices = match asked.text_at(&["allocationMode"]) {
+        for requested in alternatives.filter(|requested| !requested.is_null()) {
+            let devices = match requested.text_at(&["allocationMode"]) {
                 "All" => DEVICES_MAX,
-                _ => asked["count"].as_int().unwrap_or_default(),
+                _ => requested["count"].as_int().unwrap_or_default(),
             };
-            let name = format!("{}{DEVICE_CLASS}", asked.text_at(&["deviceClassName"]));
+            let name = format!("{}{DEVICE_CLASS}", requested.text_at(&["deviceClassName"]));
             most(&mut worst, &Amounts::from([(name.into(), count(devices))]));
         }
         plus(&mut usage, &worst);

@@ -21,12 +21,12 @@ use scope::Scope;
 #[derive(Clone, Debug)]
 pub struct Evaluator {
     resource: GroupResource,
-    rules: Rules,
+    kind: EvaluatorKind,
 }
 
 /// What objects use besides their number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Rules {
+enum EvaluatorKind {
     Pods,
     Services,
     VolumeClaims,
@@ -47,25 +47,25 @@ const COUNTED_BY_PLURAL: [&str; 6] = [
 impl Evaluator {
     /// Evaluator of a namespaced resource that is stored; `None` for events, which no quota counts.
     pub fn of(resource: &GroupResource) -> Option<Evaluator> {
-        let rules = match (resource.group.as_str(), resource.resource.as_str()) {
+        let kind = match (resource.group.as_str(), resource.resource.as_str()) {
             ("" | "events.k8s.io", "events") => return None,
-            ("", "pods") => Rules::Pods,
-            ("", "services") => Rules::Services,
-            ("", "persistentvolumeclaims") => Rules::VolumeClaims,
-            ("resource.k8s.io", "resourceclaims") => Rules::DeviceClaims,
-            _ => Rules::CountOnly,
+            ("", "pods") => EvaluatorKind::Pods,
+            ("", "services") => EvaluatorKind::Services,
+            ("", "persistentvolumeclaims") => EvaluatorKind::VolumeClaims,
+            ("resource.k8s.io", "resourceclaims") => EvaluatorKind::DeviceClaims,
+            _ => EvaluatorKind::CountOnly,
         };
-        Some(Evaluator { resource: resource.clone(), rules })
+        Some(Evaluator { resource: resource.clone(), kind })
     }
 
     /// Whether a create (without `old`) or an update can raise the usage.
     pub fn handles(&self, subresource: &str, object: &Value, old: Option<&Value>) -> bool {
-        match (self.rules, subresource, old) {
+        match (self.kind, subresource, old) {
             (_, "", None)
-            | (Rules::Services | Rules::DeviceClaims, "", _)
-            | (Rules::Pods, "resize", Some(_)) => true,
-            (Rules::VolumeClaims, "" | "status", _) => true,
-            (Rules::Pods, "", Some(old)) => pods::is_terminating(object) != pods::is_terminating(old),
+            | (EvaluatorKind::Services | EvaluatorKind::DeviceClaims, "", _)
+            | (EvaluatorKind::Pods, "resize", Some(_)) => true,
+            (EvaluatorKind::VolumeClaims, "" | "status", _) => true,
+            (EvaluatorKind::Pods, "", Some(old)) => pods::is_terminating(object) != pods::is_terminating(old),
             _ => false,
         }
     }
@@ -73,28 +73,28 @@ impl Evaluator {
     /// Whether objects of the resource use what a quota limits under this name.
     pub fn measures(&self, name: &str) -> bool {
         self.is_count(name)
-            || match self.rules {
-                Rules::Pods => pods::measures(name),
-                Rules::Services => services::NAMES.contains(&name),
-                Rules::VolumeClaims => claims::measures_volumes(name),
-                Rules::DeviceClaims => claims::measures_devices(name),
-                Rules::CountOnly => false,
+            || match self.kind {
+                EvaluatorKind::Pods => pods::measures(name),
+                EvaluatorKind::Services => services::NAMES.contains(&name),
+                EvaluatorKind::VolumeClaims => claims::measures_volumes(name),
+                EvaluatorKind::DeviceClaims => claims::measures_devices(name),
+                EvaluatorKind::CountOnly => false,
             }
     }
 
     /// Whether only the number of objects matters, so that they need not be decoded.
     pub fn only_counts(&self) -> bool {
-        self.rules == Rules::CountOnly
+        self.kind == EvaluatorKind::CountOnly
     }
 
     /// What an object uses at this time.
     pub fn usage(&self, object: &Value, now_unix_seconds: i64) -> Amounts {
-        let mut usage = match self.rules {
-            Rules::Pods => pods::usage(object, now_unix_seconds),
-            Rules::Services => services::usage(object),
-            Rules::VolumeClaims => claims::volume_usage(object),
-            Rules::DeviceClaims => claims::device_usage(object),
-            Rules::CountOnly => Amounts::new(),
+        let mut usage = match self.kind {
+            EvaluatorKind::Pods => pods::usage(object, now_unix_seconds),
+            EvaluatorKind::Services => services::usage(object),
+            EvaluatorKind::VolumeClaims => claims::volume_usage(object),
+            EvaluatorKind::DeviceClaims => claims::device_usage(object),
+            EvaluatorKind::CountOnly => Amounts::new(),
         };
         usage.insert(format!("count/{}", self.resource).into(), count(1));
         if self.is_count(&self.resource.resource) {
@@ -126,10 +126,10 @@ impl Evaluator {
     }
 
     fn is_in_scope(&self, scope: &Scope<'_>, object: &Value) -> bool {
-        match self.rules {
-            Rules::Pods => pods::is_in_scope(scope, object),
-            Rules::VolumeClaims => claims::is_in_scope(scope, object),
-            Rules::Services | Rules::DeviceClaims | Rules::CountOnly => false,
+        match self.kind {
+            EvaluatorKind::Pods => pods::is_in_scope(scope, object),
+            EvaluatorKind::VolumeClaims => claims::is_in_scope(scope, object),
+            EvaluatorKind::Services | EvaluatorKind::DeviceClaims | EvaluatorKind::CountOnly => false,
         }
     }
 }

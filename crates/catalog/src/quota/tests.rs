@@ -34,7 +34,7 @@ fn pods_use_the_maximum_of_their_phases_and_their_overhead() {
 }
 
 #[test]
-fn updates_pay_the_increase_and_status_is_never_refused() {
+fn updates_pay_the_increase_and_status_is_never_rejected() {
     let claim = |size: &str| format!(r#"{{"spec":{{"resources":{{"requests":{{"storage":"{size}"}}}}}}}}"#);
     let grown = change("", "persistentvolumeclaims", &claim("3Gi"), Some(&claim("1Gi")));
     assert_eq!(charged(&grown, "{}", "requests.storage", "4Gi", "2Gi"), "4Gi");

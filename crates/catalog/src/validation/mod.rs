@@ -1,6 +1,7 @@
-//! Validation of the built-in kinds, in the order of kube-apiserver's errors: a directory per group, a file per kind. Of a
-//! kind without one only the metadata is validated; this includes kinds that are off by default, such as
-//! ClusterTrustBundle and DeviceTaintRule. This module never uses `strategy/`, which may use this one.
+//! Validation of the built-in kinds, in the order of kube-apiserver's errors: a directory per group, a file
+//! per kind. Of a kind without one only the metadata is validated; this includes kinds that are off by
+//! default, such as ClusterTrustBundle and DeviceTaintRule. This module never uses `strategy/`, which may use
+//! this one.
 
 mod addresses;
 mod admissionregistration;

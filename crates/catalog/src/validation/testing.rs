@@ -125,7 +125,7 @@ fn prepared(resource: &Resource, version: &Version, object: &str, ctx: &Validati
     if ctx.subresource.is_empty() {
         resource.strategy.prepare_for_create(&mut object, ctx);
     }
-    form::hub(resource, storage(resource), version, &object).into_owned()
+    form::to_validated_version(resource, storage(resource), version, &object).into_owned()
 }
 
 fn context_of<'a>(resource: &Resource, ctx: ValidationContext<'a>) -> ValidationContext<'a> {

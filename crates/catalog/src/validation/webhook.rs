@@ -46,21 +46,21 @@ fn webhook_url(field: &FieldValue<'_>, errors: &mut ErrorList) {
         Ok(url) => url,
         Err(error) => return errors.push(field.required(format!("url must be a valid URL: {error}{FORM}"))),
     };
-    let mut refuse = |part: &str, why: String| errors.push(field.with_value(&Value::from(part)).invalid(why));
+    let mut reject = |part: &str, why: String| errors.push(field.with_value(&Value::from(part)).invalid(why));
     if url.scheme != "https" {
-        refuse(&url.scheme, format!("'https' is the only allowed URL scheme{FORM}"));
+        reject(&url.scheme, format!("'https' is the only allowed URL scheme{FORM}"));
     }
     if url.host.is_empty() {
-        refuse("", format!("host must be specified{FORM}"));
+        reject("", format!("host must be specified{FORM}"));
     }
     if let Some(user) = &url.user {
-        refuse(user, "user information is not permitted in the URL".to_owned());
+        reject(user, "user information is not permitted in the URL".to_owned());
     }
     if !url.fragment.is_empty() {
-        refuse(&url.fragment, "fragments are not permitted in the URL".to_owned());
+        reject(&url.fragment, "fragments are not permitted in the URL".to_owned());
     }
     if !url.query.is_empty() {
-        refuse(&url.query, "query parameters are not permitted in the URL".to_owned());
+        reject(&url.query, "query parameters are not permitted in the URL".to_owned());
     }
 }
 

@@ -30,14 +30,14 @@ fn validation(text: &str) -> Work {
 
     let mut object = decode::value(object, &version.schema).unwrap().value;
     form::default(resource, version, &mut object);
-    let hub = form::hub(resource, storage, version, &object).into_owned();
+    let converted = form::to_validated_version(resource, storage, version, &object).into_owned();
 
     // It is built once, which must not count for the first case.
     drop(Environment::kubernetes());
 
     let validate = move || {
         let mut errors = ErrorList::new();
-        let root = FieldValue::root(&hub, form::hub_schema(storage, version));
+        let root = FieldValue::root(&converted, form::validated_schema(storage, version));
         resource.validation.validate(&root, &ValidationContext::default(), &mut errors);
         assert!(errors.is_empty(), "{errors:?}");
         Value::Null

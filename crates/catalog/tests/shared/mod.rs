@@ -23,7 +23,7 @@ pub(crate) fn facts() -> Option<PathBuf> {
 /// Entries of the table of storage keys, without CustomResourceDefinitions: the server itself writes their names and
 /// conditions, at any time.
 #[allow(dead_code, reason = "only some tests of servers need it")]
-pub(crate) fn entries_without_definitions(facts: &Path) -> Vec<Value> {
+pub(crate) fn entries_without_crds(facts: &Path) -> Vec<Value> {
     let table = std::fs::read(facts.join("storage-keys.json")).expect("the table can be read");
     let table = parse(&table).expect("the table is JSON");
     let entries = table.as_list().expect("the table is a list").iter();

@@ -120,7 +120,7 @@ fn default_names(names: &mut Value, ty: &pintle_schema::Struct) {
     }
 }
 
-/// Storage version of the definition.
+/// Storage version of the CRD.
 fn storage_version(object: &Value) -> Option<Value> {
     let versions = object.items_at(&["spec", "versions"]);
     versions.iter().find(|version| flag_at(version, &["storage"]))?.get("name").cloned()

@@ -47,9 +47,9 @@ impl Strategy for HorizontalPodAutoscaler {
 
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
         if object.text_at(&["apiVersion"]).ends_with("/v1") {
-            let mut hub = object.clone();
-            convert::to_v2(&mut hub);
-            return targets::cells(&hub);
+            let mut in_v2 = object.clone();
+            convert::to_v2(&mut in_v2);
+            return targets::cells(&in_v2);
         }
         targets::cells(object)
     }

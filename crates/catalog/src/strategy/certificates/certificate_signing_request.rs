@@ -33,8 +33,8 @@ impl Strategy for CertificateSigningRequest {
     }
 
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
-        let asked = object.at(&["spec", "expirationSeconds"]).and_then(Value::as_int);
-        let duration = asked.and_then(Duration::from_seconds).map(human_duration);
+        let requested = object.at(&["spec", "expirationSeconds"]).and_then(Value::as_int);
+        let duration = requested.and_then(Duration::from_seconds).map(human_duration);
         vec![
             non_empty_or(object, &["spec", "signerName"], "<none>").into(),
             duration.unwrap_or_else(|| "<none>".to_owned()).into(),

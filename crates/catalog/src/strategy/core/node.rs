@@ -29,7 +29,7 @@ impl Strategy for Node {
         {
             set_at(ty(), object, &ALLOCATABLE, capacity);
         }
-        follow_range(object);
+        sync_pod_cidrs(object);
     }
 
     fn defaulting_inputs(&self) -> FieldMask {
@@ -87,7 +87,7 @@ fn drop_set(object: &mut Value, path: &[&str]) {
 }
 
 /// `podCIDR` is the first of `podCIDRs`, and has priority if they differ.
-fn follow_range(object: &mut Value) {
+fn sync_pod_cidrs(object: &mut Value) {
     let first = object.items_at(&RANGES).first().and_then(Value::as_str);
     match (object.text_at(&RANGE), first) {
         ("", None) => {}

@@ -112,7 +112,7 @@ mod tests {
             parse(text.as_bytes()).unwrap()
         };
         let old = claim(&["a", "b"], &["a", "b"]);
-        // Devices that were never allocated stay, so that validation refuses them.
+        // Devices that were never allocated stay, so that validation rejects them.
         for (allocated, statuses, kept) in [
             (&["a", "b"][..], &["a", "b"][..], &["a", "b"][..]),
             (&["b"], &["a", "b", "x"], &["b", "x"]),

@@ -10,13 +10,13 @@ pub(super) struct ResourcePoolStatusRequest;
 
 impl Strategy for ResourcePoolStatusRequest {
     fn table_cells(&self, object: &Value, now_unix_seconds: i64) -> Vec<Value> {
-        let answered = object.get("status").is_some_and(|status| !status.is_null());
-        let end = if answered { terminal_condition(object) } else { None };
+        let has_status = object.get("status").is_some_and(|status| !status.is_null());
+        let end = if has_status { terminal_condition(object) } else { None };
         let failed = end.is_some_and(|(kind, _)| kind == "Failed");
         let pools = object.items_at(&["status", "pools"]);
         let pool_count = object.at(&["status", "poolCount"]).and_then(Value::as_int).unwrap_or(0);
 
-        let mut cells: Vec<Value> = if answered && !failed {
+        let mut cells: Vec<Value> = if has_status && !failed {
             ["totalDevices", "availableDevices", "allocatedDevices", "unavailableDevices"]
                 .map(|name| sum(pools, name).into())
                 .into_iter()

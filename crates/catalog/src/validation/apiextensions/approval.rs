@@ -1,4 +1,4 @@
-//! Approval of definitions in the groups of the Kubernetes project.
+//! Approval of CRDs in the groups of the Kubernetes project.
 
 use pintle_meta::field::go_quote;
 use pintle_meta::url::Url;
@@ -46,16 +46,16 @@ fn is_protected(group: &str) -> bool {
     is_of("k8s.io") || is_of("kubernetes.io")
 }
 
-/// Status, reason and message of the condition `KubernetesAPIApprovalPolicyConformant` of a definition; `None` for groups
-/// that need no approval.
+/// Status, reason and message of the condition `KubernetesAPIApprovalPolicyConformant` of a CRD; `None` for
+/// groups that need no approval.
 ///
 /// See upstream: apiapproval.calculateCondition
-pub(crate) fn approval_condition(definition: &Value) -> Option<(&'static str, &'static str, String)> {
-    if !is_protected(definition.text_at(&["spec", "group"])) {
+pub(crate) fn approval_condition(crd: &Value) -> Option<(&'static str, &'static str, String)> {
+    if !is_protected(crd.text_at(&["spec", "group"])) {
         return None;
     }
-    let text = annotation(definition);
-    Some(match state(definition) {
+    let text = annotation(crd);
+    Some(match state(crd) {
         Approval::Missing => ("False", "MissingAnnotation", MISSING.to_owned()),
         Approval::Bypassed => ("False", "UnapprovedAnnotation", format!("not approved: {}", go_quote(text))),
         Approval::Approved => ("True", "ApprovedAnnotation", format!("approved in {text}")),
@@ -63,7 +63,7 @@ pub(crate) fn approval_condition(definition: &Value) -> Option<(&'static str, &'
     })
 }
 
-/// An update may keep what the old definition has.
+/// An update may keep what the old CRD has.
 ///
 /// Upstream: apiextensions-apiserver/apis/apiextensions.validateAPIApproval
 pub(super) fn approval(object: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {

@@ -1,4 +1,4 @@
-//! Conversion between the versions of a definition.
+//! Conversion between the versions of a CRD.
 
 use super::options::Options;
 use crate::validation::webhook;

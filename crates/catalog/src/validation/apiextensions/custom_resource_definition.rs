@@ -52,7 +52,7 @@ impl Validation for CustomResourceDefinition {
         let (new_spec, old_spec) = (object.get("spec"), old.get("spec"));
         spec::spec(&new_spec, &Options::strict_after(old), &mut of_spec);
         if !of_spec.is_empty() {
-            // Only now it matters which errors the old definition has: finding them takes as long as validation.
+            // Only now it matters which errors the old CRD has: finding them takes as long as validation.
             of_spec = ErrorList::new();
             spec::spec(&new_spec, &Options::after(old), &mut of_spec);
         }
@@ -73,9 +73,9 @@ impl Validation for CustomResourceDefinition {
     }
 }
 
-/// Whether the definition has been served.
-pub(super) fn is_established(definition: &FieldValue<'_>) -> bool {
-    definition.value().items_at(&["status", "conditions"]).iter().any(|condition| {
+/// Whether the CRD has been served.
+pub(super) fn is_established(crd: &FieldValue<'_>) -> bool {
+    crd.value().items_at(&["status", "conditions"]).iter().any(|condition| {
         condition.text_at(&["type"]) == "Established" && condition.text_at(&["status"]) == "True"
     })
 }

@@ -6,7 +6,7 @@ use pintle_meta::Value;
 use pintle_schema::structural::{Format, SchemaType};
 use pintle_schema::validation::FieldValue;
 
-/// Warnings about the formats in a definition. An update warns about new ones.
+/// Warnings about the formats in a CRD. An update warns about new ones.
 ///
 /// See upstream: customresourcedefinition.strategy.WarningsOnCreate, customresourcedefinition.strategy.WarningsOnUpdate
 pub(super) fn warnings(object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {
@@ -16,9 +16,9 @@ pub(super) fn warnings(object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) ->
 }
 
 /// Formats that are not checked, each once.
-fn unrecognized<'a>(definition: &FieldValue<'a>) -> Vec<&'a str> {
+fn unrecognized<'a>(crd: &FieldValue<'a>) -> Vec<&'a str> {
     let (mut found, mut seen) = (Vec::new(), Lookup::new());
-    for schema in definition.value().get("spec").into_iter().flat_map(of_spec) {
+    for schema in crd.value().get("spec").into_iter().flat_map(of_spec) {
         walk::each(schema, &mut |schema: &'a Value| {
             let (ty, format) = (schema.text_at(&["type"]), schema.text_at(&["format"]));
             let is_checked = (ty.is_empty() || SchemaType::parse(ty).is_some())

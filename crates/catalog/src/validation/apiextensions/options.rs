@@ -1,4 +1,4 @@
-//! Rules that came after the first definitions: an update may keep errors that the old definition has.
+//! Rules that came after the first CRDs: an update may keep errors that the old CRD has.
 
 use super::custom_resource_definition::is_established;
 use super::schema::{is_structural, lists, walk};
@@ -24,14 +24,14 @@ pub(super) struct Options<'a> {
     pub(super) requires_list_keys: bool,
     /// Whether conversion webhooks must accept a known version of ConversionReview.
     pub(super) requires_known_reviews: bool,
-    /// Whether the CA bundle of a conversion webhook may be malformed: before the definition is established, and if it
-    /// was before.
+    /// Whether the CA bundle of a conversion webhook may be malformed: before the CRD is established, and if
+    /// it was before.
     pub(super) allows_invalid_ca_bundle: bool,
     /// Spec that an update replaces: its versions may keep too many selectable fields.
     pub(super) old_spec: Option<&'a Value>,
 }
 
-/// Rules for a new definition.
+/// Rules for a new CRD.
 impl Default for Options<'_> {
     fn default() -> Self {
         Options {

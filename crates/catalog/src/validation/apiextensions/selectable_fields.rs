@@ -1,7 +1,7 @@
 //! Fields by which lists and watches can be filtered.
 
 use super::options::Options;
-use super::versions::Place;
+use super::versions::SchemaLocation;
 use pintle_meta::{FieldError, Value};
 use pintle_schema::structural::{SchemaType, Structural};
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -16,7 +16,7 @@ const FIELDS_MAX: usize = 8;
 /// Upstream: apiextensions-apiserver/apis/apiextensions.ValidateCustomResourceSelectableFields
 pub(super) fn selectable_fields(
     holder: &FieldValue<'_>,
-    place: Place,
+    location: SchemaLocation,
     schema: Option<&Structural>,
     options: &Options<'_>,
     errors: &mut ErrorList,
@@ -25,9 +25,11 @@ pub(super) fn selectable_fields(
     if fields.is_empty() {
         return;
     }
-    let (schema_path, words) = match place {
-        Place::Spec => ("validation.openAPIV3Schema", "may only be set when validations.schema is included"),
-        Place::Version => (
+    let (schema_path, words) = match location {
+        SchemaLocation::Spec => {
+            ("validation.openAPIV3Schema", "may only be set when validations.schema is included")
+        }
+        SchemaLocation::Version => (
             "schema.openAPIV3Schema",
             "may only be set when `version.schema.openAPIV3Schema` is not included",
         ),
@@ -63,7 +65,7 @@ pub(super) fn selectable_fields(
             errors.push(path.duplicate());
         }
     }
-    if seen.len() > FIELDS_MAX && !had_too_many(holder, place, options) {
+    if seen.len() > FIELDS_MAX && !had_too_many(holder, location, options) {
         errors.push(FieldError::too_many(fields.path(), seen.len(), FIELDS_MAX));
     }
 }
@@ -78,10 +80,10 @@ fn find<'a>(path: &str, schema: &'a Structural) -> Result<(String, &'a Structura
 /// Whether an update keeps too many fields.
 ///
 /// See upstream: apiextensions.findTooManySelectableFieldsAllowed
-fn had_too_many(holder: &FieldValue<'_>, place: Place, options: &Options<'_>) -> bool {
-    let old = options.old_spec.and_then(|old| match place {
-        Place::Spec => Some(old),
-        Place::Version => {
+fn had_too_many(holder: &FieldValue<'_>, location: SchemaLocation, options: &Options<'_>) -> bool {
+    let old = options.old_spec.and_then(|old| match location {
+        SchemaLocation::Spec => Some(old),
+        SchemaLocation::Version => {
             let name = holder.value().text_at(&["name"]);
             old.items_at(&["versions"]).iter().find(|version| version.text_at(&["name"]) == name)
         }

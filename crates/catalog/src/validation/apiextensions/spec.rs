@@ -1,8 +1,8 @@
-//! `spec` of a definition.
+//! `spec` of a CRD.
 
 use super::names::{label, names};
 use super::options::Options;
-use super::versions::{Place, columns, subresources, version};
+use super::versions::{SchemaLocation, columns, subresources, version};
 use super::{conversion, schema, selectable_fields};
 use crate::cells::is_set;
 use crate::validation::lookup::Lookup;
@@ -68,7 +68,7 @@ pub(super) fn spec(spec: &FieldValue<'_>, options: &Options<'_>, errors: &mut Er
     let compiled = schema::validation(&spec.get("validation"), first.text(), has_status, &options, errors);
     subresources(&spec.get("subresources"), errors);
     columns(&spec.get("additionalPrinterColumns"), errors);
-    selectable_fields::selectable_fields(spec, Place::Spec, compiled.as_deref(), &options, errors);
+    selectable_fields::selectable_fields(spec, SchemaLocation::Spec, compiled.as_deref(), &options, errors);
 
     let strategy = spec.get("conversion.strategy");
     if !is_pruned && spec.get("conversion").is_set() && strategy.text() != "None" {

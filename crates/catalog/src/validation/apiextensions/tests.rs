@@ -1,4 +1,4 @@
-//! Errors of definitions, as kube-apiserver returns them.
+//! Errors of CRDs, as kube-apiserver returns them.
 
 use crate::validation::testing::{check_create, check_update, create_errors, create_warnings, update_errors};
 use pintle_schema::validation::ValidationContext;
@@ -7,17 +7,17 @@ const KIND: &str = "apiextensions.k8s.io/v1/CustomResourceDefinition";
 const SCHEMA: &str = "spec.validation.openAPIV3Schema";
 const LABEL: &str = "a DNS-1035 label must consist of lower case alphanumeric characters or '-', start with an alphabetic character, and end with an alphanumeric character (e.g. 'my-name',  or 'abc-123', regex used for validation is '[a-z]([-a-z0-9]*[a-z0-9])?')";
 
-/// Definition with these members in its spec.
-fn definition(spec: &str) -> String {
+/// CRD with these members in its spec.
+fn crd(spec: &str) -> String {
     format!(
         r#"{{"metadata":{{"name":"tabs.example.com"}},"spec":{{"group":"example.com","scope":"Namespaced",
             "names":{{"plural":"tabs","kind":"Tab"}},{spec}}}}}"#
     )
 }
 
-/// Definition whose only version has these members.
+/// CRD whose only version has these members.
 fn version(members: &str) -> String {
-    definition(&format!(r#""versions":[{{"name":"v1","served":true,"storage":true,{members}}}]"#))
+    crd(&format!(r#""versions":[{{"name":"v1","served":true,"storage":true,{members}}}]"#))
 }
 
 fn schema(schema: &str) -> String {
@@ -81,7 +81,7 @@ fn versions_have_schemas_and_one_is_stored() {
         &["spec.versions[0].schema.openAPIV3Schema: Required value"],
     );
     let two = r#""versions":[{"name":"v1","served":true,"storage":true},{"name":"v1","served":true,"storage":true}]"#;
-    let found = create_errors(ValidationContext::default(), KIND, &definition(two));
+    let found = create_errors(ValidationContext::default(), KIND, &crd(two));
     assert!(found.iter().any(|error| error.ends_with("must contain unique version names")), "{found:?}");
     let storage = "must have exactly one version marked as storage version";
     assert!(found.iter().any(|error| error.ends_with(storage)), "{found:?}");
@@ -328,7 +328,7 @@ fn rules_without_their_expressions() {
     );
 }
 
-/// Errors of rules that came after the first definitions.
+/// Errors of rules that came after the first CRDs.
 #[test]
 fn update_keeps_errors_of_old_schema() {
     let set = r#"{"type":"object","properties":{"a":{"type":"array","items":{"type":"object"},"x-kubernetes-list-type":"set"}}}"#;
@@ -347,7 +347,7 @@ fn update_keeps_errors_of_old_schema() {
 }
 
 #[test]
-fn established_definition_keeps_scope_and_kind() {
+fn established_crd_keeps_scope_and_kind() {
     let (old, changed) = (schema(r#"{"type":"object"}"#), |from: &str, to: &str| {
         schema(r#"{"type":"object"}"#).replace(from, to)
     });

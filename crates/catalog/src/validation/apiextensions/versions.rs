@@ -1,4 +1,4 @@
-//! Versions of a definition, and what all of them can have in common.
+//! Versions of a CRD, and what all of them can have in common.
 
 use super::options::Options;
 use super::{schema, selectable_fields};
@@ -15,7 +15,7 @@ const WARNING_MAX: usize = 256;
 
 /// Where schemas and selectable fields are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Place {
+pub(super) enum SchemaLocation {
     /// In the spec, because all versions have the same.
     Spec,
     /// In a version.
@@ -34,7 +34,13 @@ pub(super) fn version(
         schema::validation(&version.get("schema"), version.get("name").text(), has_status, options, errors);
     subresources(&version.get("subresources"), errors);
     columns(&version.get("additionalPrinterColumns"), errors);
-    selectable_fields::selectable_fields(version, Place::Version, compiled.as_deref(), options, errors);
+    selectable_fields::selectable_fields(
+        version,
+        SchemaLocation::Version,
+        compiled.as_deref(),
+        options,
+        errors,
+    );
 }
 
 /// See upstream: apiextensions.validateDeprecationWarning

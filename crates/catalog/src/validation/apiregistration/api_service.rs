@@ -21,8 +21,8 @@ impl Validation for ApiService {
     fn validate(&self, object: &FieldValue<'_>, _ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         let spec = object.get("spec");
         let (group, version) = (spec.get("group"), spec.get("version"));
-        let is_own_name = |name: &str, _prefix: bool| name_errors(name, group.text(), version.text());
-        errors.extend(object_meta::validate(object.value(), false, is_own_name));
+        let validate_name = |name: &str, _prefix: bool| name_errors(name, group.text(), version.text());
+        errors.extend(object_meta::validate(object.value(), false, validate_name));
         if !group.text().is_empty() {
             errors.extend(group.each_invalid(names::dns1123_subdomain(group.text())));
         } else if version.text() != "v1" {
@@ -61,8 +61,8 @@ impl Validation for ApiService {
 /// The name must be `VERSION.GROUP`.
 fn name_errors(name: &str, group: &str, version: &str) -> Vec<String> {
     let errors = names::path_segment_name(name);
-    let is_own = name.strip_prefix(version).and_then(|rest| rest.strip_prefix('.')) == Some(group);
-    if !errors.is_empty() || is_own {
+    let is_expected = name.strip_prefix(version).and_then(|rest| rest.strip_prefix('.')) == Some(group);
+    if !errors.is_empty() || is_expected {
         return errors;
     }
     let own = go_quote(&format!("{version}.{group}"));

@@ -23,8 +23,8 @@ pub(in crate::validation) fn non_empty_selector(
     kind: &str,
     errors: &mut ErrorList,
 ) {
-    let asks = selector.get("matchLabels").len() + selector.get("matchExpressions").len() > 0;
-    if selector.is_set() && !asks {
+    let has_requirements = selector.get("matchLabels").len() + selector.get("matchExpressions").len() > 0;
+    if selector.is_set() && !has_requirements {
         errors.push(selector.invalid(format!("empty selector is invalid for {kind}")));
     }
 }

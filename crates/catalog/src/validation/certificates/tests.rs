@@ -62,7 +62,7 @@ fn signature_of_request_is_verified() {
 }
 
 #[test]
-fn invalid_usages_and_signer_names_are_refused() {
+fn invalid_usages_and_signer_names_are_rejected() {
     check_create(KIND, &good(""), &[]);
     check_create(
         KIND,

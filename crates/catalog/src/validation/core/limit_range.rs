@@ -154,11 +154,11 @@ impl Limits {
         }
         let (Some(min), Some(max)) = (&self.min, &self.max) else { return };
         let most = as_float(max, [ratio, min, max]) / as_float(min, [ratio, min, max]);
-        let asked = match is_small([ratio, min, max]) {
+        let requested = match is_small([ratio, min, max]) {
             true => ratio.milli_value() as f64 / 1000.0,
             false => ratio.value() as f64,
         };
-        if asked > most {
+        if requested > most {
             errors.push(field.invalid(format!("ratio {ratio} is greater than max/min = {most:.6}")));
         }
     }

@@ -5,7 +5,7 @@ use pintle_meta::{Value, names};
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Number of equal errors that show a long value. kube-apiserver has no limit, so that a small request could get a huge
-/// answer.
+/// response.
 pub(super) const REPEATED_MAX: usize = 10;
 
 /// Errors of a text.

@@ -20,9 +20,9 @@ pub(super) fn scheduling_policy(policy: &FieldValue<'_>, errors: &mut ErrorList)
 /// Exactly one of `members` is set.
 pub(super) fn one_member(union: &FieldValue<'_>, members: &[&str], errors: &mut ErrorList) {
     let set: Vec<&str> = members.iter().filter(|member| union.get(member).is_set()).copied().collect();
-    let detail = |ask: &str| {
+    let detail = |quantifier: &str| {
         let quoted: Vec<String> = members.iter().map(|member| format!("`{member}`")).collect();
-        format!("must specify {ask}: {}", quoted.join(", "))
+        format!("must specify {quantifier}: {}", quoted.join(", "))
     };
     match set.len() {
         0 => errors.push(FieldError::invalid(union.path(), &"".into(), detail("one of"))),

@@ -49,7 +49,7 @@ pub(super) fn set_defaults(pod: &mut Value) {
     if pod["spec"]["hostNetwork"] == Value::Bool(true) {
         CONTAINERS.iter().for_each(|list| open_host_ports(pod, list));
     }
-    follow_ip(pod);
+    sync_pod_ips(pod);
 }
 
 /// With `hostNetwork` the host port defaults to the container port.
@@ -70,7 +70,7 @@ fn open_host_ports(pod: &mut Value, list: &str) {
 }
 
 /// `podIP` is the first of `podIPs`, and has priority if they differ: old kubelets set it only.
-fn follow_ip(pod: &mut Value) {
+fn sync_pod_ips(pod: &mut Value) {
     const IP: [&str; 2] = ["status", "podIP"];
     let (ip, first) = (pod.text_at(&IP), first_ip(pod));
     if ip == first {

@@ -70,11 +70,11 @@ impl Strategy for Pod {
     }
 
     /// Only pods on a node need a grace period.
-    fn grace_period(&self, object: &Value, asked: Option<i64>) -> Option<i64> {
+    fn grace_period(&self, object: &Value, requested: Option<i64>) -> Option<i64> {
         let scheduled = !object.text_at(&["spec", "nodeName"]).is_empty();
-        let period = match asked {
+        let period = match requested {
             _ if !scheduled || is_finished(object) => 0,
-            Some(asked) => asked,
+            Some(requested) => requested,
             None => object["spec"]["terminationGracePeriodSeconds"].as_int().unwrap_or_default(),
         };
         Some(if period < 0 { 1 } else { period })
@@ -122,7 +122,7 @@ mod tests {
 
     #[test]
     fn only_scheduled_pods_have_grace_period() {
-        for (pod, asked, period) in [
+        for (pod, requested, period) in [
             (r#"{"spec":{"terminationGracePeriodSeconds":30}}"#, None, 0),
             (r#"{"spec":{"nodeName":"n","terminationGracePeriodSeconds":30}}"#, None, 30),
             (r#"{"spec":{"nodeName":"n","terminationGracePeriodSeconds":30}}"#, Some(5), 5),
@@ -131,7 +131,7 @@ mod tests {
             (r#"{"spec":{"nodeName":"n"},"status":{"phase":"Failed"}}"#, Some(5), 0),
         ] {
             let object = parse(pod.as_bytes()).unwrap();
-            assert_eq!(Pod.grace_period(&object, asked), Some(period), "{pod}");
+            assert_eq!(Pod.grace_period(&object, requested), Some(period), "{pod}");
         }
     }
 

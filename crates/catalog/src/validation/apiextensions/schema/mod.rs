@@ -1,4 +1,4 @@
-//! `openAPIV3Schema` of a definition.
+//! `openAPIV3Schema` of a CRD.
 
 mod completeness;
 mod condition;

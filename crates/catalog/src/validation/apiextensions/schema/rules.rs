@@ -15,12 +15,12 @@ const REASONS: [&str; 4] =
 /// rules.
 const COMPILATIONS_MAX: usize = 16;
 
-/// Schema in a definition, with those above it.
+/// Schema in a CRD, with those above it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SchemaNode<'a> {
     /// The schema and its path.
     pub(super) field: &'a FieldValue<'a>,
-    /// The compiled schema; `None` if the definition has errors, and inside of `allOf`, `anyOf`, `oneOf` and `not`.
+    /// The compiled schema; `None` if the CRD has errors, and inside of `allOf`, `anyOf`, `oneOf` and `not`.
     pub(super) compiled: Option<&'a Structural>,
     /// Whether no object, list or map contains the value.
     pub(super) is_root: bool,

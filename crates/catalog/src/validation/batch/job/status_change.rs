@@ -169,15 +169,18 @@ impl StatusUpdate<'_> {
     fn success_criteria(&self, errors: &mut ErrorList) {
         let conditions = self.status.get("conditions");
         let is_met = self.is("SuccessCriteriaMet");
-        let mut refuse = |condition: bool, detail: &str| {
+        let mut reject_if = |condition: bool, detail: &str| {
             errors.extend(condition.then(|| invalid_without_value(&conditions, detail)));
         };
-        refuse(is_met && self.is("Failed"), "cannot set SuccessCriteriaMet=True and Failed=true conditions");
-        refuse(
+        reject_if(
+            is_met && self.is("Failed"),
+            "cannot set SuccessCriteriaMet=True and Failed=true conditions",
+        );
+        reject_if(
             is_met && self.is("FailureTarget"),
             "cannot set SuccessCriteriaMet=True and FailureTarget=true conditions",
         );
-        refuse(
+        reject_if(
             self.spec.get("successPolicy").is_set() && !is_met && self.is("Complete"),
             "cannot set Complete=True for Job with SuccessPolicy unless SuccessCriteriaMet=True",
         );

@@ -91,7 +91,7 @@ fn indexed_jobs_have_limits() {
 }
 
 #[test]
-fn invalid_pod_failure_policies_are_refused() {
+fn invalid_pod_failure_policies_are_rejected() {
     check(
         r#""podFailurePolicy":{"rules":[{"action":"","onExitCodes":{"operator":"","values":[]},"onPodConditions":[{"type":"T","status":""}]},
             {"action":"Ignore","onExitCodes":{"operator":"NotIn","values":[2,1]}}]},"#,
@@ -138,12 +138,12 @@ fn template_can_change_only_while_suspended() {
     let larger = r#""image":"i","resources":{"limits":{"cpu":"1"}}"#;
     for (from, to) in [(r#""restartPolicy""#, elsewhere), (r#""image":"i""#, larger)] {
         check_update(KIND, "", &suspended, &suspended.replacen(from, to, 1), &[]);
-        let refused = update_errors(KIND, &running, &running.replacen(from, to, 1));
-        assert!(refused[0].starts_with("spec.template: Invalid value: {\"labels\""), "{refused:?}");
+        let errors = update_errors(KIND, &running, &running.replacen(from, to, 1));
+        assert!(errors[0].starts_with("spec.template: Invalid value: {\"labels\""), "{errors:?}");
     }
     let other = suspended.replacen(r#""image":"i""#, r#""image":"j""#, 1);
-    let refused = update_errors(KIND, &suspended, &other);
-    assert!(refused[0].starts_with("spec.template.spec: Invalid value: {\"Volumes\""), "{refused:?}");
+    let errors = update_errors(KIND, &suspended, &other);
+    assert!(errors[0].starts_with("spec.template.spec: Invalid value: {\"Volumes\""), "{errors:?}");
 }
 
 #[test]
@@ -203,7 +203,7 @@ fn finished_jobs_stay_finished() {
 }
 
 #[test]
-fn invalid_indexes_in_status_are_refused() {
+fn invalid_indexes_in_status_are_rejected() {
     let indexed = r#""completionMode":"Indexed","completions":5,"backoffLimitPerIndex":1"#;
     check_status(indexed, "", r#""completedIndexes":"0-2","failedIndexes":"3""#, &[]);
     check_status(

@@ -31,7 +31,7 @@ fn taints_are_unique_by_key_and_effect() {
 }
 
 #[test]
-fn invalid_annotations_are_refused() {
+fn invalid_annotations_are_rejected() {
     let annotated = |name: &str, text: &str| {
         format!(r#"{{"metadata":{{"annotations":{{"scheduler.alpha.kubernetes.io/{name}":{text:?}}}}}}}"#)
     };

@@ -129,7 +129,7 @@ fn deadline_tolerations_and_gates_have_update_rules() {
 }
 
 #[test]
-fn other_spec_changes_are_refused_with_diff() {
+fn other_spec_changes_are_rejected_with_diff() {
     let hunk = "@@ -41,7 +41,7 @@\n  \"DNSPolicy\": \"ClusterFirst\",\n  \"NodeSelector\": null,\n  \"ServiceAccountName\": \"\",\n- \"AutomountServiceAccountToken\": null,\n+ \"AutomountServiceAccountToken\": true,\n  \"NodeName\": \"\",\n  \"SecurityContext\": {\n   \"HostNetwork\": true,\n";
     let host = r#","hostNetwork":true"#;
     check_spec(
@@ -165,23 +165,23 @@ fn gated_pods_can_add_node_requirements() {
             r#","affinity":{{"nodeAffinity":{{"{required}":{{"nodeSelectorTerms":[{terms}]}}}}}}"#
         ))
     };
-    let asks = |keys: &[&str]| {
+    let requiring = |keys: &[&str]| {
         let all: Vec<String> =
             keys.iter().map(|key| format!(r#"{{"key":"{key}","operator":"Exists"}}"#)).collect();
         format!(r#"{{"matchExpressions":[{}]}}"#, all.join(","))
     };
-    check_spec(&gated(""), &nodes(&asks(&["a"])), &[]);
-    check_spec(&nodes(&asks(&["a"])), &nodes(&asks(&["a", "b"])), &[]);
+    check_spec(&gated(""), &nodes(&requiring(&["a"])), &[]);
+    check_spec(&nodes(&requiring(&["a"])), &nodes(&requiring(&["a", "b"])), &[]);
     let path = format!("spec.affinity.nodeAffinity.{required}.nodeSelectorTerms");
     check_spec(
-        &nodes(&asks(&["a"])),
-        &nodes(&asks(&["b"])),
+        &nodes(&requiring(&["a"])),
+        &nodes(&requiring(&["b"])),
         &[&format!(
             r#"{path}[0]: Invalid value: {{"MatchExpressions":[{{"Key":"b","Operator":"Exists","Values":null}}],"MatchFields":null}}: only additions are allowed (no mutations or deletions)"#
         )],
     );
     check_spec(
-        &nodes(&asks(&["a"])),
+        &nodes(&requiring(&["a"])),
         &gated(""),
         &[&format!(
             "{path}: Invalid value: null: no additions/deletions to non-empty NodeSelectorTerms list are allowed"
@@ -252,7 +252,7 @@ fn resize_changes_only_cpu_and_memory() {
 }
 
 #[test]
-fn invalid_status_is_refused() {
+fn invalid_status_is_rejected() {
     check_status(
         "",
         "",
@@ -314,12 +314,12 @@ fn terminated_containers_restart_by_policy() {
     };
     let ended = |code: u8| state(&format!(r#""terminated":{{"exitCode":{code}}}"#));
     let running = state(r#""running":{}"#);
-    let refusal =
+    let error =
         "status.containerStatuses[0].state: Forbidden: may not be transitioned to non-terminated state";
     for (policy, code, may) in
         [("Always", 0, true), ("OnFailure", 1, true), ("OnFailure", 0, false), ("Never", 1, false)]
     {
-        let wanted = if may { &[][..] } else { &[refusal] };
+        let wanted = if may { &[][..] } else { &[error] };
         check_status(&format!(r#","restartPolicy":"{policy}""#), &ended(code), &running, wanted);
     }
 }

@@ -23,7 +23,7 @@ fn only_countable_resources_are_allowed() {
 }
 
 #[test]
-fn conflicting_scopes_are_refused() {
+fn conflicting_scopes_are_rejected() {
     check_create(KIND, r#"{"spec":{"hard":{"pods":"1"},"scopes":["BestEffort","Terminating"]}}"#, &[]);
     check_create(
         KIND,

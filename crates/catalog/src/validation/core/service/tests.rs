@@ -9,7 +9,7 @@ fn service(spec: &str) -> String {
 }
 
 #[test]
-fn duplicate_ports_are_refused() {
+fn duplicate_ports_are_rejected() {
     check_create(KIND, &service(r#""ports":[{"port":80}]"#), &[]);
     check_create(KIND, &service(r#""clusterIP":"None","clusterIPs":["None"]"#), &[]);
     check_create(KIND, &service(""), &["spec.ports: Required value"]);

@@ -51,7 +51,7 @@ fn value_from(source: &FieldValue<'_>, has_value: bool, errors: &mut ErrorList) 
         file_key_ref(&file, errors);
     }
     let given = [field, resource, config_map, secret, file].iter().filter(|source| source.is_set()).count();
-    let refused = match given {
+    let detail = match given {
         0 => {
             "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef`, `secretKeyRef` or `fileKeyRef`"
         }
@@ -59,7 +59,7 @@ fn value_from(source: &FieldValue<'_>, has_value: bool, errors: &mut ErrorList) 
         1 => return,
         _ => "may not have more than one field specified at a time",
     };
-    errors.push(source.with_value(&"".into()).invalid(refused));
+    errors.push(source.with_value(&"".into()).invalid(detail));
 }
 
 /// Upstream: core.validateFileKeySelector
@@ -84,13 +84,13 @@ pub(super) fn env_from(sources: &FieldValue<'_>, errors: &mut ErrorList) {
             let rule = |name: &str| names::name_is_dns_subdomain(name, true);
             required_name(&reference.get("name"), rule, errors);
         }
-        let refused = match all.iter().filter(|reference| reference.is_set()).count() {
+        let detail = match all.iter().filter(|reference| reference.is_set()).count() {
             0 => "must specify one of: `configMapRef` or `secretRef`",
             1 => continue,
             _ => "may not have more than one field specified at a time",
         };
         // kube-apiserver reports the list, not the item.
-        errors.push(sources.with_value(&"".into()).invalid(refused));
+        errors.push(sources.with_value(&"".into()).invalid(detail));
     }
 }
 

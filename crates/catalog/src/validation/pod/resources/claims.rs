@@ -53,7 +53,7 @@ pub(super) fn used(
 
 fn unknown(claim: &FieldValue<'_>, claims: &FieldValue<'_>, errors: &mut ErrorList) {
     let mut detail = "must be one of the names in pod.spec.resourceClaims".to_owned();
-    // With very many errors the list of names would make the answer too long.
+    // With very many errors the list of names would make the response too long.
     if errors.len() < 10 * REPEATED_MAX {
         let mut names: Vec<&str> = claims.list().iter().map(|claim| claim.text_at(&["name"])).collect();
         names.retain(|name| !name.is_empty());

@@ -107,12 +107,12 @@ pub(in crate::validation) fn container_resource_name(
         return;
     }
     resource_name(name, field, errors);
-    let refused = match name.contains('/') {
+    let detail = match name.contains('/') {
         false if !is_huge_page(name) => "must be a standard resource for containers",
         true if !is_native(name) && !is_extended(name) => "doesn't follow extended resource name standard",
         _ => return,
     };
-    errors.push(field.with_value(&name.into()).invalid(refused));
+    errors.push(field.with_value(&name.into()).invalid(detail));
 }
 
 /// Resource of pods as a whole.

@@ -29,7 +29,7 @@ const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
 
 #[test]
-fn invalid_node_affinity_is_refused() {
+fn invalid_node_affinity_is_rejected() {
     let path = format!("affinity.nodeAffinity.{REQUIRED}.nodeSelectorTerms");
     let nodes = |selector: &str| format!(r#"{{"affinity":{{"nodeAffinity":{{{selector}}}}}}}"#);
     check(
@@ -82,7 +82,7 @@ fn invalid_node_affinity_is_refused() {
 }
 
 #[test]
-fn invalid_pod_affinity_is_refused() {
+fn invalid_pod_affinity_is_rejected() {
     let path = format!("affinity.podAntiAffinity.{REQUIRED}[0]");
     let pods = |terms: &str| format!(r#"{{"affinity":{{"podAntiAffinity":{{"{REQUIRED}":{terms}}}}}}}"#);
     check(
@@ -122,7 +122,7 @@ fn invalid_pod_affinity_is_refused() {
 }
 
 #[test]
-fn invalid_topology_spread_constraints_are_refused() {
+fn invalid_topology_spread_constraints_are_rejected() {
     let at = |field: &str| format!("topologySpreadConstraints{field}");
     check(
         None,
@@ -169,7 +169,7 @@ fn match_label_keys_of_old_constraints_use_old_rules() {
 }
 
 #[test]
-fn invalid_tolerations_are_refused() {
+fn invalid_tolerations_are_rejected() {
     check(
         None,
         r#"{"tolerations":[{"operator":"Exists"},{"key":"a b","value":"c d"},{"effect":"NoSchedule","tolerationSeconds":1},

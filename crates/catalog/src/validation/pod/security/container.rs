@@ -39,12 +39,12 @@ pub(in crate::validation::pod) fn container_security(
 
 /// `allowPrivilegeEscalation: false` excludes privileged containers and CAP_SYS_ADMIN.
 fn no_escalation(context: &FieldValue<'_>, privileged: bool, errors: &mut ErrorList) {
-    let refused =
+    let conflict =
         |what: &str| context.invalid(format!("cannot set `allowPrivilegeEscalation` to false and {what}"));
     if privileged {
-        errors.push(refused("`privileged` to true"));
+        errors.push(conflict("`privileged` to true"));
     }
     let added = context.get("capabilities.add");
     let admin = added.list().iter().filter(|capability| capability.as_str() == Some("CAP_SYS_ADMIN"));
-    errors.extend(admin.take(REPEATED_MAX).map(|_| refused("`capabilities.Add` CAP_SYS_ADMIN")));
+    errors.extend(admin.take(REPEATED_MAX).map(|_| conflict("`capabilities.Add` CAP_SYS_ADMIN")));
 }

@@ -51,17 +51,17 @@ pub(in crate::validation::pod) fn operating_system(spec: &FieldValue<'_>, errors
     match name.text() {
         "" => errors.push(name.required("")),
         "linux" => {
-            refuse(spec, &OF_WINDOWS, &OF_WINDOWS, "windows options cannot be set for a linux pod", errors);
+            reject(spec, &OF_WINDOWS, &OF_WINDOWS, "windows options cannot be set for a linux pod", errors);
         }
         "windows" => {
             let detail = "cannot be set for a windows pod";
-            refuse(spec, &NOT_OF_WINDOWS_PODS, &NOT_OF_WINDOWS_CONTAINERS, detail, errors);
+            reject(spec, &NOT_OF_WINDOWS_PODS, &NOT_OF_WINDOWS_CONTAINERS, detail, errors);
         }
         _ => errors.push(name.reported_at(&system).not_supported(&["linux", "windows"])),
     }
 }
 
-fn refuse(
+fn reject(
     spec: &FieldValue<'_>,
     of_pod: &[&str],
     of_containers: &[&str],

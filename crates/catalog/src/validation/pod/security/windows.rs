@@ -50,23 +50,23 @@ fn account_errors(account: &str) -> Vec<String> {
         return vec![message.to_owned()];
     }
     let mut errors = Vec::new();
-    let mut refuse = |is_bad: bool, message: &str| errors.extend(is_bad.then(|| message.to_owned()));
+    let mut reject_if = |is_bad: bool, message: &str| errors.extend(is_bad.then(|| message.to_owned()));
     let (domain, user) =
         account.split_once('\\').map_or((None, account), |(domain, user)| (Some(domain), user));
     if let Some(domain) = domain {
-        refuse(domain.len() >= DOMAIN_LIMIT, "runAsUserName's Domain length must be under 256 characters");
-        refuse(
+        reject_if(domain.len() >= DOMAIN_LIMIT, "runAsUserName's Domain length must be under 256 characters");
+        reject_if(
             !is_net_bios_domain(domain) && !is_dns_domain(domain),
             "runAsUserName's Domain doesn't match the NetBios nor the DNS format",
         );
     }
-    refuse(user.is_empty(), "runAsUserName's User cannot be empty");
-    refuse(user.len() > USER_MAX, "runAsUserName's User length must not be longer than 104 characters");
-    refuse(
+    reject_if(user.is_empty(), "runAsUserName's User cannot be empty");
+    reject_if(user.len() > USER_MAX, "runAsUserName's User length must not be longer than 104 characters");
+    reject_if(
         !user.is_empty() && user.chars().all(|c| matches!(c, '.' | ' ')),
         "runAsUserName's User cannot contain only periods or spaces",
     );
-    refuse(
+    reject_if(
         user.contains(|c| r#""/\:;|=,+*?<>@[]"#.contains(c)),
         r#"runAsUserName's User cannot contain the following characters: "/\:;|=,+*?<>@[]"#,
     );

@@ -20,7 +20,7 @@ fn containers_need_unique_name_and_image() {
 }
 
 #[test]
-fn duplicate_ports_are_refused() {
+fn duplicate_ports_are_rejected() {
     check_container(
         r#""ports":[{"containerPort":0},{"containerPort":1,"hostPort":70000,"protocol":"Odd"},{"name":"a","containerPort":1},
             {"name":"a","containerPort":1},{"name":"A","containerPort":1}]"#,
@@ -136,7 +136,7 @@ fn file_key_refs_need_empty_dir_volumes() {
 }
 
 #[test]
-fn invalid_mounts_and_devices_are_refused() {
+fn invalid_mounts_and_devices_are_rejected() {
     check(
         &format!(
             r#"{{"volumes":[{{"name":"e"}},{{"name":"p","persistentVolumeClaim":{{"claimName":"a"}}}}],
@@ -212,7 +212,7 @@ fn only_sidecars_have_probes_and_lifecycle() {
 }
 
 #[test]
-fn invalid_restart_rules_are_refused() {
+fn invalid_restart_rules_are_rejected() {
     check_container(
         r#""restartPolicyRules":[{"action":"Odd"},{"action":"Restart","exitCodes":{"operator":"Odd"}}]"#,
         &[

@@ -37,7 +37,7 @@ fn check_container(members: &str, wanted: &[&str]) {
     check(&format!(r#"{{"containers":[{{{CONTAINER},{members}}}]}}"#), &wanted);
 }
 
-/// Checks that a spec is refused on create but accepted in an update that does not change it.
+/// Checks that a spec is rejected on create but accepted in an update that does not change it.
 #[track_caller]
 fn check_kept(spec: &str) {
     let allowed = ValidationContext { allow_privileged: true, ..ValidationContext::default() };

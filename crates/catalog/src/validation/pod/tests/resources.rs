@@ -3,7 +3,7 @@
 use super::{CONTAINER, check, check_container, check_kept};
 
 #[test]
-fn invalid_resource_names_and_quantities_are_refused() {
+fn invalid_resource_names_and_quantities_are_rejected() {
     check_container(
         r#""resources":{"limits":{"cpu":"1","example.com/g":"500m","requests.example.com/h":"1","storage":"1"},
             "requests":{"cpu":"2","example.com/g":"1","example.com/i":"1","memory":"-1"}}"#,

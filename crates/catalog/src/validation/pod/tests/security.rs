@@ -4,7 +4,7 @@ use super::{CONTAINER, check, check_container, check_kept, check_on};
 use pintle_schema::validation::ValidationContext;
 
 #[test]
-fn invalid_users_and_groups_are_refused() {
+fn invalid_users_and_groups_are_rejected() {
     check(
         r#"{"hostPID":true,"shareProcessNamespace":true,"securityContext":{"fsGroup":-1,"runAsUser":-1,"supplementalGroups":[1,-1],
             "fsGroupChangePolicy":"Odd","supplementalGroupsPolicy":"Odd","seLinuxChangePolicy":"MountOption",
@@ -25,7 +25,7 @@ fn invalid_users_and_groups_are_refused() {
 }
 
 #[test]
-fn invalid_sysctls_are_refused() {
+fn invalid_sysctls_are_rejected() {
     let spec = r#"{"hostNetwork":true,"hostIPC":true,"securityContext":{"sysctls":[{"name":"net.a","value":"1"},
         {"name":"kernel/sem","value":"1"},{"name":"a b","value":"1"},{"name":"net.a","value":"1"},{"name":"vm.a/b","value":"1"}]}}"#;
     check(
@@ -65,7 +65,7 @@ fn privilege_escalation_must_match_capabilities() {
 }
 
 #[test]
-fn fields_of_other_operating_system_are_refused() {
+fn fields_of_other_operating_system_are_rejected() {
     check(r#"{"os":{"name":""}}"#, &["os.name: Required value"]);
     check(
         r#"{"os":{"name":"plan9"}}"#,

@@ -7,7 +7,7 @@ const SUBDOMAIN: &str = "a lowercase RFC 1123 subdomain must consist of lower ca
 const LABEL: &str = "a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', and must start and end with an alphanumeric character";
 
 #[test]
-fn invalid_names_and_enums_are_refused() {
+fn invalid_names_and_enums_are_rejected() {
     check("{}", &[]);
     check(r#"{"containers":[]}"#, &["containers: Required value"]);
     check(

@@ -28,7 +28,7 @@ fn volumes_need_unique_name_and_one_source() {
 }
 
 #[test]
-fn invalid_volume_sources_are_refused() {
+fn invalid_volume_sources_are_rejected() {
     for (source, wanted) in [
         (r#""hostPath":{}"#, &["hostPath.path: Required value"][..]),
         (

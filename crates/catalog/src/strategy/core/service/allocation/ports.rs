@@ -82,14 +82,14 @@ impl NodePortAllocation<'_> {
 /// Ports of a new Service. Ports with the same number, for example for TCP and UDP, share a node port.
 fn allocate_all(service: &mut Value, choice: &mut NodePortAllocation<'_>) -> Result<(), AllocationError> {
     let automatic = allocates_automatically(service);
-    let asked: Vec<(i64, i64)> = pairs(service);
+    let requested: Vec<(i64, i64)> = pairs(service);
     // First requested node port of each port number.
     let mut named: HashMap<i64, i64> = HashMap::new();
-    for (port, wanted) in asked.iter().filter(|(_, wanted)| *wanted != 0) {
+    for (port, wanted) in requested.iter().filter(|(_, wanted)| *wanted != 0) {
         named.entry(*port).or_insert(*wanted);
     }
     let mut chosen: HashMap<i64, i64> = HashMap::new();
-    for (at, (port, wanted)) in asked.into_iter().enumerate() {
+    for (at, (port, wanted)) in requested.into_iter().enumerate() {
         if wanted == 0 && !automatic {
             continue;
         }
@@ -151,11 +151,11 @@ fn allocate_health_check(
     service: &mut Value,
     choice: &mut NodePortAllocation<'_>,
 ) -> Result<(), AllocationError> {
-    let asked = count_at(service, &HEALTH_CHECK);
-    if asked != 0 {
-        return choice.take(asked).map_err(|why| {
+    let requested = count_at(service, &HEALTH_CHECK);
+    if requested != 0 {
+        return choice.take(requested).map_err(|why| {
             AllocationError::Internal(format!(
-                "failed to allocate requested HealthCheck NodePort {asked}: {why}"
+                "failed to allocate requested HealthCheck NodePort {requested}: {why}"
             ))
         });
     }

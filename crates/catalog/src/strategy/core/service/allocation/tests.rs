@@ -116,7 +116,7 @@ fn updates_request_and_release_cluster_ips() {
         (
             SINGLE,
             r#"{"type":"ClusterIP","clusterIP":"10.0.0.8"}"#,
-            // Validation refuses this change.
+            // Validation rejects this change.
             "SingleStack IPv4 10.0.0.8 + -",
         ),
         (

@@ -38,19 +38,19 @@ pub(super) fn devices(status: &FieldValue<'_>, spec: &FieldValue<'_>, errors: &m
 
 /// The container requests the resource. Containers that are not in the spec are not checked.
 fn is_requested(name: &FieldValue<'_>, container: Option<&Value>, errors: &mut ErrorList) {
-    let Some(asked) = container.and_then(|container| container.get("resources")) else { return };
+    let Some(requested) = container.and_then(|container| container.get("resources")) else { return };
     let (is_there, detail) = match name.text().strip_prefix(CLAIM) {
         Some(claim) => {
-            let claims = asked.get("claims").and_then(Value::as_list);
-            let is_it = |asked: &Value| match asked.text_at(&["request"]) {
-                "" => asked.text_at(&["name"]) == claim,
-                request => claim.split_once('/') == Some((asked.text_at(&["name"]), request)),
+            let claims = requested.get("claims").and_then(Value::as_list);
+            let is_it = |requested: &Value| match requested.text_at(&["request"]) {
+                "" => requested.text_at(&["name"]) == claim,
+                request => claim.split_once('/') == Some((requested.text_at(&["name"]), request)),
             };
             let detail = "must match one of the container's resource claims in a format 'claim:<claimName>/<request>' or 'claim:<claimName>' if request is empty";
             (claims.is_some_and(|claims| claims.iter().any(is_it)), detail)
         }
         None => {
-            let requests = asked.get("requests").and_then(Value::as_map);
+            let requests = requested.get("requests").and_then(Value::as_map);
             let detail = "must match one of the container's resource requests";
             (requests.is_some_and(|requests: &Map| requests.contains_key(name.text())), detail)
         }
