@@ -77,7 +77,7 @@ pub(crate) enum Failure {
         /// How to fix it.
         help: String,
     },
-    /// A start that fails again until somebody changes the flags, the data directory or the program.
+    /// A start that fails again until the flags, the data directory or the program change.
     #[error("{0}")]
     Permanent(String),
     /// A storage node that failed to start or stopped with an error.

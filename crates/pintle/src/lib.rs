@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! cli --> dev (certificates, kubeconfig) --+
-//!     \-> apiserver <-- flags, options ----+--> frontend --> backend
+//!     \-> apiserver <-- flags, options ----+--> server --> backend
 //! ```
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
 

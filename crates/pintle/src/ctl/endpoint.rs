@@ -216,7 +216,7 @@ fn print_health(health: &Health) {
     }
 }
 
-/// Checks that a member answers a linearizable read and has no active alarm.
+/// Checks that a member serves a linearizable read and has no active alarm.
 async fn check_health(mut connection: Connection) -> Result<(), String> {
     let limit = connection.timeout();
     let read = RangeRequest { key: "health".into(), ..RangeRequest::default() };

@@ -36,7 +36,7 @@ pub(super) struct GetArgs {
     pub(super) consistency: Consistency,
     /// Order of the keys
     #[arg(long, value_enum, ignore_case = true)]
-    pub(super) order: Option<Order>,
+    pub(super) order: Option<SortDirection>,
     /// Field to sort by
     #[arg(long, value_enum, ignore_case = true, value_name = "FIELD", default_value = "KEY")]
     pub(super) sort_by: SortField,
@@ -65,7 +65,7 @@ pub(super) enum Consistency {
 /// Order of keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 #[value(rename_all = "UPPER")]
-pub(super) enum Order {
+pub(super) enum SortDirection {
     Ascend,
     Descend,
 }

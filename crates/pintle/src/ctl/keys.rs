@@ -2,7 +2,7 @@
 
 use super::cluster::{Cluster, within};
 use super::failed;
-use super::key_args::{Consistency, DelArgs, GetArgs, Order, PutArgs, SortField};
+use super::key_args::{Consistency, DelArgs, GetArgs, PutArgs, SortDirection, SortField};
 use super::print::{Fields, Format, Header, KeyValueBody, SimpleFormat, json, output};
 use crate::failure::Failure;
 use pintle_wire::etcdserverpb::range_request::{SortOrder, SortTarget};
@@ -16,7 +16,7 @@ const INPUT_MAX: u64 = 64 << 20;
 
 /// Keys, as in etcdctl's JSON output.
 #[derive(Debug, Serialize)]
-struct Found {
+struct RangeBody {
     header: Header,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     kvs: Vec<KeyValueBody>,
@@ -61,8 +61,8 @@ fn request(args: &GetArgs) -> RangeRequest {
     let (key, range_end) = args.keys.range().to_etcd();
     let order = match args.order {
         None => SortOrder::None,
-        Some(Order::Ascend) => SortOrder::Ascend,
-        Some(Order::Descend) => SortOrder::Descend,
+        Some(SortDirection::Ascend) => SortOrder::Ascend,
+        Some(SortDirection::Descend) => SortOrder::Descend,
     };
     let target = match args.sort_by {
         SortField::Create => SortTarget::Create,
@@ -90,7 +90,7 @@ fn print(found: &RangeResponse, format: Format, simple: SimpleFormat) -> Result<
     match format {
         Format::Json => {
             let count = Some(found.count).filter(|count| *count > 0);
-            json(&Found { header, kvs: bodies(&found.kvs), more: found.more, count });
+            json(&RangeBody { header, kvs: bodies(&found.kvs), more: found.more, count });
         }
         Format::Fields => {
             let fields = found.kvs.iter().fold(Fields::of(header), |fields, kv| fields.key_value("", kv));

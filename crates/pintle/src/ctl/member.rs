@@ -42,7 +42,7 @@ pub(super) async fn list(cluster: &Cluster, format: Format) -> Result<(), Failur
         connection.cluster.member_list(MemberListRequest { linearizable: true }),
     )
     .await;
-    let listed = listed.map_err(|error| refused(&connection, &error))?;
+    let listed = listed.map_err(|error| request_failure(&connection, &error))?;
     if format == Format::Json {
         json(&members(listed.header.as_ref(), None, listed.members));
         return Ok(());
@@ -73,7 +73,7 @@ pub(super) async fn add(cluster: &Cluster, args: &MemberAddArgs, format: Format)
     let mut connection = cluster.connect_any().await?;
     let request = MemberAddRequest { peer_ur_ls: args.peer_urls.clone(), is_learner: args.learner };
     let added = within(connection.timeout(), connection.cluster.member_add(request)).await;
-    let added = added.map_err(|error| refused(&connection, &error))?;
+    let added = added.map_err(|error| request_failure(&connection, &error))?;
     if format == Format::Json {
         json(&members(added.header.as_ref(), added.member, added.members));
         return Ok(());
@@ -107,7 +107,7 @@ pub(super) async fn remove(cluster: &Cluster, id: u64, format: Format) -> Result
     let mut connection = cluster.connect_any().await?;
     let removed =
         within(connection.timeout(), connection.cluster.member_remove(MemberRemoveRequest { id })).await;
-    let removed = removed.map_err(|error| refused(&connection, &error))?;
+    let removed = removed.map_err(|error| request_failure(&connection, &error))?;
     changed("removed from", id, removed.header.as_ref(), removed.members, format);
     Ok(())
 }
@@ -121,7 +121,7 @@ pub(super) async fn update(
     let mut connection = cluster.connect_any().await?;
     let request = MemberUpdateRequest { id: args.id, peer_ur_ls: args.peer_urls.clone() };
     let updated = within(connection.timeout(), connection.cluster.member_update(request)).await;
-    let updated = updated.map_err(|error| refused(&connection, &error))?;
+    let updated = updated.map_err(|error| request_failure(&connection, &error))?;
     changed("updated in", args.id, updated.header.as_ref(), updated.members, format);
     Ok(())
 }
@@ -131,7 +131,7 @@ pub(super) async fn promote(cluster: &Cluster, id: u64, format: Format) -> Resul
     let mut connection = cluster.connect_any().await?;
     let promoted =
         within(connection.timeout(), connection.cluster.member_promote(MemberPromoteRequest { id })).await;
-    let promoted = promoted.map_err(|error| refused(&connection, &error))?;
+    let promoted = promoted.map_err(|error| request_failure(&connection, &error))?;
     changed("promoted in", id, promoted.header.as_ref(), promoted.members, format);
     Ok(())
 }
@@ -155,7 +155,7 @@ fn fields(header: Option<&ResponseHeader>, members: &[Member]) -> Fields {
 }
 
 /// Error of a member request, with a hint.
-fn refused(connection: &Connection, why: &str) -> Failure {
+fn request_failure(connection: &Connection, why: &str) -> Failure {
     let help = match why {
         why if why.contains("not enough started members") => {
             "start the stopped members or remove one of them first; `pintle ctl endpoint health --cluster` shows them"

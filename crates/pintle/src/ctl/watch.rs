@@ -89,7 +89,7 @@ pub(super) async fn watch(
     }
 }
 
-/// Prints the events of a response. Returns whether somebody reads them.
+/// Prints the events of a response. Returns whether standard output is still open.
 fn print(response: &WatchResponse, format: Format, hex: bool) -> Result<bool, Failure> {
     let header = Header::of(response.header.as_ref());
     match format {

@@ -180,7 +180,7 @@ impl Prepared<'_> {
         }
         let roles =
             load::manifests::of_text("roles of the web page", web_page::ROLES).map_err(Failure::Load)?;
-        // A stored webhook that is down may refuse them, and the server is needed to delete it.
+        // A stored webhook that is down may reject them, and the server is needed to delete it.
         if let Err(failure) = load::apply(&own, &roles).await {
             tracing::warn!(%failure, "roles of the web page can't be created");
         }
@@ -217,7 +217,8 @@ async fn serve(
     served.and(completed)
 }
 
-/// Renews all certificates of a data directory that no server uses. Their CAs stay, unless they are about to expire.
+/// Renews all certificates of a data directory that no server uses. Their CAs stay, unless they are about to
+/// expire.
 ///
 /// # Errors
 /// If the directory is in use, or a file can't be written.

@@ -294,7 +294,7 @@ const IMPLEMENTED: &[(&str, &str)] = &[
     ),
     (
         "webhook-circuit-breaker",
-        "Apply the failure policy of an admission webhook at once while it does not answer, instead of waiting for its timeout",
+        "Apply the failure policy of an admission webhook at once while it does not respond, instead of waiting for its timeout",
     ),
     (
         "enable-aggregator-routing",

@@ -11,7 +11,8 @@ use std::time::Duration;
 /// Media types that kube-apiserver accepts for stored objects.
 const MEDIA_TYPES: [&str; 3] =
     ["application/json", "application/yaml", "application/vnd.kubernetes.protobuf"];
-/// Value of `--embedded-storage` that keeps objects in memory; a directory of this name is written `./memory`.
+/// Value of `--embedded-storage` that keeps objects in memory; a directory of this name is written
+/// `./memory`.
 const MEMORY: &str = "memory";
 /// The only storage backend of kube-apiserver.
 const BACKEND: &str = "etcd3";

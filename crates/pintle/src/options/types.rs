@@ -160,8 +160,8 @@ pub(crate) enum StorageBackend {
 pub(crate) struct EmbeddedStorage {
     /// Data directory; created if missing.
     pub(crate) directory: PathBuf,
-    /// URLs of the etcd API, in addition to the socket in the data directory: `http://` with loopback addresses only,
-    /// or `https://`.
+    /// URLs of the etcd API, in addition to the socket in the data directory: `http://` with loopback
+    /// addresses only, or `https://`.
     pub(crate) client_urls: Vec<String>,
     /// Size of the disk cache, in bytes.
     pub(crate) cache_bytes: u64,

@@ -52,8 +52,8 @@ pub(super) struct CertificateAndKey {
 }
 
 impl Authority {
-    /// Reads the CA of `directory` (`ca.crt` and `ca.key`). Generates a new one with the common name `name` if it is missing,
-    /// invalid or about to expire.
+    /// Reads the CA of `directory` (`ca.crt` and `ca.key`). Generates a new one with the common name `name`
+    /// if it is missing, invalid or about to expire.
     ///
     /// # Errors
     /// If the files can't be read or written.

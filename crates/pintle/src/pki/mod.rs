@@ -21,8 +21,8 @@ use crate::failure::Failure;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
 
-/// Self-signed serving certificate: `apiserver.crt` and `apiserver.key` in `directory`, the names of kube-apiserver.
-/// Existing files are used unchanged, as they may have been provided by the user.
+/// Self-signed serving certificate: `apiserver.crt` and `apiserver.key` in `directory`, the names of
+/// kube-apiserver. Existing files are used unchanged, as they may have been provided by the user.
 ///
 /// # Errors
 /// If the files can't be written.

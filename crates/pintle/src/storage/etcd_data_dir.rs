@@ -1,4 +1,5 @@
-//! Detection of etcd data directories: a member that started on one would serve an empty store beside the data.
+//! Detection of etcd data directories: a member that started on one would serve an empty store beside the
+//! data.
 
 use super::args::MEMBER_FILE;
 use crate::failure::Failure;

@@ -55,7 +55,7 @@ pub(super) fn router(node: Node) -> Router {
     let failed = counter!("etcd_server_health_failures");
     let health = Arc::new(Health { node: node.clone(), succeeded, failed });
     Router::new()
-        .route("/health", any(Health::answer).with_state(health))
+        .route("/health", any(Health::respond).with_state(health))
         .route("/version", any(version))
         .merge(checks("livez", &LIVEZ, &node))
         .merge(checks("readyz", &READYZ, &node))
@@ -68,7 +68,7 @@ fn checks(path: &'static str, checks: &[Check], node: &Node) -> Router {
     let pages = single.chain([(format!("/{path}"), all.clone())]);
     pages.fold(Router::new(), |router, (path, checks)| {
         let page = Arc::new(CheckPage { node: node.clone(), checks });
-        router.route(&path, any(CheckPage::answer).with_state(page))
+        router.route(&path, any(CheckPage::respond).with_state(page))
     })
 }
 
@@ -145,7 +145,7 @@ struct CheckPage {
 }
 
 impl CheckPage {
-    async fn answer(
+    async fn respond(
         State(page): State<Arc<CheckPage>>,
         method: Method,
         RawQuery(query): RawQuery,
@@ -196,7 +196,7 @@ struct Health {
 }
 
 impl Health {
-    async fn answer(
+    async fn respond(
         State(health): State<Arc<Health>>,
         method: Method,
         RawQuery(query): RawQuery,

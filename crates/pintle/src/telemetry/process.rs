@@ -52,7 +52,8 @@ pub(super) fn observe() {
 
 /// Number of open file descriptors.
 fn open_files() -> Option<u64> {
-    // Since Linux 6.2 the size of the directory is the number of its entries: no need to list thousands of connections.
+    // Since Linux 6.2 the size of the directory is the number of its entries: no need to list thousands of
+    // connections.
     let size = fs::metadata("/proc/self/fd").ok()?.len();
     if size > 0 { Some(size) } else { Some(fs::read_dir("/proc/self/fd").ok()?.count() as u64) }
 }

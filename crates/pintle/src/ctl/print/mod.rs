@@ -90,7 +90,8 @@ fn print(text: &str) {
     }
 }
 
-/// Writes to standard output. Returns whether somebody reads it: programs such as `head` close it when they have enough.
+/// Writes to standard output. Returns whether it is still open: programs such as `head` close it when they
+/// have enough.
 ///
 /// # Errors
 /// If it can't be written, for example to a file on a full disk.

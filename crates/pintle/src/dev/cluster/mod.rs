@@ -106,7 +106,7 @@ impl Setup<'_> {
         tiers.storage.start(nodes, 0, &sender);
         terminal.until_all_serve(0..first).await?;
         eprintln!("starting the API servers");
-        tiers.frontends.start(apiservers, first, &sender);
+        tiers.apiservers.start(apiservers, first, &sender);
         terminal.until_all_serve(first..all).await?;
         let kubeconfig = prepared.complete(&self.contexts()).await?;
         let users = greeting::users(self.directory);
@@ -160,7 +160,7 @@ impl Setup<'_> {
 #[derive(Default)]
 struct Processes {
     storage: ProcessGroup,
-    frontends: ProcessGroup,
+    apiservers: ProcessGroup,
 }
 
 impl Processes {
@@ -169,14 +169,14 @@ impl Processes {
         eprintln!("stopping the API servers, then the storage nodes; another signal kills all processes");
         let in_order = async {
             // Open requests of API servers need the storage.
-            self.frontends.stop().await;
+            self.apiservers.stop().await;
             self.storage.stop().await;
         };
         tokio::select! {
             () = in_order => return,
             () = signals.next() => {}
         }
-        self.frontends.keeping.shutdown().await;
+        self.apiservers.keeping.shutdown().await;
         self.storage.keeping.shutdown().await;
     }
 }
@@ -262,8 +262,8 @@ impl Terminal {
     }
 }
 
-/// Waits until the ports and directories of the cluster are free: the processes of a killed `pintle dev` need some time to
-/// end.
+/// Waits until the ports and directories of the cluster are free: the processes of a killed `pintle dev` need
+/// some time to end.
 ///
 /// # Errors
 /// If one of them stays in use.
@@ -279,8 +279,8 @@ async fn wait_for_previous_processes(home: &Path, plan: &Plan, port: u16) -> Res
             found => found,
         };
         // Without an earlier start, the port is most likely used by another program.
-        let patience = if held.is_none() && !was_started(home) { Duration::ZERO } else { PREVIOUS_END_MAX };
-        if begun.elapsed() >= patience {
+        let timeout = if held.is_none() && !was_started(home) { Duration::ZERO } else { PREVIOUS_END_MAX };
+        if begun.elapsed() >= timeout {
             return Err(match (taken, held) {
                 (Some(taken), _) => in_use(plan, taken, port),
                 (None, directory) => Failure::InUse(directory.unwrap_or_else(|| home.to_owned())),

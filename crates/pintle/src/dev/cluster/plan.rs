@@ -1,5 +1,5 @@
-//! Processes and ports of a cluster. The ports are chosen once and stored in the directory, because the members of the
-//! storage cluster store each other's URLs.
+//! Processes and ports of a cluster. The ports are chosen once and stored in the directory, because the
+//! members of the storage cluster store each other's URLs.
 
 use crate::failure::Failure;
 use crate::pki::{make_directory, write_atomically};
@@ -113,8 +113,8 @@ struct Ports {
 }
 
 impl Ports {
-    /// The first port depends on the directory, so that two clusters rarely get the same ports even if only one is
-    /// running.
+    /// The first port depends on the directory, so that two clusters rarely get the same ports even if only
+    /// one is running.
     fn new(directory: &Path, plan: &Plan) -> Ports {
         let mut hasher = DefaultHasher::new();
         directory.hash(&mut hasher);

@@ -15,8 +15,9 @@ use std::collections::HashMap;
 use std::path::Path;
 use std::time::Duration;
 
-/// Rounds in a row that may apply nothing, and the wait between two. A new kind takes a moment to appear in discovery.
-const PATIENCE: (usize, Duration) = (20, Duration::from_millis(50));
+/// Rounds in a row that may apply nothing. A new kind takes a moment to appear in discovery.
+const IDLE_ROUNDS_MAX: usize = 20;
+const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Applies all manifests as the user of `kubeconfig`. Those that fail are tried again after the others.
 ///
@@ -50,12 +51,12 @@ pub(super) async fn apply(kubeconfig: &Path, manifests: &[Manifest]) -> Result<(
         }
         if failed.len() < left.len() {
             idle_rounds = 0;
-        } else if idle_rounds == PATIENCE.0 {
+        } else if idle_rounds == IDLE_ROUNDS_MAX {
             bar.finish_and_clear();
             return Err(Failure::Load(problems.join("\n")));
         } else {
             idle_rounds += 1;
-            tokio::time::sleep(PATIENCE.1).await;
+            tokio::time::sleep(RETRY_INTERVAL).await;
         }
         left = failed;
     }
