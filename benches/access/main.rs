@@ -70,7 +70,7 @@ fn allowed_by_a_role_binding(bencher: Bencher<'_, '_>) {
 }
 
 #[divan::bench]
-fn refused(bencher: Bencher<'_, '_>) {
+fn rejected(bencher: Bencher<'_, '_>) {
     decide(bencher, &user("u0"), "delete", Decision::NoOpinion);
 }
 

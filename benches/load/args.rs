@@ -100,7 +100,8 @@ pub(crate) enum Work {
     /// Create objects, and keep them
     Fill(Requests),
     /// Create CustomResourceDefinitions, and wait until they are established
-    Definitions(Definitions),
+    #[command(name = "definitions")]
+    Crds(Crds),
     /// Delete all namespaces and objects that this program has created
     Clean,
 }
@@ -254,11 +255,11 @@ pub(crate) struct Livez {
 }
 
 #[derive(Args, Clone, Debug)]
-pub(crate) struct Definitions {
-    /// Number of definitions
+pub(crate) struct Crds {
+    /// Number of CRDs
     #[arg(long, default_value_t = 1000, value_parser = at_least_one())]
     pub(crate) count: usize,
-    /// Size of each definition in JSON, in bytes
+    /// Size of each CRD in JSON, in bytes
     #[arg(long, default_value_t = 50_000)]
     pub(crate) size: usize,
     /// Number of concurrent clients, each on its own connection
@@ -283,18 +284,18 @@ mod tests {
     #[test]
     fn command_line_is_valid_and_rejects_invalid_values() {
         LoadArgs::command().debug_assert();
-        let refused = |words: &str| LoadArgs::try_parse_from(words.split(' ')).unwrap_err().to_string();
+        let parse_error = |words: &str| LoadArgs::try_parse_from(words.split(' ')).unwrap_err().to_string();
         for words in [
             "load get --clients 0",
             "load watch --rate 0",
             "load watch --seconds inf",
             "load idle --watchers 0",
         ] {
-            assert!(refused(words).contains("invalid value"), "{words}");
+            assert!(parse_error(words).contains("invalid value"), "{words}");
         }
-        assert!(refused("load get --server https://a --client-certificate c").contains("--client-key"));
-        assert!(refused("load get --token-file t").contains("--server"));
-        assert!(refused("load get --server https://a --kubeconfig k").contains("cannot be used with"));
+        assert!(parse_error("load get --server https://a --client-certificate c").contains("--client-key"));
+        assert!(parse_error("load get --token-file t").contains("--server"));
+        assert!(parse_error("load get --server https://a --kubeconfig k").contains("cannot be used with"));
         LoadArgs::try_parse_from("load get --clients 1 --seconds 0.5 --pid 1,2 --pid 3".split(' ')).unwrap();
     }
 }

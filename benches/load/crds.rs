@@ -1,6 +1,6 @@
-//! CustomResourceDefinitions: time until all are established, and memory of the server for definitions that nobody uses.
+//! CustomResourceDefinitions: time until all are established, and memory of the server for unused CRDs.
 
-use crate::args::Definitions;
+use crate::args::Crds;
 use crate::client::{Client, RequestOptions};
 use crate::endpoint::Endpoint;
 use crate::failure::Failure;
@@ -19,22 +19,22 @@ use tokio::time::{Instant, sleep};
 
 const PATH: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const JSON: &str = "application/json";
-/// API group of all definitions of this program.
+/// API group of all CRDs of this program.
 const GROUP: &str = "load.example.com";
-/// Interval between two looks at a definition that is not established yet.
+/// Interval between two polls of a CRD that is not established yet.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// Time limit for a definition to be established.
+/// Time limit for a CRD to be established.
 const ESTABLISHED_MAX: Duration = Duration::from_secs(60);
-/// Time after which the memory of unused definitions is measured: allocators keep free memory for a while.
+/// Time after which the memory of unused CRDs is measured: allocators keep free memory for a while.
 const IDLE: Duration = Duration::from_secs(15);
 
-/// Creates definitions, and waits until each is established.
+/// Creates CRDs, and waits until each is established.
 ///
 /// # Errors
-/// If the server can't be reached, or a definition is not established in time.
-pub(crate) async fn run(args: &Definitions, endpoint: &Endpoint, pids: &[u32]) -> Result<Measured, Failure> {
+/// If the server can't be reached, or a CRD is not established in time.
+pub(crate) async fn run(args: &Crds, endpoint: &Endpoint, pids: &[u32]) -> Result<Measured, Failure> {
     let pool = Pool::open(endpoint, args.clients).await?;
-    let (meter, next, bar) = (Meter::new(), Cell::new(0), bar(args.count as u64, "definitions"));
+    let (meter, next, bar) = (Meter::new(), Cell::new(0), bar(args.count as u64, "CRDs"));
     let before = used(pids)?;
     let work = async {
         try_join_all((0..args.clients).map(|number| {
@@ -52,20 +52,20 @@ pub(crate) async fn run(args: &Definitions, endpoint: &Endpoint, pids: &[u32]) -
         bar.finish_and_clear();
         Ok(())
     };
-    let title = format!("create {} definitions of {} bytes, {} clients", args.count, args.size, args.clients);
-    let mut measured = measure(title, "definitions", pids, &meter, work).await?;
+    let title = format!("create {} CRDs of {} bytes, {} clients", args.count, args.size, args.clients);
+    let mut measured = measure(title, "CRDs", pids, &meter, work).await?;
     if let Some(before) = before {
         sleep(IDLE).await;
         let after = used(pids)?.map_or(0, |used| used.resident);
         let each = after.saturating_sub(before.resident) as f64 / 1e3 / args.count as f64;
-        measured.facts.push(("memory per definition", format!("{each:.1} KB after {} s", IDLE.as_secs())));
+        measured.facts.push(("memory per CRD", format!("{each:.1} KB after {} s", IDLE.as_secs())));
     }
     Ok(measured)
 }
 
 async fn create(client: &mut Client, number: usize, size: usize, meter: &Meter) -> Result<(), Failure> {
-    let (sent_at, definition) = (Instant::now(), definition(number, size));
-    let body = Bytes::from(to_json(&definition));
+    let (sent_at, crd) = (Instant::now(), crd(number, size));
+    let body = Bytes::from(to_json(&crd));
     let options =
         RequestOptions { method: "POST", path: PATH, accept: JSON, content_type: JSON, body, gzip: false };
     let response = client.request(&options).await?;
@@ -73,7 +73,7 @@ async fn create(client: &mut Client, number: usize, size: usize, meter: &Meter) 
         meter.failed(format!("{}: {}", response.status, short(&response.body)));
         return Ok(());
     }
-    let path = format!("{PATH}/{}", definition.name());
+    let path = format!("{PATH}/{}", crd.name());
     let options = RequestOptions { method: "GET", path: &path, accept: JSON, ..RequestOptions::default() };
     while sent_at.elapsed() < ESTABLISHED_MAX {
         let found = client.must(&options).await?;
@@ -83,18 +83,18 @@ async fn create(client: &mut Client, number: usize, size: usize, meter: &Meter) 
         }
         sleep(POLL_INTERVAL).await;
     }
-    Err(Failure::Server(format!("{} was not established in time", definition.name())))
+    Err(Failure::Server(format!("{} was not established in time", crd.name())))
 }
 
-fn is_established(definition: &[u8]) -> Result<bool, Failure> {
-    let definition = parse(definition).map_err(|error| Failure::Server(error.to_string()))?;
-    let conditions = definition["status"]["conditions"].as_list().into_iter().flat_map(|list| list.iter());
+fn is_established(crd: &[u8]) -> Result<bool, Failure> {
+    let crd = parse(crd).map_err(|error| Failure::Server(error.to_string()))?;
+    let conditions = crd["status"]["conditions"].as_list().into_iter().flat_map(|list| list.iter());
     let mut established = conditions.filter(|condition| condition.text_at(&["type"]) == "Established");
     Ok(established.any(|condition| condition.text_at(&["status"]) == "True"))
 }
 
-/// Definition of about this size in JSON, with the fields and descriptions that generated ones usually have.
-fn definition(number: usize, size: usize) -> Value {
+/// CRD of about this size in JSON, with the fields and descriptions that generated ones usually have.
+fn crd(number: usize, size: usize) -> Value {
     let (plural, kind) = (format!("things{number}"), format!("Thing{number}"));
     let mut properties = Map::new();
     let mut length = 1_000;
@@ -181,7 +181,7 @@ fn section(number: usize) -> Value {
     described(Value::from([("type", "object".into()), ("properties", members)]), "Settings")
 }
 
-/// Deletes all definitions of this program.
+/// Deletes all CRDs of this program.
 ///
 /// # Errors
 /// If the server rejects a request.
@@ -190,8 +190,8 @@ pub(crate) async fn clean(client: &mut Client) -> Result<(), Failure> {
     let options = RequestOptions { method: "GET", path: PATH, accept, ..RequestOptions::default() };
     let list = parse(&client.must(&options).await?).map_err(|error| Failure::Server(error.to_string()))?;
     let all = list["items"].as_list().into_iter().flat_map(|items| items.iter());
-    for definition in all.filter(|item| is_managed(item)) {
-        let path = format!("{PATH}/{}", definition.name());
+    for crd in all.filter(|item| is_managed(item)) {
+        let path = format!("{PATH}/{}", crd.name());
         let options =
             RequestOptions { method: "DELETE", path: &path, accept: JSON, ..RequestOptions::default() };
         client.must(&options).await?;

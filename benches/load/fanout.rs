@@ -10,7 +10,7 @@ use crate::objects::TestObject;
 use crate::pool::Pool;
 use crate::progress::bar;
 use crate::requests::{ensure, make_namespaces};
-use crate::watchers::{Subject, Tally, open, read, read_slowly};
+use crate::watchers::{Tally, WatchTarget, open, read, read_slowly};
 use futures_util::StreamExt;
 use futures_util::future::try_join_all;
 use futures_util::stream;
@@ -41,13 +41,12 @@ pub(crate) async fn run(args: &Fanout, endpoint: &Endpoint, pids: &[u32]) -> Res
     let since = revision(&mut writer, objects[0].kind).await?;
     let pool = Pool::open(endpoint, args.connections).await?;
     let everything =
-        Subject { path: format!("/api/v1/{}", objects[0].kind.plural()), objects: objects.len() };
-    let mut subjects = vec![everything.clone(); args.all_watchers];
-    subjects
-        .extend((0..args.narrow_watchers).map(|number| narrow(args.by, &objects[number % objects.len()])));
+        WatchTarget { path: format!("/api/v1/{}", objects[0].kind.plural()), objects: objects.len() };
+    let mut targets = vec![everything.clone(); args.all_watchers];
+    targets.extend((0..args.narrow_watchers).map(|number| narrow(args.by, &objects[number % objects.len()])));
     let (meter, tally) = (Arc::new(Meter::new()), Arc::new(Tally::default()));
     let mut tasks = JoinSet::new();
-    for (body, objects) in open_all(&pool, &subjects, &since, args.encoding).await? {
+    for (body, objects) in open_all(&pool, &targets, &since, args.encoding).await? {
         tasks.spawn(read(body, args.encoding, objects, Arc::clone(&meter), Arc::clone(&tally)));
     }
     let mut stuck = Vec::new();
@@ -130,14 +129,14 @@ async fn objects(args: &Fanout, client: &mut Client) -> Result<Vec<TestObject>, 
     Ok(objects)
 }
 
-fn narrow(by: By, object: &TestObject) -> Subject {
+fn narrow(by: By, object: &TestObject) -> WatchTarget {
     let plural = object.kind.plural();
     let path = match by {
         By::Namespace => object.collection(),
         By::Name => format!("{}?fieldSelector=metadata.name%3D{}", object.collection(), object.name),
         By::Node => format!("/api/v1/{plural}?fieldSelector=spec.nodeName%3D{}", object.node),
     };
-    Subject { path, objects: 1 }
+    WatchTarget { path, objects: 1 }
 }
 
 /// Current resourceVersion.
@@ -154,19 +153,20 @@ async fn revision(client: &mut Client, kind: Kind) -> Result<String, Failure> {
 
 async fn open_all(
     pool: &Pool,
-    subjects: &[Subject],
+    targets: &[WatchTarget],
     since: &str,
     encoding: Encoding,
 ) -> Result<Vec<(Incoming, usize)>, Failure> {
-    let bar = bar(subjects.len() as u64, "watches opened");
-    let opening = stream::iter(subjects.iter().enumerate()).map(|(number, subject)| {
-        let mut client = pool.client(number);
-        async move {
-            Ok::<_, Failure>((open(&mut client, &subject.path, since, encoding).await?, subject.objects))
-        }
-    });
+    let bar = bar(targets.len() as u64, "watches opened");
+    let opening =
+        stream::iter(targets.iter().enumerate()).map(|(number, target)| {
+            let mut client = pool.client(number);
+            async move {
+                Ok::<_, Failure>((open(&mut client, &target.path, since, encoding).await?, target.objects))
+            }
+        });
     let mut opening = opening.buffer_unordered(OPENING);
-    let mut bodies = Vec::with_capacity(subjects.len());
+    let mut bodies = Vec::with_capacity(targets.len());
     while let Some(opened) = opening.next().await {
         bodies.push(opened?);
         bar.inc(1);
@@ -269,12 +269,12 @@ pub(crate) async fn idle(args: &Idle, endpoint: &Endpoint, pids: &[u32]) -> Resu
     let work = async {
         let pool = Pool::open(endpoint, args.connections).await?;
         let since = revision(&mut pool.client(0), Kind::Configmap).await?;
-        let subject = |number: usize| Subject {
+        let target = |number: usize| WatchTarget {
             path: format!("/api/v1/configmaps?fieldSelector=metadata.name%3Dnobody-{number}"),
             objects: 1,
         };
-        let subjects: Vec<Subject> = (0..args.watchers).map(subject).collect();
-        held = open_all(&pool, &subjects, &since, args.encoding).await?;
+        let targets: Vec<WatchTarget> = (0..args.watchers).map(target).collect();
+        held = open_all(&pool, &targets, &since, args.encoding).await?;
         sleep(SETTLE).await;
         let before = used(pids)?;
         sleep(Duration::from_secs_f64(args.seconds)).await;

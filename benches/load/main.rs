@@ -63,7 +63,7 @@ async fn run(args: &LoadArgs) -> Result<(), Failure> {
         Work::Watch(fanout) => fanout::run(fanout, &endpoint, pids).await?,
         Work::Idle(idle) => fanout::idle(idle, &endpoint, pids).await?,
         Work::Livez(args) => livez::run(args, &endpoint, pids).await?,
-        Work::Definitions(args) => crds::run(args, &endpoint, pids).await?,
+        Work::Crds(args) => crds::run(args, &endpoint, pids).await?,
         Work::Clean => {
             let namespaces = requests::clean(&endpoint).await?;
             println!("deleted the contents of {namespaces} namespaces, which are now terminating");

@@ -25,7 +25,7 @@ pub(crate) struct Tally {
 
 /// Watched collection.
 #[derive(Clone, Debug)]
-pub(crate) struct Subject {
+pub(crate) struct WatchTarget {
     /// Path with selectors.
     pub(crate) path: String,
     /// Number of objects that match.
@@ -67,7 +67,7 @@ pub(crate) async fn read(
     tally: Arc<Tally>,
 ) {
     let mut frames = Frames::new(encoding);
-    let mut seen = Seen::of(objects);
+    let mut seen = LastChanges::of(objects);
     while let Some(Ok(frame)) = body.frame().await {
         let Ok(data) = frame.into_data() else { continue };
         frames.push(&data, |event| {
@@ -88,20 +88,20 @@ pub(crate) async fn read_slowly(mut body: Incoming, bytes_a_second: u64) {
 }
 
 /// Number of the last change of each object.
-enum Seen {
+enum LastChanges {
     One(u32),
     Each(Vec<u32>),
 }
 
-impl Seen {
-    fn of(objects: usize) -> Seen {
-        if objects == 1 { Seen::One(0) } else { Seen::Each(vec![0; objects]) }
+impl LastChanges {
+    fn of(objects: usize) -> LastChanges {
+        if objects == 1 { LastChanges::One(0) } else { LastChanges::Each(vec![0; objects]) }
     }
 
     fn note(&mut self, stamp: Stamp, tally: &Tally) {
         let last = match self {
-            Seen::One(last) => last,
-            Seen::Each(each) => match each.get_mut(stamp.object as usize) {
+            LastChanges::One(last) => last,
+            LastChanges::Each(each) => match each.get_mut(stamp.object as usize) {
                 Some(last) => last,
                 None => return,
             },
@@ -122,7 +122,7 @@ mod tests {
     #[test]
     fn missing_and_repeated_events_are_counted() {
         let tally = Tally::default();
-        let mut seen = Seen::of(2);
+        let mut seen = LastChanges::of(2);
         for (object, change) in [(0, 1), (1, 1), (0, 2), (0, 2), (1, 4), (1, 3), (0, 3)] {
             seen.note(Stamp { object, change, sent: 0 }, &tally);
         }

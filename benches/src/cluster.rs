@@ -95,7 +95,7 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Starts stopped members, and waits until each answers a linearizable read. Returns the duration.
+    /// Starts stopped members, and waits until each serves a linearizable read. Returns the duration.
     pub(crate) async fn run(&mut self) -> Result<Duration, Failure> {
         let begun = Instant::now();
         for place in 0..self.members.len() {

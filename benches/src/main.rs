@@ -80,7 +80,7 @@ struct Args {
     /// Additional flag for `pintle storage`
     #[arg(long, value_name = "FLAG", allow_hyphen_values = true)]
     pintle_flag: Vec<String>,
-    /// Directory for data directories, on the disk to measure; removed afterwards
+    /// Parent of the data directories, on the disk to measure; removed afterwards
     #[arg(long = "folder", value_name = "DIR")]
     directory: Option<PathBuf>,
 }

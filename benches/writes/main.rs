@@ -95,7 +95,7 @@ fn stored_bytes(bencher: Bencher<'_, '_>) {
 }
 
 #[divan::bench]
-fn answer_as_json(bencher: Bencher<'_, '_>) {
+fn response_as_json(bencher: Bencher<'_, '_>) {
     let live = Pod::new().live();
     bencher.bench(|| to_json(black_box(&live)));
 }

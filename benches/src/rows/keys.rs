@@ -30,7 +30,7 @@ pub(super) async fn put(
     time: Duration,
 ) -> Result<Measured, Failure> {
     let clients = kvs(cluster, clients, connections).await?;
-    measure(cluster, clients.into_iter().map(|kv| Putting { kv, value: value() }).collect(), time).await
+    measure(cluster, clients.into_iter().map(|kv| PutClient { kv, value: value() }).collect(), time).await
 }
 
 /// Updates objects on the condition that their revision is unchanged, as Kubernetes does.
@@ -61,7 +61,7 @@ pub(super) async fn get(
 ) -> Result<Measured, Failure> {
     let clients = kvs(cluster, clients, connections).await?;
     fill(&clients[0], 0..OBJECTS).await?;
-    measure(cluster, clients.into_iter().map(|kv| Getting { kv }).collect(), time).await
+    measure(cluster, clients.into_iter().map(|kv| GetClient { kv }).collect(), time).await
 }
 
 /// Reads random objects in transactions.
@@ -108,12 +108,12 @@ fn some_object() -> Bytes {
     key(rand::rng().random_range(0..OBJECTS))
 }
 
-struct Putting {
+struct PutClient {
     kv: Kv,
     value: Bytes,
 }
 
-impl Client for Putting {
+impl Client for PutClient {
     async fn call(&mut self) -> Result<(), Failure> {
         let request = PutRequest { key: some_object(), value: self.value.clone(), ..PutRequest::default() };
         self.kv.put(request).await?;
@@ -151,11 +151,11 @@ impl Client for Updating {
     }
 }
 
-struct Getting {
+struct GetClient {
     kv: Kv,
 }
 
-impl Client for Getting {
+impl Client for GetClient {
     async fn call(&mut self) -> Result<(), Failure> {
         let request = RangeRequest { key: some_object(), ..RangeRequest::default() };
         expect(self.kv.range(request).await?.into_inner().kvs.len(), 1)
