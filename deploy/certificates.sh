@@ -3,9 +3,9 @@
 #
 #     deploy/certificates.sh DIRECTORY HOST...
 #
-# HOST is an IP address or DNS name of a storage member, an API server or their load balancer. DIRECTORY gets `pki/`, and
-# `admin.conf`: the kubeconfig of an administrator, who connects to the first HOST. Existing certificates are kept. To renew
-# one, delete its file and repeat the command.
+# HOST is an IP address or DNS name of a storage member, an API server or their load balancer. DIRECTORY gets
+# `pki/`, and `admin.conf`: the kubeconfig of an administrator, who connects to the first HOST. Existing
+# certificates are kept. To renew one, delete its file and repeat the command.
 #
 # The first address of --service-cluster-ip-range is 10.96.0.1. Set SERVICE_ADDRESS if yours differs.
 set -euo pipefail

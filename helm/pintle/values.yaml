@@ -124,7 +124,7 @@ apiserver:
   podAnnotations: {}
   podLabels: {}
 
-# Objects for the Prometheus operator and Grafana. ServiceMonitors and rules need the operator's custom resource definitions.
+# Objects for the Prometheus operator and Grafana. ServiceMonitors and rules need the operator's CRDs.
 monitoring:
   serviceMonitor:
     enabled: false
