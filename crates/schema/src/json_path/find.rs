@@ -27,7 +27,7 @@ fn spend(steps: &mut usize, count: usize) -> Result<(), SearchError> {
     if *steps == 0 { Err(SearchError) } else { Ok(()) }
 }
 
-fn follow<'a>(nodes: &'a [Node], from: Vec<&'a Value>, steps: &mut usize) -> Matches<'a> {
+fn evaluate<'a>(nodes: &'a [Node], from: Vec<&'a Value>, steps: &mut usize) -> Matches<'a> {
     spend(steps, from.len())?;
     nodes.iter().try_fold(from, |values, node| step(node, &values, steps))
 }
