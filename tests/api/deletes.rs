@@ -1,6 +1,5 @@
 //! Deletion: collections with pagination and selectors, preconditions, and objects that are already being deleted. Also
 //! writes that are too large with their managed fields.
-#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};

@@ -1,5 +1,4 @@
 //! Response headers that clients, caches and audit logs depend on, over HTTP/1.1 and HTTP/2.
-#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
 use pintle_tests::{Connection, Protocol, Reply, Server, Who};
 

@@ -1,5 +1,4 @@
 //! Allocation of ClusterIPs and node ports, which are unique among all Services, whichever API server allocates them.
-#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};

@@ -1,15 +1,15 @@
 //! Random objects, schemas and expressions for all fuzz targets, shared with the property tests.
 
-#[path = "../tests/properties/documents.rs"]
+#[path = "../../crates/catalog/tests/properties/documents.rs"]
 #[allow(dead_code, reason = "not all targets use everything")]
 mod documents;
-#[path = "../tests/properties/expressions.rs"]
+#[path = "../../crates/catalog/tests/properties/expressions.rs"]
 #[allow(dead_code, reason = "not all targets use everything")]
 pub(crate) mod expressions;
-#[path = "../tests/properties/object.rs"]
+#[path = "../../crates/catalog/tests/properties/object.rs"]
 #[allow(dead_code, reason = "not all targets use everything")]
 mod object;
-#[path = "../tests/properties/schemas.rs"]
+#[path = "../../crates/catalog/tests/properties/schemas.rs"]
 #[allow(dead_code, reason = "not all targets use everything")]
 pub(crate) mod schemas;
 

@@ -1,6 +1,6 @@
 //! Compares the table columns of each resource with kube-apiserver's printers.
 
-mod shared;
+use crate::shared;
 
 use pintle_catalog::catalog;
 use pintle_schema::resource::{Cell, Column};

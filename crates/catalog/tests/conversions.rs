@@ -2,7 +2,7 @@
 //! for byte.
 #![allow(clippy::unwrap_used, reason = "a test without its facts fails")]
 
-mod shared;
+use crate::shared;
 
 use pintle_catalog::catalog;
 use pintle_meta::value::{parse, to_json};

@@ -1,6 +1,6 @@
 //! Decodes the published fixtures, which have every field set, strictly and without loss.
 
-mod shared;
+use crate::shared;
 
 use pintle_catalog::catalog;
 use pintle_meta::value::{parse, to_json};

@@ -1,7 +1,7 @@
 //! Compares the OpenAPI documents of the built-in kinds with the published ones, except descriptions.
 #![allow(clippy::unwrap_used, reason = "a test without its facts fails")]
 
-mod shared;
+use crate::shared;
 
 use pintle_catalog::{catalog, described};
 use pintle_meta::value::{parse, to_json};

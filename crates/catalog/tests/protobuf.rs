@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test without its facts fails")]
 #![allow(clippy::print_stderr, reason = "shows how many objects were compared")]
 
-mod shared;
+use crate::shared;
 
 use pintle_catalog::catalog;
 use pintle_meta::value::{parse, to_json};

@@ -1,7 +1,7 @@
 //! Compares recorded objects, after decoding, defaulting and storing them here, with the responses of kube-apiserver.
 #![allow(clippy::unwrap_used, reason = "a test without its facts fails")]
 
-mod shared;
+use crate::shared;
 
 use pintle_catalog::catalog;
 use pintle_meta::value::{parse, to_json};

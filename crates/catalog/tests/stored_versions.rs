@@ -1,7 +1,7 @@
 //! Objects that are stored in another version than today's storage version, in JSON and in protobuf.
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
-mod shared;
+use crate::shared;
 
 use pintle_catalog::catalog;
 use pintle_meta::value::{parse, to_json};

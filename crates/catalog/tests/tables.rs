@@ -1,7 +1,7 @@
 //! Compares table rows with those of recorded responses.
 #![allow(clippy::unwrap_used, reason = "a test without its facts fails")]
 
-mod shared;
+use crate::shared;
 
 use pintle_catalog::catalog;
 use pintle_meta::value::parse;

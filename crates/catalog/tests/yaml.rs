@@ -1,6 +1,6 @@
 //! Compares the published YAML and JSON fixtures, and the YAML printed here with the published one.
 
-mod shared;
+use crate::shared;
 
 use pintle_catalog::catalog;
 use pintle_meta::Object;

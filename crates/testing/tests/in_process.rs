@@ -1,11 +1,12 @@
 //! `pintle-testing`, as the tests of an operator use it.
+#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
-use crate::flags::MANIFESTS;
 use k8s_openapi::api::core::v1::{Namespace, Pod};
 use kube::runtime::wait::{await_condition, conditions};
 use kube::{Api, Client, config::Kubeconfig};
 use pintle_testing::Server;
-use pintle_tests::Directory;
+
+const MANIFESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/manifests.yaml");
 
 fn client(server: &Server) -> Client {
     Client::try_from(Kubeconfig::read_from(server.kubeconfig()).unwrap()).unwrap()
@@ -13,11 +14,8 @@ fn client(server: &Server) -> Client {
 
 #[tokio::test]
 async fn servers_of_one_process_are_independent_and_leave_nothing_behind() {
-    let input = Directory::new();
-    let (loaded, empty) = (
-        Server::builder().load(input.write("all.yaml", MANIFESTS)).start().unwrap(),
-        Server::start().unwrap(),
-    );
+    let loaded = Server::builder().load(MANIFESTS).start().unwrap();
+    let empty = Server::start().unwrap();
     let pods = async |server: &Server| {
         Api::<Pod>::all(client(server)).list(&Default::default()).await.unwrap().items.len()
     };

@@ -1,7 +1,7 @@
 //! `--authorization-config`: validation at start, and reloads.
 
-use crate::authorization_webhook::{TOKENS, get};
-use crate::{MEMORY, ready};
+use super::authorization_webhook::{TOKENS, get};
+use super::{MEMORY, ready};
 use pintle_tests::{Apiserver, Directory};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};

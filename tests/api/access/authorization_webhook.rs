@@ -1,6 +1,6 @@
 //! `--authorization-mode=Webhook` and webhooks of an AuthorizationConfiguration: decisions, caches, and failures.
 
-use crate::{MEMORY, ready};
+use super::{MEMORY, ready};
 use pintle_tests::{Apiserver, Directory, Planned, Protocol, Reply, WebhookServer};
 use std::path::Path;
 

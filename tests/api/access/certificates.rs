@@ -1,6 +1,6 @@
 //! Rotation of the serving certificate and of the client CA while the server runs.
 
-use crate::MEMORY;
+use super::MEMORY;
 use pintle_tests::{Apiserver, Connection, Directory, Protocol, issue};
 use std::path::Path;
 use std::time::Duration;

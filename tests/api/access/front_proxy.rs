@@ -1,6 +1,6 @@
 //! Users that an authenticating proxy names in headers.
 
-use crate::{MEMORY, ready, user_in};
+use super::{MEMORY, ready, user_in};
 use pintle_tests::{Apiserver, Directory, Protocol, issue};
 
 /// Common name of all certificates of [`issue`].

@@ -1,6 +1,6 @@
 //! Faults that API servers and proxies had: a test for each.
 
-use crate::ready;
+use super::ready;
 use pintle_tests::{Apiserver, Directory, Protocol, Reply, TOKEN, request};
 
 const ROLES: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/default/roles";

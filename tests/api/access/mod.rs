@@ -1,11 +1,11 @@
 //! Authentication and authorization: valid and invalid credentials of every kind, anonymous access, kubelets,
 //! policy files, and webhooks.
-#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
 mod authorization_config;
 mod authorization_webhook;
 mod certificates;
 mod front_proxy;
+mod jwt;
 mod known_faults;
 mod nodes;
 mod oidc;

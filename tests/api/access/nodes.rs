@@ -1,6 +1,6 @@
 //! Kubelets: what their certificates allow under `--authorization-mode=Node,RBAC`, and who signs them.
 
-use crate::ready;
+use super::ready;
 use pintle_tests::{Apiserver, Directory, Protocol, Reply, issue_clients, request};
 
 const PODS: &str = "/api/v1/namespaces/default/pods";

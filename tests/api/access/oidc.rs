@@ -1,8 +1,8 @@
 //! Tokens of OpenID Connect providers, configured by flags and by an AuthenticationConfiguration.
 
-use crate::provider::{Provider, forged, new_key};
-use crate::{MEMORY, ready, user};
-use pintle_apiserver::sources::Sources;
+use super::jwt::{self, SigningKey, forged};
+use super::provider::Provider;
+use super::{MEMORY, ready, user};
 use pintle_tests::{Apiserver, Directory, Protocol};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -37,14 +37,14 @@ async fn until(server: &Apiserver, token: &str, name: &str) {
 
 #[tokio::test]
 async fn invalid_tokens_have_the_same_response() {
-    let (key, other) = (new_key(), new_key());
+    let (key, other) = (SigningKey::generate(), SigningKey::generate());
     let provider = Provider::start(Some(&[&key])).await;
     let server = start(&provider, &[]).await;
     until(&server, &provider.token(&key, ""), &format!("{}#me", provider.url())).await;
-    let (now, valid) = (Sources.unix_seconds(), provider.claims(""));
+    let (now, valid) = (jwt::now(), provider.claims(""));
     let claim = |name: &str, value: i64| format!(r#","{name}":{value}"#);
     assert_ne!(user(&server, &provider.token(&key, &claim("nbf", now + 30))).await, "");
-    let header = |algorithm: &str| format!(r#"{{"alg":"{algorithm}","kid":"{}"}}"#, key.public_key().id());
+    let header = |algorithm: &str| format!(r#"{{"alg":"{algorithm}","kid":"{}"}}"#, key.id());
     let mut responses = Vec::new();
     for (what, token) in [
         ("not a token", "nonsense".to_owned()),
@@ -72,7 +72,7 @@ async fn invalid_tokens_have_the_same_response() {
 
 #[tokio::test]
 async fn keys_of_a_provider_can_be_replaced() {
-    let (old, new) = (new_key(), new_key());
+    let (old, new) = (SigningKey::generate(), SigningKey::generate());
     let provider = Provider::start(Some(&[&old])).await;
     let server = start(&provider, &["--oidc-username-prefix=-"]).await;
     until(&server, &provider.token(&old, ""), "me").await;
@@ -85,7 +85,7 @@ async fn keys_of_a_provider_can_be_replaced() {
 
 #[tokio::test]
 async fn groups_can_be_distributed_claims() {
-    let key = new_key();
+    let key = SigningKey::generate();
     let provider = Provider::start(Some(&[&key])).await;
     let server = start(&provider, &["--oidc-groups-claim=groups", "--oidc-username-claim=email"]).await;
     let email = r#","email":"a@b.example""#;
@@ -99,7 +99,7 @@ async fn groups_can_be_distributed_claims() {
     provider.publish_groups(provider.token(&key, masters));
     assert_eq!(user(&server, &provider.token(&key, &claims)).await, "system:masters");
     // Groups that somebody else signed.
-    provider.publish_groups(provider.token(&new_key(), masters));
+    provider.publish_groups(provider.token(&SigningKey::generate(), masters));
     let claims = format!(r#"{claims},"jti":"second""#);
     assert_eq!(user(&server, &provider.token(&key, &claims)).await, "");
     server.stop().await;
@@ -137,7 +137,7 @@ async fn until_logged(server: &Apiserver, text: &str) {
 
 #[tokio::test]
 async fn authentication_configuration_is_reloaded_when_its_issuers_answer() {
-    let (directory, key) = (Directory::new(), new_key());
+    let (directory, key) = (Directory::new(), SigningKey::generate());
     let (first, second) = (Provider::start(Some(&[&key])).await, Provider::start(None).await);
     let anonymous = "anonymous: {enabled: true, conditions: [{path: /livez}, {path: /readyz}]}\n";
     let path = write(&directory, &first, anonymous);

@@ -1,6 +1,6 @@
 //! `--authorization-mode=ABAC` with a policy file.
 
-use crate::{MEMORY, ready};
+use super::{MEMORY, ready};
 use pintle_tests::{Apiserver, Directory, Protocol, issue_clients, request};
 
 #[tokio::test]

@@ -1,5 +1,6 @@
 //! OpenID Connect provider of a test, and its tokens.
 
+use super::jwt::{self, SigningKey};
 use bytes::Bytes;
 use http::{Request, Response};
 use http_body_util::Full;
@@ -8,8 +9,6 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
-use pintle_apiserver::authentication::jwt::{KeySet, SigningKey};
-use pintle_apiserver::sources::Sources;
 use pintle_meta::Value;
 use pintle_meta::value::{parse, to_json};
 use pintle_tests::{Directory, acceptor, issue};
@@ -75,7 +74,7 @@ impl Provider {
 
     /// Claims of a valid token for the audience `kubernetes`, with `more` members, which win.
     pub(crate) fn claims(&self, more: &str) -> Value {
-        let expires = Sources.unix_seconds() + 3600;
+        let expires = jwt::now() + 3600;
         let url = &self.url;
         let claims = format!(r#"{{"iss":"{url}","aud":"kubernetes","exp":{expires},"sub":"me"{more}}}"#);
         parse(claims.as_bytes()).unwrap()
@@ -83,7 +82,7 @@ impl Provider {
 
     /// Valid token with `more` claims.
     pub(crate) fn token(&self, key: &SigningKey, more: &str) -> String {
-        key.sign(&self.claims(more)).unwrap()
+        key.sign(&self.claims(more))
     }
 
     /// Claims that refer to the endpoint with the groups.
@@ -127,21 +126,6 @@ async fn serve(stream: TcpStream, tls: TlsAcceptor, state: Arc<Mutex<State>>) {
     let _ = http1::Builder::new().serve_connection(TokioIo::new(stream), service).await;
 }
 
-/// New key, on the curve P-256.
-pub(crate) fn new_key() -> SigningKey {
-    let pem = rcgen::KeyPair::generate().unwrap().serialize_pem();
-    SigningKey::from_pem(pem.as_bytes()).unwrap()
-}
-
 fn key_set(keys: &[&SigningKey]) -> Value {
-    KeySet::new(keys.iter().map(|key| key.public_key().clone()).collect()).to_jwks()
-}
-
-/// Token with this header, claims and signature.
-pub(crate) fn forged(header: &str, claims: &Value, signature: &[u8]) -> String {
-    let part = |bytes: &[u8]| {
-        let text = pintle_meta::base64::encode(bytes);
-        text.trim_end_matches('=').replace('+', "-").replace('/', "_")
-    };
-    format!("{}.{}.{}", part(header.as_bytes()), part(&to_json(claims)), part(signature))
+    Value::from([("keys", Value::List(keys.iter().map(|key| key.jwk()).collect()))])
 }

@@ -1,6 +1,6 @@
 //! Paths that need no credentials.
 
-use crate::ready;
+use super::ready;
 use pintle_tests::Protocol;
 
 #[tokio::test]

@@ -1,6 +1,6 @@
 //! Every route is refused to a user without rights, before anything is read or changed.
 
-use crate::ready;
+use super::ready;
 use pintle_tests::{Directory, Protocol, TOKEN};
 
 /// What the default roles allow to every authenticated user.

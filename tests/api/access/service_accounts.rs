@@ -1,7 +1,7 @@
 //! Tokens of service accounts and bootstrap tokens: requests, validity, revocation and discovery.
 
-use crate::ready;
-use pintle_apiserver::authentication::jwt::{Algorithm, Jwt, KeySet, SigningKey};
+use super::jwt::{self, SigningKey};
+use super::ready;
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Object, Value, base64};
 use pintle_tests::{Apiserver, Directory, Protocol, Reply, TOKEN, request};
@@ -25,9 +25,8 @@ impl Cluster {
     async fn start() -> Cluster {
         let files = Directory::new();
         let key = |name: &str| {
-            let pem = rcgen::KeyPair::generate().unwrap().serialize_pem();
-            let path = files.write(name, &pem);
-            (path.display().to_string(), SigningKey::from_pem(pem.as_bytes()).unwrap())
+            let key = SigningKey::generate();
+            (files.write(name, &key.pem).display().to_string(), key)
         };
         let ((new, key), (old, old_key)) = (key("new.key"), key("old.key"));
         let server = ready(&[
@@ -153,7 +152,7 @@ async fn review_compares_long_lists_of_audiences() {
 async fn keys_and_issuers_can_be_rotated_and_nothing_else_is_accepted() {
     let cluster = Cluster::start().await;
     let (new, old) = (&cluster.key, &cluster.old_key);
-    let now = i64::try_from(std::time::UNIX_EPOCH.elapsed().unwrap().as_secs()).unwrap();
+    let now = jwt::now();
     let name = Some("system:serviceaccount:default:default".to_owned());
     for (token, expected) in [
         (new.sign(&cluster.claims(|_| {}).await), &name),
@@ -166,14 +165,11 @@ async fn keys_and_issuers_can_be_rotated_and_nothing_else_is_accepted() {
         (new.sign(&cluster.claims(set("aud", "other")).await), &None),
         (new.sign(&cluster.claims(set("kubernetes.io", Value::Null)).await), &None),
     ] {
-        let token = token.unwrap();
-        assert_eq!(&cluster.name(&token).await, expected, "{:?}", Jwt::parse(&token));
+        assert_eq!(&cluster.name(&token).await, expected, "{:?}", jwt::unverified_claims(&token));
     }
-    let stranger = rcgen::KeyPair::generate().unwrap().serialize_pem();
-    let stranger =
-        SigningKey::from_pem(stranger.as_bytes()).unwrap().sign(&cluster.claims(|_| {}).await).unwrap();
+    let stranger = SigningKey::generate().sign(&cluster.claims(|_| {}).await);
     assert_eq!(cluster.name(&stranger).await, None);
-    let valid = new.sign(&cluster.claims(|_| {}).await).unwrap();
+    let valid = new.sign(&cluster.claims(|_| {}).await);
     let parts: Vec<&str> = valid.split('.').collect();
     let (other_signature, other_claims) = (stranger.rsplit('.').next().unwrap(), vault_claims(&valid));
     for forged in [
@@ -190,10 +186,9 @@ async fn keys_and_issuers_can_be_rotated_and_nothing_else_is_accepted() {
 
 /// Payload of a token for another service account.
 fn vault_claims(token: &str) -> String {
-    let mut claims = Jwt::parse(token).unwrap().unverified_claims().clone();
+    let mut claims = jwt::unverified_claims(token);
     set("sub", "system:serviceaccount:kube-system:admin")(&mut claims);
-    let text = base64::encode(&to_json(&claims));
-    text.trim_end_matches('=').replace('+', "-").replace('/', "_")
+    jwt::encode(&to_json(&claims))
 }
 
 #[tokio::test]
@@ -206,8 +201,7 @@ async fn tokens_end_with_their_objects() {
     let bound = cluster
         .token("default", &format!(r#"{{"expirationSeconds":3607,"boundObjectRef":{reference}}}"#))
         .await;
-    let jwt = Jwt::parse(&bound).unwrap();
-    let claims = jwt.unverified_claims();
+    let claims = jwt::unverified_claims(&bound);
     let time = |name| claims.get(name).and_then(Value::as_int).unwrap();
     assert_eq!(time("exp") - time("iat"), 365 * 24 * 3600);
     let user = parse(&cluster.who(&bound).await.body).unwrap();
@@ -300,7 +294,7 @@ async fn legacy_token_must_be_in_its_secret() {
             ("sub".to_owned(), "system:serviceaccount:default:default"),
         ];
         let claims = claims.into_iter().map(|(key, value)| (key.into(), value.into())).collect();
-        let token = cluster.key.sign(&Value::Map(claims)).unwrap();
+        let token = cluster.key.sign(&Value::Map(claims));
         let secret = format!(
             r#"{{"metadata":{{"name":"{name}","labels":{labels},"annotations":{{"kubernetes.io/service-account.name":"default"}}}},
                 "type":"kubernetes.io/service-account-token","data":{{"token":"{}"}}}}"#,
@@ -340,13 +334,12 @@ async fn issuer_publishes_its_keys() {
     assert_eq!((document.text_at(&["issuer"]), document.text_at(&["jwks_uri"])), (ISSUER, uri.as_str()));
     let keys = cluster.server.get("/openid/v1/jwks").await;
     assert_eq!((keys.status, keys.header("content-type")), (200, "application/jwk-set+json"));
-    let keys = KeySet::from_jwks(&parse(&keys.body).unwrap()).unwrap();
-    assert_eq!(keys.keys().len(), 2);
-    let token = cluster.token("default", "{}").await;
-    let verified = keys
-        .verify(&Jwt::parse(&token).unwrap(), &[Algorithm::Es256])
-        .map(|claims| claims.text_at(&["sub"]).to_owned());
-    assert_eq!(verified.as_deref(), Ok("system:serviceaccount:default:default"));
+    let key_set = parse(&keys.body).unwrap();
+    let keys = key_set["keys"].as_list().unwrap();
+    assert_eq!(keys.len(), 2);
+    assert!(keys.contains(&cluster.key.jwk()) && keys.contains(&cluster.old_key.jwk()), "{keys:?}");
+    let claims = jwt::verified_claims(&cluster.token("default", "{}").await, keys);
+    assert_eq!(claims.text_at(&["sub"]), "system:serviceaccount:default:default");
     for (method, path, status) in [
         ("POST", "/openid/v1/jwks", 405),
         ("GET", "/openid/v1/jwks/", 200),
@@ -391,7 +384,7 @@ async fn server_exits_on_a_key_file_without_keys() {
     let directory = Directory::new();
     let file = directory.write("sa.pub", "no key");
     let flag = format!("--service-account-key-file={}", file.display());
-    let ended = Apiserver::run(&[crate::MEMORY, &flag]).await;
+    let ended = Apiserver::run(&[super::MEMORY, &flag]).await;
     assert_eq!(ended.code, Some(1), "{ended:?}");
     assert!(ended.stderr.contains("does not contain any valid RSA or ECDSA public keys"), "{ended:?}");
 }

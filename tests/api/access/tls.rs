@@ -1,6 +1,6 @@
 //! Certificates by server name, TLS versions and cipher suites.
 
-use crate::MEMORY;
+use super::MEMORY;
 use pintle_tests::{Apiserver, Directory, issue};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};

@@ -1,6 +1,6 @@
 //! Webhook that reviews tokens.
 
-use crate::{ready, user};
+use super::{ready, user};
 use pintle_tests::{Apiserver, Directory, Planned, WebhookServer};
 use std::time::Duration;
 use tokio::time::sleep;

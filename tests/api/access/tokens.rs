@@ -1,6 +1,6 @@
 //! Token files, and tokens together with other credentials.
 
-use crate::{MEMORY, ready};
+use super::{MEMORY, ready};
 use pintle_tests::{Apiserver, Directory, Protocol, Reply, TOKEN, issue, request};
 
 const NAMESPACES: &str = "/api/v1/namespaces";

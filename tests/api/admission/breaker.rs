@@ -1,7 +1,7 @@
 //! Webhooks that are unreachable, refuse connections or hang, with and without the circuit breaker.
 
-use crate::responses::{RawBackend, deny, response};
-use crate::{Backend, configure, dead_webhook, named, start};
+use super::responses::{RawBackend, deny, response};
+use super::{Backend, configure, dead_webhook, named, start};
 use pintle_meta::Value;
 use pintle_tests::Planned;
 use serde_json::json;
@@ -19,7 +19,7 @@ async fn unreachable_webhook_opens_the_breaker_until_a_probe_succeeds() {
     let mut cluster = start(&[]).await;
     let mut backend = RawBackend::bind().await;
     configure(&mut cluster, "validating", "a", backend.webhook("", &json!({"timeoutSeconds": 2}))).await;
-    let strict = json!({"timeoutSeconds": 2, "failurePolicy": "Fail", "rules": crate::rules("secrets")});
+    let strict = json!({"timeoutSeconds": 2, "failurePolicy": "Fail", "rules": super::rules("secrets")});
     configure(&mut cluster, "validating", "b", backend.webhook("", &strict)).await;
 
     // As the renewal of a Lease: the request's time ends before the webhook's.

@@ -1,6 +1,6 @@
 //! No part of a configuration file is dropped silently: it applies, stops the start, or is named in a warning.
 
-use crate::{PODS, pod, start};
+use super::{PODS, pod, start};
 use pintle_tests::{Apiserver, Directory, member};
 use serde_json::json;
 

@@ -1,5 +1,4 @@
 //! Admission control: policies, webhooks and their circuit breakers, quotas, and the plugins that have settings.
-#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 #![allow(
     clippy::disallowed_types,
     clippy::disallowed_methods,

@@ -1,6 +1,6 @@
 //! Plugins that read the file of `--admission-control-config-file`, and the errors of that file.
 
-use crate::{PODS, pod, start};
+use super::{PODS, pod, start};
 use pintle_tests::{Apiserver, Directory, Planned, Protocol, TOKEN, WebhookServer, request};
 use serde_json::{Value as Json, json};
 use std::path::Path;
@@ -16,7 +16,7 @@ fn settings(directory: &Directory, plugin: &str, configuration: &Json) -> String
 }
 
 fn pod_security(more: &Json) -> Json {
-    crate::with(
+    super::with(
         json!({"apiVersion": "pod-security.admission.config.k8s.io/v1", "kind": "PodSecurityConfiguration"}),
         more,
     )
@@ -100,7 +100,7 @@ async fn image_policy_sees_every_list_of_containers() {
     let bad = json!([{"name": "other", "image": "bad:1"}]);
     for list in ["containers", "initContainers"] {
         let spec =
-            crate::with(json!({"containers": [{"name": "app", "image": "app:1"}]}), &json!({list: bad}));
+            super::with(json!({"containers": [{"name": "app", "image": "app:1"}]}), &json!({list: bad}));
         let message = cluster
             .error(403, "POST", PODS, &json!({"metadata": {"name": "p"}, "spec": spec}).to_string())
             .await;

@@ -1,6 +1,6 @@
 //! ValidatingAdmissionPolicy and MutatingAdmissionPolicy.
 
-use crate::{ADMISSION, CONFIG_MAPS, DEPLOYMENTS, deployment, named, rules, start, with};
+use super::{ADMISSION, CONFIG_MAPS, DEPLOYMENTS, deployment, named, rules, start, with};
 use pintle_tests::Cluster;
 use serde_json::{Value as Json, json};
 

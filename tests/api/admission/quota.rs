@@ -1,6 +1,6 @@
 //! ResourceQuota. No controller runs, so the tests write the first count themselves.
 
-use crate::{CONFIG_MAPS, named, start};
+use super::{CONFIG_MAPS, named, start};
 use futures_util::future::join_all;
 use pintle_tests::{Cluster, Directory, Protocol, TOKEN, member, request};
 use serde_json::json;

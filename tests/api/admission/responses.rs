@@ -1,7 +1,7 @@
 //! URLs and responses of webhooks that kube-apiserver can use. If one counts as a failure, the failure policy Ignore admits
 //! what the webhook denies.
 
-use crate::{CONFIG_MAPS, answer, configure, named, patch, start, webhook_at, with};
+use super::{CONFIG_MAPS, answer, configure, named, patch, start, webhook_at, with};
 use pintle_meta::base64;
 use pintle_tests::{Directory, acceptor, issue};
 use serde_json::{Value as Json, json};

@@ -1,6 +1,6 @@
 //! Mutating and validating webhooks that answer.
 
-use crate::{
+use super::{
     Backend, CONFIG_MAPS, DEPLOYMENTS, PODS, allow, answer, configure, dead_webhook, deployment, named,
     patch, pod, start,
 };
@@ -185,7 +185,7 @@ async fn server_starts_with_a_dead_webhook_on_everything_and_follows_other_serve
     let mut second = Cluster::start_with(&[&flag]).await;
     second.ok("GET", "/apis/rbac.authorization.k8s.io/v1/clusterroles/view", "").await;
     second.error(500, "POST", CONFIG_MAPS, &named("a")).await;
-    first.ok("DELETE", &format!("{}/mutatingwebhookconfigurations/dead", crate::ADMISSION), "").await;
+    first.ok("DELETE", &format!("{}/mutatingwebhookconfigurations/dead", super::ADMISSION), "").await;
     second.until("/debug/admission/webhooks", |page| page.items_at(&["webhooks"]).is_empty()).await;
     second.ok("POST", CONFIG_MAPS, &named("a")).await;
 }

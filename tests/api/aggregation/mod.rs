@@ -1,5 +1,4 @@
 //! API aggregation: requests to an extension server, its place in discovery and OpenAPI, and its failures.
-#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 #![allow(
     clippy::disallowed_types,
     clippy::disallowed_methods,

@@ -1,6 +1,6 @@
 //! Webhook backend, and backends that fail.
 
-use crate::{Audited, policy};
+use super::{Audited, policy};
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_tests::{Apiserver, Directory, Planned, WebhookServer};
@@ -82,7 +82,7 @@ async fn log_is_written_in_batches_and_in_the_legacy_format() {
     let log = || std::fs::read_to_string(audited.directory.path().join("audit.log")).unwrap();
     let line = "id=\"legacy\" stage=\"ResponseComplete\" ip=\"127.0.0.1\" method=\"list\" user=\"admin\"";
     while !log().contains(line) {
-        assert!(begun.elapsed() < crate::TIMEOUT, "{}", log());
+        assert!(begun.elapsed() < super::TIMEOUT, "{}", log());
         sleep(Duration::from_millis(20)).await;
     }
     audited.server.stop().await;

@@ -1,6 +1,6 @@
 //! Contents of events by audit level.
 
-use crate::{Audited, stages};
+use super::{Audited, stages};
 use pintle_meta::Value;
 use pintle_meta::value::{parse, to_json};
 use pintle_tests::Protocol;

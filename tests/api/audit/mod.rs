@@ -1,5 +1,4 @@
 //! Audit logging: which requests have events, what they contain, and what happens if they can't be stored.
-#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
 mod backends;
 mod contents;

@@ -1,6 +1,6 @@
 //! A request is served as what it is authorized and audited as, or not at all.
 
-use crate::Audited;
+use super::Audited;
 use pintle_tests::{Protocol, request};
 
 const JSON: [(&str, &str); 1] = [("content-type", "application/json")];

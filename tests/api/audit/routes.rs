@@ -1,6 +1,6 @@
 //! Every route that discovery lists is audited.
 
-use crate::{Audited, stages};
+use super::{Audited, stages};
 use pintle_tests::{Protocol, TOKEN};
 
 /// Subresources whose requests are long-running, besides watches.

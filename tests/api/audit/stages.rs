@@ -1,6 +1,6 @@
 //! Events of requests that do not end with a response as usual.
 
-use crate::{Audited, TIMEOUT, stages};
+use super::{Audited, TIMEOUT, stages};
 use pintle_meta::Value;
 use pintle_tests::{Directory, Planned, Protocol, TOKEN, WebhookServer, request};
 use std::time::Duration;

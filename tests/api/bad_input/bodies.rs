@@ -1,6 +1,6 @@
 //! Request bodies that are malformed, too large, nested too deeply, or of another kind.
 
-use crate::Victim;
+use super::Victim;
 use pintle_tests::{Connection, Protocol, Reply, Who, request};
 
 const PATH: &str = "/api/v1/namespaces/default/configmaps";

@@ -1,7 +1,7 @@
 //! Connections that send nothing, send something other than TLS or HTTP, or stop in the middle.
 
-use crate::Victim;
-use crate::frames::{self, GOAWAY, PREFACE, SETTINGS, WINDOW_UPDATE};
+use super::Victim;
+use super::frames::{self, GOAWAY, PREFACE, SETTINGS, WINDOW_UPDATE};
 use pintle_tests::{Protocol, Server, Who};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

@@ -1,7 +1,7 @@
 //! HTTP/2 floods: reset streams, endless headers, PING and SETTINGS frames.
 
-use crate::Victim;
-use crate::frames::{
+use super::Victim;
+use super::frames::{
     CONTINUATION, END_HEADERS, END_STREAM, GOAWAY, HEADERS, PING, PREFACE, RST_STREAM, SETTINGS, frame, next,
 };
 use pintle_tests::{Server, Who};

@@ -1,7 +1,7 @@
 //! URLs and headers up to the size limits of kube-apiserver, and larger ones.
 
-use crate::Victim;
-use crate::frames::{self, DATA, END_STREAM, PREFACE, SETTINGS};
+use super::Victim;
+use super::frames::{self, DATA, END_STREAM, PREFACE, SETTINGS};
 use pintle_tests::{Protocol, Server, Who};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

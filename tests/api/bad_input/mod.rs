@@ -1,6 +1,5 @@
 //! Malformed and hostile requests. The server responds as kube-apiserver does or closes the connection; it keeps
 //! running, and its memory use stays bounded.
-#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
 mod bodies;
 mod certificates;

@@ -1,7 +1,7 @@
 //! Requests with invalid names, paths, parameters, methods or headers.
 
-use crate::Victim;
-use crate::frames::{self, ACK, DATA, END_STREAM, HEADERS, PING, PREFACE, RST_STREAM, SETTINGS};
+use super::Victim;
+use super::frames::{self, ACK, DATA, END_STREAM, HEADERS, PING, PREFACE, RST_STREAM, SETTINGS};
 use pintle_tests::{Protocol, Who, request};
 use std::time::Duration;
 use tokio::io::AsyncWriteExt;

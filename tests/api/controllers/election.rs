@@ -1,6 +1,6 @@
 //! Which server runs the controllers, and when none does.
 
-use crate::{create, create_garbage, start};
+use super::{create, create_garbage, start};
 use pintle_tests::{Cluster, Directory, member};
 use serde_json::json;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Garbage collection by owner references.
 
-use crate::{
+use super::{
     CONFIG_MAPS, NO_FINALIZERS, PODS, create, create_foo, create_garbage, pod_spec, reference, start,
 };
 use pintle_meta::{Object, Value};

@@ -1,6 +1,6 @@
 //! Users and admission of the writes that the server makes on its own.
 
-use crate::{CONFIG_MAPS, create, reference, start};
+use super::{CONFIG_MAPS, create, reference, start};
 use pintle_meta::{Object, Value};
 use pintle_tests::{Cluster, TOKEN, request};
 use serde_json::{Value as Json, json};

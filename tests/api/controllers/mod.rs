@@ -1,5 +1,4 @@
 //! The controllers of `--controllers`, and the election of the server that runs them.
-#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 #![allow(
     clippy::disallowed_types,
     clippy::disallowed_methods,

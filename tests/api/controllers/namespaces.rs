@@ -1,6 +1,6 @@
 //! What a new namespace gets, and the deletion of a namespace.
 
-use crate::{NO_FINALIZERS, create, create_foo, pod_spec, start};
+use super::{NO_FINALIZERS, create, create_foo, pod_spec, start};
 use pintle_meta::{Object, Value};
 use serde_json::{Value as Json, json};
 

@@ -1,6 +1,6 @@
 //! The small controllers: counts of quotas, expiry, protection of volumes, and type checking.
 
-use crate::{PODS, create, pod_spec, start};
+use super::{PODS, create, pod_spec, start};
 use futures_util::future::join_all;
 use pintle_meta::{Object, base64};
 use pintle_tests::{Protocol, TOKEN, request};

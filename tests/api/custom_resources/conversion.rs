@@ -1,6 +1,6 @@
 //! Conversion by webhooks that are healthy, slow, dead or wrong.
 
-use crate::{Cluster, DEFINITIONS, defined, text};
+use super::{Cluster, DEFINITIONS, defined, text};
 use http_body_util::BodyExt;
 use pintle_meta::Value;
 use pintle_meta::value::parse;

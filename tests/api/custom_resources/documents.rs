@@ -1,6 +1,6 @@
 //! OpenAPI documents of custom resources.
 
-use crate::{Cluster, DEFINITIONS, POLL_INTERVAL, definition, text};
+use super::{Cluster, DEFINITIONS, POLL_INTERVAL, definition, text};
 use tokio::time::sleep;
 
 #[tokio::test]

@@ -1,6 +1,6 @@
 //! Life of definitions and their objects.
 
-use crate::{Cluster, DEFINITIONS, definition, kind, text};
+use super::{Cluster, DEFINITIONS, definition, kind, text};
 use http_body_util::BodyExt;
 use pintle_tests::{Protocol, TOKEN, request};
 

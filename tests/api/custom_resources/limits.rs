@@ -1,6 +1,6 @@
 //! CRDs and objects at the limit of depth.
 
-use crate::{Cluster, DEFINITIONS, definition};
+use super::{Cluster, DEFINITIONS, definition};
 use pintle_tests::{TOKEN, request};
 
 const OPEN: &str = r#"{"type":"object","x-kubernetes-preserve-unknown-fields":true}"#;

@@ -1,5 +1,4 @@
 //! Custom resources: definitions and their objects, from the first create to the deletion of the definition.
-#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
 mod conversion;
 mod documents;

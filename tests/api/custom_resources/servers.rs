@@ -1,6 +1,6 @@
 //! Two API servers on the same storage: each follows the definitions that the other stores.
 
-use crate::{Cluster, DEFINITIONS, definition};
+use super::{Cluster, DEFINITIONS, definition};
 use pintle_tests::{Directory, member};
 
 const FOOS: &str = "/apis/example.com/v1/namespaces/default/foos";

@@ -1,6 +1,6 @@
 //! Life cycle of one object: every verb, a watch, and the object's key in storage.
 
-use crate::stored;
+use super::stored;
 use http_body_util::BodyExt;
 use pintle_catalog::catalog;
 use pintle_meta::value::{parse, to_json};

@@ -2,14 +2,12 @@
 //! the one that other API servers on the same storage use.
 //!
 //! The objects come from the published table of storage keys; without it the test is skipped.
-#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
 mod life;
 mod metadata;
 mod paths;
-#[path = "../../crates/catalog/tests/shared/mod.rs"]
-mod shared;
 
+use crate::shared;
 use life::Life;
 use pintle_meta::value::parse;
 use pintle_storage::etcd::Etcd;
@@ -38,7 +36,7 @@ async fn every_resource_supports_all_verbs_under_its_storage_key() {
     for entry in table.as_list().unwrap().iter() {
         let mut life = Life::of(entry, &mut connection, &mut watching);
         let resource = entry.text_at(&["resource"]);
-        // The server itself changes definitions and ends their deletion. `tests/custom_resources` has their life.
+        // The server itself changes definitions and ends their deletion. `custom_resources` has their life.
         let result = match resource.ends_with("/customresourcedefinitions") {
             true => life.until_stored(&storage).await.map(drop),
             false => life.until_deleted(&storage).await,

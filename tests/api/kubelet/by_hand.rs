@@ -1,6 +1,6 @@
 //! Streaming requests without kubectl: single WebSocket messages, and errors.
 
-use crate::cluster::{Cluster, everywhere};
+use super::cluster::{Cluster, everywhere};
 use bytes::Bytes;
 use futures_util::{SinkExt, StreamExt};
 use pintle_tests::{Protocol, TOKEN, request};

@@ -1,6 +1,6 @@
 //! API server with one node, whose kubelet is a fake, and pods on it.
 
-use crate::fake_kubelet::{Files, Kubelet};
+use super::fake_kubelet::{Files, Kubelet};
 use pintle_tests::member::{self, Member};
 use pintle_tests::{Apiserver, Directory, Kubectl, Protocol, TOKEN, request};
 use tokio::task::JoinSet;

@@ -1,6 +1,6 @@
 //! kubectl exec, attach and cp.
 
-use crate::cluster::{Cluster, everywhere};
+use super::cluster::{Cluster, everywhere};
 use pintle_tests::Kubectl;
 
 #[tokio::test(flavor = "multi_thread")]

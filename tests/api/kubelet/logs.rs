@@ -1,6 +1,6 @@
 //! kubectl logs.
 
-use crate::cluster::{Cluster, everywhere};
+use super::cluster::{Cluster, everywhere};
 use http_body_util::BodyExt;
 use pintle_tests::{Kubectl, Protocol, TOKEN, request};
 

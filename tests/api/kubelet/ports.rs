@@ -1,6 +1,6 @@
 //! kubectl port-forward and proxy.
 
-use crate::cluster::{Cluster, everywhere};
+use super::cluster::{Cluster, everywhere};
 use pintle_tests::Kubectl;
 use std::net::SocketAddr;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

@@ -1,6 +1,6 @@
 //! `/livez`, `/readyz` and `/healthz`: names and order of the checks, and failures that a test can cause.
 
-use crate::MEMORY;
+use super::MEMORY;
 use pintle_tests::{Apiserver, Connection, Directory, Protocol, TOKEN};
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};

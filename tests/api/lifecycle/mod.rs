@@ -1,5 +1,4 @@
 //! Life of an API server: health checks from its start to its end, and graceful shutdown under load.
-#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
 mod health;
 mod shutdown;

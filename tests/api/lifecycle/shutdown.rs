@@ -1,6 +1,6 @@
 //! The steps of a graceful shutdown.
 
-use crate::{CONFIG_MAPS, MEMORY, config_map};
+use super::{CONFIG_MAPS, MEMORY, config_map};
 use pintle_tests::{Apiserver, Protocol, TOKEN};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 

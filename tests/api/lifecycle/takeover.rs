@@ -1,6 +1,6 @@
 //! A server under load is stopped behind a load balancer that follows `/readyz`, while another one takes over.
 
-use crate::{CONFIG_MAPS, config_map};
+use super::{CONFIG_MAPS, config_map};
 use http_body_util::BodyExt;
 use pintle_meta::Value;
 use pintle_meta::value::parse;

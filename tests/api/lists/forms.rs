@@ -1,7 +1,7 @@
 //! One list in every encoding and as a Table or partial metadata: the same objects, streamed or encoded as a whole, and
 //! `null` where Go encodes an empty list as nil.
 
-use crate::{MAPS, create, list, started};
+use super::{MAPS, create, list, started};
 use pintle_meta::value::{parse, to_pretty_json};
 use pintle_meta::{GroupVersion, Object, Value};
 use pintle_schema::protobuf::Envelope;

@@ -1,6 +1,6 @@
 //! Memory for clients that read slowly: a chunk of their list, in every encoding.
 
-use crate::{MAPS, create, started};
+use super::{MAPS, create, started};
 use pintle_tests::{Protocol, Who, request};
 
 const MAP_COUNT: usize = 120;

@@ -1,6 +1,5 @@
 //! Lists: pages, selectors and encodings of resources from the watch cache and from storage, and the memory that slow
 //! clients take.
-#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 #![allow(clippy::print_stdout, reason = "tests print measurements and why they are skipped")]
 
 mod forms;

@@ -1,6 +1,6 @@
 //! Pagination: the pages add up to the whole list, from the watch cache and from storage, with and without selectors.
 
-use crate::{EVENTS, MAPS, create, get, started};
+use super::{EVENTS, MAPS, create, get, started};
 use pintle_meta::{Object, Value};
 use pintle_tests::{Connection, request};
 

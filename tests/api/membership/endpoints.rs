@@ -1,8 +1,8 @@
 //! Endpoints of the Service `kubernetes` while API servers are killed, stopped and restarted.
 
-use crate::cluster::{Cluster, ENDPOINTS, addresses, items};
-use crate::pod::{Network, PodClient};
-use crate::until;
+use super::cluster::{Cluster, ENDPOINTS, addresses, items};
+use super::pod::{Network, PodClient};
+use super::until;
 use futures_util::StreamExt;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};

@@ -1,7 +1,7 @@
 //! Events of both API groups expire, however many there are.
 
-use crate::cluster::items;
-use crate::{LIMIT, until};
+use super::cluster::items;
+use super::{LIMIT, until};
 use pintle_meta::value::parse;
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::{KeyRange, RangeRequest, Storage};

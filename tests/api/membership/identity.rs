@@ -1,7 +1,7 @@
 //! Identity leases, as Kubernetes' test "kube-apiserver identity should persist after restart" checks them.
 
-use crate::cluster::{Cluster, items};
-use crate::until;
+use super::cluster::{Cluster, items};
+use super::until;
 use pintle_meta::{Object, Value};
 use pintle_tests::Apiserver;
 

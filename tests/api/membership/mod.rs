@@ -1,5 +1,4 @@
 //! API servers as members of a cluster: endpoints of the Service `kubernetes`, identity leases, and Events that expire.
-#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
 mod cluster;
 mod endpoints;

@@ -1,6 +1,6 @@
 //! A client like those in pods: it finds API servers only by the endpoints of the Service `kubernetes`.
 
-use crate::cluster::addresses;
+use super::cluster::addresses;
 use parking_lot::Mutex;
 use pintle_tests::{Apiserver, Connection, Protocol, Reply, TOKEN, request};
 use std::collections::BTreeMap;

@@ -1,96 +1,9 @@
-//! Every metric of kube-apiserver is served or listed in `docs/metrics.md` with a reason.
+//! A scrape has the metrics of kube-apiserver that `docs/metrics.md` does not exclude, and Pintle's own.
 
-use crate::ready;
-use crate::scrape::Scrape;
-use pintle_apiserver::metrics::{DEFINITIONS, Definition, MetricType, Stability};
+use super::published::{matches, not_served, own, published};
+use super::ready;
+use super::scrape::Scrape;
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
-
-/// Metrics of kube-apiserver 1.36, beside this repository. The comparison is skipped without it.
-const PUBLISHED: &str = "../shared/kubernetes/metrics.tsv";
-/// Heading of the list.
-const NOT_SERVED: &str = "## Metrics that are not served";
-
-/// Row of the table: name, type, stability, labels, buckets, and whether a new server has it.
-struct Published {
-    name: String,
-    metric_type: String,
-    stability: String,
-    labels: BTreeSet<String>,
-    buckets: Vec<f64>,
-}
-
-fn top() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
-}
-
-fn published() -> Option<Vec<Published>> {
-    let places = [top().join(PUBLISHED), top().join("..").join(PUBLISHED)];
-    let text = places.iter().find_map(|place| std::fs::read_to_string(place).ok())?;
-    let read = |line: &str| {
-        let fields: Vec<&str> = line.split('\t').collect();
-        let buckets = fields[4].split(',').filter(|bound| !matches!(*bound, "" | "+Inf"));
-        Published {
-            name: fields[0].to_owned(),
-            metric_type: fields[1].to_owned(),
-            stability: fields[2].to_owned(),
-            labels: fields[3].split(',').filter(|label| !label.is_empty()).map(str::to_owned).collect(),
-            buckets: buckets.map(|bound| bound.parse().unwrap()).collect(),
-        }
-    };
-    Some(text.lines().skip(1).map(read).collect())
-}
-
-/// Names in the first column of the list, with `*` for any suffix.
-fn not_served() -> Vec<String> {
-    let page = std::fs::read_to_string(top().join("docs/metrics.md")).unwrap();
-    let (_, list) = page.split_once(NOT_SERVED).unwrap();
-    let rows = list.lines().filter_map(|line| line.strip_prefix("| `"));
-    let names = rows.flat_map(|row| row.split(" | ").next().unwrap().split(", "));
-    names.map(|name| name.trim_matches('`').to_owned()).collect()
-}
-
-fn matches(pattern: &str, name: &str) -> bool {
-    pattern.strip_suffix('*').map_or(pattern == name, |prefix| name.starts_with(prefix))
-}
-
-fn definition(name: &str) -> Option<&'static Definition> {
-    DEFINITIONS.iter().find(|definition| definition.name == name)
-}
-
-#[test]
-fn every_metric_is_served_or_listed() {
-    let patterns = not_served();
-    for definition in DEFINITIONS {
-        let listed = patterns.iter().find(|pattern| matches(pattern, definition.name));
-        assert_eq!(listed, None, "{} is served", definition.name);
-    }
-    let Some(published) = published() else { return };
-    for row in &published {
-        let listed: Vec<_> = patterns.iter().filter(|pattern| matches(pattern, &row.name)).collect();
-        let served = definition(&row.name);
-        assert_eq!(listed.len() + usize::from(served.is_some()), 1, "{}: {listed:?}", row.name);
-        let Some(served) = served else { continue };
-        let stability = match served.stability {
-            Some(Stability::Stable) => "STABLE",
-            Some(Stability::Beta) => "BETA",
-            Some(Stability::Alpha) => "ALPHA",
-            None => "",
-        };
-        assert_eq!(stability, row.stability, "{}", row.name);
-        let (metric_type, buckets) = match served.metric_type {
-            MetricType::Counter | MetricType::CounterFromStart => ("counter", &[][..]),
-            MetricType::Gauge => ("gauge", &[][..]),
-            MetricType::Histogram(bounds) => ("histogram", bounds),
-        };
-        // Metrics with a collector of their own are gauges.
-        assert_eq!(metric_type, row.metric_type.replace("custom", "gauge"), "{}", row.name);
-        assert_eq!(buckets, row.buckets, "{}", row.name);
-    }
-    for pattern in patterns {
-        assert!(published.iter().any(|row| matches(&pattern, &row.name)), "kube-apiserver has no {pattern}");
-    }
-}
 
 /// Sends requests that reach policies, pod security, and webhooks and an extension server that are down.
 async fn use_extensions(server: &pintle_tests::Apiserver) {
@@ -202,20 +115,28 @@ async fn scrape_has_the_published_types_and_labels() {
         "pod_security_errors_total",
         "pod_security_exemptions_total",
     ];
-    let missing: Vec<_> =
-        DEFINITIONS.iter().map(|known| known.name).filter(|name| !scrape.types.contains_key(*name)).collect();
-    assert!(missing.iter().all(|name| conditional.contains(name)), "{missing:?}");
     for name in scrape.types.keys() {
         assert!(scrape.helped.contains(name), "{name} has no help text");
-        let is_of_process = name.starts_with("process_") || name.starts_with("go_");
-        assert!(is_of_process || definition(name).is_some(), "{name} is not defined");
     }
-    for row in published().unwrap_or_default() {
+    server.stop().await;
+
+    let Some(published) = published() else { return };
+    let patterns = not_served();
+    let mut expected = own();
+    expected.extend(published.iter().map(|row| row.name.as_str()));
+    expected.retain(|name| !patterns.iter().any(|pattern| matches(pattern, name)));
+    for name in &expected {
+        assert!(scrape.types.contains_key(*name) || conditional.contains(name), "{name} is missing");
+    }
+    for name in scrape.types.keys() {
+        let is_of_process = name.starts_with("process_") || name.starts_with("go_");
+        assert!(is_of_process || expected.contains(name.as_str()), "{name} is not expected");
+    }
+    for row in &published {
         let wanted: BTreeSet<_> = row.labels.iter().map(String::as_str).collect();
         for sample in scrape.of_metric(&row.name) {
             let labels = sample.labels.keys().map(String::as_str).filter(|label| *label != "le");
             assert_eq!(labels.collect::<BTreeSet<_>>(), wanted, "{}", row.name);
         }
     }
-    server.stop().await;
 }

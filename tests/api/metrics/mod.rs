@@ -1,8 +1,9 @@
 //! Metrics of the API server: a scrape of a running server is compared with kube-apiserver's metrics and with
 //! `docs/metrics.md`, and requests are counted by what they do.
-#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
 mod coverage;
+#[allow(dead_code, reason = "unit tests compare the other columns")]
+mod published;
 mod requests;
 mod scrape;
 

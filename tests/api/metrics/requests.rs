@@ -1,7 +1,7 @@
 //! What requests change in the metrics.
 
-use crate::ready;
-use crate::scrape::{Sample, Scrape};
+use super::ready;
+use super::scrape::{Sample, Scrape};
 use http_body_util::BodyExt;
 use pintle_tests::{Protocol, TOKEN, request};
 use rand::distr::{Alphanumeric, SampleString};

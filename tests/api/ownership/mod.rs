@@ -2,16 +2,15 @@
 //! after a create, an apply, an update, a status update and an apply with fewer fields.
 //!
 //! The objects come from the published table of storage keys; without it the test is skipped.
-#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
 mod applies;
+#[path = "../../../crates/catalog/tests/properties/held.rs"]
 mod held;
-#[path = "../../crates/catalog/tests/shared/mod.rs"]
-mod shared;
 mod status;
 mod story;
 mod versions;
 
+use crate::shared;
 use pintle_tests::{Protocol, Server, Who};
 use story::Story;
 

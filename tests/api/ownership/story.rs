@@ -1,7 +1,7 @@
 //! Writes to one object, each by another field manager.
 
-use crate::held::{owned_but_absent, owns, set_but_not_owned};
-use crate::status;
+use super::held::{owned_but_absent, owns, set_but_not_owned};
+use super::status;
 use pintle_catalog::catalog;
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{GroupVersion, ObjectMut, Str, Value};

@@ -1,7 +1,7 @@
 //! Life cycle of one object, up to the deletion of its collection.
 
-use crate::client::{Client, enveloped, text};
-use crate::shared::differences;
+use super::client::{Client, enveloped, text};
+use super::shared::differences;
 use pintle_catalog::catalog;
 use pintle_meta::{GroupVersion, Object, ObjectMut, Value};
 use pintle_schema::Resource;

@@ -2,15 +2,13 @@
 //! those in JSON.
 //!
 //! The objects come from the published table of storage keys; without it the test is skipped.
-#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
 mod client;
 mod life;
 mod old_objects;
-#[path = "../../crates/catalog/tests/shared/mod.rs"]
-mod shared;
 mod watched;
 
+use crate::shared;
 use client::Client;
 use life::Life;
 use pintle_tests::Server;

@@ -35,7 +35,7 @@ async fn objects_of_removed_versions_are_selected_served_and_updated() {
 
     let path = format!("{DEPLOYMENTS}/old");
     let headers = [("authorization", TOKEN), ("accept", "application/vnd.kubernetes.protobuf")];
-    let served = crate::client::opened(&cluster.client.get(&path, &headers).await.body);
+    let served = super::client::opened(&cluster.client.get(&path, &headers).await.body);
     assert_eq!(served.api_version(), "apps/v1");
     assert_eq!(served.text_at(&["spec", "selector", "matchLabels", "app"]), "a");
 

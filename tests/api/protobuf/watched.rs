@@ -1,8 +1,8 @@
 //! Watch streams in protobuf: each frame has a length of four bytes and an event, whose object is in an envelope.
 
-use crate::client::{Client, opened};
-use crate::life::Seen;
-use crate::shared::differences;
+use super::client::{Client, opened};
+use super::life::Seen;
+use super::shared::differences;
 use pintle_meta::{Object, Value};
 use pintle_schema::protobuf::wire::{FieldContent, Fields};
 

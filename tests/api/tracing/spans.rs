@@ -1,6 +1,6 @@
 //! Spans that a collector receives, and servers whose collector does not respond.
 
-use crate::collector::{Collector, configuration, text};
+use super::collector::{Collector, configuration, text};
 use opentelemetry_proto::tonic::trace::v1::Span;
 use pintle_tests::member::Plan;
 use pintle_tests::{Apiserver, Directory, Protocol, TOKEN, request};

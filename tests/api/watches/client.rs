@@ -1,8 +1,8 @@
 //! Client behind the load balancer that behaves like client-go: it reconnects, and repeats requests that no server has
 //! processed or that got a Retry-After header.
 
-use crate::guarantees::Fault;
-use crate::history::{Item, Kind, ObservedEvent, State};
+use super::guarantees::Fault;
+use super::history::{Item, Kind, ObservedEvent, State};
 use bytes::Bytes;
 use http::Response;
 use http_body_util::BodyExt;

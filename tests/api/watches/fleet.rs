@@ -1,6 +1,6 @@
 //! Storage members, several API servers with one certificate, and a load balancer for them.
 
-use crate::client::World;
+use super::client::World;
 use parking_lot::Mutex;
 use pintle_tests::member::{Member, Plan};
 use pintle_tests::{Apiserver, Balancer, Directory, pintle};
@@ -124,7 +124,7 @@ impl Fleet {
         let frontend = tokio::task::spawn_blocking(start).await.unwrap();
         if ready {
             let world = World { address: frontend.address(), ..Arc::into_inner(self.world(true)).unwrap() };
-            crate::client::Client::new(&Arc::new(world)).until_ready().await;
+            super::client::Client::new(&Arc::new(world)).until_ready().await;
         }
         self.balancer.add(frontend.address());
         frontend

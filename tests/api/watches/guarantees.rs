@@ -10,8 +10,8 @@
 //! writes                      acknowledged writes are in the history
 //! ```
 
-use crate::history::{History, Item, Kind, ObservedEvent};
-use crate::record::{Answer, Asked, End, Frame, Listed, Session, Since, Written};
+use super::history::{History, Item, Kind, ObservedEvent};
+use super::record::{Answer, Asked, End, Frame, Listed, Session, Since, Written};
 use std::collections::BTreeMap;
 
 /// Description of a violated guarantee.

@@ -1,6 +1,6 @@
 //! Changes of one resource as stored, and the watch events that they must cause.
 
-use crate::interest::Interest;
+use super::interest::Interest;
 use std::collections::BTreeMap;
 
 /// `namespace/name`; sorts like the keys in storage.

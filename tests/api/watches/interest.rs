@@ -1,6 +1,6 @@
 //! Collections and selectors of clients, at least one for each way in which the server looks up or filters objects.
 
-use crate::history::State;
+use super::history::State;
 
 /// Namespaces; the name of one is a prefix of the other's.
 pub(crate) const NAMESPACES: [&str; 2] = ["watched", "watched-too"];

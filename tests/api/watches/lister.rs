@@ -1,8 +1,8 @@
 //! Clients that list, with each kind of `resourceVersion` and `resourceVersionMatch`.
 
-use crate::client::{Client, ONLY_METADATA, World, item, revision};
-use crate::interest::Interest;
-use crate::record::{Answer, Asked, Listed};
+use super::client::{Client, ONLY_METADATA, World, item, revision};
+use super::interest::Interest;
+use super::record::{Answer, Asked, Listed};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};

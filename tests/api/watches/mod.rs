@@ -3,7 +3,6 @@
 //! history in storage.
 //!
 //! `PINTLE_SEED` sets the random seed, `PINTLE_WATCH_OPERATIONS` the total number of writes.
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a failed step is a failed test")]
 #![allow(clippy::print_stdout, reason = "tests print a summary")]
 
 mod by_hand;
@@ -19,11 +18,11 @@ mod truth;
 mod watcher;
 mod writer;
 
-use crate::client::Client;
-use crate::fleet::Loss;
-use crate::interest::{Interest, Resource};
-use crate::record::{End, Since};
-use crate::run::{Course, run};
+use crate::watches::client::Client;
+use crate::watches::fleet::Loss;
+use crate::watches::interest::{Interest, Resource};
+use crate::watches::record::{End, Since};
+use crate::watches::run::{Course, run};
 use pintle_tests::{Directory, released};
 use tokio::sync::watch;
 

@@ -1,8 +1,8 @@
 //! Tests of the checks: each accepts correct responses and detects an injected fault.
 
 use super::*;
-use crate::history::{Change, State};
-use crate::interest::{Interest, Resource};
+use crate::watches::history::{Change, State};
+use crate::watches::interest::{Interest, Resource};
 
 const BOUNDS: Bounds = Bounds { newest: 20, compacted: 5 };
 const POD: &str = "watched/a";

@@ -1,7 +1,7 @@
 //! Requests and responses of clients, recorded for the checks.
 
-use crate::history::{Item, Key, ObservedEvent};
-use crate::interest::{Interest, Resource};
+use super::history::{Item, Key, ObservedEvent};
+use super::interest::{Interest, Resource};
 
 /// One watch, from its request to its end.
 #[derive(Clone, Debug)]

@@ -1,14 +1,14 @@
 //! One run: clients at work while API servers are replaced, then the checks.
 
-use crate::client::{Client, World};
-use crate::fleet::{Fleet, Loss};
-use crate::guarantees::{self, Bounds, Fault};
-use crate::interest::{Interest, NAMESPACES};
-use crate::lister;
-use crate::record::{Answer, End, Frame, Listed, Since, Written};
-use crate::truth::Truth;
-use crate::watcher::{self, Watched};
-use crate::writer;
+use super::client::{Client, World};
+use super::fleet::{Fleet, Loss};
+use super::guarantees::{self, Bounds, Fault};
+use super::interest::{Interest, NAMESPACES};
+use super::lister;
+use super::record::{Answer, End, Frame, Listed, Since, Written};
+use super::truth::Truth;
+use super::watcher::{self, Watched};
+use super::writer;
 use pintle_tests::pintle;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
@@ -167,7 +167,7 @@ fn check(
     let mut faults: Vec<Fault> = std::mem::take(&mut *world.faults.lock());
     let mut summary =
         Summary { losses: disruption.losses, acknowledged: disruption.written.len(), ..Summary::default() };
-    for resource in crate::interest::Resource::ALL {
+    for resource in super::interest::Resource::ALL {
         let history = truth.history(resource);
         summary.changes += history.len();
         for sessions in watched.iter().map(|watched| &watched.sessions) {

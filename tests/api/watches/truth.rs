@@ -1,8 +1,8 @@
 //! Actual history, recorded by a watch on storage that bypasses the API servers.
 
-use crate::client::state;
-use crate::history::{Change, History};
-use crate::interest::Resource;
+use super::client::state;
+use super::history::{Change, History};
+use super::interest::Resource;
 use futures_util::StreamExt;
 use parking_lot::Mutex;
 use pintle_catalog::catalog;
@@ -109,7 +109,7 @@ impl Seen {
     }
 }
 
-fn decoded(bytes: &[u8]) -> crate::history::State {
+fn decoded(bytes: &[u8]) -> super::history::State {
     let envelope = Envelope::read(bytes).unwrap();
     let kind = GroupVersion::parse(&envelope.api_version).unwrap().with_kind(&envelope.kind);
     state(&envelope.document(catalog().kind(&kind).unwrap()).unwrap())

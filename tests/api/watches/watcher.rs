@@ -1,10 +1,10 @@
 //! Clients that watch: each starts with a list or with initial events, and resumes after every interruption.
 
-use crate::client::{Client, Lines, ONLY_METADATA, World, observed, revision};
-use crate::history::Kind;
-use crate::interest::Interest;
-use crate::lister::whole;
-use crate::record::{Answer, Asked, End, Frame, Listed, Session, Since};
+use super::client::{Client, Lines, ONLY_METADATA, World, observed, revision};
+use super::history::Kind;
+use super::interest::Interest;
+use super::lister::whole;
+use super::record::{Answer, Asked, End, Frame, Listed, Session, Since};
 use pintle_meta::Value;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};

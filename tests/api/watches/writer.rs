@@ -1,8 +1,8 @@
 //! Clients that write. Each has its own objects, so that a read shows whether a write without a response succeeded.
 
-use crate::client::{Client, World, key, revision, state};
-use crate::interest::{COLORS, NAMESPACES, NODES, PHASES, Resource};
-use crate::record::Written;
+use super::client::{Client, World, key, revision, state};
+use super::interest::{COLORS, NAMESPACES, NODES, PHASES, Resource};
+use super::record::Written;
 use pintle_meta::{Object, Value};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;

@@ -1,8 +1,8 @@
 //! Client-side `kubectl apply`, and the migration to server-side apply.
 
-use crate::cluster::Cluster;
-use crate::kubectl_here;
-use crate::team::{self, OBJECTS, first, newer};
+use super::cluster::Cluster;
+use super::kubectl_here;
+use super::team::{self, OBJECTS, first, newer};
 use pintle_tests::Kubectl;
 
 /// Objects that kubectl patches with every apply, because of atomic fields, values that Go omits, and quantities in

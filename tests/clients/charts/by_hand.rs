@@ -1,8 +1,8 @@
 //! Manual changes of applied objects: replace, edit, scale, rollout, prune and delete.
 
-use crate::cluster::Cluster;
-use crate::kubectl_here;
-use crate::team::{OBJECTS, first, newer};
+use super::cluster::Cluster;
+use super::kubectl_here;
+use super::team::{OBJECTS, first, newer};
 use pintle_tests::{Directory, Kubectl};
 
 #[tokio::test]

@@ -1,8 +1,8 @@
 //! Server-side `kubectl apply`.
 
-use crate::cluster::Cluster;
-use crate::kubectl_here;
-use crate::team::{OBJECTS, first, newer};
+use super::cluster::Cluster;
+use super::kubectl_here;
+use super::team::{OBJECTS, first, newer};
 use pintle_tests::Kubectl;
 
 #[tokio::test]

@@ -1,6 +1,6 @@
 //! Objects of a team, as the server returns them.
 
-use crate::{held, team};
+use super::{held, team};
 use pintle_catalog::catalog;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};

@@ -1,12 +1,11 @@
 //! Charts of thirty-five kinds for several teams, applied by the real kubectl: client-side and server-side, twice, in a
 //! newer version, and while other managers change the same objects.
-#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
 mod by_client;
 mod by_hand;
 mod by_server;
 mod cluster;
-#[path = "../ownership/held.rs"]
+#[path = "../../../crates/catalog/tests/properties/held.rs"]
 #[allow(dead_code, reason = "not all checks are used here")]
 mod held;
 mod team;

@@ -1,6 +1,6 @@
 //! Availability while a process is down.
 
-use crate::cluster::{Cluster, until_good};
+use super::cluster::{Cluster, until_good};
 use pintle_tests::{Directory, Kubectl};
 use std::sync::Arc;
 

@@ -6,34 +6,7 @@ use pintle_tests::{Directory, Protocol, Server, Who, pintle};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Each object comes before those that it needs.
-pub(crate) const MANIFESTS: &str = "
-apiVersion: example.com/v1
-kind: Foo
-metadata: {name: foo, namespace: shop}
----
-apiVersion: v1
-kind: Pod
-metadata: {name: web, namespace: shop}
-spec: {serviceAccountName: web, containers: [{name: app, image: 'app:1'}]}
----
-apiVersion: v1
-kind: ServiceAccount
-metadata: {name: web, namespace: shop}
----
-apiVersion: apiextensions.k8s.io/v1
-kind: CustomResourceDefinition
-metadata: {name: foos.example.com}
-spec:
-  group: example.com
-  scope: Namespaced
-  names: {plural: foos, kind: Foo}
-  versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]
----
-apiVersion: v1
-kind: Namespace
-metadata: {name: shop}
-";
+const MANIFESTS: &str = include_str!("../../../crates/testing/tests/manifests.yaml");
 const FOO: &str = "/apis/example.com/v1/namespaces/shop/foos/foo";
 
 async fn status(server: &Server, path: &str) -> u16 {

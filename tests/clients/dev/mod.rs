@@ -1,6 +1,5 @@
 //! Servers for development and tests: `pintle dev` with its users, flags and web page, a cluster of processes
 //! (`--nodes 3 --apiservers 2`) while some are killed, envtest, and `pintle-testing`.
-#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 #![allow(clippy::print_stdout, reason = "failed tests print the log of the cluster")]
 #![cfg(unix)]
 
@@ -9,7 +8,6 @@ mod cluster;
 mod envtest;
 mod failures;
 mod flags;
-mod in_process;
 mod starts;
 mod users;
 mod web_page;

@@ -1,6 +1,6 @@
 //! Shutdown of a cluster, and restart on its data.
 
-use crate::cluster::{Cluster, command, is_there, until_gone};
+use super::cluster::{Cluster, command, is_there, until_gone};
 use pintle_tests::{Directory, Kubectl};
 use std::sync::Arc;
 

@@ -1,6 +1,6 @@
 //! Users of `pintle dev`, their roles, and data directories of earlier versions.
 
-use crate::cluster::until_good;
+use super::cluster::until_good;
 use pintle_tests::{Kubectl, Server};
 use std::os::unix::fs::PermissionsExt;
 

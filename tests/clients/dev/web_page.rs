@@ -1,6 +1,6 @@
 //! The page `/ui`: who may see what, and its use with the keyboard.
 
-use crate::browser::Browser;
+use super::browser::Browser;
 use pintle_tests::{Cluster, Directory, Protocol, Server, Who};
 use std::sync::Arc;
 

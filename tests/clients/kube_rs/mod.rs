@@ -1,5 +1,4 @@
 //! kube-rs, the Rust client: typed objects, typed errors, watches that resume, and an operator.
-#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,

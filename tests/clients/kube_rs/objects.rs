@@ -1,6 +1,6 @@
 //! Objects: conflicts, pagination, patches of each type, finalizers and status.
 
-use crate::{client, config_map, config_maps, refused};
+use super::{client, config_map, config_maps, refused};
 use k8s_openapi::api::apps::v1::Deployment;
 use kube::Api;
 use kube::api::{DeleteParams, ListParams, Patch, PatchParams, PostParams};

@@ -1,6 +1,6 @@
 //! Watches: from a resource version, resumed, with a selector, and through the watcher of kube's runtime.
 
-use crate::{config_map, config_maps};
+use super::{config_map, config_maps};
 use futures_util::{Stream, StreamExt, pin_mut};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::{DeleteParams, ListParams, Patch, PatchParams, PostParams, WatchEvent, WatchParams};

@@ -1,6 +1,6 @@
 //! Users and rights: `auth`, `--as`, `create token`, `certificate`.
 
-use crate::{run, shop};
+use super::{run, shop};
 use pintle_meta::base64;
 use rcgen::{CertificateParams, DnType, KeyPair};
 

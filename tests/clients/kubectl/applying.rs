@@ -1,6 +1,6 @@
 //! Client-side apply: again, with changes, and with keys removed.
 
-use crate::{SHOP, kubectl_here, run};
+use super::{SHOP, kubectl_here, run};
 
 fn map(data: &str) -> String {
     format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: settings}}\ndata: {data}\n")

@@ -1,6 +1,6 @@
 //! Changing objects: edit, label, annotate, patch, replace and scale.
 
-use crate::{run, shop};
+use super::{run, shop};
 use pintle_tests::{Directory, Kubectl};
 
 const COLOUR: &str = "get configmap settings -n shop -o jsonpath={.data.colour}";

@@ -1,6 +1,6 @@
 //! Deleting: with and without finalizers, and by selector.
 
-use crate::{run, shop};
+use super::{run, shop};
 
 #[tokio::test]
 async fn delete_removes_objects_and_reports_missing_ones() {

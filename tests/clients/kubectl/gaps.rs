@@ -1,7 +1,7 @@
 //! kubectl commands that the server does not support yet. Each entry has kube-apiserver's output and the capability
 //! that is missing. The test fails as soon as a command works, so that it moves to the other tests.
 
-use crate::shop;
+use super::shop;
 use std::fs;
 use std::path::Path;
 

@@ -1,6 +1,6 @@
 //! Objects that kubectl generates: `create KIND` for every kind, and commands that change a deployment.
 
-use crate::{kubectl_here, run, shop};
+use super::{kubectl_here, run, shop};
 
 #[tokio::test]
 async fn create_supports_every_kind() {

@@ -1,6 +1,6 @@
 //! Information about a server: version, health, API resources and documentation of kinds.
 
-use crate::{kubectl_here, run};
+use super::{kubectl_here, run};
 
 /// Cells of the table row whose first cell is `first`.
 fn row<'a>(table: &'a str, first: &str) -> Vec<&'a str> {

@@ -1,6 +1,6 @@
 //! Creating objects, and printing them in every format.
 
-use crate::{SHOP, kubectl_here, run, shop};
+use super::{SHOP, kubectl_here, run, shop};
 
 #[tokio::test]
 async fn create_accepts_several_documents() {

@@ -2,7 +2,6 @@
 //!
 //! Every command must exit with status 0, print the expected output, and no warning. `gaps.rs` lists the unsupported
 //! ones.
-#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
 mod access;
 mod applying;
@@ -30,8 +29,8 @@ use run;
 /// Like `kubectl_here!`, with the objects of `SHOP` created.
 macro_rules! shop {
     ($kubectl:ident, $server:ident) => {
-        $crate::kubectl_here!($kubectl, $server);
-        $kubectl.run_with("create -f -", $crate::SHOP).await.good();
+        $crate::kubectl::kubectl_here!($kubectl, $server);
+        $kubectl.run_with("create -f -", $crate::kubectl::SHOP).await.good();
     };
 }
 use shop;

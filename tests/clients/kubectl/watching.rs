@@ -1,6 +1,6 @@
 //! `kubectl get --watch`.
 
-use crate::{run, shop};
+use super::{run, shop};
 
 #[tokio::test]
 async fn watch_prints_existing_objects_and_changes() {

@@ -2,7 +2,6 @@
 //!
 //! Their packages are downloaded once, into cargo's target directory. Without the language or its registry, the test is
 //! skipped.
-#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 #![allow(clippy::print_stdout, reason = "skipped tests print the reason")]
 
 use pintle_tests::program::{self, Ended};
@@ -26,7 +25,7 @@ const WALKED: &str = "namespaces: default kube-node-lease kube-public kube-syste
                       absent: 404 NotFound\n";
 
 fn sources(language: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("clients").join(language)
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/languages").join(language)
 }
 
 /// Whether a download succeeded; prints `SKIPPED` when it did not.

@@ -1,6 +1,6 @@
 //! Backups saved during writes, and clusters restored from them.
 
-use crate::member::{Member, Plan, ctl, fails, good, one};
+use super::member::{Member, Plan, ctl, fails, good, one};
 use futures_util::StreamExt;
 use pintle_storage::{
     Error, KeyRange, KeyValue, Op, RangeRequest, Revision, Storage, Txn, WatchRequest, WatchUpdate,

@@ -1,7 +1,7 @@
 //! `pintle ctl certs`: certificates of a development server and of other files.
 
-use crate::backups::parsed;
-use crate::member::{ctl, fails, good};
+use super::backups::parsed;
+use super::member::{ctl, fails, good};
 use pintle_tests::{Directory, Protocol, Server, Who, issue};
 use std::sync::Arc;
 

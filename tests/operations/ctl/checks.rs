@@ -1,7 +1,7 @@
 //! `pintle ctl check` on the data directories of stopped members.
 
-use crate::backups::{parsed, put, restored};
-use crate::member::{Plan, ctl, fails, good, one};
+use super::backups::{parsed, put, restored};
+use super::member::{Plan, ctl, fails, good, one};
 use pintle_storage::Storage;
 use pintle_tests::{Directory, pintle};
 use std::fs::{self, File};

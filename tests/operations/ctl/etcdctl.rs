@@ -1,8 +1,8 @@
 //! The real etcdctl (`$ETCDCTL`, or the one in `$PATH`): its backups can be restored, and its output equals that of
 //! `pintle ctl`.
 
-use crate::backups::{everything, put, restored};
-use crate::member::{Plan, good, one};
+use super::backups::{everything, put, restored};
+use super::member::{Plan, good, one};
 use pintle_storage::Storage;
 use pintle_tests::Directory;
 use pintle_tests::program::{self, Ended};
@@ -80,7 +80,7 @@ async fn member_commands_print_the_same_as_etcdctl() {
         if line.starts_with("compact") {
             // The second compaction of a revision fails.
             good(theirs);
-            crate::member::fails(&ours, "required revision has been compacted");
+            super::member::fails(&ours, "required revision has been compacted");
         } else {
             // Only later versions omit a revision of 0.
             assert_eq!(good(ours), good(theirs).replace("\"Revision\" : 0\n", ""), "{line}");

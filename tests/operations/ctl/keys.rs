@@ -1,8 +1,8 @@
 //! Keys and leases: the output equals that of the real etcdctl.
 
-use crate::backups::put;
-use crate::etcdctl;
-use crate::member::{ctl, fails, good, one};
+use super::backups::put;
+use super::etcdctl;
+use super::member::{ctl, fails, good, one};
 use pintle_storage::Storage;
 use pintle_tests::program::{Ended, Following};
 use pintle_tests::{Directory, pintle};

@@ -1,7 +1,7 @@
 //! Members: list, status, leadership and changes.
 
-use crate::backups::parsed;
-use crate::member::{Plan, ctl, fails, good};
+use super::backups::parsed;
+use super::member::{Plan, ctl, fails, good};
 use pintle_tests::Directory;
 use serde_json::Value;
 use std::path::PathBuf;

@@ -1,7 +1,7 @@
 //! Compose file: its services run as processes, each with its own address in place of its own network namespace.
 
-use crate::machine::Machine;
-use crate::read;
+use super::machine::Machine;
+use super::read;
 use pintle_meta::Value;
 use pintle_schema::yaml;
 

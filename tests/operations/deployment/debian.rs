@@ -1,6 +1,6 @@
 //! Debian package: contents, lint, installation and removal in a directory of its own.
 
-use crate::{is_root, run, succeeds};
+use super::{is_root, run, succeeds};
 use pintle_tests::program::exists;
 use pintle_tests::{Directory, xtask};
 use std::fs;

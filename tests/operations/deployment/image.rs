@@ -1,6 +1,6 @@
 //! Container image: the OCI layout, and its program with nothing but the files of the image.
 
-use crate::{is_root, run, succeeds};
+use super::{is_root, run, succeeds};
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_tests::member::Member;

@@ -1,7 +1,7 @@
 //! Static Pods in kubeadm's layout.
 
-use crate::machine::Machine;
-use crate::{deploy, read, run, succeeds};
+use super::machine::Machine;
+use super::{deploy, read, run, succeeds};
 use pintle_meta::Value;
 use pintle_meta::value::{parse, to_json};
 use pintle_schema::yaml;

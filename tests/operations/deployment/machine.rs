@@ -1,6 +1,6 @@
 //! Stand-in for the machines that files in `deploy/` are written for: other directories, addresses and ports replace theirs.
 
-use crate::{deploy, run, succeeds};
+use super::{deploy, run, succeeds};
 use pintle_storage::suite::free_ports;
 use pintle_tests::member::Member;
 use pintle_tests::{Connection, Directory, Protocol, pintle, request};

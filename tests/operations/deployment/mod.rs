@@ -1,5 +1,4 @@
 //! Files in `deploy/` and packages: each way to install the servers, with their own files and flags.
-#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 #![allow(clippy::print_stdout, reason = "skipped tests print the reason")]
 
 mod compose;

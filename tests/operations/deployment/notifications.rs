@@ -1,6 +1,6 @@
 //! Notifications that systemd expects, and the exit status that ends its restarts.
 
-use crate::read;
+use super::read;
 use pintle_storage::suite::free_ports;
 use pintle_tests::member::{Member, Plan, good};
 use pintle_tests::program::{self, Ended};

@@ -1,7 +1,7 @@
 //! Units and their environment files.
 
-use crate::machine::Machine;
-use crate::{read, run};
+use super::machine::Machine;
+use super::{read, run};
 use pintle_tests::program::exists;
 use pintle_tests::{Directory, pintle};
 use std::collections::BTreeMap;

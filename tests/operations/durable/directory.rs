@@ -1,6 +1,6 @@
 //! Directory of embedded storage: one server at a time, whose etcd API others may use.
 
-use crate::{CONFIG_MAPS, config_map, resource_version};
+use super::{CONFIG_MAPS, config_map, resource_version};
 use pintle_tests::{Apiserver, Directory, pintle, program};
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
 //! Storage elects a new leader while clients use the API: requests wait for it.
 
-use crate::{CONFIG_MAPS, config_map};
+use super::{CONFIG_MAPS, config_map};
 use pintle_storage::Storage;
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_tests::member::{Member, Plan};

@@ -1,7 +1,7 @@
 //! The API server on etcd with mutual TLS, as kubeadm sets it up. etcd then serves gRPC through Go's HTTP
 //! server, which behaves differently from its plain listener.
 
-use crate::{CONFIG_MAPS, config_map, resource_version};
+use super::{CONFIG_MAPS, config_map, resource_version};
 use pintle_tests::{Apiserver, Directory, Etcd, issue};
 
 #[tokio::test]

@@ -1,6 +1,6 @@
 //! Two API servers on one storage: each serves the other's writes, and neither needs the other.
 
-use crate::{CONFIG_MAPS, config_map, resource_version};
+use super::{CONFIG_MAPS, config_map, resource_version};
 use pintle_tests::{Apiserver, Directory, Etcd};
 
 #[tokio::test]

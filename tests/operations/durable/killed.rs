@@ -1,9 +1,9 @@
 //! `pintle dev` is killed during writes, again and again: acknowledged writes survive, and revisions never decrease.
 //!
-//! `PINTLE_TEST_ROUNDS=30 PINTLE_TEST_SEED=7 cargo test -p pintle-tests --test durable killed -- --nocapture` kills
+//! `PINTLE_TEST_ROUNDS=30 PINTLE_TEST_SEED=7 cargo test --test operations durable::killed -- --nocapture` kills
 //! more often, with reproducible delays.
 
-use crate::{CONFIG_MAPS, config_map, resource_version};
+use super::{CONFIG_MAPS, config_map, resource_version};
 use pintle_tests::{Connection, Directory, Protocol, Server, Who, request};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};

@@ -1,6 +1,5 @@
 //! Durability: objects in a directory, API servers on shared storage, elections, storage outages and
 //! restores.
-#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
 mod directory;
 mod elections;

@@ -1,6 +1,6 @@
 //! Storage outages: the API server keeps running, reports that it is not ready, and recovers by itself.
 
-use crate::{CONFIG_MAPS, config_map, resource_version, until_logged};
+use super::{CONFIG_MAPS, config_map, resource_version, until_logged};
 use pintle_tests::member::Plan;
 use pintle_tests::{Apiserver, Directory, Etcd};
 

@@ -1,6 +1,6 @@
 //! Storage that is restored or replaced under a running API server.
 
-use crate::{CONFIG_MAPS, config_map, resource_version, until_logged};
+use super::{CONFIG_MAPS, config_map, resource_version, until_logged};
 use futures_util::future::join_all;
 use pintle_storage::{Op, Storage, Txn};
 use pintle_tests::member::{Member, Plan, one};

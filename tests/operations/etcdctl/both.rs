@@ -1,7 +1,7 @@
 //! Runs etcdctl against both servers, and compares its output. Values that may differ are masked: IDs, terms,
 //! addresses, sizes, hashes. Revisions must be equal.
 
-use crate::side::Side;
+use super::side::Side;
 use pintle_tests::program::Ended;
 use regex::Regex;
 use std::sync::LazyLock;

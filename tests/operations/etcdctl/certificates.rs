@@ -1,6 +1,6 @@
 //! etcdctl over TLS, with an allowed client certificate and with another one.
 
-use crate::side::{Side, has_etcdctl};
+use super::side::{Side, has_etcdctl};
 use pintle_tests::{Directory, issue};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -1,12 +1,12 @@
 //! Commands for single endpoints. etcdctl sends the endpoint as it was given in `:authority`, where it is not valid.
 
-use crate::side::{Side, has_etcdctl};
+use super::side::{Side, has_etcdctl};
 use pintle_tests::program;
 use std::time::Duration;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn endpoint_commands_match_etcd() {
-    let Some(mut both) = crate::both().await else { return };
+    let Some(mut both) = super::both().await else { return };
     both.say("put k v").await;
     for line in [
         "endpoint health",

@@ -2,7 +2,7 @@
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn key_commands_match_etcd() {
-    let Some(mut both) = crate::both().await else { return };
+    let Some(mut both) = super::both().await else { return };
     for line in [
         "put a 1",
         "put a 2 --prev-kv",
@@ -78,7 +78,7 @@ async fn key_commands_match_etcd() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn transactions_match_etcd() {
-    let Some(mut both) = crate::both().await else { return };
+    let Some(mut both) = super::both().await else { return };
     both.say("put k 1").await;
     for input in [
         "value(\"k\") = \"1\"\n\nput k 2\nget k\nput other 1\n\nput failed 1\n\n",
@@ -108,7 +108,7 @@ async fn transactions_match_etcd() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn compactions_match_etcd() {
-    let Some(mut both) = crate::both().await else { return };
+    let Some(mut both) = super::both().await else { return };
     for number in 0..10 {
         both.say(&format!("put k {number}")).await;
     }
@@ -136,7 +136,7 @@ async fn compactions_match_etcd() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn user_and_role_commands_match_etcd() {
-    let Some(mut both) = crate::both().await else { return };
+    let Some(mut both) = super::both().await else { return };
     for line in [
         "user list",
         "user list -w json",
@@ -160,7 +160,7 @@ async fn user_and_role_commands_match_etcd() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn snapshot_save_matches_etcd() {
-    let Some(mut both) = crate::both().await else { return };
+    let Some(mut both) = super::both().await else { return };
     both.say("put k v").await;
     both.say("snapshot save {directory}/backup.db").await;
     both.say("snapshot save /nowhere/backup.db").await;

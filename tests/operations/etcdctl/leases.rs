@@ -6,7 +6,7 @@ fn id(stdout: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn lease_commands_match_etcd() {
-    let Some(mut both) = crate::both().await else { return };
+    let Some(mut both) = super::both().await else { return };
     both.say("lease grant 600").await;
     both.say("lease grant 600 -w json").await;
     both.say("lease grant x").await;
@@ -43,7 +43,7 @@ async fn lease_commands_match_etcd() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn locks_match_etcd() {
-    let Some(mut both) = crate::both().await else { return };
+    let Some(mut both) = super::both().await else { return };
     both.say("lock name echo held").await;
     both.say("lock name sh -c exit~7").await;
     both.say("get name --prefix --keys-only").await;
@@ -53,7 +53,7 @@ async fn locks_match_etcd() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn elections_match_etcd() {
-    let Some(mut both) = crate::both().await else { return };
+    let Some(mut both) = super::both().await else { return };
     both.follow("elect who me", "me", true).await;
     both.end();
 }

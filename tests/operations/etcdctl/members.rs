@@ -6,7 +6,7 @@ fn first_word(stdout: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn member_commands_match_etcd() {
-    let Some(mut both) = crate::both().await else { return };
+    let Some(mut both) = super::both().await else { return };
     let own = both.ids("member list", first_word).await;
     for line in ["member list", "member list -w json", "member list -w table", "member list -w fields"] {
         both.say(line).await;
@@ -42,7 +42,7 @@ async fn member_commands_match_etcd() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn alarm_and_defrag_commands_match_etcd() {
-    let Some(mut both) = crate::both().await else { return };
+    let Some(mut both) = super::both().await else { return };
     for line in ["alarm list", "alarm disarm", "defrag", "defrag --cluster"] {
         both.say(line).await;
     }

@@ -1,6 +1,6 @@
 //! Watches from past revisions, up to a last event.
 
-use crate::both::Both;
+use super::both::Both;
 
 const LAST: &str = "the-last-one";
 
@@ -24,7 +24,7 @@ async fn history(both: &mut Both) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn watches_match_etcd() {
-    let Some(mut both) = crate::both().await else { return };
+    let Some(mut both) = super::both().await else { return };
     history(&mut both).await;
     both.follow("watch a --prefix --rev=1", LAST, true).await;
     both.follow("watch a --prefix --rev=3 --prev-kv", LAST, true).await;
@@ -45,7 +45,7 @@ async fn watches_match_etcd() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn watches_of_compacted_revisions_match_etcd() {
-    let Some(mut both) = crate::both().await else { return };
+    let Some(mut both) = super::both().await else { return };
     history(&mut both).await;
     both.say("compaction 6").await;
     both.say("watch a --prefix --rev=2").await;

@@ -1,6 +1,6 @@
 //! Secrets for the pods of the chart, created from `deploy/certificates.sh` as docs/helm.md says.
 
-use crate::pods::Node;
+use super::pods::Node;
 use pintle_tests::{Directory, program};
 use std::path::Path;
 use std::time::Duration;

@@ -1,8 +1,8 @@
 //! The pods of the chart form a working cluster. Each test repeats a fault that other deployments of etcd had.
 
-use crate::helm::{self, find, template};
-use crate::pods::{Node, Pod};
-use crate::{certificates, probe};
+use super::helm::{self, find, template};
+use super::pods::{Node, Pod};
+use super::{certificates, probe};
 use pintle_meta::Value;
 use pintle_storage::suite::free_ports;
 use pintle_tests::member::Member;

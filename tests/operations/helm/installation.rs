@@ -1,7 +1,7 @@
 //! The chart is installed on our own server and upgraded. The server has no controllers, so the test reports the result of
 //! the hook's Job.
 
-use crate::helm::{self, chart};
+use super::helm::{self, chart};
 use pintle_tests::program::{self, Ended};
 use pintle_tests::{Directory, Kubectl, Server, kubectl_here};
 use std::time::Duration;

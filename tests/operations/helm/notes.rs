@@ -1,6 +1,6 @@
 //! The commands that Helm prints after an installation.
 
-use crate::helm::{self, chart};
+use super::helm::{self, chart};
 use pintle_tests::{Directory, kubectl_here, program};
 use std::path::Path;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Runs containers of rendered pods as processes, as a kubelet would: with their volumes, variables, ports and probes.
 
-use crate::helm::find;
-use crate::probe;
+use super::helm::find;
+use super::probe;
 use pintle_meta::Value;
 use pintle_storage::suite::free_ports;
 use pintle_tests::{Directory, pintle};

@@ -1,7 +1,7 @@
 //! The rendered objects, with several values.
 
-use crate::helm::{self, chart, find, template};
-use crate::pods::{Node, Pod};
+use super::helm::{self, chart, find, template};
+use super::pods::{Node, Pod};
 use pintle_meta::{Object, Value};
 use pintle_schema::yaml;
 use pintle_tests::{Directory, program};

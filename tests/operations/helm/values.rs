@@ -1,6 +1,6 @@
 //! Invalid values are rejected with the name of the value and the reason.
 
-use crate::helm::{self, chart};
+use super::helm::{self, chart};
 
 /// Flags of Helm, and parts of the error.
 const INVALID: [(&str, &[&str]); 17] = [

@@ -1,5 +1,5 @@
 # Tests of the alerts: `promtool test rules alerts.yaml`. The series are one minute apart.
-rule_files: [../../deploy/monitoring/rules.yaml]
+rule_files: [../../../deploy/monitoring/rules.yaml]
 evaluation_interval: 1m
 
 tests:

@@ -1,6 +1,5 @@
 //! Prometheus, Debian's package, scrapes a running cluster, and evaluates the rules and the dashboard of
 //! `deploy/monitoring`.
-#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 #![allow(clippy::print_stdout, reason = "skipped tests print the reason")]
 
 mod cluster;
@@ -48,7 +47,7 @@ async fn alerts_fire_when_their_fault_lasts() {
     if !prometheus::is_here() {
         return;
     }
-    let tests = concat!(env!("CARGO_MANIFEST_DIR"), "/monitoring/alerts.yaml");
+    let tests = concat!(env!("CARGO_MANIFEST_DIR"), "/operations/monitoring/alerts.yaml");
     let tested = promtool(&["test", "rules", tests]).await;
     assert_eq!(tested.code, Some(0), "{}{}", tested.stdout, tested.stderr);
 }

@@ -1,7 +1,7 @@
 //! Runs Prometheus with `deploy/monitoring/prometheus.yml`, and queries it with promtool.
 
-use crate::cluster::{Cluster, copy_certificates};
-use crate::expressions::{RULES, source};
+use super::cluster::{Cluster, copy_certificates};
+use super::expressions::{RULES, source};
 use pintle_storage::suite::free_ports;
 use pintle_tests::Directory;
 use pintle_tests::member::Member;

@@ -1,6 +1,6 @@
 //! Flags and environment variables of etcd.
 
-use crate::run;
+use super::run;
 use pintle_tests::member::{Member, Plan, fails, good, one};
 use pintle_tests::{Directory, issue, pintle};
 use std::process::Command;

@@ -1,6 +1,6 @@
 //! Migration of data from etcd, with its revisions, and back; etcd's data directory itself is rejected.
 
-use crate::run;
+use super::run;
 use pintle_storage::etcd::{Etcd as Client, Options};
 use pintle_storage::{KeyRange, KeyValue, LeaseId, Op, RangeRequest, Storage, Txn};
 use pintle_tests::member::{Plan, ctl, fails, good};

@@ -1,4 +1,4 @@
-//! Upgrade of a storage cluster from the first release: leases, and the cluster version. `tests/watches` has the upgrade
+//! Upgrade of a storage cluster from the first release: leases, and the cluster version. `tests/api/watches` has the upgrade
 //! of a whole cluster under load.
 
 use pintle_storage::{Error, KeyRange, Op, RangeRequest, Storage, Txn};

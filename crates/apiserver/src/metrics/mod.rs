@@ -28,6 +28,8 @@ mod in_flight;
 pub(crate) mod match_conditions;
 pub(crate) mod pod_security;
 mod server_metrics;
+#[cfg(test)]
+mod tests;
 mod unsent_changes;
 mod work_queue;
 

@@ -1,9 +1,9 @@
 //! Server-side apply.
 
-use crate::documents::Choices;
-use crate::held;
-use crate::object::{Kind, NOW};
-use crate::patches::text;
+use super::documents::Choices;
+use super::held;
+use super::object::{Kind, NOW};
+use super::patches::text;
 use pintle_meta::{Map, Object, ObjectMut, Str, Value};
 use pintle_schema::managed_fields::{FieldSet, ManagedFields, PathElement, fields_of};
 use pintle_schema::types::{ListMarker, MapMarker};
@@ -49,7 +49,7 @@ fn is_leaf(schema: &Struct, path: &[PathElement]) -> bool {
 }
 
 proptest! {
-    #![proptest_config(crate::config())]
+    #![proptest_config(super::config())]
 
     #[test]
     fn second_apply_changes_nothing(bytes in bytes(), force in any::<bool>()) {

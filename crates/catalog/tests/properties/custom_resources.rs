@@ -1,12 +1,12 @@
 //! Schemas and CEL expressions of custom resources.
 
-use crate::documents::Choices;
-use crate::{expressions, schemas};
+use super::documents::Choices;
+use super::{expressions, schemas};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
 proptest! {
-    #![proptest_config(crate::config())]
+    #![proptest_config(super::config())]
 
     #[test]
     fn cost_limit_stops_each_expression(bytes in vec(any::<u8>(), 0..200)) {

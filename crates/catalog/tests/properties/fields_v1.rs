@@ -1,7 +1,7 @@
 //! FieldsV1, and operations on field sets.
 
-use crate::documents::Choices;
-use crate::object::Kind;
+use super::documents::Choices;
+use super::object::Kind;
 use pintle_meta::value::{parse, to_json};
 use pintle_schema::managed_fields::{FieldSet, fields_of, fields_v1};
 use proptest::collection::vec;
@@ -14,7 +14,7 @@ fn sets(bytes: &[u8]) -> [FieldSet; 2] {
 }
 
 proptest! {
-    #![proptest_config(crate::config())]
+    #![proptest_config(super::config())]
 
     #[test]
     fn field_sets_survive_a_round_trip_through_fields_v1(bytes in vec(any::<u8>(), 0..300)) {

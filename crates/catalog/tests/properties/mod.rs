@@ -7,7 +7,6 @@ mod custom_resources;
 mod documents;
 mod expressions;
 mod fields_v1;
-#[path = "../ownership/held.rs"]
 #[allow(dead_code, reason = "not all checks are used here")]
 mod held;
 mod normal_form;

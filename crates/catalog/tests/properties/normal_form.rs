@@ -1,8 +1,8 @@
 //! Canonical form: independent of the encoding of a document, and idempotent.
 
-use crate::documents::Choices;
-use crate::object::Kind;
-use crate::patches::{sorted, text};
+use super::documents::Choices;
+use super::object::Kind;
+use super::patches::{sorted, text};
 use pintle_catalog::catalog;
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Map, Value};
@@ -11,7 +11,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 
 proptest! {
-    #![proptest_config(crate::config())]
+    #![proptest_config(super::config())]
 
     #[test]
     fn canonical_form_does_not_depend_on_the_encoding(bytes in vec(any::<u8>(), 0..300)) {

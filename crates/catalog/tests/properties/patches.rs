@@ -1,8 +1,8 @@
 //! JSON patches, merge patches and strategic merge patches.
 
-use crate::documents::Choices;
-use crate::object::Kind;
-use crate::reverse;
+use super::documents::Choices;
+use super::object::Kind;
+use super::reverse;
 use pintle_catalog::catalog;
 use pintle_meta::Value;
 use pintle_meta::value::{parse, to_json};
@@ -36,7 +36,7 @@ fn by_strategy(ty: &Struct, from: &Value, patch: &Value) -> Value {
 }
 
 proptest! {
-    #![proptest_config(crate::config())]
+    #![proptest_config(super::config())]
 
     #[test]
     fn json_patch_and_its_reverse_restore_the_document(bytes in vec(any::<u8>(), 0..300)) {

@@ -1,7 +1,7 @@
 //! Damaged disks: single keys in memory, and bytes of sled's files.
 
-use crate::rng::Rng;
-use crate::world::{SMALL, World};
+use super::rng::Rng;
+use super::world::{SMALL, World};
 use pintle_raftstore::disk::SledVolume;
 use pintle_raftstore::files::SystemFiles;
 use pintle_raftstore::store::{OpenError, Options, Store};

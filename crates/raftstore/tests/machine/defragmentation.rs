@@ -1,8 +1,8 @@
 //! Defragmentation after compactions, while the store is used.
 
-use crate::model::{Model, key};
-use crate::rng::Rng;
-use crate::world::{World, everything};
+use super::model::{Model, key};
+use super::rng::Rng;
+use super::world::{World, everything};
 use bytes::Bytes;
 use pintle_raftstore::disk::SledVolume;
 use pintle_raftstore::files::MemoryFiles;

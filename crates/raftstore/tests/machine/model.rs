@@ -1,6 +1,6 @@
 //! Model of the store: the whole content at every revision, and random commands.
 
-use crate::rng::Rng;
+use super::rng::Rng;
 use bytes::Bytes;
 use pintle_raftstore::key_index::{Checkpoint, LeaseRecord, Span};
 use pintle_wire::etcdserverpb::request_op::Request;

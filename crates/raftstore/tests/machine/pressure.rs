@@ -1,7 +1,7 @@
 //! Slow and failing disks.
 
-use crate::rng::Rng;
-use crate::world::{World, everything};
+use super::rng::Rng;
+use super::world::{World, everything};
 use bytes::Bytes;
 use pintle_raftstore::disk::{Batch, Disk, DiskError, MemoryVolume, Visit, Volume};
 use pintle_raftstore::log::EntryId;

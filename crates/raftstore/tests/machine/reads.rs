@@ -1,7 +1,7 @@
 //! Range reads during writes and compactions, and hashes that members compare.
 
-use crate::rng::Rng;
-use crate::world::{World, everything};
+use super::rng::Rng;
+use super::world::{World, everything};
 use pintle_raftstore::state_machine::CommandError;
 use pintle_raftstore::store::ReadError;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -82,7 +82,7 @@ fn hashes_do_not_depend_on_removed_unwritten_or_cached_records() {
         assert_eq!(future, ReadError::Rejected(CommandError::FutureRevision));
         // A single missing write changes the hash.
         let mut model = world.model();
-        let command = model.put(crate::model::key(1), bytes::Bytes::from_static(b"more"));
+        let command = model.put(super::model::key(1), bytes::Bytes::from_static(b"more"));
         world.log(model, command);
         world.catch_up(&one, &mut rng).unwrap();
         assert_ne!(one.hash().unwrap(), other.hash().unwrap());

@@ -1,8 +1,8 @@
 //! Power loss at any time, when any unflushed data may be lost: the state found must be that of an applied entry from
 //! which the log can continue.
 
-use crate::rng::Rng;
-use crate::world::World;
+use super::rng::Rng;
+use super::world::World;
 
 #[test]
 fn the_log_restores_the_state_after_power_loss() {

@@ -1,7 +1,7 @@
 //! Snapshot files: verification, retention, transfer and installation.
 
-use crate::rng::Rng;
-use crate::world::World;
+use super::rng::Rng;
+use super::world::World;
 use pintle_raftstore::disk::MemoryVolume;
 use pintle_raftstore::files::{Files, MemoryFiles};
 use pintle_raftstore::key_index::Span;

@@ -1,8 +1,8 @@
 //! Watches from every revision, slow and fast, of one key and of ranges, during writes and compactions.
 
-use crate::model::{KEYS, Model, ObservedEvent, key};
-use crate::rng::Rng;
-use crate::world::World;
+use super::model::{KEYS, Model, ObservedEvent, key};
+use super::rng::Rng;
+use super::world::World;
 use bytes::Bytes;
 use pintle_raftstore::key_index::{Record, Span};
 use pintle_raftstore::store::Store;

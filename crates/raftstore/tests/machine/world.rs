@@ -1,7 +1,7 @@
 //! A store with its disks and the log to apply.
 
-use crate::model::{Keys, Model};
-use crate::rng::Rng;
+use super::model::{Keys, Model};
+use super::rng::Rng;
 use bytes::Bytes;
 use pintle_raftstore::disk::MemoryVolume;
 use pintle_raftstore::files::MemoryFiles;

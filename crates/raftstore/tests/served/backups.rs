@@ -1,6 +1,6 @@
 //! Backups of running members, clusters restored from them, and checks of stopped members.
 
-use crate::members::{Directory, Members, options};
+use super::members::{Directory, Members, options};
 use futures_util::StreamExt;
 use pintle_raftstore::backup::{
     self, BackupError, CheckReport, ExpectedStart, FileCondition, RestoreOptions, Restored,

@@ -1,6 +1,6 @@
 //! First start of a cluster: new members initialize it, and a member that lost its data directory does not vote.
 
-use crate::members::Members;
+use super::members::Members;
 use pintle_raftstore::node::Node;
 use pintle_wire::etcdserverpb::{PutRequest, RangeRequest};
 use pintle_wire::pintle::peer::VoteRequest;
@@ -109,7 +109,7 @@ async fn two_members_without_data_do_not_initialize_a_cluster_while_the_third_ma
         members.restart(place).await;
     }
     // Long enough for elections, if there were any.
-    tokio::time::sleep(3 * crate::members::settings().election).await;
+    tokio::time::sleep(3 * super::members::settings().election).await;
     for place in [lost, empty] {
         assert_eq!(members.node(place).leadership().leader, None);
         assert_eq!(members.node(place).progress().last, 0);

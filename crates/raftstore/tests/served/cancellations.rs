@@ -1,6 +1,6 @@
 //! Requests that are cancelled before the member has seen them.
 
-use crate::members::Members;
+use super::members::Members;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 

@@ -1,6 +1,6 @@
 //! Clusters of several nodes.
 
-use crate::members::Members;
+use super::members::Members;
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::{KeyRange, Op, RangeRequest, Storage, Txn};
 use pintle_wire::etcdserverpb::{PutRequest, RangeRequest as WireRange};

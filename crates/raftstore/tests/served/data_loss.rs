@@ -1,8 +1,8 @@
 //! Members that come back without their data directory, or with an older copy of it.
 
-use crate::backups::put;
-use crate::disk_space::until;
-use crate::members::{Members, options};
+use super::backups::put;
+use super::disk_space::until;
+use super::members::{Members, options};
 use pintle_raftstore::node::{Node, Options, StartError};
 use pintle_raftstore::peers::{GrpcTransport, PeerTls};
 use pintle_raftstore::serve::Listener;

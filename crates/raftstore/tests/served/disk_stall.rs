@@ -1,6 +1,6 @@
 //! Disks that stop completing writes.
 
-use crate::disk_space::{Cluster, bounds, put, until};
+use super::disk_space::{Cluster, bounds, put, until};
 use futures_util::future::join_all;
 use pintle_raftstore::node::{NodeError, ResourceLimits};
 use pintle_raftstore::raft::DiskStall;

@@ -1,7 +1,7 @@
 //! Members with different states, because each was restored from another backup.
 
-use crate::backups::{backup_of, order, put, restore};
-use crate::members::{Directory, Members, Setup};
+use super::backups::{backup_of, order, put, restore};
+use super::members::{Directory, Members, Setup};
 use pintle_raftstore::node::{Alarm, AlarmKind, Node};
 use std::path::PathBuf;
 use std::time::Duration;

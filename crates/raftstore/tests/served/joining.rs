@@ -1,6 +1,6 @@
 //! Adding, removing and replacing members.
 
-use crate::members::{Members, options};
+use super::members::{Members, options};
 use pintle_raftstore::node::{Node, StartError};
 use pintle_raftstore::peers::{GrpcTransport, PeerTls};
 use pintle_raftstore::serve::Listener;

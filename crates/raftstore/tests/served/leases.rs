@@ -1,7 +1,7 @@
 //! Leases across elections.
 
-use crate::members::{Members, Setup};
-use crate::versions::{announce, rises};
+use super::members::{Members, Setup};
+use super::versions::{announce, rises};
 use pintle_raftstore::key_index::LeaseRecord;
 use pintle_wire::etcdserverpb::PutRequest;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Members in one process, each with a data directory and sockets on the loopback interface.
 
-use crate::pki::Pki;
+use super::pki::Pki;
 use futures_util::future::join_all;
 use pintle_raftstore::etcd_api;
 use pintle_raftstore::log;

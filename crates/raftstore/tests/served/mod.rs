@@ -58,7 +58,7 @@ macro_rules! a_test_each {
                 $(#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
                 async fn $case() {
                     let name = concat!(stringify!($group), "::", stringify!($case));
-                    crate::run(name, || crate::served(1)).await;
+                    crate::served::run(name, || crate::served::served(1)).await;
                 })*
             })*
         }
@@ -67,7 +67,7 @@ macro_rules! a_test_each {
                 $(#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
                 async fn $case() {
                     let name = concat!(stringify!($group), "::", stringify!($case));
-                    crate::run(name, || crate::served(3)).await;
+                    crate::served::run(name, || crate::served::served(3)).await;
                 })*
             })*
         }

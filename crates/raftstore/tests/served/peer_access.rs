@@ -1,7 +1,7 @@
 //! Authorization of peers: a certificate of the right CA is not sufficient.
 
-use crate::members::{Members, Tls};
-use crate::pki::{Authority, Pki};
+use super::members::{Members, Tls};
+use super::pki::{Authority, Pki};
 use pintle_raftstore::peers::{GrpcTransport, PeerTls};
 use pintle_raftstore::raft::{Member, Peer, PeerError, Rejection, Transport};
 use pintle_raftstore::serve::AllowedClients;

@@ -1,6 +1,6 @@
 //! Certificates for tests.
 
-use crate::members::Directory;
+use super::members::Directory;
 use pintle_raftstore::peers::PeerTls;
 use pintle_raftstore::serve::{AllowedClients, TlsFiles};
 use rcgen::{

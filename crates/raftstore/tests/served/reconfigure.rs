@@ -1,6 +1,6 @@
 //! Membership changes that could lose the quorum, and members with new URLs.
 
-use crate::members::Members;
+use super::members::Members;
 use pintle_raftstore::node::{Node, NodeError};
 use pintle_raftstore::serve::Listener;
 use pintle_wire::etcdserverpb::PutRequest;

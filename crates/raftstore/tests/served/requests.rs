@@ -1,6 +1,6 @@
 //! Validation of requests, long requests, and leases.
 
-use crate::members::Members;
+use super::members::Members;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use pintle_raftstore::node::{Node, NodeError};

@@ -1,7 +1,7 @@
 //! Snapshots streamed to clients, and snapshots received by members with a conflicting log.
 
-use crate::backups::{backup_of, put};
-use crate::members::Members;
+use super::backups::{backup_of, put};
+use super::members::Members;
 use pintle_wire::etcdserverpb::request_op::Request;
 use pintle_wire::etcdserverpb::{RangeRequest, RequestOp, TxnRequest};
 use std::fs;

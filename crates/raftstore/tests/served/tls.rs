@@ -1,7 +1,7 @@
 //! TLS authentication of members and clients, reloaded certificates, and requests of web pages.
 
-use crate::members::{Members, Tls};
-use crate::pki::{Authority, MEMBER, Pki, Subject};
+use super::members::{Members, Tls};
+use super::pki::{Authority, MEMBER, Pki, Subject};
 use pintle_raftstore::etcd_api;
 use pintle_raftstore::peers::{GrpcTransport, PeerTls};
 use pintle_raftstore::raft::Transport;
@@ -56,7 +56,7 @@ macro_rules! some_cases {
             $(#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
             async fn $case() {
                 let name = concat!(stringify!($group), "::", stringify!($case));
-                crate::tls::run(name, crate::tls::served).await;
+                crate::served::tls::run(name, crate::served::tls::served).await;
             })*
         })*
     };

@@ -1,6 +1,6 @@
 //! The cluster version rises when the last member supports it.
 
-use crate::members::Members;
+use super::members::Members;
 use pintle_raftstore::node::CLUSTER_VERSION_MAX;
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
 //! Watch streams as seen by clients of etcd's API: the meaning of each response, and how watches end.
 
-use crate::members::Members;
+use super::members::Members;
 use futures_util::{StreamExt, stream};
 use pintle_raftstore::log::EntryId;
 use pintle_raftstore::node::Node;

@@ -11,7 +11,7 @@ use pintle_storage::{
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use crate::server::{Server, TIMEOUT, version};
+use super::server::{Server, TIMEOUT, version};
 
 const KEY: &str = "/counter";
 const WRITES: u64 = 600;
@@ -19,7 +19,7 @@ const WRITES: u64 = 600;
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn killed_leader_loses_no_writes_or_events() {
     if let Err(reason) = version() {
-        return crate::log(&format!("skipped the cluster: {reason}"));
+        return super::log(&format!("skipped the cluster: {reason}"));
     }
     let mut servers = Server::start_cluster(3);
     let options = Options {

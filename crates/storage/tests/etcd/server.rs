@@ -111,7 +111,7 @@ impl Drop for Server {
         let ended = self.process.kill().and_then(|()| self.process.wait());
         let removed = std::fs::remove_dir_all(&self.directory);
         if let (Err(error), _) | (_, Err(error)) = (ended.map(|_| ()), removed) {
-            crate::log(&format!("etcd in {} was not cleared away: {error}", self.directory.display()));
+            super::log(&format!("etcd in {} was not cleared away: {error}", self.directory.display()));
         }
     }
 }

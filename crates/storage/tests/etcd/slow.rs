@@ -4,14 +4,14 @@ use futures_util::StreamExt;
 use pintle_storage::etcd::Options;
 use pintle_storage::{KeyRange, Op, Storage, Txn, WatchRequest, WatchUpdate};
 
-use crate::server::{Server, version};
+use super::server::{Server, version};
 
 const WRITES: usize = 1000;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn slow_reader_gets_all_events_without_delaying_others() {
     if let Err(reason) = version() {
-        return crate::log(&format!("skipped the slow reader: {reason}"));
+        return super::log(&format!("skipped the slow reader: {reason}"));
     }
     let server = Server::start();
     let client = server.client(Options { watch_buffer_bytes: 10_000, ..server.options() }).await;

@@ -7,7 +7,7 @@ use pintle_storage::Storage;
 use pintle_storage::etcd::{Etcd, Options, TlsFiles};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, ExtendedKeyUsagePurpose, IsCa, KeyPair};
 
-use crate::server::{Server, free_url, new_directory, version};
+use super::server::{Server, free_url, new_directory, version};
 
 struct Authority(CertifiedIssuer<'static, KeyPair>);
 
@@ -34,7 +34,7 @@ impl Authority {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn client_certificates_are_required_and_reloaded() {
     if let Err(reason) = version() {
-        return crate::log(&format!("skipped TLS: {reason}"));
+        return super::log(&format!("skipped TLS: {reason}"));
     }
     let (authority, strange) = (Authority::new(), Authority::new());
     let directory = new_directory();

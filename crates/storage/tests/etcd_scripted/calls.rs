@@ -10,8 +10,8 @@ use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::{Compare, Error, KeyRange, Limits, Op, RangeRequest, Reason, Revision, Storage, Txn};
 use tonic::Status;
 
-use crate::fake::{Fake, until};
-use crate::watches::{events, everything, open, revisions};
+use super::fake::{Fake, until};
+use super::watches::{events, everything, open, revisions};
 
 fn write() -> Txn {
     Txn::new().when(Compare::absent("/a")).then(Op::put("/a", "1"))

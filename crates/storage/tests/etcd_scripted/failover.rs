@@ -8,7 +8,7 @@ use pintle_storage::etcd::{Etcd, Features, Options};
 use pintle_storage::{Error, KeyRange, Op, RangeRequest, Reason, Revision, Storage, Txn, WatchRequest};
 use tonic::Status;
 
-use crate::fake::{Fake, two, until};
+use super::fake::{Fake, two, until};
 
 fn write() -> Txn {
     Txn::new().then(Op::put("/a", "1"))
@@ -95,7 +95,7 @@ async fn read_is_retried_on_other_member_after_connection_loss() {
         until(|| one.ranges() + other.ranges() == 1).await;
         let (asked, idle) = if one.ranges() == 1 { (one, other) } else { (other, one) };
         idle.on_range(|_| {
-            let header = crate::fake::header(9);
+            let header = super::fake::header(9);
             Some(Ok(pintle_wire::etcdserverpb::RangeResponse { header, ..Default::default() }))
         });
         drop(asked);
@@ -155,7 +155,7 @@ async fn watches_move_from_lagging_member() {
             call = one.watches.next() => (call, 0),
             call = other.watches.next() => (call, 1),
         };
-        crate::watches::accept(&mut call, 7).await;
+        super::watches::accept(&mut call, 7).await;
         (call, place)
     };
     let from = || WatchRequest::new(KeyRange::all()).from(Revision::new(8));
@@ -170,7 +170,7 @@ async fn watches_move_from_lagging_member() {
     call.closed_by_client().await;
     let play = async {
         let mut call = going.watches.next().await;
-        crate::watches::accept(&mut call, 8).await;
+        super::watches::accept(&mut call, 8).await;
         call
     };
     let (watch, _call) = tokio::join!(client.watch(from()), play);
@@ -188,7 +188,7 @@ async fn watch_is_opened_after_an_election() {
             fake.watches.next().await.fail(Status::unavailable("etcdserver: no leader")).await;
         }
         let mut call = fake.watches.next().await;
-        crate::watches::accept(&mut call, 7).await;
+        super::watches::accept(&mut call, 7).await;
         call
     };
     let (opened, _call) = tokio::join!(open, play);
@@ -206,7 +206,7 @@ async fn watch_rejected_by_a_member_is_opened_on_other() {
         };
         failing.fail(Status::unavailable("etcdserver: no leader")).await;
         let mut call = taker.watches.next().await;
-        crate::watches::accept(&mut call, 7).await;
+        super::watches::accept(&mut call, 7).await;
         call
     };
     let (opened, _call) = tokio::join!(open, play);

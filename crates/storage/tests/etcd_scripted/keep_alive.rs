@@ -6,7 +6,7 @@ use pintle_storage::{Error, Lease, LeaseId, Reason, Storage};
 use pintle_wire::etcdserverpb as wire;
 use tonic::Status;
 
-use crate::fake::{Fake, two};
+use super::fake::{Fake, two};
 
 fn id(number: i64) -> LeaseId {
     LeaseId::new(number).expect("it is not zero")

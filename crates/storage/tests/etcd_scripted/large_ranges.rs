@@ -10,7 +10,7 @@ use pintle_wire::etcdserverpb as wire;
 use pintle_wire::mvccpb;
 use tonic::Status;
 
-use crate::fake::{Fake, header};
+use super::fake::{Fake, header};
 
 /// Keys of the member with the sizes of their values, and the revision of each read.
 struct Keys {

@@ -7,8 +7,8 @@ use pintle_wire::etcdserverpb as wire;
 use std::time::Duration;
 use tonic::Status;
 
-use crate::fake::{Fake, header, until};
-use crate::watches::{create, events, everything, open, revisions};
+use super::fake::{Fake, header, until};
+use super::watches::{create, events, everything, open, revisions};
 
 #[tokio::test]
 async fn watches_end_with_their_stream_and_next_opens_another() {
@@ -94,7 +94,7 @@ async fn too_large_revision_ends_only_its_watch() {
     }
     assert_eq!(revisions(&mut watch).await, [8], "events before it are complete");
     assert_eq!(watch.next().await, Some(Err(Error::TooLarge)));
-    assert_eq!(crate::watches::cancel(&mut call).await, id);
+    assert_eq!(super::watches::cancel(&mut call).await, id);
     call.send(events(stays_id, &[8], 1)).await;
     assert_eq!(revisions(&mut stays).await, [8]);
 }
@@ -111,7 +111,7 @@ async fn fragments_are_requested_after_too_large_response() {
             let mut call = fake.watches.next().await;
             let create = create(&mut call).await;
             assert_eq!(create.fragment, wants_fragments);
-            call.send(crate::watches::created(create.watch_id, 7)).await;
+            call.send(super::watches::created(create.watch_id, 7)).await;
             call.send(events(create.watch_id, &[8], 60_000)).await;
             call
         };
@@ -130,8 +130,8 @@ async fn watch_dropped_before_creation_is_cancelled() {
         _ = client.watch(everything()) => panic!("the member does not respond"),
         create = create(&mut call) => create.watch_id,
     };
-    assert_eq!(crate::watches::cancel(&mut call).await, dropped_id);
-    call.send(crate::watches::created(dropped_id, 7)).await;
+    assert_eq!(super::watches::cancel(&mut call).await, dropped_id);
+    call.send(super::watches::created(dropped_id, 7)).await;
     call.send(events(dropped_id, &[8], 1)).await;
     call.send(events(stays_id, &[8], 1)).await;
     assert_eq!(revisions(&mut stays).await, [8]);

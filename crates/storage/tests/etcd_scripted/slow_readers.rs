@@ -6,8 +6,8 @@ use pintle_storage::{Error, Revision, Storage, WatchUpdate};
 use futures_util::StreamExt;
 use pintle_wire::etcdserverpb as wire;
 
-use crate::fake::Fake;
-use crate::watches::{WatchCall, accept, cancel, create, created, events, everything, open, revisions};
+use super::fake::Fake;
+use super::watches::{WatchCall, accept, cancel, create, created, events, everything, open, revisions};
 
 const QUEUE: usize = 10_000;
 

@@ -9,7 +9,7 @@ use pintle_wire::etcdserverpb as wire;
 use pintle_wire::etcdserverpb::watch_request::RequestUnion;
 use pintle_wire::mvccpb;
 
-use crate::fake::{Call, Fake, header};
+use super::fake::{Call, Fake, header};
 
 pub(crate) type WatchCall = Call<wire::WatchRequest, wire::WatchResponse>;
 

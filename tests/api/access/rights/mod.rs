@@ -8,8 +8,8 @@ mod policy_params;
 mod resource_claims;
 mod roles;
 
-use crate::authorization_webhook::review;
-use crate::ready;
+use super::authorization_webhook::review;
+use super::ready;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_tests::{Apiserver, Directory, Protocol, Reply, TOKEN, WebhookServer, request};

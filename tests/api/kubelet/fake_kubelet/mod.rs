@@ -2,6 +2,7 @@
 //! that run in a directory.
 
 mod asked;
+mod frames;
 mod ports;
 mod run;
 mod serve;

@@ -1,7 +1,6 @@
 //! Port forwarding: for each client connection a pair of SPDY streams, and a TCP connection to a local port.
 
-use bytes::BytesMut;
-use pintle_apiserver::spdy::{Frame, Reader, Writer};
+use super::frames::{Frame, Reader, Writer};
 use std::collections::HashMap;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, split};
 use tokio::net::TcpStream;
@@ -14,26 +13,23 @@ type StreamData = (u32, Vec<u8>);
 
 pub(super) async fn forward<S: AsyncRead + AsyncWrite + Send>(io: S) {
     let (from, to) = split(io);
-    let (mut reader, mut writer) = (Reader::new(from), Writer::new(to).unwrap());
+    let (mut reader, mut writer) = (Reader::new(from), Writer::new(to));
     let (data_sender, mut data) = channel::<StreamData>(16);
     let (reply_sender, mut reply_receiver) = channel::<u32>(16);
     let reading = async {
         let (mut pods, mut tasks) = (HashMap::<u32, OwnedWriteHalf>::new(), JoinSet::new());
-        while let Ok(Some(frame)) = reader.next().await {
+        while let Ok(frame) = reader.next().await {
             match frame {
-                Frame::Opened { stream, headers, .. } => {
-                    let header = |name: &str| &headers.iter().find(|(key, _)| key == name).unwrap().1;
-                    if header("streamtype") == "data" {
-                        let port: u16 = header("port").parse().unwrap();
+                Frame::Opened { stream, headers } => {
+                    if headers["streamtype"] == "data" {
+                        let port: u16 = headers["port"].parse().unwrap();
                         let (from, to) = TcpStream::connect(("127.0.0.1", port)).await.unwrap().into_split();
                         pods.insert(stream, to);
                         tasks.spawn(send_data(stream, from, data_sender.clone()));
                     }
                     reply_sender.send(stream).await.unwrap();
                 }
-                Frame::Data { stream, last, .. } => {
-                    let mut bytes = BytesMut::new();
-                    while reader.data(&mut bytes, usize::MAX).await.unwrap() > 0 {}
+                Frame::Data { stream, bytes, last } => {
                     if let Some(pod) = pods.get_mut(&stream) {
                         pod.write_all(&bytes).await.unwrap();
                     }
@@ -41,7 +37,7 @@ pub(super) async fn forward<S: AsyncRead + AsyncWrite + Send>(io: S) {
                         pods.remove(&stream);
                     }
                 }
-                _ => {}
+                Frame::Other => {}
             }
         }
     };
@@ -49,7 +45,7 @@ pub(super) async fn forward<S: AsyncRead + AsyncWrite + Send>(io: S) {
         loop {
             // The client may have closed the connection.
             let result = tokio::select! {
-                Some(stream) = reply_receiver.recv() => writer.answer(stream).await,
+                Some(stream) = reply_receiver.recv() => writer.reply(stream).await,
                 Some((stream, bytes)) = data.recv() => writer.data(stream, &bytes, bytes.is_empty()).await,
             };
             if result.is_err() {

@@ -1,9 +1,8 @@
 //! exec and attach over SPDY: one stream each for standard input, outputs, the exit status and terminal sizes.
 
 use super::asked::Asked;
+use super::frames::{Frame, Reader, Writer};
 use super::run::{Heard, Said, run};
-use bytes::BytesMut;
-use pintle_apiserver::spdy::{Frame, Reader, Writer};
 use std::collections::HashMap;
 use std::path::PathBuf;
 use tokio::io::{AsyncRead, AsyncWrite, split};
@@ -17,13 +16,12 @@ fn expected(asked: &Asked) -> usize {
 
 pub(super) async fn session<S: AsyncRead + AsyncWrite + Send>(io: S, asked: Asked, directory: PathBuf) {
     let (from, to) = split(io);
-    let (mut reader, mut writer) = (Reader::new(from), Writer::new(to).unwrap());
+    let (mut reader, mut writer) = (Reader::new(from), Writer::new(to));
     let mut streams = HashMap::new();
     while streams.len() < expected(&asked) {
-        let Some(Frame::Opened { stream, headers, .. }) = reader.next().await.unwrap() else { continue };
-        let ty = headers.into_iter().find(|(name, _)| name == "streamtype").unwrap().1;
-        writer.answer(stream).await.unwrap();
-        streams.insert(ty, stream);
+        let Frame::Opened { stream, headers } = reader.next().await.unwrap() else { continue };
+        writer.reply(stream).await.unwrap();
+        streams.insert(headers["streamtype"].clone(), stream);
     }
     let ((input_sender, input), (output_sender, mut output)) = (channel(4), channel(4));
     let (stdin, resize) = (streams.get("stdin").copied(), streams.get("resize").copied());
@@ -62,10 +60,8 @@ async fn listen(
     resize: Option<u32>,
     input_sender: Sender<Heard>,
 ) {
-    while let Ok(Some(frame)) = reader.next().await {
-        let Frame::Data { stream, last, .. } = frame else { continue };
-        let mut bytes = BytesMut::new();
-        while reader.data(&mut bytes, usize::MAX).await.unwrap() > 0 {}
+    while let Ok(frame) = reader.next().await {
+        let Frame::Data { stream, bytes, last } = frame else { continue };
         let input = match Some(stream) {
             stream if stream == stdin => Heard::Stdin(bytes.to_vec()),
             stream if stream == resize => Heard::Size(bytes.to_vec()),

@@ -1,0 +1,22 @@
+//! Integration tests of the catalog. `growth` is a program of its own.
+
+mod columns;
+mod conversions;
+mod defaults;
+mod every_field;
+mod fixtures;
+mod generations;
+mod openapi;
+mod properties;
+mod protobuf;
+mod protobuf_edges;
+mod protobuf_unknown;
+mod serve;
+mod shared;
+mod shown;
+mod spelling;
+mod stored;
+mod stored_versions;
+mod tables;
+mod upstream;
+mod yaml;

@@ -1,0 +1,4 @@
+//! Integration tests of schemas.
+
+mod custom_resources;
+mod depth;

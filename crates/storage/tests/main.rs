@@ -1,0 +1,7 @@
+//! Integration tests of the storage in memory and of the etcd client.
+
+mod etcd;
+mod etcd_scripted;
+mod memory;
+mod memory_bounds;
+mod memory_model;

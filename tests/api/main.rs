@@ -1,0 +1,25 @@
+//! Behavior of the API, tested with requests to running servers.
+#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
+
+mod access;
+mod admission;
+mod aggregation;
+mod audit;
+mod bad_input;
+mod controllers;
+mod custom_resources;
+mod deletes;
+mod headers;
+mod kinds;
+mod kubelet;
+mod lifecycle;
+mod lists;
+mod membership;
+mod metrics;
+mod ownership;
+mod protobuf;
+mod services;
+#[path = "../../crates/catalog/tests/shared/mod.rs"]
+mod shared;
+mod tracing;
+mod watches;

@@ -1,0 +1,50 @@
+//! The metrics of kube-apiserver 1.36, and the differences that `docs/metrics.md` lists. The unit tests of the server
+//! use this file, too.
+
+use std::collections::BTreeSet;
+
+const PAGE: &str = include_str!("../../../docs/metrics.md");
+/// Heading of the list.
+const NOT_SERVED: &str = "## Metrics that are not served";
+
+/// Row of the table: name, type, stability, labels, buckets, and whether a new server has it.
+pub(super) struct Published {
+    pub(super) name: String,
+    pub(super) metric_type: String,
+    pub(super) stability: String,
+    pub(super) labels: BTreeSet<String>,
+    pub(super) buckets: Vec<f64>,
+}
+
+pub(super) fn published() -> Option<Vec<Published>> {
+    let text = std::fs::read_to_string(pintle_skip::shared("kubernetes/metrics.tsv")?).unwrap();
+    let read = |line: &str| {
+        let fields: Vec<&str> = line.split('\t').collect();
+        let buckets = fields[4].split(',').filter(|bound| !matches!(*bound, "" | "+Inf"));
+        Published {
+            name: fields[0].to_owned(),
+            metric_type: fields[1].to_owned(),
+            stability: fields[2].to_owned(),
+            labels: fields[3].split(',').filter(|label| !label.is_empty()).map(str::to_owned).collect(),
+            buckets: buckets.map(|bound| bound.parse().unwrap()).collect(),
+        }
+    };
+    Some(text.lines().skip(1).map(read).collect())
+}
+
+/// Names in the first column of the list, with `*` for any suffix.
+pub(super) fn not_served() -> Vec<String> {
+    let (_, list) = PAGE.split_once(NOT_SERVED).unwrap();
+    let rows = list.lines().filter_map(|line| line.strip_prefix("| `"));
+    let names = rows.flat_map(|row| row.split(" | ").next().unwrap().split(", "));
+    names.map(|name| name.trim_matches('`').to_owned()).collect()
+}
+
+pub(super) fn matches(pattern: &str, name: &str) -> bool {
+    pattern.strip_suffix('*').map_or(pattern == name, |prefix| name.starts_with(prefix))
+}
+
+/// Metrics on the page that only Pintle has.
+pub(super) fn own() -> BTreeSet<&'static str> {
+    PAGE.split('`').filter(|name| name.starts_with("pintle_")).collect()
+}

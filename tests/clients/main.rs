@@ -1,0 +1,8 @@
+//! Real clients and the development server: kubectl, kube-rs, the Python and Node.js clients, and a browser.
+#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
+
+mod charts;
+mod dev;
+mod kube_rs;
+mod kubectl;
+mod languages;

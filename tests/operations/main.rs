@@ -1,0 +1,10 @@
+//! Running Pintle: storage clusters, their tools, installation and monitoring.
+#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
+
+mod ctl;
+mod deployment;
+mod durable;
+mod etcdctl;
+mod helm;
+mod monitoring;
+mod storage;
