@@ -33,7 +33,7 @@ impl Etcd {
     pub fn is_here() -> bool {
         let here = program::exists(&binary().to_string_lossy());
         if !here {
-            println!("SKIPPED: no etcd in $PINTLE_TEST_ETCD or $PATH");
+            crate::skip("install etcd (Debian: etcd-server), or set PINTLE_TEST_ETCD");
         }
         here
     }
@@ -76,9 +76,7 @@ impl Etcd {
     pub fn can_be_restored() -> bool {
         let here = restorer().is_some();
         if !here {
-            println!(
-                "SKIPPED: neither $ETCDUTL, etcdutl nor an etcdctl that restores snapshots is installed"
-            );
+            crate::skip("install etcdutl or an etcdctl before 3.6 (Debian: etcd-client), or set ETCDUTL");
         }
         here
     }

@@ -58,7 +58,7 @@ impl<'a> Kubectl<'a> {
         if minor.is_some_and(|minor| minor >= OLDEST_MINOR) {
             return true;
         }
-        println!("SKIPPED: no kubectl of version 1.{OLDEST_MINOR} or newer in $KUBECTL or $PATH");
+        crate::skip(format_args!("install kubectl 1.{OLDEST_MINOR} or newer, or set KUBECTL"));
         false
     }
 
@@ -84,12 +84,11 @@ impl<'a> Kubectl<'a> {
     pub fn of_version(mut self, version: &str) -> Option<Kubectl<'a>> {
         let usual = Path::new(&self.program);
         let path = std::env::var_os("PATH").unwrap_or_default();
-        let here = std::env::split_paths(&path)
-            .map(|directory| directory.join(usual))
-            .find(|file| file.is_file())?;
-        let other = here.canonicalize().ok()?.with_file_name(format!("kubectl.{version}"));
+        let mut files = std::env::split_paths(&path).map(|directory| directory.join(usual));
+        let default = files.find(|file| file.is_file()).expect("the default kubectl is installed");
+        let other = default.canonicalize().unwrap().with_file_name(format!("kubectl.{version}"));
         if !other.is_file() {
-            println!("SKIPPED: there is no {}", other.display());
+            crate::skip(format_args!("install kubectl {version} as {}", other.display()));
             return None;
         }
         self.program = other.into();

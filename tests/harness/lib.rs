@@ -13,11 +13,12 @@
 //! Kubectl     real kubectl, when installed
 //! WebhookServer  answers requests of an API server as the test plans
 //! program     any other program, with a time limit
+//! skip        reports that a test lacks a program; `shared` finds reference data
 //! ```
 //!
 //! Expected responses belong in the tests, not here.
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
-#![allow(clippy::print_stdout, reason = "skipped tests print the reason")]
+#![allow(clippy::print_stdout, reason = "failed tests print logs and directories")]
 
 mod apiserver;
 mod balancer;
@@ -45,6 +46,7 @@ pub use binary::{pintle, xtask};
 pub use certificates::{acceptor, issue, issue_clients};
 pub use directory::Directory;
 pub use kubectl::{Kubectl, Said};
+pub use pintle_skip::{shared, skip};
 pub use released::released;
 pub use routes::Route;
 pub use server::Server;

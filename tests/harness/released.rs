@@ -10,15 +10,7 @@ with lzma.open(sys.argv[1]) as packed, open(sys.argv[2], 'wb') as program: shuti
 
 /// Unpacks the program of a release into `directory`. `None`, with a notice, if it is not there; the test is skipped then.
 pub fn released(release: &str, directory: &Directory) -> Option<PathBuf> {
-    let beside = PathBuf::from(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap().join("shared");
-    let shared = std::env::var_os("PINTLE_SHARED").map_or(beside, PathBuf::from);
-    let packed = shared.join("released").join(release).join("pintle.xz");
-    if !packed.is_file() {
-        println!(
-            "SKIPPED: the program of release {release} is not beside the repository (set PINTLE_SHARED)"
-        );
-        return None;
-    }
+    let packed = crate::shared(&format!("released/{release}/pintle.xz"))?;
     let program = directory.path().join(format!("pintle-{release}"));
     let mut python = Command::new("python3");
     let unpacked = python.args(["-c", DECOMPRESS]).arg(packed).arg(&program).stdin(Stdio::null()).status();

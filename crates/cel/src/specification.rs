@@ -1,5 +1,5 @@
 //! Tests of the CEL specification, and expressions that cel-go's parser and checker accept or reject. The data is
-//! beside the repository, in `../shared/cel-spec`; without it these tests pass.
+//! beside the repository, in `../shared/cel-spec`; without it these tests are skipped.
 
 use crate::check::{Patterns, Reference};
 use crate::declarations::{Function, Overload};
@@ -44,12 +44,7 @@ const SKIPPED: [&str; 10] = [
 ];
 
 fn directory() -> Option<PathBuf> {
-    let directory = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../../shared/cel-spec");
-    if !directory.is_dir() {
-        println!("SKIPPED: no data at {}", directory.display());
-        return None;
-    }
-    Some(directory)
+    pintle_skip::shared("cel-spec")
 }
 
 fn read(path: &std::path::Path) -> Value {

@@ -8,7 +8,9 @@ use std::path::{Path, PathBuf};
 use toml::{Table, Value};
 
 /// Crate, and all other crates of this workspace that it may use. Crates that do not exist yet are listed too.
-const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 15] = [
+const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 16] = [
+    // The tests of every crate may use it.
+    ("skip", &[]),
     ("meta", &[]),
     ("cel", &["meta"]),
     ("schema", &["meta", "cel"]),
@@ -30,7 +32,7 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 15] = [
     // It also uses `pintle`, whose name has no prefix.
     ("testing", &["meta", "apiserver"]),
     // `meta` to read the tables of the published API; this crate is a development tool and never shipped.
-    ("xtask", &["meta"]),
+    ("xtask", &["meta", "skip"]),
 ];
 
 /// Libraries that only one crate may use.
@@ -99,7 +101,7 @@ fn tests_of_crates_use_only_allowed_crates() {
         for used in manifest.dependencies(&["dev-dependencies"]) {
             let Some(used) = used.strip_prefix("pintle-") else { continue };
             assert!(
-                dependencies[directory].contains(&used),
+                used == "skip" || dependencies[directory].contains(&used),
                 "the tests of crates/{directory} may not use crates/{used}"
             );
         }

@@ -3,7 +3,6 @@
 use super::{PODS, pod, start};
 use pintle_tests::{Apiserver, Directory, Planned, Protocol, TOKEN, WebhookServer, request};
 use serde_json::{Value as Json, json};
-use std::path::Path;
 
 /// Writes the file with the settings of one plugin, and returns its flag.
 fn settings(directory: &Directory, plugin: &str, configuration: &Json) -> String {
@@ -47,12 +46,8 @@ async fn pod_security_has_defaults_and_exemptions() {
 
 /// The pods are beside the repository, like the recorded conversations.
 #[tokio::test]
-#[allow(clippy::print_stdout, reason = "a skipped test prints the reason")]
 async fn pod_security_judges_the_sample_pods() {
-    let samples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/kubernetes/pod-security");
-    if !samples.is_dir() {
-        return println!("SKIPPED: no sample pods at {}", samples.display());
-    }
+    let Some(samples) = pintle_tests::shared("kubernetes/pod-security") else { return };
     let mut cluster = start(&["--allow-privileged"]).await;
     for level in ["baseline", "restricted"] {
         let namespace =

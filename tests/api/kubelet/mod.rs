@@ -4,7 +4,6 @@
 //! ```text
 //! kubectl, old and new; a WebSocket client  -->  pintle apiserver  -->  fake_kubelet (TLS with a client certificate)
 //! ```
-#![allow(clippy::print_stdout, reason = "skipped tests print the reason")]
 
 mod by_hand;
 mod cluster;

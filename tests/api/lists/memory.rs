@@ -14,7 +14,7 @@ const CLIENTS: usize = 2;
 async fn slow_clients_hold_only_a_chunk_of_their_list() {
     let (server, mut connection) = started().await;
     if server.resident().is_none() {
-        println!("SKIPPED: this system does not report the memory of a process");
+        pintle_tests::skip("run on Linux, which reports the memory of a process");
         return;
     }
     for at in 0..MAP_COUNT {

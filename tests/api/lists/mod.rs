@@ -1,6 +1,6 @@
 //! Lists: pages, selectors and encodings of resources from the watch cache and from storage, and the memory that slow
 //! clients take.
-#![allow(clippy::print_stdout, reason = "tests print measurements and why they are skipped")]
+#![allow(clippy::print_stdout, reason = "tests print measurements")]
 
 mod forms;
 mod memory;

@@ -33,7 +33,7 @@ impl Browser {
     /// `None`, with a notice, if Chromium is not installed.
     pub(crate) async fn open(url: &str) -> Option<Browser> {
         if !program::exists(PROGRAM) {
-            println!("SKIPPED: {PROGRAM} is not installed");
+            pintle_tests::skip(format_args!("install {PROGRAM}"));
             return None;
         }
         let (profile, mut command) = (Directory::new(), Command::new(PROGRAM));

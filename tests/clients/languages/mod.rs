@@ -2,7 +2,6 @@
 //!
 //! Their packages are downloaded once, into cargo's target directory. Without the language or its registry, the test is
 //! skipped.
-#![allow(clippy::print_stdout, reason = "skipped tests print the reason")]
 
 use pintle_tests::program::{self, Ended};
 use pintle_tests::{Directory, Server};
@@ -31,7 +30,7 @@ fn sources(language: &str) -> PathBuf {
 /// Whether a download succeeded; prints `SKIPPED` when it did not.
 fn fetched(what: &str, ended: &Ended) -> bool {
     if ended.code != Some(0) {
-        println!("SKIPPED: {what} can't be downloaded:\n{}", ended.stderr);
+        pintle_tests::skip(format_args!("allow the download of {what}, which failed:\n{}", ended.stderr));
     }
     ended.code == Some(0)
 }
@@ -46,7 +45,7 @@ async fn walk(mut command: Command, server: Server) {
 #[tokio::test]
 async fn python_client_lists_creates_watches_and_deletes() {
     if !program::exists("python3") {
-        return println!("SKIPPED: no python3");
+        return pintle_tests::skip("install python3, with venv and pip");
     }
     let directory = Directory::kept("python");
     let mut make = Command::new("python3");
@@ -67,7 +66,7 @@ async fn python_client_lists_creates_watches_and_deletes() {
 #[tokio::test]
 async fn node_client_lists_creates_watches_and_deletes() {
     if !(program::exists("node") && program::exists("npm")) {
-        return println!("SKIPPED: no node, or no npm");
+        return pintle_tests::skip("install node and npm");
     }
     let directory = Directory::kept("node");
     for file in ["package.json", "walk.mjs"] {

@@ -32,7 +32,7 @@ pub(crate) async fn is_here() -> bool {
     if output.is_ok_and(|output| output.status.success()) {
         return true;
     }
-    println!("SKIPPED: no etcdctl in $ETCDCTL or $PATH");
+    pintle_tests::skip("install etcdctl (Debian: etcd-client), or set ETCDCTL");
     false
 }
 

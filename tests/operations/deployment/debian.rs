@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 /// Packages a small program, since compressing the server takes seconds. Returns none, and prints `SKIPPED`, without dpkg.
 async fn package(directory: &Directory) -> Option<PathBuf> {
     if !exists("dpkg-deb") {
-        println!("SKIPPED: dpkg is not installed");
+        pintle_tests::skip("install dpkg");
         return None;
     }
     let output = directory.path().to_str().unwrap();
@@ -34,7 +34,7 @@ async fn package_has_no_lint() {
         assert!(line.contains("root/root") || line.contains("0/0"), "{line}");
     }
     if !exists("lintian") {
-        println!("SKIPPED: lintian is not installed");
+        pintle_tests::skip("install lintian");
         return;
     }
     let words = ["--allow-root", "--fail-on=error,warning", package.to_str().unwrap()];

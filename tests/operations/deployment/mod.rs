@@ -1,5 +1,4 @@
 //! Files in `deploy/` and packages: each way to install the servers, with their own files and flags.
-#![allow(clippy::print_stdout, reason = "skipped tests print the reason")]
 
 mod compose;
 mod debian;
@@ -42,7 +41,7 @@ fn succeeds(ended: Ended) -> String {
 async fn is_root() -> bool {
     let is_root = run("id", &["-u"]).await.stdout.trim() == "0";
     if !is_root {
-        println!("SKIPPED: only root can use chroot and install packages");
+        pintle_tests::skip("run as root, who can use chroot and install packages");
     }
     is_root
 }

@@ -11,7 +11,7 @@ const UNITS: [&str; 2] = ["pintle-storage.service", "pintle-apiserver.service"];
 #[tokio::test]
 async fn units_are_valid() {
     if !exists("systemd-analyze") {
-        println!("SKIPPED: systemd-analyze is not installed");
+        pintle_tests::skip("install systemd-analyze (Debian: systemd)");
         return;
     }
     let directory = Directory::new();

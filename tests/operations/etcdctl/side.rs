@@ -127,7 +127,7 @@ pub(crate) async fn has_etcdctl() -> bool {
         tokio::process::Command::new(etcdctl()).env("ETCDCTL_API", "3").arg("version").output().await;
     let here = output.is_ok_and(|output| output.status.success());
     if !here {
-        println!("SKIPPED: no etcdctl in $ETCDCTL or $PATH");
+        pintle_tests::skip("install etcdctl (Debian: etcd-client), or set ETCDCTL");
     }
     here
 }

@@ -21,7 +21,7 @@ pub(crate) async fn is_here() -> bool {
     let here =
         Command::new(program()).arg("version").output().await.is_ok_and(|output| output.status.success());
     if !here {
-        println!("SKIPPED: no Helm in $HELM or $PATH");
+        pintle_tests::skip("install Helm, or set HELM");
     }
     here
 }

@@ -1,5 +1,4 @@
 //! The Helm chart: rendered with several values, installed on a running server, and its pods run as processes.
-#![allow(clippy::print_stdout, reason = "skipped tests print the reason")]
 
 mod certificates;
 mod cluster;

@@ -127,7 +127,7 @@ async fn rules_select_the_jobs_of_the_release() {
     }
     assert!(!text.contains(r#"job=\"apiserver"#) && !text.contains(r#"job=\"etcd\""#));
     if !program::exists("promtool") {
-        return println!("SKIPPED: no promtool");
+        return pintle_tests::skip("install promtool (Debian: prometheus)");
     }
     let directory = Directory::new();
     let mut check = Command::new("promtool");

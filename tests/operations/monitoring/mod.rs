@@ -1,6 +1,5 @@
 //! Prometheus, Debian's package, scrapes a running cluster, and evaluates the rules and the dashboard of
 //! `deploy/monitoring`.
-#![allow(clippy::print_stdout, reason = "skipped tests print the reason")]
 
 mod cluster;
 mod expressions;

@@ -27,7 +27,7 @@ pub(crate) struct Prometheus {
 pub(crate) fn is_here() -> bool {
     let here = program::exists("prometheus") && program::exists("promtool");
     if !here {
-        println!("SKIPPED: no prometheus and promtool in $PATH");
+        pintle_tests::skip("install prometheus and promtool (Debian: prometheus)");
     }
     here
 }

@@ -106,7 +106,7 @@ async fn users_and_roles_of_etcd_are_only_discarded_on_request() {
         return;
     }
     if Command::new("etcdctl").arg("version").output().await.is_err() {
-        println!("SKIPPED: no etcdctl in $PATH");
+        pintle_tests::skip("install etcdctl (Debian: etcd-client)");
         return;
     }
 

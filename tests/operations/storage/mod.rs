@@ -1,5 +1,4 @@
 //! `pintle storage` in place of etcd: flags, environment and data.
-#![allow(clippy::print_stdout, reason = "skipped tests print the reason")]
 #![allow(clippy::disallowed_types, reason = "tests read responses of any shape")]
 
 mod compaction;

@@ -25,7 +25,7 @@ fn main() -> ExitCode {
         return ExitCode::SUCCESS;
     }
     if let Err(error) = Command::new("valgrind").arg("--version").output() {
-        println!("SKIPPED: growth of work is not measured, for valgrind does not start ({error})");
+        pintle_skip::skip(format_args!("install valgrind to measure the growth of work ({error})"));
         return ExitCode::SUCCESS;
     }
     let counts = counts();

@@ -1,5 +1,4 @@
 //! Published Kubernetes data for comparison, if available.
-#![allow(clippy::print_stderr, reason = "shows what is skipped")]
 
 use pintle_meta::Value;
 use pintle_meta::value::{parse, to_json};
@@ -7,17 +6,7 @@ use std::path::{Path, PathBuf};
 
 /// Directory of the published data. `None`, with a notice, if it does not exist; the test is skipped then.
 pub(crate) fn facts() -> Option<PathBuf> {
-    let found = std::env::var_os("PINTLE_SHARED").map(PathBuf::from).or_else(|| {
-        let here = PathBuf::from(env!("CARGO_MANIFEST_DIR"));
-        let candidates = here.ancestors().skip(1).map(|directory| directory.join("shared"));
-        candidates.into_iter().find(|directory| directory.join("kubernetes/go-fields.tsv").is_file())
-    });
-    let directory =
-        found.map(|directory| directory.join("kubernetes")).filter(|directory| directory.is_dir());
-    if directory.is_none() {
-        eprintln!("SKIPPED: no published facts beside the repository (set PINTLE_SHARED)");
-    }
-    directory
+    pintle_skip::shared("kubernetes")
 }
 
 /// Entries of the table of storage keys, without CustomResourceDefinitions: the server itself writes their names and

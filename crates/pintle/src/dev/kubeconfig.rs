@@ -137,7 +137,7 @@ mod tests {
         for (template, expected) in cases {
             match view(template) {
                 Ok(found) => assert_eq!(found, expected, "{template}"),
-                Err(error) => println!("SKIPPED: no kubectl to read the kubeconfig with: {error}"),
+                Err(error) => pintle_skip::skip(format_args!("install kubectl, or set KUBECTL ({error})")),
             }
         }
         fs::remove_file(path).unwrap();

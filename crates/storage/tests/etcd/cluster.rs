@@ -19,7 +19,7 @@ const WRITES: u64 = 600;
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn killed_leader_loses_no_writes_or_events() {
     if let Err(reason) = version() {
-        return super::log(&format!("skipped the cluster: {reason}"));
+        return pintle_skip::skip(reason);
     }
     let mut servers = Server::start_cluster(3);
     let options = Options {

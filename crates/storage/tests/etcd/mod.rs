@@ -52,10 +52,10 @@ fn can_not_pass(case: &str, version: &str) -> Option<&'static str> {
 async fn try_case(case: &str) {
     let version = match version() {
         Ok(version) => version,
-        Err(reason) => return log(&format!("skipped {case}: {reason}")),
+        Err(reason) => return pintle_skip::skip(reason),
     };
     match can_not_pass(case, &version) {
-        Some(reason) => log(&format!("skipped {case} on etcd {version}: {reason}")),
+        Some(reason) => log(&format!("{case} does not apply to etcd {version}: {reason}")),
         None => run(case, new_etcd).await,
     }
 }

@@ -24,7 +24,7 @@ pub(crate) struct Server {
 /// Version of the etcd binary, or the reason why it cannot be run.
 pub(crate) fn version() -> Result<String, String> {
     let output = Command::new(binary()).arg("--version").output();
-    let output = output.map_err(|error| format!("no etcd can be run: {error}"))?;
+    let output = output.map_err(|error| format!("install etcd, or set {BINARY} ({error})"))?;
     let text = String::from_utf8_lossy(&output.stdout);
     let version = text.lines().find_map(|line| line.strip_prefix("etcd Version: "));
     version.map(|version| version.trim().to_owned()).ok_or_else(|| format!("etcd has no version: {text}"))

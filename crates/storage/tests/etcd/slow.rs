@@ -11,7 +11,7 @@ const WRITES: usize = 1000;
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn slow_reader_gets_all_events_without_delaying_others() {
     if let Err(reason) = version() {
-        return super::log(&format!("skipped the slow reader: {reason}"));
+        return pintle_skip::skip(reason);
     }
     let server = Server::start();
     let client = server.client(Options { watch_buffer_bytes: 10_000, ..server.options() }).await;

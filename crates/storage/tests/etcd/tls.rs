@@ -34,7 +34,7 @@ impl Authority {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn client_certificates_are_required_and_reloaded() {
     if let Err(reason) = version() {
-        return super::log(&format!("skipped TLS: {reason}"));
+        return pintle_skip::skip(reason);
     }
     let (authority, strange) = (Authority::new(), Authority::new());
     let directory = new_directory();

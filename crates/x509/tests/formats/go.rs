@@ -16,7 +16,7 @@ fn mutated_inputs_are_read_as_go_reads_them() {
     let go = std::env::var("GO").unwrap_or_else(|_| "go".to_owned());
     let version = Command::new(&go).arg("version").output();
     if !version.is_ok_and(|version| String::from_utf8_lossy(&version.stdout).contains(" go1.26")) {
-        println!("SKIPPED: no Go 1.26 in $GO or $PATH");
+        pintle_skip::skip("install Go 1.26, or set GO");
         return;
     }
 

@@ -6,22 +6,11 @@ use crate::served::{Documents, ServedResources};
 use pintle_catalog::catalog;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
-use std::path::{Path, PathBuf};
 use std::time::SystemTime;
-
-/// Returns the directory of the published documents, next to the repository; `None` if it does not exist.
-fn published() -> Option<PathBuf> {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/kubernetes/discovery");
-    if !directory.is_dir() {
-        println!("SKIPPED: no published documents at {}", directory.display());
-        return None;
-    }
-    Some(directory)
-}
 
 #[test]
 fn discovery_documents_match_the_published_ones() {
-    let Some(directory) = published() else { return };
+    let Some(directory) = pintle_skip::shared("kubernetes/discovery") else { return };
     let served = ServedResources::new(
         catalog().resources(),
         catalog().groups(),
