@@ -1,6 +1,6 @@
 //! The pods of the chart form a working cluster. Each test repeats a fault that other deployments of etcd had.
 
-use super::helm::{self, find, template};
+use super::cli::{self, find, template};
 use super::pods::{Node, Pod};
 use super::{certificates, probe};
 use pintle_meta::Value;
@@ -119,7 +119,7 @@ const NAMESPACE: &str = r#"{"apiVersion": "v1", "kind": "Namespace", "metadata":
 
 #[tokio::test]
 async fn data_survives_the_deletion_of_all_pods() {
-    if !helm::is_here().await {
+    if !cli::is_here().await {
         return;
     }
     let mut cluster = Cluster::new().await;
@@ -152,7 +152,7 @@ async fn data_survives_the_deletion_of_all_pods() {
 
 #[tokio::test]
 async fn hook_stops_upgrades_while_a_member_is_down() {
-    if !helm::is_here().await {
+    if !cli::is_here().await {
         return;
     }
     let mut cluster = Cluster::new().await;
@@ -167,7 +167,7 @@ async fn hook_stops_upgrades_while_a_member_is_down() {
 
 #[tokio::test]
 async fn members_are_added_and_removed_one_by_one() {
-    if !helm::is_here().await {
+    if !cli::is_here().await {
         return;
     }
     const ADDED: &str = "pintle-storage-3";
@@ -203,7 +203,7 @@ async fn members_are_added_and_removed_one_by_one() {
 
 #[tokio::test]
 async fn emptied_members_do_not_begin_a_new_cluster() {
-    if !helm::is_here().await {
+    if !cli::is_here().await {
         return;
     }
     let mut cluster = Cluster::new().await;

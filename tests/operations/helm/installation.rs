@@ -1,7 +1,7 @@
 //! The chart is installed on our own server and upgraded. The server has no controllers, so the test reports the result of
 //! the hook's Job.
 
-use super::helm::{self, chart};
+use super::cli::{self, chart};
 use pintle_tests::program::{self, Ended};
 use pintle_tests::{Directory, Kubectl, Server, kubectl_here};
 use std::time::Duration;
@@ -29,7 +29,7 @@ poddisruptionbudget.policy/pintle-storage
 
 #[tokio::test]
 async fn chart_is_installed_and_upgraded() {
-    if !helm::is_here().await {
+    if !cli::is_here().await {
         return;
     }
     kubectl_here!(kubectl, server);
@@ -52,7 +52,7 @@ async fn chart_is_installed_and_upgraded() {
     let directory = Directory::new();
     let path = directory.path().to_str().unwrap();
     let newer = ["--version=9.9.9", "--app-version=9.9.9", "--destination", path];
-    let packaged = helm::run(&[&["package", chart().to_str().unwrap()], &newer[..]].concat()).await;
+    let packaged = cli::run(&[&["package", chart().to_str().unwrap()], &newer[..]].concat()).await;
     assert_eq!(packaged.code, Some(0), "{packaged:#?}");
     let package = format!("{path}/pintle-9.9.9.tgz");
     let upgrade = ["upgrade", "pintle", &package, "--reset-then-reuse-values"];
@@ -72,7 +72,7 @@ async fn chart_is_installed_and_upgraded() {
 }
 
 async fn run(server: &Server, words: &[&str]) -> Ended {
-    let mut command = helm::command(words);
+    let mut command = cli::command(words);
     command.env("KUBECONFIG", server.kubeconfig());
     program::run(command, "", TIMEOUT).await
 }

@@ -1,8 +1,8 @@
 //! The Helm chart: rendered with several values, installed on a running server, and its pods run as processes.
 
 mod certificates;
+mod cli;
 mod cluster;
-mod helm;
 mod installation;
 mod notes;
 mod pods;

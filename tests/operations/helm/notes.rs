@@ -1,6 +1,6 @@
 //! The commands that Helm prints after an installation.
 
-use super::helm::{self, chart};
+use super::cli::{self, chart};
 use pintle_tests::{Directory, kubectl_here, program};
 use std::path::Path;
 use std::time::Duration;
@@ -18,7 +18,7 @@ fn commands(notes: &str, title: &str) -> String {
 
 #[tokio::test]
 async fn printed_commands_create_a_kubeconfig() {
-    if !helm::is_here().await {
+    if !cli::is_here().await {
         return;
     }
     kubectl_here!(kubectl, server);
@@ -27,7 +27,7 @@ async fn printed_commands_create_a_kubeconfig() {
     kubectl.run(secret).await.good();
     let address = "--set=apiserver.advertiseAddress=fd00::7";
     let rendered =
-        helm::run(&["install", "pintle", chart().to_str().unwrap(), "--dry-run=client", address]).await;
+        cli::run(&["install", "pintle", chart().to_str().unwrap(), "--dry-run=client", address]).await;
     assert_eq!(rendered.code, Some(0), "{rendered:#?}");
     let directory = Directory::new();
     let mut shell = Command::new("sh");

@@ -1,6 +1,6 @@
 //! Runs containers of rendered pods as processes, as a kubelet would: with their volumes, variables, ports and probes.
 
-use super::helm::find;
+use super::cli::find;
 use super::probe;
 use pintle_meta::Value;
 use pintle_storage::suite::free_ports;

@@ -1,6 +1,6 @@
 //! The rendered objects, with several values.
 
-use super::helm::{self, chart, find, template};
+use super::cli::{self, chart, find, template};
 use super::pods::{Node, Pod};
 use pintle_meta::{Object, Value};
 use pintle_schema::yaml;
@@ -53,14 +53,13 @@ const PODS: [(&str, &str); 3] =
 
 #[tokio::test]
 async fn program_accepts_the_rendered_command_lines() {
-    if !helm::is_here().await {
+    if !cli::is_here().await {
         return;
     }
     for values in VALUES {
         let chart = chart();
         let lint =
-            helm::run(&[&["lint", "--strict", chart.to_str().unwrap()], &lintable(values)[..]].concat())
-                .await;
+            cli::run(&[&["lint", "--strict", chart.to_str().unwrap()], &lintable(values)[..]].concat()).await;
         assert_eq!(lint.code, Some(0), "{values:?}: {lint:#?}");
         let objects = template(values).await;
         let mut names = BTreeSet::new();
@@ -90,7 +89,7 @@ async fn accepts(pod: &Pod<'_>) {
 
 #[tokio::test]
 async fn cert_manager_creates_all_mounted_secrets() {
-    if !helm::is_here().await {
+    if !cli::is_here().await {
         return;
     }
     let objects = template(&["--set=monitoring.serviceMonitor.enabled=true"]).await;
@@ -115,7 +114,7 @@ async fn cert_manager_creates_all_mounted_secrets() {
 
 #[tokio::test]
 async fn rules_select_the_jobs_of_the_release() {
-    if !helm::is_here().await {
+    if !cli::is_here().await {
         return;
     }
     let flags = ["--set=monitoring.rules.enabled=true", "--set=monitoring.jobs.storage=etcd-b"];

@@ -1,6 +1,6 @@
 //! Invalid values are rejected with the name of the value and the reason.
 
-use super::helm::{self, chart};
+use super::cli::{self, chart};
 
 /// Flags of Helm, and parts of the error.
 const INVALID: [(&str, &[&str]); 17] = [
@@ -56,11 +56,11 @@ const INVALID: [(&str, &[&str]); 17] = [
 
 #[tokio::test]
 async fn invalid_values_are_rejected() {
-    if !helm::is_here().await {
+    if !cli::is_here().await {
         return;
     }
     for (flag, parts) in INVALID {
-        let ended = helm::run(&["template", "pintle", chart().to_str().unwrap(), flag]).await;
+        let ended = cli::run(&["template", "pintle", chart().to_str().unwrap(), flag]).await;
         assert_eq!(ended.code, Some(1), "{flag}");
         for part in parts {
             assert!(ended.stderr.contains(part), "{flag}: no {part:?} in {}", ended.stderr);
