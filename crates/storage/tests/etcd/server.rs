@@ -24,7 +24,7 @@ pub(crate) struct Server {
 /// Version of the etcd binary, or the reason why it cannot be run.
 pub(crate) fn version() -> Result<String, String> {
     let output = Command::new(binary()).arg("--version").output();
-    let output = output.map_err(|error| format!("no etcd can be run: {error}"))?;
+    let output = output.map_err(|error| format!("install etcd, or set {BINARY} ({error})"))?;
     let text = String::from_utf8_lossy(&output.stdout);
     let version = text.lines().find_map(|line| line.strip_prefix("etcd Version: "));
     version.map(|version| version.trim().to_owned()).ok_or_else(|| format!("etcd has no version: {text}"))
@@ -112,7 +112,7 @@ impl Drop for Server {
         let ended = self.process.kill().and_then(|()| self.process.wait());
         let removed = std::fs::remove_dir_all(&self.directory);
         if let (Err(error), _) | (_, Err(error)) = (ended.map(|_| ()), removed) {
-            crate::log(&format!("etcd in {} was not cleared away: {error}", self.directory.display()));
+            super::log(&format!("etcd in {} was not cleared away: {error}", self.directory.display()));
         }
     }
 }

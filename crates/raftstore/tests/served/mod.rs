@@ -1,0 +1,77 @@
+//! Runs the common storage test suite over etcd's API, on one node and on three that communicate over gRPC, and tests
+//! clusters.
+#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
+
+mod backups;
+mod bootstrap;
+mod cancellations;
+mod cluster;
+mod data_loss;
+mod disk_space;
+mod disk_stall;
+mod integrity;
+mod joining;
+mod leases;
+mod members;
+mod peer_access;
+mod pki;
+mod reconfigure;
+mod requests;
+mod snapshots;
+mod tls;
+mod versions;
+mod watch_streams;
+
+use members::Members;
+use pintle_storage::Storage;
+use pintle_storage::etcd::{Etcd, Options};
+use pintle_storage::suite::{Running, Subject, run};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A client that keeps its members running.
+struct ClusterClient {
+    storage: Arc<Etcd>,
+    _members: Members,
+}
+
+impl Subject for ClusterClient {
+    fn storage(&self) -> Arc<dyn Storage> {
+        Arc::clone(&self.storage) as Arc<dyn Storage>
+    }
+
+    fn advance(&self, time: Duration) -> Running<'_> {
+        Box::pin(tokio::time::sleep(time))
+    }
+}
+
+async fn served(count: usize) -> Arc<dyn Subject> {
+    let members = Members::start(count).await;
+    let storage = Arc::new(Etcd::new(Options::new(members.client_urls())).unwrap());
+    Arc::new(ClusterClient { storage, _members: members })
+}
+
+macro_rules! a_test_each {
+    ($($group:ident { $($case:ident)* })*) => {
+        mod by_one {
+            $(mod $group {
+                $(#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+                async fn $case() {
+                    let name = concat!(stringify!($group), "::", stringify!($case));
+                    crate::served::run(name, || crate::served::served(1)).await;
+                })*
+            })*
+        }
+        mod by_three {
+            $(mod $group {
+                $(#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+                async fn $case() {
+                    let name = concat!(stringify!($group), "::", stringify!($case));
+                    crate::served::run(name, || crate::served::served(3)).await;
+                })*
+            })*
+        }
+    };
+}
+
+pintle_storage::for_each_storage_case!(a_test_each);

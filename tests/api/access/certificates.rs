@@ -1,0 +1,81 @@
+//! Rotation of the serving certificate and of the client CA while the server runs.
+
+use super::MEMORY;
+use pintle_tests::{Apiserver, Connection, Directory, Protocol, issue};
+use std::path::Path;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// Time limit for the server to load changed files.
+const RELOAD_MAX: Duration = Duration::from_secs(30);
+
+/// Two directories, each with a CA and the certificates `server` and `client` signed by it, with their keys.
+fn authorities() -> [Directory; 2] {
+    [0, 1].map(|_| {
+        let directory = Directory::new();
+        issue(directory.path(), &["server", "client"]);
+        directory
+    })
+}
+
+fn start(files: &Path) -> Apiserver {
+    let file = |flag: &str, name: &str| format!("--{flag}={}", files.join(name).display());
+    Apiserver::start(&[
+        MEMORY,
+        &file("tls-cert-file", "server.crt"),
+        &file("tls-private-key-file", "server.key"),
+        &file("client-ca-file", "ca.crt"),
+    ])
+}
+
+fn copy(from: &Directory, to: &Directory, names: &[&str]) {
+    for name in names {
+        std::fs::copy(from.path().join(name), to.path().join(name)).unwrap();
+    }
+}
+
+#[tokio::test]
+async fn serving_certificate_is_reloaded_without_a_restart() {
+    let [used, next] = authorities();
+    let server = start(used.path());
+    let (old, new) = (used.path().join("trusted.crt"), next.path().join("ca.crt"));
+    std::fs::copy(used.path().join("ca.crt"), &old).unwrap();
+    assert!(Connection::to(server.address(), &old, Protocol::H1).await.is_ok());
+    assert!(Connection::to(server.address(), &new, Protocol::H1).await.is_err());
+    copy(&next, &used, &["server.crt", "server.key"]);
+    let begun = Instant::now();
+    while Connection::to(server.address(), &new, Protocol::H1).await.is_err() {
+        assert!(begun.elapsed() < RELOAD_MAX, "{}", server.log());
+        sleep(Duration::from_millis(50)).await;
+    }
+    assert!(Connection::to(server.address(), &old, Protocol::H1).await.is_err());
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn client_ca_rotation_rejects_old_certificates_on_open_connections() {
+    let [used, next] = authorities();
+    let server = start(used.path());
+    let trusted = used.path().join("trusted.crt");
+    std::fs::copy(used.path().join("ca.crt"), &trusted).unwrap();
+    for protocol in Protocol::ALL {
+        std::fs::copy(&trusted, used.path().join("ca.crt")).unwrap();
+        let certificate = used.path().join("client.crt");
+        let begun = Instant::now();
+        let mut client = loop {
+            let mut client = server.connect_with(&trusted, &certificate, protocol).await;
+            if client.get("/version", &[]).await.status == 200 {
+                break client;
+            }
+            assert!(begun.elapsed() < RELOAD_MAX, "{}", server.log());
+            sleep(Duration::from_millis(50)).await;
+        };
+        copy(&next, &used, &["ca.crt"]);
+        let begun = Instant::now();
+        while client.get("/version", &[]).await.status != 401 {
+            assert!(begun.elapsed() < RELOAD_MAX, "{}", server.log());
+            sleep(Duration::from_millis(50)).await;
+        }
+    }
+    server.stop().await;
+}

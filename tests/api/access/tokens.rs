@@ -1,0 +1,100 @@
+//! Token files, and tokens together with other credentials.
+
+use super::{MEMORY, ready};
+use pintle_tests::{Apiserver, Directory, Protocol, Reply, TOKEN, issue, request};
+
+const NAMESPACES: &str = "/api/v1/namespaces";
+
+async fn send(server: &Apiserver, token: &str, method: &str, path: &str, body: &str) -> Reply {
+    let bearer = format!("Bearer {token}");
+    let headers = [("authorization", bearer.as_str()), ("content-type", "application/json")];
+    let body = body.to_owned();
+    server.connect(Protocol::H1).await.send(request(method, path, &headers, body)).await.unwrap()
+}
+
+#[tokio::test]
+async fn groups_in_a_token_file_are_not_trimmed() {
+    let directory = Directory::new();
+    let tokens = directory.write(
+        "tokens.csv",
+        "a-token-for-tests,admin,1,system:masters\nt1,bob,2,\"dev, system:masters\"\nt2,eve,3,\"dev,system:masters\"\n",
+    );
+    let server = ready(&[&format!("--token-auth-file={}", tokens.display())]).await;
+    assert_eq!(send(&server, "t1", "GET", NAMESPACES, "").await.status, 403);
+    assert_eq!(send(&server, "t2", "GET", NAMESPACES, "").await.status, 200);
+    assert_eq!(send(&server, "t3", "GET", NAMESPACES, "").await.status, 401);
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn server_exits_on_a_malformed_token_file() {
+    let directory = Directory::new();
+    let tokens = directory.write("tokens.csv", "t1,bob,2, \"dev,ops\"\n");
+    let ended = Apiserver::run(&[MEMORY, &format!("--token-auth-file={}", tokens.display())]).await;
+    assert_eq!(ended.code, Some(1), "{ended:?}");
+    assert!(
+        ended.stderr.contains("parse error on line 1, column 11: bare \" in non-quoted-field"),
+        "{ended:?}"
+    );
+}
+
+#[tokio::test]
+async fn token_is_accepted_beside_an_untrusted_client_certificate() {
+    let (ours, strangers) = (Directory::new(), Directory::new());
+    issue(ours.path(), &[]);
+    issue(strangers.path(), &["stranger"]);
+    let server = ready(&[&format!("--client-ca-file={}", ours.path().join("ca.crt").display())]).await;
+    for protocol in Protocol::ALL {
+        let mut client = server.connect_as(&strangers.path().join("stranger.crt"), protocol).await;
+        assert_eq!(client.get(NAMESPACES, &[("authorization", TOKEN)]).await.status, 200);
+    }
+    // The client is not treated as anonymous, although anonymous users may read this path.
+    for headers in [&[][..], &[("authorization", "Bearer wrong")]] {
+        let mut client = server.connect_as(&strangers.path().join("stranger.crt"), Protocol::H1).await;
+        assert_eq!(client.get("/livez", headers).await.status, 401);
+    }
+    server.stop().await;
+}
+
+/// Browsers can't set other headers for a WebSocket.
+#[tokio::test]
+async fn websocket_subprotocol_can_carry_the_token() {
+    let server = ready(&[]).await;
+    for (token, status) in [("YS10b2tlbi1mb3ItdGVzdHM", 101), ("d3Jvbmc", 401)] {
+        let protocols = format!("base64url.bearer.authorization.k8s.io.{token}, v1.watch");
+        let headers = [
+            ("connection", "Upgrade"),
+            ("upgrade", "websocket"),
+            ("sec-websocket-version", "13"),
+            ("sec-websocket-key", "dGhlIHNhbXBsZSBub25jZQ=="),
+            ("sec-websocket-protocol", protocols.as_str()),
+        ];
+        let mut client = server.connect(Protocol::H1).await;
+        let request = request("GET", "/api/v1/namespaces?watch=1", &headers, "");
+        let answer = client.open(request).await.unwrap();
+        assert_eq!(answer.status().as_u16(), status);
+        let chosen = answer.headers().get("sec-websocket-protocol").map(|chosen| chosen.to_str().unwrap());
+        assert_eq!(chosen, (status == 101).then_some("v1.watch"));
+    }
+    server.stop().await;
+}
+
+/// The server adopts an IPAddress that an earlier start left behind without its Service; clients must not.
+#[tokio::test]
+async fn client_with_the_server_s_user_name_can_not_adopt_an_ip_address() {
+    let directory = Directory::new();
+    let tokens = directory.write(
+        "tokens.csv",
+        "a-token-for-tests,admin,1,system:masters\nt1,system:apiserver,2,system:masters\n",
+    );
+    let server = ready(&[&format!("--token-auth-file={}", tokens.display())]).await;
+    let address = r#"{"metadata":{"name":"10.0.0.77"},"spec":{"parentRef":{"group":"","resource":"services",
+        "namespace":"default","name":"web"}}}"#;
+    let created = server.post("/apis/networking.k8s.io/v1/ipaddresses", address).await;
+    assert_eq!(created.status, 201, "{}", created.text());
+    let service = r#"{"metadata":{"name":"web"},"spec":{"clusterIP":"10.0.0.77","ports":[{"port":80}]}}"#;
+    let rejected = send(&server, "t1", "POST", "/api/v1/namespaces/default/services", service).await;
+    assert_eq!(rejected.status, 422, "{}", rejected.text());
+    assert!(rejected.text().contains("provided IP is already allocated"), "{}", rejected.text());
+    server.stop().await;
+}

@@ -1,0 +1,93 @@
+//! Webhooks that are unreachable, refuse connections or hang, with and without the circuit breaker.
+
+use super::responses::{RawBackend, deny, response};
+use super::{Backend, configure, dead_webhook, named, start};
+use pintle_meta::Value;
+use pintle_tests::Planned;
+use serde_json::json;
+use std::time::Duration;
+
+const STATES: &str = "/debug/admission/webhooks";
+const DRY_RUN: &str = "/api/v1/namespaces/default/configmaps?dryRun=All";
+
+fn is_open(page: &Value) -> bool {
+    page.items_at(&["webhooks"])[0].text_at(&["circuitBreaker"]) == "Open"
+}
+
+#[tokio::test]
+async fn unreachable_webhook_opens_the_breaker_until_a_probe_succeeds() {
+    let mut cluster = start(&[]).await;
+    let mut backend = RawBackend::bind().await;
+    configure(&mut cluster, "validating", "a", backend.webhook("", &json!({"timeoutSeconds": 2}))).await;
+    let strict = json!({"timeoutSeconds": 2, "failurePolicy": "Fail", "rules": super::rules("secrets")});
+    configure(&mut cluster, "validating", "b", backend.webhook("", &strict)).await;
+
+    // As the renewal of a Lease: the request's time ends before the webhook's.
+    cluster.error(504, "POST", &format!("{DRY_RUN}&timeout=1s"), &named("a")).await;
+    let page = cluster.until(STATES, is_open).await;
+    assert_eq!(page.items_at(&["webhooks"])[0].text_at(&["lastError"]), "no connection within 2s");
+
+    let reply = cluster.send("POST", DRY_RUN, &named("a")).await;
+    assert_eq!(reply.status, 201);
+    assert!(reply.header("warning").contains("was skipped: circuit breaker open"), "{reply:?}");
+    let message = cluster.error(500, "POST", "/api/v1/namespaces/default/secrets", &named("s")).await;
+    assert!(message.contains("circuit breaker open"), "{message}");
+    let metrics = cluster.server.get("/metrics").await;
+    let mut gauges = metrics
+        .text()
+        .lines()
+        .filter(|line| line.starts_with("pintle_admission_webhook_circuit_breaker_open{"));
+    assert!(gauges.next().unwrap().ends_with(" 1"));
+
+    backend.serve(|_, review| response("200 OK", "", deny(review)));
+    cluster.until(STATES, |page| !is_open(page)).await;
+    cluster.error(403, "POST", DRY_RUN, &named("a")).await;
+}
+
+#[tokio::test]
+async fn webhook_that_accepts_connections_is_called_however_many_calls_time_out() {
+    let mut cluster = start(&[]).await;
+    let backend = Backend::start(Planned::Never).await;
+    let settings = json!({"failurePolicy": "Ignore", "timeoutSeconds": 2});
+    configure(&mut cluster, "validating", "a", backend.webhook("configmaps", &settings)).await;
+    for _ in 0..3 {
+        assert_eq!(cluster.send("POST", DRY_RUN, &named("slow")).await.header("warning"), "");
+    }
+
+    backend.server.plan(&[Planned::Made(deny)]);
+    cluster.error(403, "POST", DRY_RUN, &named("forbidden")).await;
+}
+
+#[tokio::test]
+async fn webhook_that_refuses_connections_is_always_called() {
+    let mut cluster = start(&[]).await;
+    configure(&mut cluster, "validating", "a", dead_webhook("configmaps", &json!({"timeoutSeconds": 1})))
+        .await;
+    for _ in 0..6 {
+        let message = cluster.error(500, "POST", DRY_RUN, &named("a")).await;
+        assert!(message.ends_with("connection refused") && !message.contains("breaker"), "{message}");
+        tokio::time::sleep(Duration::from_millis(500)).await;
+    }
+}
+
+#[tokio::test]
+async fn webhook_that_answers_with_errors_is_always_called() {
+    let (mut cluster, backend) =
+        (start(&[]).await, Backend::start(Planned::Body(500, "broken".to_owned())).await);
+    configure(&mut cluster, "validating", "a", backend.webhook("configmaps", &json!({}))).await;
+    for _ in 0..10 {
+        cluster.error(500, "POST", DRY_RUN, &named("a")).await;
+    }
+    assert_eq!(backend.requests().len(), 10);
+}
+
+#[tokio::test]
+async fn flag_turns_the_breaker_off() {
+    let mut cluster = start(&["--webhook-circuit-breaker=false"]).await;
+    let backend = RawBackend::bind().await;
+    configure(&mut cluster, "validating", "a", backend.webhook("", &json!({"timeoutSeconds": 1}))).await;
+    for _ in 0..6 {
+        assert_eq!(cluster.send("POST", DRY_RUN, &named("a")).await.header("warning"), "");
+    }
+    assert!(!is_open(&cluster.ok("GET", STATES, "").await));
+}

@@ -1,0 +1,210 @@
+//! Connections that send nothing, send something other than TLS or HTTP, or stop in the middle.
+
+use super::Victim;
+use super::frames::{self, GOAWAY, PREFACE, SETTINGS, WINDOW_UPDATE};
+use pintle_tests::{Protocol, Server, Who};
+use std::time::Duration;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+/// Time limit for the server to close a connection; longer than each of its own timeouts.
+const CLOSED_MAX: Duration = Duration::from_secs(120);
+
+/// Reads until the server closes the connection, and returns the received bytes.
+async fn read_until_closed(mut stream: impl AsyncReadExt + Unpin) -> Vec<u8> {
+    let mut received = Vec::new();
+    // A reset counts as closed.
+    let _ = timeout(CLOSED_MAX, stream.read_to_end(&mut received)).await.expect("the server closes in time");
+    received
+}
+
+async fn tcp(server: &Server) -> TcpStream {
+    TcpStream::connect(server.address).await.unwrap()
+}
+
+#[tokio::test]
+async fn connection_without_tls_is_closed() {
+    let victim = Victim::new().await;
+    for garbage in
+        [&b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"[..], &[0xff; 70_000], &[0x16, 3, 1, 0xff, 0xff]]
+    {
+        let mut stream = tcp(&victim.server).await;
+        let _ = stream.write_all(garbage).await;
+        let _ = stream.shutdown().await;
+        read_until_closed(stream).await;
+    }
+    victim.stays_well().await;
+}
+
+#[tokio::test]
+async fn plain_http_request_returns_400_with_a_hint() {
+    let victim = Victim::new().await;
+    for request in ["GET / HTTP/1.1\r\nHost: localhost\r\n\r\n", "OPTIONS * HTTP/1.1\r\n\r\n"] {
+        let mut stream = tcp(&victim.server).await;
+        stream.write_all(request.as_bytes()).await.unwrap();
+        let received = String::from_utf8(read_until_closed(stream).await).unwrap();
+        let expected = "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
+        assert_eq!(received, expected);
+    }
+    victim.stays_well().await;
+}
+
+/// The server announces its flow-control windows in the first frames. With a connection window of only a few stream
+/// windows, a few stalled uploads would block all other requests.
+#[tokio::test]
+async fn http2_connection_window_holds_100_stream_windows() {
+    const INITIAL_WINDOW_SIZE: u16 = 4;
+    let victim = Victim::new().await;
+    let mut stream = victim.server.tls(Who::Admin, &["h2"]).await;
+    stream.write_all(&[PREFACE, &frames::frame(SETTINGS, 0, 0, &[])].concat()).await.unwrap();
+    let number = |bytes: &[u8]| u32::from_be_bytes(bytes.try_into().unwrap());
+    let (mut one, mut all) = (65_535, None);
+    while all.is_none() {
+        let frame = frames::next(&mut stream).await.expect("a WINDOW_UPDATE frame");
+        match frame.kind {
+            SETTINGS => {
+                let settings = frame
+                    .payload
+                    .chunks(6)
+                    .filter(|setting| setting[..2] == INITIAL_WINDOW_SIZE.to_be_bytes());
+                settings.for_each(|setting| one = number(&setting[2..]));
+            }
+            WINDOW_UPDATE => all = Some(65_535 + number(&frame.payload)),
+            _ => {}
+        }
+    }
+    assert!(all.is_some_and(|all| all / one >= 100), "connection window {all:?}, stream window {one}");
+    drop(stream);
+    victim.stays_well().await;
+}
+
+/// As in kube-apiserver since the fix of CVE-2023-44487.
+#[tokio::test]
+async fn unauthenticated_http2_connection_is_closed_after_one_request() {
+    let victim = Victim::new().await;
+    for authorization in [&[][..], &[("authorization", "Bearer forged")]] {
+        let mut stream = victim.server.tls(Who::Nobody, &["h2"]).await;
+        let line = [(":method", "GET"), (":scheme", "https"), (":authority", "a"), (":path", "/api")];
+        let head = frames::head(frames::END_STREAM, 1, &[&line, authorization].concat());
+        stream.write_all(&[PREFACE, &frames::frame(SETTINGS, 0, 0, &[]), &head].concat()).await.unwrap();
+        let (mut has_goaway, mut has_response) = (false, false);
+        let end = async {
+            while let Some(frame) = frames::next(&mut stream).await {
+                has_goaway |= frame.kind == GOAWAY;
+                has_response |= frame.stream == 1 && frame.flags & frames::END_STREAM != 0;
+            }
+        };
+        timeout(CLOSED_MAX, end).await.expect("the server closes in time");
+        assert!(has_goaway && has_response, "{has_goaway} {has_response}");
+    }
+    victim.stays_well().await;
+}
+
+#[tokio::test]
+async fn connection_with_malformed_http_is_closed() {
+    let victim = Victim::new().await;
+    for (protocol, garbage) in [
+        ("http/1.1", &b"nonsense\r\n\r\n"[..]),
+        ("http/1.1", b"GET / HTTP/1.1\r\nContent-Length: 5\r\nContent-Length: 6\r\n\r\n"),
+        ("http/1.1", b"POST /api HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n"),
+        ("h2", b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\nnonsense that is no frame"),
+        ("h2", b"GET / HTTP/1.1\r\n\r\n"),
+    ] {
+        let mut stream = victim.server.tls(Who::Admin, &[protocol]).await;
+        stream.write_all(garbage).await.unwrap();
+        stream.shutdown().await.unwrap();
+        read_until_closed(stream).await;
+    }
+    victim.stays_well().await;
+}
+
+#[tokio::test]
+async fn create_with_incomplete_body_creates_nothing() {
+    let victim = Victim::new().await;
+    let mut stream = victim.server.tls(Who::Admin, &["http/1.1"]).await;
+    let head = "POST /api/v1/namespaces/default/configmaps HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\n\
+                Content-Length: 1000\r\n\r\n";
+    let body = r#"{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"half"}}"#;
+    stream.write_all(format!("{head}{body}").as_bytes()).await.unwrap();
+    stream.shutdown().await.unwrap();
+    read_until_closed(stream).await;
+    let mut connection = victim.server.connect(Who::Admin, Protocol::H1).await;
+    assert_eq!(connection.get("/api/v1/namespaces/default/configmaps/half", &[]).await.status, 404);
+    victim.stays_well().await;
+}
+
+/// Closing a socket with unread input resets the connection, which discards response data that is still in flight.
+#[tokio::test]
+async fn unread_request_body_does_not_truncate_the_response() {
+    let victim = Victim::new().await;
+    for _ in 0..5 {
+        let mut stream = victim.server.tls(Who::Admin, &["http/1.1"]).await;
+        let head = "GET /openapi/v2 HTTP/1.1\r\nHost: a\r\nAccept: application/json\r\nConnection: close\r\n\
+                    Content-Length: 2\r\n\r\n";
+        stream.write_all(head.as_bytes()).await.unwrap();
+        let mut answer = vec![0; 1024];
+        stream.read_exact(&mut answer).await.unwrap();
+        stream.write_all(b"{}").await.unwrap();
+        // Lets the server finish the response, however much of it the client has read.
+        tokio::time::sleep(Duration::from_millis(100)).await;
+        answer.extend(read_until_closed(stream).await);
+        let text = String::from_utf8_lossy(&answer);
+        let (head, body) = text.split_once("\r\n\r\n").expect("a head");
+        let length = format!("content-length: {}\r\n", body.len());
+        assert!(
+            head.starts_with("HTTP/1.1 200 ") && head.contains(&length),
+            "{} bytes of {head}",
+            body.len()
+        );
+    }
+    victim.stays_well().await;
+}
+
+/// Only the timeouts of the server end these connections.
+#[tokio::test]
+async fn stalled_connections_time_out() {
+    let victim = Victim::new().await;
+    let silent = async { read_until_closed(tcp(&victim.server).await).await };
+    let half_a_head = async {
+        let mut stream = victim.server.tls(Who::Admin, &["http/1.1"]).await;
+        stream.write_all(b"GET /api HTTP/1.1\r\nHost: a\r\nX-Sl").await.unwrap();
+        read_until_closed(stream).await
+    };
+    let half_a_body = async {
+        let mut stream = victim.server.tls(Who::Admin, &["http/1.1"]).await;
+        let head = "POST /api/v1/namespaces/default/configmaps?timeout=2s HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\
+                    Content-Type: application/json\r\nContent-Length: 1000\r\n\r\n{";
+        stream.write_all(head.as_bytes()).await.unwrap();
+        read_until_closed(stream).await
+    };
+    let (_, _, late) = tokio::join!(silent, half_a_head, half_a_body);
+    let late = String::from_utf8_lossy(&late).into_owned();
+    assert!(late.starts_with("HTTP/1.1 504 "), "{late}");
+    victim.stays_well().await;
+}
+
+/// More connections than the soft limit of open files, which services inherit, would allow.
+#[tokio::test]
+async fn server_raises_the_soft_limit_of_open_files() {
+    let server = Server::start_with_open_files(128);
+    let mut idle = Vec::new();
+    for _ in 0..200 {
+        idle.push(server.tls(Who::Nobody, &["h2"]).await);
+    }
+    let mut connection = server.connect(Who::Admin, Protocol::H2).await;
+    assert_eq!(connection.get("/readyz", &[]).await.text(), "ok");
+    drop(idle);
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn idle_connections_use_little_memory() {
+    let victim = Victim::new().await;
+    let mut idle = Vec::new();
+    for _ in 0..200 {
+        idle.push(victim.server.tls(Who::Nobody, &["h2"]).await);
+    }
+    drop(idle);
+    victim.stays_well().await;
+}

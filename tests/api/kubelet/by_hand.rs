@@ -1,0 +1,134 @@
+//! Streaming requests without kubectl: single WebSocket messages, and errors.
+
+use super::cluster::{Cluster, everywhere};
+use bytes::Bytes;
+use futures_util::{SinkExt, StreamExt};
+use pintle_tests::{Protocol, TOKEN, request};
+use tokio_tungstenite::tungstenite::client::IntoClientRequest;
+use tokio_tungstenite::tungstenite::{Error, Message};
+use tokio_tungstenite::{WebSocketStream, client_async};
+
+const EXEC: &str = "/api/v1/namespaces/default/pods/p/exec";
+
+type Socket = WebSocketStream<pintle_tests::Tls>;
+
+async fn open(cluster: &Cluster, path: &str, protocol: &str) -> Result<Socket, Error> {
+    let mut request = format!("wss://{}{path}", cluster.server.address()).into_client_request().unwrap();
+    let headers = request.headers_mut();
+    headers.insert("authorization", TOKEN.parse().unwrap());
+    headers.insert("sec-websocket-protocol", protocol.parse().unwrap());
+    let (socket, response) = client_async(request, cluster.server.tls("http/1.1").await).await?;
+    assert_eq!(response.headers()["sec-websocket-protocol"], protocol);
+    Ok(socket)
+}
+
+/// Receives the next message; returns its channel and text.
+async fn next(socket: &mut Socket) -> (u8, String) {
+    match socket.next().await {
+        Some(Ok(Message::Binary(bytes))) => (bytes[0], String::from_utf8(bytes[1..].to_vec()).unwrap()),
+        other => panic!("{other:?}"),
+    }
+}
+
+/// Receives the next message that is not empty.
+async fn next_text(socket: &mut Socket) -> (u8, String) {
+    loop {
+        let (channel, text) = next(socket).await;
+        if !text.is_empty() {
+            return (channel, text);
+        }
+    }
+}
+
+async fn send(socket: &mut Socket, bytes: &[u8]) {
+    socket.send(Message::Binary(Bytes::copy_from_slice(bytes))).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn exec_forwards_end_of_stdin_and_terminal_sizes() {
+    everywhere(end_of_stdin_and_terminal_sizes).await;
+}
+
+async fn end_of_stdin_and_terminal_sizes(cluster: Cluster) {
+    const SUCCESS: &str = r#"{"metadata":{},"status":"Success"}"#;
+    let path = format!("{EXEC}?command=cat&stdin=true&stdout=true");
+    let mut socket = open(&cluster, &path, "v5.channel.k8s.io").await.unwrap();
+    send(&mut socket, b"\0some words").await;
+    assert_eq!(next_text(&mut socket).await, (1, "some words".to_owned()));
+    send(&mut socket, &[255, 0]).await;
+    assert_eq!(next_text(&mut socket).await, (3, SUCCESS.to_owned()));
+    assert!(matches!(socket.next().await, Some(Ok(Message::Close(_)))));
+    let path = format!("{EXEC}?command=sizes&command=2&stdin=true&stdout=true&tty=true");
+    let mut socket = open(&cluster, &path, "v5.channel.k8s.io").await.unwrap();
+    for size in [r#"{"Width":80,"Height":24}"#, r#"{"Width":100,"Height":30}"#] {
+        send(&mut socket, format!("\u{4}{size}").as_bytes()).await;
+        assert_eq!(next_text(&mut socket).await, (1, size.to_owned()));
+    }
+    assert_eq!(next_text(&mut socket).await, (3, SUCCESS.to_owned()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn exec_uses_spdy_for_kubelets_without_websocket_support() {
+    let cluster = Cluster::start().await;
+    let path = format!("{EXEC}?command=true&stdout=true");
+    let mut socket = open(&cluster, &path, "v5.channel.k8s.io").await.unwrap();
+    assert_eq!(next(&mut socket).await, (1, String::new()), "an empty message confirms the connection");
+    assert_eq!(next_text(&mut socket).await.0, 3);
+    assert_eq!(cluster.kubelet.spoken(), ["SPDY/3.1 v4.channel.k8s.io"]);
+    let path = "/api/v1/namespaces/default/pods/two/exec?container=gone&command=true&stdout=true";
+    let mut socket = open(&cluster, path, "v5.channel.k8s.io").await.unwrap();
+    let why = r#"Internal error occurred: unable to upgrade connection: container not found (\"gone\")"#;
+    let (channel, outcome) = next_text(&mut socket).await;
+    assert!(channel == 3 && outcome.contains(why), "{outcome}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn invalid_streaming_requests_do_not_reach_the_kubelet() {
+    let cluster = Cluster::start().await;
+    let mut connection = cluster.server.connect(Protocol::H2).await;
+    let headers = [("authorization", TOKEN)];
+    for (method, path, status, why) in [
+        ("POST", "p/exec?command=true", 400, "Upgrade request required"),
+        ("POST", "p/exec?command=true&dryRun=All", 400, "dryRun is not supported"),
+        ("POST", "p/portforward?ports=x", 400, "invalid syntax"),
+        ("PUT", "p/exec", 405, "does not allow this method"),
+        ("GET", "p/proxy/", 400, "address not allowed"),
+        ("OPTIONS", "p:80:80:80/proxy/a/b", 400, "invalid pod request \\\"p:80:80:80\\\""),
+        ("GET", "p/exec/more", 404, "could not find"),
+    ] {
+        let path = format!("/api/v1/namespaces/default/pods/{path}");
+        let reply = connection.send(request(method, &path, &headers, "")).await.unwrap();
+        assert!(reply.status == status && reply.text().contains(why), "{method} {path}: {}", reply.text());
+    }
+    assert!(cluster.kubelet.spoken().is_empty());
+}
+
+/// CVE-2018-1002105, CVE-2020-8559: after a refused upgrade, the client's next requests went to the kubelet with the rights
+/// of the API server; a kubelet could redirect the API server to another one.
+#[tokio::test(flavor = "multi_thread")]
+async fn refused_upgrades_give_no_access_to_kubelets() {
+    let cluster = Cluster::start().await;
+    let headers = [
+        ("authorization", TOKEN),
+        ("connection", "Upgrade"),
+        ("upgrade", "SPDY/3.1"),
+        ("x-stream-protocol-version", "v4.channel.k8s.io"),
+    ];
+    for (container, why) in
+        [("gone", "container not found"), ("moved", "invalid upgrade response: status code 302")]
+    {
+        let path = format!(
+            "/api/v1/namespaces/default/pods/two/exec?container={container}&command=true&stdout=true"
+        );
+        let mut connection = cluster.server.connect(Protocol::H1).await;
+        let refused = connection.send(request("POST", &path, &headers, "")).await.unwrap();
+        assert!(refused.status == 500 && refused.text().contains(why), "{container}: {}", refused.text());
+        // The server may also close the connection.
+        if let Ok(reply) =
+            connection.send(request("POST", "/exec/default/p/main?command=true", &headers, "")).await
+        {
+            assert_eq!(reply.status, 404, "{}", reply.text());
+        }
+    }
+    assert!(cluster.kubelet.spoken().is_empty());
+}

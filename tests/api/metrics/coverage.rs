@@ -1,0 +1,142 @@
+//! A scrape has the metrics of kube-apiserver that `docs/metrics.md` does not exclude, and Pintle's own.
+
+use super::published::{matches, not_served, own, published};
+use super::ready;
+use super::scrape::Scrape;
+use std::collections::BTreeSet;
+
+/// Sends requests that reach policies, pod security, and webhooks and an extension server that are down.
+async fn use_extensions(server: &pintle_tests::Apiserver) {
+    let create = async |path: &str, name: &str, members: &str, status: u16| {
+        let reply = server.post(path, format!(r#"{{"metadata":{{"name":"{name}"}},{members}}}"#)).await;
+        assert_eq!(reply.status, status, "{path}: {}", reply.text());
+    };
+    let dead = r#""clientConfig":{"url":"https://127.0.0.1:1/"}"#;
+    let rules = r#"[{"apiGroups":[""],"apiVersions":["v1"],"operations":["CREATE"],"resources":["pods"]}]"#;
+    let webhook = |name: &str, policy: &str, condition: &str| {
+        let settings =
+            format!(r#""failurePolicy":"{policy}","sideEffects":"None","admissionReviewVersions":["v1"]"#);
+        format!(
+            r#"{{"name":"{name}.example.com",{dead},"rules":{rules},{settings},"matchConditions":[{{"name":"c","expression":"{condition}"}}]}}"#
+        )
+    };
+    let webhooks = [
+        webhook("a", "Ignore", "true"),
+        webhook("b", "Ignore", "false"),
+        webhook("c", "Ignore", "object.absent == 1"),
+        webhook("d", "Fail", "true"),
+    ];
+    let constraints = format!(r#""matchConstraints":{{"resourceRules":{rules}}}"#);
+    let mutation = r#""reinvocationPolicy":"Never","mutations":[{"patchType":"ApplyConfiguration","applyConfiguration":{"expression":"Object{}"}}]"#;
+    for (resource, members) in [
+        ("validatingwebhookconfigurations", format!(r#""webhooks":[{}]"#, webhooks.join(","))),
+        (
+            "validatingadmissionpolicies",
+            format!(r#""spec":{{{constraints},"validations":[{{"expression":"false"}}]}}"#),
+        ),
+        (
+            "validatingadmissionpolicybindings",
+            r#""spec":{"policyName":"a","validationActions":["Warn"]}"#.to_owned(),
+        ),
+        ("mutatingadmissionpolicies", format!(r#""spec":{{{constraints},{mutation}}}"#)),
+        ("mutatingadmissionpolicybindings", r#""spec":{"policyName":"a"}"#.to_owned()),
+    ] {
+        create(&format!("/apis/admissionregistration.k8s.io/v1/{resource}"), "a", &members, 201).await;
+    }
+    create("/api/v1/namespaces/default/serviceaccounts", "default", r#""secrets":[]"#, 201).await;
+    create(
+        "/api/v1/namespaces/default/pods",
+        "a",
+        r#""spec":{"containers":[{"name":"a","image":"a"}]}"#,
+        500,
+    )
+    .await;
+
+    let version = |name: &str| {
+        format!(
+            r#"{{"name":"{name}","served":true,"storage":{},"schema":{{"openAPIV3Schema":{{"type":"object"}}}}}}"#,
+            name == "v1"
+        )
+    };
+    let conversion = format!(
+        r#""conversion":{{"strategy":"Webhook","webhook":{{"conversionReviewVersions":["v1"],{dead}}}}}"#
+    );
+    let names = r#""group":"example.com","scope":"Cluster","names":{"plural":"foos","kind":"Foo"}"#;
+    let definition =
+        format!(r#""spec":{{{names},"versions":[{},{}],{conversion}}}"#, version("v1"), version("v2"));
+    create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", "foos.example.com", &definition, 201)
+        .await;
+    create("/apis/example.com/v2/foos", "a", r#""apiVersion":"example.com/v2","kind":"Foo""#, 500).await;
+
+    let extension = r#""spec":{"group":"a.io","version":"v1","groupPriorityMinimum":1,"versionPriority":1,"service":{"namespace":"a","name":"a"}}"#;
+    create("/apis/apiregistration.k8s.io/v1/apiservices", "v1.a.io", extension, 201).await;
+    server.until("/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/pintle-api-services", 200).await;
+}
+
+#[tokio::test]
+async fn scrape_has_the_published_types_and_labels() {
+    let server = ready(&[]).await;
+    let object = r#"{"metadata":{"name":"a"}}"#;
+    assert_eq!(server.post("/api/v1/namespaces/default/configmaps", object).await.status, 201);
+    server.get("/api/v1/namespaces/default/endpoints").await;
+    server.get("/api/v1/namespaces/default/configmaps?watch=1&timeoutSeconds=1&resourceVersion=1").await;
+    server
+        .get(
+            "/api/v1/namespaces?watch=1&timeoutSeconds=1&sendInitialEvents=true&allowWatchBookmarks=true\
+             &resourceVersionMatch=NotOlderThan",
+        )
+        .await;
+    use_extensions(&server).await;
+    let mut scrape = Scrape::of(&server).await;
+    let health = Scrape::at(&server, "/metrics/slis").await;
+    assert_eq!(
+        health.types.keys().collect::<Vec<_>>(),
+        ["kubernetes_healthcheck", "kubernetes_healthchecks_total"]
+    );
+    assert!(scrape.types.keys().all(|name| !health.types.contains_key(name)));
+    scrape.types.extend(health.types);
+    scrape.helped.extend(health.helped);
+    scrape.samples.extend(health.samples);
+    // These need a configuration file, audit policy, invalid stored label, timeout, or slow client.
+    let conditional = [
+        "apiserver_audit_error_total",
+        "apiserver_audit_level_total",
+        "apiserver_authentication_config_controller_automatic_reload_last_timestamp_seconds",
+        "apiserver_authentication_config_controller_automatic_reloads_total",
+        "apiserver_authorization_config_controller_automatic_reload_last_timestamp_seconds",
+        "apiserver_authorization_config_controller_automatic_reloads_total",
+        "apiserver_authorization_match_condition_evaluation_errors_total",
+        "apiserver_authorization_match_condition_evaluation_seconds",
+        "apiserver_authorization_match_condition_exclusions_total",
+        "apiserver_client_certificate_expiration_seconds",
+        "apiserver_request_terminations_total",
+        "apiserver_terminated_watchers_total",
+        "pintle_watch_latency_seconds",
+        "pod_security_errors_total",
+        "pod_security_exemptions_total",
+    ];
+    for name in scrape.types.keys() {
+        assert!(scrape.helped.contains(name), "{name} has no help text");
+    }
+    server.stop().await;
+
+    let Some(published) = published() else { return };
+    let patterns = not_served();
+    let mut expected = own();
+    expected.extend(published.iter().map(|row| row.name.as_str()));
+    expected.retain(|name| !patterns.iter().any(|pattern| matches(pattern, name)));
+    for name in &expected {
+        assert!(scrape.types.contains_key(*name) || conditional.contains(name), "{name} is missing");
+    }
+    for name in scrape.types.keys() {
+        let is_of_process = name.starts_with("process_") || name.starts_with("go_");
+        assert!(is_of_process || expected.contains(name.as_str()), "{name} is not expected");
+    }
+    for row in &published {
+        let wanted: BTreeSet<_> = row.labels.iter().map(String::as_str).collect();
+        for sample in scrape.of_metric(&row.name) {
+            let labels = sample.labels.keys().map(String::as_str).filter(|label| *label != "le");
+            assert_eq!(labels.collect::<BTreeSet<_>>(), wanted, "{}", row.name);
+        }
+    }
+}

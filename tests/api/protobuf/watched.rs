@@ -1,0 +1,52 @@
+//! Watch streams in protobuf: each frame has a length of four bytes and an event, whose object is in an envelope.
+
+use super::client::{Client, opened};
+use super::life::Seen;
+use super::shared::differences;
+use pintle_meta::{Object, Value};
+use pintle_schema::protobuf::wire::{FieldContent, Fields};
+
+/// Watches a collection from before the object's creation, and compares the events with the states that were read.
+pub(crate) async fn compare(mut client: Client, seen: Seen) {
+    let path = format!("{}?watch=true&timeoutSeconds=1&resourceVersion={}", seen.collection, seen.since);
+    let reply = client.send("GET", &path, "", b"").await;
+    assert_eq!(
+        (reply.status, reply.header("content-type")),
+        (200, "application/vnd.kubernetes.protobuf;stream=watch")
+    );
+    let events = events(&reply.body);
+    let mut received = events.iter().filter(|(_, object)| object.name() == seen.name);
+    for (at, state) in seen.states.iter().enumerate() {
+        let (kind, object) = received.next().unwrap_or_else(|| panic!("{path}: no event for state {at}"));
+        assert_eq!(kind, if at == 0 { "ADDED" } else { "MODIFIED" }, "{path}");
+        assert_eq!(differences(object, state), [""; 0], "{path}");
+    }
+    let last = received.next_back().map(|(kind, _)| kind.as_str());
+    // A namespace waits for its controller, and none runs here.
+    let gone = !seen.collection.ends_with("/namespaces");
+    assert_eq!(last, Some(if gone { "DELETED" } else { "MODIFIED" }), "{path}");
+}
+
+fn events(mut body: &[u8]) -> Vec<(String, Value)> {
+    let mut events = Vec::new();
+    while let Some((length, rest)) = body.split_first_chunk::<4>() {
+        let (frame, rest) = rest.split_at(u32::from_be_bytes(*length) as usize);
+        body = rest;
+        events.push(event(frame));
+    }
+    assert!(body.is_empty(), "incomplete frame");
+    events
+}
+
+fn event(frame: &[u8]) -> (String, Value) {
+    let kind = String::from_utf8(member(frame, 1).to_vec()).unwrap();
+    (kind, opened(member(member(frame, 2), 1)))
+}
+
+fn member(message: &[u8], wanted: u32) -> &[u8] {
+    let mut fields = Fields::new(message).map(Result::unwrap);
+    match fields.find(|(number, _)| *number == wanted) {
+        Some((_, FieldContent::Bytes(bytes))) => bytes,
+        other => panic!("field {wanted}: {other:?}"),
+    }
+}

@@ -1,0 +1,5 @@
+//! Spans and logs of API servers and storage members.
+
+mod collector;
+mod logs;
+mod spans;

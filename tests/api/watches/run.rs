@@ -1,0 +1,216 @@
+//! One run: clients at work while API servers are replaced, then the checks.
+
+use super::client::{Client, World};
+use super::fleet::{Fleet, Loss};
+use super::guarantees::{self, Bounds, Fault};
+use super::interest::{Interest, NAMESPACES};
+use super::lister;
+use super::record::{Answer, End, Frame, Listed, Since, Written};
+use super::truth::Truth;
+use super::watcher::{self, Watched};
+use super::writer;
+use pintle_tests::pintle;
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use rand::{Rng, SeedableRng};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+
+const WRITERS: usize = 4;
+const LISTERS: usize = 2;
+/// Maximum number of faults to print; the first ones are the most useful.
+const FAULTS_PRINTED: usize = 10;
+/// Number of revisions that compactions keep.
+const REVISIONS_KEPT: u64 = 100;
+
+/// Parameters of a run.
+#[derive(Debug)]
+pub(crate) struct Course {
+    pub(crate) losses: &'static [Loss],
+    pub(crate) compacts: bool,
+    /// Minimum number of writes. Writers continue until each server was replaced once.
+    pub(crate) operations: usize,
+    /// Number of storage members.
+    pub(crate) members: usize,
+    /// Program of an earlier release, which all servers run at first.
+    pub(crate) upgrades_from: Option<PathBuf>,
+}
+
+/// Result of a run, with the servers that still run.
+#[derive(Debug)]
+pub(crate) struct Ran {
+    pub(crate) fleet: Fleet,
+    pub(crate) summary: Summary,
+}
+
+#[derive(Debug, Default)]
+#[allow(dead_code, reason = "printed")]
+pub(crate) struct Summary {
+    pub(crate) losses: usize,
+    pub(crate) changes: usize,
+    pub(crate) acknowledged: usize,
+    pub(crate) watches: usize,
+    pub(crate) resumed: usize,
+    pub(crate) events: usize,
+    pub(crate) bookmarks: usize,
+    pub(crate) cut: usize,
+    pub(crate) gone: usize,
+    pub(crate) lists: usize,
+    pub(crate) lists_gone: usize,
+}
+
+/// Runs the clients, then checks their records.
+pub(crate) async fn run(course: &Course) -> Ran {
+    let seed: u64 =
+        std::env::var("PINTLE_SEED").map_or_else(|_| rand::rng().random(), |text| text.parse().unwrap());
+    println!("PINTLE_SEED={seed} {course:?}");
+    let program = course.upgrades_from.as_deref().unwrap_or_else(|| pintle());
+    let mut fleet = Fleet::start(program, course.members).await;
+    let truth = Truth::start(fleet.plan.storage()).await;
+    let world = fleet.world(!course.losses.contains(&Loss::Killed));
+    make_namespaces(&world).await;
+
+    let (end, goal) = watch::channel(None);
+    let mut watchers = JoinSet::new();
+    for (place, interest) in Interest::all().into_iter().enumerate() {
+        let seed = seed.wrapping_add(100 + place as u64);
+        watchers.spawn(watcher::watch(Arc::clone(&world), interest, seed, goal.clone()));
+    }
+    let all_replaced = CancellationToken::new();
+    // While their cache lags behind storage, API servers of the first release return the first page as the whole list.
+    let pages = if course.upgrades_from.is_some() { all_replaced.clone() } else { cancelled() };
+    let mut listers = JoinSet::new();
+    for place in 0..LISTERS {
+        let seed = seed.wrapping_add(200 + place as u64);
+        listers.spawn(lister::list(Arc::clone(&world), seed, goal.clone(), pages.clone()));
+    }
+    let mut writers = JoinSet::new();
+    for place in 0..WRITERS {
+        let least = course.operations / WRITERS;
+        writers.spawn(writer::write(Arc::clone(&world), place, seed, least, all_replaced.clone()));
+    }
+    if course.upgrades_from.is_some() {
+        world.storage_restarts.store(true, Ordering::SeqCst);
+        fleet.upgrade_storage().await;
+        world.storage_restarts.store(false, Ordering::SeqCst);
+    }
+    let disruption = replace_servers(course, &mut fleet, &truth, seed, writers, &all_replaced).await;
+    end.send(Some(truth.catch_up().await)).unwrap();
+    let (watched, lists) = (watchers.join_all().await, listers.join_all().await);
+
+    let bounds = Bounds { newest: truth.catch_up().await, compacted: disruption.compacted };
+    let lists = lists.into_iter().flatten().collect();
+    let summary = check(&world, &truth, bounds, &disruption, &watched, lists);
+    Ran { fleet, summary }
+}
+
+fn cancelled() -> CancellationToken {
+    let token = CancellationToken::new();
+    token.cancel();
+    token
+}
+
+#[derive(Debug, Default)]
+struct Disruption {
+    written: Vec<Written>,
+    losses: usize,
+    compacted: u64,
+}
+
+/// Replaces API servers one after the other until all writers are done and each server was replaced.
+async fn replace_servers(
+    course: &Course,
+    fleet: &mut Fleet,
+    truth: &Truth,
+    seed: u64,
+    mut writers: JoinSet<Vec<Written>>,
+    all_replaced: &CancellationToken,
+) -> Disruption {
+    let mut chance = StdRng::seed_from_u64(seed);
+    let mut disruption = Disruption::default();
+    while !writers.is_empty() || disruption.losses < fleet.places() {
+        sleep(Duration::from_millis(chance.random_range(0..500))).await;
+        let place = disruption.losses % fleet.places();
+        let loss = *course.losses.choose(&mut chance).unwrap();
+        fleet.replace(place, loss, chance.random(), chance.random()).await;
+        disruption.losses += 1;
+        if disruption.losses == fleet.places() {
+            all_replaced.cancel();
+        }
+        let until = truth.reached().saturating_sub(REVISIONS_KEPT);
+        if course.compacts && until > disruption.compacted {
+            disruption.compacted = until;
+            truth.compact(until).await;
+        }
+        while let Some(written) = writers.try_join_next() {
+            disruption.written.extend(written.unwrap());
+        }
+    }
+    disruption
+}
+
+fn check(
+    world: &World,
+    truth: &Truth,
+    bounds: Bounds,
+    disruption: &Disruption,
+    watched: &[Watched],
+    mut lists: Vec<Listed>,
+) -> Summary {
+    lists.extend(watched.iter().flat_map(|watched| watched.lists.clone()));
+    let mut faults: Vec<Fault> = std::mem::take(&mut *world.faults.lock());
+    let mut summary =
+        Summary { losses: disruption.losses, acknowledged: disruption.written.len(), ..Summary::default() };
+    for resource in super::interest::Resource::ALL {
+        let history = truth.history(resource);
+        summary.changes += history.len();
+        for sessions in watched.iter().map(|watched| &watched.sessions) {
+            faults.extend(guarantees::resumed(sessions).err());
+            for session in sessions.iter().filter(|session| session.interest.resource == resource) {
+                let fault = guarantees::session(&history, session, bounds).err();
+                faults.extend(
+                    fault.map(|fault| format!("{:?} {:?}: {fault}", session.interest, session.since)),
+                );
+            }
+        }
+        for list in lists.iter().filter(|list| list.interest.resource == resource) {
+            let fault = guarantees::list(&history, list, bounds).err();
+            faults.extend(fault.map(|fault| format!("{:?} {:?}: {fault}", list.interest, list.asked)));
+        }
+        let written = disruption.written.iter().filter(|written| written.resource == resource);
+        faults.extend(written.filter_map(|written| guarantees::written(&history, written).err()));
+    }
+    let sessions = || watched.iter().flat_map(|watched| &watched.sessions);
+    let frames = || sessions().flat_map(|session| &session.frames);
+    let ended = |end| sessions().filter(|session| session.end == end).count();
+    summary.watches = sessions().count();
+    summary.resumed = sessions().filter(|session| session.since != Since::Initial).count();
+    summary.events = frames().filter(|frame| matches!(frame, Frame::Event(_))).count();
+    summary.bookmarks = frames().count() - summary.events;
+    (summary.cut, summary.gone) = (ended(End::Cut), ended(End::Gone));
+    summary.lists = lists.len();
+    summary.lists_gone = lists.iter().filter(|list| matches!(list.answer, Answer::Gone(_))).count();
+    println!("{summary:#?}");
+    let (count, first) =
+        (faults.len(), faults.iter().take(FAULTS_PRINTED).map(String::as_str).collect::<Vec<_>>());
+    assert!(faults.is_empty(), "{count} faults:\n{}", first.join("\n"));
+    // Watches were interrupted, and there were events for them.
+    assert!(summary.resumed > watched.len() && summary.events > summary.changes, "{summary:?}");
+    assert!(summary.lists > 0 && summary.acknowledged > 0 && summary.bookmarks > 0, "{summary:?}");
+    summary
+}
+
+async fn make_namespaces(world: &Arc<World>) {
+    let mut client = Client::new(world);
+    for name in NAMESPACES {
+        let body = format!(r#"{{"apiVersion":"v1","kind":"Namespace","metadata":{{"name":"{name}"}}}}"#);
+        let (status, _) = client.ask("POST", "/api/v1/namespaces", &body).await.unwrap();
+        assert_eq!(status, 201);
+    }
+}

@@ -1,0 +1,122 @@
+//! Clients that write. Each has its own objects, so that a read shows whether a write without a response succeeded.
+
+use super::client::{Client, World, key, revision, state};
+use super::interest::{COLORS, NAMESPACES, NODES, PHASES, Resource};
+use super::record::Written;
+use pintle_meta::{Object, Value};
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use rand::{Rng, SeedableRng};
+use std::sync::Arc;
+use tokio_util::sync::CancellationToken;
+
+/// Number of objects per writer, resource and namespace.
+const NAMES: usize = 4;
+
+/// Object of one writer, and whether it exists.
+#[derive(Debug)]
+struct WriterObject {
+    resource: Resource,
+    namespace: &'static str,
+    name: String,
+    exists: bool,
+}
+
+/// Writes at least `least` times, and until `end`; returns the acknowledged writes.
+pub(crate) async fn write(
+    world: Arc<World>,
+    writer: usize,
+    seed: u64,
+    least: usize,
+    end: CancellationToken,
+) -> Vec<Written> {
+    let mut chance = StdRng::seed_from_u64(seed.wrapping_add(writer as u64));
+    let (mut client, mut objects, mut written) = (Client::new(&world), objects(writer), Vec::new());
+    for time in (0..).take_while(|time| *time < least || !end.is_cancelled()) {
+        // Reconnects now and then, so that each writer uses all servers.
+        if chance.random_ratio(1, 20) {
+            client.leave();
+        }
+        let place = chance.random_range(0..objects.len());
+        let one = &mut objects[place];
+        let (method, path, body) = one.next(&format!("{writer}-{time}"), &mut chance);
+        match client.ask(method, &path, &body).await {
+            Ok((200 | 201, object)) => {
+                // A killed server may leave a Pod that is marked for deletion. The next write then completes the
+                // deletion and returns the deleted object.
+                one.exists = method != "DELETE" && object.deletion_timestamp().is_none();
+                if one.exists {
+                    written.push(acknowledged(&world, one.resource, &object));
+                }
+            }
+            Ok((status, document)) => {
+                let text = String::from_utf8(pintle_meta::value::to_json(&document)).unwrap();
+                world.fault(format!("{method} {path}: {status} {text}"));
+            }
+            // No other client writes this object, so a read shows its state.
+            Err(_) => one.exists = client.read(&one.path()).await.0 == 200,
+        }
+    }
+    written
+}
+
+fn objects(writer: usize) -> Vec<WriterObject> {
+    let mut objects = Vec::new();
+    for resource in Resource::ALL {
+        for namespace in NAMESPACES {
+            let named = |name| WriterObject {
+                resource,
+                namespace,
+                name: format!("writer-{writer}-{name}"),
+                exists: false,
+            };
+            objects.extend((0..NAMES).map(named));
+        }
+    }
+    objects
+}
+
+impl WriterObject {
+    fn path(&self) -> String {
+        format!("/api/v1/namespaces/{}/{}/{}", self.namespace, self.resource.name(), self.name)
+    }
+
+    fn next(&self, serial: &str, chance: &mut StdRng) -> (&'static str, String, String) {
+        let color = COLORS.choose(chance).unwrap();
+        let annotations = format!(r#""annotations":{{"serial":"{serial}"}}"#);
+        if !self.exists {
+            let collection = format!("/api/v1/namespaces/{}/{}", self.namespace, self.resource.name());
+            let name = &self.name;
+            let metadata =
+                format!(r#""metadata":{{"name":"{name}","labels":{{"color":"{color}"}},{annotations}}}"#);
+            let rest = match self.resource {
+                Resource::ConfigMaps => r#""kind":"ConfigMap""#.to_owned(),
+                Resource::Pods => {
+                    let node = NODES.choose(chance).unwrap();
+                    let containers = r#""containers":[{"name":"c","image":"i"}]"#;
+                    format!(r#""kind":"Pod","spec":{{"nodeName":"{node}",{containers}}}"#)
+                }
+            };
+            return ("POST", collection, format!(r#"{{"apiVersion":"v1",{metadata},{rest}}}"#));
+        }
+        match chance.random_range(0..10) {
+            0 | 1 => ("DELETE", format!("{}?gracePeriodSeconds=0", self.path()), String::new()),
+            2..=4 if self.resource == Resource::Pods => {
+                let phase = PHASES.choose(chance).unwrap();
+                let body = format!(r#"{{"metadata":{{{annotations}}},"status":{{"phase":"{phase}"}}}}"#);
+                ("PATCH", format!("{}/status", self.path()), body)
+            }
+            5 => ("PATCH", self.path(), format!(r#"{{"metadata":{{{annotations},"labels":null}}}}"#)),
+            _ => {
+                let body = format!(r#"{{"metadata":{{{annotations},"labels":{{"color":"{color}"}}}}}}"#);
+                ("PATCH", self.path(), body)
+            }
+        }
+    }
+}
+
+fn acknowledged(world: &World, resource: Resource, object: &Value) -> Written {
+    let revision = revision(object);
+    world.acknowledge(revision);
+    Written { resource, key: key(object), revision, serial: state(object).serial }
+}

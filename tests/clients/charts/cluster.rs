@@ -1,0 +1,85 @@
+//! Objects of a team, as the server returns them.
+
+use super::{held, team};
+use pintle_catalog::catalog;
+use pintle_meta::value::parse;
+use pintle_meta::{Object, Value};
+use pintle_schema::managed_fields::ManagedFields;
+use pintle_tests::Kubectl;
+
+/// Objects of a team at one time.
+#[derive(PartialEq)]
+pub(crate) struct Cluster {
+    objects: Vec<Value>,
+}
+
+impl Cluster {
+    /// Reads the objects of `manifests`, with their managed fields.
+    pub(crate) async fn of(kubectl: &Kubectl<'_>, manifests: &str) -> Cluster {
+        let result = kubectl.run_with("get -f - -o json --show-managed-fields", manifests).await;
+        let list = parse(result.good().as_bytes()).unwrap();
+        let objects = list.get("items").and_then(Value::as_list).unwrap().to_vec();
+        assert_eq!(objects.len(), team::OBJECTS);
+        Cluster { objects }
+    }
+
+    /// Asserts that nothing was written since `before`: even the resourceVersions are equal.
+    #[track_caller]
+    pub(crate) fn is_as(&self, before: &Cluster) {
+        for (now, before) in self.objects.iter().zip(&before.objects) {
+            assert_eq!(now, before, "{} {}", now.kind(), now.name());
+        }
+    }
+
+    /// Asserts that every object has this label.
+    #[track_caller]
+    pub(crate) fn all_have(&self, label: &str, value: &str) {
+        for object in &self.objects {
+            let found = object.text_at(&["metadata", "labels", label]);
+            assert_eq!(found, value, "{label} of {} {}", object.kind(), object.name());
+        }
+    }
+
+    /// Asserts that the fields of the first version alone are removed.
+    #[track_caller]
+    pub(crate) fn has_nothing_of_the_first_version(&self) {
+        for object in &self.objects {
+            let mut bare = object.clone();
+            // Client-side apply keeps the last applied configuration in this annotation.
+            bare.take_at(&["metadata", "annotations", "kubectl.kubernetes.io/last-applied-configuration"]);
+            let text = String::from_utf8(pintle_meta::value::to_json(&bare)).unwrap();
+            for word in ["1.0.0", "ONLY_IN_1_0_0", "only_in_1_0_0"] {
+                assert!(!text.contains(word), "{word} in {text}");
+            }
+        }
+    }
+
+    /// Asserts that every object has exactly these field managers; a `*` marks those that apply.
+    #[track_caller]
+    pub(crate) fn is_managed_by(&self, wanted: &[&str]) {
+        for object in &self.objects {
+            let mut found: Vec<String> = ManagedFields::of(object)
+                .0
+                .keys()
+                .map(|manager| format!("{}{}", manager.name, if manager.applies { "*" } else { "" }))
+                .collect();
+            found.sort();
+            assert_eq!(found, wanted, "{} {}", object.kind(), object.name());
+        }
+    }
+
+    /// Asserts that all managed fields exist, except those with empty values.
+    #[track_caller]
+    pub(crate) fn says_who_owns_what(&self) {
+        let mut absent = Vec::new();
+        for object in &self.objects {
+            let kind = object.group_version_kind().unwrap();
+            let schema = catalog().kind(&kind).unwrap();
+            let found = held::owned_but_absent(schema, object).into_iter();
+            absent.extend(found.map(|text| format!("{} {}: {text}", object.kind(), object.name())));
+        }
+        // Applied as `false`, which Go omits.
+        absent.retain(|text| !text.contains(".globalDefault,"));
+        assert!(absent.is_empty(), "{}", absent.join("\n"));
+    }
+}

@@ -1,0 +1,122 @@
+//! Members: list, status, leadership and changes.
+
+use super::backups::parsed;
+use super::member::{Plan, ctl, fails, good};
+use pintle_tests::Directory;
+use serde_json::Value;
+use std::path::PathBuf;
+
+/// ID of the member at this index, in hexadecimal.
+async fn id(plan: &Plan, place: usize) -> String {
+    let listed = parsed(&good(plan.ctl("member list -w json").await));
+    let members = listed["members"].as_array().unwrap();
+    let member = members.iter().find(|member| member["name"] == Plan::name(place)).unwrap();
+    format!("{:x}", member["ID"].as_u64().unwrap())
+}
+
+async fn leader(plan: &Plan) -> u64 {
+    let statuses = parsed(&good(plan.ctl("endpoint status -w json").await));
+    statuses[0]["Status"]["leader"].as_u64().unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn members_can_be_listed_added_promoted_and_removed() {
+    let directory = Directory::new();
+    let all = Plan::new(4, "members");
+    let mut plan = all.clone();
+    plan.peers.truncate(3);
+    plan.clients.truncate(3);
+    let path = |place: usize| -> PathBuf { directory.path().join(place.to_string()) };
+    let _members: Vec<_> = (0..3).map(|place| plan.start(place, &path(place))).collect();
+    plan.healthy().await;
+
+    let output = good(plan.ctl("endpoint status -w table").await);
+    assert!(output.contains("| IS LEADER |") && output.matches(" true ").count() == 1, "{output}");
+    let simple = good(plan.ctl("endpoint status").await);
+    assert_eq!(simple.lines().count(), 3, "{simple}");
+    let one = format!("--endpoints {}", plan.clients[0]);
+    let words: Vec<&str> = one.split(' ').chain("endpoint health --cluster".split(' ')).collect();
+    assert_eq!(good(ctl(&words).await).matches("is healthy").count(), 3);
+
+    let next = match leader(&plan).await {
+        leader if format!("{leader:x}") == id(&plan, 0).await => id(&plan, 1).await,
+        _ => id(&plan, 0).await,
+    };
+    let output = good(plan.ctl(&format!("move-leader {next}")).await);
+    assert!(output.ends_with(&format!("to {next}\n")), "{output}");
+    assert_eq!(format!("{:x}", leader(&plan).await), next);
+
+    for line in ["compact 1000000", "compaction 1000000"] {
+        fails(&plan.ctl(line).await, "required revision is a future revision");
+    }
+    fails(&plan.ctl("member remove 77").await, "member not found");
+    let words: Vec<&str> = one.split(' ').chain("defrag --cluster".split(' ')).collect();
+    let output = good(ctl(&words).await);
+    assert_eq!(output.matches("Finished defragmenting").count(), 3, "{output}");
+
+    // A member is added as a learner, starts with the printed configuration, and is promoted.
+    let output = good(plan.ctl(&format!("member add member-3 --peer-urls {} --learner", all.peers[3])).await);
+    let initial = output.lines().find_map(|line| line.strip_prefix("ETCD_INITIAL_CLUSTER=\"")).unwrap();
+    let initial = initial.trim_end_matches('"');
+    assert!(
+        output.contains("ETCD_INITIAL_CLUSTER_STATE=\"existing\"") && output.contains("member promote"),
+        "{output}"
+    );
+    let flags = ["--initial-cluster", initial, "--initial-cluster-state", "existing"];
+    let joined = all.start_with(3, &path(3), &flags);
+    let added = loop {
+        let listed = parsed(&good(plan.ctl("member list -w json").await));
+        let find = |member: &&Value| member["name"] == "member-3";
+        if let Some(member) = listed["members"].as_array().unwrap().iter().find(find) {
+            assert_eq!(member["isLearner"], true);
+            break format!("{:x}", member["ID"].as_u64().unwrap());
+        }
+    };
+    loop {
+        let ended = plan.ctl(&format!("member promote {added}")).await;
+        if ended.code == Some(0) {
+            break;
+        }
+        fails(&ended, "in sync with leader");
+    }
+    all.healthy().await;
+    good(all.ctl("hashkv").await);
+    let output = good(plan.ctl(&format!("member remove {added}")).await);
+    assert!(output.contains("removed from cluster"), "{output}");
+    drop(joined);
+    assert_eq!(good(plan.ctl("member list").await).lines().count(), 3);
+}
+
+#[tokio::test]
+async fn unreachable_endpoint_returns_an_error_with_help() {
+    let plan = Plan::new(1, "none");
+    let ended = plan.ctl("member list").await;
+    fails(&ended, "can't reach");
+    fails(&ended, "help: check --endpoints");
+    fails(&plan.ctl("endpoint health").await, "unhealthy cluster");
+    fails(&plan.ctl("member remove xyz").await, "hexadecimal");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn member_with_data_starts_with_an_outdated_initial_cluster() {
+    let directory = Directory::new();
+    let data = directory.path().join("data");
+    let mut plan = Plan::new(1, "moving");
+    let first_address = plan.initial_cluster();
+    let member = plan.start(0, &data);
+    plan.healthy().await;
+
+    plan.peers = Plan::new(1, "moving").peers;
+    let own_id = id(&plan, 0).await;
+    good(plan.ctl(&format!("member update {own_id} --peer-urls {}", plan.peers[0])).await);
+    member.stop().await;
+
+    for initial_cluster in [&first_address, "other=http://127.0.0.1:1"] {
+        let member = plan.start_with(0, &data, &["--initial-cluster", initial_cluster]);
+        plan.healthy().await;
+
+        assert_eq!(id(&plan, 0).await, own_id, "{initial_cluster}");
+        assert!(member.log().contains("ignoring --initial-cluster"), "{}", member.log());
+        member.stop().await;
+    }
+}

@@ -1,0 +1,12 @@
+//! `pintle ctl` with `pintle storage`: members, keys, backups during writes, restores and checks; and the real etcdctl
+//! with the same server.
+#![allow(clippy::disallowed_types, reason = "tests read responses of any shape")]
+
+mod backups;
+mod certs;
+mod checks;
+mod etcdctl;
+mod keys;
+mod members;
+
+use pintle_tests::member;

@@ -1,0 +1,65 @@
+//! Two API servers on one storage: each serves the other's writes, and neither needs the other.
+
+use super::{CONFIG_MAPS, config_map, resource_version};
+use pintle_tests::{Apiserver, Directory, Etcd};
+
+#[tokio::test]
+async fn two_api_servers_share_etcd() {
+    if !Etcd::is_here() {
+        return;
+    }
+    let etcd = Etcd::start();
+    let servers = format!("--etcd-servers={}", etcd.url());
+    share(&servers).await;
+}
+
+/// The same on the embedded storage of a third API server.
+#[tokio::test]
+async fn two_api_servers_share_embedded_storage() {
+    let directory = Directory::new();
+    let owner = Apiserver::start(&[&format!("--embedded-storage={}", directory.path().display())]);
+    share(&format!("--etcd-servers=unix://{}", directory.path().join("etcd.sock").display())).await;
+    owner.stop().await;
+}
+
+async fn share(servers: &str) {
+    // Both start at the same time, and race to create the system objects.
+    let (one, other) = (Apiserver::start(&[servers]), Apiserver::start(&[servers]));
+    one.until("/readyz", 200).await;
+    other.until("/readyz", 200).await;
+    // A write through one server can be read through the other at once, with the same resource version.
+    let written = resource_version(one.post(CONFIG_MAPS, config_map("first")).await.text());
+    let read = other.get(&format!("{CONFIG_MAPS}/first")).await;
+    assert_eq!((read.status, resource_version(read.text())), (200, written), "{}", read.text());
+    let list = other.get(CONFIG_MAPS).await;
+    assert!(list.text().contains(r#""name":"first""#) && resource_version(list.text()) >= written);
+    // A watch on the other server starts from that version. It ends with its timeout.
+    let watching = async {
+        let path = format!("{CONFIG_MAPS}?watch=true&timeoutSeconds=3&resourceVersion={written}");
+        other.get(&path).await
+    };
+    let writing = async { one.post(CONFIG_MAPS, config_map("second")).await };
+    let (watched, second) = tokio::join!(watching, writing);
+    assert_eq!(second.status, 201, "{}", second.text());
+    let events: Vec<&str> = watched.text().lines().collect();
+    assert_eq!(events.len(), 1, "{events:#?}");
+    assert!(
+        events[0].contains(r#""type":"ADDED""#) && events[0].contains(r#""name":"second""#),
+        "{events:#?}"
+    );
+    // Both servers create the same name at the same time: one of the requests conflicts.
+    let (mine, yours) =
+        tokio::join!(one.post(CONFIG_MAPS, config_map("race")), other.post(CONFIG_MAPS, config_map("race")));
+    let mut outcomes = [mine.status, yours.status];
+    outcomes.sort_unstable();
+    assert_eq!(outcomes, [201, 409]);
+    one.kill();
+    assert_eq!(other.post(CONFIG_MAPS, config_map("third")).await.status, 201);
+    let list = other.get(CONFIG_MAPS).await;
+    assert!(
+        ["first", "second", "race", "third"]
+            .iter()
+            .all(|name| list.text().contains(&format!(r#""name":"{name}""#)))
+    );
+    other.stop().await;
+}

@@ -1,0 +1,91 @@
+//! `pintle dev` is killed during writes, again and again: acknowledged writes survive, and revisions never decrease.
+//!
+//! `PINTLE_TEST_ROUNDS=30 PINTLE_TEST_SEED=7 cargo test --test operations durable::killed -- --nocapture` kills
+//! more often, with reproducible delays.
+
+use super::{CONFIG_MAPS, config_map, resource_version};
+use pintle_tests::{Connection, Directory, Protocol, Server, Who, request};
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+use tokio::task::JoinSet;
+
+/// Default number of kills.
+const ROUNDS: u32 = 5;
+const WRITERS: u32 = 4;
+/// Time from readiness to the kill, in milliseconds.
+const LIFE: std::ops::Range<u64> = 20..700;
+
+/// Resource versions of the acknowledged objects, by name.
+type Acknowledged = BTreeMap<String, u64>;
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn acknowledged_writes_survive_every_kill() {
+    let variable = |name| std::env::var(name).ok().map(|value: String| value.parse().unwrap());
+    let seed: u64 = variable("PINTLE_TEST_SEED").unwrap_or_else(rand::random);
+    let rounds = variable("PINTLE_TEST_ROUNDS").map_or(ROUNDS, |rounds| u32::try_from(rounds).unwrap());
+    println!("PINTLE_TEST_SEED={seed} PINTLE_TEST_ROUNDS={rounds}");
+    let mut chance = StdRng::seed_from_u64(seed);
+    let mut directory = Arc::new(Directory::new());
+    let mut expected = Acknowledged::new();
+    let mut newest = 0;
+    for round in 0..rounds {
+        let server = Server::start_in(directory);
+        newest = check(&server, &expected, newest).await;
+        let seen = Arc::new(AtomicU64::new(newest));
+        let mut writers = JoinSet::new();
+        for writer in 0..WRITERS {
+            let connection = server.connect(Who::Admin, Protocol::H2).await;
+            writers.spawn(write(connection, format!("r{round}w{writer}"), Arc::clone(&seen)));
+        }
+        tokio::time::sleep(Duration::from_millis(chance.random_range(LIFE))).await;
+        directory = server.kill();
+        let before = expected.len();
+        while let Some(written) = writers.join_next().await {
+            expected.extend(written.unwrap());
+        }
+        newest = seen.load(Ordering::Relaxed);
+        println!("round {round}: {} acknowledged, up to {newest}", expected.len() - before);
+    }
+    let server = Server::start_in(directory);
+    check(&server, &expected, newest).await;
+    // A graceful stop loses nothing either.
+    server.stop().await;
+}
+
+/// Creates objects until the server is killed; returns the acknowledged ones.
+async fn write(mut connection: Connection, name: String, newest: Arc<AtomicU64>) -> Acknowledged {
+    let mut acknowledged = Acknowledged::new();
+    for number in 0.. {
+        let name = format!("{name}n{number}");
+        let headers = [("content-type", "application/json")];
+        let Ok(reply) = connection.send(request("POST", CONFIG_MAPS, &headers, config_map(&name))).await
+        else {
+            break;
+        };
+        assert_eq!(reply.status, 201, "{}", reply.text());
+        let version = resource_version(reply.text());
+        newest.fetch_max(version, Ordering::Relaxed);
+        acknowledged.insert(name, version);
+    }
+    acknowledged
+}
+
+/// Checks that all acknowledged objects are unchanged, and that the revision is at least `newest`; returns the
+/// revision.
+async fn check(server: &Server, expected: &Acknowledged, newest: u64) -> u64 {
+    let mut connection = server.connect(Who::Admin, Protocol::H2).await;
+    let list = connection.get(CONFIG_MAPS, &[]).await;
+    assert_eq!(list.status, 200, "{}", list.text());
+    let now = resource_version(list.text());
+    assert!(now >= newest, "the revision decreased from {newest} to {now}");
+    for (name, version) in expected {
+        let object = format!(r#""name":"{name}","namespace""#);
+        let (_, found) = list.text().split_once(&object).unwrap_or_else(|| panic!("{name} is lost"));
+        assert_eq!(resource_version(found), *version, "{name}");
+    }
+    now
+}

@@ -1,0 +1,175 @@
+//! Runs etcdctl against both servers, and compares its output. Values that may differ are masked: IDs, terms,
+//! addresses, sizes, hashes. Revisions must be equal.
+
+use super::side::Side;
+use pintle_tests::program::Ended;
+use regex::Regex;
+use std::sync::LazyLock;
+
+/// etcd and pintle, with the differences found so far.
+pub(crate) struct Both {
+    sides: [Side; 2],
+    differences: Vec<String>,
+}
+
+impl Both {
+    pub(crate) async fn start() -> Both {
+        Both { sides: [Side::etcd().await, Side::pintle().await], differences: Vec::new() }
+    }
+
+    /// Runs an etcdctl command line on both. `{client}` and `{peer}` stand for the member's addresses, `{directory}` for
+    /// its directory.
+    pub(crate) async fn say(&mut self, line: &str) {
+        self.say_with(line, "").await;
+    }
+
+    /// Like `say`, with this standard input.
+    pub(crate) async fn say_with(&mut self, line: &str, input: &str) {
+        let mut answers = Vec::new();
+        for side in &self.sides {
+            let words = words(side, line);
+            let words: Vec<&str> = words.iter().map(String::as_str).collect();
+            answers.push(masked(side, &side.etcdctl(&words, input).await));
+        }
+        self.compare(line, answers);
+    }
+
+    /// Compares the lines that a long-running command prints, up to one that contains `last`. Without `in_order`, they
+    /// are sorted first.
+    pub(crate) async fn follow(&mut self, line: &str, last: &str, in_order: bool) {
+        let mut answers = Vec::new();
+        for side in &self.sides {
+            let words = words(side, line);
+            let words: Vec<&str> = words.iter().map(String::as_str).collect();
+            let mut following = side.following(&words);
+            let mut lines = Vec::new();
+            loop {
+                let line = following.line().await;
+                let is_last = line.contains(last);
+                lines.push(line);
+                if is_last {
+                    break;
+                }
+            }
+            if !in_order {
+                lines.sort();
+            }
+            let ended = Ended { code: None, stdout: lines.join("\n"), stderr: String::new() };
+            answers.push(masked(side, &ended));
+        }
+        self.compare(line, answers);
+    }
+
+    /// Runs a command on both, and picks a value from each output, usually an ID.
+    pub(crate) async fn ids(&self, line: &str, pick: impl Fn(&str) -> String) -> [String; 2] {
+        let mut ids = Vec::new();
+        for side in &self.sides {
+            let words = words(side, line);
+            let words: Vec<&str> = words.iter().map(String::as_str).collect();
+            let ended = side.etcdctl(&words, "").await;
+            assert_eq!(ended.code, Some(0), "{line}: {ended:#?}");
+            ids.push(pick(&ended.stdout));
+        }
+        ids.try_into().unwrap()
+    }
+
+    /// Like `say`, with each member's own ID in place of `{id}`.
+    pub(crate) async fn say_of(&mut self, ids: &[String; 2], line: &str) {
+        let mut answers = Vec::new();
+        for (side, id) in self.sides.iter().zip(ids) {
+            let words = words(side, &line.replace("{id}", id));
+            let words: Vec<&str> = words.iter().map(String::as_str).collect();
+            answers.push(masked(side, &side.etcdctl(&words, "").await));
+        }
+        self.compare(line, answers);
+    }
+
+    fn compare(&mut self, line: &str, answers: Vec<String>) {
+        if answers[0] != answers[1] {
+            let [etcd, pintle] = [&answers[0], &answers[1]];
+            self.differences.push(format!("{line}\n--- etcd\n{etcd}\n--- pintle\n{pintle}"));
+        }
+    }
+
+    /// Fails when there was any difference.
+    pub(crate) fn end(self) {
+        let differences = self.differences.join("\n\n");
+        assert!(differences.is_empty(), "{} differ:\n{differences}", self.differences.len());
+    }
+}
+
+/// Splits a line at white space; `~` stands for a space within a word.
+fn words(side: &Side, line: &str) -> Vec<String> {
+    let directory = side.directory.path().to_str().unwrap();
+    let expanded = |word: &str| {
+        let word = word.replace('~', " ").replace("{client}", &side.client).replace("{peer}", &side.peer);
+        word.replace("{directory}", directory)
+    };
+    line.split_whitespace().map(expanded).collect()
+}
+
+/// Exit status and output, with values masked that may differ.
+fn masked(side: &Side, ended: &Ended) -> String {
+    static MASKS: LazyLock<Vec<(Regex, &str)>> = LazyLock::new(|| {
+        let masks = [
+            (r"\+-+", "+-"),
+            (r" +", " "),
+            (r"\b[0-9a-f]{12,16}\b", "ID"),
+            (
+                r#""(cluster_id|member_id|raft_term|raftTerm|raftIndex|raftAppliedIndex|dbSize|leader|hash|ID|id|MemberID|LeaseID|lease)":\s?-?\d+"#,
+                r#""$1":N"#,
+            ),
+            (r#","dbSizeInUse":\d+"#, ""),
+            (r"(CLIENT, ID), 3[^,]*, .*", "$1, STATUS"),
+            (r"CLIENT \| ID \| 3.*", "CLIENT | ID | STATUS"),
+            (r"CLIENT, \d+", "CLIENT, HASH"),
+            (r#""version":"3[^"]*""#, r#""version":"V""#),
+            (r#""(Cluster|Member)ID" : \d+"#, r#""${1}ID" : N"#),
+            (
+                r#""(RaftTerm|RaftIndex|RaftAppliedIndex|DBSize|DBSizeInUse|Leader|Hash|ID)" : \d+"#,
+                r#""$1" : N"#,
+            ),
+            (r#""Lease" : [1-9]\d*"#, r#""Lease" : N"#),
+            (r#""Version" : "3[^"]*""#, r#""Version" : "V""#),
+            (r"remaining\(\d+s\)", "remaining(N)"),
+            (r#""(ttl|TTL)" ?: ?\d+"#, r#""$1":N"#),
+            (r"took = \S+", "took = T"),
+            (r#""took":"[^"]*""#, r#""took":"T""#),
+            (r"in \d+(\.\d+)?(ms|µs|s)", "in T"),
+            (r"\b\d+(\.\d+)? [kM]?B\b", "SIZE"),
+        ];
+        masks.map(|(mask, text)| (Regex::new(mask).unwrap(), text)).to_vec()
+    });
+    // etcdctl's log, in JSON, has times and addresses; its errors have their own lines.
+    let errors: Vec<&str> = ended.stderr.lines().filter(|line| !line.starts_with('{')).collect();
+    let mut text = format!("{:?}\n{}\n{}", ended.code, ended.stdout, errors.join("\n"));
+    for (address, mask) in [(&side.client, "CLIENT"), (&side.peer, "PEER")] {
+        text = text.replace(address.as_str(), mask);
+        text = text.replace(address.split_once("//").unwrap().1, mask);
+    }
+    text = text.replace(side.directory.path().to_str().unwrap(), "DIRECTORY");
+    for (mask, name) in MASKS.iter() {
+        text = mask.replace_all(&text, *name).into_owned();
+    }
+    in_order(&text)
+}
+
+/// Sorts members, whose order depends on their IDs.
+fn in_order(text: &str) -> String {
+    const CLUSTER: &str = "ETCD_INITIAL_CLUSTER=\"";
+    let (mut lines, mut members) = (Vec::new(), Vec::new());
+    for line in text.lines() {
+        match line.strip_prefix(CLUSTER).and_then(|rest| rest.strip_suffix('"')) {
+            _ if line.starts_with("ID, ") => members.push(line.to_owned()),
+            Some(named) => {
+                let mut named: Vec<&str> = named.split(',').collect();
+                named.sort_unstable();
+                lines.push(format!("{CLUSTER}{}\"", named.join(",")));
+            }
+            None => lines.push(line.to_owned()),
+        }
+    }
+    members.sort_unstable();
+    lines.extend(members);
+    lines.join("\n")
+}

@@ -1,0 +1,31 @@
+//! etcdctl over TLS, with an allowed client certificate and with another one.
+
+use super::side::{Side, has_etcdctl};
+use pintle_tests::{Directory, issue};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_client_certificates_with_the_allowed_hostname_are_accepted() {
+    if !has_etcdctl().await {
+        return;
+    }
+    let directory = Directory::new();
+    issue(directory.path(), &["server", "client", "other"]);
+    let file = |name: &str| directory.path().join(name).display().to_string();
+    let (ca, certificate, key) = (file("ca.crt"), file("server.crt"), file("server.key"));
+    let (mine, my_key) = (file("client.crt"), file("client.key"));
+    let server = ["--cert-file", &certificate, "--key-file", &key, "--trusted-ca-file", &ca];
+    let only = ["--client-cert-auth", "--client-cert-allowed-hostname", "client.local"];
+    let flags = ["--cacert", &ca, "--cert", &mine, "--key", &my_key];
+    let side = Side::pintle_with("https", &[&server[..], &only].concat(), &flags).await;
+    for line in ["put k v", "endpoint status", "endpoint hashkv", "member list", "lock name true"] {
+        let words: Vec<&str> = line.split(' ').collect();
+        let ended = side.etcdctl(&words, "").await;
+        assert_eq!(ended.code, Some(0), "{line}: {ended:#?}");
+    }
+    // The last occurrence of a flag counts.
+    let (other, other_key) = (file("other.crt"), file("other.key"));
+    let ended =
+        side.etcdctl(&["get", "k", "--command-timeout=2s", "--cert", &other, "--key", &other_key], "").await;
+    assert_eq!(ended.code, Some(1), "{ended:#?}");
+    assert!(!ended.stdout.contains('v'), "{ended:#?}");
+}

@@ -1,0 +1,137 @@
+//! Two clusters of one member each, without data: one of etcd, one of pintle.
+
+use pintle_storage::suite::free_ports;
+use pintle_tests::program::{self, Ended, Following};
+use pintle_tests::{Directory, pintle};
+use std::ffi::OsString;
+use std::fs::File;
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// Time limit for a member to become healthy.
+const HEALTHY_MAX: Duration = Duration::from_secs(60);
+/// Time limit for one command.
+const COMMAND_MAX: Duration = Duration::from_secs(60);
+
+/// Running member, and etcdctl for it; killed on drop.
+pub(crate) struct Side {
+    pub(crate) name: &'static str,
+    pub(crate) client: String,
+    pub(crate) peer: String,
+    pub(crate) directory: Directory,
+    /// Flags for all etcdctl commands.
+    flags: Vec<String>,
+    member: Child,
+}
+
+impl Side {
+    /// Starts a member of etcd.
+    pub(crate) async fn etcd() -> Side {
+        let binary = std::env::var_os("PINTLE_TEST_ETCD").filter(|name| !name.is_empty());
+        let mut command = Command::new(binary.unwrap_or_else(|| "etcd".into()));
+        command.env("ETCD_UNSUPPORTED_ARCH", std::env::consts::ARCH).args(["--logger", "zap"]);
+        Side::start("etcd", command, &[]).await
+    }
+
+    /// Starts a member of pintle.
+    pub(crate) async fn pintle() -> Side {
+        Side::pintle_with("http", &[], &[]).await
+    }
+
+    /// Starts a member of pintle with flags for the server and for etcdctl; `scheme` is that of the client URL.
+    pub(crate) async fn pintle_with(scheme: &str, flags: &[&str], etcdctl: &[&str]) -> Side {
+        let mut command = Command::new(pintle());
+        command.args(["storage", "--disk-reserve-bytes", "0", "-v", "4"]).args(flags);
+        Side::start_on(scheme, "pintle", command, etcdctl).await
+    }
+
+    async fn start(name: &'static str, command: Command, etcdctl: &[&str]) -> Side {
+        Side::start_on("http", name, command, etcdctl).await
+    }
+
+    async fn start_on(scheme: &str, name: &'static str, mut command: Command, etcdctl: &[&str]) -> Side {
+        let directory = Directory::new();
+        let ports = free_ports(2).unwrap();
+        let [client, peer] = [ports[0], ports[1]].map(|port| format!("127.0.0.1:{port}"));
+        let (client, peer) = (format!("{scheme}://{client}"), format!("http://{peer}"));
+        let log = File::options().create(true).append(true).open(directory.path().join("log")).unwrap();
+        command.current_dir(directory.path()).args(["--name", "one", "--data-dir", "data"]);
+        command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
+        command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
+        command.args(["--initial-cluster", &format!("one={peer}")]);
+        command.args(["--heartbeat-interval", "50", "--election-timeout", "500"]);
+        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
+        let member = command.spawn().unwrap();
+        let flags = etcdctl.iter().map(|flag| (*flag).to_owned()).collect();
+        let side = Side { name, client, peer, directory, flags, member };
+        side.healthy().await;
+        side
+    }
+
+    /// Path of a file in the member's directory.
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
+        self.directory.path().join(name)
+    }
+
+    /// Runs etcdctl with this standard input.
+    pub(crate) async fn etcdctl(&self, words: &[&str], input: &str) -> Ended {
+        program::run(self.command(words), input, COMMAND_MAX).await
+    }
+
+    /// Starts an etcdctl command that runs until it is dropped.
+    pub(crate) fn following(&self, words: &[&str]) -> Following {
+        Following::start(self.command(words))
+    }
+
+    pub(crate) fn command(&self, words: &[&str]) -> tokio::process::Command {
+        self.command_at(&self.client, words)
+    }
+
+    /// etcdctl command for an endpoint of this member.
+    pub(crate) fn command_at(&self, endpoint: &str, words: &[&str]) -> tokio::process::Command {
+        let mut command = tokio::process::Command::new(etcdctl());
+        command.env("ETCDCTL_API", "3").args(["--endpoints", endpoint]).args(&self.flags).args(words);
+        command
+    }
+
+    async fn healthy(&self) {
+        let deadline = Instant::now() + HEALTHY_MAX;
+        loop {
+            let ended = self.etcdctl(&["member", "list"], "").await;
+            // The list has a member's name and client URL once it has published them.
+            if ended.code == Some(0) && ended.stdout.contains(&self.client) {
+                return;
+            }
+            assert!(Instant::now() < deadline, "{ended:#?}");
+            sleep(Duration::from_millis(100)).await;
+        }
+    }
+}
+
+impl Drop for Side {
+    fn drop(&mut self) {
+        // The process may have exited already.
+        let _ = self.member.kill();
+        let _ = self.member.wait();
+        if std::thread::panicking() {
+            println!("{}:\n{}", self.name, std::fs::read_to_string(self.path("log")).unwrap_or_default());
+        }
+    }
+}
+
+/// Whether etcdctl is installed; prints `SKIPPED` when it is not.
+pub(crate) async fn has_etcdctl() -> bool {
+    let output =
+        tokio::process::Command::new(etcdctl()).env("ETCDCTL_API", "3").arg("version").output().await;
+    let here = output.is_ok_and(|output| output.status.success());
+    if !here {
+        pintle_tests::skip("install etcdctl (Debian: etcd-client), or set ETCDCTL");
+    }
+    here
+}
+
+fn etcdctl() -> OsString {
+    std::env::var_os("ETCDCTL").filter(|program| !program.is_empty()).unwrap_or_else(|| "etcdctl".into())
+}

@@ -1,0 +1,141 @@
+//! Migration of data from etcd, with its revisions, and back; etcd's data directory itself is rejected.
+
+use super::run;
+use pintle_storage::etcd::{Etcd as Client, Options};
+use pintle_storage::{KeyRange, KeyValue, LeaseId, Op, RangeRequest, Storage, Txn};
+use pintle_tests::member::{Plan, ctl, fails, good};
+use pintle_tests::{Apiserver, Directory, Etcd, program};
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::time::Duration;
+use tokio::process::Command;
+
+#[tokio::test]
+async fn data_directory_of_etcd_is_rejected() {
+    let directory = Directory::new();
+    let data = directory.path().join("data");
+    fs::create_dir_all(data.join("member/snap")).unwrap();
+    fs::write(data.join("member/snap/db"), "etcd's").unwrap();
+    let path = data.display().to_string();
+    let embedded = Apiserver::run(&[&format!("--embedded-storage={path}")]).await;
+    for ended in [run(&["storage", "--data-dir", &path]).await, embedded] {
+        fails(&ended, "is the data directory of an etcd");
+        assert!(ended.stderr.contains("pintle ctl snapshot restore"), "{ended:?}");
+        let names: Vec<_> = fs::read_dir(&data).unwrap().map(|entry| entry.unwrap().file_name()).collect();
+        assert_eq!(names, ["member"], "nothing was created in it");
+    }
+}
+
+fn put(key: &str, value: &[u8], lease: Option<LeaseId>) -> Txn {
+    let op = Op::Put { key: key.to_owned().into(), value: value.to_vec().into(), lease };
+    Txn { compares: Vec::new(), success: vec![op], failure: Vec::new() }
+}
+
+/// Client of an etcd that was just started; waits until it responds.
+async fn started(etcd: &Etcd) -> Client {
+    let storage = Client::new(Options::new(vec![etcd.url()])).unwrap();
+    let answers = async { while storage.revision().await.is_err() {} };
+    tokio::time::timeout(Duration::from_secs(60), answers).await.expect("etcd responds");
+    storage
+}
+
+async fn everything(storage: &dyn Storage) -> Vec<KeyValue> {
+    storage.range(RangeRequest::new(KeyRange::all())).await.unwrap().kvs
+}
+
+/// Saves a backup of the server at `url`.
+async fn save(url: &str, file: &str) {
+    good(ctl(&["--endpoints", url, "snapshot", "save", file]).await);
+    assert_eq!(fs::metadata(file).unwrap().permissions().mode() & 0o777, 0o600);
+}
+
+/// Values, versions, revisions and leases stay the same in both directions, and revisions never decrease.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn migration_from_etcd_and_back_keeps_revisions() {
+    if !Etcd::is_here() || !Etcd::can_be_restored() {
+        return;
+    }
+    let directory = Directory::new();
+    let file = |name: &str| directory.path().join(name).display().to_string();
+    let etcd = Etcd::start();
+    let storage = started(&etcd).await;
+    let lease = storage.lease_grant(Duration::from_secs(3600), None).await.unwrap().id;
+    for number in 0..300 {
+        let on = (number % 7 == 0).then_some(lease);
+        storage.txn(put(&format!("/registry/{number:03}"), &vec![1; number * 20], on)).await.unwrap();
+    }
+    storage.txn(put("/registry/007", b"again", None)).await.unwrap();
+    // The last change is a deletion, so that no key has the last revision.
+    let delete = Op::Delete { range: KeyRange::key("/registry/299") };
+    storage.txn(Txn { compares: Vec::new(), success: vec![delete], failure: Vec::new() }).await.unwrap();
+    let (before, revision) = (everything(&storage).await, storage.revision().await.unwrap().get());
+    save(&etcd.url(), &file("etcd.db")).await;
+    drop(etcd);
+
+    let plan = Plan::new(1, "moved");
+    let data = directory.path().join("data");
+    let restore =
+        ["snapshot", "restore", &file("etcd.db"), "--data-dir", data.to_str().unwrap(), "--name", "member-0"];
+    let own = ["--initial-cluster-token", plan.token(), "--initial-advertise-peer-urls", &plan.peers[0]];
+    good(ctl(&[&restore[..], &own].concat()).await);
+    let member = plan.start(0, &data);
+    plan.healthy().await;
+    let storage = plan.storage();
+    assert_eq!(everything(&storage).await, before);
+    assert!(storage.revision().await.unwrap().get() >= revision);
+    let kept = storage.lease_time_to_live(lease, true).await.unwrap();
+    assert_eq!(kept.keys.len(), 42);
+    storage.txn(put("/registry/new", b"here", None)).await.unwrap();
+    let (before, revision) = (everything(&storage).await, storage.revision().await.unwrap().get());
+    save(&plan.clients[0], &file("pintle.db")).await;
+    drop(member);
+
+    good(ctl(&["snapshot", "export", &file("pintle.db"), &file("back.db")]).await);
+    let etcd = Etcd::restored(&directory.path().join("back.db"));
+    let storage = started(&etcd).await;
+    assert_eq!(everything(&storage).await, before);
+    assert_eq!(storage.revision().await.unwrap().get(), revision);
+    assert_eq!(storage.lease_time_to_live(lease, true).await.unwrap().keys.len(), 42);
+    let written = storage.txn(put("/registry/newer", b"there", None)).await.unwrap();
+    assert_eq!(written.revision.get(), revision + 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn users_and_roles_of_etcd_are_only_discarded_on_request() {
+    if !Etcd::is_here() {
+        return;
+    }
+    if Command::new("etcdctl").arg("version").output().await.is_err() {
+        pintle_tests::skip("install etcdctl (Debian: etcd-client)");
+        return;
+    }
+
+    let directory = Directory::new();
+    let file = |name: &str| directory.path().join(name).display().to_string();
+    let etcd = Etcd::start();
+    started(&etcd).await;
+    let etcdctl = async |line: &str| {
+        let mut command = Command::new("etcdctl");
+        command.env("ETCDCTL_API", "3").args(["--command-timeout=60s", "--dial-timeout=60s"]);
+        command.args(["--endpoints", &etcd.url()]).args(line.split(' '));
+        good(program::run(command, "", Duration::from_secs(120)).await);
+    };
+    etcdctl("user add root:password").await;
+    etcdctl("role add root").await;
+    etcdctl("role add reader").await;
+    etcdctl("user grant-role root root").await;
+    etcdctl(&format!("snapshot save {}", file("disabled.db"))).await;
+    etcdctl("auth enable").await;
+    etcdctl(&format!("--user root:password snapshot save {}", file("enabled.db"))).await;
+
+    let restore = ["snapshot", "restore", &file("enabled.db"), "--data-dir", &file("enabled")];
+    fails(&ctl(&restore).await, "authentication enabled (users: 1, roles: 2)");
+    assert!(!directory.path().join("enabled").exists());
+
+    let discarded = ctl(&[&restore[..], &["--discard-auth"]].concat()).await;
+    let disabled = ctl(&["snapshot", "restore", &file("disabled.db"), "--data-dir", &file("disabled")]).await;
+    for ended in [discarded, disabled] {
+        assert!(ended.stderr.contains("users (1) and roles (2) of etcd were not restored"), "{ended:#?}");
+        good(ended);
+    }
+}
