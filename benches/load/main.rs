@@ -25,15 +25,18 @@ mod watchers;
 
 use args::{LoadArgs, OutputArgs, Work};
 use clap::Parser;
+use client::{Client, RequestOptions};
 use endpoint::Endpoint;
 use failure::Failure;
 use machine::Machine;
 use measure::Measured;
+use pintle_meta::Object;
 use requests::Verb;
 use std::fs;
 use std::path::Path;
 use std::process::ExitCode;
 
+#[cfg(all(unix, not(debug_assertions)))]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
@@ -50,6 +53,7 @@ async fn main() -> ExitCode {
 
 async fn run(args: &LoadArgs) -> Result<(), Failure> {
     let (endpoint, pids) = (Endpoint::find(&args.endpoint)?, &args.report.pids);
+    warn_if_not_optimized(&endpoint).await?;
     let machine = Machine::look();
     let measured = match &args.work {
         Work::Create(requests) | Work::Fill(requests) => {
@@ -71,6 +75,20 @@ async fn run(args: &LoadArgs) -> Result<(), Failure> {
         }
     };
     write_report(&measured, &machine, &args.report)
+}
+
+/// Warns about a Pintle server without a build date, which only release builds have.
+async fn warn_if_not_optimized(endpoint: &Endpoint) -> Result<(), Failure> {
+    let options = RequestOptions { method: "GET", path: "/version", ..RequestOptions::default() };
+    let response = Client::connect(endpoint).await?.request(&options).await?;
+    if let Ok(version) = pintle_meta::value::parse(&response.body)
+        && version.text_at(&["gitVersion"]).ends_with("+pintle")
+        && version.text_at(&["buildDate"]).is_empty()
+    {
+        eprintln!("warning: the server has no build date, so it is probably not optimized");
+        eprintln!("help: measure the program of `cargo build --release --package pintle`");
+    }
+    Ok(())
 }
 
 fn write_report(measured: &Measured, machine: &Machine, to: &OutputArgs) -> Result<(), Failure> {

@@ -16,11 +16,7 @@ fn main() {
     if is("CARGO_CFG_TARGET_OS", "linux") {
         println!("cargo::rustc-link-arg-bins=-Wl,--compress-debug-sections=zlib");
     }
-    // Not for `cargo dev`, whose profile inherits from `release` but optimizes less: this crate would be compiled again after
-    // each commit.
-    if is("OPT_LEVEL", "3") {
-        set_origin();
-    }
+    set_origin();
 }
 
 /// Sets the variables that `src/version.rs` reads. The time is that of the commit, or `SOURCE_DATE_EPOCH`

@@ -1,6 +1,6 @@
 //! Published fixtures with values in all fields, modified at random. Without the published data there are none.
 
-use crate::chance::{Choices, Kind};
+use super::chance::{Choices, Kind};
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 use std::collections::HashMap;

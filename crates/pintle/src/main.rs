@@ -1,7 +1,8 @@
 //! The program `pintle`. All of it is in the library, except the choice of the allocator.
 
-// Servers hold many small objects for a long time; jemalloc keeps fragmentation low.
-#[cfg(unix)]
+// Servers hold many small objects for a long time; jemalloc keeps fragmentation low. Debug builds do not
+// compile it: see .cargo/jemalloc.site.
+#[cfg(all(unix, feature = "jemalloc", not(debug_assertions)))]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 

@@ -25,6 +25,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 /// The server uses the same allocator.
+#[cfg(all(unix, not(debug_assertions)))]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 

@@ -1,4 +1,4 @@
-//! gRPC messages and services, generated from `proto/` at build time. Only the codec is written by hand.
+//! gRPC messages and services, which `cargo xtask wire` generates from `proto/`. Only the codec is not generated.
 #![allow(missing_docs, unreachable_pub, rust_2018_idioms, clippy::all, reason = "generated code")]
 
 pub mod codec;
@@ -14,28 +14,28 @@ pub struct GrpcMethod {
     pub kind: &'static str,
 }
 
-include!(concat!(env!("OUT_DIR"), "/methods.rs"));
+include!("generated/methods.rs");
 
 /// Keys, values and events of etcd.
 pub mod mvccpb {
-    tonic::include_proto!("mvccpb");
+    include!("generated/mvccpb.rs");
 }
 
 /// Permissions of etcd roles.
 pub mod authpb {
-    tonic::include_proto!("authpb");
+    include!("generated/authpb.rs");
 }
 
 /// gRPC services of etcd.
 pub mod etcdserverpb {
-    tonic::include_proto!("etcdserverpb");
+    include!("generated/etcdserverpb.rs");
 }
 
 /// Standard gRPC services.
 pub mod grpc {
     /// Health checks.
     pub mod health {
-        tonic::include_proto!("grpc.health.v1");
+        include!("generated/grpc.health.v1.rs");
     }
 }
 
@@ -43,21 +43,21 @@ pub mod grpc {
 pub mod pintle {
     /// Commands in log entries.
     pub mod command {
-        tonic::include_proto!("pintle.command");
+        include!("generated/pintle.command.rs");
     }
 
     /// Requests between members.
     pub mod peer {
-        tonic::include_proto!("pintle.peer");
+        include!("generated/pintle.peer.rs");
     }
 
     /// Raft messages.
     pub mod raft {
-        tonic::include_proto!("pintle.raft");
+        include!("generated/pintle.raft.rs");
     }
 
     /// Scans of all keys.
     pub mod scan {
-        tonic::include_proto!("pintle.scan");
+        include!("generated/pintle.scan.rs");
     }
 }

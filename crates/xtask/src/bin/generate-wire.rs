@@ -1,4 +1,4 @@
-//! Generates the messages and services of `proto/` without a separate compiler.
+//! Generates the messages and services of `proto/` into the directory in its argument, for `cargo xtask wire`.
 
 use std::error::Error;
 use std::fmt::Write;
@@ -6,8 +6,8 @@ use std::path::Path;
 use std::{env, fs};
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let root = Path::new("../../proto");
-    println!("cargo::rerun-if-changed=../../proto");
+    let root = Path::new("proto");
+    let out = env::args_os().nth(1).ok_or("the output directory is missing")?;
     let protocols = [
         "etcd/rpc.proto",
         "grpc/health.proto",
@@ -33,8 +33,9 @@ fn main() -> Result<(), Box<dyn Error>> {
             }
         }
     }
-    fs::write(Path::new(&env::var("OUT_DIR")?).join("methods.rs"), methods + "];")?;
+    fs::write(Path::new(&out).join("methods.rs"), methods + "];")?;
     tonic_prost_build::configure()
+        .out_dir(out)
         .bytes(".")
         .codec_path("crate::codec::SizedCodec")
         .build_transport(true)
