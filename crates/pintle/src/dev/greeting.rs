@@ -6,6 +6,13 @@ use crate::version;
 use std::net::SocketAddr;
 use std::path::Path;
 
+/// Last lines of the message in a debug build.
+pub(super) const BUILD_NOTICE: &str = if cfg!(debug_assertions) {
+    "\nThis build is not optimized. For measurements, use `cargo run --release --package pintle -- dev`.\n"
+} else {
+    ""
+};
+
 /// Text with the address, example commands, and the location of the objects; `storage` is `None` if they are in memory.
 /// `users` is the text of [`users`].
 pub(super) fn greeting(
@@ -30,7 +37,7 @@ Kubernetes {} is served at https://{address}. Paste the line above into another 
 
 {users}
 {stored} Press Ctrl-C to stop the server.
-",
+{BUILD_NOTICE}",
         quoted(&kubeconfig.display().to_string()),
         version::KUBERNETES_VERSION,
     )

@@ -56,7 +56,8 @@ Paste the line above into another terminal, then try:
 {users}
 Killed processes are restarted after 3 seconds. Logs are in {logs}.
 Objects are stored in {home}. Press Ctrl-C to stop all processes.
-",
+{notice}",
+            notice = crate::dev::greeting::BUILD_NOTICE,
             kubeconfig = quoted(&kubeconfig.display().to_string()),
             version = version::KUBERNETES_VERSION,
             servers = count(self.rows.len() - nodes, "API server"),
