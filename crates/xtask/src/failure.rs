@@ -31,12 +31,20 @@ pub(crate) enum Failure {
         /// The error.
         source: Box<Failure>,
     },
+    /// A check that is skipped, with the input that it lacks. See [`Failure::is_skip`].
+    #[error("missing: {0}")]
+    Missing(String),
     /// A failed check.
     #[error("{0}")]
     Found(String),
 }
 
 impl Failure {
+    /// Whether this is a skipped check that does not fail the command. CI sets `PINTLE_FAIL_ON_SKIP`.
+    pub(crate) fn is_skip(&self) -> bool {
+        matches!(self, Failure::Missing(_)) && std::env::var_os("PINTLE_FAIL_ON_SKIP").is_none()
+    }
+
     /// Error for a file.
     pub(crate) fn file(path: &Path, reason: impl ToString) -> Failure {
         Failure::File { path: path.to_owned(), reason: reason.to_string() }

@@ -32,7 +32,7 @@ pub(crate) fn run() -> Outcome {
 pub(crate) fn run_if_changed() -> Outcome {
     let inputs = inputs()?;
     if fs::read(RECORD).is_ok_and(|recorded| recorded == inputs) {
-        println!("SKIPPED: no manifest has changed since the installation recorded in {RECORD}");
+        println!("up to date: no manifest has changed since the installation recorded in {RECORD}");
         return Ok(());
     }
     test()?;
@@ -44,9 +44,10 @@ pub(crate) fn run_if_changed() -> Outcome {
 fn test() -> Outcome {
     let directory = absolute(DIRECTORY).map_err(|error| Failure::file(Path::new(DIRECTORY), error))?;
     let mut command = cargo(&["install", "--quiet", "--force", "--debug", "--path", "crates/pintle"]);
-    // An empty value overrides the flags of the workspace.
+    // An empty value overrides the flags of the workspace. Without debug assertions the program uses jemalloc.
     command
         .env("RUSTFLAGS", "")
+        .env("CARGO_PROFILE_DEV_DEBUG_ASSERTIONS", "false")
         .arg("--root")
         .arg(&directory)
         .arg("--target-dir")
@@ -54,7 +55,11 @@ fn test() -> Outcome {
     program::run(&mut command)?;
     let program = directory.join("bin/pintle");
     program::run(Command::new(&program).arg("version"))?;
-    releases::test(&program)
+    match releases::test(&program) {
+        Err(failure) if failure.is_skip() => println!("SKIPPED: {failure}"),
+        outcome => outcome?,
+    }
+    Ok(())
 }
 
 /// Hashes of the manifests, which select dependencies, features and compiler flags. All other files are compiled by other

@@ -4,7 +4,9 @@
 mod catalog;
 mod conform;
 mod failure;
+mod generated;
 mod install;
+mod long;
 mod package;
 mod program;
 mod releases;
@@ -41,10 +43,18 @@ enum Task {
     Image(package::Args),
     /// Test `cargo install`, and record its inputs so that `cargo verify` skips it until they change
     Install,
+    /// Run the simulation, the chaos test, the benchmarks and the fuzzers at full length
+    Long(long::Args),
     /// Build a release: archive, Debian package and container image
     Package(package::Args),
     /// Run all checks of CI; does not change the work tree
     Verify(verify::Args),
+    /// Generate the gRPC messages and services of the crate wire from proto/
+    Wire {
+        /// Only check that the generated files are up to date
+        #[arg(long)]
+        check: bool,
+    },
 }
 
 fn main() -> ExitCode {
@@ -53,11 +63,17 @@ fn main() -> ExitCode {
         Task::Conform(args) => conform::run(&args),
         Task::Image(args) => package::image(&args),
         Task::Install => install::run(),
+        Task::Long(args) => long::run(&args),
         Task::Package(args) => package::all(&args),
         Task::Verify(args) => verify::run(&args),
+        Task::Wire { check } => generated::wire(check),
     });
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
+        Err(failure) if failure.is_skip() => {
+            eprintln!("SKIPPED: {failure}");
+            ExitCode::SUCCESS
+        }
         Err(failure) => {
             eprintln!("error: {failure}");
             ExitCode::FAILURE

@@ -14,8 +14,7 @@ const CHECK: &str = "../shared/released/check.py";
 /// If a check fails.
 pub(crate) fn test(program: &Path) -> Outcome {
     if !Path::new(CHECK).exists() {
-        println!("SKIPPED: there is no {CHECK}");
-        return Ok(());
+        return Err(Failure::Missing(CHECK.to_owned()));
     }
     program::run(Command::new("python3").arg(CHECK).arg(program))
 }

@@ -4,9 +4,9 @@ use crate::Outcome;
 use crate::failure::Failure;
 use std::time::{Duration, Instant};
 
-/// Finished stages: name, duration, success.
+/// Finished stages: name, duration, result.
 #[derive(Default)]
-pub(crate) struct Stages(Vec<(&'static str, Duration, bool)>);
+pub(crate) struct Stages(Vec<(&'static str, Duration, String)>);
 
 impl Stages {
     /// Runs a stage; `advice` is the hint of its error.
@@ -22,15 +22,22 @@ impl Stages {
         println!("=== {stage}");
         let begun = now();
         let outcome = work();
-        self.0.push((stage, begun.elapsed(), outcome.is_ok()));
+        let (result, outcome) = match outcome {
+            Ok(()) => ("ok".to_owned(), Ok(())),
+            Err(failure) if failure.is_skip() => {
+                println!("SKIPPED: {failure}");
+                (format!("SKIPPED: {failure}"), Ok(()))
+            }
+            Err(failure) => ("FAILED".to_owned(), Err(failure)),
+        };
+        self.0.push((stage, begun.elapsed(), result));
         outcome.map_err(|source| Failure::Stage { stage, advice, source: Box::new(source) })
     }
 
     /// Table of durations.
     pub(crate) fn table(&self) -> String {
-        let line = |(stage, took, good): &(&str, Duration, bool)| {
-            let word = if *good { "ok" } else { "FAILED" };
-            format!("{stage:12} {:7.1} s  {word}\n", took.as_secs_f64())
+        let line = |(stage, took, result): &(&str, Duration, String)| {
+            format!("{stage:12} {:7.1} s  {result}\n", took.as_secs_f64())
         };
         self.0.iter().map(line).collect()
     }

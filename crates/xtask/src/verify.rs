@@ -1,16 +1,20 @@
 //! `cargo verify`: all checks of CI in one command. It does not change the work tree.
 //!
 //! ```text
-//! format > lint and build > catalog > tests > conform > releases > simulate > chaos > install      stops at the first failure
+//! format > features > lint and build > catalog > wire > tests > conform > releases > simulate > chaos
+//!        > benchmarks > install                                              stops at the first failure
 //! ```
 
 use crate::Outcome;
 use crate::catalog;
 use crate::conform;
+use crate::failure::Failure;
+use crate::generated;
 use crate::install;
 use crate::program::{self, cargo, exists, linting};
 use crate::releases;
 use crate::stages::Stages;
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
@@ -36,11 +40,13 @@ pub(crate) fn run(args: &Args) -> Outcome {
 fn verify(args: &Args, stages: &mut Stages) -> Outcome {
     stages
         .run("format", "run `cargo fmt --all`", || program::run(&mut cargo(&["fmt", "--all", "--check"])))?;
+    stages.run("features", "name the missing features in tests/Cargo.toml", features)?;
     // This stage builds all tests and programs that the following stages run.
     stages.run("lint", "fix the warnings of clippy; each `expect` needs a reason", program::build_all)?;
     stages.run("catalog", "run `cargo catalog` and commit what it writes", || {
         catalog::run(Path::new("../shared/kubernetes"), true)
     })?;
+    stages.run("wire", "run `cargo xtask wire` and commit what it writes", || generated::wire(true))?;
     stages.run("tests", "run the failed test alone: `cargo test -p PACKAGE NAME`", || tests(args))?;
     stages.run("conform", "run `cargo conform AREA` for the failed area", || {
         conform::replay_built(&conform::Args::everything())
@@ -48,23 +54,59 @@ fn verify(args: &Args, stages: &mut Stages) -> Outcome {
     stages.run("releases", "restore the interface, or migrate the data directory", || {
         releases::test(&program::built("pintle")?)
     })?;
-    // Short runs with new seeds each time, which are printed. Longer runs are started by hand.
+    // Short runs with new seeds each time, which are printed. `cargo xtask long` runs longer.
     stages.run("simulate", "run the printed command, which replays the seed", || {
         program::run(Command::new(program::built("pintle-simulation")?).args([
             "--minutes",
-            "1.5",
+            "0.33",
             "--threads",
             "2",
         ]))
     })?;
     stages.run("chaos", "run `cargo chaos --seed SEED` with the printed seed", || {
-        program::run(Command::new(program::built("pintle-chaos")?).args(["--minutes", "0.4"]))
+        program::run(Command::new(program::built("pintle-chaos")?).args(["--minutes", "0.33"]))
+    })?;
+    stages.run("benchmarks", "run the printed command", || {
+        let mut command = Command::new(program::built("api-bench")?);
+        program::run(
+            command.args(["--rows", "get,create", "--seconds", "1", "--pintle"]).arg(program::server()?),
+        )?;
+        let mut command = Command::new(program::built("storage-bench")?);
+        program::run(command.args([
+            "--rows",
+            "put-1,get-1",
+            "--seconds",
+            "1",
+            "--repeats",
+            "1",
+            "--only",
+            "pintle",
+        ]))
     })?;
     stages.run(
         "install",
         "run the printed command; dependencies may need an exact version",
         install::run_if_changed,
     )
+}
+
+/// Checks that dev-dependencies add no features to other packages, which `cargo dev` and the tests would each compile.
+fn features() -> Outcome {
+    let tree = |edges| {
+        let mut command =
+            cargo(&["tree", "--workspace", "--no-dedupe", "--prefix", "none", "--format", "{p} {f}"]);
+        let output = program::output(command.args(["--edges", edges]))?;
+        if !output.status.success() {
+            return Err(program::failure(&command, String::from_utf8_lossy(&output.stderr)));
+        }
+        Ok(String::from_utf8_lossy(&output.stdout).lines().map(str::to_owned).collect::<BTreeSet<_>>())
+    };
+    let with_tests = tree("normal,build,dev")?;
+    let different: Vec<_> = tree("normal,build")?.difference(&with_tests).cloned().collect();
+    if different.is_empty() {
+        return Ok(());
+    }
+    Err(Failure::Found(format!("the tests select more features than these:\n{}", different.join("\n"))))
 }
 
 /// Runs the tests with cargo-nextest if it is installed, which runs several test binaries in parallel but no doc tests.

@@ -24,6 +24,7 @@ mod table;
 
 use crate::Outcome;
 use crate::failure::Failure;
+use crate::generated::{compare, write};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
@@ -37,8 +38,7 @@ const SCHEMA_DATA: &str = "crates/schema/data";
 /// Generates the tables, or checks that they are up to date.
 pub(crate) fn run(facts: &Path, check: bool) -> Outcome {
     if check && !facts.is_dir() {
-        println!("SKIPPED: no published tables at {}", facts.display());
-        return Ok(());
+        return Err(Failure::Missing(format!("the published tables in {}", facts.display())));
     }
     let made = make(facts)?;
     if check { compare(&made) } else { write(&made) }
@@ -58,29 +58,4 @@ fn make(facts: &Path) -> Result<BTreeMap<PathBuf, String>, Failure> {
     files.insert(PathBuf::from(FLAGS), flags::make(facts)?);
     files.insert(Path::new(SCHEMA_DATA).join("gnostic.facts"), gnostic::make(facts)?);
     Ok(files)
-}
-
-fn write(made: &BTreeMap<PathBuf, String>) -> Outcome {
-    let mut bytes = 0;
-    for (path, text) in made {
-        let directory = path.parent().expect("each path begins with a directory");
-        std::fs::create_dir_all(directory).map_err(|error| Failure::file(directory, error))?;
-        std::fs::write(path, text).map_err(|error| Failure::file(path, error))?;
-        bytes += text.len();
-    }
-    println!("wrote {} files, {} KB, below {DATA} and {SCHEMA_DATA}, and {FLAGS}", made.len(), bytes / 1024);
-    Ok(())
-}
-
-fn compare(made: &BTreeMap<PathBuf, String>) -> Outcome {
-    let differs = |(path, text): (&PathBuf, &String)| {
-        let have = std::fs::read_to_string(path).unwrap_or_default();
-        (have != *text).then(|| path.display().to_string())
-    };
-    let stale: Vec<String> = made.iter().filter_map(differs).collect();
-    if stale.is_empty() {
-        println!("{} files are up to date", made.len());
-        return Ok(());
-    }
-    Err(Failure::Found(format!("outdated files: {}; run `cargo xtask catalog`", stale.join(", "))))
 }

@@ -47,7 +47,7 @@ impl Area {
         if self.chosen.contains('/') { self.chosen.clone() } else { format!("{}/", self.chosen) }
     }
 
-    /// Whether the area must not run in parallel with others.
+    /// Whether the area must not run in parallel with others that need the fixed port.
     pub(super) fn alone(&self) -> bool {
         FIXED_HOOK_PORT.contains(&self.name())
     }

@@ -1,11 +1,11 @@
 //! `cargo conform`: replays recorded conversations with kube-apiserver against a fresh server for each area.
 //!
 //! ```text
-//! build the server > generate keys > for each area, two in parallel: start > replay > compare with the pending list
+//! build the server > generate keys > for each area, several at once: start > replay > compare with the pending list
 //! ```
 //!
 //! The recordings and their replayer are beside the repository, in `../shared/conformance`. If they are missing, the
-//! command prints a notice and succeeds.
+//! command is skipped.
 
 mod areas;
 mod pending;
@@ -26,8 +26,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Directory of the recordings, relative to the root of the repository.
 const RECORDINGS: &str = "../shared/conformance";
-/// Number of areas that run in parallel.
-const PARALLEL_AREAS: usize = 2;
+/// Number of areas that run in parallel. They mostly wait for timeouts of watches and webhooks.
+const PARALLEL_AREAS: usize = 5;
 
 /// Flags of `cargo conform`.
 #[derive(clap::Args)]
@@ -67,8 +67,7 @@ pub(crate) fn replay_built(args: &Args) -> Outcome {
     let areas = areas::chosen(&args.areas)?;
     let shared = &args.recordings;
     if !shared.is_dir() {
-        println!("SKIPPED: no recorded conversations at {}", shared.display());
-        return Ok(());
+        return Err(Failure::Missing(format!("the recorded conversations in {}", shared.display())));
     }
     if let Some(missing) = ["python3", "openssl"].into_iter().find(|name| !exists(name, "--help")) {
         return Err(Failure::Found(format!(
@@ -98,7 +97,7 @@ struct Setup {
 }
 
 impl Setup {
-    /// Replays areas in parallel, and then those that need a fixed port.
+    /// Replays areas in parallel, except that those with a fixed port run one after the other.
     fn replay_all(&self, areas: &[Area]) -> Result<Vec<Replayed>, Failure> {
         let (alone, beside): (Vec<&Area>, Vec<&Area>) = areas.iter().partition(|area| area.alone());
         let next = AtomicUsize::new(0);
@@ -109,11 +108,12 @@ impl Setup {
             }
             done
         };
-        let mut done: Vec<_> = std::thread::scope(|scope| {
+        let done = std::thread::scope(|scope| {
             let workers: Vec<_> = (0..PARALLEL_AREAS).map(|_| scope.spawn(worker)).collect();
-            workers.into_iter().flat_map(|worker| worker.join().expect("a worker only returns")).collect()
+            let mut done: Vec<_> = alone.into_iter().map(|area| self.replay(area)).collect();
+            done.extend(workers.into_iter().flat_map(|worker| worker.join().expect("a worker only returns")));
+            done
         });
-        done.extend(alone.into_iter().map(|area| self.replay(area)));
         let mut done = done.into_iter().collect::<Result<Vec<_>, _>>()?;
         done.sort_by_key(|replayed| areas.iter().position(|area| area.name() == replayed.area));
         Ok(done)

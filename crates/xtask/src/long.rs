@@ -1,0 +1,59 @@
+//! `cargo xtask long`: the runs that take too long for `cargo verify`, with optimized builds.
+
+use crate::Outcome;
+use crate::program::{self, cargo};
+use crate::stages::Stages;
+use clap::ValueEnum;
+use std::process::Command;
+
+/// Flags of `cargo xtask long`.
+#[derive(clap::Args)]
+pub(crate) struct Args {
+    /// Runs to start; by default all
+    runs: Vec<Run>,
+    /// Duration of the simulation, of the chaos test, and of each fuzz target
+    #[arg(long, default_value_t = 10)]
+    minutes: u16,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum Run {
+    Simulation,
+    Chaos,
+    Benchmarks,
+    Fuzzing,
+}
+
+/// Starts the runs one after the other, until one fails.
+pub(crate) fn run(args: &Args) -> Outcome {
+    let runs = if args.runs.is_empty() { Run::value_variants() } else { &args.runs };
+    let minutes = args.minutes.to_string();
+    let seconds = (u32::from(args.minutes) * 60).to_string();
+    let threads = std::thread::available_parallelism().map_or(1, usize::from).to_string();
+    let build = || program::run(&mut cargo(&["build", "--release", "--package", "pintle"]));
+
+    let mut stages = Stages::default();
+    let outcome = runs.iter().try_for_each(|run| match run {
+        Run::Simulation => {
+            stages.run("simulation", "run the printed command, which replays the seed", || {
+                program::run(&mut cargo(&["simulate", "--minutes", &minutes, "--threads", &threads]))
+            })
+        }
+        Run::Chaos => stages.run("chaos", "run `cargo chaos --seed SEED` with the printed seed", || {
+            build()?;
+            let server = program::server()?.with_file_name("../release/pintle");
+            program::run(cargo(&["chaos", "--minutes", &minutes, "--binary"]).arg(server))
+        }),
+        Run::Benchmarks => stages.run("benchmarks", "see docs/performance.md", || {
+            build()?;
+            program::run(&mut cargo(&["api-bench"]))?;
+            program::run(&mut cargo(&["storage-bench"]))?;
+            program::run(&mut cargo(&["bench", "--workspace", "--bench", "*"]))
+        }),
+        Run::Fuzzing => stages.run("fuzzing", "see tests/fuzz/README.md", || {
+            program::run(Command::new("tests/fuzz/run").arg(&seconds))
+        }),
+    });
+    print!("\n{}", stages.table());
+    outcome
+}
