@@ -30,7 +30,6 @@ use endpoint::Endpoint;
 use failure::Failure;
 use machine::Machine;
 use measure::Measured;
-use pintle_meta::Object;
 use requests::Verb;
 use std::fs;
 use std::path::Path;
