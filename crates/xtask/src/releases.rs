@@ -1,6 +1,7 @@
 //! Compatibility with earlier releases.
 
 use crate::Outcome;
+use crate::failure::Failure;
 use crate::program;
 use std::path::Path;
 use std::process::Command;
