@@ -4,19 +4,6 @@
 // The targets import `fuzz_target` from this crate.
 extern crate self as libfuzzer_sys;
 
-use std::path::Path;
-
-/// Defines a test in place of a fuzzer.
-macro_rules! fuzz_target {
-    (|$bytes:ident: &[u8]| $body:block) => {
-        #[test]
-        fn seeds_pass() {
-            crate::replay(module_path!(), |$bytes| $body);
-        }
-    };
-}
-use fuzz_target;
-
 mod targets {
     mod apply;
     mod bodies;
@@ -30,6 +17,19 @@ mod targets {
     mod schemas;
     mod tokens;
 }
+
+use std::path::Path;
+
+/// Defines a test in place of a fuzzer.
+macro_rules! fuzz_target {
+    (|$bytes:ident: &[u8]| $body:block) => {
+        #[test]
+        fn seeds_pass() {
+            crate::replay(module_path!(), |$bytes| $body);
+        }
+    };
+}
+use fuzz_target;
 
 /// Calls the target in `module` with two inputs that all targets get, and with the files of `seeds/<target>`.
 fn replay(module: &str, target: fn(&[u8])) {
