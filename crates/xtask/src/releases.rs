@@ -1,6 +1,7 @@
 //! Compatibility with earlier releases.
 
 use crate::Outcome;
+use crate::failure::Failure;
 use crate::program;
 use std::path::Path;
 use std::process::Command;
@@ -14,8 +15,7 @@ const CHECK: &str = "../shared/released/check.py";
 /// If a check fails.
 pub(crate) fn test(program: &Path) -> Outcome {
     if !Path::new(CHECK).exists() {
-        println!("SKIPPED: there is no {CHECK}");
-        return Ok(());
+        return Err(Failure::Missing(CHECK.to_owned()));
     }
     program::run(Command::new("python3").arg(CHECK).arg(program))
 }
