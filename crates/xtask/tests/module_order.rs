@@ -157,7 +157,7 @@ const MODULE_ORDERS: [ModuleOrder; 8] = [
             &["admission"],
             &["authorization"],
             &["authentication"],
-            &["aggregation", "conversion", "definitions"],
+            &["aggregation", "conversion", "crds"],
             &["cluster_services"],
             &["served", "cached_resource", "audit"],
             &["context"],
@@ -179,7 +179,7 @@ const MODULE_ORDERS: [ModuleOrder; 8] = [
     },
     ModuleOrder {
         directory: "apiserver/src/request",
-        levels: &[&["route"], &["write"], &["read", "receive"], &["measure", "reply", "retry_after"]],
+        levels: &[&["route"], &["write"], &["read", "receive"], &["measure", "respond", "retry_after"]],
     },
     ModuleOrder {
         directory: "raftstore/src",

@@ -23,7 +23,7 @@ async fn every_resource_tracks_managed_fields() {
     assert_eq!(connection.post("/api/v1/namespaces", namespace).await.status, 201);
     let mut problems = Vec::new();
     let mut count = 0;
-    for entry in &shared::entries_without_definitions(&facts) {
+    for entry in &shared::entries_without_crds(&facts) {
         let mut story = Story::begin(&mut connection, entry);
         story.tell().await;
         problems.append(&mut story.problems);

@@ -22,7 +22,7 @@ async fn every_resource_supports_all_verbs_in_protobuf() {
     client.create_namespace("ns1").await;
     let mut watches = JoinSet::new();
     let mut count = 0;
-    for entry in &shared::entries_without_definitions(&facts) {
+    for entry in &shared::entries_without_crds(&facts) {
         let mut life = Life::new(&mut client, entry);
         let seen = life.live().await;
         let watcher = Client::connect(&server).await;

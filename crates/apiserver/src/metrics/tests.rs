@@ -4,18 +4,18 @@
 #[allow(dead_code, reason = "only a scrape shows the labels")]
 mod published;
 
-use super::{DEFINITIONS, Definition, MetricType, Stability};
+use super::{DESCRIPTORS, Descriptor, MetricType, Stability};
 use published::{matches, not_served, own, published};
 use std::collections::BTreeSet;
 
-fn definition(name: &str) -> Option<&'static Definition> {
-    DEFINITIONS.iter().find(|definition| definition.name == name)
+fn definition(name: &str) -> Option<&'static Descriptor> {
+    DESCRIPTORS.iter().find(|definition| definition.name == name)
 }
 
 #[test]
 fn every_metric_is_served_or_listed() {
     let patterns = not_served();
-    for definition in DEFINITIONS {
+    for definition in DESCRIPTORS {
         let listed = patterns.iter().find(|pattern| matches(pattern, definition.name));
         assert_eq!(listed, None, "{} is served", definition.name);
     }
@@ -42,7 +42,7 @@ fn every_metric_is_served_or_listed() {
         assert_eq!(buckets, row.buckets, "{}", row.name);
     }
     let is_published = |name: &str| published.iter().any(|row| row.name == name);
-    let unpublished = DEFINITIONS.iter().map(|definition| definition.name).filter(|name| !is_published(name));
+    let unpublished = DESCRIPTORS.iter().map(|definition| definition.name).filter(|name| !is_published(name));
     assert_eq!(unpublished.collect::<BTreeSet<_>>(), own());
     for pattern in patterns {
         assert!(published.iter().any(|row| matches(&pattern, &row.name)), "kube-apiserver has no {pattern}");

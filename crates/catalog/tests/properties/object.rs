@@ -126,7 +126,8 @@ impl Kind {
         let ctx = ValidationContext { namespaced, ..ValidationContext::default() };
         let mut new = object.clone();
         resource.strategy.prepare_for_create(&mut new, &ctx);
-        let hub = |object: &Value| form::hub(resource, storage, version, object).into_owned();
+        let hub =
+            |object: &Value| form::to_validated_version(resource, storage, version, object).into_owned();
         let (new, old_hub) = (hub(&new), hub(old));
         let before = FieldValue::root(&old_hub, &storage.schema);
         let (mut created, mut updated) = (ErrorList::new(), ErrorList::new());

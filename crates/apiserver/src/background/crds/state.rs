@@ -2,7 +2,7 @@
 
 use crate::crds::{self, SyncedCrd};
 use crate::server::Server;
-use pintle_catalog::custom::{self, CLEANUP, DefinitionSource};
+use pintle_catalog::custom::{self, CLEANUP, CrdSource};
 use pintle_meta::{Object, ResourceVersion, Status, Str, Value};
 use pintle_schema::Resource;
 use pintle_storage::Revision;
@@ -29,7 +29,7 @@ pub(super) struct CrdState {
     pub(super) resource: Option<Arc<Resource>>,
     /// Hash of what the responses of the resource depend on.
     response_hash: u64,
-    source: DefinitionSource,
+    source: CrdSource,
     /// The source is the response to a write. The watch cache will have the stored bytes, which take less
     /// memory.
     is_provisional: bool,
@@ -67,11 +67,11 @@ impl CrdState {
     fn new(
         crd: &Value,
         revision: Revision,
-        source: DefinitionSource,
+        source: CrdSource,
         is_provisional: bool,
         old: Option<&CrdState>,
     ) -> CrdState {
-        let response_hash = custom::answers_hash(crd);
+        let response_hash = custom::response_hash(crd);
         let unchanged =
             old.filter(|old| old.response_hash == response_hash).and_then(|old| old.resource.as_ref());
         let generation = unchanged.map_or(revision.get(), |resource| resource.generation);

@@ -11,7 +11,7 @@ use pintle_meta::{Str, Value};
 use pintle_schema::form;
 use pintle_schema::resource::Version;
 use pintle_schema::strategy::LabelDefault;
-use pintle_watchcache::{DefinitionId, Entry, Filter, IndexedField, ResourceView, WatchScope};
+use pintle_watchcache::{Entry, Filter, IndexedField, ResourceView, SelectableFieldsId, WatchScope};
 use std::cell::Cell;
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ pub struct SelectionPredicate {
     labels: LabelSelector,
     fields: FieldSelector,
     indexed: Arc<[IndexedField]>,
-    definition_id: DefinitionId,
+    definition_id: SelectableFieldsId,
 }
 
 impl SelectionPredicate {
@@ -36,7 +36,7 @@ impl SelectionPredicate {
         let resource = &endpoint.resource;
         let version = field_version(endpoint).name.clone();
         let definition_id =
-            DefinitionId { group: resource.group.clone(), version, generation: resource.generation };
+            SelectableFieldsId { group: resource.group.clone(), version, generation: resource.generation };
         SelectionPredicate {
             endpoint: endpoint.clone(),
             labels,

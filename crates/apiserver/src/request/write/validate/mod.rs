@@ -97,7 +97,7 @@ pub(super) async fn create(ctx: &WriteContext, prepared: Prepared) -> Result<Val
     errors.extend(denied.always);
     {
         let hub = hub_form(ctx, storage, &object);
-        let root = FieldValue::root(&hub, form::hub_schema(storage, ctx.endpoint.version()));
+        let root = FieldValue::root(&hub, form::validated_schema(storage, ctx.endpoint.version()));
         ctx.endpoint.resource.validation.validate(&root, &ctx.validation_context(), &mut errors);
         if errors.is_empty() {
             errors.extend(denied.if_valid);
@@ -130,7 +130,7 @@ pub(super) async fn update(
     errors.extend(denied.always);
     {
         let (hub, old_hub) = (hub_form(ctx, storage, &object), hub_form(ctx, storage, old));
-        let schema = form::hub_schema(storage, ctx.endpoint.version());
+        let schema = form::validated_schema(storage, ctx.endpoint.version());
         let (root, old) = (FieldValue::root(&hub, schema), FieldValue::root(&old_hub, schema));
         ctx.endpoint.resource.validation.validate_update(&root, &old, &ctx.validation_context(), &mut errors);
         if errors.len() == metadata_errors {
@@ -157,7 +157,7 @@ pub(super) fn review(ctx: &WriteContext, document: &Value) -> Result<(), Status>
 
 /// Converts the object to the version that its validation uses, whatever version the request has.
 fn hub_form<'a>(ctx: &WriteContext, storage: &Storage, object: &'a Value) -> Cow<'a, Value> {
-    form::hub(&ctx.endpoint.resource, storage, ctx.endpoint.version(), object)
+    form::to_validated_version(&ctx.endpoint.resource, storage, ctx.endpoint.version(), object)
 }
 
 /// Adds the warnings of the kind.
