@@ -14,9 +14,9 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
 /// API group of CRDs.
-pub const GROUP: &str = "apiextensions.k8s.io";
+pub const API_EXTENSIONS_GROUP: &str = "apiextensions.k8s.io";
 /// Plural of CRDs.
-pub const PLURAL: &str = "customresourcedefinitions";
+pub const CRD_PLURAL: &str = "customresourcedefinitions";
 /// Version in which CRDs are read.
 const VERSION: &str = "v1";
 
@@ -49,7 +49,7 @@ pub(crate) struct SyncedCrd {
 impl Crds {
     pub(crate) fn new(cache: &WatchCache) -> Crds {
         Crds {
-            cached: CachedResource::new(cache, GROUP, PLURAL),
+            cached: CachedResource::new(cache, API_EXTENSIONS_GROUP, CRD_PLURAL),
             synced: watch::Sender::new(None),
             own_writes: Mutex::default(),
         }
@@ -69,8 +69,8 @@ impl Crds {
     ///
     /// # Errors
     /// 500 if the stored bytes are not a CRD.
-    pub fn read(&self, entry: &Entry) -> Result<Value, Status> {
-        read(self.cached.resource(), entry)
+    pub fn read_crd(&self, entry: &Entry) -> Result<Value, Status> {
+        read_crd(self.cached.resource(), entry)
     }
 
     /// Waits until the served resources include the CRD of a resource. False if there is none, or if its
@@ -130,7 +130,7 @@ impl Crds {
 
     /// Notes that this server has written an object of `resource`.
     pub fn wrote(&self, resource: &Resource, revision: Revision) {
-        if resource.group == GROUP && resource.names.plural == PLURAL {
+        if resource.group == API_EXTENSIONS_GROUP && resource.names.plural == CRD_PLURAL {
             let mut own = self.own_writes.lock();
             own.push_back(revision);
             if own.len() > OWN_WRITES {
@@ -149,7 +149,7 @@ impl Crds {
 ///
 /// # Errors
 /// 500 if the stored bytes are not a CRD.
-pub(crate) fn read(resource: &Resource, entry: &Entry) -> Result<Value, Status> {
+pub(crate) fn read_crd(resource: &Resource, entry: &Entry) -> Result<Value, Status> {
     let version = resource.version(VERSION).ok_or_else(Status::method_not_allowed)?;
     decode_entry(resource, version, entry)
 }

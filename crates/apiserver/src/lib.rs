@@ -31,6 +31,7 @@ pub mod sources;
 pub mod spdy;
 pub mod start_hooks;
 mod storage_errors;
+mod test_server;
 pub mod transport;
 pub mod watch_termination;
 pub mod webhook_client;

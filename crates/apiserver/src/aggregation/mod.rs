@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// API group of APIServices. It is never proxied: nobody could undo that.
-pub const GROUP: &str = "apiregistration.k8s.io";
+pub const API_REGISTRATION_GROUP: &str = "apiregistration.k8s.io";
 /// Priorities of the group and version of custom resources.
 pub const CUSTOM_PRIORITY: Priority = Priority { group: 1000, version: 100 };
 
@@ -84,7 +84,7 @@ impl Aggregation {
                 name.clone(),
                 Priority { group: number("groupPriorityMinimum"), version: number("versionPriority") },
             );
-            let can_be_proxied = !matches!(spec.text_at(&["group"]), "" | GROUP);
+            let can_be_proxied = !matches!(spec.text_at(&["group"]), "" | API_REGISTRATION_GROUP);
             if let Some(service) = ServicePort::of(&spec["service"]).filter(|_| can_be_proxied) {
                 let extension = match before.extensions.get(&name) {
                     Some(known) if known.is_of(object) => Arc::clone(known),

@@ -26,7 +26,7 @@ pub use front_proxy::FrontProxy;
 pub use oidc::JwtAuthenticators;
 pub use token::{AudienceAgnostic, TokenAuthenticator, TokenError, TokenUser, Tokens};
 pub use token_file::{TokenFile, TokenFileError};
-pub use token_review::{review, user_info};
+pub use token_review::review_token;
 pub use token_webhook::TokenWebhook;
 pub use websocket::TOKEN_PROTOCOL;
 
@@ -122,11 +122,11 @@ pub async fn authenticate(
     let duration = received.measured.arrived.elapsed();
     match identified {
         Ok(user) => {
-            metrics::authenticated(AuthenticationResult::Success(&user.name), duration);
+            metrics::record_authentication(AuthenticationResult::Success(&user.name), duration);
             Ok(Identified(user))
         }
         Err(failed) => {
-            metrics::authenticated(failed, duration);
+            metrics::record_authentication(failed, duration);
             Err(Status::unauthorized())
         }
     }

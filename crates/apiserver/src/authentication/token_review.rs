@@ -4,6 +4,7 @@
 
 use super::{Tokens, bearer, with_authenticated};
 use crate::identity::User;
+use crate::identity::user_info;
 use pintle_meta::{Map, Status, Value};
 
 /// The TokenReview `document` with its status. A token that kube-apiserver would not find in an `Authorization` header,
@@ -11,7 +12,7 @@ use pintle_meta::{Map, Status, Value};
 ///
 /// # Errors
 /// 400 without a token, 500 if an authenticator ignored the requested audiences.
-pub async fn review(tokens: &Tokens, mut document: Value) -> Result<Value, Status> {
+pub async fn review_token(tokens: &Tokens, mut document: Value) -> Result<Value, Status> {
     let token = document.text_at(&["spec", "token"]);
     if token.is_empty() {
         return Err(Status::bad_request("token is required for TokenReview in authentication"));
@@ -51,26 +52,6 @@ pub async fn review(tokens: &Tokens, mut document: Value) -> Result<Value, Statu
     Ok(document)
 }
 
-/// UserInfo of a user, in the order of its fields.
-pub fn user_info(user: &User) -> Value {
-    let mut info = Map::new();
-    for (key, text) in [("username", &user.name), ("uid", &user.uid)] {
-        if !text.is_empty() {
-            info.insert(key, text.as_str());
-        }
-    }
-    if !user.groups.is_empty() {
-        info.insert("groups", texts(&user.groups));
-    }
-    let mut extra: Map =
-        user.extra.iter().map(|(key, values)| (key.as_str().into(), texts(values))).collect();
-    if !extra.is_empty() {
-        extra.sort();
-        info.insert("extra", extra);
-    }
-    Value::Map(info)
-}
-
 fn texts(texts: &[String]) -> Value {
     texts.iter().map(|text| Value::from(text.as_str())).collect()
 }
@@ -108,7 +89,7 @@ mod tests {
         let audiences = vec!["api".to_owned()];
         let tokens = Tokens::new(vec![Box::new(AudienceAgnostic::new(Abc, audiences.clone()))], audiences);
         let document = parse(format!(r#"{{"spec":{spec}}}"#).as_bytes()).unwrap();
-        let reviewed = review(&tokens, document).await?;
+        let reviewed = review_token(&tokens, document).await?;
         Ok(String::from_utf8(to_json(reviewed.get("status").unwrap())).unwrap())
     }
 
@@ -126,7 +107,7 @@ mod tests {
         let reviewed = async |token: &str| {
             let tokens = Tokens::new(vec![Box::new(Abc)], Vec::new());
             let document = parse(format!(r#"{{"spec":{{"token":"{token}"}},{given}}}"#).as_bytes()).unwrap();
-            review(&tokens, document).await.unwrap()
+            review_token(&tokens, document).await.unwrap()
         };
         let (valid, invalid) = (reviewed("abc").await, reviewed("abd").await);
         assert_eq!(valid.text_at(&["status", "user", "username"]), "bob");

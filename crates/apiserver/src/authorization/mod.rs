@@ -171,7 +171,7 @@ pub async fn authorize(authorization: &Authorization, request: Acting) -> Result
     let attributes = Attributes::of_request(&user, &received.info);
     let begun = Instant::now();
     let evaluation = authorization.evaluate(&attributes).await;
-    metrics::authorized(result(&evaluation), begun.elapsed());
+    metrics::record_authorization(result(&evaluation), begun.elapsed());
     match evaluation {
         Evaluation { decision: Decision::Allow, reason, .. } => {
             received.annotations.add(DECISION, || "allow");

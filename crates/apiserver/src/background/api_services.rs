@@ -3,7 +3,7 @@
 //! that it does not flap.
 
 use super::{changed, leader, watch};
-use crate::aggregation::{Availability, Extension, GROUP};
+use crate::aggregation::{API_REGISTRATION_GROUP, Availability, Extension};
 use crate::cached_resource::CachedResource;
 use crate::outage::{Outage, OutageChange};
 use crate::request::write::loopback;
@@ -33,7 +33,7 @@ const DOCUMENTS_INTERVAL: Duration = Duration::from_secs(60);
 /// Runs until the future is dropped.
 pub(super) async fn run(server: Arc<Server>) {
     server.cache.wait_ready().await;
-    let api_services = CachedResource::new(&server.cache, GROUP, "apiservices");
+    let api_services = CachedResource::new(&server.cache, API_REGISTRATION_GROUP, "apiservices");
     // Tells of each change of the APIServices, and of each check.
     let news = Sender::new(());
     let watching = async {
@@ -195,7 +195,7 @@ async fn write_condition(
         api_services.get("", &extension.name, Freshness::Any).await?.filter(|stored| extension.is_of(stored));
     let endpoint = server
         .served()
-        .preferred(GROUP, "apiservices")
+        .preferred(API_REGISTRATION_GROUP, "apiservices")
         .and_then(|endpoint| endpoint.with_subresource("status"));
     let (Some(stored), Some(found), Some(endpoint)) = (stored, extension.availability(), endpoint) else {
         return Ok(());

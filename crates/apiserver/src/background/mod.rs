@@ -21,9 +21,6 @@ mod settings;
 mod storage_health;
 mod storage_metrics;
 
-#[cfg(test)]
-pub(crate) use bootstrap::tests::server as server_in_test;
-
 use crate::cached_resource::CachedResource;
 use crate::server::Server;
 use controllers::{cluster_role_aggregation, service_accounts};

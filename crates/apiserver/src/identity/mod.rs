@@ -2,8 +2,10 @@
 
 mod client_certificate;
 pub mod service_account;
+mod user_info;
 
 pub use client_certificate::ClientCertificate;
+pub use user_info::user_info;
 
 /// Group of all authenticated users.
 pub const AUTHENTICATED: &str = "system:authenticated";

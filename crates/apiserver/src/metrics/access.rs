@@ -70,7 +70,7 @@ static USERS: LazyLock<[Counter; 7]> =
     LazyLock::new(|| USER_NAMES.map(|name| counter!("authenticated_user_requests", "username" => name)));
 
 /// Records the authentication of a request.
-pub(crate) fn authenticated(result: AuthenticationResult<'_>, duration: Duration) {
+pub(crate) fn record_authentication(result: AuthenticationResult<'_>, duration: Duration) {
     let at = match result {
         AuthenticationResult::Success(name) => {
             USERS[user(name)].increment(1);
@@ -83,7 +83,7 @@ pub(crate) fn authenticated(result: AuthenticationResult<'_>, duration: Duration
 }
 
 /// Records the authorization of a request.
-pub(crate) fn authorized(result: AuthorizationResult, duration: Duration) {
+pub(crate) fn record_authorization(result: AuthorizationResult, duration: Duration) {
     AUTHORIZATION[result as usize].record(duration);
 }
 

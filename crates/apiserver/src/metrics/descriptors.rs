@@ -437,7 +437,7 @@ pub fn histogram_buckets() -> Vec<(&'static str, &'static [f64])> {
 }
 
 /// Describes all metrics to the exporter. Help texts begin with the stability, as in kube-apiserver.
-pub(crate) fn describe() {
+pub(crate) fn describe_metrics() {
     for Descriptor { name, metric_type, stability, help } in DESCRIPTORS.iter().copied() {
         let help = match stability {
             Some(Stable) => format!("[STABLE] {help}"),

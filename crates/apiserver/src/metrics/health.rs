@@ -5,7 +5,7 @@
 use metrics::{counter, gauge};
 
 /// Records the run of a check. `path` is `healthz`, `livez` or `readyz`.
-pub(crate) fn health_check(name: &'static str, path: &'static str, passed: bool) {
+pub(crate) fn record_health_check(name: &'static str, path: &'static str, passed: bool) {
     let status = if passed { "success" } else { "error" };
     gauge!("kubernetes_healthcheck", "name" => name, "type" => path).set(u8::from(passed));
     counter!("kubernetes_healthchecks_total", "name" => name, "type" => path, "status" => status)

@@ -6,7 +6,12 @@ use metrics::{counter, histogram};
 use std::time::Duration;
 
 /// Records that the conditions of a webhook were evaluated for a request.
-pub(crate) fn evaluated(webhook: &str, duration: Duration, is_excluded: bool, has_failed: bool) {
+pub(crate) fn record_match_conditions(
+    webhook: &str,
+    duration: Duration,
+    is_excluded: bool,
+    has_failed: bool,
+) {
     let labels = [("type", "Webhook".to_owned()), ("name", webhook.to_owned())];
     histogram!("apiserver_authorization_match_condition_evaluation_seconds", &labels).record(duration);
     if is_excluded {

@@ -34,15 +34,16 @@ mod unsent_changes;
 mod work_queue;
 
 pub(crate) use access::{
-    AuthenticationResult, AuthorizationResult, authenticated, authorized, client_certificate_expires,
+    AuthenticationResult, AuthorizationResult, client_certificate_expires, record_authentication,
+    record_authorization,
 };
 pub(crate) use admission::{ADMISSION_OPERATIONS, AdmissionDurations, AdmissionPhase};
 pub(crate) use commits::{ChangeOrigin, CommitTimes};
 pub(crate) use config_reload::ConfigReloads;
-pub(crate) use descriptors::describe;
+pub(crate) use descriptors::describe_metrics;
 pub use descriptors::{DESCRIPTORS, Descriptor, MetricType, Stability, histogram_buckets};
 pub use endpoint::{DryRun, EndpointLabels, EndpointMetrics, RequestMetrics, Scope, SystemClient, VerbLabel};
-pub(crate) use health::health_check;
+pub(crate) use health::record_health_check;
 pub(crate) use in_flight::{InFlight, InFlightGuard};
 pub use server_metrics::ServerMetrics;
 pub use unsent_changes::UnsentChanges;

@@ -10,14 +10,14 @@ const NEWEST: Version = Version::Minor(36);
 
 /// Counters for one request.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Recorder<'a> {
+pub(crate) struct PodSecurityRecorder<'a> {
     pub(crate) is_create: bool,
     /// Whether the object is a pod, and not a workload.
     pub(crate) is_pod: bool,
     pub(crate) subresource: &'a str,
 }
 
-impl Recorder<'_> {
+impl PodSecurityRecorder<'_> {
     pub(crate) fn evaluation(&self, mode: Mode, standard: Standard, is_allowed: bool) -> Counter {
         let version = match standard.version {
             _ if standard.level == Level::Privileged => Label::new("policy_version", "latest"),

@@ -134,7 +134,7 @@ async fn start_and_serve(
     ready: Box<dyn FnOnce(SocketAddr) + '_>,
     stopping: ShutdownSignals,
 ) -> Result<SocketAddr, StartError> {
-    metrics::describe();
+    metrics::describe_metrics();
     let tls = server_tls(&config.tls, config.authentication.front_proxy.client_ca.as_deref())?;
     let kubelets = Kubelets::load(&config.kubelets)?;
     let configured = ConfiguredAuthorizers::read(&mut config.authorization)?;

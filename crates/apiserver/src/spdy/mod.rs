@@ -12,11 +12,11 @@ mod headers;
 mod read;
 mod write;
 
-pub use read::{Frame, Reader};
-pub use write::Writer;
+pub use read::{SpdyFrame, SpdyReader};
+pub use write::SpdyWriter;
 
 /// Protocol name in `Upgrade` headers.
-pub const PROTOCOL: &str = "SPDY/3.1";
+pub const SPDY_PROTOCOL: &str = "SPDY/3.1";
 
 /// Protocol version in control frames.
 const VERSION: u16 = 3;

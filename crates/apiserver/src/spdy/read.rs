@@ -13,7 +13,7 @@ const AHEAD: usize = 16 * 1024;
 
 /// Received frame.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Frame {
+pub enum SpdyFrame {
     /// SYN_STREAM: the peer opens a stream.
     Opened {
         /// Stream ID.
@@ -30,7 +30,7 @@ pub enum Frame {
         /// Whether this is the last frame of the peer on the stream.
         last: bool,
     },
-    /// Data frame. [`Reader::data`] reads its bytes.
+    /// Data frame. [`SpdyReader::data`] reads its bytes.
     Data {
         /// Stream ID.
         stream: u32,
@@ -49,24 +49,24 @@ pub enum Frame {
 
 /// Reader of the frames of one connection.
 #[derive(Debug)]
-pub struct Reader<R> {
+pub struct SpdyReader<R> {
     from: BufReader<R>,
     headers: Unpacker,
     /// Unread bytes of the last data frame.
     left: usize,
 }
 
-impl<R: AsyncRead + Unpin> Reader<R> {
+impl<R: AsyncRead + Unpin> SpdyReader<R> {
     /// Creates the reader of a connection that was just upgraded to SPDY.
-    pub fn new(from: R) -> Reader<R> {
-        Reader { from: BufReader::with_capacity(AHEAD, from), headers: Unpacker::new(), left: 0 }
+    pub fn new(from: R) -> SpdyReader<R> {
+        SpdyReader { from: BufReader::with_capacity(AHEAD, from), headers: Unpacker::new(), left: 0 }
     }
 
     /// Returns the next frame; `None` at the end of the connection. Skips unread data of the last frame.
     ///
     /// # Errors
     /// Errors of the connection, and `InvalidData` for invalid frames.
-    pub async fn next(&mut self) -> io::Result<Option<Frame>> {
+    pub async fn next(&mut self) -> io::Result<Option<SpdyFrame>> {
         loop {
             self.skip().await?;
             let mut head = [0; 8];
@@ -79,7 +79,7 @@ impl<R: AsyncRead + Unpin> Reader<R> {
             let length = lengths.iter().fold(0, |length, byte| length << 8 | usize::from(*byte));
             if first & CONTROL == 0 {
                 self.left = length;
-                return Ok(Some(Frame::Data { stream: first, length, last }));
+                return Ok(Some(SpdyFrame::Data { stream: first, length, last }));
             }
             if let Some(frame) = self.control(first, last, length).await? {
                 return Ok(Some(frame));
@@ -113,7 +113,7 @@ impl<R: AsyncRead + Unpin> Reader<R> {
     }
 
     /// Reads a control frame; `None` for those that are ignored.
-    async fn control(&mut self, first: u32, last: bool, length: usize) -> io::Result<Option<Frame>> {
+    async fn control(&mut self, first: u32, last: bool, length: usize) -> io::Result<Option<SpdyFrame>> {
         let broken = |what: &str| io::Error::new(io::ErrorKind::InvalidData, what);
         let [version, kind] = [first >> 16 & 0x7fff, first & 0xffff];
         if version != u32::from(VERSION) {
@@ -132,20 +132,20 @@ impl<R: AsyncRead + Unpin> Reader<R> {
             SYN_STREAM => {
                 // The header block follows the associated stream ID and the priority.
                 let block = rest.get(6..).ok_or_else(truncated)?;
-                Some(Frame::Opened { stream, headers: self.headers.unpack(block)?, last })
+                Some(SpdyFrame::Opened { stream, headers: self.headers.unpack(block)?, last })
             }
             SYN_REPLY => {
                 self.headers.unpack(rest)?;
-                Some(Frame::Accepted { stream, last })
+                Some(SpdyFrame::Accepted { stream, last })
             }
             HEADERS => {
                 // The headers are not used, but later blocks share their zlib stream.
                 self.headers.unpack(rest)?;
-                last.then_some(Frame::Data { stream, length: 0, last })
+                last.then_some(SpdyFrame::Data { stream, length: 0, last })
             }
-            RST_STREAM => Some(Frame::Reset(stream)),
-            PING => Some(Frame::Ping(number)),
-            GOAWAY => Some(Frame::GoAway),
+            RST_STREAM => Some(SpdyFrame::Reset(stream)),
+            PING => Some(SpdyFrame::Ping(number)),
+            GOAWAY => Some(SpdyFrame::GoAway),
             _ => None,
         })
     }

@@ -7,18 +7,18 @@ use tokio::io::{AsyncWrite, AsyncWriteExt};
 
 /// Writer of the frames of one connection.
 #[derive(Debug)]
-pub struct Writer<W> {
+pub struct SpdyWriter<W> {
     to: W,
     headers: Packer,
 }
 
-impl<W: AsyncWrite + Unpin> Writer<W> {
+impl<W: AsyncWrite + Unpin> SpdyWriter<W> {
     /// Creates the writer of a connection that was just upgraded to SPDY.
     ///
     /// # Errors
     /// When the compressor can't be initialized.
-    pub fn new(to: W) -> io::Result<Writer<W>> {
-        Ok(Writer { to, headers: Packer::new()? })
+    pub fn new(to: W) -> io::Result<SpdyWriter<W>> {
+        Ok(SpdyWriter { to, headers: Packer::new()? })
     }
 
     /// Sends SYN_STREAM, which opens a stream.
@@ -83,7 +83,7 @@ fn head(first: u32, flags: u8, length: u32) -> [u8; 8] {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{Frame, Reader};
+    use super::super::{SpdyFrame, SpdyReader};
     use super::*;
     use bytes::BytesMut;
     use tokio::io::duplex;
@@ -91,7 +91,7 @@ mod tests {
     #[tokio::test]
     async fn written_frames_are_read_back() {
         let (here, there) = duplex(1 << 20);
-        let (mut writer, mut reader) = (Writer::new(here).unwrap(), Reader::new(there));
+        let (mut writer, mut reader) = (SpdyWriter::new(here).unwrap(), SpdyReader::new(there));
         writer.open(1, &[("streamType", "stdin")]).await.unwrap();
         writer.accept(2).await.unwrap();
         writer.data(1, b"some words", false).await.unwrap();
@@ -101,18 +101,18 @@ mod tests {
         writer.go_away().await.unwrap();
         let headers = vec![("streamtype".to_owned(), "stdin".to_owned())];
         let mut next = async || reader.next().await.unwrap();
-        assert_eq!(next().await, Some(Frame::Opened { stream: 1, headers, last: false }));
-        assert_eq!(next().await, Some(Frame::Accepted { stream: 2, last: false }));
-        assert_eq!(next().await, Some(Frame::Data { stream: 1, length: 10, last: false }));
+        assert_eq!(next().await, Some(SpdyFrame::Opened { stream: 1, headers, last: false }));
+        assert_eq!(next().await, Some(SpdyFrame::Accepted { stream: 2, last: false }));
+        assert_eq!(next().await, Some(SpdyFrame::Data { stream: 1, length: 10, last: false }));
         let mut data = BytesMut::new();
         assert_eq!(reader.data(&mut data, 4).await.unwrap(), 4);
         assert_eq!(reader.data(&mut data, 100).await.unwrap(), 6);
         assert_eq!((reader.data(&mut data, 100).await.unwrap(), &data[..]), (0, &b"some words"[..]));
         let mut next = async || reader.next().await.unwrap();
-        assert_eq!(next().await, Some(Frame::Data { stream: 1, length: 11, last: true }));
-        assert_eq!(next().await, Some(Frame::Reset(3)));
-        assert_eq!(next().await, Some(Frame::Ping(7)));
-        assert_eq!((next().await, next().await), (Some(Frame::GoAway), None));
+        assert_eq!(next().await, Some(SpdyFrame::Data { stream: 1, length: 11, last: true }));
+        assert_eq!(next().await, Some(SpdyFrame::Reset(3)));
+        assert_eq!(next().await, Some(SpdyFrame::Ping(7)));
+        assert_eq!((next().await, next().await), (Some(SpdyFrame::GoAway), None));
     }
 
     #[tokio::test]
@@ -120,7 +120,7 @@ mod tests {
         for bytes in
             [&b"HTTP/1.1 200 OK"[..], &[0x80, 3, 0, 1, 0, 255, 255, 255], &[0x80, 3, 0, 6, 0, 0, 0, 1, 0]]
         {
-            let mut reader = Reader::new(bytes);
+            let mut reader = SpdyReader::new(bytes);
             let mut outcome = reader.next().await;
             // The first bytes of HTTP are read as a stream ID; the data of that frame is incomplete.
             while matches!(outcome, Ok(Some(_))) {

@@ -3,7 +3,7 @@
 use super::Cluster;
 use super::authorizer::AuthorizerChecks;
 use crate::admission::{AdmissionRequest, Operation};
-use crate::authentication::user_info;
+use crate::identity::user_info;
 use crate::served::ResourceEndpoint;
 use pintle_meta::{GroupResource, LabelSelector, Map, Object, ObjectMut, Status, Str, Value};
 use pintle_schema::resource::View;

@@ -11,9 +11,9 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 /// Path of the discovery document.
-pub const CONFIGURATION_PATH: &str = "/.well-known/openid-configuration";
+pub const OPENID_CONFIGURATION_PATH: &str = "/.well-known/openid-configuration";
 /// Path of the JSON Web Key Set.
-pub const KEYS_PATH: &str = "/openid/v1/jwks";
+pub const OPENID_KEYS_PATH: &str = "/openid/v1/jwks";
 
 /// Discovery documents in JSON.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,7 +59,7 @@ impl IssuerDiscovery {
         if keys.keys().is_empty() {
             return Err(DiscoveryError::NoKeys);
         }
-        let jwks_uri = jwks_uri.map_or_else(|| format!("https://{address}{KEYS_PATH}"), str::to_owned);
+        let jwks_uri = jwks_uri.map_or_else(|| format!("https://{address}{OPENID_KEYS_PATH}"), str::to_owned);
         let algorithms: BTreeSet<_> =
             keys.keys().iter().map(PublicKey::algorithm).map(|one| one.name()).collect();
         let list = |texts: &[&str]| texts.iter().map(|text| Value::from(*text)).collect::<Value>();

@@ -20,7 +20,7 @@ mod token_issuer;
 mod user;
 
 pub use authenticator::ServiceAccountTokens;
-pub use issuer_discovery::{CONFIGURATION_PATH, DiscoveryError, IssuerDiscovery, KEYS_PATH};
+pub use issuer_discovery::{DiscoveryError, IssuerDiscovery, OPENID_CONFIGURATION_PATH, OPENID_KEYS_PATH};
 pub use keys::{KeyFileError, ServiceAccountKeys};
 pub use legacy_token_uses::{LegacyTokenUses, UsedSecret};
 pub use objects::TokenObjects;

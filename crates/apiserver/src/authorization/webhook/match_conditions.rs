@@ -90,7 +90,7 @@ pub(super) fn matches(
             }
         }
     });
-    metrics::evaluated(webhook, start.elapsed(), is_excluded, !errors.is_empty());
+    metrics::record_match_conditions(webhook, start.elapsed(), is_excluded, !errors.is_empty());
     if is_excluded || errors.is_empty() {
         Ok(!is_excluded)
     } else {

@@ -1,26 +1,13 @@
 //! Interrupted bootstrap: a server stops after any number of writes, and the next one completes the objects.
 
 use super::*;
-use crate::authentication::Authentication;
-use crate::authorization::{Authorization, Rbac};
-use crate::config::{
-    AdmissionConfig, AuthorizationConfig, Build, Cidr, Config, Connections, StoredAs, TlsFiles, TlsVersion,
-};
-use crate::kubelet::Kubelets;
-use crate::metrics::ServerMetrics;
-use crate::served::{Documents, ServedResources};
-use crate::server::ServerParts;
-use crate::shutdown::ShutdownSignals;
-use crate::sources::Sources;
-use pintle_catalog::catalog;
+use crate::test_server::test_server;
 use pintle_meta::value::{parse, to_json};
 use pintle_storage::memory::Memory;
 use pintle_storage::{
     KeyRange, Lease, LeaseId, LeaseTimeToLive, Op, RangeRequest, RangeResponse, Revision, Storage,
     StorageFuture, Txn, TxnResponse, WatchRequest, WatchStream,
 };
-use pintle_telemetry::Exporter;
-use pintle_watchcache::WatchCache;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::Notify;
@@ -98,7 +85,7 @@ async fn restart_keeps_hardened_roles_and_bindings_closed() {
     let memory = Arc::new(Memory::new());
     let tasks = TaskTracker::new();
     let halt = CancellationToken::new();
-    let earlier = server(Arc::<Memory>::clone(&memory), &tasks, halt.clone());
+    let earlier = test_server(Arc::<Memory>::clone(&memory), &tasks, halt.clone());
     earlier.cache.wait_ready().await;
     for (resource, object) in [("clusterrolebindings", binding), ("clusterroles", role)] {
         let endpoint = earlier.served().preferred(RBAC, resource).unwrap();
@@ -121,7 +108,7 @@ async fn restart_keeps_hardened_roles_and_bindings_closed() {
 pub(in crate::background) async fn bootstraps(memory: &Arc<Memory>, writes: u64) -> bool {
     let storage = Mortal::new(memory, writes);
     let (tasks, halt) = (TaskTracker::new(), CancellationToken::new());
-    let server = server(Arc::<Mortal>::clone(&storage), &tasks, halt.clone());
+    let server = test_server(Arc::<Mortal>::clone(&storage), &tasks, halt.clone());
     let finished = async {
         while !server.is_bootstrapped() {
             tokio::task::yield_now().await;
@@ -136,91 +123,6 @@ pub(in crate::background) async fn bootstraps(memory: &Arc<Memory>, writes: u64)
     tasks.close();
     tasks.wait().await;
     finished
-}
-
-pub(crate) fn server(storage: Arc<dyn Storage>, tasks: &TaskTracker, halt: CancellationToken) -> Arc<Server> {
-    let config = config();
-    let cache = WatchCache::start(
-        Arc::clone(&storage),
-        pintle_watchcache::Config { values_own_their_buffers: true, ..pintle_watchcache::Config::default() },
-        tasks,
-        halt,
-    );
-    let (authorization, services) =
-        (Arc::new(Authorization::default()), crate::cluster_services::ClusterServices::new(&cache, false));
-    Arc::new(Server::new(ServerParts {
-        admission: crate::admission::Admission::new(&config.admission, &cache, &authorization, &services)
-            .unwrap(),
-        aggregation: crate::aggregation::Aggregation::new(&config.aggregation, &services).unwrap(),
-        services,
-        kubelets: Kubelets::load(&Default::default()).unwrap(),
-        loopback: &crate::request::write::loopback::Loopback,
-        upgraded_connections: Default::default(),
-        audit: Default::default(),
-        authentication: Authentication::default(),
-        authorization,
-        rbac: Rbac::new(&cache),
-        served: ServedResources::new(
-            catalog().resources(),
-            catalog().groups(),
-            Documents::new(Sources.now()),
-        ),
-        address: config.bind_address,
-        metrics: ServerMetrics::new(Exporter::new([])),
-        stopping: ShutdownSignals::default(),
-        config,
-        storage,
-        cache,
-    }))
-}
-
-fn config() -> Config {
-    let minute = Duration::from_secs(60);
-    Config {
-        bind_address: ([127, 0, 0, 1], 6443).into(),
-        advertise_address: [127, 0, 0, 1].into(),
-        membership: Default::default(),
-        expiry: Default::default(),
-        tls: TlsFiles {
-            certificate: "server.crt".into(),
-            key: "server.key".into(),
-            named: Vec::new(),
-            client_ca: None,
-            min_version: TlsVersion::Tls12,
-            cipher_suites: Vec::new(),
-        },
-        authentication: Default::default(),
-        authorization: AuthorizationConfig { modes: vec![AuthorizationMode::Rbac], ..Default::default() },
-        audit: Default::default(),
-        admission: AdmissionConfig::default(),
-        aggregated_cluster_roles: false,
-        route_to_endpoints: false,
-        aggregation: Default::default(),
-        controllers: None,
-        default_service_accounts: false,
-        service_cidrs: vec![Cidr { network: [10, 0, 0, 0].into(), prefix_len: 24 }],
-        service_node_ports: (30_000, 32_767),
-        allow_privileged: true,
-        kubelets: Default::default(),
-        request_timeout: minute,
-        min_request_timeout: minute,
-        connections: Connections::default(),
-        watch_history_bytes: 1 << 20,
-        storage_prefix: "/registry/".to_owned(),
-        stored_as: StoredAs::Json,
-        storage_in_process: true,
-        compaction_interval: Duration::ZERO,
-        storage_size_interval: Duration::ZERO,
-        object_count_interval: Duration::ZERO,
-        storage_health_timeout: minute,
-        storage_ready_timeout: minute,
-        shutdown_send_retry_after: false,
-        shutdown_watch_grace_period: Duration::ZERO,
-        livez_grace_period: Duration::ZERO,
-        log_is_blocked: || false,
-        set_log_verbosity: None,
-        build: Build::default(),
-    }
 }
 
 /// All objects by key, without the fields in [`VOLATILE_FIELDS`].

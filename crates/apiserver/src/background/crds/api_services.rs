@@ -4,7 +4,7 @@
 //! Upstream: crdregistration.crdRegistrationController, autoregister.autoRegisterController
 
 use super::named;
-use crate::aggregation::{CUSTOM_PRIORITY, GROUP};
+use crate::aggregation::{API_REGISTRATION_GROUP, CUSTOM_PRIORITY};
 use crate::request::{read, write};
 use crate::served::{Group, ResourceEndpoint};
 use crate::server::Server;
@@ -50,7 +50,7 @@ impl ApiServices {
         server: &Arc<Server>,
         groups: &BTreeMap<Str, Arc<Group>>,
     ) -> Result<(), Status> {
-        let Some(endpoint) = server.served().preferred(GROUP, "apiservices") else {
+        let Some(endpoint) = server.served().preferred(API_REGISTRATION_GROUP, "apiservices") else {
             return Ok(());
         };
         let served = groups.values().flat_map(|group| {

@@ -15,7 +15,7 @@ mod state;
 
 use super::{changed, watch};
 use crate::cached_resource::CachedResource;
-use crate::crds::{GROUP, PLURAL};
+use crate::crds::{API_EXTENSIONS_GROUP, CRD_PLURAL};
 use crate::metrics::WorkQueue;
 use crate::outage::Outage;
 use crate::request::write;
@@ -86,8 +86,12 @@ impl CrdController {
     /// Runs until the watch ends or a step fails.
     async fn run(&mut self, server: &Arc<Server>, queue: &WorkQueue) -> Result<(), Status> {
         let mut changes = watch(server.crds.cached()).await?;
-        let mut api_services =
-            watch(&CachedResource::new(&server.cache, crate::aggregation::GROUP, "apiservices")).await?;
+        let mut api_services = watch(&CachedResource::new(
+            &server.cache,
+            crate::aggregation::API_REGISTRATION_GROUP,
+            "apiservices",
+        ))
+        .await?;
         self.api_services = ApiServices::default();
         let mut last_cleanup = Instant::now();
         loop {
@@ -247,7 +251,7 @@ impl CrdController {
 
 /// Endpoint of CRDs.
 fn endpoint(server: &Server) -> Option<ResourceEndpoint> {
-    server.served().preferred(GROUP, PLURAL)
+    server.served().preferred(API_EXTENSIONS_GROUP, CRD_PLURAL)
 }
 
 /// Name of an object, for a request to read it.

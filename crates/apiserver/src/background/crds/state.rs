@@ -44,7 +44,7 @@ impl CrdState {
     ) -> Result<CrdState, Status> {
         let crd = server.crds.read(entry)?;
         let (resource, stored) = (server.crds.cached().shared_resource(), Arc::clone(entry));
-        let source = Arc::new(move || match crds::read(&resource, &stored) {
+        let source = Arc::new(move || match crds::read_crd(&resource, &stored) {
             Ok(crd) => crd,
             Err(status) => {
                 tracing::error!(crd = stored.name(), %status, "CRD decoding failed");

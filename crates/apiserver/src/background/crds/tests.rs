@@ -1,8 +1,8 @@
 //! CRDs in a running server: their resources are served, and their objects are deleted with them.
 
 use super::*;
-use crate::background::server_in_test;
 use crate::request::write::loopback;
+use crate::test_server::test_server;
 use pintle_meta::ObjectMut;
 use pintle_meta::value::parse;
 use pintle_storage::Storage;
@@ -19,7 +19,7 @@ struct Cluster {
 impl Cluster {
     async fn start(storage: Arc<dyn Storage>) -> Cluster {
         let (halt, tasks) = (CancellationToken::new(), TaskTracker::new());
-        let server = server_in_test(storage, &tasks, halt.clone());
+        let server = test_server(storage, &tasks, halt.clone());
         server.cache.wait_ready().await;
         tasks.spawn(halt.clone().run_until_cancelled_owned(run(Arc::clone(&server))));
         let cluster = Cluster { server, _shutdown: halt.drop_guard() };

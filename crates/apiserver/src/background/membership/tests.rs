@@ -2,10 +2,10 @@
 
 use super::server_key::ServerKey;
 use super::*;
-use crate::background::server_in_test;
 use crate::config::{Config, EndpointReconciler, StoredAs};
 use crate::request::write::loopback;
 use crate::server::StorageHealth;
+use crate::test_server::test_server;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use pintle_meta::value::{parse, to_json};
@@ -30,7 +30,7 @@ impl Running {
     /// Starts a server on storage that has the bootstrap objects.
     async fn start(storage: &Arc<Memory>, host: u8, change: impl FnOnce(&mut Config)) -> Running {
         let (tasks, halt) = (TaskTracker::new(), CancellationToken::new());
-        let mut server = server_in_test(Arc::<Memory>::clone(storage), &tasks, halt.clone());
+        let mut server = test_server(Arc::<Memory>::clone(storage), &tasks, halt.clone());
         let config = &mut Arc::get_mut(&mut server).expect("nobody else has it yet").config;
         config.advertise_address = [192, 0, 2, host].into();
         config.membership.hostname = format!("host-{host}");
@@ -332,7 +332,7 @@ async fn expired_identity_leases_are_deleted() {
         put(&storage, &format!("/registry/leases/kube-system/{name}"), &lease(name, labels, spec)).await;
     }
     let (tasks, halt) = (TaskTracker::new(), CancellationToken::new());
-    let server = server_in_test(Arc::<Memory>::clone(&storage), &tasks, halt.clone());
+    let server = test_server(Arc::<Memory>::clone(&storage), &tasks, halt.clone());
     server.cache.wait_ready().await;
     expired_leases::delete_expired(&server).await.unwrap();
     let found = storage.range(RangeRequest::new(KeyRange::prefix("/registry/leases/"))).await.unwrap();

@@ -2,9 +2,10 @@
 //! server stopped or only the request was cancelled.
 
 use super::*;
-use crate::background::bootstrap::tests::{Mortal, bootstraps, server};
+use crate::background::bootstrap::tests::{Mortal, bootstraps};
 use crate::request::read;
 use crate::request::write::{self, allocator};
+use crate::test_server::test_server;
 use pintle_catalog::strategy::service_allocation::{allocated_cluster_ips, allocated_node_ports};
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
@@ -41,7 +42,7 @@ async fn interrupted(writes: u64, server_continues: bool) -> bool {
     assert!(bootstraps(&memory, u64::MAX).await);
     let (tasks, halt) = (TaskTracker::new(), CancellationToken::new());
     let storage = Mortal::new(&memory, writes);
-    let first = server(Arc::<Mortal>::clone(&storage), &tasks, halt.clone());
+    let first = test_server(Arc::<Mortal>::clone(&storage), &tasks, halt.clone());
     let finished = tokio::select! {
         () = service_lifecycle(&first) => true,
         () = storage.killed.notified() => false,
@@ -51,7 +52,7 @@ async fn interrupted(writes: u64, server_continues: bool) -> bool {
         first.releases.close();
         first.releases.wait().await;
     }
-    let next = server(Mortal::new(&memory, u64::MAX), &tasks, halt.clone());
+    let next = test_server(Mortal::new(&memory, u64::MAX), &tasks, halt.clone());
     look_with(&next, &mut LeakedPorts::default(), i64::MAX).await.unwrap();
     let endpoint = next.served().preferred("", "services").unwrap();
     let services = read::all_objects(&next, &endpoint, Freshness::Latest).await.unwrap();

@@ -3,7 +3,7 @@
 //! Upstream: apiserver.proxyHandler
 
 use super::connect::{self, backend_response, headers};
-use crate::aggregation::{Extension, GROUP};
+use crate::aggregation::{API_REGISTRATION_GROUP, Extension};
 use crate::authorization::Authorized;
 use crate::cached_resource::CachedResource;
 use crate::server::Server;
@@ -98,7 +98,7 @@ pub(super) async fn proxy(
 
 /// Checks again if the APIService says that it is available: a client may have seen that, and our last check may be older.
 async fn is_available_now(server: &Server, extension: &Extension) -> bool {
-    let stored = CachedResource::new(&server.cache, GROUP, "apiservices")
+    let stored = CachedResource::new(&server.cache, API_REGISTRATION_GROUP, "apiservices")
         .get("", &extension.name, Freshness::Any)
         .await;
     stored.is_ok_and(|stored| stored.is_some_and(|stored| is_true(&stored, "Available")))

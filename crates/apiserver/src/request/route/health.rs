@@ -6,7 +6,7 @@
 use super::not_found;
 use crate::authorization::Authorized;
 use crate::context::Query;
-use crate::metrics::health_check;
+use crate::metrics::record_health_check;
 use crate::server::{FailingChecks, Server};
 use crate::start_hooks::StartHook;
 use crate::transport::{Response, response};
@@ -93,7 +93,7 @@ fn all(path: &'static str, checks: Vec<Check>, query: &Query, failing: &FailingC
     let mut has_new_failure = false;
     for Check { name, outcome } in checks {
         if !excluded.contains(name) {
-            health_check(name, path, outcome.is_ok());
+            record_health_check(name, path, outcome.is_ok());
             if outcome.is_ok() {
                 failing.lock().remove(&(path, name));
             } else {

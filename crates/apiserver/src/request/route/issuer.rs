@@ -2,7 +2,7 @@
 //!
 //! Upstream: routes.OpenIDMetadataServer
 
-use crate::authentication::service_account::{CONFIGURATION_PATH, KEYS_PATH};
+use crate::authentication::service_account::{OPENID_CONFIGURATION_PATH, OPENID_KEYS_PATH};
 use crate::request::respond::Route;
 use crate::server::Server;
 use crate::transport::{Response, response};
@@ -17,12 +17,16 @@ const CACHE_CONTROL: HeaderValue = HeaderValue::from_static("public, max-age=360
 pub(super) fn has(server: &Server, path: &str) -> bool {
     let is_below =
         |base| path.strip_prefix(base).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
-    server.authentication.issuer_discovery.is_some() && (is_below(CONFIGURATION_PATH) || is_below(KEYS_PATH))
+    server.authentication.issuer_discovery.is_some()
+        && (is_below(OPENID_CONFIGURATION_PATH) || is_below(OPENID_KEYS_PATH))
 }
 
 /// Paths of the documents, for the index.
 pub(super) fn paths(server: &Server) -> impl Iterator<Item = String> {
-    [CONFIGURATION_PATH, KEYS_PATH].into_iter().filter(|path| has(server, path)).map(str::to_owned)
+    [OPENID_CONFIGURATION_PATH, OPENID_KEYS_PATH]
+        .into_iter()
+        .filter(|path| has(server, path))
+        .map(str::to_owned)
 }
 
 /// Responds with a document.
@@ -34,8 +38,8 @@ pub(super) fn respond(server: &Server, head: &Parts, path: &str) -> Result<Respo
     const JSON: &[&str] = &["application/json"];
     const KEY_SET: &[&str] = &["application/jwk-set+json"];
     let (document, media_type) = match path.strip_suffix('/').unwrap_or(path) {
-        CONFIGURATION_PATH => (&discovery.configuration, JSON),
-        KEYS_PATH => (&discovery.keys, KEY_SET),
+        OPENID_CONFIGURATION_PATH => (&discovery.configuration, JSON),
+        OPENID_KEYS_PATH => (&discovery.keys, KEY_SET),
         _ => return Err(Status::no_such_path()),
     };
     if head.method != Method::GET {

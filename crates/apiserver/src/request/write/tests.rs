@@ -4,7 +4,7 @@ use super::apply::ApplyConfiguration;
 use super::delete::{DeleteOptions, Deleted};
 use super::options::WriteOptions;
 use super::*;
-use crate::background::server_in_test;
+use crate::test_server::test_server;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, ObjectMut};
 use pintle_schema::decode;
@@ -23,7 +23,7 @@ impl Cluster {
     /// Starts a server with the node `m` in the zone `z`, and the namespace `n` with a service account for pods.
     async fn start() -> Cluster {
         let halt = CancellationToken::new();
-        let server = server_in_test(Arc::new(Memory::new()), &TaskTracker::new(), halt.clone());
+        let server = test_server(Arc::new(Memory::new()), &TaskTracker::new(), halt.clone());
         server.cache.wait_ready().await;
         let cluster = Cluster { server, _shutdown: halt.drop_guard() };
         for (plural, object) in [

@@ -8,7 +8,7 @@ mod namespaces;
 
 use super::namespace_lifecycle::namespace_of;
 use crate::admission::{Attributes, Finding, Lister, Operation, Rejection, Validates};
-use crate::metrics::pod_security::Recorder;
+use crate::metrics::pod_security::PodSecurityRecorder;
 use pintle_catalog::pod_security::{Mode, Policy, Standard, describe, violations};
 use pintle_meta::field::aggregate;
 use pintle_meta::{FieldError, Value};
@@ -32,7 +32,7 @@ pub(in crate::admission) struct PodSecurity {
 struct PodCheck<'a> {
     attributes: &'a Attributes<'a>,
     lister: &'a dyn Lister,
-    recorder: Recorder<'a>,
+    recorder: PodSecurityRecorder<'a>,
     is_pod: bool,
 }
 
@@ -56,8 +56,11 @@ impl Validates for PodSecurity {
         if attributes.is_about("", "namespaces") {
             return self.validate_namespace(attributes, object, lister);
         }
-        let recorder =
-            Recorder { is_create: attributes.is_create(), is_pod, subresource: attributes.subresource };
+        let recorder = PodSecurityRecorder {
+            is_create: attributes.is_create(),
+            is_pod,
+            subresource: attributes.subresource,
+        };
         self.validate_pod(&PodCheck { attributes, lister, recorder, is_pod }, object)
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Upstream: helper.SortedByGroupAndVersion
 
-use crate::aggregation::{ApiServices, Extension, GROUP};
+use crate::aggregation::{API_REGISTRATION_GROUP, ApiServices, Extension};
 use crate::served::{ServedResources, ServedVersion};
 use pintle_catalog::custom::compare_versions;
 use pintle_meta::Str;
@@ -58,7 +58,7 @@ pub(super) fn groups<'a>(served: &'a ServedResources, api_services: &'a ApiServi
                     format!("{version}.{}", group.name),
                 )
             });
-            (!group.name.is_empty(), group.name != GROUP, places.min())
+            (!group.name.is_empty(), group.name != API_REGISTRATION_GROUP, places.min())
         });
     }
     groups

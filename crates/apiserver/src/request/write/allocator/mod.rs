@@ -2,7 +2,7 @@
 //! [`Allocation`] until the write ends: kept if the object is stored, released if it is not.
 //!
 //! Each allocation is a write of its own, so that all API servers agree on it. If a server stops in between,
-//! [`crate::background`] finds and releases what has leaked.
+//! A background loop finds and releases what has leaked.
 
 mod addresses_and_ports;
 mod ip_addresses;

@@ -1,7 +1,6 @@
 //! Writes on storage that fails: none is applied twice, none that may be stored gets a client error, and what
 //! a write allocates is released exactly if it is not stored.
 
-use crate::background::server_in_test;
 use crate::request::read;
 use crate::request::write::actions::{self, Action};
 use crate::request::write::attempt::{self, UpdatedObjectInfo};
@@ -12,6 +11,7 @@ use crate::request::write::options::WriteOptions;
 use crate::request::write::{Origin, WriteContext, allocator, loopback};
 use crate::served::ResourceEndpoint;
 use crate::server::Server;
+use crate::test_server::test_server;
 use parking_lot::Mutex;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, ObjectMut, Status, Value};
@@ -207,7 +207,7 @@ impl Cluster {
             resumed: Notify::new(),
         });
         let halt = CancellationToken::new();
-        let server = server_in_test(Arc::<FaultyStorage>::clone(&storage), &TaskTracker::new(), halt.clone());
+        let server = test_server(Arc::<FaultyStorage>::clone(&storage), &TaskTracker::new(), halt.clone());
         server.cache.wait_ready().await;
 
         let cluster = Cluster { server, storage, _shutdown: halt.drop_guard() };

@@ -3,7 +3,7 @@
 //! Upstream: selfsubjectreview.REST
 
 use super::WriteContext;
-use crate::authentication::user_info;
+use crate::identity::user_info;
 use pintle_meta::{Str, Value};
 
 /// The user of the request.

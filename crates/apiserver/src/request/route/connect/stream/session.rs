@@ -12,7 +12,7 @@ use super::copy::{BUFFER, Clock, END_MAX};
 use super::exec_status;
 use super::upgrade::{STREAM_PROTOCOL, Upgrade};
 use crate::server::Server;
-use crate::spdy::{Frame, Reader, Writer};
+use crate::spdy::{SpdyFrame, SpdyReader, SpdyWriter};
 use crate::transport::Response;
 use crate::transport::websocket::{self, WebSocket};
 use bytes::{BufMut, Bytes, BytesMut};
@@ -140,8 +140,8 @@ async fn copy_streams(
 ) -> Option<Value> {
     let (from_kubelet, to_kubelet) = split(kubelet);
     let broken = |error: io::Error| Some(exec_status::of_status(&Status::internal(error.to_string())));
-    let mut from_kubelet = Reader::new(from_kubelet);
-    let mut to_kubelet = match Writer::new(to_kubelet) {
+    let mut from_kubelet = SpdyReader::new(from_kubelet);
+    let mut to_kubelet = match SpdyWriter::new(to_kubelet) {
         Ok(writer) => writer,
         Err(error) => return broken(error),
     };
@@ -160,8 +160,8 @@ async fn copy_streams(
 
 /// Opens the streams and waits for all replies: kubelets drop data that arrives on a stream before their reply.
 async fn open(
-    from_kubelet: &mut Reader<ReadHalf<TokioIo<Upgraded>>>,
-    to_kubelet: &mut Writer<WriteHalf<TokioIo<Upgraded>>>,
+    from_kubelet: &mut SpdyReader<ReadHalf<TokioIo<Upgraded>>>,
+    to_kubelet: &mut SpdyWriter<WriteHalf<TokioIo<Upgraded>>>,
     streams: &[Stream],
 ) -> io::Result<()> {
     for stream in streams {
@@ -177,9 +177,11 @@ async fn open(
     let mut missing = streams.len();
     while missing > 0 {
         match from_kubelet.next().await? {
-            Some(Frame::Accepted { .. }) => missing -= 1,
-            Some(Frame::Ping(number)) => to_kubelet.ping(number).await?,
-            Some(Frame::Reset(_)) | None => return Err(io::Error::other("the kubelet rejected a stream")),
+            Some(SpdyFrame::Accepted { .. }) => missing -= 1,
+            Some(SpdyFrame::Ping(number)) => to_kubelet.ping(number).await?,
+            Some(SpdyFrame::Reset(_)) | None => {
+                return Err(io::Error::other("the kubelet rejected a stream"));
+            }
             Some(_) => {}
         }
     }
@@ -190,7 +192,7 @@ async fn open(
 /// still read.
 async fn up(
     from_client: &mut SplitStream<WebSocket>,
-    mut to_kubelet: Writer<WriteHalf<TokioIo<Upgraded>>>,
+    mut to_kubelet: SpdyWriter<WriteHalf<TokioIo<Upgraded>>>,
     streams: &[Stream],
     mut pinged: Receiver<u32>,
     clock: &Clock,
@@ -224,7 +226,7 @@ async fn up(
 }
 
 async fn pass(
-    to_kubelet: &mut Writer<WriteHalf<TokioIo<Upgraded>>>,
+    to_kubelet: &mut SpdyWriter<WriteHalf<TokioIo<Upgraded>>>,
     inputs: &[Stream],
     channel: u8,
     bytes: &[u8],
@@ -237,7 +239,7 @@ async fn pass(
 }
 
 async fn close(
-    to_kubelet: &mut Writer<WriteHalf<TokioIo<Upgraded>>>,
+    to_kubelet: &mut SpdyWriter<WriteHalf<TokioIo<Upgraded>>>,
     inputs: &mut Vec<Stream>,
     channel: u8,
 ) -> io::Result<()> {
@@ -248,7 +250,7 @@ async fn close(
 /// Copies data from the kubelet to the client, until all streams end. Returns the final Status, or `None` if the client
 /// accepts no more data.
 async fn down(
-    mut from_kubelet: Reader<ReadHalf<TokioIo<Upgraded>>>,
+    mut from_kubelet: SpdyReader<ReadHalf<TokioIo<Upgraded>>>,
     to_client: &mut SplitSink<WebSocket, Message>,
     streams: &[Stream],
     pings: &Sender<u32>,
@@ -267,14 +269,14 @@ async fn down(
         };
         clock.tick();
         let (number, last) = match frame {
-            Frame::Data { stream, last, .. } => (stream, last),
-            Frame::Reset(stream) => (stream, true),
-            Frame::Ping(number) => {
+            SpdyFrame::Data { stream, last, .. } => (stream, last),
+            SpdyFrame::Reset(stream) => (stream, true),
+            SpdyFrame::Ping(number) => {
                 // If the queue is full, the ping is dropped: the output must still be read.
                 let _ = pings.try_send(number);
                 continue;
             }
-            Frame::Opened { .. } | Frame::Accepted { .. } | Frame::GoAway => continue,
+            SpdyFrame::Opened { .. } | SpdyFrame::Accepted { .. } | SpdyFrame::GoAway => continue,
         };
         let Some(at) = outputs.iter().position(|stream| stream.number == number) else { continue };
         let channel = outputs[at].channel;

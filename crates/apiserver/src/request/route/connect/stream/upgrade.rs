@@ -28,7 +28,7 @@ impl Upgrade {
     /// Changes the request to upgrade to SPDY, with `protocols` as the offered stream protocols.
     pub(super) fn into_spdy(mut self, protocols: &[&str]) -> Upgrade {
         self.headers.insert(header::CONNECTION, HeaderValue::from_static("Upgrade"));
-        self.headers.insert(header::UPGRADE, HeaderValue::from_static(spdy::PROTOCOL));
+        self.headers.insert(header::UPGRADE, HeaderValue::from_static(spdy::SPDY_PROTOCOL));
         self.headers.remove(&STREAM_PROTOCOL);
         for protocol in protocols.iter().filter_map(|protocol| HeaderValue::from_str(protocol).ok()) {
             self.headers.append(STREAM_PROTOCOL, protocol);
