@@ -4,8 +4,7 @@
 use divan::{Bencher, black_box};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use pintle_apiserver::authentication::jwt::{Algorithm, Jwt, KeySet, PublicKey};
-use pintle_apiserver::authentication::{TokenAuthenticator, TokenError, TokenUser, Tokens};
+use pintle_auth::{Algorithm, Jwt, KeySet, PublicKey, TokenAuthenticator, TokenError, TokenUser, Tokens};
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 

@@ -3,7 +3,7 @@
 use crate::child;
 use crate::failure::Failure;
 use crate::systemd;
-use pintle_apiserver::ShutdownSignals;
+use pintle_config::ShutdownSignals;
 use std::io;
 use std::time::Duration;
 use tokio::signal;

@@ -1,9 +1,9 @@
 //! Version of this program, and the Kubernetes version that it is compatible with.
 
-use pintle_apiserver::config::Build;
+use pintle_config::Build;
 use pintle_meta::time::Time;
 
-pub(crate) use pintle_apiserver::config::KUBERNETES_VERSION;
+pub(crate) use pintle_config::KUBERNETES_VERSION;
 
 /// Text of `pintle version`: `0.1.0 (Kubernetes v1.36.2)`.
 pub(crate) fn own() -> String {

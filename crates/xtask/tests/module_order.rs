@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use toml::{Table, Value};
 
 /// Crate, and all other crates of this workspace that it may use. Crates that do not exist yet are listed too.
-const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 16] = [
+const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     // The tests of every crate may use it.
     ("skip", &[]),
     ("meta", &[]),
@@ -23,14 +23,98 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 16] = [
     ("storage", &["tls", "wire"]),
     ("raftstore", &["storage", "tls", "wire"]),
     ("watchcache", &["meta", "schema", "storage"]),
+    ("config", &["catalog", "cel", "meta", "schema", "storage", "telemetry", "tls", "watchcache"]),
+    ("transport", &["config", "meta", "schema", "tls"]),
+    ("resources", &["catalog", "config", "meta", "schema", "storage", "tls", "transport", "watchcache"]),
+    ("audit", &["catalog", "config", "meta", "resources", "schema", "transport"]),
+    (
+        "auth",
+        &[
+            "catalog",
+            "cel",
+            "config",
+            "meta",
+            "resources",
+            "schema",
+            "storage",
+            "tls",
+            "transport",
+            "watchcache",
+            "x509",
+        ],
+    ),
+    (
+        "admission",
+        &[
+            "auth",
+            "catalog",
+            "cel",
+            "config",
+            "meta",
+            "resources",
+            "schema",
+            "storage",
+            "transport",
+            "watchcache",
+            "x509",
+        ],
+    ),
+    (
+        "handlers",
+        &[
+            "admission",
+            "audit",
+            "auth",
+            "catalog",
+            "config",
+            "meta",
+            "resources",
+            "schema",
+            "storage",
+            "telemetry",
+            "transport",
+            "watchcache",
+        ],
+    ),
     (
         "apiserver",
-        &["meta", "cel", "schema", "catalog", "tls", "wire", "storage", "telemetry", "watchcache", "x509"],
+        &[
+            "admission",
+            "audit",
+            "auth",
+            "catalog",
+            "config",
+            "handlers",
+            "meta",
+            "resources",
+            "schema",
+            "storage",
+            "telemetry",
+            "tls",
+            "transport",
+            "watchcache",
+            "x509",
+        ],
     ),
     // `meta` for formats that the command line and the API share, `schema` to read YAML.
-    ("pintle", &["meta", "schema", "apiserver", "raftstore", "storage", "telemetry", "tls", "wire", "x509"]),
+    (
+        "pintle",
+        &[
+            "admission",
+            "apiserver",
+            "config",
+            "transport",
+            "meta",
+            "raftstore",
+            "schema",
+            "storage",
+            "telemetry",
+            "wire",
+            "x509",
+        ],
+    ),
     // It also uses `pintle`, whose name has no prefix.
-    ("testing", &["meta", "apiserver"]),
+    ("testing", &["config", "meta"]),
     // `meta` to read the tables of the published API; this crate is a development tool and never shipped.
     ("xtask", &["meta", "skip"]),
 ];
@@ -80,7 +164,7 @@ fn top() -> PathBuf {
 
 #[test]
 fn crates_use_only_allowed_crates() {
-    let dependencies: BTreeMap<_, _> = ALLOWED_DEPENDENCIES.into_iter().collect();
+    let dependencies: BTreeMap<_, _> = ALLOWED_DEPENDENCIES.iter().copied().collect();
     for manifest in Manifest::all() {
         let directory = manifest.directory.as_str();
         let allowed = dependencies
@@ -95,7 +179,7 @@ fn crates_use_only_allowed_crates() {
 
 #[test]
 fn tests_of_crates_use_only_allowed_crates() {
-    let dependencies: BTreeMap<_, _> = ALLOWED_DEPENDENCIES.into_iter().collect();
+    let dependencies: BTreeMap<_, _> = ALLOWED_DEPENDENCIES.iter().copied().collect();
     for manifest in Manifest::all() {
         let directory = manifest.directory.as_str();
         for used in manifest.dependencies(&["dev-dependencies"]) {
@@ -146,29 +230,32 @@ struct ModuleOrder {
     levels: &'static [&'static [&'static str]],
 }
 
-const MODULE_ORDERS: [ModuleOrder; 8] = [
+const MODULE_ORDERS: &[ModuleOrder] = &[
+    ModuleOrder { directory: "apiserver/src", levels: &[&["run"], &["background"]] },
+    ModuleOrder { directory: "handlers/src", levels: &[&["test_server"], &["request"], &["server"]] },
+    ModuleOrder { directory: "auth/src", levels: &[&["authorization"], &["authentication"]] },
     ModuleOrder {
-        directory: "apiserver/src",
+        directory: "resources/src",
         levels: &[
-            &["run"],
-            &["background"],
-            &["request"],
-            &["server"],
-            &["admission"],
-            &["authorization"],
-            &["authentication"],
             &["aggregation", "conversion", "crds"],
             &["cluster_services"],
-            &["served", "cached_resource", "audit"],
+            &["served", "cached_resource"],
             &["context"],
-            &["kubelet", "spdy", "webhook_client"],
-            &["transport"],
+        ],
+    },
+    ModuleOrder {
+        directory: "transport/src",
+        levels: &[&["kubelet", "spdy", "webhook_client"], &["server"]],
+    },
+    ModuleOrder {
+        directory: "config/src",
+        levels: &[
             &["identity"],
             &["shared_leases"],
             &[
-                "config",
                 "metrics",
                 "outage",
+                "settings",
                 "shutdown",
                 "sources",
                 "start_hooks",
@@ -178,7 +265,7 @@ const MODULE_ORDERS: [ModuleOrder; 8] = [
         ],
     },
     ModuleOrder {
-        directory: "apiserver/src/request",
+        directory: "handlers/src/request",
         levels: &[&["route"], &["write"], &["read", "receive"], &["measure", "respond", "retry_after"]],
     },
     ModuleOrder {

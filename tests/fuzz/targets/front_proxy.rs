@@ -4,17 +4,17 @@
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 use libfuzzer_sys::fuzz_target;
-use pintle_apiserver::authentication::FrontProxy;
-use pintle_apiserver::config;
+use pintle_auth::FrontProxy;
+use pintle_config::FrontProxyConfig;
 
 fuzz_target!(|bytes: &[u8]| {
     let texts = |texts: &[&str]| texts.iter().map(ToString::to_string).collect();
-    let proxy = FrontProxy::new(&config::FrontProxy {
+    let proxy = FrontProxy::new(&FrontProxyConfig {
         username_headers: texts(&["X-Remote-User", "X-User"]),
         uid_headers: texts(&["X-Remote-Uid"]),
         group_headers: texts(&["X-Remote-Group", "X-Group"]),
         extra_prefixes: texts(&["X-Remote-Extra-", "X-"]),
-        ..config::FrontProxy::default()
+        ..FrontProxyConfig::default()
     });
     let headers: HeaderMap = bytes.split(|byte| *byte == b'\n').filter_map(header).collect();
     if let Some(user) = proxy.named_user(&headers) {

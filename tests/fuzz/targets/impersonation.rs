@@ -4,7 +4,7 @@
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 use libfuzzer_sys::fuzz_target;
-use pintle_apiserver::authorization::impersonation::wanted_user;
+use pintle_auth::wanted_user;
 
 fuzz_target!(|bytes: &[u8]| {
     let headers: HeaderMap = bytes.split(|byte| *byte == b'\n').filter_map(header).collect();

@@ -4,7 +4,7 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use pintle_apiserver::authentication::jwt::{Algorithm, Claims, Jwt, KeySet, PublicKey};
+use pintle_auth::{Algorithm, Claims, Jwt, KeySet, PublicKey};
 use pintle_meta::value::parse;
 
 /// Valid token and its key, as in the benchmark.

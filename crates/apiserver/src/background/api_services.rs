@@ -3,16 +3,14 @@
 //! that it does not flap.
 
 use super::{changed, leader, watch};
-use crate::aggregation::{API_REGISTRATION_GROUP, Availability, Extension};
-use crate::cached_resource::CachedResource;
-use crate::outage::{Outage, OutageChange};
-use crate::request::write::loopback;
-use crate::server::Server;
 use futures_util::future::{AbortHandle, abortable};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use metrics::counter;
 use pintle_catalog::custom::set_condition;
+use pintle_config::{Outage, OutageChange};
+use pintle_handlers::{Server, loopback};
 use pintle_meta::{Object, Status, Value};
+use pintle_resources::{API_REGISTRATION_GROUP, Availability, CachedResource, Extension};
 use pintle_storage::Revision;
 use pintle_watchcache::Freshness;
 use std::sync::Arc;

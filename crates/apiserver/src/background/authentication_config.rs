@@ -1,8 +1,7 @@
 //! Replaces the issuers of JSON Web Tokens when the file of `--authentication-config` changes.
 
-use crate::authentication::{AuthenticationFile, JwtAuthenticators};
-use crate::metrics::ConfigReloads;
-use crate::sources::Sources;
+use pintle_auth::{AuthenticationFile, JwtAuthenticators};
+use pintle_config::{ConfigReloads, Sources};
 use std::time::Duration;
 
 /// Interval at which the file is read.

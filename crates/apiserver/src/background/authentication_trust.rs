@@ -5,8 +5,7 @@
 //! Upstream: clusterauthenticationtrust.Controller
 
 use super::settings;
-use crate::request::write::loopback;
-use crate::server::Server;
+use pintle_handlers::{Server, loopback};
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Map, Status, Value};
 use pintle_x509::{Certificate, pem};

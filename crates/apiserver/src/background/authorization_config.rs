@@ -1,9 +1,8 @@
 //! Replaces the authorizers when the file of `--authorization-config` changes.
 
-use crate::authorization::{AuthorizationFile, AuthorizerFactory};
-use crate::metrics::ConfigReloads;
-use crate::request::write::controller::ControllerAuthorizer;
-use crate::server::Server;
+use pintle_auth::{AuthorizationFile, AuthorizerFactory};
+use pintle_config::ConfigReloads;
+use pintle_handlers::{ControllerAuthorizer, Server};
 use std::sync::Arc;
 use std::time::Duration;
 

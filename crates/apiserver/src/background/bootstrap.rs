@@ -4,14 +4,11 @@
 
 use super::rbac_policy::{PREDECESSORS, Predecessor, Reconciliation, reconcile, successor};
 use super::{authentication_trust, repair, service_ranges, settings};
-use crate::authorization::rbac::GROUP as RBAC;
-use crate::config::AuthorizationMode;
-use crate::metrics::WorkQueue;
-use crate::request::write;
-use crate::served::ResourceEndpoint;
-use crate::server::Server;
-use crate::start_hooks::StartHook;
+use pintle_auth::rbac::GROUP as RBAC;
+use pintle_config::{AuthorizationMode, StartHook, WorkQueue};
+use pintle_handlers::{Server, loopback};
 use pintle_meta::{Object, Status, Str, Value};
+use pintle_resources::ResourceEndpoint;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -74,7 +71,7 @@ pub(super) fn run(server: Arc<Server>) -> impl Future<Output = ()> {
 
 async fn make_all(server: Arc<Server>, wanted: Vec<BootstrapObject>) {
     let queue = WorkQueue::new("bootstrap_objects");
-    write::loopback::without_webhooks(start(&server, &wanted, &queue)).await;
+    loopback::without_webhooks(start(&server, &wanted, &queue)).await;
     tracing::debug!("all bootstrap objects exist");
 
     loop {
@@ -131,16 +128,16 @@ async fn prime(
         default.resource == predecessor.resource && default.object.name() == predecessor.successor
     };
     let Some(default) = wanted.iter().find(is_successor) else { return Ok(()) };
-    if write::loopback::get_stored(server, &endpoint, &default.object).await?.is_some() {
+    if loopback::get_stored(server, &endpoint, &default.object).await?.is_some() {
         return Ok(());
     }
 
-    let named = write::loopback::named("", predecessor.name);
-    let existing = write::loopback::get_stored(server, &endpoint, &named).await?;
+    let named = loopback::named("", predecessor.name);
+    let existing = loopback::get_stored(server, &endpoint, &named).await?;
     let Some(copy) = existing.and_then(|existing| successor(&existing, &default.object)) else {
         return Ok(());
     };
-    match write::loopback::create(server, &endpoint, copy).await {
+    match loopback::create(server, &endpoint, copy).await {
         Err(status) if status.code != 409 => Err(status),
         Ok(_) | Err(_) => Ok(()),
     }
@@ -192,12 +189,12 @@ async fn make(server: &Arc<Server>, wanted: &BootstrapObject) -> Result<(), Stat
         return Ok(());
     };
     let has_status = |object: &Value| object.get("status").is_some_and(|status| !status.is_empty());
-    let found = match write::loopback::get_cached(server, &endpoint, &wanted.object).await? {
+    let found = match loopback::get_cached(server, &endpoint, &wanted.object).await? {
         Some(found) => Some(found),
-        None => match write::loopback::create(server, &endpoint, wanted.object.clone()).await {
+        None => match loopback::create(server, &endpoint, wanted.object.clone()).await {
             Ok(created) => Some(created),
             Err(status) if status.code == 409 => {
-                write::loopback::get_stored(server, &endpoint, &wanted.object).await?
+                loopback::get_stored(server, &endpoint, &wanted.object).await?
             }
             Err(status) => return Err(status),
         },
@@ -213,7 +210,7 @@ async fn make(server: &Arc<Server>, wanted: &BootstrapObject) -> Result<(), Stat
     if let Some(slot) = object.entry_at(&["status"]) {
         *slot = status.clone();
     }
-    write::loopback::update(server, &endpoint, object).await.map(drop)
+    loopback::update(server, &endpoint, object).await.map(drop)
 }
 
 /// Adds to an existing role or binding what this version expects.
@@ -228,12 +225,12 @@ async fn make_current(
         Reconciliation::None => Ok(()),
         Reconciliation::Update(object) => {
             tracing::info!(%resource, name, "adding rules or subjects that this version needs");
-            write::loopback::update(server, endpoint, object).await.map(drop)
+            loopback::update(server, endpoint, object).await.map(drop)
         }
         Reconciliation::Recreate => {
             tracing::info!(%resource, name, "recreating the binding, whose role differs from the default");
-            write::loopback::delete(server, endpoint, found).await?;
-            write::loopback::create(server, endpoint, expected.clone()).await.map(drop)
+            loopback::delete(server, endpoint, found).await?;
+            loopback::create(server, endpoint, expected.clone()).await.map(drop)
         }
     }
 }

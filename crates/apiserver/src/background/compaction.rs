@@ -6,8 +6,8 @@
 //! compacted, and waits for another interval. So a revision can be read for at least one interval, and for less than
 //! two, even if the server that compacted stops.
 
-use crate::server::Server;
 use bytes::Bytes;
+use pintle_handlers::Server;
 use pintle_storage::{Compare, Error, Op, OpResponse, Relation, Result, Revision, Storage, Target, Txn};
 use std::sync::Arc;
 use std::time::Duration;

@@ -3,10 +3,9 @@
 //!
 //! Upstream: leaderelection.LeaderElector
 
-use crate::request::write::loopback;
-use crate::server::Server;
-use crate::sources::micro_time;
 use metrics::gauge;
+use pintle_config::micro_time;
+use pintle_handlers::{Server, loopback};
 use pintle_meta::{Object, Status, Value};
 use std::pin::pin;
 use std::sync::Arc;

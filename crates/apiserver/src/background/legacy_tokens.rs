@@ -1,10 +1,9 @@
 //! Labels Secrets with the date on which their legacy service account token was last used. The controller manager removes
 //! tokens that were not used for a year.
 
-use crate::authentication::service_account::UsedSecret;
-use crate::metrics::WorkQueue;
-use crate::request::write;
-use crate::server::Server;
+use pintle_auth::UsedSecret;
+use pintle_config::WorkQueue;
+use pintle_handlers::{Server, loopback};
 use pintle_meta::{Status, Value};
 use std::sync::Arc;
 
@@ -31,10 +30,10 @@ async fn label(server: &Arc<Server>, used: &UsedSecret) -> Result<(), Status> {
         Value::from([("name", used.name.as_str().into()), ("namespace", used.namespace.as_str().into())]);
     let named = Value::from([("metadata", metadata)]);
     for attempt in 1.. {
-        let stored = write::loopback::get_stored(server, &secrets, &named).await?;
+        let stored = loopback::get_stored(server, &secrets, &named).await?;
         // A Secret that was deleted needs no label.
         let Some(labelled) = stored.and_then(|secret| used.labelled(&secret)) else { break };
-        match write::loopback::update(server, &secrets, labelled).await {
+        match loopback::update(server, &secrets, labelled).await {
             Err(status) if status.code == 409 && attempt < ATTEMPTS => {}
             outcome => return outcome.map(drop),
         }

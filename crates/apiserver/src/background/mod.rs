@@ -21,10 +21,10 @@ mod settings;
 mod storage_health;
 mod storage_metrics;
 
-use crate::cached_resource::CachedResource;
-use crate::server::Server;
 use controllers::{cluster_role_aggregation, service_accounts};
+use pintle_handlers::Server;
 use pintle_meta::Status;
+use pintle_resources::CachedResource;
 use pintle_watchcache::{Delivery, Freshness, Start, WatchRequest, Watcher};
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;

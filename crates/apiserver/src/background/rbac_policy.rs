@@ -3,8 +3,8 @@
 //!
 //! Upstream: reconciliation.computeReconciledRole, reconciliation.computeReconciledRoleBinding
 
-use crate::authorization::PolicyRule;
-use crate::authorization::rbac::missing;
+use pintle_auth::PolicyRule;
+use pintle_auth::rbac::missing;
 use pintle_meta::{List, Map, Object, Value};
 
 const AUTO_UPDATE: &str = "rbac.authorization.kubernetes.io/autoupdate";

@@ -1,8 +1,7 @@
 //! Default ServiceCIDR `kubernetes`, a bootstrap object: gets the CIDR of the second IP family when
 //! `--service-cluster-ip-range` does.
 
-use crate::request::write;
-use crate::server::Server;
+use pintle_handlers::{Server, loopback};
 use pintle_meta::{Status, Value};
 use std::sync::Arc;
 
@@ -22,7 +21,7 @@ async fn try_extend(server: &Arc<Server>) -> Result<(), Status> {
         return Ok(());
     };
     let named = Value::from([("metadata", Value::from([("name", NAME.into())]))]);
-    let Some(mut found) = write::loopback::get_cached(server, &endpoint, &named).await? else {
+    let Some(mut found) = loopback::get_cached(server, &endpoint, &named).await? else {
         return Ok(());
     };
     let has = found.at(&["spec", "cidrs"]).and_then(Value::as_list).cloned().unwrap_or_default();
@@ -32,7 +31,7 @@ async fn try_extend(server: &Arc<Server>) -> Result<(), Status> {
     if let Some(slot) = found.entry_at(&["spec", "cidrs"]) {
         *slot = ranges.into_iter().collect();
     }
-    write::loopback::update(server, &endpoint, found).await?;
+    loopback::update(server, &endpoint, found).await?;
     tracing::info!("default ServiceCIDR updated to dual-stack");
     Ok(())
 }

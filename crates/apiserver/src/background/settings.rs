@@ -2,7 +2,7 @@
 //! ConfigMap with which extension API servers authenticate requests.
 
 use super::bootstrap::BootstrapObject;
-use crate::config::{Cidr, Config};
+use pintle_config::{Cidr, Config};
 use pintle_meta::time::Time;
 use pintle_meta::value::to_json;
 use pintle_meta::{Map, Str, Value};

@@ -1,8 +1,8 @@
 //! Storage health check. Runs at an interval, so that requests to `/healthz` and `/readyz` don't cause storage
 //! requests.
 
-use crate::outage::{Outage, OutageChange};
-use crate::server::{Server, StorageHealth};
+use pintle_config::{Outage, OutageChange};
+use pintle_handlers::{Server, StorageHealth};
 use pintle_storage::{Error, Storage};
 use std::sync::Arc;
 use std::time::Duration;

@@ -3,8 +3,8 @@
 //!
 //! Upstream: metrics.monitorCollector, registry.Store.startObservingCount
 
-use crate::server::Server;
 use metrics::gauge;
+use pintle_handlers::Server;
 use pintle_storage::{RangeRequest, Result};
 use std::sync::Arc;
 use std::time::Duration;

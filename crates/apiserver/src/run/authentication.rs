@@ -2,12 +2,11 @@
 
 use super::StartError;
 use super::service_accounts::ServiceAccounts;
-use crate::authentication::{
+use pintle_auth::{
     Anonymous, AudienceAgnostic, Authentication, AuthenticationFile, FrontProxy, JwtAuthenticators,
     JwtIssuer, TokenAuthenticator, TokenFile, TokenWebhook, Tokens,
 };
-use crate::config::{self, AuthenticationConfig, OidcConfig};
-use crate::sources::Sources;
+use pintle_config::{AuthenticationConfig, FrontProxyConfig, OidcConfig, Sources};
 use pintle_tls::ServerTls;
 
 /// Authenticators of the settings, and what changes with `--authentication-config`.
@@ -80,7 +79,7 @@ fn issuer_of_flags(config: &OidcConfig, own_issuers: &[String]) -> Result<JwtIss
 /// With a shared CA and any allowed name, every client with a certificate could name another user in headers.
 ///
 /// Upstream: options.BuiltInAuthenticationOptions.Validate
-fn check_front_proxy(config: &config::FrontProxy, tls: &ServerTls) -> Result<(), StartError> {
+fn check_front_proxy(config: &FrontProxyConfig, tls: &ServerTls) -> Result<(), StartError> {
     let (clients, proxies) = (tls.authorities(), tls.proxy_authorities());
     let is_shared = clients.zip(proxies).is_some_and(|(clients, proxies)| clients.overlaps(&proxies));
     if is_shared && config.allowed_names.is_empty() {

@@ -1,13 +1,12 @@
 //! Creates the authorizers of the settings.
 
 use super::StartError;
-use crate::authorization::{
+use pintle_auth::{
     Abac, AlwaysDeny, Authorization, AuthorizationFile, Authorizer, AuthorizerError, AuthorizerFactory,
     ConfiguredAuthorizer, NodeAuthorizer, Rbac,
 };
-use crate::config::{AuthorizationConfig, AuthorizationMode};
-use crate::request::write::controller::ControllerAuthorizer;
-use crate::sources::Sources;
+use pintle_config::{AuthorizationConfig, AuthorizationMode, Sources};
+use pintle_handlers::ControllerAuthorizer;
 use pintle_watchcache::WatchCache;
 use std::sync::Arc;
 

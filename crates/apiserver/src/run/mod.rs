@@ -7,36 +7,30 @@ mod scrape;
 mod service_accounts;
 mod shutdown_sequence;
 
-use crate::admission::{Admission, AdmissionConfigError};
-use crate::aggregation::Aggregation;
-use crate::audit::{Audit, AuditError};
-use crate::authentication::service_account::KeyFileError;
-use crate::authentication::{AuthenticationFileError, TokenFileError};
-use crate::authorization::{AuthorizationFileError, AuthorizerError, PolicyFileError, Rbac};
 use crate::background;
-use crate::cluster_services::ClusterServices;
-use crate::config::Config;
-use crate::kubelet::Kubelets;
-use crate::metrics::{self, ConfigReloads, ServerMetrics};
-use crate::request::RequestHandler;
-use crate::request::write::loopback::Loopback;
-use crate::served::{Documents, ServedResources};
-use crate::server::{Server, ServerParts};
-use crate::shutdown::ShutdownSignals;
-use crate::sources::Sources;
-use crate::transport::{
-    Listener, ServeOptions, ShutdownPhases, UpgradedConnections, serve, server_tls, watch_files,
-};
-use crate::webhook_client::KubeconfigError;
 use authorization::ConfiguredAuthorizers;
 use futures_util::future::LocalBoxFuture;
+use pintle_admission::{Admission, AdmissionConfigError};
+use pintle_audit::{Audit, AuditError};
+use pintle_auth::{
+    AuthenticationFileError, AuthorizationFileError, AuthorizerError, KeyFileError, PolicyFileError, Rbac,
+    TokenFileError,
+};
 use pintle_catalog::catalog;
+use pintle_config::{Config, ConfigReloads, ServerMetrics, ShutdownSignals, Sources, describe_metrics};
+use pintle_handlers::loopback::Loopback;
+use pintle_handlers::{RequestHandler, Server, ServerParts};
 use pintle_meta::Str;
+use pintle_resources::{Aggregation, ClusterServices, Documents, ServedResources};
 use pintle_schema::protobuf::numbers;
 use pintle_schema::resource::Storage as ResourceStorage;
 use pintle_storage::Storage;
 use pintle_telemetry::Exporter;
 use pintle_tls::TlsError;
+use pintle_transport::{
+    KubeconfigError, Kubelets, Listener, ServeOptions, ShutdownPhases, UpgradedConnections, serve,
+    server_tls, watch_files,
+};
 use pintle_watchcache::{Config as CacheConfig, IndexedField, ResourceConfig, WatchCache};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -134,7 +128,7 @@ async fn start_and_serve(
     ready: Box<dyn FnOnce(SocketAddr) + '_>,
     stopping: ShutdownSignals,
 ) -> Result<SocketAddr, StartError> {
-    metrics::describe_metrics();
+    describe_metrics();
     let tls = server_tls(&config.tls, config.authentication.front_proxy.client_ca.as_deref())?;
     let kubelets = Kubelets::load(&config.kubelets)?;
     let configured = ConfiguredAuthorizers::read(&mut config.authorization)?;

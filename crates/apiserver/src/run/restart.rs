@@ -2,8 +2,7 @@
 //! built on it (roles, admission, CRDs, watches) rely on revisions that only increase, so none of it is kept.
 
 use super::{StartError, start_and_serve};
-use crate::config::Config;
-use crate::shutdown::ShutdownSignals;
+use pintle_config::{Config, ShutdownSignals};
 use pintle_storage::Storage;
 use pintle_telemetry::Exporter;
 use std::net::SocketAddr;

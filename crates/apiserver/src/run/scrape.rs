@@ -1,9 +1,8 @@
 //! Metrics that are read when Prometheus asks for them. Nothing here depends on the number of clients or watches.
 
-use crate::metrics::{self, DryRun, EndpointLabels, Scope, VerbLabel};
-use crate::request::route::build_info;
-use crate::server::Server;
 use ::metrics::{Gauge, Label, counter, gauge};
+use pintle_config::{DryRun, EndpointLabels, Scope, VerbLabel, observe_work_queues, webhook_type};
+use pintle_handlers::{Server, build_info};
 use pintle_telemetry::ScrapeHook;
 use std::sync::Arc;
 
@@ -21,7 +20,7 @@ pub(super) fn observe(server: &Arc<Server>) -> ScrapeHook {
             api_services(&server, &mut unavailable.lock());
             webhooks(&server, &mut open_breakers.lock());
         }
-        metrics::observe_work_queues();
+        observe_work_queues();
     })
 }
 
@@ -87,7 +86,7 @@ fn webhooks(server: &Server, open: &mut Vec<Gauge>) {
         let labels = [
             ("configuration", state.configuration.to_string()),
             ("name", state.name.to_string()),
-            ("type", metrics::dynamic_admission::webhook_type(state.is_mutating).to_owned()),
+            ("type", webhook_type(state.is_mutating).to_owned()),
         ];
         let gauge = gauge!("pintle_admission_webhook_circuit_breaker_open", &labels);
         gauge.set(u8::from(state.open.is_some()));

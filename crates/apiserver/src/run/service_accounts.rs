@@ -1,11 +1,11 @@
 //! Creates what the settings of service account tokens and bootstrap tokens require.
 
 use super::StartError;
-use crate::authentication::service_account::{
-    IssuerDiscovery, LegacyTokenUses, ServiceAccountKeys, ServiceAccountTokens, TokenIssuer, TokenObjects,
+use pintle_auth::{
+    AudienceAgnostic, BootstrapTokens, IssuerDiscovery, LegacyTokenUses, ServiceAccountKeys,
+    ServiceAccountTokens, TokenAuthenticator, TokenIssuer, TokenObjects,
 };
-use crate::authentication::{AudienceAgnostic, BootstrapTokens, TokenAuthenticator};
-use crate::config::Config;
+use pintle_config::Config;
 use pintle_watchcache::WatchCache;
 use std::net::SocketAddr;
 use std::sync::Arc;

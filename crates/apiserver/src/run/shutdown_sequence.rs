@@ -1,8 +1,8 @@
 //! Shutdown, after the delay in which load balancers find other servers: the port closes, requests finish, watches end
 //! one after the other, and then all other streams.
 
-use crate::server::Server;
-use crate::transport::ShutdownPhases;
+use pintle_handlers::Server;
+use pintle_transport::ShutdownPhases;
 use std::time::Duration;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;

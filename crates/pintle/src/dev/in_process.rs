@@ -3,7 +3,7 @@
 
 use super::{DevArgs, Prepared, serve};
 use crate::server;
-use pintle_apiserver::ShutdownSignals;
+use pintle_config::ShutdownSignals;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 

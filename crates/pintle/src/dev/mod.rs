@@ -24,7 +24,7 @@ use crate::umask;
 use credentials::{Credentials, FRONT_PROXY};
 use data_dir::DataDir;
 use load::manifests::Manifest;
-use pintle_apiserver::ShutdownSignals;
+use pintle_config::ShutdownSignals;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use tokio::sync::oneshot;

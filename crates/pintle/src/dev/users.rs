@@ -1,8 +1,8 @@
 //! Users of a development server, and the roles that they are bound to.
 
-use pintle_apiserver::sources::Sources;
-use pintle_apiserver::webhook_client::{Backoff, Kubeconfig, KubeconfigError, WebhookClient, WebhookError};
+use pintle_config::Sources;
 use pintle_meta::Value;
+use pintle_transport::{Backoff, Kubeconfig, KubeconfigError, WebhookClient, WebhookError};
 use std::path::Path;
 use std::time::Duration;
 

@@ -4,7 +4,7 @@
 use super::data_dir::DataDir;
 use crate::failure::Failure;
 use crate::pki::write_atomically;
-use pintle_apiserver::sources::Sources;
+use pintle_config::Sources;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 

@@ -4,7 +4,7 @@ use super::error::FlagError;
 use super::table::FlagTable;
 use super::value;
 use clap::ArgMatches;
-use pintle_apiserver::config::NamedCertificate;
+use pintle_config::NamedCertificate;
 use pintle_meta::time;
 use std::collections::BTreeMap;
 use std::net::IpAddr;

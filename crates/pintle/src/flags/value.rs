@@ -1,6 +1,6 @@
 //! Parsers of flag values in the syntax of Go and pflag.
 
-use pintle_apiserver::config::NamedCertificate;
+use pintle_config::NamedCertificate;
 use pintle_meta::time;
 use std::time::Duration;
 

@@ -2,7 +2,7 @@
 
 use super::{AdmissionConfig, OptionErrors};
 use crate::flags::FlagValues;
-use pintle_apiserver::admission::PLUGINS;
+use pintle_admission::PLUGINS;
 
 /// Reads the configuration of admission plugins. Adds errors for unknown plugins, and for plugins that are both enabled and
 /// disabled.

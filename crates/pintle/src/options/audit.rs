@@ -3,7 +3,7 @@
 use super::read::{count, duration};
 use super::{AuditConfig, OptionErrors};
 use crate::flags::FlagValues;
-use pintle_apiserver::config::{
+use pintle_config::{
     AuditDelivery, AuditLogConfig, AuditMode, AuditThrottle, AuditTruncate, AuditWebhookConfig,
 };
 

@@ -3,7 +3,7 @@
 use super::read::duration;
 use super::{AuthenticationConfig, AuthorizationMode, OptionErrors, Tls};
 use crate::flags::FlagValues;
-use pintle_apiserver::config::{FrontProxy, OidcConfig, ServiceAccountConfig, TokenWebhookConfig};
+use pintle_config::{FrontProxyConfig, OidcConfig, ServiceAccountConfig, TokenWebhookConfig};
 use std::time::Duration;
 
 /// Limits of `--service-account-max-token-expiration`: one hour and 2^32 seconds.
@@ -43,8 +43,12 @@ fn anonymous(flags: &FlagValues, modes: &[AuthorizationMode], warnings: &mut Vec
     is_on
 }
 
-fn front_proxy(flags: &FlagValues, errors: &mut OptionErrors, warnings: &mut Vec<String>) -> FrontProxy {
-    let proxy = FrontProxy {
+fn front_proxy(
+    flags: &FlagValues,
+    errors: &mut OptionErrors,
+    warnings: &mut Vec<String>,
+) -> FrontProxyConfig {
+    let proxy = FrontProxyConfig {
         client_ca: flags.path("requestheader-client-ca-file"),
         allowed_names: flags.list("requestheader-allowed-names"),
         username_headers: flags.list("requestheader-username-headers"),

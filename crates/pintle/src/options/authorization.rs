@@ -4,7 +4,7 @@ use super::authentication::review_version;
 use super::read::duration;
 use super::{AuthorizationConfig, AuthorizationMode, OptionErrors};
 use crate::flags::FlagValues;
-use pintle_apiserver::config::{AuthorizationWebhookConfig, FailurePolicy};
+use pintle_config::{AuthorizationWebhookConfig, FailurePolicy};
 use std::time::Duration;
 
 /// Timeout of requests to the webhook of `--authorization-webhook-config-file`.

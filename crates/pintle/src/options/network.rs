@@ -3,7 +3,7 @@
 use super::read::{count, duration};
 use super::{Cidr, Connections, KubeletClient, OptionErrors};
 use crate::flags::FlagValues;
-use pintle_apiserver::config::AggregationConfig;
+use pintle_config::AggregationConfig;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 
 /// Default of --service-cluster-ip-range.

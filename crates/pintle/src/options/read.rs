@@ -5,7 +5,7 @@ use super::{
     admission, audit, authentication, authorization, log, membership, network, storage, tls, tracing_config,
 };
 use crate::flags::{FlagValues, support, value};
-use pintle_apiserver::config::ControllersConfig;
+use pintle_config::ControllersConfig;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;

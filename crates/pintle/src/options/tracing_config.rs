@@ -3,7 +3,7 @@
 use super::OptionErrors;
 use crate::flags::FlagValues;
 use crate::span_export::{CollectorAddress, SpanExportOptions};
-use pintle_apiserver::config::ConfigurationKind;
+use pintle_config::ConfigurationKind;
 use pintle_meta::Value;
 use pintle_meta::field::{FieldError, aggregate};
 use pintle_schema::yaml;

@@ -1,11 +1,22 @@
 //! Options as plain values. Those that the API server takes unchanged are its own types.
 
 use crate::span_export::SpanExportOptions;
-pub(crate) use pintle_apiserver::config::{
-    AdmissionConfig, AggregationConfig, AuditConfig, AuthenticationConfig, AuthorizationConfig,
-    AuthorizationMode, Cidr, Connections, ControllersConfig, EndpointReconciler, ExpiryConfig, KubeletClient,
-    MembershipConfig, NamedCertificate, StoredAs, TlsVersion,
-};
+pub(crate) use pintle_config::AdmissionConfig;
+pub(crate) use pintle_config::AggregationConfig;
+pub(crate) use pintle_config::AuditConfig;
+pub(crate) use pintle_config::AuthenticationConfig;
+pub(crate) use pintle_config::AuthorizationConfig;
+pub(crate) use pintle_config::AuthorizationMode;
+pub(crate) use pintle_config::Cidr;
+pub(crate) use pintle_config::Connections;
+pub(crate) use pintle_config::ControllersConfig;
+pub(crate) use pintle_config::EndpointReconciler;
+pub(crate) use pintle_config::ExpiryConfig;
+pub(crate) use pintle_config::KubeletClient;
+pub(crate) use pintle_config::MembershipConfig;
+pub(crate) use pintle_config::NamedCertificate;
+pub(crate) use pintle_config::StoredAs;
+pub(crate) use pintle_config::TlsVersion;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;

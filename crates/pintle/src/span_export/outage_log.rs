@@ -4,7 +4,7 @@ use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::error::OTelSdkResult;
 use opentelemetry_sdk::trace::{SpanData, SpanExporter};
 use parking_lot::Mutex;
-use pintle_apiserver::outage::Outage;
+use pintle_config::Outage;
 use std::time::Duration;
 
 /// Exporter that logs the outages of another one.

@@ -1,7 +1,7 @@
 //! Interrupted bootstrap: a server stops after any number of writes, and the next one completes the objects.
 
 use super::*;
-use crate::test_server::test_server;
+use pintle_handlers::test_server;
 use pintle_meta::value::{parse, to_json};
 use pintle_storage::memory::Memory;
 use pintle_storage::{
@@ -89,8 +89,9 @@ async fn restart_keeps_hardened_roles_and_bindings_closed() {
     earlier.cache.wait_ready().await;
     for (resource, object) in [("clusterrolebindings", binding), ("clusterroles", role)] {
         let endpoint = earlier.served().preferred(RBAC, resource).unwrap();
-        let creation = write::loopback::create(&earlier, &endpoint, parse(object.as_bytes()).unwrap());
-        write::loopback::without_webhooks(creation).await.unwrap();
+        let creation =
+            pintle_handlers::loopback::create(&earlier, &endpoint, parse(object.as_bytes()).unwrap());
+        pintle_handlers::loopback::without_webhooks(creation).await.unwrap();
     }
     halt.cancel();
 

@@ -5,14 +5,12 @@
 
 use super::informer::Informer;
 use super::queue::{Queue, Synced};
-use crate::authorization::PolicyRule;
-use crate::authorization::rbac::GROUP;
-use crate::cached_resource::CachedResource;
-use crate::request::write::controller::ControllerClient;
-use crate::served::ResourceEndpoint;
-use crate::server::Server;
+use pintle_auth::PolicyRule;
+use pintle_auth::rbac::GROUP;
+use pintle_handlers::{ControllerClient, Server};
 use pintle_meta::selector::LabelSelector;
 use pintle_meta::{Object, Value};
+use pintle_resources::{CachedResource, ResourceEndpoint};
 use pintle_watchcache::Freshness;
 use std::collections::HashSet;
 use std::sync::Arc;

@@ -3,9 +3,8 @@
 
 use super::informer::{Informer, Key};
 use super::queue::{Queue, Synced};
-use crate::request::write::controller::ControllerClient;
-use crate::server::Server;
 use futures_util::future::join_all;
+use pintle_handlers::{ControllerClient, Server};
 use pintle_meta::time::Time;
 use pintle_meta::{Object, Value, base64};
 use pintle_watchcache::Freshness;

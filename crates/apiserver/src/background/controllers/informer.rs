@@ -1,11 +1,10 @@
 //! Informers: controllers read and watch built-in and custom resources through them.
 
-use crate::cached_resource::decode_entry;
-use crate::served::ResourceEndpoint;
-use crate::server::Server;
-use crate::storage_errors::cache_status;
 use futures_util::stream::{FuturesUnordered, StreamExt};
+use pintle_config::cache_status;
+use pintle_handlers::Server;
 use pintle_meta::{Status, Str, Value};
+use pintle_resources::{ResourceEndpoint, decode_entry};
 use pintle_schema::Resource;
 use pintle_storage::Revision;
 use pintle_watchcache::{

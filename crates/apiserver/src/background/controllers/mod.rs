@@ -16,10 +16,10 @@ pub(super) mod service_accounts;
 mod type_checking;
 
 use super::leader::{self, Observation};
-use crate::cached_resource::CachedResource;
-use crate::server::Server;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use pintle_handlers::Server;
+use pintle_resources::CachedResource;
 use pintle_watchcache::Freshness;
 use std::sync::Arc;
 use tokio::task::JoinSet;

@@ -3,9 +3,9 @@
 //!
 //! Upstream: workqueue.TypedRateLimitingInterface
 
-use crate::metrics::{WaitingItem, WorkQueue};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use parking_lot::Mutex;
+use pintle_config::{WaitingItem, WorkQueue};
 use pintle_meta::Status;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;

@@ -4,11 +4,10 @@
 
 use super::informer::{Informer, Key, watch_all};
 use super::queue::{Queue, Synced};
-use crate::request::write::controller::ControllerClient;
-use crate::server::Server;
 use parking_lot::Mutex;
 use pintle_catalog::amounts::{Amounts, quantities};
 use pintle_catalog::quota::{self, Evaluator};
+use pintle_handlers::{ControllerClient, Server};
 use pintle_meta::{Str, Value};
 use pintle_storage::Compare;
 use pintle_watchcache::{Delivery, EventKind, Freshness};

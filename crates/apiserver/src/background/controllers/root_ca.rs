@@ -4,9 +4,8 @@
 
 use super::informer::Informer;
 use super::queue::{Queue, Synced};
-use crate::request::write::controller::ControllerClient;
-use crate::request::write::loopback::named;
-use crate::server::Server;
+use pintle_handlers::loopback::named;
+use pintle_handlers::{ControllerClient, Server};
 use pintle_meta::{Status, Str, Value};
 use pintle_watchcache::Freshness;
 use pintle_x509::CertificateFile;

@@ -5,9 +5,8 @@
 
 use super::informer::Informer;
 use super::queue::{Queue, Synced};
-use crate::request::write::controller::ControllerClient;
-use crate::request::write::loopback::named;
-use crate::server::Server;
+use pintle_handlers::loopback::named;
+use pintle_handlers::{ControllerClient, Server};
 use pintle_meta::{Reason, Str};
 use pintle_watchcache::{EventKind, Freshness};
 use std::sync::Arc;

@@ -4,9 +4,8 @@
 
 use super::informer::Informer;
 use super::queue::{Queue, Synced};
-use crate::admission::type_warnings;
-use crate::request::write::controller::ControllerClient;
-use crate::server::Server;
+use pintle_admission::type_warnings;
+use pintle_handlers::{ControllerClient, Server};
 use pintle_meta::{Object, Status, Str, Value};
 use pintle_watchcache::Freshness;
 use std::sync::Arc;

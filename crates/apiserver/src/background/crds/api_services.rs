@@ -4,11 +4,9 @@
 //! Upstream: crdregistration.crdRegistrationController, autoregister.autoRegisterController
 
 use super::named;
-use crate::aggregation::{API_REGISTRATION_GROUP, CUSTOM_PRIORITY};
-use crate::request::{read, write};
-use crate::served::{Group, ResourceEndpoint};
-use crate::server::Server;
+use pintle_handlers::{Server, all_objects, loopback};
 use pintle_meta::{Object, Status, Str, Value};
+use pintle_resources::{API_REGISTRATION_GROUP, CUSTOM_PRIORITY, Group, ResourceEndpoint};
 use pintle_watchcache::{Delivery, EventKind, Freshness, Watcher};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -66,10 +64,10 @@ impl ApiServices {
         };
         let gone: Vec<Str> = known.iter().filter(|name| !served.contains_key(*name)).cloned().collect();
         for name in gone {
-            if let Some(object) = write::loopback::get_stored(server, &endpoint, &named(&name)).await?
+            if let Some(object) = loopback::get_stored(server, &endpoint, &named(&name)).await?
                 && is_managed(&object)
             {
-                write::loopback::delete(server, &endpoint, &object).await?;
+                loopback::delete(server, &endpoint, &object).await?;
             }
             known.remove(&name);
         }
@@ -86,11 +84,11 @@ impl ApiServices {
 
 /// Creates the object, or restores its specification. One without the label belongs to the user.
 async fn ensure(server: &Arc<Server>, endpoint: &ResourceEndpoint, wanted: Value) -> Result<(), Status> {
-    let written = match write::loopback::get_cached(server, endpoint, &wanted).await? {
-        None => write::loopback::create(server, endpoint, wanted).await,
+    let written = match loopback::get_cached(server, endpoint, &wanted).await? {
+        None => loopback::create(server, endpoint, wanted).await,
         Some(mut found) if is_managed(&found) && found["spec"] != wanted["spec"] => {
             found.entry_at(&["spec"]).into_iter().for_each(|spec| *spec = wanted["spec"].clone());
-            write::loopback::update(server, endpoint, found).await
+            loopback::update(server, endpoint, found).await
         }
         Some(_) => return Ok(()),
     };
@@ -102,7 +100,7 @@ async fn ensure(server: &Arc<Server>, endpoint: &ResourceEndpoint, wanted: Value
 }
 
 async fn existing(server: &Arc<Server>, endpoint: &ResourceEndpoint) -> Result<BTreeSet<Str>, Status> {
-    let all = read::all_objects(server, endpoint, Freshness::Latest).await?;
+    let all = all_objects(server, endpoint, Freshness::Latest).await?;
     Ok(all.iter().filter(|object| is_managed(object)).map(|object| object.name().into()).collect())
 }
 

@@ -3,12 +3,11 @@
 //! Upstream: finalizer.CRDFinalizer
 
 use super::{endpoint, named};
-use crate::request::write::loopback;
-use crate::served::ResourceEndpoint;
-use crate::server::Server;
-use crate::storage_errors::cache_status;
 use pintle_catalog::custom::{CLEANUP, is_true, set_condition};
+use pintle_config::cache_status;
+use pintle_handlers::{Server, loopback};
 use pintle_meta::{Object, ObjectMut, Status};
+use pintle_resources::ResourceEndpoint;
 use pintle_schema::Resource;
 use pintle_storage::Revision;
 use pintle_watchcache::{Freshness, ListRequest, Start, WatchRequest};

@@ -14,15 +14,11 @@ mod names;
 mod state;
 
 use super::{changed, watch};
-use crate::cached_resource::CachedResource;
-use crate::crds::{API_EXTENSIONS_GROUP, CRD_PLURAL};
-use crate::metrics::WorkQueue;
-use crate::outage::Outage;
-use crate::request::write;
-use crate::served::{Group, ResourceEndpoint};
-use crate::server::Server;
 use api_services::ApiServices;
+use pintle_config::{Outage, WorkQueue};
+use pintle_handlers::{Server, loopback};
 use pintle_meta::{Object, Status, Str, Value};
+use pintle_resources::{API_EXTENSIONS_GROUP, CRD_PLURAL, CachedResource, Group, ResourceEndpoint};
 use pintle_schema::Resource;
 use pintle_watchcache::Freshness;
 use state::CrdState;
@@ -88,7 +84,7 @@ impl CrdController {
         let mut changes = watch(server.crds.cached()).await?;
         let mut api_services = watch(&CachedResource::new(
             &server.cache,
-            crate::aggregation::API_REGISTRATION_GROUP,
+            pintle_resources::API_REGISTRATION_GROUP,
             "apiservices",
         ))
         .await?;
@@ -220,7 +216,7 @@ impl CrdController {
             else {
                 return Ok(false);
             };
-            match write::loopback::update(server, &status, changed).await {
+            match loopback::update(server, &status, changed).await {
                 // The next event brings the newer version, or the deletion.
                 Err(status) if matches!(status.code, 404 | 409) => {}
                 Err(status) => return Err(status),

@@ -1,9 +1,9 @@
 //! State of each CRD: its names, and the resource that is made of it.
 
-use crate::crds::{self, SyncedCrd};
-use crate::server::Server;
 use pintle_catalog::custom::{self, CLEANUP, CrdSource};
+use pintle_handlers::Server;
 use pintle_meta::{Object, ResourceVersion, Status, Str, Value};
+use pintle_resources::{SyncedCrd, read_crd};
 use pintle_schema::Resource;
 use pintle_storage::Revision;
 use pintle_watchcache::Entry;
@@ -44,7 +44,7 @@ impl CrdState {
     ) -> Result<CrdState, Status> {
         let crd = server.crds.read(entry)?;
         let (resource, stored) = (server.crds.cached().shared_resource(), Arc::clone(entry));
-        let source = Arc::new(move || match crds::read_crd(&resource, &stored) {
+        let source = Arc::new(move || match read_crd(&resource, &stored) {
             Ok(crd) => crd,
             Err(status) => {
                 tracing::error!(crd = stored.name(), %status, "CRD decoding failed");

@@ -1,8 +1,7 @@
 //! CRDs in a running server: their resources are served, and their objects are deleted with them.
 
 use super::*;
-use crate::request::write::loopback;
-use crate::test_server::test_server;
+use pintle_handlers::{loopback, test_server};
 use pintle_meta::ObjectMut;
 use pintle_meta::value::parse;
 use pintle_storage::Storage;

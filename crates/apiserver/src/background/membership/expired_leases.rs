@@ -4,10 +4,8 @@
 
 use super::identity_lease::{IDENTITY_LABEL, NAMESPACE};
 use super::ready;
-use crate::metrics::WorkQueue;
-use crate::request::read;
-use crate::request::write::loopback;
-use crate::server::Server;
+use pintle_config::WorkQueue;
+use pintle_handlers::{Server, all_objects, loopback};
 use pintle_meta::time::MicroTime;
 use pintle_meta::{Object, Status, Value};
 use pintle_watchcache::Freshness;
@@ -36,7 +34,7 @@ pub(super) async fn run(server: &Arc<Server>) {
 pub(super) async fn delete_expired(server: &Arc<Server>) -> Result<(), Status> {
     let Some(endpoint) = server.served().preferred("coordination.k8s.io", "leases") else { return Ok(()) };
     let now = server.sources.unix_seconds();
-    let leases = read::all_objects(server, &endpoint, Freshness::Any).await?;
+    let leases = all_objects(server, &endpoint, Freshness::Any).await?;
     for lease in leases.iter().filter(|lease| is_identity(lease) && is_expired(lease, now)) {
         // The watch cache may be behind.
         let stored = loopback::get_stored(server, &endpoint, lease).await?;

@@ -3,9 +3,8 @@
 //! Upstream: lease.controller, apiserver.labelAPIServerHeartbeatFunc
 
 use super::{Renewals, in_time, peer_endpoint, ready, stopping};
-use crate::request::write::loopback;
-use crate::server::Server;
-use crate::sources::micro_time;
+use pintle_config::micro_time;
+use pintle_handlers::{Server, loopback};
 use pintle_meta::{ObjectMut, Status, Value, names};
 use std::sync::Arc;
 use tokio::time::sleep_until;

@@ -14,10 +14,8 @@ mod identity_lease;
 mod peer_endpoint;
 mod server_key;
 
-use crate::metrics::WorkQueue;
-use crate::outage::{Outage, OutageChange};
-use crate::server::Server;
-use crate::start_hooks::StartHook;
+use pintle_config::{Outage, OutageChange, StartHook, WorkQueue};
+use pintle_handlers::Server;
 use pintle_meta::Status;
 use std::sync::Arc;
 use std::time::Duration;

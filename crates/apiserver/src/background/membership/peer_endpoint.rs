@@ -5,7 +5,7 @@
 
 use super::server_key::ServerKey;
 use super::{Renewals, in_time, ready, stopping};
-use crate::server::Server;
+use pintle_handlers::Server;
 use pintle_meta::Value;
 use std::net::SocketAddr;
 use tokio::time::sleep_until;

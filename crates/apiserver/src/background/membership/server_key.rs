@@ -1,9 +1,9 @@
 //! Key by which an API server tells others that it runs. It holds an Endpoints object, and a storage lease that deletes it
 //! when the server no longer renews it. The format is that of kube-apiserver, so that both can run in one cluster.
 
-use crate::server::Server;
-use crate::storage_errors::storage_status;
 use bytes::Bytes;
+use pintle_config::storage_status;
+use pintle_handlers::Server;
 use pintle_meta::{Object, ObjectMut, Status, Value};
 use pintle_schema::{decode, form};
 use pintle_storage::{

@@ -2,12 +2,10 @@
 
 use super::server_key::ServerKey;
 use super::*;
-use crate::config::{Config, EndpointReconciler, StoredAs};
-use crate::request::write::loopback;
-use crate::server::StorageHealth;
-use crate::test_server::test_server;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
+use pintle_config::{Config, EndpointReconciler, StoredAs};
+use pintle_handlers::{StorageHealth, loopback, test_server};
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Object, Value};
 use pintle_storage::memory::Memory;

@@ -2,11 +2,9 @@
 //! address.
 
 use super::RepairOutcome;
-use crate::request::read;
-use crate::request::write::allocator::{Owner, ip_address, is_managed, parent};
-use crate::request::write::loopback;
-use crate::server::Server;
 use pintle_catalog::strategy::service_allocation::allocated_cluster_ips;
+use pintle_handlers::allocator::{Owner, ip_address, is_managed, parent};
+use pintle_handlers::{Server, all_objects, loopback};
 use pintle_meta::time::Time;
 use pintle_meta::{Object, Status, Value};
 use pintle_watchcache::Freshness;
@@ -31,8 +29,8 @@ pub(super) async fn look(server: &Arc<Server>, lost_before: i64) -> Result<Repai
     let endpoints = (served.preferred("networking.k8s.io", "ipaddresses"), served.preferred("", "services"));
     let (Some(endpoint), Some(services)) = endpoints else { return Ok(RepairOutcome::Whole) };
     // In this order, so that the address of a Service that is created in between does not look leaked.
-    let addresses = read::all_objects(server, &endpoint, Freshness::Latest).await?;
-    let services = read::all_objects(server, &services, Freshness::Latest).await?;
+    let addresses = all_objects(server, &endpoint, Freshness::Latest).await?;
+    let services = all_objects(server, &services, Freshness::Latest).await?;
     let plan = Plan::of(&services, &addresses, lost_before);
     for (service, address, invalid) in &plan.missing {
         if let Some(invalid) = invalid {

@@ -5,10 +5,9 @@
 mod ip_addresses;
 mod node_ports;
 
-use crate::metrics::WorkQueue;
-use crate::outage::Outage;
-use crate::server::Server;
 use node_ports::LeakedPorts;
+use pintle_config::{Outage, WorkQueue};
+use pintle_handlers::Server;
 use pintle_meta::Status;
 use std::sync::Arc;
 use std::time::Duration;

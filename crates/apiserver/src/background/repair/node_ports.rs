@@ -1,9 +1,9 @@
 //! Repair of node ports: allocates those that Services have, and releases those that no Service has.
 
 use super::RepairOutcome;
-use crate::request::write::allocator::{Owner, repair_node_ports};
-use crate::server::Server;
 use pintle_catalog::strategy::service_allocation::{NodePortError, NodePortRange, allocated_node_ports};
+use pintle_handlers::Server;
+use pintle_handlers::allocator::{Owner, repair_node_ports};
 use pintle_meta::{Status, Value};
 use std::collections::HashMap;
 

@@ -3,10 +3,8 @@
 
 use super::*;
 use crate::background::bootstrap::tests::{Mortal, bootstraps};
-use crate::request::read;
-use crate::request::write::{self, allocator};
-use crate::test_server::test_server;
 use pintle_catalog::strategy::service_allocation::{allocated_cluster_ips, allocated_node_ports};
+use pintle_handlers::{all_objects, allocator, loopback, test_server};
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
 use pintle_storage::memory::Memory;
@@ -55,9 +53,9 @@ async fn interrupted(writes: u64, server_continues: bool) -> bool {
     let next = test_server(Mortal::new(&memory, u64::MAX), &tasks, halt.clone());
     look_with(&next, &mut LeakedPorts::default(), i64::MAX).await.unwrap();
     let endpoint = next.served().preferred("", "services").unwrap();
-    let services = read::all_objects(&next, &endpoint, Freshness::Latest).await.unwrap();
+    let services = all_objects(&next, &endpoint, Freshness::Latest).await.unwrap();
     let endpoint = next.served().preferred("networking.k8s.io", "ipaddresses").unwrap();
-    let addresses = read::all_objects(&next, &endpoint, Freshness::Latest).await.unwrap();
+    let addresses = all_objects(&next, &endpoint, Freshness::Latest).await.unwrap();
     let held: BTreeSet<String> =
         services.iter().flat_map(allocated_cluster_ips).map(|address| address.to_string()).collect();
     assert!(addresses.iter().map(|address| address.name()).eq(held.iter()), "{addresses:?} {held:?}");
@@ -73,12 +71,11 @@ async fn interrupted(writes: u64, server_continues: bool) -> bool {
 /// Creates a Service with node ports, updates it to one without, and deletes it.
 async fn service_lifecycle(server: &Arc<Server>) {
     let endpoint = server.served().preferred("", "services").unwrap();
-    let mut service =
-        write::loopback::create(server, &endpoint, parse(SERVICE.as_bytes()).unwrap()).await.unwrap();
+    let mut service = loopback::create(server, &endpoint, parse(SERVICE.as_bytes()).unwrap()).await.unwrap();
     assert_eq!((allocated_cluster_ips(&service).len(), allocated_node_ports(&service).len()), (1, 2));
     *service.entry_at(&["spec", "type"]).unwrap() = "ClusterIP".into();
     service.take_at(&["metadata", "managedFields"]);
-    let service: Value = write::loopback::update(server, &endpoint, service).await.unwrap();
+    let service: Value = loopback::update(server, &endpoint, service).await.unwrap();
     assert_eq!((allocated_cluster_ips(&service).len(), allocated_node_ports(&service).len()), (1, 0));
-    write::loopback::delete(server, &endpoint, &service).await.unwrap();
+    loopback::delete(server, &endpoint, &service).await.unwrap();
 }

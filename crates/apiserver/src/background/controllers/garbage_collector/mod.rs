@@ -7,12 +7,11 @@ mod owner;
 
 use super::informer::{Informer, Key, watch_all};
 use super::queue::{Queue, Synced};
-use crate::request::write::controller::ControllerClient;
-use crate::server::Server;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use graph::Graph;
 use owner::{OwnerState, waits_for_dependents};
 use parking_lot::Mutex;
+use pintle_handlers::{ControllerClient, Server};
 use pintle_meta::{Object, ObjectMut, Status, Str, Value};
 use pintle_storage::Revision;
 use pintle_watchcache::{Delivery, EventKind, Freshness};

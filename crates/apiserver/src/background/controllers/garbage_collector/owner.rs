@@ -4,11 +4,11 @@
 
 use super::super::informer::Informer;
 use super::FOREGROUND;
-use crate::aggregation::Extension;
-use crate::identity::User;
-use crate::request::write::controller::ControllerClient;
 use http::Method;
+use pintle_config::User;
+use pintle_handlers::ControllerClient;
 use pintle_meta::{GroupVersion, Object, Status, Value};
+use pintle_resources::Extension;
 use pintle_watchcache::Freshness;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

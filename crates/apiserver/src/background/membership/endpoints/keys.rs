@@ -1,10 +1,10 @@
 //! Keys of all API servers of the cluster, those of kube-apiserver included.
 
 use super::super::{RETRY_AFTER, server_key};
-use crate::server::Server;
-use crate::storage_errors::storage_status;
 use futures_util::StreamExt;
 use pintle_catalog::validation::is_endpoint_ip;
+use pintle_config::storage_status;
+use pintle_handlers::Server;
 use pintle_meta::{Status, Value};
 use pintle_storage::{
     Compare, Event, KeyRange, KeyValue, Op, RangeRequest, Storage, Txn, WatchRequest, WatchStream,

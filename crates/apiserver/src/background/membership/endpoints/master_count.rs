@@ -6,7 +6,7 @@
 use super::super::{Renewals, in_time, stopping};
 use super::objects::{Addresses, Ports};
 use super::publish::publish;
-use crate::server::Server;
+use pintle_handlers::Server;
 use std::sync::Arc;
 use tokio::time::sleep_until;
 

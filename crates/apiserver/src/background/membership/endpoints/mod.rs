@@ -11,13 +11,11 @@ mod publish;
 
 use super::server_key::ServerKey;
 use super::{RETRY_AFTER, Renewals, in_time, ready, stopping};
-use crate::config::EndpointReconciler;
-use crate::metrics::WorkQueue;
-use crate::outage::Outage;
-use crate::server::Server;
 use keys::Changes;
 use objects::{Addresses, Ports};
 use pintle_catalog::validation::is_endpoint_ip;
+use pintle_config::{EndpointReconciler, Outage, WorkQueue};
+use pintle_handlers::Server;
 use pintle_meta::{Status, Value};
 use std::sync::Arc;
 use tokio::time::{sleep, sleep_until};

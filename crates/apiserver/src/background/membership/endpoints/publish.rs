@@ -4,9 +4,8 @@
 
 use super::super::stopping;
 use super::objects::{self, Addresses, Ports, named};
-use crate::request::write::loopback;
-use crate::server::Server;
 use futures_util::FutureExt;
+use pintle_handlers::{Server, loopback};
 use pintle_meta::{Status, Value};
 use std::sync::Arc;
 

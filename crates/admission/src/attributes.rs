@@ -1,0 +1,99 @@
+//! Attributes of a request, as admission plugins see them.
+
+use super::Rejection;
+use pintle_config::User;
+use pintle_meta::{GroupResource, Object, Status, Value};
+use pintle_schema::Struct;
+
+/// Admission operation.
+#[derive(Clone, Copy, Debug)]
+pub enum Operation<'a> {
+    /// Creates an object, or posts a document to a subresource.
+    Create,
+    /// Updates an object.
+    Update {
+        /// Object before the operation.
+        old: &'a Value,
+    },
+    /// Deletes an object.
+    Delete {
+        /// Object before the operation.
+        old: &'a Value,
+    },
+    /// Opens a connection (exec, attach, port-forward, proxy). The object holds its options.
+    Connect,
+}
+
+impl Operation<'_> {
+    /// Name in rules and reviews.
+    pub(super) fn name(&self) -> &'static str {
+        pintle_config::ADMISSION_OPERATIONS[self.position()]
+    }
+
+    /// Position in the list CREATE, UPDATE, DELETE, CONNECT, for metrics.
+    pub(super) fn position(&self) -> usize {
+        match self {
+            Operation::Create => 0,
+            Operation::Update { .. } => 1,
+            Operation::Delete { .. } => 2,
+            Operation::Connect => 3,
+        }
+    }
+}
+
+/// Attributes of a request in admission control. Upstream: admission.Attributes
+#[derive(Clone, Debug)]
+pub struct Attributes<'a> {
+    /// Operation.
+    pub operation: Operation<'a>,
+    /// Resource.
+    pub resource: GroupResource,
+    /// API version of the request, without the group.
+    pub version: &'a str,
+    /// Subresource; "" for the object itself.
+    pub subresource: &'a str,
+    /// Schema of the object that plugins get: that of the request's version.
+    pub schema: &'a Struct,
+    /// Namespace; "" for cluster-scoped resources.
+    pub namespace: &'a str,
+    /// Name of the object, as far as the request has it.
+    pub name: &'a str,
+    /// User of the request.
+    pub user: &'a User,
+    /// Whether the request is a dry run: nothing is stored.
+    pub is_dry_run: bool,
+    /// Whether this is one of the few writes of the server itself that skip policies and webhooks.
+    pub is_loopback: bool,
+}
+
+impl Attributes<'_> {
+    /// Whether the resource is this one.
+    pub fn is_about(&self, group: &str, plural: &str) -> bool {
+        self.resource.resource == plural && self.resource.group == group
+    }
+
+    /// Whether the operation is a create.
+    pub fn is_create(&self) -> bool {
+        matches!(self.operation, Operation::Create)
+    }
+
+    /// Whether the request creates or updates the object itself, and not a subresource.
+    pub fn writes_object(&self) -> bool {
+        self.subresource.is_empty() && matches!(self.operation, Operation::Create | Operation::Update { .. })
+    }
+
+    /// Object before the operation; `None` for creates and connections.
+    pub fn old(&self) -> Option<&Value> {
+        match self.operation {
+            Operation::Update { old } | Operation::Delete { old } => Some(old),
+            Operation::Create | Operation::Connect => None,
+        }
+    }
+
+    /// 403 for `object`, which may not have a name yet. `why` follows "is forbidden: ".
+    pub fn forbid(&self, object: &Value, why: impl AsRef<str>) -> Rejection {
+        let names = [self.name, object.name(), object.generate_name(), "Unknown"];
+        let name = names.into_iter().find(|name| !name.is_empty()).unwrap_or_default();
+        Status::forbidden(&self.resource, name, why.as_ref()).into()
+    }
+}

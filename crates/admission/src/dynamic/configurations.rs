@@ -1,0 +1,145 @@
+//! All policies and webhooks of one phase, and which of them the requests of a resource and operation have to consider.
+
+use super::matching::Matcher;
+use super::policy::{Binding, Policy};
+use super::webhook::Webhook;
+use super::{GROUP, MUTATING, VALIDATING};
+use crate::{AdmissionRequest, Operation};
+use parking_lot::RwLock;
+use pintle_config::AdmissionPhase;
+use pintle_meta::{GroupResource, Str};
+use std::sync::Arc;
+
+/// Maximum number of entries in the index. Each change of a CRD leaves unused ones.
+const INDEX_MAX: usize = 10_000;
+
+/// Policies and webhooks of one phase, in the order in which they run.
+#[derive(Debug, Default)]
+pub(super) struct Configurations {
+    is_mutating: bool,
+    policies: Vec<BoundPolicy>,
+    pub(super) webhooks: Vec<Arc<Webhook>>,
+    /// Filled by the first request of each kind.
+    index: RwLock<foldhash::HashMap<RequestKind, Option<Arc<Candidates>>>>,
+}
+
+/// Policy with at least one binding.
+#[derive(Debug)]
+pub(super) struct BoundPolicy {
+    pub(super) policy: Arc<Policy>,
+    pub(super) bindings: Vec<Arc<Binding>>,
+}
+
+/// All that rules look at, except the name of the object.
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct RequestKind {
+    resource: GroupResource,
+    /// Changes with the versions of a custom resource.
+    generation: u64,
+    version: Str,
+    subresource: Str,
+    operation: usize,
+}
+
+/// Policies and webhooks whose rules match a kind of requests.
+#[derive(Debug)]
+pub(crate) struct Candidates {
+    pub(super) policies: Vec<PolicyCandidate>,
+    pub(super) webhooks: Vec<WebhookCandidate>,
+}
+
+#[derive(Debug)]
+pub(super) struct PolicyCandidate {
+    pub(super) policy: Arc<Policy>,
+    pub(super) matcher: Matcher,
+    pub(super) bindings: Vec<(Arc<Binding>, Matcher)>,
+}
+
+#[derive(Debug)]
+pub(super) struct WebhookCandidate {
+    pub(super) webhook: Arc<Webhook>,
+    pub(super) matcher: Matcher,
+    /// Position among all webhooks of the phase, which audit annotations have.
+    pub(super) position: usize,
+}
+
+impl Configurations {
+    pub(super) fn new(
+        phase: AdmissionPhase,
+        policies: Vec<BoundPolicy>,
+        webhooks: Vec<Arc<Webhook>>,
+    ) -> Configurations {
+        Configurations {
+            is_mutating: phase == AdmissionPhase::Admit,
+            policies,
+            webhooks,
+            index: RwLock::default(),
+        }
+    }
+
+    pub(super) fn candidates(&self, request: &AdmissionRequest<'_>) -> Option<Arc<Candidates>> {
+        if self.policies.is_empty() && self.webhooks.is_empty() {
+            return None;
+        }
+        let attributes = &request.attributes;
+        let kind = RequestKind {
+            resource: attributes.resource.clone(),
+            generation: request.endpoint.resource.generation,
+            version: attributes.version.into(),
+            subresource: attributes.subresource.into(),
+            operation: attributes.operation.position(),
+        };
+        if let Some(known) = self.index.read().get(&kind) {
+            return known.clone();
+        }
+        let found = Candidates { policies: self.policies_for(request), webhooks: self.webhooks_for(request) };
+        let found = (!found.policies.is_empty() || !found.webhooks.is_empty()).then(|| Arc::new(found));
+        let mut index = self.index.write();
+        if index.len() >= INDEX_MAX {
+            index.clear();
+        }
+        index.insert(kind, found.clone());
+        found
+    }
+
+    fn policies_for(&self, request: &AdmissionRequest<'_>) -> Vec<PolicyCandidate> {
+        let (resource, operation) = (&request.attributes.resource, request.attributes.operation);
+        // Upstream: exclusion.Excluded
+        let is_review = matches!(resource.group.as_str(), "authentication.k8s.io" | "authorization.k8s.io")
+            && request.endpoint.storage_prefix().is_none();
+        if is_review || (self.is_mutating && matches!(operation, Operation::Delete { .. })) {
+            return Vec::new();
+        }
+        let candidate = |BoundPolicy { policy, bindings }: &BoundPolicy| {
+            let matcher = policy.constraints.matcher(request)?;
+            let matching = bindings
+                .iter()
+                .filter_map(|binding| Some((Arc::clone(binding), binding.resources.matcher(request)?)));
+            Some(PolicyCandidate { policy: Arc::clone(policy), matcher, bindings: matching.collect() })
+        };
+        self.policies.iter().filter_map(candidate).collect()
+    }
+
+    fn webhooks_for(&self, request: &AdmissionRequest<'_>) -> Vec<WebhookCandidate> {
+        // No webhook may prevent its own repair. Upstream: rules.IsExemptAdmissionConfigurationResource
+        if request.attributes.resource.group == GROUP && !request.endpoint.resource.is_custom() {
+            return Vec::new();
+        }
+        let candidate = |(position, webhook): (usize, &Arc<Webhook>)| {
+            Some(WebhookCandidate {
+                matcher: webhook.resources.matcher(request)?,
+                webhook: Arc::clone(webhook),
+                position,
+            })
+        };
+        self.webhooks.iter().enumerate().filter_map(candidate).collect()
+    }
+}
+
+/// Whether the objects of a resource are policies or their bindings.
+pub(super) fn is_policy(resource: &GroupResource) -> bool {
+    resource.group == GROUP
+        && [MUTATING, VALIDATING]
+            .iter()
+            .any(|names| names.resources[..2].contains(&resource.resource.as_str()))
+}

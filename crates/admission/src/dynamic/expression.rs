@@ -1,0 +1,246 @@
+//! Evaluation of the expressions of policies and webhooks: their variables, their budget, and match conditions.
+//!
+//! Upstream: cel.evaluationActivation, cel.compositionContext, matchconditions.Matcher
+
+use super::context::{AdmissionContext, VersionedAttributes};
+use pintle_catalog::admission_expressions::{Compiler, Purpose, VARIABLE_PREFIX};
+use pintle_cel::{CALL_COST_MAX, EvalError, Extension, Map, Program, ResourceAttributes, Val, Variables};
+use pintle_config::ConditionMetrics;
+use pintle_meta::field::aggregate;
+use pintle_meta::{Str, Value};
+use std::cell::{Cell, RefCell};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use tokio::time::Instant;
+
+/// Cost of all validations of a policy, of all its audit annotations, or of one mutation.
+///
+/// Upstream: celconfig.RuntimeCELCostBudget
+pub(super) const BUDGET: u64 = 10_000_000;
+/// Upstream: celconfig.RuntimeCELCostBudgetMatchConditions
+const CONDITIONS_BUDGET: u64 = 2_500_000;
+/// Maximum length of a chain of variables of which each reads the one before. Their evaluations share the stack.
+const VARIABLE_DEPTH_MAX: usize = 32;
+/// Error when the budget is used up.
+pub(super) const OUT_OF_BUDGET: &str =
+    "validation failed due to running out of cost budget, no further validation rules will be run";
+
+/// Expression of a stored object. It may not compile, if a newer server has accepted it.
+#[derive(Debug)]
+pub(super) struct Expression(pub(super) Result<Program, String>);
+
+/// The expressions have cost more than their budget.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct OutOfBudget;
+
+/// What the expressions of one policy or webhook can read.
+#[derive(Clone, Copy)]
+pub(super) struct Inputs<'a> {
+    pub(super) context: &'a AdmissionContext<'a>,
+    pub(super) versioned: &'a VersionedAttributes,
+    pub(super) params: &'a Value,
+    pub(super) namespace: &'a Value,
+    pub(super) variables: &'a [(Str, Expression)],
+    pub(super) has_authorizer: bool,
+    pub(super) is_condition: bool,
+}
+
+/// Evaluation of several expressions, which share a budget and the values of variables.
+pub(super) struct Evaluation<'a> {
+    inputs: Inputs<'a>,
+    budget: u64,
+    spent: Cell<u64>,
+    /// The part of `spent` that kube-apiserver counts, too.
+    cost: Cell<u64>,
+    /// Values of the variables that were read, by their position.
+    values: RefCell<Vec<(usize, Result<Val<'a>, EvalError>)>>,
+    /// Positions of the variables that are being computed, innermost last.
+    computing: RefCell<Vec<usize>>,
+}
+
+impl Expression {
+    pub(super) fn new(compiler: &Compiler, text: &str, purpose: Purpose) -> Expression {
+        Expression(compiler.compile(text, purpose))
+    }
+
+    /// The `matchConditions` of a webhook or of the spec of a policy.
+    pub(super) fn conditions(compiler: &Compiler, holder: &Value) -> Vec<Expression> {
+        let all = holder.items_at(&["matchConditions"]).iter();
+        all.map(|condition| Expression::new(compiler, condition.text_at(&["expression"]), Purpose::Condition))
+            .collect()
+    }
+}
+
+impl<'a> Inputs<'a> {
+    /// Inputs without parameters, namespace and variables.
+    pub(super) fn new(context: &'a AdmissionContext<'a>, versioned: &'a VersionedAttributes) -> Inputs<'a> {
+        Inputs {
+            context,
+            versioned,
+            params: &Value::Null,
+            namespace: &Value::Null,
+            variables: &[],
+            has_authorizer: true,
+            is_condition: false,
+        }
+    }
+
+    pub(super) fn evaluation(self, budget: u64) -> Evaluation<'a> {
+        Evaluation {
+            inputs: self,
+            budget,
+            spent: Cell::new(0),
+            cost: Cell::new(0),
+            values: RefCell::default(),
+            computing: RefCell::default(),
+        }
+    }
+
+    /// Whether all match conditions are true. One that is false outweighs others that fail. Each policy and
+    /// webhook begins with this.
+    ///
+    /// # Errors
+    /// The errors of all conditions.
+    pub(super) async fn meets(
+        self,
+        conditions: &[Expression],
+        metrics: &ConditionMetrics,
+    ) -> Result<bool, String> {
+        self.context.is_out_of_steps.store(false, Ordering::Relaxed);
+        if conditions.is_empty() {
+            return Ok(true);
+        }
+        let begun = Instant::now();
+        let evaluate = || {
+            let inputs = Inputs { namespace: &Value::Null, is_condition: true, ..self };
+            let evaluation = inputs.evaluation(CONDITIONS_BUDGET);
+            let mut errors = Vec::new();
+            for condition in conditions {
+                match evaluation.run(condition).map_err(|OutOfBudget| OUT_OF_BUDGET)? {
+                    Ok(Val::Bool(false)) => return Ok(false),
+                    Ok(_) => {}
+                    Err(error) => errors.push(error),
+                }
+            }
+            if errors.is_empty() { Ok(true) } else { Err(aggregate(errors)) }
+        };
+        let outcome = self.context.with_decisions(evaluate).await;
+        metrics.evaluated(self.context.request.attributes.operation.name(), &outcome, begun.elapsed());
+        outcome
+    }
+}
+
+impl<'a> Evaluation<'a> {
+    /// Value of an expression, or kube-apiserver's text about its error.
+    pub(super) fn run(&self, expression: &'a Expression) -> Result<Result<Val<'a>, String>, OutOfBudget> {
+        let program = match &expression.0 {
+            Ok(program) => program,
+            Err(error) => return Ok(Err(format!("compilation error: {error}"))),
+        };
+        let value = self.evaluate(program);
+        if self.spent.get() > self.budget {
+            return Err(OutOfBudget);
+        }
+        Ok(value.map_err(|error| format!("expression '{}' resulted in error: {error}", program.text())))
+    }
+
+    /// Cost so far.
+    pub(super) fn spent(&self) -> u64 {
+        self.spent.get()
+    }
+
+    /// Kubernetes' cost so far, without the steps that it does not cover.
+    pub(super) fn cost(&self) -> u64 {
+        self.cost.get()
+    }
+
+    fn evaluate(&self, program: &'a Program) -> Result<Val<'a>, EvalError> {
+        if self.spent.get() > self.budget {
+            return Err(EvalError::CostLimit);
+        }
+        let (value, usage) = program.evaluate_within(self, CALL_COST_MAX);
+
+        // An expression that was stopped has cost more than its limit.
+        let excess = u64::from(matches!(value, Err(EvalError::CostLimit)));
+        self.spent.set(self.spent.get() + usage.spent().min(CALL_COST_MAX) + excess);
+        self.cost.set(self.cost.get() + usage.cost.min(CALL_COST_MAX) + excess);
+
+        let steps_exceed_budget = self.spent.get() > self.budget && self.cost.get() <= self.budget;
+        if usage.is_out_of_steps || steps_exceed_budget {
+            self.inputs.context.is_out_of_steps.store(true, Ordering::Relaxed);
+        }
+        value
+    }
+
+    /// Variables that the running expression can read: those before it.
+    fn visible(&self) -> &'a [(Str, Expression)] {
+        &self.inputs.variables
+            [..self.computing.borrow().last().copied().unwrap_or(self.inputs.variables.len())]
+    }
+
+    fn variable(&self, at: usize) -> Result<Val<'a>, EvalError> {
+        if let Some((_, value)) = self.values.borrow().iter().find(|(known, _)| *known == at) {
+            return value.clone();
+        }
+        let (name, expression) = &self.inputs.variables[at];
+        let failed =
+            |why: String| EvalError::Failed(format!("composited variable {name:?} fails to {why}").into());
+        let program = expression.0.as_ref().map_err(|error| failed(format!("compile: {error}")))?;
+        if self.computing.borrow().len() >= VARIABLE_DEPTH_MAX {
+            return Err(failed(format!(
+                "evaluate: more than {VARIABLE_DEPTH_MAX} variables depend on each other"
+            )));
+        }
+        self.computing.borrow_mut().push(at);
+        let value = self.evaluate(program).map_err(|error| failed(format!("evaluate: {error}")));
+        self.computing.borrow_mut().pop();
+        self.values.borrow_mut().push((at, value.clone()));
+        value
+    }
+
+    fn request_resource(&self) -> ResourceAttributes {
+        let (context, attributes) = (self.inputs.context, &self.inputs.context.request.attributes);
+        ResourceAttributes {
+            group: attributes.resource.group.to_string(),
+            resource: attributes.resource.resource.to_string(),
+            subresource: attributes.subresource.to_owned(),
+            namespace: context.namespace.to_string(),
+            name: context.name.to_string(),
+            ..ResourceAttributes::default()
+        }
+    }
+}
+
+impl<'a> Variables<'a> for Evaluation<'a> {
+    fn get(&self, name: &str) -> Option<Result<Val<'a>, EvalError>> {
+        let Inputs { context, versioned, params, namespace, has_authorizer, .. } = self.inputs;
+        let extension = |value| Val::Extension(Arc::new(value));
+        Some(Ok(match name {
+            "object" => Val::from_json(&versioned.object),
+            "oldObject" => Val::from_json(&versioned.old),
+            "params" => Val::from_json(params),
+            "namespaceObject" => Val::from_json(namespace),
+            "request" if self.inputs.is_condition => Val::from_json(context.condition_description(versioned)),
+            "request" => Val::from_json(context.description(versioned)),
+            "authorizer" if has_authorizer => extension(Extension::Authorizer(context.checks.authorizer())),
+            "authorizer.requestResource" if has_authorizer => {
+                extension(Extension::ResourceCheck(context.checks.authorizer(), self.request_resource()))
+            }
+            // For `has(variables.a)` and `variables.?a`, which fail if the variable does.
+            "variables" => {
+                let all = self.visible().iter().enumerate();
+                Val::Map(Map::of_results(
+                    all.map(|(at, (name, _))| (name.clone(), self.variable(at))).collect(),
+                ))
+            }
+            _ => {
+                let name = name.strip_prefix(VARIABLE_PREFIX)?;
+                return self
+                    .visible()
+                    .iter()
+                    .rposition(|(known, _)| known == name)
+                    .map(|at| self.variable(at));
+            }
+        }))
+    }
+}

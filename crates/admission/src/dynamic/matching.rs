@@ -1,0 +1,150 @@
+//! Rules and selectors that say which requests a webhook, a policy or a binding is for.
+//!
+//! Upstream: generic.Webhook.ShouldCallHook, matching.Matcher
+
+use super::context::AdmissionContext;
+use crate::AdmissionRequest;
+use pintle_meta::{LabelSelector, Status, Value};
+use pintle_resources::ResourceEndpoint;
+use std::sync::Arc;
+
+/// Rules and selectors of a webhook, or a MatchResources.
+#[derive(Debug)]
+pub(super) struct MatchResources {
+    /// `None` if all resources match.
+    rules: Option<Vec<Value>>,
+    excluded: Vec<Value>,
+    /// Whether a rule for another version of the resource matches, too.
+    is_equivalent: bool,
+    selectors: Arc<Selectors>,
+}
+
+#[derive(Debug)]
+struct Selectors {
+    namespaces: Result<LabelSelector, String>,
+    objects: Result<LabelSelector, String>,
+}
+
+/// What is left to check for requests of one resource and operation.
+#[derive(Debug)]
+pub(super) struct Matcher {
+    /// `resourceNames` of the matching rules in order, each with the version that the rule asks for.
+    included: Vec<(Value, ResourceEndpoint)>,
+    /// `resourceNames` of the matching exclusions.
+    excluded: Vec<Value>,
+    selectors: Arc<Selectors>,
+}
+
+impl MatchResources {
+    pub(super) fn of_webhook(webhook: &Value) -> MatchResources {
+        MatchResources { rules: Some(webhook.items_at(&["rules"]).to_vec()), ..MatchResources::new(webhook) }
+    }
+
+    /// `matchConstraints` of a policy, or `matchResources` of a binding. Null matches all requests.
+    pub(super) fn new(resources: &Value) -> MatchResources {
+        let selector = |field: &str| match &resources[field] {
+            Value::Null => Ok(LabelSelector::everything()),
+            selector => LabelSelector::from_document(selector),
+        };
+        MatchResources {
+            rules: Some(resources.items_at(&["resourceRules"]).to_vec()).filter(|rules| !rules.is_empty()),
+            excluded: resources.items_at(&["excludeResourceRules"]).to_vec(),
+            is_equivalent: resources.text_at(&["matchPolicy"]) == "Equivalent",
+            selectors: Arc::new(Selectors {
+                namespaces: selector("namespaceSelector"),
+                objects: selector("objectSelector"),
+            }),
+        }
+    }
+
+    /// `None` if no request with the resource and operation of this one matches.
+    pub(super) fn matcher(&self, request: &AdmissionRequest<'_>) -> Option<Matcher> {
+        let others = if self.is_equivalent { equivalents(request) } else { Vec::new() };
+        let operation = request.attributes.operation.name();
+        let matching = |rules: &[Value]| {
+            // Any rule for the version of the request comes before all rules for other versions.
+            let own = rules.iter().map(|rule| (rule, request.endpoint));
+            let converted = rules.iter().flat_map(|rule| others.iter().map(move |other| (rule, other)));
+            let matching = own.chain(converted).filter(|(rule, endpoint)| matches(rule, endpoint, operation));
+            matching
+                .map(|(rule, endpoint)| (rule["resourceNames"].clone(), endpoint.clone()))
+                .collect::<Vec<_>>()
+        };
+        let included =
+            self.rules.as_deref().map_or_else(|| vec![(Value::Null, request.endpoint.clone())], matching);
+        let excluded: Vec<Value> = matching(&self.excluded).into_iter().map(|(names, _)| names).collect();
+        let may_match = !included.is_empty() && !excluded.iter().any(|names| names.items_at(&[]).is_empty());
+        may_match.then(|| Matcher { included, excluded, selectors: Arc::clone(&self.selectors) })
+    }
+}
+
+impl Matcher {
+    /// The version in which the request is looked at; `None` if it does not match.
+    ///
+    /// # Errors
+    /// If a selector is invalid or the namespace can't be read, and nothing else excludes the request.
+    pub(super) fn matches(
+        &self,
+        context: &AdmissionContext<'_>,
+    ) -> Result<Option<&ResourceEndpoint>, Status> {
+        let has_name = |names: &Value| {
+            names.items_at(&[]).is_empty() || names.texts_at(&[]).any(|name| name == context.name)
+        };
+        let found = self.included.iter().find(|(names, _)| has_name(names));
+        let Some((_, endpoint)) = found.filter(|_| !self.excluded.iter().any(has_name)) else {
+            return Ok(None);
+        };
+        let selects =
+            |selector: &Result<LabelSelector, String>,
+             test: &dyn Fn(&LabelSelector) -> Result<bool, Status>| match selector {
+                Ok(selector) if selector.is_everything() => Ok(true),
+                Ok(selector) => test(selector),
+                Err(error) => Err(Status::internal(error)),
+            };
+        let namespace = selects(&self.selectors.namespaces, &|selector| context.is_in_namespace_of(selector));
+        let object = selects(&self.selectors.objects, &|selector| Ok(context.has_labels_of(selector)));
+        match (namespace, object) {
+            (Ok(false), _) | (_, Ok(false)) => Ok(None),
+            (namespace, object) => namespace.and(object).map(|_| Some(endpoint)),
+        }
+    }
+}
+
+/// Upstream: rules.Matcher
+fn matches(rule: &Value, endpoint: &ResourceEndpoint, operation: &str) -> bool {
+    let is = |pattern: &str, name: &str| pattern == "*" || pattern == name;
+    let has = |field: &str, name: &str| rule.texts_at(&[field]).any(|pattern| is(pattern, name));
+    let subresource = endpoint.subresource().map_or("", |subresource| &subresource.name);
+    let is_resource = |pattern: &str| {
+        let (resources, subresources) = pattern.split_once('/').unwrap_or((pattern, ""));
+        is(resources, &endpoint.resource.names.plural) && is(subresources, subresource)
+    };
+    let scope = if endpoint.is_namespaced() { "Namespaced" } else { "Cluster" };
+    is(rule["scope"].as_str().unwrap_or("*"), scope)
+        && has("operations", operation)
+        && has("apiGroups", &endpoint.resource.group)
+        && has("apiVersions", &endpoint.version().name)
+        && rule.texts_at(&["resources"]).any(is_resource)
+}
+
+/// The other endpoints that serve the objects of the request: other versions, and other groups with the same storage.
+fn equivalents(request: &AdmissionRequest<'_>) -> Vec<ResourceEndpoint> {
+    let own = request.endpoint;
+    let shares_storage = |other: &&Arc<pintle_schema::Resource>| {
+        let prefix = other.storage.as_ref().map(|storage| &storage.prefix);
+        other.group != own.resource.group && prefix.is_some() && prefix == own.storage_prefix()
+    };
+    let resources = std::iter::once(&own.resource)
+        .chain(pintle_catalog::catalog().resources().iter().filter(shares_storage));
+    let all = resources.flat_map(|resource| {
+        (0..resource.versions.len()).map(|at| ResourceEndpoint::new(Arc::clone(resource), at))
+    });
+    // Versions of a custom resource that are not served still exist for webhooks.
+    let others = all.filter(|other| {
+        other.version().kind != own.version().kind && (other.version().served || other.resource.is_custom())
+    });
+    match own.subresource() {
+        Some(subresource) => others.filter_map(|other| other.with_subresource(&subresource.name)).collect(),
+        None => others.collect(),
+    }
+}

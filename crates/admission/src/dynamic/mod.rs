@@ -1,0 +1,217 @@
+//! Dynamic admission: the policies and webhooks that objects of the group admissionregistration.k8s.io configure.
+//!
+//! ```text
+//! watch cache > Configurations (compiled once) > Candidates (by resource and operation) > AdmissionContext
+//!                                                                                          policy/, webhook/
+//! ```
+//! A request that no rule matches costs one lookup.
+
+mod authorizer;
+mod configurations;
+mod context;
+mod expression;
+mod matching;
+mod policy;
+mod reinvocation;
+mod source;
+mod webhook;
+
+pub use policy::type_warnings;
+pub(super) use reinvocation::Reinvocation;
+pub use webhook::WebhookState;
+
+use super::AdmissionRequest;
+use super::configuration_file::{AdmissionConfigError, ConfigurationFile};
+use configurations::Candidates;
+use context::AdmissionContext;
+use futures_util::FutureExt;
+use pintle_auth::Authorization;
+use pintle_config::{AdmissionDurations, AdmissionPhase, ConfigurationKind};
+use pintle_meta::{Status, Value};
+use pintle_resources::{CachedResource, ClusterServices};
+use pintle_schema::Resource;
+use pintle_storage::Revision;
+use pintle_watchcache::WatchCache;
+use source::Source;
+use std::sync::Arc;
+use tokio::time::Instant;
+
+/// API group of the configurations.
+const GROUP: &str = "admissionregistration.k8s.io";
+
+/// Names that differ between the mutating and the validating phase.
+#[derive(Debug)]
+struct PhaseNames {
+    policy_plugin: &'static str,
+    /// Kind of the settings of the policy plugin.
+    policy_settings: &'static str,
+    webhook_plugin: &'static str,
+    /// Resources of policies, their bindings, and webhook configurations.
+    resources: [&'static str; 3],
+}
+
+const MUTATING: PhaseNames = PhaseNames {
+    policy_plugin: "MutatingAdmissionPolicy",
+    policy_settings: "MutatingAdmissionPolicyConfiguration",
+    webhook_plugin: "MutatingAdmissionWebhook",
+    resources: [
+        "mutatingadmissionpolicies",
+        "mutatingadmissionpolicybindings",
+        "mutatingwebhookconfigurations",
+    ],
+};
+const VALIDATING: PhaseNames = PhaseNames {
+    policy_plugin: "ValidatingAdmissionPolicy",
+    policy_settings: "ValidatingAdmissionPolicyConfiguration",
+    webhook_plugin: "ValidatingAdmissionWebhook",
+    resources: [
+        "validatingadmissionpolicies",
+        "validatingadmissionpolicybindings",
+        "validatingwebhookconfigurations",
+    ],
+};
+
+/// Policies and webhooks of one phase.
+#[derive(Debug)]
+pub(super) struct DynamicAdmission {
+    source: Source,
+    cluster: Cluster,
+    policy_durations: AdmissionDurations,
+    webhook_durations: AdmissionDurations,
+}
+
+/// What selectors and expressions read besides the request.
+#[derive(Debug)]
+struct Cluster {
+    cache: Arc<WatchCache>,
+    namespaces: CachedResource,
+    authorization: Arc<Authorization>,
+}
+
+impl DynamicAdmission {
+    pub(super) fn new(
+        phase: AdmissionPhase,
+        file: &ConfigurationFile<'_>,
+        cache: &Arc<WatchCache>,
+        authorization: &Arc<Authorization>,
+        services: &Arc<ClusterServices>,
+    ) -> Result<DynamicAdmission, AdmissionConfigError> {
+        let names = if phase == AdmissionPhase::Admit { &MUTATING } else { &VALIDATING };
+        let kind = ConfigurationKind {
+            group: "apiserver.config.k8s.io",
+            versions: &["v1"],
+            kind: names.policy_settings,
+        };
+        let policies = file.start(names.policy_plugin, |settings| {
+            reject_static_manifests(&settings.decode(&[kind], "AdmissionPolicyConfiguration")?)
+        })?;
+        let clients =
+            file.start(names.webhook_plugin, |settings| webhook::Clients::new(settings, services))?;
+        Ok(DynamicAdmission {
+            source: Source::new(phase, names.resources, cache, policies.is_some(), clients),
+            cluster: Cluster {
+                cache: Arc::clone(cache),
+                namespaces: CachedResource::new(cache, "", "namespaces"),
+                authorization: Arc::clone(authorization),
+            },
+            policy_durations: AdmissionDurations::of_plugin(names.policy_plugin, phase),
+            webhook_durations: AdmissionDurations::of_plugin(names.webhook_plugin, phase),
+        })
+    }
+
+    /// Policies and webhooks whose rules match the request; `None` if there are none.
+    ///
+    /// # Errors
+    /// If the configurations can't be read: no request may pass without them.
+    pub(super) async fn candidates(
+        &self,
+        request: &AdmissionRequest<'_>,
+    ) -> Result<Option<Arc<Candidates>>, Status> {
+        let attributes = &request.attributes;
+        // A dead webhook must not stop the server's start, and no policy may prevent its own repair.
+        if attributes.is_loopback || configurations::is_policy(&attributes.resource) {
+            // This only releases the connections of deleted webhooks, so it need not succeed.
+            _ = self.source.current().now_or_never();
+            return Ok(None);
+        }
+        Ok(self.source.current().await?.candidates(request))
+    }
+
+    /// Runs one round of the mutating policies and webhooks.
+    pub(super) async fn mutate(
+        &self,
+        candidates: &Candidates,
+        request: &AdmissionRequest<'_>,
+        object: &mut Value,
+        rounds: &mut Reinvocation,
+    ) -> Result<(), Status> {
+        let mut context = AdmissionContext::new(&self.cluster, request, object.clone()).await;
+        if !candidates.policies.is_empty() {
+            measure(
+                &self.policy_durations,
+                request,
+                policy::mutate(&candidates.policies, &mut context, rounds),
+            )
+            .await?;
+        }
+        if !candidates.webhooks.is_empty() {
+            measure(
+                &self.webhook_durations,
+                request,
+                webhook::mutate(&candidates.webhooks, &mut context, rounds),
+            )
+            .await?;
+        }
+        *object = context.object().clone();
+        Ok(())
+    }
+
+    /// Runs the validating policies and webhooks.
+    pub(super) async fn validate(
+        &self,
+        candidates: &Candidates,
+        request: &AdmissionRequest<'_>,
+        object: &Value,
+    ) -> Result<(), Status> {
+        let mut context = AdmissionContext::new(&self.cluster, request, object.clone()).await;
+        if !candidates.policies.is_empty() {
+            measure(&self.policy_durations, request, policy::validate(&candidates.policies, &mut context))
+                .await?;
+        }
+        if !candidates.webhooks.is_empty() {
+            measure(&self.webhook_durations, request, webhook::validate(&candidates.webhooks, &mut context))
+                .await?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn webhook_states(&self) -> Vec<WebhookState> {
+        self.source.last().webhooks.iter().map(|webhook| webhook.state()).collect()
+    }
+
+    pub(super) fn wrote(&self, resource: &Resource, revision: Revision) {
+        if resource.group == GROUP {
+            self.source.wrote(revision);
+        }
+    }
+}
+
+/// Rejects the settings of a plugin if they name a directory of policies or webhooks, which would not be enforced.
+fn reject_static_manifests(settings: &Value) -> Result<(), String> {
+    if settings.text_at(&["staticManifestsDir"]).is_empty() {
+        return Ok(());
+    }
+    Err("staticManifestsDir is not supported, so its manifests would not be enforced; create them through the API instead"
+        .to_owned())
+}
+
+async fn measure(
+    durations: &AdmissionDurations,
+    request: &AdmissionRequest<'_>,
+    work: impl Future<Output = Result<(), Status>>,
+) -> Result<(), Status> {
+    let begun = Instant::now();
+    let outcome = work.await;
+    durations.record(request.attributes.operation.position(), outcome.is_err(), begun.elapsed());
+    outcome
+}

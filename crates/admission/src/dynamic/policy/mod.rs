@@ -1,0 +1,209 @@
+//! ValidatingAdmissionPolicy and MutatingAdmissionPolicy: policies and bindings in compiled form, and which of them apply to
+//! a request with which parameters.
+
+mod mutating;
+mod params;
+mod patch;
+mod type_check;
+mod validating;
+
+pub(super) use mutating::mutate;
+pub use type_check::type_warnings;
+pub(super) use validating::validate;
+
+use super::configurations::PolicyCandidate;
+use super::context::{AdmissionContext, VersionedAttributes};
+use super::expression::{Expression, Inputs};
+use super::matching::MatchResources;
+use params::{ParamKind, ParamRef};
+use pintle_catalog::admission_expressions::{Compiler, Purpose};
+use pintle_config::ConditionMetrics;
+use pintle_meta::{Object, Status, Str, Value};
+use pintle_resources::ResourceEndpoint;
+use std::sync::Arc;
+
+/// Cost from which an evaluation takes so long that other requests get the thread afterwards.
+const YIELD_COST: u64 = 50_000;
+
+/// Policy of either kind.
+#[derive(Debug)]
+pub(super) struct Policy {
+    name: Str,
+    pub(super) constraints: MatchResources,
+    ignores_failures: bool,
+    param_kind: Option<ParamKind>,
+    conditions: Vec<Expression>,
+    condition_metrics: ConditionMetrics,
+    variables: Vec<(Str, Expression)>,
+    validations: Vec<validating::Validation>,
+    /// Keys and values of audit annotations.
+    annotations: Vec<(Str, Expression)>,
+    mutations: Vec<(Purpose, Expression)>,
+    is_reinvocable: bool,
+}
+
+/// Binding of either kind.
+#[derive(Debug)]
+pub(super) struct Binding {
+    name: Str,
+    pub(super) policy: Str,
+    pub(super) resources: MatchResources,
+    param_ref: Option<ParamRef>,
+    /// `validationActions`
+    actions: Value,
+}
+
+/// Policy that applies to a request.
+struct Invocation<'a> {
+    policy: &'a Policy,
+    binding: &'a Binding,
+    /// The version that its rules ask for.
+    endpoint: &'a ResourceEndpoint,
+    params: Option<Arc<Value>>,
+}
+
+/// Error that is not that of an expression.
+struct ConfigurationError<'a> {
+    policy: &'a Policy,
+    binding: Option<&'a Binding>,
+    why: String,
+}
+
+impl Policy {
+    pub(super) fn new(policy: &Value) -> Policy {
+        let spec = &policy["spec"];
+        let param_kind = ParamKind::new(&spec["paramKind"]);
+        let mut compiler = Compiler::new(param_kind.is_some()).with_variables();
+        let variable = |variable: &Value| {
+            let name = variable.text_at(&["name"]);
+            (name.into(), Expression(compiler.add_variable(name, variable.text_at(&["expression"]))))
+        };
+        let variables = spec.items_at(&["variables"]).iter().map(variable).collect();
+        let annotation = |annotation: &Value| {
+            let value =
+                Expression::new(&compiler, annotation.text_at(&["valueExpression"]), Purpose::AuditValue);
+            (format!("{}/{}", policy.name(), annotation.text_at(&["key"])).into(), value)
+        };
+        let mutation = |mutation: &Value| {
+            let (purpose, field) = match mutation.text_at(&["patchType"]) {
+                "JSONPatch" => (Purpose::JsonPatch, "jsonPatch"),
+                _ => (Purpose::ApplyConfiguration, "applyConfiguration"),
+            };
+            (purpose, Expression::new(&compiler, mutation.text_at(&[field, "expression"]), purpose))
+        };
+        Policy {
+            name: policy.name().into(),
+            constraints: MatchResources::new(&spec["matchConstraints"]),
+            ignores_failures: spec.text_at(&["failurePolicy"]) == "Ignore",
+            param_kind,
+            conditions: Expression::conditions(&compiler, spec),
+            condition_metrics: ConditionMetrics::of_policy(policy.name()),
+            variables,
+            validations: spec
+                .items_at(&["validations"])
+                .iter()
+                .map(|one| validating::Validation::new(&compiler, one))
+                .collect(),
+            annotations: spec.items_at(&["auditAnnotations"]).iter().map(annotation).collect(),
+            mutations: spec.items_at(&["mutations"]).iter().map(mutation).collect(),
+            is_reinvocable: spec.text_at(&["reinvocationPolicy"]) == "IfNeeded",
+        }
+    }
+}
+
+impl Binding {
+    pub(super) fn new(binding: &Value) -> Binding {
+        let spec = &binding["spec"];
+        Binding {
+            name: binding.name().into(),
+            policy: spec.text_at(&["policyName"]).into(),
+            resources: MatchResources::new(&spec["matchResources"]),
+            param_ref: ParamRef::new(&spec["paramRef"]),
+            actions: spec["validationActions"].clone(),
+        }
+    }
+}
+
+impl Invocation<'_> {
+    /// # Errors
+    /// If the namespace of the request can't be read.
+    fn inputs<'a>(
+        &'a self,
+        context: &'a AdmissionContext<'a>,
+        versioned: &'a VersionedAttributes,
+    ) -> Result<Inputs<'a>, Status> {
+        Ok(Inputs {
+            params: self.params.as_deref().unwrap_or(&Value::Null),
+            namespace: context.namespace_object().map_err(Status::clone)?.unwrap_or(&Value::Null),
+            variables: &self.policy.variables,
+            ..Inputs::new(context, versioned)
+        })
+    }
+
+    fn error(&self, why: String) -> ConfigurationError<'_> {
+        ConfigurationError { policy: self.policy, binding: Some(self.binding), why }
+    }
+}
+
+impl ConfigurationError<'_> {
+    fn message(&self) -> String {
+        format!(
+            "failed to configure {}: {}",
+            if self.binding.is_some() { "binding" } else { "policy" },
+            self.why
+        )
+    }
+}
+
+/// The invocations for a request in order, one for each policy, binding and parameter object.
+///
+/// Upstream: generic.policyDispatcher
+async fn invocations<'a>(
+    candidates: &'a [PolicyCandidate],
+    context: &AdmissionContext<'_>,
+) -> Vec<Result<Invocation<'a>, ConfigurationError<'a>>> {
+    let mut found = Vec::with_capacity(candidates.len());
+    for PolicyCandidate { policy, matcher, bindings } in candidates {
+        let error = |binding, why| Err(ConfigurationError { policy, binding, why });
+        let endpoint = match matcher.matches(context) {
+            Ok(Some(endpoint)) => endpoint,
+            Ok(None) => continue,
+            Err(status) => {
+                found.push(error(None, status.message));
+                continue;
+            }
+        };
+        let params = match &policy.param_kind {
+            None => None,
+            Some(kind) => match kind.endpoint(context) {
+                Ok(served) => Some((kind, served)),
+                Err(why) => {
+                    found.push(error(None, why));
+                    continue;
+                }
+            },
+        };
+        for (binding, matcher) in bindings {
+            let invocation = |params| Ok(Invocation { policy, binding, endpoint, params });
+            match (matcher.matches(context), params.as_ref().zip(binding.param_ref.as_ref())) {
+                (Err(status), _) => found.push(error(Some(binding), status.message)),
+                (Ok(None), _) => {}
+                (Ok(Some(_)), None) => found.push(invocation(None)),
+                (Ok(Some(_)), Some(((kind, served), reference))) => {
+                    match Box::pin(kind.collect(served, reference, context)).await {
+                        Ok(all) => found.extend(all.into_iter().map(Some).map(invocation)),
+                        Err(why) => found.push(error(Some(binding), why)),
+                    }
+                }
+            }
+        }
+    }
+    found
+}
+
+/// Lets other requests, and the deadline of this one, have their turn after an expensive evaluation.
+async fn yield_after(cost: u64) {
+    if cost >= YIELD_COST {
+        tokio::task::yield_now().await;
+    }
+}

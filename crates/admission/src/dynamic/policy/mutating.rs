@@ -1,0 +1,141 @@
+//! MutatingAdmissionPolicy: applies the mutations of all policies that match, one after the other.
+//!
+//! Upstream: mutating.dispatcher
+
+use super::patch::{PatchFailure, patched};
+use super::{Binding, Invocation, Policy, invocations, yield_after};
+use crate::dynamic::Reinvocation;
+use crate::dynamic::configurations::PolicyCandidate;
+use crate::dynamic::context::AdmissionContext;
+use crate::dynamic::expression::BUDGET;
+use pintle_config::mutating_policy_checked;
+use pintle_meta::status::Cause;
+use pintle_meta::{Object, Reason, Status, Str, Value};
+use tokio::time::Instant;
+
+/// Errors of the policies that don't ignore their failures, each with its reason.
+#[derive(Default)]
+struct Errors(Vec<(Reason, String)>);
+
+/// Runs one round.
+pub(in crate::dynamic) async fn mutate(
+    candidates: &[PolicyCandidate],
+    context: &mut AdmissionContext<'_>,
+    rounds: &mut Reinvocation,
+) -> Result<(), Status> {
+    let (rounds, mut errors) = (&mut rounds.policies, Errors::default());
+    let invocations = invocations(candidates, context).await;
+    for error in invocations.iter().filter_map(|invocation| invocation.as_ref().err()) {
+        errors.add(error.policy, error.binding, Reason::Forbidden, &error.message());
+    }
+    rounds.begin(context.object());
+    let input = context.object().clone();
+    for invocation in invocations.iter().flatten() {
+        let key = key(invocation);
+        if !rounds.is_due(&key) {
+            continue;
+        }
+        let before = context.object().clone();
+        let has_run = run(invocation, context, &mut errors).await?;
+        if before != *context.object() {
+            rounds.changed();
+        }
+        if has_run && invocation.policy.is_reinvocable {
+            rounds.invoked(key);
+        }
+    }
+    // Unlike a webhook, a policy also runs again after its own change.
+    if input != *context.object() {
+        rounds.changed();
+    }
+    rounds.end(context.object());
+    errors.into_result(context)
+}
+
+/// Applies the mutations of a policy. Returns whether its match conditions are met.
+async fn run(
+    invocation: &Invocation<'_>,
+    context: &mut AdmissionContext<'_>,
+    errors: &mut Errors,
+) -> Result<bool, Status> {
+    let (policy, binding) = (invocation.policy, invocation.binding);
+    let versioned = match context.in_version(invocation.endpoint).await {
+        Ok(versioned) => versioned,
+        Err(status) => {
+            errors.add(policy, None, Reason::Forbidden, &format!("failed to configure policy: {status}"));
+            return Ok(false);
+        }
+    };
+    let is_met =
+        invocation.inputs(context, &versioned)?.meets(&policy.conditions, &policy.condition_metrics).await;
+    if !is_met.inspect_err(|why| errors.add_of_expression(invocation, context, why)).unwrap_or(false) {
+        return Ok(false);
+    }
+    for (purpose, expression) in &policy.mutations {
+        let (versioned, begun) = (context.in_version(invocation.endpoint).await?, Instant::now());
+        let inputs = invocation.inputs(context, &versioned)?;
+        let evaluate = || {
+            let evaluation = inputs.evaluation(BUDGET);
+            (patched(&evaluation, *purpose, expression, &versioned), evaluation.spent())
+        };
+        let (outcome, cost) = context.with_decisions(evaluate).await;
+        let error = outcome
+            .as_ref()
+            .err()
+            .map(|(PatchFailure::Policy(why) | PatchFailure::Object(why))| why.as_str());
+        mutating_policy_checked(&policy.name, &binding.name, error, begun.elapsed());
+        match outcome {
+            Ok(object) if object == versioned.object => {}
+            Ok(object) => context.replace(&versioned, object).await?,
+            Err(PatchFailure::Policy(why)) => errors.add_of_expression(invocation, context, &why),
+            Err(PatchFailure::Object(why)) => return Err(Status::internal(why)),
+        }
+        yield_after(cost).await;
+    }
+    Ok(true)
+}
+
+fn key(invocation: &Invocation<'_>) -> [Str; 4] {
+    let params = invocation.params.as_deref().unwrap_or(&Value::Null);
+    [
+        invocation.policy.name.clone(),
+        invocation.binding.name.clone(),
+        params.namespace().into(),
+        params.name().into(),
+    ]
+}
+
+impl Errors {
+    fn add(&mut self, policy: &Policy, binding: Option<&Binding>, reason: Reason, why: &str) {
+        if !policy.ignores_failures {
+            self.deny(policy, binding, reason, why);
+        }
+    }
+
+    fn add_of_expression(&mut self, invocation: &Invocation<'_>, context: &AdmissionContext<'_>, why: &str) {
+        let is_ignored = invocation.policy.ignores_failures && context.may_ignore_errors();
+        if !is_ignored {
+            self.deny(invocation.policy, Some(invocation.binding), Reason::Invalid, why);
+        }
+    }
+
+    fn deny(&mut self, policy: &Policy, binding: Option<&Binding>, reason: Reason, why: &str) {
+        let who = match binding {
+            Some(binding) => format!("'{}' with binding '{}'", policy.name, binding.name),
+            None => format!("{:?}", policy.name),
+        };
+        self.0.push((reason, format!("policy {who} denied request: {why}")));
+    }
+
+    fn into_result(self, context: &AdmissionContext<'_>) -> Result<(), Status> {
+        let Some((reason, message)) = self.0.first().cloned() else { return Ok(()) };
+        let mut status = context.request.attributes.forbid(context.object(), "").status;
+        let causes = self.0.into_iter().map(|(_, message)| Cause {
+            reason: Str::new(),
+            message,
+            field: String::new(),
+        });
+        status.details.get_or_insert_default().causes.extend(causes);
+        Err(Status { reason, message, ..status })
+    }
+}

@@ -1,0 +1,146 @@
+//! Parameters of policies: objects of any kind, read from the watch cache.
+//!
+//! Upstream: generic.CollectParams
+
+use crate::dynamic::context::AdmissionContext;
+use pintle_config::cache_status;
+use pintle_meta::{GroupVersion, GroupVersionKind, LabelSelector, Status, Str, Value};
+use pintle_resources::{EntryMemo, ResourceEndpoint, decode_entry};
+use pintle_schema::resource::Storage;
+use pintle_watchcache::{Entry, Freshness, ListRequest};
+use std::sync::Arc;
+
+/// Maximum size of the decoded parameters of a policy, in bytes as they are stored.
+const DECODED_MAX: usize = 1024 * 1024;
+
+/// `paramKind` of a policy.
+#[derive(Debug)]
+pub(super) struct ParamKind {
+    kind: GroupVersionKind,
+    decoded: EntryMemo<Value>,
+}
+
+/// `paramRef` of a binding.
+#[derive(Debug)]
+pub(super) struct ParamRef {
+    name: Str,
+    namespace: Str,
+    selector: Result<LabelSelector, String>,
+    /// Whether it is an error if there is no such object.
+    is_required: bool,
+}
+
+impl ParamRef {
+    pub(super) fn new(reference: &Value) -> Option<ParamRef> {
+        reference.as_map().map(|_| ParamRef {
+            name: reference.text_at(&["name"]).into(),
+            namespace: reference.text_at(&["namespace"]).into(),
+            selector: LabelSelector::from_document(&reference["selector"]),
+            is_required: reference.text_at(&["parameterNotFoundAction"]) == "Deny",
+        })
+    }
+}
+
+impl ParamKind {
+    pub(super) fn new(kind: &Value) -> Option<ParamKind> {
+        Some(ParamKind { kind: ParamKind::read(kind)?, decoded: EntryMemo::new(DECODED_MAX) })
+    }
+
+    /// The kind that a `paramKind` names; `None` if it is null.
+    pub(super) fn read(kind: &Value) -> Option<GroupVersionKind> {
+        kind.as_map()?;
+        let api_version = kind.text_at(&["apiVersion"]);
+        let version = GroupVersion::parse(api_version).unwrap_or_else(|_| GroupVersion::new("", api_version));
+        Some(version.with_kind(kind.text_at(&["kind"])))
+    }
+
+    /// The resource of the kind. It is looked up for each request, so a new custom resource is known at once.
+    pub(super) fn endpoint(&self, context: &AdmissionContext<'_>) -> Result<ResourceEndpoint, String> {
+        let unknown = || format!("failed to find resource referenced by paramKind: '{}'", self.kind);
+        context.request.served.of_kind(&self.kind).ok_or_else(unknown)
+    }
+
+    /// The objects that a binding refers to.
+    pub(super) async fn collect(
+        &self,
+        endpoint: &ResourceEndpoint,
+        reference: &ParamRef,
+        context: &AdmissionContext<'_>,
+    ) -> Result<Vec<Arc<Value>>, String> {
+        let namespace =
+            match (endpoint.is_namespaced(), reference.namespace.as_str(), context.namespace.as_str()) {
+                (false, "", _) => None,
+                (false, _, _) => {
+                    return Err(
+                        "paramRef.namespace must not be provided for a cluster-scoped `paramKind`".to_owned()
+                    );
+                }
+                (true, "", "") => {
+                    return Err(
+                    "cannot use namespaced paramRef in policy binding that matches cluster-scoped resources"
+                        .to_owned(),
+                );
+                }
+                (true, "", namespace) | (true, namespace, _) => Some(namespace),
+            };
+        let storage = endpoint.resource.storage.as_ref();
+        let storage =
+            storage.ok_or_else(|| format!("objects of the paramKind '{}' are not stored", self.kind))?;
+        let read = |freshness| entries(storage, namespace, reference, context, freshness);
+        let mut found = read(Freshness::Any).await?;
+        if found.is_empty() && reference.is_required {
+            found = read(Freshness::Latest).await?;
+            if found.is_empty() {
+                return Err(
+                    "no params found for policy binding with `Deny` parameterNotFoundAction".to_owned()
+                );
+            }
+        }
+        let mut objects = Vec::with_capacity(found.len());
+        for entry in found {
+            objects.push(self.object(endpoint, entry, context).await.map_err(|status| status.message)?);
+        }
+        Ok(objects)
+    }
+
+    async fn object(
+        &self,
+        endpoint: &ResourceEndpoint,
+        entry: Arc<Entry>,
+        context: &AdmissionContext<'_>,
+    ) -> Result<Arc<Value>, Status> {
+        let (id, size) = (entry.id(), entry.size());
+        if let Some(object) = id.and_then(|id| self.decoded.get(id)) {
+            return Ok(object);
+        }
+        let (resource, version) = (&endpoint.resource, endpoint.version());
+        let entry = context.request.conversions.entry(resource, version, entry).await?;
+        let object = Arc::new(decode_entry(resource, version, &entry)?);
+        if let Some(id) = id {
+            self.decoded.keep(id, size, Arc::clone(&object));
+        }
+        Ok(object)
+    }
+}
+
+async fn entries(
+    storage: &Storage,
+    namespace: Option<&str>,
+    reference: &ParamRef,
+    context: &AdmissionContext<'_>,
+    freshness: Freshness,
+) -> Result<Vec<Arc<Entry>>, String> {
+    let view = context.cluster.cache.resource(&storage.prefix);
+    let failed = |error| cache_status(error).message;
+    if !reference.name.is_empty() {
+        let found = view.get(&view.key(namespace, &reference.name), freshness).await.map_err(failed)?;
+        return Ok(Vec::from_iter(found.entry));
+    }
+    let selector = reference.selector.as_ref()?;
+    let listed = view.list(ListRequest::new(view.range(namespace), freshness)).await.map_err(failed)?;
+    let is_selected = |entry: &&Arc<Entry>| {
+        let labels = entry.labels();
+        selector.matches_by(|key| labels.get(key))
+    };
+    Ok(listed.iter().filter(is_selected).cloned().collect())
+}

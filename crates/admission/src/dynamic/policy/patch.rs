@@ -1,0 +1,99 @@
+//! The two types of mutations: ApplyConfiguration and JSONPatch.
+//!
+//! Upstream: patch.applyConfigPatcher, patch.jsonPatcher
+
+use crate::dynamic::context::VersionedAttributes;
+use crate::dynamic::expression::{Evaluation, Expression, OUT_OF_BUDGET, OutOfBudget};
+use pintle_catalog::admission_expressions::Purpose;
+use pintle_cel::{Key, Val};
+use pintle_meta::{Map, Value};
+use pintle_schema::managed_fields::merge_configuration;
+use pintle_schema::patch::PatchError;
+use pintle_schema::patch::json::JsonPatch;
+
+/// Maximum size of a patch, about in bytes of JSON: that of a request. An expression can repeat a long text at little cost.
+const PATCH_MAX: usize = 3 * 1024 * 1024;
+
+/// Why a mutation has no result.
+pub(super) enum PatchFailure {
+    /// The failure policy decides.
+    Policy(String),
+    /// The patched object can't be decoded, which always fails the request.
+    Object(String),
+}
+
+impl From<String> for PatchFailure {
+    fn from(why: String) -> PatchFailure {
+        PatchFailure::Policy(why)
+    }
+}
+
+/// The object after a mutation.
+pub(super) fn patched<'a>(
+    evaluation: &Evaluation<'a>,
+    purpose: Purpose,
+    expression: &'a Expression,
+    versioned: &VersionedAttributes,
+) -> Result<Value, PatchFailure> {
+    expression.0.as_ref().map_err(String::clone)?;
+    let value = evaluation.run(expression).map_err(|OutOfBudget| OUT_OF_BUDGET.to_owned())??;
+    let mut patch = value.to_json().map_err(|error| format!("the patch is not JSON: {error}"))?;
+    if !fits(&patch, &mut PATCH_MAX.clone()) {
+        return Err(format!("the patch is larger than {PATCH_MAX} bytes").into());
+    }
+    if purpose == Purpose::JsonPatch {
+        return apply_json_patch(&value, &patch, versioned);
+    }
+    check_type_names(&value)?;
+    if let Value::Map(members) = &mut patch {
+        members.extend(["apiVersion", "kind"].map(|name| (name.into(), versioned.object[name].clone())));
+    }
+    let merged = merge_configuration(versioned.endpoint.document_schema(), &versioned.object, &patch);
+    Ok(versioned.decode(merged.map_err(|why| format!("error applying patch: {why}"))?)?.0)
+}
+
+fn apply_json_patch(
+    value: &Val<'_>,
+    patch: &Value,
+    versioned: &VersionedAttributes,
+) -> Result<Value, PatchFailure> {
+    let Val::List(operations) = value else {
+        return Err("type mismatch: JSONPatchType.expression should evaluate to array".to_owned().into());
+    };
+    for operation in operations.iter().flatten() {
+        if let Val::Map(fields) = operation
+            && let Ok(Some(value)) = fields.get(&Key::String("value".into()))
+        {
+            check_type_names(&value)?;
+        }
+    }
+    let patched = match JsonPatch::from_document(patch).and_then(|patch| patch.apply(&versioned.object)) {
+        Ok(patched) => patched,
+        // This is how a patch makes itself depend on the object.
+        Err(PatchError::TestFailed(_)) => return Ok(versioned.object.clone()),
+        Err(error) => return Err(format!("JSON Patch: {error}").into()),
+    };
+    let (object, unknown) = versioned.decode(patched).map_err(PatchFailure::Object)?;
+    // Unknown fields of custom objects are pruned.
+    if unknown.is_empty() || versioned.endpoint.resource.is_custom() {
+        return Ok(object);
+    }
+    Err(PatchFailure::Object(format!("strict decoding error: {}", unknown.join(", "))))
+}
+
+fn check_type_names(value: &Val<'_>) -> Result<(), String> {
+    let errors = value.misnamed_objects();
+    if errors.is_empty() { Ok(()) } else { Err(format!("type mismatch: {}", errors.join("\n"))) }
+}
+
+/// Subtracts the size of `value` from `left`, as long as that is possible.
+fn fits(value: &Value, left: &mut usize) -> bool {
+    let take = |left: &mut usize, size: usize| left.checked_sub(size + 1).map(|rest| *left = rest).is_some();
+    take(left, value.as_str().map_or(0, str::len))
+        && value.items_at(&[]).iter().all(|item| fits(item, left))
+        && value
+            .as_map()
+            .into_iter()
+            .flat_map(Map::iter)
+            .all(|(name, member)| take(left, name.len()) && fits(member, left))
+}

@@ -1,0 +1,77 @@
+//! Type checking of a ValidatingAdmissionPolicy against the kinds that it matches. It only finds warnings for the status.
+//!
+//! Upstream: validating.TypeChecker
+
+use super::params::ParamKind;
+use pintle_catalog::admission_expressions::{Compiler, type_of_kind};
+use pintle_cel::Type;
+use pintle_meta::Value;
+use pintle_resources::{ResourceEndpoint, ServedResources};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Number of kinds of one rule after which no more are checked.
+const KINDS_MAX: usize = 10;
+
+/// The `expressionWarnings` of a policy.
+pub fn type_warnings(policy: &Value, served: &ServedResources) -> Vec<Value> {
+    let spec = &policy["spec"];
+    let type_of =
+        |endpoint: &ResourceEndpoint| type_of_kind(&endpoint.version().kind.kind, &endpoint.version().schema);
+    let params = ParamKind::read(&spec["paramKind"])
+        .map(|kind| served.of_kind(&kind).as_ref().map_or(Type::Dyn, type_of));
+    let compiler = |endpoint: &ResourceEndpoint| {
+        let mut compiler = Compiler::typed(type_of(endpoint), params.clone()).with_variables();
+        for variable in spec.items_at(&["variables"]) {
+            // As in kube-apiserver, a variable with errors is not reported, and has a dynamic type.
+            _ = compiler.add_variable(variable.text_at(&["name"]), variable.text_at(&["expression"]));
+        }
+        (endpoint.version().kind.clone(), compiler)
+    };
+    let compilers: Vec<_> = matched(spec, served).values().map(compiler).collect();
+    let mut warnings = Vec::new();
+    for (at, validation) in spec.items_at(&["validations"]).iter().enumerate() {
+        for field in ["expression", "messageExpression"] {
+            let Some(text) = validation[field].as_str().filter(|text| !text.is_empty()) else { continue };
+            let errors = compilers
+                .iter()
+                .filter_map(|(kind, compiler)| Some(format!("{kind}: {}\n", compiler.type_errors(text)?)));
+            if let Some(warning) = errors.reduce(|first, second| format!("{first}\n{second}")) {
+                warnings.push(Value::from([
+                    ("fieldRef", format!("spec.validations[{at}].{field}").into()),
+                    ("warning", warning.into()),
+                ]));
+            }
+        }
+    }
+    warnings
+}
+
+/// Resources that the rules name without wildcards, by group, version and kind.
+fn matched<'a>(spec: &'a Value, served: &'a ServedResources) -> BTreeMap<[&'a str; 3], ResourceEndpoint> {
+    let mut found = BTreeMap::new();
+    for rule in spec.items_at(&["matchConstraints", "resourceRules"]) {
+        let names = |field: &str, name: &str| rule.texts_at(&[field]).any(|listed| listed == name);
+        let mut of_rule = BTreeMap::new();
+        for group in served.groups().filter(|group| names("apiGroups", &group.name)) {
+            for version in group.versions.iter().filter(|version| names("apiVersions", &version.version)) {
+                let named = version
+                    .resources
+                    .iter()
+                    .filter(|(resource, _)| names("resources", &resource.names.plural));
+                of_rule.extend(named.map(|(resource, at)| {
+                    (
+                        [&group.name, &version.version, &resource.names.kind].map(|name| name.as_str()),
+                        ResourceEndpoint::new(Arc::clone(resource), *at),
+                    )
+                }));
+            }
+        }
+        let is_last = of_rule.len() >= KINDS_MAX;
+        found.extend(of_rule.into_iter().take(KINDS_MAX));
+        if is_last {
+            break;
+        }
+    }
+    found
+}

@@ -1,0 +1,291 @@
+//! ValidatingAdmissionPolicy: evaluates validations and audit annotations, and takes the actions of the bindings.
+//!
+//! Upstream: validating.dispatcher, validating.validator
+
+use super::{Binding, Invocation, Policy, invocations, yield_after};
+use crate::dynamic::configurations::PolicyCandidate;
+use crate::dynamic::context::AdmissionContext;
+use crate::dynamic::expression::{BUDGET, Evaluation, Expression, Inputs, OUT_OF_BUDGET, OutOfBudget};
+use pintle_catalog::admission_expressions::{Compiler, Purpose};
+use pintle_cel::Val;
+use pintle_config::validating_policy_checked;
+use pintle_meta::status::Cause;
+use pintle_meta::value::to_json;
+use pintle_meta::{Reason, Status, Str, Value};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Maximum length of the value of a `messageExpression`, in bytes.
+const MESSAGE_MAX: usize = 5 * 1024;
+/// Length to which the value of an audit annotation is cut, in bytes.
+const ANNOTATION_MAX: usize = 10 * 1024;
+
+/// One of the `validations` of a policy.
+#[derive(Debug)]
+pub(super) struct Validation {
+    expression: Expression,
+    message_expression: Option<Expression>,
+    /// Message if there is no `messageExpression`, or it fails.
+    message: String,
+    reason: Reason,
+}
+
+/// Result of one invocation.
+#[derive(Default)]
+struct Outcome {
+    failures: Vec<Failure>,
+    /// Values of audit annotations, or their errors, by position.
+    annotations: Vec<(usize, Result<String, String>)>,
+    cost: u64,
+}
+
+/// Validation that is false, or has no value.
+struct Failure {
+    position: usize,
+    message: String,
+    reason: Reason,
+    is_error: bool,
+}
+
+/// What the invocations of a request have found so far.
+#[derive(Default)]
+struct Verdict<'a> {
+    /// Reason and message of the first denial, which is the one that the client gets.
+    denial: Option<(Reason, String)>,
+    /// Distinct values of each audit annotation.
+    annotations: BTreeMap<&'a Str, Vec<String>>,
+}
+
+impl Validation {
+    pub(super) fn new(compiler: &Compiler, validation: &Value) -> Validation {
+        let (text, computed) =
+            (validation.text_at(&["expression"]), validation.text_at(&["messageExpression"]));
+        let reasons = [Reason::Forbidden, Reason::Unauthorized, Reason::RequestEntityTooLarge];
+        Validation {
+            expression: Expression::new(compiler, text, Purpose::Condition),
+            message_expression: (!computed.is_empty())
+                .then(|| Expression::new(compiler, computed, Purpose::Message)),
+            message: match validation.text_at(&["message"]).trim() {
+                "" => format!("failed expression: {}", text.trim()),
+                message => message.to_owned(),
+            },
+            reason: reasons
+                .into_iter()
+                .find(|reason| reason.as_str() == validation.text_at(&["reason"]))
+                .unwrap_or(Reason::Invalid),
+        }
+    }
+
+    fn message<'a>(&'a self, evaluation: &Evaluation<'a>) -> Result<String, OutOfBudget> {
+        let computed =
+            self.message_expression.as_ref().map(|expression| evaluation.run(expression)).transpose()?;
+        let text = computed.as_ref().and_then(|value| value.as_ref().ok()?.as_str()).map(str::trim);
+        let usable = text.filter(|text| (1..=MESSAGE_MAX).contains(&text.len()) && !text.contains('\n'));
+        Ok(usable.unwrap_or(&self.message).to_owned())
+    }
+}
+
+/// Runs all policies that match. They all run even after a denial, for their warnings and audit annotations.
+pub(in crate::dynamic) async fn validate(
+    candidates: &[PolicyCandidate],
+    context: &mut AdmissionContext<'_>,
+) -> Result<(), Status> {
+    let invocations = invocations(candidates, context).await;
+    let mut verdict = Verdict::default();
+    for invocation in &invocations {
+        let invocation = match invocation {
+            Ok(invocation) => invocation,
+            Err(error) => {
+                verdict.fail(error.policy, error.binding, &error.message());
+                continue;
+            }
+        };
+        let versioned = match context.in_version(invocation.endpoint).await {
+            Ok(versioned) => versioned,
+            Err(status) => {
+                let error = invocation.error(format!("failed to convert object version: {status}"));
+                verdict.fail(error.policy, error.binding, &error.message());
+                continue;
+            }
+        };
+        let (policy, inputs, begun) =
+            (invocation.policy, invocation.inputs(context, &versioned)?, Instant::now());
+        let outcome = match inputs.meets(&policy.conditions, &policy.condition_metrics).await {
+            Ok(false) => continue,
+            Ok(true) => {
+                context
+                    .with_decisions(|| {
+                        evaluate(policy, inputs).unwrap_or_else(|OutOfBudget| Outcome::out_of_budget())
+                    })
+                    .await
+            }
+            Err(error) => Outcome::failed(error),
+        };
+        yield_after(outcome.cost).await;
+        if !outcome.failures.is_empty() || !outcome.annotations.is_empty() {
+            verdict.add(invocation, outcome, context, begun.elapsed());
+        }
+    }
+    verdict.conclude(context)
+}
+
+fn evaluate<'a>(policy: &'a Policy, inputs: Inputs<'a>) -> Result<Outcome, OutOfBudget> {
+    let whole_namespace = inputs.namespace;
+    let inputs = Inputs { namespace: inputs.context.reduced_namespace(), ..inputs };
+    let evaluation = inputs.evaluation(BUDGET);
+    let mut outcome = Outcome::default();
+    let mut false_ones = Vec::new();
+    for (position, validation) in policy.validations.iter().enumerate() {
+        match evaluation.run(&validation.expression)? {
+            Ok(Val::Bool(true)) => {}
+            Ok(_) => false_ones.push((position, validation)),
+            Err(message) => outcome.failures.push(Failure::error(position, message)),
+        }
+    }
+    outcome.cost = evaluation.spent();
+    // Messages and annotations must not show what an authorizer says.
+    let inputs = Inputs { has_authorizer: false, ..inputs };
+    let evaluation = inputs.evaluation(BUDGET - evaluation.cost());
+    for (position, validation) in false_ones {
+        outcome.failures.push(match validation.message(&evaluation) {
+            Ok(message) => Failure { position, message, reason: validation.reason, is_error: false },
+            Err(OutOfBudget) => {
+                Failure::error(position, format!("failed messageExpression: {OUT_OF_BUDGET}"))
+            }
+        });
+    }
+    outcome.failures.sort_by_key(|failure| failure.position);
+    let annotating = Inputs { namespace: whole_namespace, ..inputs }.evaluation(BUDGET);
+    for (position, (_, expression)) in policy.annotations.iter().enumerate() {
+        let value = annotating.run(expression)?.map(|value| {
+            let text = value.as_str().unwrap_or_default().trim();
+            text[..text.floor_char_boundary(ANNOTATION_MAX)].to_owned()
+        });
+        if !value.as_ref().is_ok_and(String::is_empty) {
+            outcome.annotations.push((position, value));
+        }
+    }
+    outcome.cost += evaluation.spent() + annotating.spent();
+    Ok(outcome)
+}
+
+impl Failure {
+    fn error(position: usize, message: String) -> Failure {
+        Failure { position, message, reason: Reason::Invalid, is_error: true }
+    }
+}
+
+impl Outcome {
+    fn failed(message: String) -> Outcome {
+        Outcome { failures: vec![Failure::error(0, message)], ..Outcome::default() }
+    }
+
+    fn out_of_budget() -> Outcome {
+        Outcome { cost: BUDGET, ..Outcome::failed(OUT_OF_BUDGET.to_owned()) }
+    }
+}
+
+impl<'a> Verdict<'a> {
+    fn add(
+        &mut self,
+        invocation: &Invocation<'a>,
+        outcome: Outcome,
+        context: &AdmissionContext<'_>,
+        duration: Duration,
+    ) {
+        let (policy, binding) = (invocation.policy, invocation.binding);
+        let count = |action, message: &str| {
+            validating_policy_checked(&policy.name, &binding.name, action, message, duration)
+        };
+        for failure in outcome.failures {
+            let message = &failure.message;
+            if failure.is_error && policy.ignores_failures && context.may_ignore_errors() {
+                count("allow", message);
+                continue;
+            }
+            for action in binding.actions.texts_at(&[]) {
+                match action {
+                    "Warn" => {
+                        let (policy, binding) = (&policy.name, &binding.name);
+                        context.request.warnings.add(format!(
+                            "Validation failed for ValidatingAdmissionPolicy '{policy}' with binding '{binding}': {message}"
+                        ));
+                        count("warn", message);
+                    }
+                    "Audit" => {
+                        let key = "validation.policy.admission.k8s.io/validation_failure";
+                        context.request.annotations.add(key, || audit_entry(binding, &failure));
+                        count("audit", message);
+                    }
+                    _ => {
+                        self.deny(policy, Some(binding), failure.reason, message);
+                        count("deny", message);
+                    }
+                }
+            }
+        }
+        for (position, value) in outcome.annotations {
+            match value {
+                Ok(value) => {
+                    let values = self.annotations.entry(&policy.annotations[position].0).or_default();
+                    values.extend((!values.contains(&value)).then_some(value));
+                }
+                Err(_) if policy.ignores_failures => {}
+                Err(message) => {
+                    self.fail(policy, Some(binding), &message);
+                    count("deny", &message);
+                }
+            }
+        }
+    }
+
+    /// Handles an error by the failure policy alone, whatever the actions of the binding are.
+    fn fail(&mut self, policy: &Policy, binding: Option<&Binding>, message: &str) {
+        if !policy.ignores_failures {
+            self.deny(policy, binding, Reason::Invalid, message);
+        }
+    }
+
+    fn deny(&mut self, policy: &Policy, binding: Option<&Binding>, reason: Reason, message: &str) {
+        self.denial.get_or_insert_with(|| {
+            let binding =
+                binding.map(|binding| format!(" with binding '{}'", binding.name)).unwrap_or_default();
+            (
+                reason,
+                format!("ValidatingAdmissionPolicy '{}'{binding} denied request: {message}", policy.name),
+            )
+        });
+    }
+
+    fn conclude(self, context: &AdmissionContext<'_>) -> Result<(), Status> {
+        for (key, values) in self.annotations {
+            context.request.annotate(key, || values.join(", "));
+        }
+        let Some((reason, message)) = self.denial else { return Ok(()) };
+        let mut status = context.request.attributes.forbid(context.object(), &message).status;
+        status.details.get_or_insert_default().causes.push(Cause {
+            reason: Str::new(),
+            message,
+            field: String::new(),
+        });
+        let code = match reason {
+            Reason::Forbidden => 403,
+            Reason::Unauthorized => 401,
+            Reason::RequestEntityTooLarge => 413,
+            _ => 422,
+        };
+        Err(Status { code, reason, ..status })
+    }
+}
+
+fn audit_entry(binding: &Binding, failure: &Failure) -> String {
+    let entry = Value::from([
+        ("message", failure.message.as_str().into()),
+        ("policy", binding.policy.clone().into()),
+        ("binding", binding.name.clone().into()),
+        ("expressionIndex", i64::try_from(failure.position).unwrap_or_default().into()),
+        ("validationActions", binding.actions.clone()),
+    ]);
+    String::from_utf8_lossy(&to_json(&Value::from_iter([entry]))).into_owned()
+}

@@ -1,0 +1,156 @@
+//! Keeps the compiled configurations of one phase as current as the watch cache. The first request after a change compiles
+//! what has changed.
+
+use super::GROUP;
+use super::configurations::{BoundPolicy, Configurations};
+use super::policy::{Binding, Policy};
+use super::webhook::{Clients, Webhook};
+use parking_lot::RwLock;
+use pintle_config::AdmissionPhase;
+use pintle_meta::{Status, Str, Value};
+use pintle_resources::CachedResource;
+use pintle_storage::Revision;
+use pintle_watchcache::{Freshness, WatchCache};
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// Source of the configurations of one phase.
+#[derive(Debug)]
+pub(super) struct Source {
+    phase: AdmissionPhase,
+    /// Policies, bindings and webhook configurations.
+    resources: [CachedResource; 3],
+    has_policies: bool,
+    /// `None` if the webhook plugin is disabled.
+    clients: Option<Clients>,
+    /// The configurations, and what they were made of; `None` before the first request.
+    current: RwLock<(Option<Inputs>, Arc<Configurations>)>,
+    /// Locked by the request that compiles, for which the others wait.
+    compiled: tokio::sync::Mutex<Compiled>,
+    /// Newest revision at which this server wrote a configuration.
+    written: AtomicU64,
+}
+
+/// State of the watch cache. Configurations are current as long as it stays the same.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Inputs {
+    last_changes: [Revision; 3],
+    written: Revision,
+}
+
+#[derive(Debug, Default)]
+struct Compiled {
+    policies: ByName<Policy>,
+    bindings: ByName<Binding>,
+    webhooks: ByName<Vec<Arc<Webhook>>>,
+}
+
+/// What was made of each object, with the revision of the object.
+type ByName<T> = BTreeMap<Str, (Revision, Arc<T>)>;
+
+impl Source {
+    pub(super) fn new(
+        phase: AdmissionPhase,
+        plurals: [&str; 3],
+        cache: &WatchCache,
+        has_policies: bool,
+        clients: Option<Clients>,
+    ) -> Source {
+        Source {
+            phase,
+            resources: plurals.map(|plural| CachedResource::new(cache, GROUP, plural)),
+            has_policies,
+            clients,
+            current: RwLock::default(),
+            compiled: tokio::sync::Mutex::default(),
+            written: AtomicU64::new(0),
+        }
+    }
+
+    /// The configurations that the watch cache has, with all that this server has written.
+    pub(super) async fn current(&self) -> Result<Arc<Configurations>, Status> {
+        match self.made_of(self.inputs()) {
+            Some(current) => Ok(current),
+            None => Box::pin(self.rebuild()).await,
+        }
+    }
+
+    /// The configurations that the last request used.
+    pub(super) fn last(&self) -> Arc<Configurations> {
+        Arc::clone(&self.current.read().1)
+    }
+
+    pub(super) fn wrote(&self, revision: Revision) {
+        self.written.fetch_max(revision.get(), Ordering::Relaxed);
+    }
+
+    fn inputs(&self) -> Inputs {
+        Inputs {
+            last_changes: self.resources.each_ref().map(|resource| resource.view().last_change()),
+            written: Revision::new(self.written.load(Ordering::Relaxed)),
+        }
+    }
+
+    fn made_of(&self, inputs: Inputs) -> Option<Arc<Configurations>> {
+        let current = self.current.read();
+        (current.0 == Some(inputs)).then(|| Arc::clone(&current.1))
+    }
+
+    async fn rebuild(&self) -> Result<Arc<Configurations>, Status> {
+        let mut compiled = self.compiled.lock().await;
+        // Before the lists: a change in between causes another rebuild.
+        let inputs = self.inputs();
+        if let Some(current) = self.made_of(inputs) {
+            return Ok(current);
+        }
+        let [policies, bindings, webhooks] = &self.resources;
+        if self.has_policies {
+            compiled.policies = compile(policies, inputs.written, &compiled.policies, Policy::new).await?;
+            compiled.bindings = compile(bindings, inputs.written, &compiled.bindings, Binding::new).await?;
+        }
+        if let Some(clients) = &self.clients {
+            let read = |configuration: &Value| Webhook::all_of(configuration, self.phase, clients);
+            compiled.webhooks = compile(webhooks, inputs.written, &compiled.webhooks, read).await?;
+        }
+        let configurations = Arc::new(compiled.configurations(self.phase));
+        *self.current.write() = (Some(inputs), Arc::clone(&configurations));
+        Ok(configurations)
+    }
+}
+
+impl Compiled {
+    fn configurations(&self, phase: AdmissionPhase) -> Configurations {
+        let mut bindings: HashMap<&Str, Vec<Arc<Binding>>> = HashMap::new();
+        for (_, binding) in self.bindings.values() {
+            bindings.entry(&binding.policy).or_default().push(Arc::clone(binding));
+        }
+        let bound = self.policies.iter().filter_map(|(name, (_, policy))| {
+            Some(BoundPolicy { policy: Arc::clone(policy), bindings: bindings.remove(name)? })
+        });
+        let webhooks = self.webhooks.values().flat_map(|(_, webhooks)| webhooks.iter().cloned());
+        Configurations::new(phase, bound.collect(), webhooks.collect())
+    }
+}
+
+/// Compiles the objects of a resource that are new or have changed since `known`.
+async fn compile<T>(
+    resource: &CachedResource,
+    written: Revision,
+    known: &ByName<T>,
+    make: impl Fn(&Value) -> T,
+) -> Result<ByName<T>, Status> {
+    let listed = match resource.list("", Freshness::NotOlderThan(written)).await {
+        Ok(listed) => listed,
+        // This read goes to storage if the watch cache is behind.
+        Err(_) => resource.list("", Freshness::Latest).await?,
+    };
+    let each = listed.iter().map(|entry| {
+        let made = match known.get(entry.name()).filter(|(revision, _)| *revision == entry.mod_revision()) {
+            Some((_, made)) => Arc::clone(made),
+            None => Arc::new(make(&resource.decode(entry)?)),
+        };
+        Ok((entry.name().into(), (entry.mod_revision(), made)))
+    });
+    each.collect()
+}

@@ -1,0 +1,200 @@
+//! Admission webhooks: mutating ones are called one after the other, validating ones in parallel.
+//!
+//! Upstream: mutating.mutatingDispatcher, validating.validatingDispatcher
+
+mod breaker;
+mod call;
+mod clients;
+mod review;
+
+pub(super) use clients::Clients;
+
+use super::Reinvocation;
+use super::configurations::WebhookCandidate;
+use super::context::{AdmissionContext, VersionedAttributes};
+use super::expression::{Expression, Inputs};
+use super::matching::MatchResources;
+use clients::Server;
+use futures_util::future::join_all;
+use pintle_catalog::admission_expressions::Compiler;
+use pintle_config::{AdmissionPhase, ConditionMetrics, WebhookMetrics};
+use pintle_meta::value::to_json;
+use pintle_meta::{Object, Status, Str, Value};
+use review::Patch;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// One webhook of a configuration.
+#[derive(Debug)]
+pub(super) struct Webhook {
+    name: Str,
+    configuration: Str,
+    is_mutating: bool,
+    pub(super) resources: MatchResources,
+    conditions: Vec<Expression>,
+    ignores_failures: bool,
+    supports_dry_run: bool,
+    is_reinvocable: bool,
+    timeout: Duration,
+    /// The first of its `admissionReviewVersions` that this server knows.
+    review_version: Option<&'static str>,
+    /// Its server, or what is wrong with its `clientConfig`.
+    server: Result<Arc<Server>, String>,
+    metrics: WebhookMetrics,
+    condition_metrics: ConditionMetrics,
+}
+
+/// State of the circuit breaker of a webhook.
+#[derive(Clone, Debug)]
+pub struct WebhookState {
+    /// Name of its configuration.
+    pub configuration: Str,
+    /// Name of the webhook.
+    pub name: Str,
+    /// Whether it is a mutating one.
+    pub is_mutating: bool,
+    /// Whether its failure policy is Ignore.
+    pub ignores_failures: bool,
+    /// For how long the breaker has been open, and the last error; `None` if it is closed.
+    pub open: Option<(Duration, String)>,
+}
+
+impl Webhook {
+    /// The webhooks of a configuration.
+    pub(super) fn all_of(
+        configuration: &Value,
+        phase: AdmissionPhase,
+        clients: &Clients,
+    ) -> Vec<Arc<Webhook>> {
+        let compiler = Compiler::new(false);
+        let read = |webhook: &Value| {
+            let name = webhook.text_at(&["name"]);
+            let mut versions = webhook.texts_at(&["admissionReviewVersions"]);
+            let timeout =
+                Duration::from_secs(webhook["timeoutSeconds"].as_int().map_or(10, i64::unsigned_abs));
+            Arc::new(Webhook {
+                name: name.into(),
+                configuration: configuration.name().into(),
+                is_mutating: phase == AdmissionPhase::Admit,
+                resources: MatchResources::of_webhook(webhook),
+                conditions: Expression::conditions(&compiler, webhook),
+                ignores_failures: webhook.text_at(&["failurePolicy"]) == "Ignore",
+                supports_dry_run: matches!(webhook.text_at(&["sideEffects"]), "None" | "NoneOnDryRun"),
+                is_reinvocable: webhook.text_at(&["reinvocationPolicy"]) == "IfNeeded",
+                timeout,
+                review_version: versions
+                    .find_map(|version| review::VERSIONS.into_iter().find(|known| *known == version)),
+                server: clients.server(&webhook["clientConfig"], timeout),
+                metrics: WebhookMetrics::new(name, phase),
+                condition_metrics: ConditionMetrics::of_webhook(name, phase),
+            })
+        };
+        configuration.items_at(&["webhooks"]).iter().map(read).collect()
+    }
+
+    pub(super) fn state(&self) -> WebhookState {
+        let outage = self.server.as_ref().ok().and_then(|server| server.outage());
+        WebhookState {
+            configuration: self.configuration.clone(),
+            name: self.name.clone(),
+            is_mutating: self.is_mutating,
+            ignores_failures: self.ignores_failures,
+            open: outage.map(|outage| (outage.since.elapsed(), outage.last_error)),
+        }
+    }
+
+    /// Audit annotation about a call, as JSON.
+    fn annotation<const N: usize>(&self, more: [(&str, Value); N]) -> String {
+        let names =
+            [("configuration", self.configuration.clone().into()), ("webhook", self.name.clone().into())];
+        let members = names.into_iter().chain(more).map(|(name, value)| (name.into(), value));
+        String::from_utf8_lossy(&to_json(&Value::Map(members.collect()))).into_owned()
+    }
+}
+
+/// Runs one round of the mutating webhooks.
+pub(super) async fn mutate(
+    candidates: &[WebhookCandidate],
+    context: &mut AdmissionContext<'_>,
+    rounds: &mut Reinvocation,
+) -> Result<(), Status> {
+    let (request, rounds) = (context.request, &mut rounds.webhooks);
+    rounds.begin(context.object());
+    for candidate in candidates {
+        if !rounds.is_due(&candidate.position) {
+            continue;
+        }
+        let Some(versioned) = matched(candidate, context).await? else { continue };
+        let (webhook, call) =
+            (&candidate.webhook, format!("round_{}_index_{}", rounds.round(), candidate.position));
+        let changed = webhook.call(context, &versioned, &call).await.and_then(|patch| {
+            let Some(patch) = patch else { return Ok(None) };
+            let object = apply(webhook, &patch, &versioned)
+                .inspect_err(|_| webhook.metrics.failed_internally(request.attributes.operation.name()))?;
+            if request.audits_objects {
+                let annotation =
+                    || webhook.annotation([("patch", patch.sorted()), ("patchType", "JSONPatch".into())]);
+                request.annotations.add(&format!("patch.webhook.admission.k8s.io/{call}"), annotation);
+            }
+            Ok(Some(object).filter(|object| *object != versioned.object))
+        });
+        let annotation = || webhook.annotation([("mutated", matches!(changed, Ok(Some(_))).into())]);
+        request.annotations.add(&format!("mutation.webhook.admission.k8s.io/{call}"), annotation);
+        if let Some(object) = changed? {
+            context.replace(&versioned, object).await.map_err(|status| Status::internal(status.message))?;
+            rounds.changed();
+        }
+        if webhook.is_reinvocable {
+            rounds.invoked(candidate.position);
+        }
+    }
+    rounds.end(context.object());
+    Ok(())
+}
+
+/// Calls the validating webhooks. Returns the error of the first one in their order, whichever responds
+/// first.
+pub(super) async fn validate(
+    candidates: &[WebhookCandidate],
+    context: &mut AdmissionContext<'_>,
+) -> Result<(), Status> {
+    let mut matching = Vec::new();
+    for candidate in candidates {
+        if let Some(versioned) = matched(candidate, context).await? {
+            matching.push((&candidate.webhook, versioned, format!("round_0_index_{}", matching.len())));
+        }
+    }
+    let calls = matching.iter().map(|(webhook, versioned, call)| webhook.call(context, versioned, call));
+    join_all(calls).await.into_iter().try_for_each(|outcome| outcome.map(drop))
+}
+
+/// The objects that the webhook gets; `None` if its selectors or match conditions exclude the request.
+async fn matched(
+    candidate: &WebhookCandidate,
+    context: &mut AdmissionContext<'_>,
+) -> Result<Option<Arc<VersionedAttributes>>, Status> {
+    let webhook = &candidate.webhook;
+    let Some(endpoint) = candidate.matcher.matches(context)? else { return Ok(None) };
+    let versioned = context.in_version(endpoint).await.map_err(|status| Status::internal(status.message))?;
+    match Inputs::new(context, &versioned).meets(&webhook.conditions, &webhook.condition_metrics).await {
+        Ok(is_met) => Ok(is_met.then_some(versioned)),
+        Err(_) if webhook.ignores_failures && context.may_ignore_errors() => Ok(None),
+        Err(why) => Err(Status::forbidden(&context.request.attributes.resource, &context.name, &why)),
+    }
+}
+
+/// The patched object. These errors fail the request, whatever the failure policy is.
+fn apply(webhook: &Webhook, patch: &Patch, versioned: &VersionedAttributes) -> Result<Value, Status> {
+    if versioned.object.is_null() {
+        let name = &webhook.name;
+        let why = format!(
+            "admission webhook {name:?} attempted to modify the object, which is not supported for this operation"
+        );
+        return Err(Status::internal(why));
+    }
+    patch
+        .apply(&versioned.object)
+        .and_then(|patched| versioned.decode(patched))
+        .map(|(object, _unknown_fields)| object)
+        .map_err(Status::internal)
+}

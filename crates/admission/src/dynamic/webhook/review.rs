@@ -1,0 +1,202 @@
+//! AdmissionReview: the request that a webhook gets, and its response.
+//!
+//! Upstream: request.CreateAdmissionObjects, request.VerifyAdmissionResponse
+
+use super::Webhook;
+use crate::AdmissionRequest;
+use crate::dynamic::context::{AdmissionContext, VersionedAttributes};
+use bytes::Bytes;
+use pintle_meta::field::go_quote;
+use pintle_meta::value::{parse, syntax_error, to_json};
+use pintle_meta::{GroupVersionKind, Map, Object, Status, Value, base64};
+use pintle_schema::patch::json::JsonPatch;
+use pintle_schema::{decode, yaml};
+
+/// Versions of AdmissionReview that this server sends.
+pub(super) const VERSIONS: [&str; 2] = ["v1", "v1beta1"];
+const GROUP: &str = "admission.k8s.io";
+const KIND: &str = "AdmissionReview";
+/// Number of operations that are applied at once: the limit of a client's patch, which does not hold for a webhook's.
+const OPERATIONS_PER_STEP: usize = 10_000;
+
+/// Valid response of a webhook.
+pub(super) struct Response {
+    document: Value,
+    /// Response for the client, if the request is not allowed.
+    pub(super) denial: Option<Status>,
+    patch: Option<Patch>,
+}
+
+/// JSON patch with at least one operation.
+pub(super) struct Patch {
+    document: Value,
+}
+
+/// The encoded review.
+pub(super) fn request(
+    version: &str,
+    uid: &str,
+    context: &AdmissionContext<'_>,
+    versioned: &VersionedAttributes,
+) -> Bytes {
+    let mut request = context.description(versioned).clone();
+    if let Value::Map(members) = &mut request {
+        members.insert("uid", uid);
+        members.insert("object", versioned.object.clone());
+        members.insert("oldObject", versioned.old.clone());
+    }
+    let review = Value::from([
+        ("kind", KIND.into()),
+        ("apiVersion", format!("{GROUP}/{version}").into()),
+        ("request", request),
+    ]);
+    to_json(&review).into()
+}
+
+impl Response {
+    /// # Errors
+    /// kube-apiserver's text.
+    pub(super) fn read(webhook: &Webhook, version: &str, uid: &str, body: &[u8]) -> Result<Response, String> {
+        let review = decoded(body).map_err(|why| format!("failed to call webhook: {why}"))?;
+        verify(&review, version, uid, webhook.is_mutating)
+            .map_err(|why| format!("received invalid webhook response: {why}"))?;
+        let document = review["response"].clone();
+        if document["allowed"] != Value::Bool(true) {
+            return Ok(Response {
+                denial: Some(denial(&webhook.name, &document["status"])),
+                document,
+                patch: None,
+            });
+        }
+        let patch = match document.text_at(&["patch"]) {
+            encoded if encoded.is_empty() || !webhook.is_mutating => None,
+            encoded => Patch::read(encoded)
+                .map_err(|why| format!("received undecodable patch in webhook response: {why}"))?,
+        };
+        match document.text_at(&["patchType"]) {
+            ty if patch.is_some() && version == "v1" && ty != "JSONPatch" => {
+                Err(format!("unsupported patch type {}", go_quote(ty)))
+            }
+            _ => Ok(Response { document, denial: None, patch }),
+        }
+    }
+
+    /// Passes on warnings and audit annotations, which a denial may have too. Returns the patch.
+    pub(super) fn conclude(
+        self,
+        webhook: &str,
+        request: &AdmissionRequest<'_>,
+    ) -> Result<Option<Patch>, Status> {
+        for (key, value) in self.document["auditAnnotations"].as_map().into_iter().flat_map(Map::iter) {
+            request.annotate(&format!("{webhook}/{key}"), || value.as_str().unwrap_or_default().to_owned());
+        }
+        self.document.texts_at(&["warnings"]).for_each(|text| request.warnings.add(text));
+        self.denial.map_or(Ok(self.patch), Err)
+    }
+}
+
+impl Patch {
+    /// Only checks that the patch is a list of objects. Invalid operations fail the request when they are applied.
+    ///
+    /// Upstream: jsonpatch.DecodePatch
+    fn read(encoded: &str) -> Result<Option<Patch>, String> {
+        let bytes = base64::decode(encoded.as_bytes()).map_err(|error| error.to_string())?;
+        let document =
+            parse(&bytes).map_err(|error| syntax_error(&bytes).unwrap_or_else(|| error.to_string()))?;
+        if !matches!(document, Value::List(_) | Value::Null) {
+            return Err(format!(
+                "json: cannot unmarshal {} into Go value of type jsonpatch.Patch",
+                document.json_kind()
+            ));
+        }
+
+        let operations = document.items_at(&[]);
+        if let Some(other) = operations.iter().find(|item| !matches!(item, Value::Map(_) | Value::Null)) {
+            let kind = other.json_kind();
+            return Err(format!("json: cannot unmarshal {kind} into Go value of type jsonpatch.Operation"));
+        }
+        if operations.is_empty() {
+            return Ok(None);
+        }
+        Ok(Some(Patch { document }))
+    }
+
+    /// The patched object.
+    pub(super) fn apply(&self, object: &Value) -> Result<Value, String> {
+        let mut patched = object.clone();
+        for operations in self.document.items_at(&[]).chunks(OPERATIONS_PER_STEP) {
+            let operations: Value = operations.iter().cloned().collect();
+            let step = JsonPatch::from_document(&operations).map_err(|error| error.to_string())?;
+            patched = step.apply(&patched).map_err(|error| error.to_string())?;
+        }
+        Ok(patched)
+    }
+
+    /// The patch as audit annotations show it: the members of each operation are sorted.
+    pub(super) fn sorted(&self) -> Value {
+        let sorted = |mut operation: Value| {
+            operation.as_map_mut().into_iter().for_each(Map::sort);
+            operation
+        };
+        self.document.items_at(&[]).iter().cloned().map(sorted).collect()
+    }
+}
+
+/// Decodes a review in JSON or YAML. Many webhooks send a wrong content type, so that is ignored.
+fn decoded(body: &[u8]) -> Result<Value, String> {
+    if body.is_empty() {
+        return Err("0-length response with status code: 200".to_owned());
+    }
+
+    let schema = pintle_catalog::configuration(KIND).expect("the catalog has the type");
+    let no_kind = |why| format!("couldn't get version/kind; json parse error: {why}");
+    let decoded = if body.trim_ascii_start().starts_with(b"{") {
+        decode::type_meta(body).map_err(no_kind)?;
+        decode::json(body, schema)
+    } else {
+        let document = yaml::parse(body).map_err(|error| error.to_string())?.value;
+        decode::type_meta_of(&document).map_err(no_kind)?;
+        decode::value(document, schema)
+    };
+    Ok(decoded.map_err(|error| error.to_string())?.value)
+}
+
+fn verify(review: &Value, version: &str, uid: &str, is_mutating: bool) -> Result<(), String> {
+    let response = &review["response"];
+    if response.is_null() {
+        return Err("webhook response was absent".to_owned());
+    }
+    // Webhooks of the first version never had to repeat anything.
+    if version != "v1" {
+        return Ok(());
+    }
+    if response.text_at(&["uid"]) != uid {
+        return Err(format!("expected response.uid={uid:?}, got {}", go_quote(response.text_at(&["uid"]))));
+    }
+    let expected = GroupVersionKind::new(GROUP, version, KIND);
+    let found = review.group_version_kind().unwrap_or_else(|| GroupVersionKind::new("", "", ""));
+    if found != expected {
+        return Err(format!("expected webhook response of {expected}, got {found}"));
+    }
+    Err(match (is_mutating, !response.text_at(&["patch"]).is_empty(), response["patchType"].as_str()) {
+        (true, true, None) => "webhook returned response.patch but not response.patchType",
+        (true, false, Some(_)) => "webhook returned response.patchType but not response.patch",
+        (true, true, Some("")) => "webhook returned invalid response.patchType of \"\"",
+        (false, true, _) => "validating webhook may not return response.patch",
+        (false, false, Some(_)) => "validating webhook may not return response.patchType",
+        _ => return Ok(()),
+    }
+    .to_owned())
+}
+
+/// Upstream: errors.ToStatusErr
+fn denial(webhook: &str, result: &Value) -> Status {
+    let status = Status::from_document(result);
+    let denied = format!("admission webhook {webhook:?} denied the request");
+    let message =
+        match [status.message.as_str(), &status.foreign_reason].into_iter().find(|text| !text.is_empty()) {
+            Some(why) => format!("{denied}: {why}"),
+            None => format!("{denied} without explanation"),
+        };
+    Status { code: status.code.max(400), message, ..status }
+}

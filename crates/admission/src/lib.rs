@@ -1,0 +1,169 @@
+//! Admission control: plugins, policies and webhooks that change or reject objects, beyond the defaults and the
+//! validation of their kinds.
+//!
+//! ```text
+//! mutate     plugins > policies > webhooks, one by one; all once more if a policy or webhook changed the object
+//! validate   plugins > policies > webhooks, in parallel > quota, which the commit charges
+//! ```
+//!
+//! Plugins are pure functions of the request's attributes, the object, and what they get from [`Lister`]. Its objects come
+//! from the watch cache and may be stale, so a rejection is final only after a consistent read of all of them.
+
+mod access_check;
+mod attributes;
+mod configuration_file;
+mod dynamic;
+mod lister;
+mod lister_snapshot;
+mod measured_plugin;
+mod plugin;
+mod plugin_chains;
+mod plugin_registry;
+mod plugins;
+mod quota;
+mod request;
+#[cfg(test)]
+mod testing;
+#[cfg(test)]
+mod tests;
+mod watched_resources;
+
+pub use access_check::AccessCheck;
+pub use attributes::{Attributes, Operation};
+pub use configuration_file::AdmissionConfigError;
+pub use dynamic::{WebhookState, type_warnings};
+pub use lister::{Call, Finding, Lister};
+pub use plugin::{Mutates, PluginPhases, Rejection, Retry, Validates};
+pub use plugin_registry::{PLUGINS, PluginEntry};
+pub use quota::{QuotaCharge, QuotaReservation, StoredQuota};
+pub use request::{AdmissionRequest, OperationOptions};
+pub use watched_resources::WatchedResource;
+
+use configuration_file::ConfigurationFile;
+use dynamic::{DynamicAdmission, Reinvocation};
+use pintle_auth::Authorization;
+use pintle_config::AdmissionPhase::{Admit, Validate};
+use pintle_config::{AdmissionConfig, AdmissionDurations};
+use pintle_meta::{Status, Value};
+use pintle_resources::ClusterServices;
+use pintle_schema::Resource;
+use pintle_storage::Revision;
+use pintle_watchcache::WatchCache;
+use plugin_chains::PluginChains;
+use quota::Quotas;
+use std::sync::Arc;
+use tokio::time::Instant;
+
+/// Admission control of a server.
+#[derive(Debug)]
+pub struct Admission {
+    plugins: PluginChains,
+    mutating: DynamicAdmission,
+    validating: DynamicAdmission,
+    /// `None` if the plugin ResourceQuota is disabled.
+    quotas: Option<Arc<Quotas>>,
+    provisions_namespaces: bool,
+    /// Durations of the mutating and the validating phase.
+    phases: [AdmissionDurations; 2],
+}
+
+impl Admission {
+    /// Starts the plugins that `config` enables. They read other objects from `cache`.
+    ///
+    /// # Errors
+    /// If the configuration file is missing, or invalid for a plugin that is enabled.
+    pub fn new(
+        config: &AdmissionConfig,
+        cache: &Arc<WatchCache>,
+        authorization: &Arc<Authorization>,
+        services: &Arc<ClusterServices>,
+    ) -> Result<Admission, AdmissionConfigError> {
+        let file = ConfigurationFile::read(config)?;
+        let dynamic = |phase| DynamicAdmission::new(phase, &file, cache, authorization, services);
+        Ok(Admission {
+            plugins: PluginChains::new(&file, cache, authorization)?,
+            mutating: dynamic(Admit)?,
+            validating: dynamic(Validate)?,
+            quotas: file.start("ResourceQuota", |settings| Quotas::new(settings, cache))?.map(Arc::new),
+            provisions_namespaces: file.is_enabled("NamespaceAutoProvision"),
+            phases: [Admit, Validate].map(AdmissionDurations::of_phase),
+        })
+    }
+
+    /// Runs the mutating phase on `object`, which is null for a delete.
+    ///
+    /// # Errors
+    /// The rejection, with kube-apiserver's message; errors of the watch cache and of storage.
+    pub async fn mutate(&self, request: &AdmissionRequest<'_>, object: &mut Value) -> Result<(), Status> {
+        let begun = Instant::now();
+        let outcome = self.run_mutating(request, object).await;
+        self.phases[0].record(request.attributes.operation.position(), outcome.is_err(), begun.elapsed());
+        outcome
+    }
+
+    /// Upstream: admission.reinvoker
+    async fn run_mutating(&self, request: &AdmissionRequest<'_>, object: &mut Value) -> Result<(), Status> {
+        self.plugins.mutate(request, object).await?;
+        let Some(candidates) = self.mutating.candidates(request).await? else { return Ok(()) };
+        // Boxed, so that writes without policies and webhooks don't reserve memory for this large future.
+        Box::pin(async {
+            let mut rounds = Reinvocation::new(object);
+            self.mutating.mutate(&candidates, request, object, &mut rounds).await?;
+            if rounds.begin_second_round() {
+                self.plugins.mutate(request, object).await?;
+                self.mutating.mutate(&candidates, request, object, &mut rounds).await?;
+                rounds.restore_invalid_managed_fields(request, object);
+            }
+            Ok(())
+        })
+        .await
+    }
+
+    /// Runs the validating phase on `object`, which is valid, or null for a delete. Returns what the commit has to charge to
+    /// quotas.
+    ///
+    /// # Errors
+    /// As for [`Admission::mutate`].
+    pub async fn validate(
+        &self,
+        request: &AdmissionRequest<'_>,
+        object: &Value,
+    ) -> Result<Option<QuotaCharge>, Status> {
+        let begun = Instant::now();
+        let outcome = self.run_validating(request, object).await;
+        self.phases[1].record(request.attributes.operation.position(), outcome.is_err(), begun.elapsed());
+        outcome
+    }
+
+    async fn run_validating(
+        &self,
+        request: &AdmissionRequest<'_>,
+        object: &Value,
+    ) -> Result<Option<QuotaCharge>, Status> {
+        self.plugins.validate(request, object).await?;
+        if let Some(candidates) = self.validating.candidates(request).await? {
+            Box::pin(self.validating.validate(&candidates, request, object)).await?;
+        }
+        match self.quotas.as_ref().and_then(|quotas| quotas.charge_for(request, object)) {
+            Some(charge) if request.attributes.is_dry_run => Box::pin(charge.reserve()).await.map(|_| None),
+            charge => Ok(charge),
+        }
+    }
+
+    /// Whether a create makes its namespace if that does not exist: the plugin NamespaceAutoProvision.
+    pub fn provisions_namespaces(&self) -> bool {
+        self.provisions_namespaces
+    }
+
+    /// States of all webhooks that requests have used since their configuration last changed.
+    pub fn webhook_states(&self) -> Vec<WebhookState> {
+        [&self.mutating, &self.validating].into_iter().flat_map(DynamicAdmission::webhook_states).collect()
+    }
+
+    /// Records that this server wrote an object of `resource`, so that later requests wait until the watch cache has it.
+    pub fn wrote(&self, resource: &Resource, revision: Revision) {
+        self.plugins.wrote(resource, revision);
+        self.mutating.wrote(resource, revision);
+        self.validating.wrote(resource, revision);
+    }
+}

@@ -1,0 +1,174 @@
+//! Lister for the admission of one request. It first reads the watch cache without waiting. If a plugin rejects the
+//! request, all resources that were read are listed again consistently, and the plugins run again. So no request is
+//! rejected because of stale objects, and accepted requests don't pay for consistent reads. The plugins also run again
+//! after an authorization check or a call that one of them asked for.
+
+use super::access_check::AccessChecks;
+use super::watched_resources::WatchedResources;
+use super::{AccessCheck, AdmissionRequest, Call, Finding, Lister, Rejection, Retry, WatchedResource};
+use futures_util::FutureExt;
+use pintle_auth::{Authorization, Evaluation};
+use pintle_config::cache_status;
+use pintle_meta::{GroupVersionKind, Status, Value};
+use pintle_resources::ResourceEndpoint;
+use pintle_watchcache::{Error as CacheError, Freshness, Snapshot};
+use std::cell::RefCell;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Number of retries, and the wait before each, for an object that a controller is about to create.
+const RETRIES: (u32, Duration) = (9, Duration::from_millis(150));
+
+/// Lister for one request.
+pub(super) struct ListerSnapshot<'a> {
+    request: &'a AdmissionRequest<'a>,
+    watched: &'a WatchedResources,
+    namespace: &'a str,
+    /// Resources that were read from the cache, which may be stale.
+    from_cache: RefCell<Vec<WatchedResource>>,
+    /// Consistent lists, read after a rejection.
+    refreshed: Vec<(WatchedResource, Snapshot)>,
+    access: AccessChecks<'a>,
+    /// The call that interrupted the plugins, with its question.
+    pending: RefCell<Option<(Value, Call)>>,
+    results: Vec<(Value, Result<Value, String>)>,
+    findings: RefCell<Vec<Finding>>,
+    waits: u32,
+}
+
+impl<'a> ListerSnapshot<'a> {
+    pub(super) fn new(
+        watched: &'a WatchedResources,
+        request: &'a AdmissionRequest<'a>,
+        authorization: &'a Authorization,
+    ) -> ListerSnapshot<'a> {
+        let attributes = &request.attributes;
+        ListerSnapshot {
+            request,
+            watched,
+            namespace: if attributes.is_about("", "namespaces") {
+                attributes.name
+            } else {
+                attributes.namespace
+            },
+            pending: RefCell::default(),
+            results: Vec::new(),
+            findings: RefCell::default(),
+            from_cache: RefCell::default(),
+            refreshed: Vec::new(),
+            access: AccessChecks::new(authorization, attributes.user),
+            waits: 0,
+        }
+    }
+
+    /// Refreshes what the plugins have read, so that they can run again after a rejection.
+    ///
+    /// # Errors
+    /// The rejection, if it is final.
+    pub(super) async fn again(&mut self, rejection: Rejection) -> Result<(), Status> {
+        let findings = std::mem::take(self.findings.get_mut());
+        if self.access.evaluate_pending().await {
+            return Ok(());
+        }
+        if let Some((question, call)) = self.pending.get_mut().take() {
+            self.results.push((question, call.await));
+            return Ok(());
+        }
+        let mut watched = std::mem::take(self.from_cache.get_mut());
+        if watched.is_empty() || rejection.retry == Retry::Never {
+            if rejection.retry != Retry::AfterWaiting || self.waits == RETRIES.0 {
+                publish(self.request, findings);
+                return Err(rejection.status);
+            }
+            self.waits += 1;
+            tokio::time::sleep(RETRIES.1).await;
+            watched.extend(self.refreshed.drain(..).map(|(kind, _)| kind));
+        }
+        for kind in watched {
+            self.refreshed
+                .push((kind, self.watched.resource(kind).list(self.namespace, Freshness::Latest).await?));
+        }
+        Ok(())
+    }
+
+    /// Publishes the findings of plugins that have accepted the request.
+    pub(super) fn accepted(self) {
+        publish(self.request, self.findings.into_inner());
+    }
+
+    fn refreshed(&self, kind: WatchedResource) -> Option<&Snapshot> {
+        self.refreshed.iter().find(|(read, _)| *read == kind).map(|(_, snapshot)| snapshot)
+    }
+
+    /// Result that the cache has without waiting. While the cache loads this is an error, and the plugins run again.
+    fn cached<T>(
+        &self,
+        kind: WatchedResource,
+        result: impl Future<Output = Result<T, CacheError>>,
+    ) -> Result<T, Rejection> {
+        let mut from_cache = self.from_cache.borrow_mut();
+        if !from_cache.contains(&kind) {
+            from_cache.push(kind);
+        }
+        let result = result.now_or_never().unwrap_or(Err(CacheError::NotReady));
+        result.map_err(|error| cache_status(error).into())
+    }
+}
+
+fn publish(request: &AdmissionRequest<'_>, findings: Vec<Finding>) {
+    for finding in findings {
+        match finding {
+            Finding::Warning(text) => request.warnings.add(text),
+            Finding::Annotation(key, value) => request.annotations.add(&key, || value),
+            Finding::Count(counter) => counter.increment(1),
+        }
+    }
+}
+
+impl Lister for ListerSnapshot<'_> {
+    fn get(&self, kind: WatchedResource, name: &str) -> Result<Option<Arc<Value>>, Rejection> {
+        let resource = self.watched.resource(kind);
+        let key = resource.key(self.namespace, name);
+        let entry = match self.refreshed(kind) {
+            Some(snapshot) => snapshot.get(&key).cloned(),
+            None => self.cached(kind, resource.view().get(&key, Freshness::Any))?.entry,
+        };
+        Ok(entry.map(|entry| resource.object(&entry)).transpose()?)
+    }
+
+    fn first(&self, kind: WatchedResource, limit: usize) -> Result<(Vec<Arc<Value>>, usize), Rejection> {
+        let resource = self.watched.resource(kind);
+        let read = |snapshot: &Snapshot| {
+            let objects: Result<Vec<_>, Status> =
+                snapshot.iter().take(limit).map(|entry| resource.object(entry)).collect();
+            Ok((objects?, snapshot.iter().count()))
+        };
+        if let Some(snapshot) = self.refreshed(kind) {
+            return read(snapshot);
+        }
+        read(
+            &self
+                .cached(kind, resource.view().list(resource.list_request(self.namespace, Freshness::Any)))?,
+        )
+    }
+
+    fn resource_of(&self, kind: &GroupVersionKind) -> Option<ResourceEndpoint> {
+        self.request.served.of_kind(kind)
+    }
+
+    fn call(&self, question: &Value, start: &dyn Fn() -> Call) -> Result<Result<Value, String>, Rejection> {
+        if let Some((_, result)) = self.results.iter().find(|(asked, _)| asked == question) {
+            return Ok(result.clone());
+        }
+        *self.pending.borrow_mut() = Some((question.clone(), start()));
+        Err(Status::internal("a call has no result yet").into())
+    }
+
+    fn report(&self, finding: Finding) {
+        self.findings.borrow_mut().push(finding);
+    }
+
+    fn evaluate(&self, check: &AccessCheck) -> Result<Evaluation, Rejection> {
+        self.access.get(check)
+    }
+}

@@ -1,0 +1,127 @@
+//! The enabled plugins of each resource, in order.
+
+use super::configuration_file::{AdmissionConfigError, ConfigurationFile};
+use super::measured_plugin::MeasuredPlugin;
+use super::plugin_registry::Audience;
+use super::watched_resources::WatchedResources;
+use super::{AdmissionRequest, Attributes, Mutates, PLUGINS, PluginEntry, PluginPhases, Validates};
+use pintle_auth::Authorization;
+use pintle_config::AdmissionPhase::{Admit, Validate};
+use pintle_meta::{GroupResource, Status, Value};
+use pintle_schema::Resource;
+use pintle_storage::Revision;
+use pintle_watchcache::WatchCache;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+/// Enabled plugins, and the resources that they look up.
+#[derive(Debug)]
+pub(super) struct PluginChains {
+    /// Plugins for each resource that a plugin names.
+    named: HashMap<GroupResource, Chain>,
+    other_namespaced: Chain,
+    other_cluster_scoped: Chain,
+    watched: WatchedResources,
+    authorization: Arc<Authorization>,
+}
+
+/// Plugins for a resource, in order.
+#[derive(Debug, Default)]
+struct Chain {
+    mutating: Vec<MeasuredPlugin<dyn Mutates>>,
+    validating: Vec<MeasuredPlugin<dyn Validates>>,
+}
+
+impl PluginChains {
+    pub(super) fn new(
+        file: &ConfigurationFile<'_>,
+        cache: &WatchCache,
+        authorization: &Arc<Authorization>,
+    ) -> Result<PluginChains, AdmissionConfigError> {
+        let mut started: Vec<(&PluginEntry, PluginPhases)> = Vec::new();
+        for entry in &PLUGINS {
+            started.extend(entry.start(file)?.map(|phases| (entry, phases)));
+        }
+        let chain = |audience: Audience<'_>| {
+            let mut chain = Chain::default();
+            for (entry, phases) in started.iter().filter(|(entry, _)| entry.is_for(audience)) {
+                let PluginPhases { mutating, validating } = phases.clone();
+                chain.mutating.extend(mutating.map(|plugin| MeasuredPlugin::new(entry.name, Admit, plugin)));
+                chain
+                    .validating
+                    .extend(validating.map(|plugin| MeasuredPlugin::new(entry.name, Validate, plugin)));
+            }
+            chain
+        };
+        let named = started.iter().flat_map(|(entry, _)| entry.named());
+        Ok(PluginChains {
+            named: named.map(|resource| (resource.clone(), chain(Audience::Named(&resource)))).collect(),
+            other_namespaced: chain(Audience::OtherNamespaced),
+            other_cluster_scoped: chain(Audience::OtherClusterScoped),
+            watched: WatchedResources::new(cache),
+            authorization: Arc::clone(authorization),
+        })
+    }
+
+    pub(super) async fn mutate(
+        &self,
+        request: &AdmissionRequest<'_>,
+        object: &mut Value,
+    ) -> Result<(), Status> {
+        let attributes = &request.attributes;
+        let plugins = &self.chain(attributes).mutating;
+        if plugins.is_empty() {
+            return Ok(());
+        }
+        let mut lister = self.watched.look(request, &self.authorization).await?;
+        loop {
+            let mut changed = object.clone();
+            let outcome = plugins.iter().try_for_each(|measured| {
+                measured.run(attributes, |plugin| plugin.mutate(attributes, &mut changed, &lister))
+            });
+            match outcome {
+                Ok(()) => {
+                    *object = changed;
+                    lister.accepted();
+                    return Ok(());
+                }
+                Err(rejection) => lister.again(rejection).await?,
+            }
+        }
+    }
+
+    pub(super) async fn validate(
+        &self,
+        request: &AdmissionRequest<'_>,
+        object: &Value,
+    ) -> Result<(), Status> {
+        let attributes = &request.attributes;
+        let plugins = &self.chain(attributes).validating;
+        if plugins.is_empty() {
+            return Ok(());
+        }
+        let mut lister = self.watched.look(request, &self.authorization).await?;
+        loop {
+            let outcome = plugins.iter().try_for_each(|measured| {
+                measured.run(attributes, |plugin| plugin.validate(attributes, object, &lister))
+            });
+            match outcome {
+                Ok(()) => {
+                    lister.accepted();
+                    return Ok(());
+                }
+                Err(rejection) => lister.again(rejection).await?,
+            }
+        }
+    }
+
+    pub(super) fn wrote(&self, resource: &Resource, revision: Revision) {
+        self.watched.wrote(resource, revision);
+    }
+
+    fn chain(&self, attributes: &Attributes<'_>) -> &Chain {
+        let other =
+            if attributes.namespace.is_empty() { &self.other_cluster_scoped } else { &self.other_namespaced };
+        self.named.get(&attributes.resource).unwrap_or(other)
+    }
+}

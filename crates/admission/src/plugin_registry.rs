@@ -1,0 +1,244 @@
+//! Registry of admission plugins: all that kube-apiserver has, in the order in which they run, with their default (on
+//! or off), their resources, and their implementation, if there is one. Register a new plugin here.
+
+use super::PluginPhases;
+use super::configuration_file::{AdmissionConfigError, ConfigurationFile, PluginSettings};
+use super::plugins::{
+    AlwaysDeny, AlwaysPullImages, CertificateApproval, CertificateSigning, CertificateSubjectRestriction,
+    ClusterTrustBundleAttest, DefaultIngressClass, DefaultStorageClass, DefaultTolerationSeconds,
+    DenyServiceExternalIps, EventRateLimit, ExtendedResourceToleration, ImagePolicyWebhook,
+    LimitPodHardAntiAffinityTopology, LimitRanger, NamespaceExists, NamespaceLifecycle,
+    NodeDeclaredFeatureValidator, NodeRestriction, OwnerReferencesPermissionEnforcement,
+    PersistentVolumeClaimResize, PodNodeSelector, PodResizeValidator, PodSecurity, PodTolerationRestriction,
+    PodTopologyLabels, Priority, RuntimeClass, ServiceAccount, StorageObjectInUseProtection,
+    TaintNodesByCondition,
+};
+use pintle_meta::GroupResource;
+
+/// Makes a plugin from its settings, or says what is wrong with them.
+type Start = fn(&PluginSettings<'_>) -> Result<PluginPhases, String>;
+
+/// Registered plugin.
+#[derive(Clone, Copy, Debug)]
+pub struct PluginEntry {
+    /// Name in `--enable-admission-plugins` and `--disable-admission-plugins`.
+    pub name: &'static str,
+    /// Whether it is enabled by default.
+    pub is_default: bool,
+    about: PluginScope,
+    /// `None` for plugins that are no part of the chains.
+    start: Option<Start>,
+}
+
+/// Resources that share a chain of plugins.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Audience<'a> {
+    /// A resource that a plugin names.
+    Named(&'a GroupResource),
+    OtherNamespaced,
+    OtherClusterScoped,
+}
+
+/// Resources that a plugin handles.
+#[derive(Clone, Copy, Debug)]
+enum PluginScope {
+    /// All resources.
+    All,
+    /// All namespaced resources, and these, by group and plural.
+    InNamespacesAnd(&'static [(&'static str, &'static str)]),
+    /// These, by group and plural.
+    Only(&'static [(&'static str, &'static str)]),
+}
+
+const PODS: (&str, &str) = ("", "pods");
+const CLAIMS: (&str, &str) = ("", "persistentvolumeclaims");
+const CERTIFICATE_REQUESTS: (&str, &str) = ("certificates.k8s.io", "certificatesigningrequests");
+/// Resources that kubelets write.
+const NODE_OBJECTS: [(&str, &str); 9] = [
+    PODS,
+    CLAIMS,
+    CERTIFICATE_REQUESTS,
+    ("", "nodes"),
+    ("", "serviceaccounts"),
+    ("certificates.k8s.io", "podcertificaterequests"),
+    ("coordination.k8s.io", "leases"),
+    ("resource.k8s.io", "resourceslices"),
+    ("storage.k8s.io", "csinodes"),
+];
+
+/// Resources with pods or their templates, and Namespaces, whose labels choose the standard.
+const POD_SOURCES: [(&str, &str); 10] = [
+    PODS,
+    ("", "namespaces"),
+    ("", "podtemplates"),
+    ("", "replicationcontrollers"),
+    ("apps", "daemonsets"),
+    ("apps", "deployments"),
+    ("apps", "replicasets"),
+    ("apps", "statefulsets"),
+    ("batch", "cronjobs"),
+    ("batch", "jobs"),
+];
+
+/// All plugins, in the order in which they run.
+pub static PLUGINS: [PluginEntry; 41] = [
+    off("AlwaysAdmit"),
+    // It writes, so the stage `mutating_admission` runs it.
+    off("NamespaceAutoProvision"),
+    on("NamespaceLifecycle").is(PluginScope::InNamespacesAnd(&[("", "namespaces")]), |_| {
+        Ok(PluginPhases::mutating(NamespaceLifecycle))
+    }),
+    off("NamespaceExists")
+        .is(PluginScope::InNamespacesAnd(&[]), |_| Ok(PluginPhases::validating(NamespaceExists))),
+    off("LimitPodHardAntiAffinityTopology")
+        .is(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::validating(LimitPodHardAntiAffinityTopology))),
+    on("LimitRanger").is(PluginScope::Only(&[PODS, CLAIMS]), |_| Ok(PluginPhases::both(LimitRanger))),
+    on("ServiceAccount").is(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::both(ServiceAccount::new()))),
+    off("NodeRestriction")
+        .is(PluginScope::Only(&NODE_OBJECTS), |_| Ok(PluginPhases::mutating(NodeRestriction))),
+    on("TaintNodesByCondition").is(PluginScope::Only(&[("", "nodes")]), |_| {
+        Ok(PluginPhases::mutating(TaintNodesByCondition::new()))
+    }),
+    off("AlwaysPullImages").is(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::both(AlwaysPullImages))),
+    off("ImagePolicyWebhook").is(PluginScope::Only(&[PODS]), |settings| {
+        Ok(PluginPhases::validating(ImagePolicyWebhook::new(settings)?))
+    }),
+    on("PodSecurity").is(PluginScope::Only(&POD_SOURCES), |settings| {
+        Ok(PluginPhases::validating(PodSecurity::new(settings)?))
+    }),
+    off("PodNodeSelector")
+        .is(PluginScope::Only(&[PODS]), |settings| Ok(PluginPhases::both(PodNodeSelector::new(settings)?))),
+    on("Priority").is(PluginScope::Only(&[PODS, ("scheduling.k8s.io", "priorityclasses")]), |_| {
+        Ok(PluginPhases::both(Priority))
+    }),
+    on("DefaultTolerationSeconds").is(PluginScope::Only(&[PODS]), |settings| {
+        Ok(PluginPhases::mutating(DefaultTolerationSeconds::new(settings.flags)))
+    }),
+    off("PodTolerationRestriction").is(PluginScope::Only(&[PODS]), |settings| {
+        Ok(PluginPhases::both(PodTolerationRestriction::new(settings)?))
+    }),
+    off("EventRateLimit").is(PluginScope::Only(&[("", "events")]), |settings| {
+        Ok(PluginPhases::validating(EventRateLimit::new(settings)?))
+    }),
+    off("ExtendedResourceToleration")
+        .is(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::mutating(ExtendedResourceToleration))),
+    on("DefaultStorageClass")
+        .is(PluginScope::Only(&[CLAIMS]), |_| Ok(PluginPhases::mutating(DefaultStorageClass))),
+    on("StorageObjectInUseProtection").is(
+        PluginScope::Only(&[
+            ("", "persistentvolumes"),
+            CLAIMS,
+            ("storage.k8s.io", "volumeattributesclasses"),
+        ]),
+        |_| Ok(PluginPhases::mutating(StorageObjectInUseProtection)),
+    ),
+    // This one, PodGroupWorkloadExists and JobValidation only act with the feature gate GenericWorkload, which is off.
+    on("PodGroupProtection"),
+    off("OwnerReferencesPermissionEnforcement")
+        .is(PluginScope::All, |_| Ok(PluginPhases::validating(OwnerReferencesPermissionEnforcement))),
+    on("PersistentVolumeClaimResize")
+        .is(PluginScope::Only(&[CLAIMS]), |_| Ok(PluginPhases::validating(PersistentVolumeClaimResize))),
+    on("RuntimeClass").is(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::both(RuntimeClass))),
+    on("CertificateApproval").is(PluginScope::Only(&[CERTIFICATE_REQUESTS]), |_| {
+        Ok(PluginPhases::validating(CertificateApproval))
+    }),
+    on("CertificateSigning")
+        .is(PluginScope::Only(&[CERTIFICATE_REQUESTS]), |_| Ok(PluginPhases::validating(CertificateSigning))),
+    on("ClusterTrustBundleAttest")
+        .is(PluginScope::Only(&[("certificates.k8s.io", "clustertrustbundles")]), |_| {
+            Ok(PluginPhases::validating(ClusterTrustBundleAttest))
+        }),
+    on("CertificateSubjectRestriction").is(PluginScope::Only(&[CERTIFICATE_REQUESTS]), |_| {
+        Ok(PluginPhases::validating(CertificateSubjectRestriction))
+    }),
+    on("DefaultIngressClass").is(PluginScope::Only(&[("networking.k8s.io", "ingresses")]), |_| {
+        Ok(PluginPhases::mutating(DefaultIngressClass))
+    }),
+    off("DenyServiceExternalIPs")
+        .is(PluginScope::Only(&[("", "services")]), |_| Ok(PluginPhases::validating(DenyServiceExternalIps))),
+    on("PodTopologyLabels").is(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::mutating(PodTopologyLabels))),
+    on("PodGroupWorkloadExists"),
+    on("NodeDeclaredFeatureValidator")
+        .is(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::validating(NodeDeclaredFeatureValidator))),
+    on("JobValidation"),
+    on("PodResizeValidator")
+        .is(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::validating(PodResizeValidator))),
+    // These five run after the chains: see `dynamic/` and `quota.rs`.
+    on("MutatingAdmissionPolicy"),
+    on("MutatingAdmissionWebhook"),
+    on("ValidatingAdmissionPolicy"),
+    on("ValidatingAdmissionWebhook"),
+    on("ResourceQuota"),
+    off("AlwaysDeny").is(PluginScope::All, |_| Ok(PluginPhases::mutating(AlwaysDeny))),
+];
+
+const fn on(name: &'static str) -> PluginEntry {
+    PluginEntry { name, is_default: true, about: PluginScope::Only(&[]), start: None }
+}
+
+const fn off(name: &'static str) -> PluginEntry {
+    PluginEntry { is_default: false, ..on(name) }
+}
+
+impl PluginEntry {
+    const fn is(self, about: PluginScope, start: Start) -> PluginEntry {
+        PluginEntry { about, start: Some(start), ..self }
+    }
+
+    /// The plugin, if it is enabled and a part of the chains.
+    pub(super) fn start(
+        &self,
+        file: &ConfigurationFile<'_>,
+    ) -> Result<Option<PluginPhases>, AdmissionConfigError> {
+        self.start.map_or(Ok(None), |start| file.start(self.name, start))
+    }
+
+    /// Resources that the plugin names.
+    pub(super) fn named(&self) -> impl Iterator<Item = GroupResource> + use<> {
+        let named = match self.about {
+            PluginScope::InNamespacesAnd(named) | PluginScope::Only(named) => named,
+            PluginScope::All => &[],
+        };
+        named.iter().map(|(group, plural)| GroupResource::new(*group, *plural))
+    }
+
+    /// Whether the plugin belongs to the chain of these resources.
+    pub(super) fn is_for(&self, audience: Audience<'_>) -> bool {
+        match (self.about, audience) {
+            (PluginScope::All, _)
+            | (PluginScope::InNamespacesAnd(_), Audience::Named(_) | Audience::OtherNamespaced) => true,
+            (PluginScope::Only(_), Audience::Named(resource)) => self.named().any(|named| named == *resource),
+            _ => false,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pintle_config::AdmissionConfig;
+
+    #[test]
+    fn flags_enable_and_disable_plugins() {
+        let flags = |enabled: &[&str], disabled: &[&str]| AdmissionConfig {
+            enabled: enabled.iter().map(|name| (*name).to_owned()).collect(),
+            disabled: disabled.iter().map(|name| (*name).to_owned()).collect(),
+            ..AdmissionConfig::default()
+        };
+        let is_on =
+            |name: &str, config: &AdmissionConfig| ConfigurationFile::read(config).unwrap().is_enabled(name);
+        assert!(is_on("Priority", &flags(&[], &[])));
+        assert!(is_on("Priority", &flags(&["Priority"], &[])));
+        assert!(!is_on("Priority", &flags(&[], &["Priority"])));
+        assert!(!is_on("NodeRestriction", &flags(&[], &[])));
+        assert!(is_on("NodeRestriction", &flags(&["NodeRestriction"], &[])));
+    }
+
+    #[test]
+    fn plugins_name_existing_resources() {
+        let resources = pintle_catalog::catalog().resources();
+        for named in PLUGINS.iter().flat_map(PluginEntry::named) {
+            assert!(resources.iter().any(|resource| resource.group_resource() == named), "{named}");
+        }
+    }
+}

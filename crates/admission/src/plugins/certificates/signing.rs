@@ -1,0 +1,63 @@
+//! CertificateSigning: storing a certificate, or a condition such as Failed, needs the verb `sign` for the signer.
+
+use super::authorize;
+use crate::{Attributes, Lister, Operation, Rejection, Validates};
+use pintle_meta::Value;
+
+/// CertificateSigning plugin.
+#[derive(Debug)]
+pub(crate) struct CertificateSigning;
+
+impl Validates for CertificateSigning {
+    fn validate(
+        &self,
+        attributes: &Attributes<'_>,
+        object: &Value,
+        lister: &dyn Lister,
+    ) -> Result<(), Rejection> {
+        let ("status", Operation::Update { old }) = (attributes.subresource, attributes.operation) else {
+            return Ok(());
+        };
+        let is_equal = |field: &str| {
+            let value =
+                |object: &Value| object.at(&["status", field]).filter(|value| !value.is_empty()).cloned();
+            value(old) == value(object)
+        };
+        if is_equal("certificate") && is_equal("conditions") {
+            return Ok(());
+        }
+        let signer = old.text_at(&["spec", "signerName"]);
+        authorize(attributes, object, lister, ("sign", "sign requests with"), signer)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{FakeLister, TestRequest};
+
+    #[test]
+    fn certificates_and_conditions_need_permission_to_sign() {
+        let kind = "certificates.k8s.io/v1/CertificateSigningRequest";
+        let csr = |status: &str| {
+            format!(
+                r#"{{"metadata":{{"name":"c"}},"spec":{{"request":"","signerName":"a.com/x"}},"status":{{{status}}}}}"#
+            )
+        };
+        let rejected = "certificatesigningrequests.certificates.k8s.io \"c\" is forbidden: user not permitted to sign \
+            requests with signerName \"a.com/x\"";
+        for status in [r#""certificate":"YQ==""#, r#""conditions":[{"type":"Failed","status":"True"}]"#] {
+            let request = || TestRequest::update(kind, &csr(""), &csr(status)).through("status");
+            let stranger = FakeLister::default().allowing("approve signers a.com/x");
+            assert_eq!(
+                request().validated(&CertificateSigning, &stranger),
+                Err(rejected.to_owned()),
+                "{status}"
+            );
+            let signer = FakeLister::default().allowing("sign signers a.com/x");
+            assert_eq!(request().validated(&CertificateSigning, &signer), Ok(()), "{status}");
+        }
+        let unchanged = TestRequest::update(kind, &csr(""), &csr(r#""conditions":[]"#)).through("status");
+        assert_eq!(unchanged.validated(&CertificateSigning, &FakeLister::default()), Ok(()));
+    }
+}

@@ -1,0 +1,60 @@
+//! ClusterTrustBundleAttest: publishing the trust anchors of a signer needs the verb `attest` for it.
+
+use super::authorize;
+use crate::{Attributes, Lister, Operation, Rejection, Validates};
+use pintle_meta::Value;
+use pintle_schema::object_meta::changes_only_garbage_collection;
+
+/// ClusterTrustBundleAttest plugin.
+#[derive(Debug)]
+pub(crate) struct ClusterTrustBundleAttest;
+
+impl Validates for ClusterTrustBundleAttest {
+    fn validate(
+        &self,
+        attributes: &Attributes<'_>,
+        object: &Value,
+        lister: &dyn Lister,
+    ) -> Result<(), Rejection> {
+        let is_write = match attributes.operation {
+            Operation::Create => true,
+            Operation::Update { old } => !changes_only_garbage_collection(object, old),
+            Operation::Delete { .. } | Operation::Connect => false,
+        };
+        let signer = object.text_at(&["spec", "signerName"]);
+        if !is_write || signer.is_empty() {
+            return Ok(());
+        }
+        authorize(attributes, object, lister, ("attest", "attest for"), signer)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{FakeLister, TestRequest};
+
+    #[test]
+    fn bundles_of_a_signer_need_permission_to_attest() {
+        let kind = "certificates.k8s.io/v1beta1/ClusterTrustBundle";
+        let bundle = |signer: &str, metadata: &str, anchors: &str| {
+            format!(
+                r#"{{"metadata":{{"name":"b"{metadata}}},"spec":{{"signerName":"{signer}","trustBundle":"{anchors}"}}}}"#
+            )
+        };
+        let rejected = "clustertrustbundles.certificates.k8s.io \"b\" is forbidden: user not permitted to attest for \
+            signerName \"a.com/x\"";
+        let validate = |request: TestRequest, allowed: &str| {
+            request.validated(&ClusterTrustBundleAttest, &FakeLister::default().allowing(allowed))
+        };
+        let create = |signer: &str| TestRequest::create(kind, &bundle(signer, "", "a"));
+        assert_eq!(validate(create("a.com/x"), "attest signers a.com/x"), Ok(()));
+        assert_eq!(validate(create("a.com/x"), "sign signers a.com/x"), Err(rejected.to_owned()));
+        assert_eq!(validate(create(""), ""), Ok(()));
+        let old = bundle("a.com/x", "", "a");
+        let finalizer = bundle("a.com/x", r#","finalizers":["a.com/f"]"#, "a");
+        assert_eq!(validate(TestRequest::update(kind, &old, &finalizer), ""), Ok(()));
+        let anchors = TestRequest::update(kind, &old, &bundle("a.com/x", "", "b"));
+        assert_eq!(validate(anchors, ""), Err(rejected.to_owned()));
+    }
+}

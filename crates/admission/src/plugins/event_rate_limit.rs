@@ -1,0 +1,160 @@
+//! EventRateLimit: limits the rate at which events are written, on each API server.
+
+use crate::configuration_file::PluginSettings;
+use crate::{Attributes, Lister, Rejection, Retry, Validates};
+use lru::LruCache;
+use parking_lot::Mutex;
+use pintle_config::ConfigurationKind;
+use pintle_meta::field::aggregate;
+use pintle_meta::{FieldError, Reason, Status, Value};
+use std::hash::{BuildHasher, RandomState};
+use std::num::NonZero;
+use tokio::time::Instant;
+
+const KIND: ConfigurationKind = ConfigurationKind {
+    group: "eventratelimit.admission.k8s.io",
+    versions: &["v1alpha1"],
+    kind: "Configuration",
+};
+const TYPES: [&str; 4] = ["Namespace", "Server", "SourceAndObject", "User"];
+/// Default number of buckets of a limit.
+const CACHE_SIZE: NonZero<usize> = NonZero::new(4096).expect("it is not zero");
+
+/// EventRateLimit plugin.
+#[derive(Debug)]
+pub(crate) struct EventRateLimit {
+    limits: Vec<Limit>,
+    hasher: RandomState,
+}
+
+#[derive(Debug)]
+struct Limit {
+    ty: String,
+    per_second: f64,
+    burst: f64,
+    /// Tokens at a time, by the hash of their key: keys have texts of any length.
+    buckets: Mutex<LruCache<u64, (f64, Instant)>>,
+}
+
+impl EventRateLimit {
+    pub(crate) fn new(settings: &PluginSettings<'_>) -> Result<EventRateLimit, String> {
+        let configuration = settings.decode_leniently(KIND, "EventRateLimitConfiguration")?;
+        let limits = configuration.items_at(&["limits"]);
+        if limits.is_empty() {
+            return Err("limits must not be empty; set them in the file of --admission-control-config-file"
+                .to_owned());
+        }
+        let limits = limits
+            .iter()
+            .enumerate()
+            .map(|(at, limit)| Limit::new(at, limit).map_err(|error| error.to_string()));
+        Ok(EventRateLimit { limits: limits.collect::<Result<_, _>>()?, hasher: RandomState::new() })
+    }
+}
+
+impl Limit {
+    fn new(at: usize, limit: &Value) -> Result<Limit, Box<FieldError>> {
+        let path = |field: &str| format!("limits[{at}].{field}");
+        let number = |field: &str, least: u32, why: &str| {
+            let number = u32::try_from(limit[field].as_int().unwrap_or_default())
+                .ok()
+                .filter(|number| *number >= least);
+            number.ok_or_else(|| Box::new(FieldError::invalid(path(field), &limit[field], why)))
+        };
+        let ty = limit.text_at(&["type"]);
+        if !TYPES.contains(&ty) {
+            return Err(Box::new(FieldError::not_supported(path("type"), &limit["type"], &TYPES)));
+        }
+        let size =
+            NonZero::new(number("cacheSize", 0, "must not be negative")? as usize).unwrap_or(CACHE_SIZE);
+        let mut buckets = LruCache::unbounded();
+        buckets.resize(size);
+        Ok(Limit {
+            ty: ty.to_owned(),
+            burst: number("burst", 1, "must be positive")?.into(),
+            per_second: number("qps", 1, "must be positive")?.into(),
+            buckets: Mutex::new(buckets),
+        })
+    }
+
+    fn key(&self, attributes: &Attributes<'_>, event: &Value) -> String {
+        match self.ty.as_str() {
+            "Namespace" => attributes.namespace.to_owned(),
+            "User" => attributes.user.name.clone(),
+            "SourceAndObject" => {
+                let source = ["component", "host"].map(|field| event.text_at(&["source", field]));
+                let fields = ["kind", "namespace", "name", "uid", "apiVersion"];
+                source.concat() + &fields.map(|field| event.text_at(&["involvedObject", field])).concat()
+            }
+            _ => String::new(),
+        }
+    }
+
+    /// Takes a token, if the bucket has one.
+    fn take(&self, key: u64, now: Instant) -> bool {
+        let mut buckets = self.buckets.lock();
+        let (tokens, at) = buckets.get_or_insert_mut(key, || (self.burst, now));
+        *tokens =
+            self.burst.min(*tokens + now.saturating_duration_since(*at).as_secs_f64() * self.per_second);
+        *at = now.max(*at);
+        let has_token = *tokens >= 1.0;
+        *tokens -= f64::from(u8::from(has_token));
+        has_token
+    }
+}
+
+impl Validates for EventRateLimit {
+    fn validate(&self, attributes: &Attributes<'_>, event: &Value, _: &dyn Lister) -> Result<(), Rejection> {
+        if !attributes.writes_object() || attributes.is_dry_run {
+            return Ok(());
+        }
+        let now = Instant::now();
+        // Each limit counts the event, also if another one rejects it.
+        let keyed = self.limits.iter().map(|limit| (limit, limit.key(attributes, event)));
+        let reached = keyed.filter(|(limit, key)| !limit.take(self.hasher.hash_one(key), now));
+        let errors: Vec<String> =
+            reached.map(|(limit, key)| format!("limit reached on type {} for key {key}", limit.ty)).collect();
+        if errors.is_empty() {
+            return Ok(());
+        }
+        let status = Status::failure(
+            429,
+            Reason::TooManyRequests,
+            format!("Too many requests: {}", aggregate(errors)),
+        );
+        Err(Rejection { status, retry: Retry::Never })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{FakeLister, TestRequest, started};
+    use std::time::Duration;
+
+    const HEAD: &str = "apiVersion: eventratelimit.admission.k8s.io/v1alpha1\nkind: Configuration\n";
+
+    #[tokio::test(start_paused = true)]
+    async fn each_namespace_has_a_bucket_that_refills() {
+        let plugin =
+            started(&format!("{HEAD}limits: [{{type: Namespace, qps: 1, burst: 2}}]"), EventRateLimit::new)
+                .unwrap();
+        let write = |namespace: &str| {
+            TestRequest::create("v1/Event", "{}")
+                .in_namespace(namespace)
+                .validated(&plugin, &FakeLister::default())
+        };
+        assert!(write("a").is_ok() && write("a").is_ok() && write("b").is_ok());
+        assert_eq!(write("a").unwrap_err(), "Too many requests: limit reached on type Namespace for key a");
+        tokio::time::advance(Duration::from_secs(1)).await;
+        assert!(write("a").is_ok() && write("a").is_err());
+    }
+
+    #[test]
+    fn invalid_limits_name_their_field() {
+        let error =
+            started(&format!("{HEAD}limits: [{{type: User, qps: 0, burst: 2}}]"), EventRateLimit::new)
+                .unwrap_err();
+        assert_eq!(error, "limits[0].qps: Invalid value: 0: must be positive");
+    }
+}

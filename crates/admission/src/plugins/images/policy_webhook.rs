@@ -1,0 +1,176 @@
+//! ImagePolicyWebhook: asks a webhook whether the images of a pod are allowed.
+
+use crate::configuration_file::PluginSettings;
+use crate::{Attributes, Finding, Lister, Operation, Rejection, Validates};
+use aws_lc_rs::digest::{SHA256, digest};
+use futures_util::FutureExt;
+use lru::LruCache;
+use parking_lot::Mutex;
+use pintle_config::Sources;
+use pintle_meta::value::to_json;
+use pintle_meta::{Map, Object, Value};
+use pintle_transport::{Backoff, Kubeconfig, WebhookClient};
+use std::num::NonZero;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+const ANNOTATION_PREFIX: &str = "imagepolicywebhook.image-policy.k8s.io/";
+/// Fields of the settings.
+const FIELDS: [&str; 5] = ["kubeConfigFile", "allowTTL", "denyTTL", "retryBackoff", "defaultAllow"];
+const TIMEOUT: Duration = Duration::from_secs(30);
+const CACHE_SIZE: NonZero<usize> = NonZero::new(1024).expect("it is not zero");
+/// Maximum size of a response that is cached, in bytes.
+const CACHED_MAX: usize = 16 * 1024;
+
+/// ImagePolicyWebhook plugin.
+#[derive(Debug)]
+pub(crate) struct ImagePolicyWebhook {
+    backend: Arc<Backend>,
+    /// Whether pods are allowed while the webhook fails.
+    default_allow: bool,
+}
+
+#[derive(Debug)]
+struct Backend {
+    client: WebhookClient,
+    backoff: Backoff,
+    allow_ttl: Duration,
+    deny_ttl: Duration,
+    /// Responses with their expiry time, by the digest of their request.
+    responses: Mutex<LruCache<Vec<u8>, (Value, Instant)>>,
+}
+
+impl ImagePolicyWebhook {
+    pub(crate) fn new(settings: &PluginSettings<'_>) -> Result<ImagePolicyWebhook, String> {
+        let policy = image_policy(settings)?;
+        let file = policy.text_at(&["kubeConfigFile"]);
+        if file.is_empty() {
+            return Err("imagePolicy.kubeConfigFile is missing; set it in the file of --admission-control-config-file".to_owned());
+        }
+        // 0 selects the default, and -1 turns a setting off.
+        let number = |field: &str, default: u64, most: u64| match policy[field] {
+            Value::Null | Value::Int(0) => Ok(default),
+            Value::Int(-1) => Ok(0),
+            Value::Int(number) if number > 0 && number.unsigned_abs() <= most => Ok(number.unsigned_abs()),
+            _ => Err(format!("imagePolicy.{field} must be -1, or a number from 1 to {most}")),
+        };
+        if !matches!(policy["defaultAllow"], Value::Null | Value::Bool(_)) {
+            return Err("imagePolicy.defaultAllow must be true or false".to_owned());
+        }
+        let backend = Backend {
+            backoff: Backoff {
+                initial: Duration::from_millis(number("retryBackoff", 500, 300_000)?),
+                ..Backoff::default()
+            },
+            allow_ttl: Duration::from_secs(number("allowTTL", 300, 1800)?),
+            deny_ttl: Duration::from_secs(number("denyTTL", 30, 1800)?),
+            client: Kubeconfig::read(Path::new(file))
+                .and_then(WebhookClient::new)
+                .map_err(|error| error.to_string())?,
+            responses: Mutex::new(LruCache::new(CACHE_SIZE)),
+        };
+        Ok(ImagePolicyWebhook {
+            backend: Arc::new(backend),
+            default_allow: policy["defaultAllow"] == Value::Bool(true),
+        })
+    }
+}
+
+/// The settings, with the names of [`FIELDS`]. Go's decoder ignores their case.
+fn image_policy(settings: &PluginSettings<'_>) -> Result<Value, String> {
+    let mut policy = Map::new();
+    for (name, value) in settings.unversioned("imagePolicy")?.iter() {
+        let Some(field) = FIELDS.into_iter().find(|field| field.eq_ignore_ascii_case(name)) else {
+            settings.warn(&format!("unknown field \"imagePolicy.{name}\""));
+            continue;
+        };
+        if policy.insert(field, value.clone()).is_some() {
+            settings.warn(&format!("imagePolicy.{field} is set in two spellings; {name} counts"));
+        }
+    }
+    Ok(Value::Map(policy))
+}
+
+impl Backend {
+    /// `status` of the ImageReview with this `spec`.
+    async fn review(self: Arc<Self>, spec: Value) -> Result<Value, String> {
+        let key = digest(&SHA256, &to_json(&spec)).as_ref().to_vec();
+        if let Some((status, _)) = self.responses.lock().get(&key).filter(|(_, end)| Instant::now() < *end) {
+            return Ok(status.clone());
+        }
+        let review = Value::from([
+            ("kind", "ImageReview".into()),
+            ("apiVersion", "imagepolicy.k8s.io/v1alpha1".into()),
+            ("metadata", Value::map()),
+            ("spec", spec),
+            ("status", Value::from([("allowed", false.into())])),
+        ]);
+        let response = self.backoff.retry(Sources, || self.client.post(&review, TIMEOUT)).await;
+        let status = response.map_err(|error| error.to_string())?["status"].clone();
+        if to_json(&status).len() <= CACHED_MAX {
+            let ttl = if status["allowed"] == Value::Bool(true) { self.allow_ttl } else { self.deny_ttl };
+            self.responses.lock().put(key, (status.clone(), Instant::now() + ttl));
+        }
+        Ok(status)
+    }
+}
+
+impl Validates for ImagePolicyWebhook {
+    fn validate(
+        &self,
+        attributes: &Attributes<'_>,
+        pod: &Value,
+        lister: &dyn Lister,
+    ) -> Result<(), Rejection> {
+        let lists: &[&str] = match (attributes.operation, attributes.subresource) {
+            (Operation::Create | Operation::Update { .. }, "") => &["initContainers", "containers"],
+            // CVE-2023-2727
+            (Operation::Update { .. }, "ephemeralcontainers") => &["ephemeralContainers"],
+            _ => return Ok(()),
+        };
+        let spec = question(attributes, pod, lists);
+        let annotate = |key: &str, value: &str| {
+            lister.report(Finding::Annotation(
+                format!("{ANNOTATION_PREFIX}{key}").into(),
+                value.to_owned().into(),
+            ));
+        };
+        let status = match lister.call(&spec, &|| Arc::clone(&self.backend).review(spec.clone()).boxed())? {
+            Ok(status) => status,
+            Err(error) if self.default_allow => {
+                tracing::warn!(%error, "image policy webhook failed; allowing the pod");
+                annotate("failed-open", "true");
+                return Ok(());
+            }
+            Err(error) => return Err(attributes.forbid(pod, error)),
+        };
+        for (key, value) in status["auditAnnotations"].as_map().into_iter().flat_map(Map::iter) {
+            annotate(key, value.as_str().unwrap_or_default());
+        }
+        match status.text_at(&["reason"]) {
+            _ if status["allowed"] == Value::Bool(true) => Ok(()),
+            "" => Err(attributes.forbid(pod, "one or more images rejected by webhook backend")),
+            reason => Err(attributes
+                .forbid(pod, format!("image policy webhook backend denied one or more images: {reason}"))),
+        }
+    }
+}
+
+/// `spec` of the ImageReview for these lists of containers.
+fn question(attributes: &Attributes<'_>, pod: &Value, lists: &[&str]) -> Value {
+    let containers = lists.iter().flat_map(|list| pod.items_at(&["spec", list]));
+    let mut spec = Map::new();
+    spec.insert(
+        "containers",
+        containers.map(|container| Value::from([("image", container["image"].clone())])).collect::<Value>(),
+    );
+    let mut annotations = pod.annotations().cloned().unwrap_or_default();
+    annotations.retain(|key, _| key.contains(".image-policy.k8s.io/"));
+    if !annotations.is_empty() {
+        spec.insert("annotations", annotations);
+    }
+    spec.insert("namespace", attributes.namespace);
+    Value::Map(spec)
+}

@@ -1,0 +1,95 @@
+//! LimitRanger: applies the LimitRanges of a namespace. Sets default requests and limits on containers, and rejects
+//! pods and PersistentVolumeClaims outside of the minimum, the maximum, or the maximum ratio of limit to request.
+
+mod constraint;
+mod defaults;
+
+use super::amounts::Amounts;
+use crate::{Attributes, Lister, Mutates, Operation, Rejection, Validates, WatchedResource};
+use constraint::Constraint;
+use pintle_meta::{Object, Value};
+use std::collections::HashSet;
+use std::sync::Arc;
+
+/// Container lists of a pod, and the word for one container in errors and annotations.
+const CONTAINERS: [(&str, &str); 2] = [("containers", "container"), ("initContainers", "init container")];
+
+/// LimitRanger plugin.
+#[derive(Debug)]
+pub(crate) struct LimitRanger;
+
+impl Mutates for LimitRanger {
+    fn mutate(
+        &self,
+        attributes: &Attributes<'_>,
+        pod: &mut Value,
+        lister: &dyn Lister,
+    ) -> Result<(), Rejection> {
+        if attributes.is_about("", "pods") {
+            for range in ranges(attributes, lister)? {
+                defaults::complete(attributes.schema, pod, &range);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Validates for LimitRanger {
+    fn validate(
+        &self,
+        attributes: &Attributes<'_>,
+        object: &Value,
+        lister: &dyn Lister,
+    ) -> Result<(), Rejection> {
+        for range in ranges(attributes, lister)? {
+            let mut problems = Vec::new();
+            for limit in range.items_at(&["spec", "limits"]) {
+                check(attributes, object, limit, &mut problems);
+            }
+            if !problems.is_empty() {
+                return Err(attributes.forbid(object, joined(&problems)));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// LimitRanges that apply: for creates of pods and claims, resizes of pods, and updates of claims. None if the object
+/// is being deleted.
+fn ranges(attributes: &Attributes<'_>, lister: &dyn Lister) -> Result<Vec<Arc<Value>>, Rejection> {
+    let applies = match (attributes.operation, attributes.subresource) {
+        (Operation::Create, "") => true,
+        (Operation::Update { .. }, "") => !attributes.is_about("", "pods"),
+        (Operation::Update { .. }, "resize") => attributes.is_about("", "pods"),
+        _ => false,
+    };
+    let is_terminating = attributes.old().is_some_and(|old| old.deletion_timestamp().is_some());
+    if applies && !is_terminating { lister.all(WatchedResource::LimitRanges) } else { Ok(Vec::new()) }
+}
+
+fn check(attributes: &Attributes<'_>, object: &Value, limit: &Value, problems: &mut Vec<String>) {
+    let constraint = Constraint::of(limit);
+    match (limit.text_at(&["type"]), attributes.is_about("", "pods")) {
+        ("Container", true) => {
+            for container in CONTAINERS.iter().flat_map(|(list, _)| object.items_at(&["spec", list])) {
+                constraint.check(&Amounts::of(&container["resources"]), problems);
+            }
+        }
+        ("Pod", true) => constraint.check(&Amounts::of_pod(object), problems),
+        ("PersistentVolumeClaim", false) => {
+            constraint.check_requests(&Amounts::of(&object["spec"]["resources"]), problems);
+        }
+        _ => {}
+    }
+}
+
+/// Joins the distinct messages as Go prints a list of errors.
+fn joined(problems: &[String]) -> String {
+    let mut seen = HashSet::new();
+    let each: Vec<&str> =
+        problems.iter().map(String::as_str).filter(|problem| seen.insert(*problem)).collect();
+    if each.len() == 1 { each.concat() } else { format!("[{}]", each.join(", ")) }
+}
+
+#[cfg(test)]
+mod tests;

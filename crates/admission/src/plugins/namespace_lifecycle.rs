@@ -1,0 +1,122 @@
+//! NamespaceLifecycle: rejects writes to missing namespaces, creates in terminating namespaces, and deletes of the
+//! three immortal namespaces. NamespaceExists, an older plugin, only rejects writes to missing namespaces.
+
+use crate::{Attributes, Lister, Mutates, Operation, Rejection, Validates, WatchedResource};
+use pintle_meta::status::Cause;
+use pintle_meta::{GroupResource, Status, Value};
+use std::sync::Arc;
+
+/// Namespaces that can't be deleted.
+const IMMORTAL: [&str; 3] = ["default", "kube-system", "kube-public"];
+
+/// NamespaceLifecycle plugin.
+#[derive(Debug)]
+pub(crate) struct NamespaceLifecycle;
+
+impl Mutates for NamespaceLifecycle {
+    fn mutate(
+        &self,
+        attributes: &Attributes<'_>,
+        object: &mut Value,
+        lister: &dyn Lister,
+    ) -> Result<(), Rejection> {
+        let is_namespace = attributes.is_about("", "namespaces");
+        match attributes.operation {
+            Operation::Delete { .. } if is_namespace && IMMORTAL.contains(&attributes.name) => {
+                return Err(attributes.forbid(object, "this namespace may not be deleted"));
+            }
+            Operation::Delete { .. } | Operation::Connect => return Ok(()),
+            Operation::Create | Operation::Update { .. } => {}
+        }
+        if is_namespace || attributes.namespace.is_empty() || is_access_review(attributes) {
+            return Ok(());
+        }
+        let namespace = namespace_of(attributes, lister)?;
+        if attributes.is_create() && namespace.text_at(&["status", "phase"]) == "Terminating" {
+            return Err(terminating(attributes, object));
+        }
+        Ok(())
+    }
+}
+
+/// NamespaceExists plugin.
+#[derive(Debug)]
+pub(crate) struct NamespaceExists;
+
+impl Validates for NamespaceExists {
+    fn validate(&self, attributes: &Attributes<'_>, _: &Value, lister: &dyn Lister) -> Result<(), Rejection> {
+        if attributes.namespace.is_empty() || matches!(attributes.operation, Operation::Connect) {
+            return Ok(());
+        }
+        namespace_of(attributes, lister).map(drop)
+    }
+}
+
+/// Namespace of the request; 404 if it does not exist.
+pub(super) fn namespace_of(
+    attributes: &Attributes<'_>,
+    lister: &dyn Lister,
+) -> Result<Arc<Value>, Rejection> {
+    let missing = || Status::not_found(&GroupResource::new("", "namespaces"), attributes.namespace).into();
+    lister.get(WatchedResource::Namespaces, attributes.namespace)?.ok_or_else(missing)
+}
+
+/// Access reviews are exempt: their response must not reveal whether the namespace exists.
+fn is_access_review(attributes: &Attributes<'_>) -> bool {
+    attributes.is_about("authorization.k8s.io", "localsubjectaccessreviews")
+}
+
+fn terminating(attributes: &Attributes<'_>, object: &Value) -> Rejection {
+    let name = attributes.namespace;
+    let why = format!("unable to create new content in namespace {name} because it is being terminated");
+    let mut rejection = attributes.forbid(object, why);
+    rejection.status.details.get_or_insert_default().causes.push(Cause {
+        reason: "NamespaceTerminating".into(),
+        message: format!("namespace {name} is being terminated"),
+        field: "metadata.namespace".to_owned(),
+    });
+    rejection
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{FakeLister, TestRequest};
+
+    #[test]
+    fn writes_to_missing_and_creates_in_terminating_namespaces_are_rejected() {
+        let lister = FakeLister::default()
+            .with(WatchedResource::Namespaces, r#"{"metadata":{"name":"here"},"status":{"phase":"Active"}}"#)
+            .with(
+                WatchedResource::Namespaces,
+                r#"{"metadata":{"name":"going"},"status":{"phase":"Terminating"}}"#,
+            );
+        let object = r#"{"metadata":{"name":"a"}}"#;
+        let create = |namespace| TestRequest::create("v1/ConfigMap", object).in_namespace(namespace);
+        let update = |namespace| TestRequest::update("v1/ConfigMap", object, object).in_namespace(namespace);
+        let rejected = |request: TestRequest| request.mutated(&NamespaceLifecycle, &lister).map(drop);
+        assert_eq!(rejected(create("here")), Ok(()));
+        assert_eq!(rejected(update("going")), Ok(()));
+        assert_eq!(rejected(create("gone")), Err("namespaces \"gone\" not found".to_owned()));
+        assert_eq!(rejected(update("gone")), Err("namespaces \"gone\" not found".to_owned()));
+        let words = "configmaps \"a\" is forbidden: unable to create new content in namespace going because it is \
+                     being terminated";
+        assert_eq!(rejected(create("going")), Err(words.to_owned()));
+        assert_eq!(rejected(TestRequest::delete("v1/ConfigMap", object).in_namespace("gone")), Ok(()));
+    }
+
+    #[test]
+    fn immortal_namespaces_cannot_be_deleted() {
+        let delete = |name: &str| {
+            let object = format!(r#"{{"metadata":{{"name":"{name}"}}}}"#);
+            TestRequest::delete("v1/Namespace", &object)
+                .mutated(&NamespaceLifecycle, &FakeLister::default())
+                .map(drop)
+        };
+        assert_eq!(delete("kube-node-lease"), Ok(()));
+        for name in IMMORTAL {
+            let words = format!("namespaces {name:?} is forbidden: this namespace may not be deleted");
+            assert_eq!(delete(name), Err(words));
+        }
+    }
+}

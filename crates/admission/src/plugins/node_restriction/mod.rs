@@ -1,0 +1,218 @@
+//! NodeRestriction: limits kubelets to the objects of their node. It checks what the Node authorizer can't see in a URL: the
+//! content of objects, and the names of new ones.
+//!
+//! Upstream: noderestriction.Plugin.Admit
+
+mod api_reference;
+mod node;
+mod pods;
+#[cfg(test)]
+mod tests;
+mod token;
+
+use crate::plugins::certificates::request_subject;
+use crate::{Attributes, Lister, Mutates, Operation, Rejection};
+use pintle_meta::field::go_quote;
+use pintle_meta::{Object, Value};
+
+/// Namespace of the leases of nodes.
+const NODE_LEASES: &str = "kube-node-lease";
+
+/// Fields of a PersistentVolumeClaim that a kubelet may update, and those that differ between any two updates.
+const CLAIM_FIELDS: [[&str; 2]; 6] = [
+    ["metadata", "resourceVersion"],
+    ["metadata", "managedFields"],
+    ["status", "capacity"],
+    ["status", "conditions"],
+    ["status", "allocatedResourceStatuses"],
+    ["status", "allocatedResources"],
+];
+
+/// NodeRestriction plugin. It changes nothing, but it must reject a request before later plugins look at it.
+#[derive(Debug)]
+pub(crate) struct NodeRestriction;
+
+/// Request of a kubelet.
+struct NodeRequest<'a> {
+    /// Name of the kubelet's node.
+    node: &'a str,
+    attributes: &'a Attributes<'a>,
+    /// Object after the request; null for a delete.
+    object: &'a Value,
+    lister: &'a dyn Lister,
+}
+
+impl Mutates for NodeRestriction {
+    fn mutate(
+        &self,
+        attributes: &Attributes<'_>,
+        object: &mut Value,
+        lister: &dyn Lister,
+    ) -> Result<(), Rejection> {
+        let Some(node) = attributes.user.node_name() else { return Ok(()) };
+        if matches!(attributes.operation, Operation::Connect) {
+            return Ok(());
+        }
+        let request = NodeRequest { node, attributes, object, lister };
+        if node.is_empty() {
+            let user = go_quote(&attributes.user.name);
+            return request.forbid(format!("could not determine node from user {user}"));
+        }
+        request.check()
+    }
+}
+
+impl NodeRequest<'_> {
+    fn check(&self) -> Result<(), Rejection> {
+        let resource = &self.attributes.resource;
+        match (resource.group.as_str(), resource.resource.as_str()) {
+            ("", "pods") => self.pod(),
+            ("", "nodes") => self.own_node(),
+            ("", "persistentvolumeclaims") if self.attributes.subresource == "status" => self.claim_status(),
+            ("", "persistentvolumeclaims") => self.forbid("may only update PVC status"),
+            ("", "serviceaccounts") if self.is_create_through("token") => self.token(),
+            // The feature PodCertificateRequest is off, as by default in kube-apiserver.
+            ("certificates.k8s.io", "podcertificaterequests") => {
+                self.forbid("PodCertificateRequest feature gate is disabled")
+            }
+            ("certificates.k8s.io", "certificatesigningrequests") if self.is_create_through("") => {
+                self.certificate_request()
+            }
+            ("coordination.k8s.io", "leases") => self.lease(),
+            ("storage.k8s.io", "csinodes") if self.name() != self.node => {
+                self.forbid("can only access CSINode with the same name as the requesting node")
+            }
+            ("resource.k8s.io", "resourceslices") => self.resource_slice(),
+            _ => Ok(()),
+        }
+    }
+
+    /// 403 with this reason.
+    fn forbid(&self, why: impl AsRef<str>) -> Result<(), Rejection> {
+        Err(self.attributes.forbid(self.object, why))
+    }
+
+    /// Name of the object. The URL of a create does not have it.
+    fn name(&self) -> &str {
+        if self.attributes.name.is_empty() { self.object.name() } else { self.attributes.name }
+    }
+
+    fn is_create_through(&self, subresource: &str) -> bool {
+        self.attributes.is_create() && self.attributes.subresource == subresource
+    }
+
+    /// Rejects an operation that the authorizer should not have allowed.
+    fn unexpected_operation(&self, also: &str) -> Result<(), Rejection> {
+        let name = match self.attributes.operation {
+            Operation::Create => "CREATE",
+            Operation::Update { .. } => "UPDATE",
+            Operation::Delete { .. } => "DELETE",
+            Operation::Connect => "CONNECT",
+        };
+        self.forbid(format!("unexpected operation \"{name}\"{also}"))
+    }
+
+    /// Upstream: noderestriction.Plugin.admitPVCStatus
+    fn claim_status(&self) -> Result<(), Rejection> {
+        let Operation::Update { old } = self.attributes.operation else {
+            return self.unexpected_operation("");
+        };
+        let comparable = |claim: &Value| {
+            let mut claim = claim.clone();
+            CLAIM_FIELDS.iter().for_each(|path| drop(claim.take_at(path)));
+            claim
+        };
+        let changed = changed_fields(&comparable(old), &comparable(self.object));
+        if changed.is_empty() {
+            return Ok(());
+        }
+        self.forbid(format!(
+            "node {} is not allowed to update fields other than status.quantity and status.conditions: {}",
+            go_quote(self.node),
+            changed.join(", ")
+        ))
+    }
+
+    /// Upstream: noderestriction.Plugin.admitLease
+    fn lease(&self) -> Result<(), Rejection> {
+        if self.attributes.namespace != NODE_LEASES {
+            return self.forbid(format!("can only access leases in the \"{NODE_LEASES}\" system namespace"));
+        }
+        if self.name() != self.node {
+            return self.forbid("can only access node lease with the same name as the requesting node");
+        }
+        Ok(())
+    }
+
+    /// The Node authorizer checks updates, and the selector of a collection that is deleted.
+    ///
+    /// Upstream: noderestriction.Plugin.admitResourceSlice
+    fn resource_slice(&self) -> Result<(), Rejection> {
+        let (slice, verb) = match self.attributes.operation {
+            Operation::Create => (self.object, "create"),
+            Operation::Delete { old } => (old, "delete"),
+            Operation::Update { .. } | Operation::Connect => return Ok(()),
+        };
+        if slice.text_at(&["spec", "nodeName"]) == self.node {
+            return Ok(());
+        }
+        self.forbid(format!("can only {verb} ResourceSlice with the same NodeName as the requesting node"))
+    }
+
+    /// Upstream: noderestriction.Plugin.admitCSR
+    fn certificate_request(&self) -> Result<(), Rejection> {
+        let signer = self.object.text_at(&["spec", "signerName"]);
+        if !matches!(signer, "kubernetes.io/kubelet-serving" | "kubernetes.io/kube-apiserver-client-kubelet")
+        {
+            return Ok(());
+        }
+        match request_subject(self.object) {
+            Err(error) => self.forbid(format!("unable to parse csr: {error}")),
+            Ok(subject) if subject.common_name == self.attributes.user.name => Ok(()),
+            Ok(_) => self.forbid(format!("can only create a node CSR with CN=system:node:{}", self.node)),
+        }
+    }
+}
+
+/// Paths of two members that differ between two objects: `metadata.labels`.
+fn changed_fields(old: &Value, new: &Value) -> Vec<String> {
+    let members = |object: &Value| -> Vec<String> {
+        let sections = object.as_map().into_iter().flat_map(|sections| sections.iter());
+        let member = |(section, value): (&pintle_meta::Str, &Value)| {
+            let members = value.as_map().into_iter().flat_map(|members| members.keys());
+            members.map(|member| format!("{section}.{member}")).collect::<Vec<_>>()
+        };
+        sections.flat_map(member).collect()
+    };
+    let mut paths = [members(old), members(new)].concat();
+    paths.sort_unstable();
+    paths.dedup();
+    paths.retain(|path| {
+        let path: Vec<&str> = path.splitn(2, '.').collect();
+        !is_equal(old, new, &path)
+    });
+    paths
+}
+
+/// Whether two objects have the same value at `path`.
+fn is_equal(old: &Value, new: &Value, path: &[&str]) -> bool {
+    is_same(old.at(path).unwrap_or(&Value::Null), new.at(path).unwrap_or(&Value::Null))
+}
+
+/// Compares values in canonical form. There, an empty string, 0, false or `{}` in an optional field is a
+/// pointer that is not nil, and differs from an absent one. Only an empty list equals null.
+///
+/// Upstream: equality.Semantic.DeepEqual
+fn is_same(old: &Value, new: &Value) -> bool {
+    match (old, new) {
+        (Value::Null, Value::List(list)) | (Value::List(list), Value::Null) => list.is_empty(),
+        (Value::List(old), Value::List(new)) => {
+            old.len() == new.len() && old.iter().zip(new.iter()).all(|(old, new)| is_same(old, new))
+        }
+        (Value::Map(before), Value::Map(after)) if old != new => {
+            before.len() == after.len()
+                && before.iter().zip(after.iter()).all(|(old, new)| old.0 == new.0 && is_same(old.1, new.1))
+        }
+        _ => old == new,
+    }
+}

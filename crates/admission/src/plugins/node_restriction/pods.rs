@@ -1,0 +1,125 @@
+//! Pods: a kubelet creates mirror pods of its static pods, and updates, evicts and deletes the pods of its node.
+
+use super::{NodeRequest, api_reference, is_equal};
+use crate::{Operation, Rejection, WatchedResource};
+use pintle_meta::field::go_quote;
+use pintle_meta::{GroupResource, Object, Status, Value};
+use std::sync::Arc;
+
+/// Annotation of mirror pods.
+const MIRROR: &str = "kubernetes.io/config.mirror";
+
+/// Fields of a pod that a kubelet may not update through its status, and the error.
+const STATUS_FIELDS: [(&[&str], &str); 3] = [
+    (&["metadata", "labels"], "cannot update labels through pod status"),
+    (&["status", "resourceClaimStatuses"], "cannot update resource claim statues"),
+    (&["status", "extendedResourceClaimStatus"], "cannot update extended resource claim status"),
+];
+
+impl NodeRequest<'_> {
+    pub(super) fn pod(&self) -> Result<(), Rejection> {
+        match (self.attributes.subresource, self.attributes.operation) {
+            ("", Operation::Create) => self.mirror_pod(),
+            ("", Operation::Delete { old }) if self.runs(old) => Ok(()),
+            ("", Operation::Delete { .. }) => {
+                self.forbid_node("can only delete pods with spec.nodeName set to itself")
+            }
+            ("", _) => {
+                let node = go_quote(self.node);
+                self.unexpected_operation(&format!(", node {node} can only create and delete mirror pods"))
+            }
+            ("status", Operation::Update { old }) => self.pod_status(old),
+            ("eviction", Operation::Create) => self.eviction(),
+            ("status" | "eviction", _) => self.unexpected_operation(""),
+            (other, _) => self.forbid(format!(
+                "unexpected pod subresource {}, only 'status' and 'eviction' are allowed",
+                go_quote(other)
+            )),
+        }
+    }
+
+    fn runs(&self, pod: &Value) -> bool {
+        pod.text_at(&["spec", "nodeName"]) == self.node
+    }
+
+    /// 403 with a reason that begins with the node.
+    pub(super) fn forbid_node(&self, why: &str) -> Result<(), Rejection> {
+        self.forbid(format!("node {} {why}", go_quote(self.node)))
+    }
+
+    /// Upstream: noderestriction.Plugin.admitPodCreate
+    fn mirror_pod(&self) -> Result<(), Rejection> {
+        let pod = self.object;
+        if !pod.annotations().is_some_and(|annotations| annotations.contains_key(MIRROR)) {
+            let node = go_quote(self.node);
+            return self.forbid(format!(
+                "pod does not have \"{MIRROR}\" annotation, node {node} can only create mirror pods"
+            ));
+        }
+        if !self.runs(pod) {
+            return self.forbid_node("can only create pods with spec.nodeName set to itself");
+        }
+        let owner = match pod.owner_references() {
+            [] => return self.forbid_node("can only create pods with an owner reference set to itself"),
+            [owner] => owner,
+            _ => return self.forbid_node("can only create pods with a single owner reference set to itself"),
+        };
+        self.owner(owner)?;
+        match api_reference::find(pod) {
+            Err(error) => self.forbid(format!("error checking mirror pod for API references: {error}")),
+            Ok(Some(resource)) => self.forbid_node(&format!("can not create pods that reference {resource}")),
+            Ok(None) => Ok(()),
+        }
+    }
+
+    /// Checks that the owner of a mirror pod is this node, and not an earlier one with its name.
+    fn owner(&self, owner: &Value) -> Result<(), Rejection> {
+        let is_true = |field: &str| owner.get(field).and_then(Value::as_bool) == Some(true);
+        let text = |field: &str| owner.text_at(&[field]);
+        if (text("apiVersion"), text("kind"), text("name")) != ("v1", "Node", self.node) {
+            return self.forbid_node("can only create pods with an owner reference set to itself");
+        }
+        if !is_true("controller") {
+            return self.forbid_node("can only create pods with a controller owner reference set to itself");
+        }
+        if is_true("blockOwnerDeletion") {
+            return self.forbid_node("must not set blockOwnerDeletion on an owner reference");
+        }
+        let node = self.lister.get(WatchedResource::Nodes, self.node)?;
+        let node = node.ok_or_else(|| Status::not_found(&GroupResource::new("", "node"), self.node))?;
+        if text("uid") != node.uid() {
+            let (name, given, known) = (self.node, text("uid"), node.uid());
+            return self.forbid(format!("node {name} UID mismatch: expected {given} got {known}"));
+        }
+        Ok(())
+    }
+
+    /// Upstream: noderestriction.Plugin.admitPodStatus
+    fn pod_status(&self, old: &Value) -> Result<(), Rejection> {
+        if !self.runs(old) {
+            return self.forbid_node("can only update pod status for pods with spec.nodeName set to itself");
+        }
+        let changed = STATUS_FIELDS.iter().find(|(path, _)| !is_equal(old, self.object, path));
+        changed.map_or(Ok(()), |(_, why)| self.forbid_node(why))
+    }
+
+    /// Upstream: noderestriction.Plugin.admitPodEviction
+    fn eviction(&self) -> Result<(), Rejection> {
+        if self.name().is_empty() {
+            return self.forbid("could not determine pod from request data");
+        }
+        if self.runs(&*self.existing_pod(self.name())?) {
+            return Ok(());
+        }
+        self.forbid(format!("node {} can only evict pods with spec.nodeName set to itself", self.node))
+    }
+
+    /// Pod in the namespace of the request.
+    ///
+    /// # Errors
+    /// 404 with the message of upstream's lister.
+    pub(super) fn existing_pod(&self, name: &str) -> Result<Arc<Value>, Rejection> {
+        let pod = self.lister.get(WatchedResource::Pods, name)?;
+        Ok(pod.ok_or_else(|| Status::not_found(&GroupResource::new("", "pod"), name))?)
+    }
+}

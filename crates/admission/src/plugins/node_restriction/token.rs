@@ -1,0 +1,154 @@
+//! Tokens of service accounts: a kubelet gets them for the pods of its node, and for the audiences that these pods use.
+
+use super::NodeRequest;
+use crate::{AccessCheck, Rejection, WatchedResource};
+use pintle_auth::Decision;
+use pintle_meta::field::{aggregate, go_quote};
+use pintle_meta::{GroupResource, Object, Status, Value};
+
+/// Volume types that were replaced by CSI drivers.
+///
+/// Upstream: csitranslation.CSITranslator
+const MIGRATED: [(&str, &str); 7] = [
+    ("awsElasticBlockStore", "ebs.csi.aws.com"),
+    ("azureDisk", "disk.csi.azure.com"),
+    ("azureFile", "file.csi.azure.com"),
+    ("cinder", "cinder.csi.openstack.org"),
+    ("gcePersistentDisk", "pd.csi.storage.gke.io"),
+    ("portworxVolume", "pxd.portworx.com"),
+    ("vsphereVolume", "csi.vsphere.vmware.com"),
+];
+
+impl NodeRequest<'_> {
+    /// Upstream: noderestriction.Plugin.admitServiceAccount
+    pub(super) fn token(&self) -> Result<(), Rejection> {
+        let bound = |field: &str| self.object.text_at(&["spec", "boundObjectRef", field]);
+        let name = bound("name");
+        if (bound("apiVersion"), bound("kind")) != ("v1", "Pod") || name.is_empty() {
+            return self.forbid("node requested token not bound to a pod");
+        }
+        let uid = bound("uid");
+        if uid.is_empty() {
+            return self.forbid("node requested token with a pod binding without a uid");
+        }
+        let pod = self.existing_pod(name)?;
+        if uid != pod.uid() {
+            return self.forbid(format!(
+                "the UID in the bound object reference ({uid}) does not match the UID in record. The object might have been \
+                 deleted and then recreated"
+            ));
+        }
+        if pod.text_at(&["spec", "nodeName"]) != self.node {
+            return self.forbid("node requested token bound to a pod scheduled on a different node");
+        }
+        let audience = match self.object.items_at(&["spec", "audiences"]) {
+            [] => "",
+            [audience] => audience.as_str().unwrap_or_default(),
+            _ => return self.forbid("node may only request 0 or 1 audiences"),
+        };
+        self.audience(&pod, audience)
+    }
+
+    /// Checks that the pod uses the audience, or that the kubelet may request it for any pod.
+    ///
+    /// Upstream: noderestriction.Plugin.validateNodeServiceAccountAudience
+    fn audience(&self, pod: &Value, audience: &str) -> Result<(), Rejection> {
+        let quoted = go_quote(audience);
+        let mut errors: Vec<String> = Vec::new();
+        for volume in pod.items_at(&["spec", "volumes"]) {
+            match self.volume_uses(pod, volume, audience)? {
+                Ok(true) => return Ok(()),
+                Ok(false) => {}
+                Err(error) => errors.push(error),
+            }
+        }
+        if !errors.is_empty() {
+            return self.forbid(format!("error validating audience {quoted}: {}", aggregate(errors)));
+        }
+        let evaluation = self.lister.evaluate(&AccessCheck {
+            verb: "request-serviceaccounts-token-audience",
+            group: "".into(),
+            version: "v1".into(),
+            subresource: "".into(),
+            resource: audience.to_owned(),
+            namespace: self.attributes.namespace.to_owned(),
+            name: self.name().to_owned(),
+        })?;
+        let (user, missing) =
+            (&self.attributes.user.name, format!("audience {quoted} not found in pod spec volume"));
+        match evaluation.error {
+            _ if evaluation.decision == Decision::Allow => Ok(()),
+            Some(error) => self.forbid(format!(
+                "{missing}, error authorizing {user} to request tokens for this audience: {error}"
+            )),
+            None => self
+                .forbid(format!("{missing}, {user} is not authorized to request tokens for this audience")),
+        }
+    }
+
+    /// Whether a volume of the pod uses tokens for the audience: it projects one, or its CSI driver gets one. The inner error
+    /// is that of a missing object.
+    ///
+    /// Upstream: noderestriction.Plugin.podReferencesAudience
+    fn volume_uses(
+        &self,
+        pod: &Value,
+        volume: &Value,
+        audience: &str,
+    ) -> Result<Result<bool, String>, Rejection> {
+        let is_token = |source: &Value| {
+            let token = source.get("serviceAccountToken").filter(|token| !token.is_null());
+            token.is_some_and(|token| token.text_at(&["audience"]) == audience)
+        };
+        if volume.items_at(&["projected", "sources"]).iter().any(is_token) {
+            return Ok(Ok(true));
+        }
+        let has = |path: &[&str]| volume.at(path).is_some_and(|value| !value.is_null());
+        let driver = if has(&["ephemeral", "volumeClaimTemplate"]) {
+            self.driver_of_claim(&format!("{}-{}", pod.name(), volume.text_at(&["name"])))?
+        } else if has(&["persistentVolumeClaim"]) {
+            self.driver_of_claim(volume.text_at(&["persistentVolumeClaim", "claimName"]))?
+        } else {
+            Ok(driver(volume))
+        };
+        let name = match driver {
+            Ok(name) if name.is_empty() => return Ok(Ok(false)),
+            Ok(name) => name,
+            Err(error) => return Ok(Err(error)),
+        };
+        let Some(driver) = self.lister.get(WatchedResource::CsiDrivers, &name)? else {
+            return Ok(Err(missing("storage.k8s.io", "csidriver", &name)));
+        };
+        let mut tokens = driver.items_at(&["spec", "tokenRequests"]).iter();
+        Ok(Ok(tokens.any(|token| token.text_at(&["audience"]) == audience)))
+    }
+
+    /// CSI driver of the volume of a claim.
+    ///
+    /// Upstream: noderestriction.Plugin.getCSIFromPVC
+    fn driver_of_claim(&self, name: &str) -> Result<Result<String, String>, Rejection> {
+        let Some(claim) = self.lister.get(WatchedResource::PersistentVolumeClaims, name)? else {
+            return Ok(Err(missing("", "persistentvolumeclaim", name)));
+        };
+        let name = claim.text_at(&["spec", "volumeName"]);
+        let volume =
+            if name.is_empty() { None } else { self.lister.get(WatchedResource::PersistentVolumes, name)? };
+        Ok(match volume {
+            Some(volume) => Ok(driver(&volume["spec"])),
+            None => Err(missing("", "persistentvolume", name)),
+        })
+    }
+}
+
+/// CSI driver of a volume source, or "".
+fn driver(source: &Value) -> String {
+    let migrated = || MIGRATED.iter().find(|(ty, _)| source.get(ty).is_some_and(|source| !source.is_null()));
+    match source.text_at(&["csi", "driver"]) {
+        "" => migrated().map_or("", |(_, driver)| driver).to_owned(),
+        driver => driver.to_owned(),
+    }
+}
+
+fn missing(group: &str, kind: &str, name: &str) -> String {
+    Status::not_found(&GroupResource::new(group, kind), name).message
+}

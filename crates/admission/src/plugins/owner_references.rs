@@ -1,0 +1,100 @@
+//! OwnerReferencesPermissionEnforcement: a user who changes the owners of an object must be allowed to delete it, and
+//! a user who blocks the deletion of an owner must be allowed to update its finalizers.
+
+use crate::{AccessCheck, Attributes, Lister, Operation, Rejection, Validates};
+use pintle_auth::{Decision, Evaluation};
+use pintle_meta::{Object, Value};
+use std::collections::HashSet;
+
+/// OwnerReferencesPermissionEnforcement plugin.
+#[derive(Debug)]
+pub(crate) struct OwnerReferencesPermissionEnforcement;
+
+impl Validates for OwnerReferencesPermissionEnforcement {
+    fn validate(
+        &self,
+        attributes: &Attributes<'_>,
+        object: &Value,
+        lister: &dyn Lister,
+    ) -> Result<(), Rejection> {
+        let (owners, before) =
+            (object.owner_references(), attributes.old().map_or(&[][..], Object::owner_references));
+        // The status of a pod can't change its owners.
+        let is_pod_status = attributes.is_about("", "pods") && attributes.subresource == "status";
+        if matches!(attributes.operation, Operation::Delete { .. }) || is_pod_status || owners == before {
+            return Ok(());
+        }
+        let require = |evaluation: Evaluation, what: &str| {
+            if evaluation.decision == Decision::Allow {
+                return Ok(());
+            }
+            let error = evaluation.error.as_deref().unwrap_or("<nil>");
+            Err(attributes.forbid(object, format!("cannot set {what}: {}, {error}", evaluation.reason)))
+        };
+        if !attributes.is_create() {
+            require(lister.evaluate(&deletion(attributes))?, "an ownerRef on a resource you can't delete")?;
+        }
+        let is_blocking = |owner: &&Value| owner["blockOwnerDeletion"].as_bool() == Some(true);
+        let blocked: HashSet<&str> =
+            before.iter().filter(is_blocking).map(|owner| owner.text_at(&["uid"])).collect();
+        let mut added = owners
+            .iter()
+            .filter(is_blocking)
+            .filter(|owner| !blocked.contains(owner.text_at(&["uid"])))
+            .peekable();
+        // A user who may finalize anything may also name kinds that are not served yet.
+        if added.peek().is_none()
+            || lister.evaluate(&finalizing(["*"; 3], "", "*"))?.decision == Decision::Allow
+        {
+            return Ok(());
+        }
+
+        // All checks are requested in one run of the plugins, because each run takes linear time.
+        let mut interruption = None;
+        for owner in added {
+            let (api_version, kind) = (owner.api_version(), owner.kind());
+            let Some(endpoint) = owner.group_version_kind().and_then(|kind| lister.resource_of(&kind)) else {
+                let why = format!(
+                    "cannot set blockOwnerDeletion in this case because cannot find RESTMapping for APIVersion {api_version} \
+                     Kind {kind}: no matches for kind {kind:?} in version {api_version:?}"
+                );
+                return Err(interruption.unwrap_or_else(|| attributes.forbid(object, why)));
+            };
+            let resource =
+                [&endpoint.resource.group, &endpoint.version().name, &endpoint.resource.names.plural];
+            let namespace = if endpoint.is_namespaced() { attributes.namespace } else { "" };
+            let check = finalizing(resource.map(|name| name.as_str()), namespace, owner.text_at(&["name"]));
+            let what =
+                "blockOwnerDeletion if an ownerReference refers to a resource you can't set finalizers on";
+            match lister.evaluate(&check) {
+                Ok(evaluation) => require(evaluation, what)?,
+                Err(rejection) => interruption = Some(rejection),
+            }
+        }
+        interruption.map_or(Ok(()), Err)
+    }
+}
+
+fn deletion(attributes: &Attributes<'_>) -> AccessCheck {
+    AccessCheck {
+        verb: "delete",
+        group: attributes.resource.group.clone(),
+        version: attributes.version.into(),
+        resource: attributes.resource.resource.to_string(),
+        subresource: attributes.subresource.into(),
+        namespace: attributes.namespace.to_owned(),
+        name: attributes.name.to_owned(),
+    }
+}
+
+fn finalizing([group, version, resource]: [&str; 3], namespace: &str, name: &str) -> AccessCheck {
+    AccessCheck {
+        verb: "update",
+        group: group.into(),
+        version: version.into(),
+        resource: resource.to_owned(),
+        subresource: "finalizers".into(),
+        namespace: namespace.to_owned(),
+        name: name.to_owned(),
+    }
+}

@@ -1,0 +1,166 @@
+//! PodSecurity: applies the Pod Security Standards that the labels of a namespace choose. Pods are rejected; workloads
+//! whose pods would be only get warnings and audit annotations.
+//!
+//! Upstream: k8s.io/pod-security-admission/admission
+
+mod configuration;
+mod namespaces;
+
+use super::namespace_lifecycle::namespace_of;
+use crate::{Attributes, Finding, Lister, Operation, Rejection, Validates};
+use pintle_catalog::pod_security::{Mode, Policy, Standard, describe, violations};
+use pintle_config::PodSecurityRecorder;
+use pintle_meta::field::aggregate;
+use pintle_meta::{FieldError, Value};
+use std::borrow::Cow;
+
+const ENFORCED: &str = "pod-security.kubernetes.io/enforce-policy";
+/// Subresources of pods that can't change what the standards check.
+const IGNORED: [&str; 8] = ["exec", "attach", "binding", "eviction", "log", "portforward", "proxy", "status"];
+
+/// PodSecurity plugin.
+#[derive(Debug, Default)]
+pub(crate) struct PodSecurity {
+    /// Policy of namespaces without labels.
+    defaults: Policy,
+    exempt_users: Vec<String>,
+    exempt_namespaces: Vec<String>,
+    exempt_runtime_classes: Vec<String>,
+}
+
+/// Check of a pod or of a pod template.
+struct PodCheck<'a> {
+    attributes: &'a Attributes<'a>,
+    lister: &'a dyn Lister,
+    recorder: PodSecurityRecorder<'a>,
+    is_pod: bool,
+}
+
+impl Validates for PodSecurity {
+    fn validate(
+        &self,
+        attributes: &Attributes<'_>,
+        object: &Value,
+        lister: &dyn Lister,
+    ) -> Result<(), Rejection> {
+        let is_pod = attributes.is_about("", "pods");
+        let is_checked = match attributes.operation {
+            Operation::Create | Operation::Update { .. } if is_pod => {
+                !IGNORED.contains(&attributes.subresource)
+            }
+            _ => attributes.writes_object(),
+        };
+        if !is_checked {
+            return Ok(());
+        }
+        if attributes.is_about("", "namespaces") {
+            return self.validate_namespace(attributes, object, lister);
+        }
+        let recorder = PodSecurityRecorder {
+            is_create: attributes.is_create(),
+            is_pod,
+            subresource: attributes.subresource,
+        };
+        self.validate_pod(&PodCheck { attributes, lister, recorder, is_pod }, object)
+    }
+}
+
+impl PodSecurity {
+    fn validate_pod(&self, check: &PodCheck<'_>, object: &Value) -> Result<(), Rejection> {
+        let attributes = check.attributes;
+        if has(&self.exempt_namespaces, attributes.namespace) {
+            return check.exempt("namespace");
+        }
+        if has(&self.exempt_users, &attributes.user.name) {
+            return check.exempt("user");
+        }
+        let (policy, errors) = self.defaults.of_namespace(&*namespace_of(attributes, check.lister)?);
+        if errors.is_empty() && policy.is_privileged() {
+            if check.is_pod {
+                check.annotate(ENFORCED, "privileged:latest");
+                check.count(Mode::Enforce, Standard::default(), true);
+            }
+            return Ok(());
+        }
+        let pod = if check.is_pod { object } else { template(object) };
+        // Existing pods can still get labels, finalizers and a deadline.
+        if pod.is_null() || (check.is_pod && attributes.old().is_some_and(|old| images(old).eq(images(pod))))
+        {
+            return Ok(());
+        }
+        if has(&self.exempt_runtime_classes, pod.text_at(&["spec", "runtimeClassName"])) {
+            return check.exempt("runtimeClass");
+        }
+        check.evaluate(&policy, &errors, pod)
+    }
+}
+
+impl PodCheck<'_> {
+    /// Upstream: admission.Admission.EvaluatePod
+    fn evaluate(&self, policy: &Policy, errors: &[FieldError], pod: &Value) -> Result<(), Rejection> {
+        if !errors.is_empty() {
+            self.annotate(
+                "pod-security.kubernetes.io/error",
+                format!("Failed to parse policy: {}", aggregate(errors)),
+            );
+            self.lister.report(Finding::Count(self.recorder.error()));
+        }
+        let violated = |mode: Mode| {
+            let standard = policy.get(mode);
+            let found = violations(standard, pod);
+            if mode == Mode::Enforce || !found.is_empty() {
+                self.count(mode, standard, found.is_empty());
+            }
+            (!found.is_empty()).then(|| format!("PodSecurity \"{standard}\": {}", describe(&found)))
+        };
+        if let Some(text) = violated(Mode::Audit) {
+            self.annotate("pod-security.kubernetes.io/audit-violations", format!("would violate {text}"));
+        }
+        if self.is_pod {
+            self.annotate(ENFORCED, policy.get(Mode::Enforce).to_string());
+            if let Some(text) = violated(Mode::Enforce) {
+                return Err(self.attributes.forbid(pod, format!("violates {text}")));
+            }
+        }
+        if let Some(text) = violated(Mode::Warn) {
+            self.lister.report(Finding::Warning(format!("would violate {text}")));
+        }
+        Ok(())
+    }
+
+    fn exempt(&self, reason: &'static str) -> Result<(), Rejection> {
+        self.annotate("pod-security.kubernetes.io/exempt", reason);
+        self.lister.report(Finding::Count(self.recorder.exemption()));
+        Ok(())
+    }
+
+    fn annotate(&self, key: &'static str, value: impl Into<Cow<'static, str>>) {
+        self.lister.report(Finding::Annotation(key.into(), value.into()));
+    }
+
+    fn count(&self, mode: Mode, standard: Standard, is_allowed: bool) {
+        self.lister.report(Finding::Count(self.recorder.evaluation(mode, standard, is_allowed)));
+    }
+}
+
+/// Pod template of a workload, or of a PodTemplate.
+fn template(object: &Value) -> &Value {
+    let places = [
+        &object["spec"]["template"],
+        &object["spec"]["jobTemplate"]["spec"]["template"],
+        &object["template"],
+    ];
+    places.into_iter().find(|template| !template.is_null()).unwrap_or(&Value::Null)
+}
+
+/// Names and images of all containers.
+fn images(pod: &Value) -> impl Iterator<Item = (&Value, &Value)> {
+    let containers = ["initContainers", "containers", "ephemeralContainers"]
+        .into_iter()
+        .flat_map(|list| pod.items_at(&["spec", list]));
+    containers.map(|container| (&container["name"], &container["image"]))
+}
+
+fn has(names: &[String], name: &str) -> bool {
+    names.iter().any(|listed| listed == name)
+}

@@ -1,0 +1,99 @@
+//! Checks of a Namespace: its labels must be valid, and a user who makes them stricter learns which pods violate them.
+
+use super::{PodSecurity, has};
+use crate::{Attributes, Finding, Lister, Rejection, WatchedResource};
+use pintle_catalog::pod_security::{Level, Mode, Policy, Standard, violations};
+use pintle_meta::{Object, Status, Value};
+use std::collections::HashMap;
+
+/// Number of existing pods that are checked.
+const PODS_MAX: usize = 3000;
+
+impl PodSecurity {
+    /// Upstream: admission.Admission.ValidateNamespace
+    pub(super) fn validate_namespace(
+        &self,
+        attributes: &Attributes<'_>,
+        namespace: &Value,
+        lister: &dyn Lister,
+    ) -> Result<(), Rejection> {
+        let (policy, errors) = self.defaults.of_namespace(namespace);
+        let old = attributes.old().map(|old| self.defaults.of_namespace(old));
+        if !errors.is_empty() && old.as_ref().is_none_or(|(_, before)| *before != errors) {
+            return Err(Status::invalid("", "Namespace", namespace.name(), &errors).into());
+        }
+        let enforced = policy.get(Mode::Enforce);
+        let is_stricter = |before: Standard| {
+            enforced.level != Level::Privileged
+                && (enforced.version != before.version || enforced.level > before.level)
+        };
+        let warnings = match old {
+            Some((before, _)) if !is_stricter(before.get(Mode::Enforce)) => Vec::new(),
+            _ if has(&self.exempt_namespaces, namespace.name()) => {
+                Vec::from_iter(self.ignored_labels(namespace, &policy))
+            }
+            Some(_) => self.violating_pods(namespace.name(), enforced, lister)?,
+            None => Vec::new(),
+        };
+        warnings.into_iter().for_each(|text| lister.report(Finding::Warning(text)));
+        Ok(())
+    }
+
+    /// Warning for the labels of an exempt namespace.
+    fn ignored_labels(&self, namespace: &Value, policy: &Policy) -> Option<String> {
+        if policy.is_privileged() || policy.is_equivalent(&self.defaults) {
+            return None;
+        }
+        let is_chosen = |mode: &Mode| {
+            policy.get(*mode).level != Level::Privileged && mode.labels(namespace) != (None, None)
+        };
+        let chosen: Vec<String> = Mode::ALL
+            .into_iter()
+            .filter(is_chosen)
+            .map(|mode| format!("{}={}", mode.as_str(), policy.get(mode)))
+            .collect();
+        let (name, chosen) = (namespace.name(), chosen.join(", "));
+        Some(format!(
+            "namespace {name:?} is exempt from Pod Security, and the policy ({chosen}) will be ignored"
+        ))
+    }
+
+    /// Warnings about the existing pods. Upstream: admission.Admission.EvaluatePodsInNamespace
+    fn violating_pods(
+        &self,
+        namespace: &str,
+        standard: Standard,
+        lister: &dyn Lister,
+    ) -> Result<Vec<String>, Rejection> {
+        let (pods, total) = lister.first(WatchedResource::Pods, PODS_MAX)?;
+        // The first pod with each list of reasons, and the number of the others.
+        let mut groups: HashMap<String, (&str, usize)> = HashMap::new();
+        for pod in pods
+            .iter()
+            .filter(|pod| !has(&self.exempt_runtime_classes, pod.text_at(&["spec", "runtimeClassName"])))
+        {
+            let reasons: Vec<&str> =
+                violations(standard, pod).iter().map(|violation| violation.reason).collect();
+            if !reasons.is_empty() {
+                groups
+                    .entry(reasons.join(", "))
+                    .and_modify(|(_, others)| *others += 1)
+                    .or_insert((pod.name(), 0));
+            }
+        }
+        let describe = |(reasons, (name, others)): (String, (&str, usize))| match others {
+            0 => format!("{name}: {reasons}"),
+            1 => format!("{name} (and 1 other pod): {reasons}"),
+            _ => format!("{name} (and {others} other pods): {reasons}"),
+        };
+        let mut warnings: Vec<String> = groups.into_iter().map(describe).collect();
+        warnings.sort();
+        if !warnings.is_empty() {
+            warnings.insert(0, format!("existing pods in namespace {namespace:?} violate the new PodSecurity enforce level \"{standard}\""));
+        }
+        if total > pods.len() {
+            warnings.insert(0, format!("new PodSecurity enforce level only checked against the first {PODS_MAX} of {total} existing pods"));
+        }
+        Ok(warnings)
+    }
+}

@@ -1,0 +1,25 @@
+//! LimitPodHardAntiAffinityTopology: a pod may keep other pods off its node, but not out of a whole zone.
+
+use crate::{Attributes, Lister, Rejection, Validates};
+use pintle_meta::Value;
+
+const HOSTNAME: &str = "kubernetes.io/hostname";
+const TERMS: [&str; 4] =
+    ["spec", "affinity", "podAntiAffinity", "requiredDuringSchedulingIgnoredDuringExecution"];
+
+/// LimitPodHardAntiAffinityTopology plugin.
+#[derive(Debug)]
+pub(crate) struct LimitPodHardAntiAffinityTopology;
+
+impl Validates for LimitPodHardAntiAffinityTopology {
+    fn validate(&self, attributes: &Attributes<'_>, pod: &Value, _: &dyn Lister) -> Result<(), Rejection> {
+        let mut keys = pod.items_at(&TERMS).iter().map(|term| term.text_at(&["topologyKey"]));
+        let Some(key) = keys.find(|key| *key != HOSTNAME).filter(|_| attributes.writes_object()) else {
+            return Ok(());
+        };
+        let why = format!(
+            "affinity.PodAntiAffinity.RequiredDuringScheduling has TopologyKey {key} but only key {HOSTNAME} is allowed"
+        );
+        Err(attributes.forbid(pod, why))
+    }
+}

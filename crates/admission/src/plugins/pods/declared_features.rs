@@ -1,0 +1,91 @@
+//! NodeDeclaredFeatureValidator: rejects changes of a pod that the kubelet of its node does not declare support for.
+//!
+//! Upstream: nodedeclaredfeatures.Plugin, nodedeclaredfeatures.Framework.InferForPodUpdate
+
+use crate::{Attributes, Lister, Operation, Rejection, Validates, WatchedResource};
+use pintle_catalog::amounts::quantities;
+use pintle_meta::{Object, Value};
+
+/// NodeDeclaredFeatureValidator plugin.
+#[derive(Debug)]
+pub(crate) struct NodeDeclaredFeatureValidator;
+
+impl Validates for NodeDeclaredFeatureValidator {
+    fn validate(
+        &self,
+        attributes: &Attributes<'_>,
+        pod: &Value,
+        lister: &dyn Lister,
+    ) -> Result<(), Rejection> {
+        let (Operation::Update { old }, "" | "resize") = (attributes.operation, attributes.subresource)
+        else {
+            return Ok(());
+        };
+        let name = pod.text_at(&["spec", "nodeName"]);
+        if name.is_empty() || pod.generation() == old.generation() {
+            return Ok(());
+        }
+        let mut needed = needed_features(&pod["spec"], &old["spec"]);
+        if needed.is_empty() {
+            return Ok(());
+        }
+        let node = lister.get(WatchedResource::Nodes, name)?;
+        let node = node.ok_or_else(|| attributes.forbid(pod, format!("node {name:?} not found")))?;
+        needed.retain(|feature| {
+            !node.texts_at(&["status", "declaredFeatures"]).any(|declared| declared == *feature)
+        });
+        if needed.is_empty() {
+            return Ok(());
+        }
+        let features = needed.join(", ");
+        Err(attributes.forbid(
+            pod,
+            format!("pod update requires features {features} which are not available on node {name:?}"),
+        ))
+    }
+}
+
+fn needed_features(spec: &Value, old: &Value) -> Vec<&'static str> {
+    let is_resized = |now: &Value, before: &Value| {
+        ["requests", "limits"]
+            .into_iter()
+            .any(|list| quantities(&now["resources"][list]) != quantities(&before["resources"][list]))
+    };
+    let mut init = spec.items_at(&["initContainers"]).iter().zip(old.items_at(&["initContainers"]));
+    let resizes_init =
+        init.any(|(now, before)| before.text_at(&["restartPolicy"]) != "Always" && is_resized(now, before));
+    let features = [
+        ("InPlacePodLevelResourcesVerticalScaling", is_resized(spec, old)),
+        ("InPlacePodVerticalScalingInitContainers", resizes_init),
+    ];
+    features.into_iter().filter_map(|(name, is_needed)| is_needed.then_some(name)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{FakeLister, TestRequest};
+
+    #[test]
+    fn resize_of_the_whole_pod_needs_the_feature() {
+        let pod = |cpu: u8| {
+            format!(
+                r#"{{"metadata":{{"name":"p","generation":{cpu}}},"spec":{{"nodeName":"n","resources":{{"limits":{{"cpu":"{cpu}"}}}}}}}}"#
+            )
+        };
+        let resize = |features: &str| {
+            let node =
+                format!(r#"{{"metadata":{{"name":"n"}},"status":{{"declaredFeatures":[{features}]}}}}"#);
+            let lister = FakeLister::default().with(WatchedResource::Nodes, &node);
+            TestRequest::update("v1/Pod", &pod(1), &pod(2))
+                .through("resize")
+                .validated(&NodeDeclaredFeatureValidator, &lister)
+        };
+        assert_eq!(resize(r#""InPlacePodLevelResourcesVerticalScaling""#), Ok(()));
+        assert!(
+            resize("")
+                .unwrap_err()
+                .ends_with(r#"InPlacePodLevelResourcesVerticalScaling which are not available on node "n""#)
+        );
+    }
+}

@@ -1,0 +1,97 @@
+//! DefaultTolerationSeconds: lets pods tolerate the taints `not-ready` and `unreachable` for a limited time, so that
+//! they are not evicted at once.
+
+use super::TOLERATIONS;
+use crate::{Attributes, Lister, Mutates, Operation, Rejection};
+use pintle_catalog::fields::set_at;
+use pintle_config::AdmissionConfig;
+use pintle_meta::Value;
+
+/// Taint effect that evicts pods.
+const NO_EXECUTE: &str = "NoExecute";
+
+/// DefaultTolerationSeconds plugin.
+#[derive(Debug)]
+pub(crate) struct DefaultTolerationSeconds {
+    /// Tolerations by the key of their taint.
+    tolerations: [(&'static str, Value); 2],
+}
+
+impl DefaultTolerationSeconds {
+    pub(crate) fn new(config: &AdmissionConfig) -> DefaultTolerationSeconds {
+        let toleration = |key: &'static str, seconds: i64| {
+            let toleration = [
+                ("key", key.into()),
+                ("operator", "Exists".into()),
+                ("effect", NO_EXECUTE.into()),
+                ("tolerationSeconds", seconds.into()),
+            ];
+            (key, Value::from(toleration))
+        };
+        let tolerations = [
+            toleration("node.kubernetes.io/not-ready", config.not_ready_toleration_seconds),
+            toleration("node.kubernetes.io/unreachable", config.unreachable_toleration_seconds),
+        ];
+        DefaultTolerationSeconds { tolerations }
+    }
+}
+
+impl Mutates for DefaultTolerationSeconds {
+    fn mutate(&self, attributes: &Attributes<'_>, pod: &mut Value, _: &dyn Lister) -> Result<(), Rejection> {
+        let is_written = matches!(attributes.operation, Operation::Create | Operation::Update { .. });
+        if !is_written || !attributes.subresource.is_empty() {
+            return Ok(());
+        }
+        let have = pod.items_at(&TOLERATIONS);
+        let lacks = |(key, _): &&(&str, Value)| !have.iter().any(|toleration| covers(toleration, key));
+        let missing: Vec<Value> =
+            self.tolerations.iter().filter(lacks).map(|(_, toleration)| toleration.clone()).collect();
+        if !missing.is_empty() {
+            let all: Value = have.iter().cloned().chain(missing).collect();
+            set_at(attributes.schema, pod, &TOLERATIONS, all);
+        }
+        Ok(())
+    }
+}
+
+fn covers(toleration: &Value, taint: &str) -> bool {
+    let accepts = |member: &str, wanted: &str| {
+        let text = toleration.text_at(&[member]);
+        text.is_empty() || text == wanted
+    };
+    accepts("key", taint) && accepts("effect", NO_EXECUTE)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{FakeLister, TestRequest};
+
+    #[test]
+    fn missing_tolerations_are_added_with_default_seconds() {
+        let config = AdmissionConfig { not_ready_toleration_seconds: 5, ..AdmissionConfig::default() };
+        let plugin = DefaultTolerationSeconds::new(&config);
+        for (tolerations, wanted) in [
+            ("", "not-ready:5 unreachable:300"),
+            (r#"{"operator":"Exists"}"#, ":0"),
+            (r#"{"operator":"Exists","effect":"NoSchedule"}"#, ":0 not-ready:5 unreachable:300"),
+            (
+                r#"{"key":"node.kubernetes.io/unreachable","operator":"Exists","tolerationSeconds":7}"#,
+                "unreachable:7 not-ready:5",
+            ),
+        ] {
+            let request =
+                TestRequest::create("v1/Pod", &format!(r#"{{"spec":{{"tolerations":[{tolerations}]}}}}"#));
+            let pod = request.mutated(&plugin, &FakeLister::default()).unwrap();
+            let text = |toleration: &Value| {
+                let seconds = toleration["tolerationSeconds"].as_int().unwrap_or_default();
+                format!(
+                    "{}:{seconds}",
+                    toleration.text_at(&["key"]).trim_start_matches("node.kubernetes.io/")
+                )
+            };
+            let have: Vec<String> = pod.items_at(&TOLERATIONS).iter().map(text).collect();
+            assert_eq!(have.join(" "), wanted);
+        }
+    }
+}

@@ -1,0 +1,200 @@
+//! Priority: sets a pod's priority and preemption policy from its PriorityClass, and rejects a second default class.
+
+use crate::{Attributes, Lister, Mutates, Operation, Rejection, Validates, WatchedResource};
+use pintle_catalog::fields::set_at;
+use pintle_meta::{Object, Str, Value};
+use std::sync::Arc;
+
+const CLASS: [&str; 2] = ["spec", "priorityClassName"];
+const PRIORITY: [&str; 2] = ["spec", "priority"];
+const PREEMPTION: [&str; 2] = ["spec", "preemptionPolicy"];
+
+/// Priority of a pod without a class if there is no default class.
+const NONE: i64 = 0;
+/// Preemption policy of such a pod.
+const PREEMPT: &str = "PreemptLowerPriority";
+
+/// Priority plugin.
+#[derive(Debug)]
+pub(crate) struct Priority;
+
+impl Mutates for Priority {
+    fn mutate(
+        &self,
+        attributes: &Attributes<'_>,
+        pod: &mut Value,
+        lister: &dyn Lister,
+    ) -> Result<(), Rejection> {
+        if !attributes.is_about("", "pods") || !attributes.subresource.is_empty() {
+            return Ok(());
+        }
+        match attributes.operation {
+            Operation::Create => resolve(attributes, pod, lister),
+            Operation::Update { old } => {
+                [PRIORITY, PREEMPTION].iter().for_each(|path| keep(attributes, pod, old, path));
+                Ok(())
+            }
+            Operation::Delete { .. } | Operation::Connect => Ok(()),
+        }
+    }
+}
+
+/// Keeps the old value of a field that an update leaves out: a client that replaces a pod by its own manifest does not
+/// have the fields that admission set.
+fn keep(attributes: &Attributes<'_>, pod: &mut Value, old: &Value, path: &[&str]) {
+    let is_set = |value: &&Value| !value.is_null();
+    if pod.at(path).filter(is_set).is_none()
+        && let Some(value) = old.at(path).filter(is_set)
+    {
+        set_at(attributes.schema, pod, path, value.clone());
+    }
+}
+
+fn resolve(attributes: &Attributes<'_>, pod: &mut Value, lister: &dyn Lister) -> Result<(), Rejection> {
+    let name = pod.text_at(&CLASS);
+    let class = match name {
+        "" => default_class(lister)?,
+        name => match lister.get(WatchedResource::PriorityClasses, name)? {
+            None => {
+                let why = format!("no PriorityClass with name {name} was found");
+                return Err(attributes.forbid(pod, why));
+            }
+            found => found,
+        },
+    };
+    let value = class.as_ref().map_or(NONE, |class| class["value"].as_int().unwrap_or_default());
+    let policy = class.as_ref().map_or(PREEMPT, |class| class.text_at(&["preemptionPolicy"]));
+    if let Some(given) = pod.at(&PRIORITY).and_then(Value::as_int).filter(|given| *given != value) {
+        let why = format!(
+            "the integer value of priority ({given}) must not be provided in pod spec; priority admission controller \
+             computed {value} from the given PriorityClass name"
+        );
+        return Err(attributes.forbid(pod, why));
+    }
+    let given = pod.text_at(&PREEMPTION);
+    if !policy.is_empty() && !given.is_empty() && given != policy {
+        let why = format!(
+            "the string value of PreemptionPolicy ({given}) must not be provided in pod spec; priority admission \
+             controller computed {policy} from the given PriorityClass name"
+        );
+        return Err(attributes.forbid(pod, why));
+    }
+    if let Some(class) = class.as_ref().filter(|_| name.is_empty()) {
+        set_at(attributes.schema, pod, &CLASS, class.name());
+    }
+    set_at(attributes.schema, pod, &PRIORITY, value);
+    if !policy.is_empty() {
+        set_at(attributes.schema, pod, &PREEMPTION, Str::from(policy));
+    }
+    Ok(())
+}
+
+/// Default class: that of pods without a class. If several are marked as default, the one with the lowest value.
+fn default_class(lister: &dyn Lister) -> Result<Option<Arc<Value>>, Rejection> {
+    let classes = lister.all(WatchedResource::PriorityClasses)?.into_iter();
+    let defaults = classes.filter(|class| class["globalDefault"] == Value::Bool(true));
+    Ok(defaults.min_by_key(|class| class["value"].as_int().unwrap_or_default()))
+}
+
+impl Validates for Priority {
+    fn validate(
+        &self,
+        attributes: &Attributes<'_>,
+        object: &Value,
+        lister: &dyn Lister,
+    ) -> Result<(), Rejection> {
+        let is_written = matches!(attributes.operation, Operation::Create | Operation::Update { .. });
+        let is_class = attributes.is_about("scheduling.k8s.io", "priorityclasses");
+        if !is_class || !is_written || object["globalDefault"] != Value::Bool(true) {
+            return Ok(());
+        }
+        match default_class(lister)? {
+            Some(other) if attributes.is_create() || other.name() != object.name() => {
+                let name = other.name();
+                let why =
+                    format!("PriorityClass {name} is already marked as default. Only one default can exist");
+                Err(attributes.forbid(object, why))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{FakeLister, TestRequest};
+
+    fn classes() -> FakeLister {
+        FakeLister::default()
+            .with(
+                WatchedResource::PriorityClasses,
+                r#"{"metadata":{"name":"high"},"value":9,"preemptionPolicy":"Never"}"#,
+            )
+            .with(
+                WatchedResource::PriorityClasses,
+                r#"{"metadata":{"name":"low"},"value":3,"preemptionPolicy":"PreemptLowerPriority","globalDefault":true}"#,
+            )
+    }
+
+    fn resolved(lister: &FakeLister, spec: &str) -> Result<(String, i64, String), String> {
+        let pod =
+            TestRequest::create("v1/Pod", &format!(r#"{{"metadata":{{"name":"p"}},"spec":{{{spec}}}}}"#));
+        let pod = pod.mutated(&Priority, lister)?;
+        let text = |path: &[&str]| pod.text_at(path).to_owned();
+        Ok((text(&CLASS), pod.at(&PRIORITY).and_then(Value::as_int).unwrap(), text(&PREEMPTION)))
+    }
+
+    #[test]
+    fn create_sets_priority_and_policy_from_class() {
+        let made = |class: &str, value, policy: &str| Ok((class.to_owned(), value, policy.to_owned()));
+        assert_eq!(resolved(&FakeLister::default(), ""), made("", 0, PREEMPT));
+        assert_eq!(resolved(&classes(), ""), made("low", 3, PREEMPT));
+        assert_eq!(
+            resolved(&classes(), r#""priorityClassName":"high","priority":9"#),
+            made("high", 9, "Never")
+        );
+        for (spec, why) in [
+            (r#""priorityClassName":"x""#, "no PriorityClass with name x was found"),
+            (
+                r#""priority":1"#,
+                "the integer value of priority (1) must not be provided in pod spec; priority admission controller \
+                 computed 3 from the given PriorityClass name",
+            ),
+            (
+                r#""preemptionPolicy":"Never""#,
+                "the string value of PreemptionPolicy (Never) must not be provided in pod spec; priority admission \
+                 controller computed PreemptLowerPriority from the given PriorityClass name",
+            ),
+        ] {
+            assert_eq!(resolved(&classes(), spec), Err(format!("pods \"p\" is forbidden: {why}")));
+        }
+    }
+
+    #[test]
+    fn update_without_priority_keeps_it() {
+        let old = r#"{"spec":{"priority":9,"preemptionPolicy":"Never"}}"#;
+        let made =
+            |pod| TestRequest::update("v1/Pod", old, pod).mutated(&Priority, &FakeLister::default()).unwrap();
+        let pod = made(r#"{"spec":{}}"#);
+        assert_eq!((&pod["spec"]["priority"], pod.text_at(&PREEMPTION)), (&Value::Int(9), "Never"));
+        assert_eq!(made(r#"{"spec":{"priority":1}}"#)["spec"]["priority"], Value::Int(1));
+    }
+
+    #[test]
+    fn second_default_class_is_rejected() {
+        const KIND: &str = "scheduling.k8s.io/v1/PriorityClass";
+        let class = |name: &str| format!(r#"{{"metadata":{{"name":"{name}"}},"globalDefault":true}}"#);
+        let words = |name: &str| {
+            format!(
+                "priorityclasses.scheduling.k8s.io \"{name}\" is forbidden: PriorityClass low is already marked as \
+                 default. Only one default can exist"
+            )
+        };
+        let rejected = |request: TestRequest| request.validated(&Priority, &classes());
+        assert_eq!(rejected(TestRequest::create(KIND, &class("new"))), Err(words("new")));
+        assert_eq!(rejected(TestRequest::update(KIND, &class("high"), &class("high"))), Err(words("high")));
+        assert_eq!(rejected(TestRequest::update(KIND, &class("low"), &class("low"))), Ok(()));
+        assert_eq!(rejected(TestRequest::create(KIND, r#"{"metadata":{"name":"new"}}"#)), Ok(()));
+    }
+}

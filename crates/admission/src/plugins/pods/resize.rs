@@ -1,0 +1,114 @@
+//! PodResizeValidator: rejects a resize of a scheduled pod to more than its node's allocatable resources.
+
+use crate::plugins::amounts::Amounts;
+use crate::{Attributes, Lister, Operation, Rejection, Validates, WatchedResource};
+use pintle_catalog::amounts::quantities;
+use pintle_meta::field::go_quote;
+use pintle_meta::status::Cause;
+use pintle_meta::{Object, Quantity, Value};
+
+/// Node label with the operating system.
+const SYSTEM: &str = "kubernetes.io/os";
+
+/// PodResizeValidator plugin.
+#[derive(Debug)]
+pub(crate) struct PodResizeValidator;
+
+impl Validates for PodResizeValidator {
+    fn validate(
+        &self,
+        attributes: &Attributes<'_>,
+        pod: &Value,
+        lister: &dyn Lister,
+    ) -> Result<(), Rejection> {
+        let Operation::Update { old } = attributes.operation else { return Ok(()) };
+        let name = pod.text_at(&["spec", "nodeName"]);
+        // The generation changes only when the resize changes the spec.
+        if attributes.subresource != "resize" || name.is_empty() || old.generation() == pod.generation() {
+            return Ok(());
+        }
+        let Some(node) = lister.get(WatchedResource::Nodes, name)? else {
+            return Err(attributes.forbid(pod, format!("node {} not found", go_quote(name))));
+        };
+        let system = node.labels().and_then(|labels| labels.get(SYSTEM)?.as_str()).unwrap_or("linux");
+        if system != "linux" {
+            let (name, system) = (go_quote(name), go_quote(system));
+            let why = format!("pod resize is only supported on linux nodes, node {name} is {system}");
+            return Err(because(attributes.forbid(pod, why), "UnsupportedPlatform"));
+        }
+        let lacking = lacking(pod, &node);
+        if lacking.is_empty() {
+            return Ok(());
+        }
+        let why = format!("node didn't have enough allocatable resources: {}", lacking.join("; "));
+        Err(because(attributes.forbid(pod, why), "NodeCapacity"))
+    }
+}
+
+/// Messages for the resources of which the pod requests more than the node's allocatable amount.
+fn lacking(pod: &Value, node: &Value) -> Vec<String> {
+    let (requests, overhead) = (Amounts::of_pod(pod).requests, quantities(&pod["spec"]["overhead"]));
+    let allocatable = quantities(&node["status"]["allocatable"]);
+    let lacks = |resource: &str, number: fn(&Quantity) -> i64| {
+        let mut requested = requests.get(resource).cloned().unwrap_or_default();
+        overhead.get(resource).into_iter().for_each(|more| requested.add(more));
+        let most = allocatable.get(resource).cloned().unwrap_or_default();
+        let (needed, have) = (number(&requested), number(&most));
+        (requested > most).then(|| format!("{resource}, requested: {needed}, allocatable: {have}"))
+    };
+    [lacks("cpu", Quantity::milli_value), lacks("memory", Quantity::value)].into_iter().flatten().collect()
+}
+
+/// Adds a machine-readable cause to the rejection.
+fn because(mut rejection: Rejection, reason: &str) -> Rejection {
+    let cause = Cause { reason: reason.into(), message: String::new(), field: String::new() };
+    rejection.status.details.get_or_insert_default().causes.push(cause);
+    rejection
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{FakeLister, TestRequest};
+
+    #[test]
+    fn resize_beyond_allocatable_is_rejected() {
+        let lister = FakeLister::default()
+            .with(
+                WatchedResource::Nodes,
+                r#"{"metadata":{"name":"n"},"status":{"allocatable":{"cpu":"2","memory":"1Ki"}}}"#,
+            )
+            .with(
+                WatchedResource::Nodes,
+                r#"{"metadata":{"name":"w","labels":{"kubernetes.io/os":"windows"}}}"#,
+            );
+        let pod = |generation: i64, node: &str, requests: &str| {
+            format!(
+                r#"{{"metadata":{{"name":"p","generation":{generation}}},"spec":{{"nodeName":"{node}","overhead":{{"cpu":"500m"}},
+                    "containers":[{{"name":"c","resources":{{"requests":{{{requests}}}}}}}]}}}}"#
+            )
+        };
+        let large = r#""cpu":"1600m","memory":"2Ki""#;
+        for (generation, node, requests, wanted) in [
+            (2, "n", r#""cpu":"1500m","memory":"1Ki""#, None),
+            (1, "n", large, None),
+            (2, "", large, None),
+            (
+                2,
+                "n",
+                large,
+                Some(
+                    "node didn't have enough allocatable resources: cpu, requested: 2100, allocatable: 2000; memory, \
+                     requested: 2048, allocatable: 1024",
+                ),
+            ),
+            (2, "w", "", Some("pod resize is only supported on linux nodes, node \"w\" is \"windows\"")),
+            (2, "x", "", Some("node \"x\" not found")),
+        ] {
+            let request = TestRequest::update("v1/Pod", &pod(1, node, ""), &pod(generation, node, requests));
+            let rejected = request.through("resize").validated(&PodResizeValidator, &lister);
+            let wanted = wanted.map_or(Ok(()), |why| Err(format!("pods \"p\" is forbidden: {why}")));
+            assert_eq!(rejected, wanted, "{generation} {node}");
+        }
+    }
+}

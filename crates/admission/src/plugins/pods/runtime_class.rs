@@ -1,0 +1,184 @@
+//! RuntimeClass: sets a pod's overhead, node selector and tolerations from its RuntimeClass.
+
+use super::{TOLERATIONS, tolerations};
+use crate::{Attributes, Lister, Mutates, Rejection, Validates, WatchedResource};
+use pintle_catalog::fields::set_at;
+use pintle_meta::{Map, Quantity, Str, Value};
+use std::sync::Arc;
+
+const OVERHEAD: [&str; 2] = ["spec", "overhead"];
+const NODE_SELECTOR: [&str; 2] = ["spec", "nodeSelector"];
+const OTHER_OVERHEAD: &str = "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead";
+
+/// RuntimeClass plugin.
+#[derive(Debug)]
+pub(crate) struct RuntimeClass;
+
+impl Mutates for RuntimeClass {
+    fn mutate(
+        &self,
+        attributes: &Attributes<'_>,
+        pod: &mut Value,
+        lister: &dyn Lister,
+    ) -> Result<(), Rejection> {
+        let Some(class) = class_of(attributes, pod, lister)? else { return Ok(()) };
+        if let Some(overhead) = overhead_of(&class) {
+            if pod.at(&OVERHEAD).is_some_and(|have| !have.is_null() && !are_equal(have, overhead)) {
+                return Err(attributes.forbid(pod, OTHER_OVERHEAD));
+            }
+            if !overhead.is_empty() {
+                set_at(attributes.schema, pod, &OVERHEAD, overhead.clone());
+            }
+        }
+        match class.get("scheduling").filter(|scheduling| !scheduling.is_null()) {
+            Some(scheduling) => schedule(attributes, pod, scheduling),
+            None => Ok(()),
+        }
+    }
+}
+
+impl Validates for RuntimeClass {
+    fn validate(
+        &self,
+        attributes: &Attributes<'_>,
+        pod: &Value,
+        lister: &dyn Lister,
+    ) -> Result<(), Rejection> {
+        if !attributes.is_create() || !attributes.subresource.is_empty() {
+            return Ok(());
+        }
+        let class = class_of(attributes, pod, lister)?;
+        let have = pod.at(&OVERHEAD).unwrap_or(&Value::Null);
+        match class.as_deref().and_then(overhead_of) {
+            Some(overhead) if !are_equal(have, overhead) => Err(attributes.forbid(pod, OTHER_OVERHEAD)),
+            None if !have.is_null() => {
+                let why =
+                    "pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead";
+                Err(attributes.forbid(pod, why))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// RuntimeClass of a new pod.
+fn class_of(
+    attributes: &Attributes<'_>,
+    pod: &Value,
+    lister: &dyn Lister,
+) -> Result<Option<Arc<Value>>, Rejection> {
+    let name = pod.at(&["spec", "runtimeClassName"]).and_then(Value::as_str);
+    let is_new = attributes.is_create() && attributes.subresource.is_empty();
+    let Some(name) = name.filter(|_| is_new) else { return Ok(None) };
+    match lister.get(WatchedResource::RuntimeClasses, name)? {
+        None => Err(attributes.forbid(pod, format!("pod rejected: RuntimeClass {name:?} not found"))),
+        found => Ok(found),
+    }
+}
+
+/// Overhead for each pod of the class; `None` if the class defines none.
+fn overhead_of(class: &Value) -> Option<&Value> {
+    let overhead = class.get("overhead").filter(|overhead| !overhead.is_null())?;
+    Some(overhead.get("podFixed").unwrap_or(&Value::Null))
+}
+
+/// Whether two resource lists have the same resources with equal quantities.
+fn are_equal(one: &Value, other: &Value) -> bool {
+    let amount = |value: &Value| Quantity::from_value(value).ok();
+    match (one.as_map(), other.as_map()) {
+        (Some(one), Some(other)) => {
+            let has = |(name, value): (&Str, &Value)| {
+                other.get(name).is_some_and(|had| amount(had) == amount(value))
+            };
+            one.len() == other.len() && one.iter().all(has)
+        }
+        _ => one.is_empty() && other.is_empty(),
+    }
+}
+
+fn schedule(attributes: &Attributes<'_>, pod: &mut Value, scheduling: &Value) -> Result<(), Rejection> {
+    if let Some(selector) = scheduling.get("nodeSelector").and_then(Value::as_map) {
+        let own = pod.at(&NODE_SELECTOR).and_then(Value::as_map);
+        let other =
+            |(key, value): &(&Str, &Value)| own.and_then(|own| own.get(key)).is_some_and(|own| own != *value);
+        if let Some((key, value)) = selector.iter().find(other) {
+            let (wanted, have) = (text(value), own.and_then(|own| own.get(key)).map_or("", text));
+            let why = format!(
+                "conflict: runtimeClass.scheduling.nodeSelector[{key}] = {wanted}; pod.spec.nodeSelector[{key}] = {have}"
+            );
+            return Err(attributes.forbid(pod, why));
+        }
+        let mut merged: Map = own.cloned().unwrap_or_default();
+        merged.extend(selector.iter().map(|(key, value)| (key.clone(), value.clone())));
+        merged.sort();
+        if !merged.is_empty() {
+            set_at(attributes.schema, pod, &NODE_SELECTOR, merged);
+        }
+    }
+    let merged = tolerations::merged(pod.items_at(&TOLERATIONS), scheduling.items_at(&["tolerations"]));
+    if !merged.is_empty() {
+        set_at(attributes.schema, pod, &TOLERATIONS, merged);
+    }
+    Ok(())
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{FakeLister, TestRequest};
+
+    fn classes() -> FakeLister {
+        FakeLister::default()
+            .with(
+                WatchedResource::RuntimeClasses,
+                r#"{"metadata":{"name":"r"},"overhead":{"podFixed":{"cpu":"100m"}},
+                    "scheduling":{"nodeSelector":{"b":"1"},"tolerations":[{"key":"k","operator":"Exists"}]}}"#,
+            )
+            .with(WatchedResource::RuntimeClasses, r#"{"metadata":{"name":"plain"}}"#)
+    }
+
+    fn request(spec: &str) -> TestRequest {
+        TestRequest::create("v1/Pod", &format!(r#"{{"metadata":{{"name":"p"}},"spec":{{{spec}}}}}"#))
+    }
+
+    #[test]
+    fn create_merges_overhead_and_scheduling_of_class() {
+        let own = r#""runtimeClassName":"r","overhead":{"cpu":"0.1"},"nodeSelector":{"c":"2"},"tolerations":[{"key":"k"}]"#;
+        let pod = request(own).mutated(&RuntimeClass, &classes()).unwrap();
+        let wanted = r#"{"overhead":{"cpu":"100m"},"nodeSelector":{"b":"1","c":"2"},"tolerations":[{"key":"k","operator":"Exists"}]}"#;
+        let wanted = pintle_meta::value::parse(wanted.as_bytes()).unwrap();
+        for member in ["overhead", "nodeSelector", "tolerations"] {
+            assert_eq!(pod["spec"][member], wanted[member]);
+        }
+    }
+
+    #[test]
+    fn conflicts_with_class_are_rejected() {
+        let unequal = "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead";
+        let unfounded = "pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead";
+        let forbidden = |why: &str| Err(format!("pods \"p\" is forbidden: {why}"));
+        for (spec, why) in [
+            (r#""runtimeClassName":"r","overhead":{"cpu":"1"}"#, unequal),
+            (r#""runtimeClassName":"x""#, "pod rejected: RuntimeClass \"x\" not found"),
+            (
+                r#""runtimeClassName":"r","nodeSelector":{"b":"2"}"#,
+                "conflict: runtimeClass.scheduling.nodeSelector[b] = 1; pod.spec.nodeSelector[b] = 2",
+            ),
+        ] {
+            assert_eq!(request(spec).mutated(&RuntimeClass, &classes()).map(drop), forbidden(why));
+        }
+        for (spec, wanted) in [
+            (r#""runtimeClassName":"r""#, forbidden(unequal)),
+            (r#""runtimeClassName":"plain","overhead":{"cpu":"1"}"#, forbidden(unfounded)),
+            (r#""overhead":{"cpu":"1"}"#, forbidden(unfounded)),
+            (r#""runtimeClassName":"r","overhead":{"cpu":"100m"}"#, Ok(())),
+            (r#""runtimeClassName":"plain""#, Ok(())),
+        ] {
+            assert_eq!(request(spec).validated(&RuntimeClass, &classes()), wanted, "{spec}");
+        }
+    }
+}

@@ -1,0 +1,159 @@
+//! PodTolerationRestriction: gives pods the default tolerations of their namespace, and limits which ones they may have.
+
+use super::{TOLERATIONS, tolerations};
+use crate::configuration_file::PluginSettings;
+use crate::plugins::namespace_lifecycle::namespace_of;
+use crate::{Attributes, Lister, Mutates, Rejection, Validates};
+use pintle_catalog::fields::{canonical_names, definition, set_at};
+use pintle_catalog::quality_of_service;
+use pintle_config::ConfigurationKind;
+use pintle_meta::value::parse;
+use pintle_meta::{Status, Value};
+use pintle_schema::decode;
+
+const KIND: ConfigurationKind = ConfigurationKind {
+    group: "podtolerationrestriction.admission.k8s.io",
+    versions: &["v1alpha1"],
+    kind: "Configuration",
+};
+const TOLERATION: &str = "io.k8s.api.core.v1.Toleration";
+const DEFAULTS: &str = "scheduler.alpha.kubernetes.io/defaultTolerations";
+const ALLOWED: &str = "scheduler.alpha.kubernetes.io/tolerationsWhitelist";
+
+/// PodTolerationRestriction plugin, with the lists for namespaces that have no annotations.
+#[derive(Debug)]
+pub(crate) struct PodTolerationRestriction {
+    defaults: Vec<Value>,
+    allowed: Vec<Value>,
+}
+
+impl PodTolerationRestriction {
+    pub(crate) fn new(settings: &PluginSettings<'_>) -> Result<PodTolerationRestriction, String> {
+        let configuration = settings.decode_leniently(KIND, "PodTolerationRestrictionConfiguration")?;
+        let read = |field: &str| {
+            let ignore = |error: &str| settings.warn(&format!("toleration in {field}: {error}"));
+            decoded(&configuration[field], ignore).map_err(|error| format!("{field}: {error}"))
+        };
+        Ok(PodTolerationRestriction { defaults: read("default")?, allowed: read("whitelist")? })
+    }
+}
+
+impl Mutates for PodTolerationRestriction {
+    fn mutate(
+        &self,
+        attributes: &Attributes<'_>,
+        pod: &mut Value,
+        lister: &dyn Lister,
+    ) -> Result<(), Rejection> {
+        if !attributes.writes_object() {
+            return Ok(());
+        }
+        let mut added = Vec::new();
+        if attributes.is_create() {
+            added = of_namespace(attributes, lister, DEFAULTS)?.unwrap_or_else(|| self.defaults.clone());
+        }
+        if quality_of_service(pod) != "BestEffort" {
+            added.push(tolerations::of_no_schedule("node.kubernetes.io/memory-pressure"));
+        }
+        if !added.is_empty() {
+            let merged = tolerations::merged(pod.items_at(&TOLERATIONS), &added);
+            set_at(attributes.schema, pod, &TOLERATIONS, merged);
+        }
+        self.validate(attributes, pod, lister)
+    }
+}
+
+impl Validates for PodTolerationRestriction {
+    fn validate(
+        &self,
+        attributes: &Attributes<'_>,
+        pod: &Value,
+        lister: &dyn Lister,
+    ) -> Result<(), Rejection> {
+        let present = pod.items_at(&TOLERATIONS);
+        if !attributes.writes_object() || present.is_empty() {
+            return Ok(());
+        }
+        let own = of_namespace(attributes, lister, ALLOWED)?;
+        let (allowed, scope) = own.as_ref().map_or((&self.allowed, "cluster"), |own| (own, "namespace"));
+        let is_allowed = |toleration| allowed.iter().any(|wide| tolerations::includes(wide, toleration));
+        if allowed.is_empty() || present.iter().all(is_allowed) {
+            return Ok(());
+        }
+        let why = format!(
+            "pod tolerations (possibly merged with namespace default tolerations) conflict with its {scope} whitelist"
+        );
+        Err(Status::unclassified(why).into())
+    }
+}
+
+/// Tolerations in an annotation of the namespace, if it has the annotation.
+fn of_namespace(
+    attributes: &Attributes<'_>,
+    lister: &dyn Lister,
+    key: &str,
+) -> Result<Option<Vec<Value>>, Rejection> {
+    let namespace = namespace_of(attributes, lister)?;
+    let listed = namespace
+        .at(&["metadata", "annotations", key])
+        .and_then(Value::as_str)
+        .map(of_annotation)
+        .transpose();
+    listed.map_err(|error| Status::unclassified(format!("annotation {key} of the namespace: {error}")).into())
+}
+
+/// Unlike in the settings, names of fields may have any case. Without its key, a toleration would match all
+/// taints.
+///
+/// Upstream: podtolerationrestriction.extractNSTolerations
+fn of_annotation(text: &str) -> Result<Vec<Value>, String> {
+    if text.is_empty() {
+        return Ok(Vec::new());
+    }
+
+    let mut list = parse(text.as_bytes()).map_err(|error| error.to_string())?;
+    if let Value::List(items) = &mut list {
+        list = items.take().map(|item| canonical_names(item, definition(TOLERATION))).collect();
+    }
+    decoded(&list, |_| {})
+}
+
+/// Decodes a list of tolerations, and passes the errors about unknown fields to `ignore`.
+fn decoded(list: &Value, ignore: impl Fn(&str)) -> Result<Vec<Value>, String> {
+    if !matches!(list, Value::List(_) | Value::Null) {
+        return Err("must be a list of tolerations".to_owned());
+    }
+
+    let schema = definition(TOLERATION);
+    let mut tolerations = Vec::new();
+    for item in list.items_at(&[]) {
+        let decoded = decode::value(item.clone(), schema).map_err(|error| error.to_string())?;
+        for error in &decoded.strict {
+            ignore(error);
+        }
+        tolerations.push(decoded.value);
+    }
+    Ok(tolerations)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::WatchedResource;
+    use crate::testing::{FakeLister, TestRequest};
+
+    #[test]
+    fn fields_in_annotations_may_have_any_case() {
+        let allowed = r#"[{"Key":"a","operator":"Exists"},{"KEY":"b","Operator":"Exists"}]"#;
+        let namespace =
+            format!(r#"{{"metadata":{{"name":"ns","annotations":{{"{ALLOWED}":{allowed:?}}}}}}}"#);
+        let lister = FakeLister::default().with(WatchedResource::Namespaces, &namespace);
+        let plugin = PodTolerationRestriction { defaults: Vec::new(), allowed: Vec::new() };
+
+        for (key, is_allowed) in [("a", true), ("b", true), ("c", false)] {
+            let pod = format!(r#"{{"spec":{{"tolerations":[{{"key":"{key}","operator":"Exists"}}]}}}}"#);
+            let result = TestRequest::create("v1/Pod", &pod).validated(&plugin, &lister);
+            assert_eq!(result.is_ok(), is_allowed, "{key}: {result:?}");
+        }
+    }
+}

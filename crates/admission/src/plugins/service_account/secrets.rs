@@ -1,0 +1,95 @@
+//! Secrets that a pod references. A ServiceAccount can restrict its pods to the secrets that it lists.
+
+use crate::{Attributes, Rejection};
+use pintle_meta::{Object, Status, Value};
+use std::collections::HashSet;
+
+/// Annotation of a ServiceAccount that restricts its pods to the secrets that it lists.
+const ENFORCE: &str = "kubernetes.io/enforce-mountable-secrets";
+/// Container lists of a pod, and the word for one container in errors.
+const CONTAINERS: [(&str, &str); 2] = [("initContainers", "init container"), ("containers", "container")];
+
+/// Checks the secrets of a new pod.
+///
+/// # Errors
+/// 403 for the first secret that the account does not list.
+pub(super) fn check(attributes: &Attributes<'_>, pod: &Value, account: &Value) -> Result<(), Rejection> {
+    if !is_enforced(account) {
+        return Ok(());
+    }
+    let volumes = pod.items_at(&["spec", "volumes"]).iter();
+    let volumes =
+        volumes.filter_map(|volume| volume.get("secret").filter(|secret| !secret.is_null())).map(|secret| {
+            let name = secret.text_at(&["secretName"]);
+            (name, format!("volume with secret.secretName=\"{name}\""))
+        });
+    let containers = CONTAINERS.iter().flat_map(|(list, kind)| {
+        pod.items_at(&["spec", list]).iter().flat_map(move |container| named_by(container, kind))
+    });
+    let why = unlisted(volumes.chain(containers), account).or_else(|| unlisted_pull_secret(pod, account));
+    why.map_or(Ok(()), |why| Err(attributes.forbid(pod, why)))
+}
+
+/// Checks the secrets of ephemeral containers.
+///
+/// # Errors
+/// Unclassified, as in kube-apiserver, for the first secret that the account does not list.
+pub(super) fn check_ephemeral(pod: &Value, account: &Value) -> Result<(), Rejection> {
+    if !is_enforced(account) {
+        return Ok(());
+    }
+    let containers = pod.items_at(&["spec", "ephemeralContainers"]).iter();
+    let named = containers.flat_map(|container| named_by(container, "ephemeral container"));
+    unlisted(named, account).map_or(Ok(()), |why| Err(Status::unclassified(why).into()))
+}
+
+fn is_enforced(account: &Value) -> bool {
+    let enforced = account.annotations().and_then(|annotations| annotations.get(ENFORCE));
+    // The values that Go's strconv.ParseBool reads as true.
+    matches!(enforced.and_then(Value::as_str), Some("1" | "t" | "T" | "true" | "TRUE" | "True"))
+}
+
+/// Secrets that a container's environment references, each with its location for errors.
+fn named_by<'a>(container: &'a Value, kind: &'a str) -> impl Iterator<Item = (&'a str, String)> {
+    let own = container.text_at(&["name"]);
+    let variables = container.items_at(&["env"]).iter().filter_map(move |variable| {
+        let secret = secret_at(variable, &["valueFrom", "secretKeyRef"])?;
+        let name = variable.text_at(&["name"]);
+        let location = format!("{kind} {own} with envVar {name} referencing secret.secretName=\"{secret}\"");
+        Some((secret, location))
+    });
+    let whole = container.items_at(&["envFrom"]).iter().filter_map(move |from| {
+        let secret = secret_at(from, &["secretRef"])?;
+        Some((secret, format!("{kind} {own} with envFrom referencing secret.secretName=\"{secret}\"")))
+    });
+    variables.chain(whole)
+}
+
+fn secret_at<'a>(object: &'a Value, path: &[&str]) -> Option<&'a str> {
+    object.at(path).filter(|reference| !reference.is_null()).map(|reference| reference.text_at(&["name"]))
+}
+
+fn unlisted<'a>(mut named: impl Iterator<Item = (&'a str, String)>, account: &Value) -> Option<String> {
+    let referenced = referenced(account, "secrets");
+    let (_, location) = named.find(|(secret, _)| !referenced.contains(secret))?;
+    let account = account.name();
+    Some(format!(
+        "{location} is not allowed because service account {account} does not reference that secret"
+    ))
+}
+
+fn unlisted_pull_secret(pod: &Value, account: &Value) -> Option<String> {
+    let names = pod.items_at(&["spec", "imagePullSecrets"]).iter().map(|secret| secret.text_at(&["name"]));
+    let referenced = referenced(account, "imagePullSecrets");
+    let (at, name) = names.enumerate().find(|(_, name)| !referenced.contains(name))?;
+    let account = account.name();
+    Some(format!(
+        "imagePullSecrets[{at}].name=\"{name}\" is not allowed because service account {account} does not reference \
+         that imagePullSecret"
+    ))
+}
+
+/// The names of the secrets in one of the service account's lists. Both this list and the pod's can be long.
+fn referenced<'a>(account: &'a Value, list: &str) -> HashSet<&'a str> {
+    account.items_at(&[list]).iter().map(|secret| secret.text_at(&["name"])).collect()
+}

@@ -1,0 +1,58 @@
+//! StorageObjectInUseProtection: adds a finalizer to new volumes, claims and VolumeAttributesClasses, so that they are
+//! deleted only after their controller finds them unused.
+
+use crate::{Attributes, Lister, Mutates, Rejection};
+use pintle_catalog::fields::set_at;
+use pintle_meta::{Object, Value};
+
+/// The finalizer of each resource.
+const FINALIZERS: [(&str, &str); 3] = [
+    ("persistentvolumes", "kubernetes.io/pv-protection"),
+    ("persistentvolumeclaims", "kubernetes.io/pvc-protection"),
+    ("volumeattributesclasses", "kubernetes.io/vac-protection"),
+];
+
+/// StorageObjectInUseProtection plugin.
+#[derive(Debug)]
+pub(crate) struct StorageObjectInUseProtection;
+
+impl Mutates for StorageObjectInUseProtection {
+    fn mutate(
+        &self,
+        attributes: &Attributes<'_>,
+        object: &mut Value,
+        _: &dyn Lister,
+    ) -> Result<(), Rejection> {
+        if !attributes.is_create() || !attributes.subresource.is_empty() {
+            return Ok(());
+        }
+        let own = FINALIZERS.iter().find(|(plural, _)| attributes.resource.resource == *plural);
+        if let Some((_, finalizer)) = own
+            && !object.finalizers().any(|have| have == *finalizer)
+        {
+            let all: Value = object.finalizers().chain([*finalizer]).map(Value::from).collect();
+            set_at(attributes.schema, object, &["metadata", "finalizers"], all);
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{FakeLister, TestRequest};
+
+    #[test]
+    fn create_adds_finalizer_once() {
+        for (kind, had, wanted) in [
+            ("v1/PersistentVolume", "", "kubernetes.io/pv-protection"),
+            ("v1/PersistentVolumeClaim", r#""a/b""#, "a/b kubernetes.io/pvc-protection"),
+            ("v1/PersistentVolumeClaim", r#""kubernetes.io/pvc-protection""#, "kubernetes.io/pvc-protection"),
+            ("storage.k8s.io/v1/VolumeAttributesClass", "", "kubernetes.io/vac-protection"),
+        ] {
+            let request = TestRequest::create(kind, &format!(r#"{{"metadata":{{"finalizers":[{had}]}}}}"#));
+            let made = request.mutated(&StorageObjectInUseProtection, &FakeLister::default()).unwrap();
+            assert_eq!(made.finalizers().collect::<Vec<_>>().join(" "), wanted);
+        }
+    }
+}

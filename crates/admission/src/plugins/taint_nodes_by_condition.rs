@@ -1,0 +1,61 @@
+//! TaintNodesByCondition: taints new nodes as not ready, so that no pod is scheduled to them before they are.
+
+use super::with_item;
+use crate::{Attributes, Lister, Mutates, Rejection};
+use pintle_catalog::fields::set_at;
+use pintle_meta::Value;
+
+/// Key of the taint. The node lifecycle controller removes it.
+const NOT_READY: &str = "node.kubernetes.io/not-ready";
+/// Effect of the taint.
+const NO_SCHEDULE: &str = "NoSchedule";
+const TAINTS: [&str; 2] = ["spec", "taints"];
+
+/// TaintNodesByCondition plugin.
+#[derive(Debug)]
+pub(crate) struct TaintNodesByCondition {
+    taint: Value,
+}
+
+impl TaintNodesByCondition {
+    pub(crate) fn new() -> TaintNodesByCondition {
+        let taint = Value::from([("key", NOT_READY.into()), ("effect", NO_SCHEDULE.into())]);
+        TaintNodesByCondition { taint }
+    }
+}
+
+impl Mutates for TaintNodesByCondition {
+    fn mutate(&self, attributes: &Attributes<'_>, node: &mut Value, _: &dyn Lister) -> Result<(), Rejection> {
+        if !attributes.is_create() || !attributes.subresource.is_empty() {
+            return Ok(());
+        }
+        let is_it =
+            |taint: &Value| taint.text_at(&["key"]) == NOT_READY && taint.text_at(&["effect"]) == NO_SCHEDULE;
+        if !node.items_at(&TAINTS).iter().any(is_it) {
+            let taints = with_item(node, &TAINTS, self.taint.clone());
+            set_at(attributes.schema, node, &TAINTS, taints);
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{FakeLister, TestRequest};
+
+    #[test]
+    fn new_nodes_get_not_ready_taint() {
+        for (taints, wanted) in [
+            ("", r#"[{"key":"node.kubernetes.io/not-ready","effect":"NoSchedule"}]"#),
+            (
+                r#""taints":[{"key":"node.kubernetes.io/not-ready","value":"x","effect":"NoSchedule"}]"#,
+                r#"[{"key":"node.kubernetes.io/not-ready","value":"x","effect":"NoSchedule"}]"#,
+            ),
+        ] {
+            let request = TestRequest::create("v1/Node", &format!(r#"{{"spec":{{{taints}}}}}"#));
+            let node = request.mutated(&TaintNodesByCondition::new(), &FakeLister::default()).unwrap();
+            assert_eq!(node["spec"]["taints"], pintle_meta::value::parse(wanted.as_bytes()).unwrap());
+        }
+    }
+}

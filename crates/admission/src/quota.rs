@@ -1,0 +1,269 @@
+//! The plugin ResourceQuota. Unlike in kube-apiserver, a write is charged in the transaction that stores its object, so a
+//! failed write charges nothing, and no number of API servers can pass a limit together.
+//!
+//! ```text
+//! validating admission: QuotaCharge > commit: reserve > QuotaReservation > transaction > committed
+//!                                                             ^------ conflict: recharge
+//! ```
+
+use super::configuration_file::PluginSettings;
+use super::{AdmissionRequest, Operation};
+use bytes::Bytes;
+use parking_lot::Mutex;
+use pintle_catalog::fields::set_at;
+use pintle_catalog::quota::{self, Change, ChargeError, Evaluator, LimitedResource};
+use pintle_config::{ConfigurationKind, Sources};
+use pintle_meta::{GroupResource, Object, Status, Str, Value};
+use pintle_resources::CachedResource;
+use pintle_schema::form;
+use pintle_storage::{Compare, Revision};
+use pintle_watchcache::{Freshness, WatchCache};
+use std::collections::HashMap;
+use std::sync::{Arc, Weak};
+use tokio::sync::{Mutex as Queue, OwnedMutexGuard};
+
+const KINDS: [ConfigurationKind; 2] = [
+    ConfigurationKind {
+        group: "apiserver.config.k8s.io",
+        versions: &["v1"],
+        kind: "ResourceQuotaConfiguration",
+    },
+    ConfigurationKind {
+        group: "resourcequota.admission.k8s.io",
+        versions: &["v1beta1", "v1alpha1"],
+        kind: "Configuration",
+    },
+];
+
+/// The quotas of all namespaces.
+#[derive(Debug)]
+pub(super) struct Quotas {
+    cached: CachedResource,
+    limited: Vec<LimitedResource>,
+    /// Writes that charge quotas wait for each other, by namespace: in parallel, all but one would fail. Each leaves the
+    /// quotas for the next one, because the watch cache does not have them yet.
+    queues: Mutex<HashMap<Str, Weak<Queue<NamespaceQuotas>>>>,
+}
+
+/// The quotas of one namespace at a revision.
+#[derive(Clone, Debug, Default)]
+struct NamespaceQuotas {
+    revision: Revision,
+    quotas: Vec<StoredQuota>,
+}
+
+/// A quota as it is stored.
+#[derive(Clone, Debug)]
+pub struct StoredQuota {
+    /// Its key.
+    pub key: Bytes,
+    /// Revision of its last write.
+    pub revision: Revision,
+    /// The object.
+    pub object: Arc<Value>,
+    /// Its stored bytes.
+    pub bytes: Bytes,
+}
+
+/// A write that quotas may count.
+#[derive(Clone, Debug)]
+pub struct QuotaCharge {
+    quotas: Arc<Quotas>,
+    namespace: Str,
+    resource: GroupResource,
+    change: Change,
+}
+
+/// A charge that the quotas have room for, as far as this server knows.
+#[derive(Debug)]
+pub struct QuotaReservation<'a> {
+    charge: &'a QuotaCharge,
+    snapshot: NamespaceQuotas,
+    /// Quotas with their new usage, by their position in `snapshot`.
+    charged: Vec<(usize, Value)>,
+    /// The place at the head of the queue; `None` as long as no quota is charged.
+    head: Option<OwnedMutexGuard<NamespaceQuotas>>,
+}
+
+impl Quotas {
+    pub(super) fn new(settings: &PluginSettings<'_>, cache: &WatchCache) -> Result<Quotas, String> {
+        let configuration = settings.decode(&KINDS, KINDS[0].kind)?;
+        let read = |(at, limited): (usize, &Value)| match limited.text_at(&["resource"]) {
+            "" => Err(format!("limitedResources[{at}].resource: Required value")),
+            resource => Ok(LimitedResource {
+                resource: GroupResource::new(limited.text_at(&["apiGroup"]), resource),
+                match_contains: limited.texts_at(&["matchContains"]).map(str::to_owned).collect(),
+                match_scopes: limited.items_at(&["matchScopes"]).to_vec(),
+            }),
+        };
+        let limited = configuration
+            .items_at(&["limitedResources"])
+            .iter()
+            .enumerate()
+            .map(read)
+            .collect::<Result<_, _>>()?;
+        Ok(Quotas {
+            cached: CachedResource::new(cache, "", "resourcequotas"),
+            limited,
+            queues: Mutex::default(),
+        })
+    }
+
+    /// `None` if no quota could count the request.
+    pub(super) fn charge_for(
+        self: &Arc<Self>,
+        request: &AdmissionRequest<'_>,
+        object: &Value,
+    ) -> Option<QuotaCharge> {
+        let attributes = &request.attributes;
+        let is_write = matches!(attributes.operation, Operation::Create | Operation::Update { .. });
+        if !is_write || attributes.namespace.is_empty() || request.endpoint.storage_prefix().is_none() {
+            return None;
+        }
+        let evaluator = Evaluator::of(&attributes.resource)?;
+        evaluator.handles(attributes.subresource, object, attributes.old()).then(|| QuotaCharge {
+            quotas: Arc::clone(self),
+            namespace: attributes.namespace.into(),
+            resource: attributes.resource.clone(),
+            change: Change {
+                evaluator,
+                object: object.clone(),
+                old: attributes.old().cloned(),
+                is_status: attributes.subresource == "status",
+                now_unix_seconds: Sources.unix_seconds(),
+            },
+        })
+    }
+
+    async fn read(&self, namespace: &str, freshness: Freshness) -> Result<NamespaceQuotas, Status> {
+        let listed = self.cached.list(namespace, freshness).await?;
+        let quotas = listed.iter().map(|entry| {
+            Ok(StoredQuota {
+                key: Bytes::copy_from_slice(entry.key()),
+                revision: entry.mod_revision(),
+                object: self.cached.object(entry)?,
+                bytes: entry.value().map_err(Status::internal)?.clone(),
+            })
+        });
+        Ok(NamespaceQuotas { revision: listed.revision(), quotas: quotas.collect::<Result<_, Status>>()? })
+    }
+
+    fn queue(&self, namespace: &Str) -> Arc<Queue<NamespaceQuotas>> {
+        let mut queues = self.queues.lock();
+        if let Some(queue) = queues.get(namespace).and_then(Weak::upgrade) {
+            return queue;
+        }
+        queues.retain(|_, queue| queue.strong_count() > 0);
+        let queue = Arc::default();
+        queues.insert(namespace.clone(), Arc::downgrade(&queue));
+        queue
+    }
+}
+
+impl QuotaCharge {
+    /// Checks the quotas. If any is charged, waits until the earlier writes that charge them are done.
+    ///
+    /// # Errors
+    /// 403 if a quota does not allow the write, by a consistent read; errors of the watch cache and of storage.
+    pub async fn reserve(&self) -> Result<QuotaReservation<'_>, Status> {
+        let snapshot = self.quotas.read(&self.namespace, Freshness::Any).await?;
+        let mut reservation = QuotaReservation { charge: self, snapshot, charged: Vec::new(), head: None };
+        if reservation.check().is_err() || !reservation.charged.is_empty() {
+            Box::pin(reservation.check_in_order(false)).await?;
+        }
+        Ok(reservation)
+    }
+
+    fn rejection(&self, error: ChargeError) -> Status {
+        match error {
+            ChargeError::Forbidden(why) => Status::forbidden(&self.resource, self.change.object.name(), &why),
+            ChargeError::UncoveredScopes(why) => Status::unclassified(why),
+        }
+    }
+}
+
+impl QuotaReservation<'_> {
+    /// Quotas that the transaction must write, each with its new object.
+    pub fn charged(&self) -> impl Iterator<Item = (&StoredQuota, &Value)> {
+        self.charged.iter().map(|(at, object)| (&self.snapshot.quotas[*at], object))
+    }
+
+    /// Conditions of the transaction: no quota of the namespace is new or changed, and those that it writes still exist.
+    pub fn conditions(&self) -> impl Iterator<Item = Compare> {
+        let all = self.charge.quotas.cached.view().range(Some(&self.charge.namespace));
+        let written = self.charged().map(|(quota, _)| Compare::unchanged(quota.key.clone(), quota.revision));
+        written.chain([Compare::not_written_after(all, self.snapshot.revision)])
+    }
+
+    /// Checks the quotas again after a transaction has failed at `revision`. Returns false if they have not changed, so that
+    /// something else was the cause.
+    ///
+    /// # Errors
+    /// As for [`QuotaCharge::reserve`].
+    pub async fn recharge(&mut self, revision: Revision) -> Result<bool, Status> {
+        let (quotas, namespace) = (&self.charge.quotas, &self.charge.namespace);
+        let now = match quotas.read(namespace, Freshness::NotOlderThan(revision)).await {
+            Ok(now) => now,
+            // This read goes to storage if the watch cache is behind.
+            Err(_) => quotas.read(namespace, Freshness::Latest).await?,
+        };
+        let versions = |snapshot: &NamespaceQuotas| {
+            snapshot.quotas.iter().map(|quota| (quota.key.clone(), quota.revision)).collect::<Vec<_>>()
+        };
+        if versions(&now) == versions(&self.snapshot) {
+            return Ok(false);
+        }
+        self.snapshot = now;
+        self.check_in_order(true).await.map(|()| true)
+    }
+
+    /// Leaves the quotas that were written at `revision` to the next write. `written` has the objects and bytes of
+    /// [`QuotaReservation::charged`].
+    pub fn committed(mut self, revision: Revision, written: Vec<(Value, Bytes)>) {
+        let Some(mut head) = self.head.take() else { return };
+        let schema = &self.charge.quotas.cached.resource().versions[0].schema;
+        for ((at, _), (mut object, bytes)) in self.charged.iter().zip(written) {
+            form::set_revision(schema, &mut object, revision.get());
+            let quota = &mut self.snapshot.quotas[*at];
+            (quota.revision, quota.object, quota.bytes) = (revision, Arc::new(object), bytes);
+        }
+        *head = NamespaceQuotas { revision, quotas: self.snapshot.quotas };
+    }
+
+    /// Checks the quotas until they are charged at the head of the queue, or need no charge. `is_current`:
+    /// whether `snapshot` was read after the request began.
+    async fn check_in_order(&mut self, mut is_current: bool) -> Result<(), Status> {
+        let QuotaCharge { quotas, namespace, .. } = self.charge;
+        loop {
+            match self.check() {
+                Ok(()) if self.charged.is_empty() || self.head.is_some() => return Ok(()),
+                Ok(()) => {
+                    let head = quotas.queue(namespace).lock_owned().await;
+                    if head.revision > self.snapshot.revision {
+                        // It may still have a quota that was deleted since.
+                        (self.snapshot, is_current) = (head.clone(), false);
+                    }
+                    self.head = Some(head);
+                }
+                Err(error) if is_current => return Err(self.charge.rejection(error)),
+                Err(_) => {
+                    self.head = None;
+                    (self.snapshot, is_current) = (quotas.read(namespace, Freshness::Latest).await?, true);
+                }
+            }
+        }
+    }
+
+    fn check(&mut self) -> Result<(), ChargeError> {
+        let QuotaCharge { quotas, change, .. } = self.charge;
+        let objects: Vec<&Value> = self.snapshot.quotas.iter().map(|quota| &*quota.object).collect();
+        let schema = &quotas.cached.resource().versions[0].schema;
+        let charged = change.charge(&objects, &quotas.limited)?.into_iter().map(|(at, used)| {
+            let mut object = objects[at].clone();
+            set_at(schema, &mut object, &["status", "used"], quota::to_document(&used));
+            (at, object)
+        });
+        self.charged = charged.collect();
+        Ok(())
+    }
+}

@@ -1,0 +1,61 @@
+//! A request in admission control, with all that policies and webhooks need besides its attributes.
+
+use super::Attributes;
+use pintle_meta::{Value, names};
+use pintle_resources::{AuditAnnotations, Conversions, ResourceEndpoint, ServedResources, Warnings};
+use std::sync::Arc;
+use tokio::time::Instant;
+
+/// Request in admission control.
+pub struct AdmissionRequest<'a> {
+    /// What plugins see.
+    pub attributes: Attributes<'a>,
+    /// Endpoint that the client sent the request to.
+    pub endpoint: &'a ResourceEndpoint,
+    /// Options of the operation.
+    pub options: &'a dyn OperationOptions,
+    /// End of the time that the request may take.
+    pub deadline: Option<Instant>,
+    /// Warnings of the response.
+    pub warnings: &'a Warnings,
+    /// Annotations of the audit events.
+    pub annotations: &'a AuditAnnotations,
+    /// Whether the audit level allows annotations with parts of the object.
+    pub audits_objects: bool,
+    /// Resources that are served.
+    pub served: Arc<ServedResources>,
+    /// Converts objects to the version that a policy or webhook asks for.
+    pub conversions: &'a Conversions,
+}
+
+/// Options of an operation, which are only turned into a document if a policy or webhook reads them.
+pub trait OperationOptions: Sync {
+    /// CreateOptions, UpdateOptions or DeleteOptions, as fits `attributes`.
+    fn document(&self, attributes: &Attributes<'_>) -> Value;
+}
+
+/// For connections, which have no options besides their object.
+impl OperationOptions for () {
+    fn document(&self, _: &Attributes<'_>) -> Value {
+        Value::Null
+    }
+}
+
+impl AdmissionRequest<'_> {
+    /// Adds an audit annotation whose key comes from a webhook or policy, unless the key is invalid.
+    pub(super) fn annotate(&self, key: &str, value: impl FnOnce() -> String) {
+        if key.contains('/') && names::qualified_name(key).is_empty() {
+            self.annotations.add(key, value);
+        } else {
+            tracing::debug!(key, "audit annotation dropped: its key is not a qualified name");
+        }
+    }
+}
+
+impl std::fmt::Debug for AdmissionRequest<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("AdmissionRequest")
+            .field("resource", &self.attributes.resource)
+            .finish_non_exhaustive()
+    }
+}

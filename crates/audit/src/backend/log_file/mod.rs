@@ -1,0 +1,98 @@
+//! Log file of audit events, one line each.
+//!
+//! Upstream: k8s.io/apiserver/plugin/pkg/audit/log, gopkg.in/natefinch/lumberjack.v2
+
+mod backups;
+mod legacy;
+mod rotation;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use pintle_config::{AuditLogConfig, Sources};
+use rotation::RotatingFile;
+use std::borrow::Cow;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use tokio_util::task::TaskTracker;
+
+/// Maximum time for which a request waits for another one that writes. Its event is queued then, because the disk is
+/// slow.
+const LOCK_MAX: Duration = Duration::from_millis(1);
+
+/// Log file, or standard output.
+#[derive(Debug)]
+pub(crate) struct LogFile {
+    is_json: bool,
+    output: Mutex<Output>,
+}
+
+#[derive(Debug)]
+enum Output {
+    Stdout,
+    File(RotatingFile),
+}
+
+/// Log file that can't be opened.
+#[derive(Debug, thiserror::Error)]
+#[error("opening the audit log {path}: {source}", path = path.display())]
+pub struct LogFileError {
+    path: PathBuf,
+    source: io::Error,
+}
+
+impl LogFile {
+    /// Opens the file, and creates it and its directory if they don't exist. Only the owner can read them.
+    ///
+    /// Upstream: options.getWriter
+    pub(super) fn open(
+        config: &AuditLogConfig,
+        sources: Sources,
+        tasks: &TaskTracker,
+    ) -> Result<LogFile, LogFileError> {
+        let output = if config.path == Path::new("-") {
+            Output::Stdout
+        } else {
+            let file = RotatingFile::open(config, sources, tasks);
+            Output::File(file.map_err(|source| LogFileError { path: config.path.clone(), source })?)
+        };
+        Ok(LogFile { is_json: config.json, output: Mutex::new(output) })
+    }
+
+    /// Whether this is a file on a disk. Writing to a pipe may block forever.
+    pub(super) fn is_regular(&self) -> bool {
+        matches!(&*self.output.lock(), Output::File(file) if file.is_regular())
+    }
+
+    /// Writes events, unless the file is busy.
+    pub(super) fn try_write(&self, events: &[Bytes]) -> Option<io::Result<()>> {
+        let mut output = self.output.try_lock_for(LOCK_MAX)?;
+        Some(output.write(&self.lines(events)))
+    }
+
+    /// Writes events.
+    pub(super) fn write(&self, events: &[Bytes]) -> io::Result<()> {
+        let lines = self.lines(events);
+        self.output.lock().write(&lines)
+    }
+
+    fn lines<'a>(&self, events: &'a [Bytes]) -> Cow<'a, [Bytes]> {
+        if self.is_json {
+            return Cow::Borrowed(events);
+        }
+        Cow::Owned(events.iter().map(|event| legacy::line(event)).collect())
+    }
+}
+
+impl Output {
+    fn write(&mut self, lines: &[Bytes]) -> io::Result<()> {
+        match self {
+            Output::File(file) => file.write(lines),
+            Output::Stdout => {
+                let mut stdout = io::stdout().lock();
+                lines.iter().try_for_each(|line| stdout.write_all(line))?;
+                stdout.flush()
+            }
+        }
+    }
+}

@@ -1,0 +1,234 @@
+//! File that is renamed when it is full.
+
+use super::backups::Backups;
+use bytes::Bytes;
+use pintle_config::{AuditLogConfig, Sources};
+use std::fs::{DirBuilder, File, OpenOptions};
+use std::io::{self, Write};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use tokio_util::task::TaskTracker;
+
+const MEGABYTE: u64 = 1024 * 1024;
+/// Size up to which lines are written at once, in bytes.
+const PIECE: usize = 1024 * 1024;
+
+/// Log file with its size. If another program moves it, events go to the moved file until that is full.
+#[derive(Debug)]
+pub(super) struct RotatingFile {
+    path: PathBuf,
+    file: File,
+    is_regular: bool,
+    size: u64,
+    /// Size after which the file is rotated, in bytes; `None` for never.
+    max_size: Option<u64>,
+    backups: Arc<Backups>,
+    sources: Sources,
+    tasks: TaskTracker,
+}
+
+impl RotatingFile {
+    pub(super) fn open(
+        config: &AuditLogConfig,
+        sources: Sources,
+        tasks: &TaskTracker,
+    ) -> io::Result<RotatingFile> {
+        let directory = config.path.parent().filter(|directory| !directory.as_os_str().is_empty());
+        if let Some(directory) = directory {
+            DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
+        }
+        let file = open(&config.path)?;
+        let metadata = file.metadata()?;
+        let opened = RotatingFile {
+            path: config.path.clone(),
+            file,
+            is_regular: metadata.is_file(),
+            size: metadata.len(),
+            max_size: (config.max_size > 0 && metadata.is_file()).then(|| config.max_size * MEGABYTE),
+            backups: Arc::new(Backups::of(config)),
+            sources,
+            tasks: tasks.clone(),
+        };
+        opened.clean_up();
+        Ok(opened)
+    }
+
+    pub(super) fn is_regular(&self) -> bool {
+        self.is_regular
+    }
+
+    /// Appends lines. No line is split between two files; one that is larger than a file gets its own.
+    pub(super) fn write(&mut self, mut lines: &[Bytes]) -> io::Result<()> {
+        while !lines.is_empty() {
+            let mut fitting = self.fitting(lines);
+            if fitting == 0 {
+                self.rotate()?;
+                fitting = self.fitting(lines).max(1);
+            }
+            let (now, later) = lines.split_at(fitting);
+            match now {
+                [line] => self.append(line)?,
+                lines => self.append(&lines.concat())?,
+            }
+            lines = later;
+        }
+        Ok(())
+    }
+
+    /// Number of the first lines that can be written at once.
+    fn fitting(&self, lines: &[Bytes]) -> usize {
+        let (mut count, mut length) = (0, 0);
+        for line in lines {
+            length += line.len();
+            let is_full = self.max_size.is_some_and(|max| self.size + length as u64 > max);
+            if is_full || (length > PIECE && count > 0) {
+                break;
+            }
+            count += 1;
+        }
+        count
+    }
+
+    fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
+        let written = self.file.write_all(bytes);
+        match &written {
+            Ok(()) => self.size += bytes.len() as u64,
+            // The disk may be full. Part of a line would make the next one unreadable.
+            Err(_) if self.is_regular => self.file.set_len(self.size)?,
+            Err(_) => {}
+        }
+        written
+    }
+
+    /// Renames the file, and creates a new one.
+    fn rotate(&mut self) -> io::Result<()> {
+        if self.size == 0 {
+            return Ok(());
+        }
+        match std::fs::rename(&self.path, self.backups.next_path(self.sources.since_epoch())) {
+            // An earlier rotation could not create the new file, or another program has moved the old one.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            renamed => renamed?,
+        }
+        self.file = open(&self.path)?;
+        self.size = 0;
+        self.clean_up();
+        Ok(())
+    }
+
+    /// Deletes and compresses rotated files on another thread.
+    fn clean_up(&self) {
+        let (backups, now) = (Arc::clone(&self.backups), self.sources.since_epoch());
+        drop(self.tasks.spawn_blocking(move || {
+            if let Err(error) = backups.clean_up(now) {
+                tracing::warn!(%error, "cleaning up rotated audit logs failed; trying again after the next rotation");
+            }
+        }));
+    }
+}
+
+/// Opens a file to append to it. Read access is only needed to open a named pipe without a reader.
+fn open(path: &Path) -> io::Result<File> {
+    OpenOptions::new().read(true).append(true).create(true).mode(0o600).open(path)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pintle_config::{AuditDelivery, AuditMode};
+    use std::os::unix::fs::PermissionsExt;
+
+    fn config(directory: &Path, max_size: u64, max_backups: u64, compress: bool) -> AuditLogConfig {
+        AuditLogConfig {
+            path: directory.join("log/audit.log"),
+            json: true,
+            max_size,
+            max_backups,
+            max_age: 0,
+            compress,
+            delivery: AuditDelivery {
+                mode: AuditMode::Blocking,
+                buffer_size: 1,
+                max_batch_size: 1,
+                max_batch_wait: std::time::Duration::ZERO,
+                throttle: None,
+                truncate: None,
+            },
+        }
+    }
+
+    fn directory(name: &str) -> PathBuf {
+        let directory = std::env::temp_dir().join(format!("pintle-audit-{name}-{}", std::process::id()));
+        let _missing = std::fs::remove_dir_all(&directory);
+        directory
+    }
+
+    fn names(directory: &Path) -> Vec<String> {
+        let entries = std::fs::read_dir(directory.join("log")).unwrap();
+        let mut names: Vec<_> =
+            entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
+        names.sort();
+        names
+    }
+
+    #[tokio::test]
+    async fn full_file_is_rotated_between_lines() {
+        let (directory, tasks) = (directory("rotation"), TaskTracker::new());
+        let mut file = RotatingFile::open(&config(&directory, 1, 2, true), Sources, &tasks).unwrap();
+        let line = Bytes::from([vec![b'x'; 400_000], b"\n".to_vec()].concat());
+        for _ in 0..4 {
+            // Two lines fit into a megabyte.
+            file.write(&[line.clone(), line.clone()]).unwrap();
+        }
+        tasks.close();
+        tasks.wait().await;
+        let names = names(&directory);
+        assert_eq!(names.len(), 3, "{names:?}");
+        assert_eq!(names.last().unwrap(), "audit.log");
+        assert!(
+            names[..2].iter().all(|name| name.starts_with("audit-2") && name.ends_with(".log.gz")),
+            "{names:?}"
+        );
+        let current = std::fs::metadata(directory.join("log/audit.log")).unwrap();
+        assert_eq!((current.len(), current.permissions().mode() & 0o777), (800_002, 0o600));
+        std::fs::remove_dir_all(directory).unwrap();
+    }
+
+    #[tokio::test]
+    async fn file_that_was_moved_is_created_again() {
+        let (directory, tasks) = (directory("moved"), TaskTracker::new());
+        let settings = config(&directory, 1, 0, false);
+        let mut file = RotatingFile::open(&settings, Sources, &tasks).unwrap();
+        file.write(&[Bytes::from(vec![b'x'; 1_000_000])]).unwrap();
+        std::fs::rename(&settings.path, directory.join("log/moved")).unwrap();
+        file.write(&[Bytes::from(vec![b'y'; 100_000])]).unwrap();
+        assert_eq!(std::fs::metadata(&settings.path).unwrap().len(), 100_000);
+        assert_eq!(names(&directory), ["audit.log", "moved"]);
+        std::fs::remove_dir_all(directory).unwrap();
+    }
+
+    #[tokio::test]
+    async fn events_survive_a_restart_and_a_line_larger_than_the_file() {
+        let (directory, tasks) = (directory("restart"), TaskTracker::new());
+        let settings = config(&directory, 1, 0, false);
+        for _ in 0..2 {
+            let mut file = RotatingFile::open(&settings, Sources, &tasks).unwrap();
+            file.write(&[Bytes::from_static(b"a\n")]).unwrap();
+        }
+        assert_eq!(std::fs::read(&settings.path).unwrap(), b"a\na\n");
+        let mut file = RotatingFile::open(&settings, Sources, &tasks).unwrap();
+        let large = Bytes::from(vec![b'x'; 2_000_000]);
+        file.write(&[large.clone(), Bytes::from_static(b"b\n")]).unwrap();
+        tasks.close();
+        tasks.wait().await;
+        assert_eq!(std::fs::read(&settings.path).unwrap(), b"b\n");
+        let names = names(&directory);
+        let sizes: Vec<u64> = names
+            .iter()
+            .map(|name| std::fs::metadata(directory.join("log").join(name)).unwrap().len())
+            .collect();
+        assert_eq!(sizes, [4, 2_000_000, 2], "{names:?}");
+        std::fs::remove_dir_all(directory).unwrap();
+    }
+}

@@ -1,0 +1,292 @@
+//! Backends store audit events: a log file, and a webhook.
+//!
+//! ```text
+//! event > truncate -+-> log file            written by the request, if it waits for it
+//!                   +-> queue > batches -+-> log file
+//!                                        +-> webhook
+//! ```
+//! Queues are bounded in events and bytes. A slow or dead backend delays a request by a bounded time, and loses events,
+//! which are counted.
+
+mod batches;
+mod log_file;
+mod lost_events;
+mod queue;
+mod receipt;
+mod throttle;
+mod truncate;
+mod webhook;
+
+pub use log_file::LogFileError;
+pub(super) use receipt::Receipts;
+
+use super::AuditCounts;
+use batches::{BatchLimits, Batches, Target};
+use bytes::Bytes;
+use log_file::LogFile;
+use lost_events::LostEvents;
+use pintle_config::{AuditConfig, AuditDelivery, AuditLogConfig, AuditMode, AuditWebhookConfig, Sources};
+use pintle_transport::KubeconfigError;
+use queue::Queue;
+use receipt::Receipt;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+use throttle::Throttle;
+use tokio::time::{Instant, timeout};
+use tokio_util::task::TaskTracker;
+use webhook::Webhook;
+
+/// Maximum size of the queued events of a backend, in bytes.
+const QUEUE_BYTES: usize = 64 * 1024 * 1024;
+/// Size up to which an event keeps its objects when the queue is nearly full, in bytes.
+const SMALL_EVENT: usize = 4 * 1024;
+/// Maximum size of a batch, in bytes, if truncation does not limit it.
+const BATCH_BYTES: usize = 10 * 1024 * 1024;
+/// Wait before queued events are written to a log file, so that one write stores many.
+const LOG_WAIT: Duration = Duration::from_millis(50);
+/// Maximum duration of storing the remaining events on shutdown.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30);
+/// Maximum time on shutdown in which no backend finishes a batch.
+const STALL_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// All backends.
+#[derive(Debug)]
+pub(super) struct Backends {
+    log: Option<Backend>,
+    webhook: Option<Backend>,
+    tasks: TaskTracker,
+    /// Threads that encode large events.
+    encoders: TaskTracker,
+    events: AtomicU64,
+}
+
+/// Backend that can't start.
+#[derive(Debug, thiserror::Error)]
+pub enum BackendError {
+    /// The log file can't be opened.
+    #[error(transparent)]
+    Log(#[from] LogFileError),
+    /// The kubeconfig of the webhook is invalid.
+    #[error("initializing audit webhook: {0}")]
+    Webhook(#[from] KubeconfigError),
+}
+
+#[derive(Debug)]
+struct Backend {
+    mode: AuditMode,
+    /// Events above this size in bytes lose their objects.
+    max_event_size: Option<usize>,
+    /// Log file that requests write to themselves.
+    direct: Option<Arc<LogFile>>,
+    queue: Arc<Queue>,
+    lost: Arc<LostEvents>,
+}
+
+impl Backends {
+    /// Starts the backends in `config`.
+    ///
+    /// # Errors
+    /// [`BackendError`]
+    pub(super) fn start(config: &AuditConfig, sources: Sources) -> Result<Backends, BackendError> {
+        let tasks = TaskTracker::new();
+        let log = config.log.as_ref().map(|log| Backend::log(log, sources, &tasks)).transpose()?;
+        let webhook =
+            config.webhook.as_ref().map(|hook| Backend::webhook(hook, sources, &tasks)).transpose()?;
+        Ok(Backends { log, webhook, tasks, encoders: TaskTracker::new(), events: AtomicU64::new(0) })
+    }
+
+    /// Passes events of one request to all backends, in order.
+    pub(super) fn store(&self, events: &[Bytes]) -> Receipts {
+        self.events.fetch_add(events.len() as u64, Ordering::Relaxed);
+        let store = |backend: &Option<Backend>| backend.as_ref().map_or(Receipt::Done, |to| to.store(events));
+        Receipts { log: store(&self.log), webhook: store(&self.webhook) }
+    }
+
+    /// Whether a request must not begin before its first event is stored.
+    pub(super) fn are_strict(&self) -> bool {
+        [&self.log, &self.webhook]
+            .into_iter()
+            .flatten()
+            .any(|backend| backend.mode == AuditMode::BlockingStrict)
+    }
+
+    /// Runs `work` on a thread that may block. [`shutdown`](Self::shutdown) waits for it.
+    pub(super) fn run_blocking(&self, work: impl FnOnce() + Send + 'static) {
+        drop(self.encoders.spawn_blocking(work));
+    }
+
+    pub(super) fn counts(&self) -> AuditCounts {
+        let lost = |backend: &Option<Backend>| backend.as_ref().map_or(0, |backend| backend.lost.count());
+        AuditCounts {
+            events: self.events.load(Ordering::Relaxed),
+            lost_by_log: lost(&self.log),
+            lost_by_webhook: lost(&self.webhook),
+        }
+    }
+
+    /// Stores the queued events, as long as the backends make progress, and counts the others as lost.
+    pub(super) async fn shutdown(&self) {
+        let deadline = Instant::now() + SHUTDOWN_TIMEOUT;
+        let backends = || [&self.log, &self.webhook].into_iter().flatten();
+        let unfinished = || backends().map(|backend| backend.queue.unfinished()).sum::<usize>();
+
+        self.encoders.close();
+        if timeout(STALL_TIMEOUT, self.encoders.wait()).await.is_err() {
+            for backend in backends() {
+                backend.lost.add(self.encoders.len(), "the server stops before they are encoded");
+            }
+        }
+
+        for backend in backends() {
+            backend.queue.close();
+        }
+        self.tasks.close();
+        loop {
+            let before = unfinished();
+            let is_done = timeout(STALL_TIMEOUT, self.tasks.wait()).await.is_ok();
+            if is_done || unfinished() == before || Instant::now() >= deadline {
+                break;
+            }
+        }
+
+        for backend in backends() {
+            backend.lost.add(backend.queue.unfinished(), "the server stops before they are stored");
+            backend.lost.flush();
+        }
+    }
+}
+
+impl Backend {
+    fn log(config: &AuditLogConfig, sources: Sources, tasks: &TaskTracker) -> Result<Backend, LogFileError> {
+        let log = Arc::new(LogFile::open(config, sources, tasks)?);
+        let delivery = &config.delivery;
+        let limits = BatchLimits {
+            // Without a rate limit, the number of events in a write does not matter.
+            events: if delivery.throttle.is_some() { delivery.max_batch_size } else { usize::MAX },
+            bytes: BATCH_BYTES,
+            wait: if delivery.mode == AuditMode::Batch { LOG_WAIT } else { Duration::ZERO },
+        };
+        let is_direct = delivery.mode != AuditMode::Batch && log.is_regular() && has_several_threads();
+        let direct = is_direct.then(|| Arc::clone(&log));
+        Ok(Backend { direct, ..Backend::start("log", delivery, limits, Target::Log(log), tasks) })
+    }
+
+    fn webhook(
+        config: &AuditWebhookConfig,
+        sources: Sources,
+        tasks: &TaskTracker,
+    ) -> Result<Backend, KubeconfigError> {
+        let webhook = Webhook::new(config, sources)?;
+        let delivery = &config.delivery;
+        let is_batch = delivery.mode == AuditMode::Batch;
+        let limits = BatchLimits {
+            events: if is_batch { delivery.max_batch_size } else { usize::MAX },
+            bytes: delivery.truncate.map_or(BATCH_BYTES, |limits| limits.max_batch_size),
+            wait: if is_batch { delivery.max_batch_wait } else { Duration::ZERO },
+        };
+        Ok(Backend::start("webhook", delivery, limits, Target::Webhook(Arc::new(webhook)), tasks))
+    }
+
+    fn start(
+        name: &'static str,
+        delivery: &AuditDelivery,
+        limits: BatchLimits,
+        target: Target,
+        tasks: &TaskTracker,
+    ) -> Backend {
+        let queue = Arc::new(Queue::new(delivery.buffer_size.max(1), QUEUE_BYTES, limits.events));
+        let lost = Arc::new(LostEvents::new(name));
+        let batches = Batches {
+            queue: Arc::clone(&queue),
+            limits,
+            throttle: delivery.throttle.map(Throttle::new),
+            target,
+            lost: Arc::clone(&lost),
+        };
+        drop(tasks.spawn(batches.run()));
+        let max_event_size = delivery.truncate.map(|limits| limits.max_event_size);
+        Backend { mode: delivery.mode, max_event_size, direct: None, queue, lost }
+    }
+
+    fn store(&self, events: &[Bytes]) -> Receipt {
+        let limit = self.max_event_size.unwrap_or(usize::MAX);
+        if events.iter().all(|event| event.len() <= limit) {
+            return self.store_as_they_are(events);
+        }
+        let truncate = |event: &Bytes| match event.len() <= limit {
+            true => Some(event.clone()),
+            false => truncate::without_objects(event, limit),
+        };
+        let truncated: Vec<Bytes> = events.iter().filter_map(truncate).collect();
+        let receipt = self.store_as_they_are(&truncated);
+        match events.len() - truncated.len() {
+            0 => receipt,
+            lost => self.lose(lost, "the event is too large"),
+        }
+    }
+
+    fn store_as_they_are(&self, events: &[Bytes]) -> Receipt {
+        // Events that are queued, because the disk was slow, come first.
+        let direct = self.direct.as_ref().filter(|_| self.queue.is_idle());
+        match direct.and_then(|log| log.try_write(events)) {
+            Some(Ok(())) => return Receipt::Done,
+            Some(Err(error)) => return self.lose(events.len(), &error.to_string()),
+            None => {}
+        }
+        let mut last = Receipt::Done;
+        for event in events {
+            let (stored, receipt) = Receipt::new(self.mode, &self.queue);
+            let is_queued = self.queue.push(self.fit(event), stored);
+            last = if is_queued { receipt } else { self.lose(1, "the queue is full") };
+        }
+        last
+    }
+
+    /// The event, without its objects if the queue is nearly full. Otherwise a client could fill the queue with
+    /// a few large objects, and the next requests would leave no trace.
+    fn fit(&self, event: &Bytes) -> Bytes {
+        if event.len() <= SMALL_EVENT || self.queue.has_spare_room(event.len()) {
+            return event.clone();
+        }
+        truncate::without_objects(event, usize::MAX).unwrap_or_else(|| event.clone())
+    }
+
+    fn lose(&self, events: usize, reason: &str) -> Receipt {
+        self.lost.add(events, reason);
+        if self.mode == AuditMode::BlockingStrict { Receipt::Lost } else { Receipt::Done }
+    }
+}
+
+/// Whether other requests can continue while one waits for a slow disk.
+fn has_several_threads() -> bool {
+    tokio::runtime::Handle::current().metrics().num_workers() > 1
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn large_events_lose_their_objects_before_any_event_is_lost() {
+        let backend = Backend {
+            mode: AuditMode::Batch,
+            max_event_size: None,
+            direct: None,
+            queue: Arc::new(Queue::new(100, 10 * SMALL_EVENT, 100)),
+            lost: Arc::new(LostEvents::new("webhook")),
+        };
+        let large =
+            Bytes::from(format!(r#"{{"auditID":"a","requestObject":"{}"}}"#, "x".repeat(3 * SMALL_EVENT)));
+
+        for _ in 0..5 {
+            drop(backend.store(std::slice::from_ref(&large)));
+        }
+        assert_eq!(backend.lost.count(), 0);
+
+        let batch = backend.queue.next_batch(usize::MAX, Duration::ZERO).await.unwrap();
+        let truncated = concat!(r#"{"auditID":"a","annotations":{"audit.k8s.io/truncated":"true"}}"#, "\n");
+        assert_eq!(batch.events()[..2], [large.clone(), large]);
+        assert_eq!(batch.events()[2..], [truncated; 3]);
+    }
+}

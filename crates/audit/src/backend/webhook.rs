@@ -1,0 +1,69 @@
+//! Webhook that receives audit events.
+//!
+//! Upstream: k8s.io/apiserver/plugin/pkg/audit/webhook
+
+use crate::event;
+use bytes::Bytes;
+use pintle_config::{AuditWebhookConfig, Sources};
+use pintle_transport::{Backoff, Kubeconfig, KubeconfigError, WebhookClient, WebhookError};
+use std::time::Duration;
+
+/// Timeout of one request.
+///
+/// Upstream: webhook.defaultRequestTimeout
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Client of the webhook.
+#[derive(Debug)]
+pub(super) struct Webhook {
+    client: WebhookClient,
+    backoff: Backoff,
+    sources: Sources,
+}
+
+impl Webhook {
+    /// Reads the kubeconfig.
+    pub(super) fn new(config: &AuditWebhookConfig, sources: Sources) -> Result<Webhook, KubeconfigError> {
+        let client = WebhookClient::new(Kubeconfig::read(&config.config_file)?)?;
+        let backoff = Backoff { initial: config.initial_backoff, ..Backoff::default() };
+        Ok(Webhook { client, backoff, sources })
+    }
+
+    /// Sends events as an EventList. Unlike those of other webhooks, all errors are retried.
+    ///
+    /// Upstream: webhook.retryOnError
+    pub(super) async fn send(&self, events: &[Bytes]) -> Result<(), WebhookError> {
+        let list = event_list(events);
+        self.backoff.retry_if(self.sources, |_| true, || self.client.notify(list.clone(), TIMEOUT)).await
+    }
+}
+
+/// EventList of encoded events. Its items have no kind.
+fn event_list(events: &[Bytes]) -> Bytes {
+    let size: usize = events.iter().map(Bytes::len).sum();
+    let mut list = Vec::with_capacity(size + 128);
+    list.extend_from_slice(br#"{"kind":"EventList","apiVersion":"audit.k8s.io/v1","metadata":{},"items":["#);
+    for (at, event) in events.iter().enumerate() {
+        list.extend_from_slice(if at == 0 { b"{" } else { b",{" });
+        list.extend_from_slice(event.strip_prefix(event::TYPE).unwrap_or(event).trim_ascii_end());
+    }
+    list.extend_from_slice(b"]}\n");
+    list.into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn items_of_an_event_list_have_no_kind() {
+        let event = |level: &str| {
+            Bytes::from([event::TYPE, format!("\"level\":\"{level}\"}}\n").as_bytes()].concat())
+        };
+        assert_eq!(
+            event_list(&[event("a"), event("b")]),
+            "{\"kind\":\"EventList\",\"apiVersion\":\"audit.k8s.io/v1\",\"metadata\":{},\
+             \"items\":[{\"level\":\"a\"},{\"level\":\"b\"}]}\n"
+        );
+    }
+}

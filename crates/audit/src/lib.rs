@@ -1,0 +1,108 @@
+//! Audit logging: events about requests, which backends store.
+//!
+//! ```text
+//! Audit::open (policy) > AuditRecord (stages) > event (JSON) > backend: log file, webhook
+//! ```
+//! What the events contain besides the request itself, the stages of the request record in
+//! [`AuditContext`](pintle_resources::AuditContext) and [`AuditAnnotations`](pintle_resources::AuditAnnotations).
+
+mod backend;
+mod event;
+mod levels;
+mod policy;
+mod record;
+mod recorded_body;
+mod response_object;
+mod source_ips;
+#[cfg(test)]
+mod tests;
+
+pub use backend::{BackendError, LogFileError};
+pub use policy::PolicyError;
+pub use record::AuditRecord;
+
+use backend::Backends;
+use pintle_config::{AuditConfig, Sources, User};
+use pintle_resources::Received;
+use policy::{Level, Policy};
+use std::sync::Arc;
+
+/// Audit logging of a server.
+#[derive(Debug, Default)]
+pub struct Audit(Option<Auditor>);
+
+#[derive(Debug)]
+struct Auditor {
+    policy: Policy,
+    backends: Arc<Backends>,
+    sources: Sources,
+}
+
+/// Numbers of events since the start.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct AuditCounts {
+    /// Events of all requests.
+    pub events: u64,
+    /// Events that the log file does not contain, because it could not be written in time.
+    pub lost_by_log: u64,
+    /// Events that the webhook did not accept in time.
+    pub lost_by_webhook: u64,
+}
+
+/// Audit settings that can't be used.
+#[derive(Debug, thiserror::Error)]
+pub enum AuditError {
+    /// The policy file is missing or invalid.
+    #[error(transparent)]
+    Policy(#[from] PolicyError),
+    /// A backend can't start.
+    #[error(transparent)]
+    Backend(#[from] BackendError),
+}
+
+impl Audit {
+    /// Starts the backends. Without a policy or a backend, no request is audited.
+    ///
+    /// # Errors
+    /// [`AuditError`]
+    pub fn start(config: &AuditConfig, sources: Sources) -> Result<Audit, AuditError> {
+        let Some(file) = &config.policy_file else { return Ok(Audit(None)) };
+        let policy = Policy::load(file)?;
+        if config.log.is_none() && config.webhook.is_none() {
+            return Ok(Audit(None));
+        }
+        let backends = Arc::new(Backends::start(config, sources)?);
+        Ok(Audit(Some(Auditor { policy, backends, sources })))
+    }
+
+    /// Whether any request may be audited.
+    pub fn is_enabled(&self) -> bool {
+        self.0.is_some()
+    }
+
+    /// Opens the record of a request; `None` if the policy excludes it. `user` is the authenticated user, before any
+    /// impersonation, and `None` if authentication failed.
+    pub fn open(&self, request: &mut Received, user: Option<&User>) -> Option<Box<AuditRecord>> {
+        let auditor = self.0.as_ref()?;
+        let detail = auditor.policy.evaluate(user, &request.info);
+        levels::count(detail.as_ref().map_or(Level::None, |detail| detail.level));
+        let Some(detail) = detail else {
+            request.annotations.disable();
+            return None;
+        };
+        let backends = Arc::clone(&auditor.backends);
+        Some(Box::new(AuditRecord::new(backends, auditor.sources, detail, request, user)))
+    }
+
+    /// Numbers of events.
+    pub fn counts(&self) -> AuditCounts {
+        self.0.as_ref().map(|auditor| auditor.backends.counts()).unwrap_or_default()
+    }
+
+    /// Waits until all events are stored, for some seconds at most. Later events are lost.
+    pub async fn shutdown(&self) {
+        if let Some(auditor) = &self.0 {
+            auditor.backends.shutdown().await;
+        }
+    }
+}

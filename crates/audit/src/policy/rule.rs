@@ -1,0 +1,95 @@
+//! Rules of an audit policy.
+
+use super::AuditDetail;
+use pintle_config::User;
+use pintle_meta::Str;
+use pintle_resources::{RequestInfo, path_matches};
+
+/// Rule: which requests it matches, and how they are audited. An empty list matches everything.
+///
+/// Upstream: audit.PolicyRule
+#[derive(Debug)]
+pub(super) struct Rule {
+    pub(super) detail: AuditDetail,
+    pub(super) users: Vec<Str>,
+    pub(super) groups: Vec<Str>,
+    pub(super) verbs: Vec<Str>,
+    pub(super) resources: Vec<GroupResources>,
+    /// "" is the namespace of cluster-scoped resources.
+    pub(super) namespaces: Vec<Str>,
+    pub(super) non_resource_urls: Vec<Str>,
+}
+
+/// Resources of an API group.
+///
+/// Upstream: audit.GroupResources
+#[derive(Debug)]
+pub(super) struct GroupResources {
+    /// API group; "" is core, and `*` matches all.
+    pub(super) group: Str,
+    /// `pods`, `pods/log`, `pods/*`, `*/scale` or `*`.
+    pub(super) resources: Vec<Str>,
+    /// Object names.
+    pub(super) names: Vec<Str>,
+}
+
+impl Rule {
+    /// Whether the rule matches a request. A rule with users or groups matches no failed login.
+    ///
+    /// Upstream: policy.ruleMatches
+    pub(super) fn matches(&self, user: Option<&User>, info: &RequestInfo) -> bool {
+        let is_user = || user.is_some_and(|user| has(&self.users, &user.name));
+        let is_in_group =
+            || user.is_some_and(|user| user.groups.iter().any(|group| has(&self.groups, group)));
+        if !(self.users.is_empty() || is_user()) || !(self.groups.is_empty() || is_in_group()) {
+            return false;
+        }
+        if !self.verbs.is_empty() && !has(&self.verbs, &info.verb) {
+            return false;
+        }
+        if !self.namespaces.is_empty() || !self.resources.is_empty() {
+            return info.is_resource && self.matches_resource(info);
+        }
+        self.non_resource_urls.is_empty()
+            || (!info.is_resource && self.non_resource_urls.iter().any(|url| path_matches(url, &info.path)))
+    }
+
+    /// Upstream: policy.ruleMatchesResource
+    fn matches_resource(&self, info: &RequestInfo) -> bool {
+        let is_in_namespace = self.namespaces.is_empty() || has(&self.namespaces, &info.namespace);
+        is_in_namespace
+            && (self.resources.is_empty()
+                || self.resources.iter().any(|resources| resources.match_info(info)))
+    }
+}
+
+impl GroupResources {
+    fn match_info(&self, info: &RequestInfo) -> bool {
+        if self.group != "*" && self.group != info.group {
+            return false;
+        }
+        self.resources.is_empty()
+            || ((self.names.is_empty() || has(&self.names, &info.name))
+                && self.resources.iter().any(|pattern| resource_matches(pattern, info)))
+    }
+}
+
+/// Whether `pattern` names the resource or subresource of a request. Unlike in the rules of a role, `pods/*` matches the
+/// resource `pods` itself, too.
+fn resource_matches(pattern: &str, info: &RequestInfo) -> bool {
+    let (resource, subresource) = (info.resource.as_str(), info.subresource.as_str());
+    if pattern == "*" {
+        return true;
+    }
+    match pattern.split_once('/') {
+        None => subresource.is_empty() && pattern == resource,
+        Some((named, "*")) if named == resource => true,
+        Some((named, below)) => {
+            !subresource.is_empty() && below == subresource && (named == "*" || named == resource)
+        }
+    }
+}
+
+fn has(list: &[Str], text: &str) -> bool {
+    list.iter().any(|item| item == text)
+}

@@ -1,0 +1,187 @@
+//! Record of an audited request: emits the events of its stages.
+//!
+//! ```text
+//! RequestReceived > ResponseStarted (long-running requests) > ResponseComplete or Panic
+//! ```
+//! The last event is emitted when the record is dropped: by the response body that it moved into, by the task of an
+//! upgraded connection, or with the request if the client disconnects before there is a response.
+
+use super::backend::{Backends, Receipts};
+use super::event::{self, CommonFields, ObjectReference, RecordedResponse};
+use super::policy::{AuditDetail, Level, Stage};
+use super::recorded_body::RecordedBody;
+use super::response_object::{Encoding, bytes_of, is_whole};
+use bytes::Bytes;
+use http_body_util::BodyExt;
+use pintle_config::{Sources, User, micro_time};
+use pintle_meta::time::MicroTime;
+use pintle_meta::{Reason, Status};
+use pintle_resources::{AuditAnnotations, AuditContext, Received};
+use pintle_transport::{Response, UpgradedConnection};
+use std::sync::Arc;
+
+/// Beginning of a Status.
+const STATUS: &[u8] = b"{\"kind\":\"Status\"";
+
+/// Record of an audited request. Dropping it emits the remaining events.
+#[derive(Debug)]
+pub struct AuditRecord {
+    backends: Arc<Backends>,
+    sources: Sources,
+    detail: AuditDetail,
+    is_long_running: bool,
+    /// Whether the request changes nothing.
+    is_read: bool,
+    /// First event of a request that changes nothing. It is stored together with the next one, which halves the cost.
+    received: Option<Bytes>,
+    /// Whether no event is left to emit.
+    is_finished: bool,
+    pub(super) common: CommonFields,
+    pub(super) reference: Option<ObjectReference>,
+    pub(super) context: Arc<AuditContext>,
+    pub(super) annotations: Arc<AuditAnnotations>,
+    pub(super) arrived: MicroTime,
+    pub(super) response: Option<RecordedResponse>,
+}
+
+impl AuditRecord {
+    pub(super) fn new(
+        backends: Arc<Backends>,
+        sources: Sources,
+        detail: AuditDetail,
+        request: &mut Received,
+        user: Option<&User>,
+    ) -> AuditRecord {
+        let context =
+            Arc::new(AuditContext::new(detail.level >= Level::Request, detail.omits_managed_fields));
+        request.audit = Some(Arc::clone(&context));
+        AuditRecord {
+            backends,
+            sources,
+            detail,
+            is_long_running: request.info.is_long_running(),
+            is_read: request.info.is_read(),
+            received: None,
+            is_finished: false,
+            common: CommonFields::new(detail.level, request, user),
+            reference: ObjectReference::of(&request.info),
+            context,
+            annotations: Arc::clone(&request.annotations),
+            arrived: micro_time(request.arrived),
+            response: None,
+        }
+    }
+
+    /// Emits the first event, before the request does anything. Returns whether the request may continue: with the mode
+    /// `blocking-strict`, the event must be stored. If not, the record has no further events.
+    pub async fn request_received(&mut self) -> bool {
+        if self.detail.omitted.has(Stage::RequestReceived) {
+            return true;
+        }
+        let event = event::encode(self, Stage::RequestReceived, self.arrived);
+        if self.is_read && !self.backends.are_strict() {
+            self.received = Some(event);
+            return true;
+        }
+        let is_stored = self.backends.store(&[event]).wait().await;
+        self.is_finished = !is_stored;
+        is_stored
+    }
+
+    /// Records a response and emits the events that are due. A response that is still being sent keeps the record.
+    pub async fn responded(mut self: Box<Self>, mut response: Response) -> Response {
+        self.read(&mut response);
+        if self.is_long_running {
+            self.emit(Stage::ResponseStarted).await;
+        }
+        if let Some(connection) = response.extensions().get::<UpgradedConnection>().cloned() {
+            connection.keep(self);
+            return response;
+        }
+        if is_whole(&response) {
+            self.is_finished = true;
+            self.emit(Stage::ResponseComplete).await;
+            return response;
+        }
+        let has_object = self.detail.level == Level::RequestResponse && !self.is_long_running;
+        let encoding = Encoding::of(&response).filter(|_| has_object);
+        response.map(|body| RecordedBody::new(body, self, encoding).boxed_unsync())
+    }
+
+    /// Records the response to a request that failed before authentication was complete. It has this event only.
+    ///
+    /// Upstream: filters.WithFailedAuthenticationAudit, filters.withFailedRequestAudit
+    pub async fn rejected(mut self: Box<Self>, response: &mut Response) {
+        self.read(response);
+        self.is_finished = true;
+        self.emit(Stage::ResponseStarted).await;
+    }
+
+    /// Records a panic.
+    pub async fn panicked(mut self: Box<Self>, message: &str) {
+        let text = format!("APIServer panic'd: {message}");
+        self.response = Some(RecordedResponse::of(Status::failure(500, Reason::InternalError, text)));
+        self.is_finished = true;
+        self.emit(Stage::Panic).await;
+    }
+
+    /// Whether objects are recorded without their managed fields.
+    pub(super) fn omits_managed_fields(&self) -> bool {
+        self.detail.omits_managed_fields
+    }
+
+    /// Runs `work`, which takes long, on another thread.
+    pub(super) fn run_blocking(self: Box<Self>, work: impl FnOnce(Box<Self>) + Send + 'static) {
+        let backends = Arc::clone(&self.backends);
+        backends.run_blocking(move || work(self));
+    }
+
+    fn read(&mut self, response: &mut Response) {
+        let status = response.extensions_mut().remove::<Status>();
+        let encoding = Encoding::of(response).filter(|_| self.detail.level == Level::RequestResponse);
+        let object = encoding
+            .filter(|_| is_whole(response))
+            .and_then(|encoding| encoding.to_json(&bytes_of(response)?, self.detail.omits_managed_fields));
+        // The Status for a client that accepts no format of it is not negotiated, and not recorded.
+        let object = object.filter(|object| status.is_some() || !object.starts_with(STATUS));
+        self.response = Some(RecordedResponse { code: response.status().as_u16(), status, object });
+    }
+
+    /// Emits an event, and waits for the backends as their modes ask.
+    async fn emit(&mut self, stage: Stage) {
+        self.store(&[stage]).wait().await;
+    }
+
+    /// Stores the events of these stages, after the first event if that is not stored yet.
+    fn store(&mut self, stages: &[Stage]) -> Receipts {
+        let received = self.received.take();
+        let later = stages.iter().filter_map(|stage| self.event(*stage));
+        let events: Vec<Bytes> = received.into_iter().chain(later).collect();
+        self.backends.store(&events)
+    }
+
+    fn event(&self, stage: Stage) -> Option<Bytes> {
+        let is_omitted = self.detail.omitted.has(stage);
+        (!is_omitted).then(|| event::encode(self, stage, micro_time(self.sources.since_epoch())))
+    }
+}
+
+impl Drop for AuditRecord {
+    fn drop(&mut self) {
+        if self.is_finished {
+            return;
+        }
+        let mut stages = vec![Stage::ResponseComplete];
+        if self.response.is_none() {
+            // As after a timeout, a write may or may not be stored.
+            let status =
+                Status::timeout("request did not complete within requested timeout - context canceled", 0);
+            self.response = Some(RecordedResponse::of(status));
+            if self.is_long_running {
+                stages.insert(0, Stage::ResponseStarted);
+            }
+        }
+        // Nobody can wait for the backends here.
+        drop(self.store(&stages));
+    }
+}

@@ -1,0 +1,135 @@
+//! Objects of responses, for events at level RequestResponse.
+//!
+//! They are taken from the body, whatever handler made it. JSON is shared with it; other encodings are decoded.
+
+use bytes::Bytes;
+use futures_util::FutureExt;
+use http::header::CONTENT_TYPE;
+use http_body::Body as _;
+use http_body_util::BodyExt;
+use pintle_catalog::document_type;
+use pintle_meta::value::{parse, to_json};
+use pintle_meta::{Object, Value};
+use pintle_resources::remove_managed_fields;
+use pintle_schema::protobuf::Envelope;
+use pintle_schema::{decode, yaml};
+use pintle_transport::response::whole;
+use pintle_transport::{ProxiedResponse, Response};
+
+/// Beginning of documents in compact JSON.
+const COMPACT: &[u8] = b"{\"kind\":";
+
+/// Encoding of a document in a response.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Encoding {
+    Json,
+    Yaml,
+    Protobuf,
+}
+
+impl Encoding {
+    /// Encoding of the document in a response; `None` if it has none, or if a kubelet, pod or service sent it.
+    pub(super) fn of(response: &Response) -> Option<Encoding> {
+        let content_type = response.headers().get(CONTENT_TYPE)?.to_str().ok()?;
+        let encoding = match content_type.split(';').next()? {
+            "application/json" => Encoding::Json,
+            "application/yaml" => Encoding::Yaml,
+            "application/vnd.kubernetes.protobuf" => Encoding::Protobuf,
+            _ => return None,
+        };
+        response.extensions().get::<ProxiedResponse>().is_none().then_some(encoding)
+    }
+
+    /// Document in this encoding as compact JSON; `None` if it has no kind, such as that of `/version`.
+    pub(super) fn to_json(self, document: &Bytes, omits_managed_fields: bool) -> Option<Bytes> {
+        if self == Encoding::Json && !omits_managed_fields && document.starts_with(COMPACT) {
+            return Some(document.slice_ref(document.trim_ascii_end()));
+        }
+        let mut document = self.decode(document)?;
+        if document.kind().is_empty() {
+            return None;
+        }
+        if omits_managed_fields {
+            remove_managed_fields(&mut document);
+        }
+        Some(to_json(&document).into())
+    }
+
+    fn decode(self, document: &[u8]) -> Option<Value> {
+        match self {
+            Encoding::Json => parse(document).ok(),
+            Encoding::Yaml => {
+                let parsed = yaml::parse(document).ok()?.value;
+                // In YAML, fields are sorted by name.
+                let in_order = document_type(parsed.api_version(), parsed.kind())
+                    .and_then(|ty| decode::value(parsed.clone(), &ty).ok());
+                Some(in_order.map_or(parsed, |decoded| decoded.value))
+            }
+            Encoding::Protobuf => {
+                let envelope = Envelope::read(document).ok()?;
+                envelope.document(&*document_type(&envelope.api_version, &envelope.kind)?).ok()
+            }
+        }
+    }
+}
+
+/// Whether the response is in memory as a whole.
+pub(super) fn is_whole(response: &Response) -> bool {
+    response.extensions().get::<ProxiedResponse>().is_none() && response.body().size_hint().exact().is_some()
+}
+
+/// Bytes of a body that is in memory as a whole. The response keeps them.
+pub(super) fn bytes_of(response: &mut Response) -> Option<Bytes> {
+    let frame = response.body_mut().frame().now_or_never()??.ok()?;
+    let bytes = frame.into_data().ok()?;
+    *response.body_mut() = whole(bytes.clone());
+    Some(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pintle_schema::protobuf;
+
+    const LIST: &str = r#"{"kind":"ConfigMapList","apiVersion":"v1","metadata":{"resourceVersion":"7"},"items":[{"metadata":{"name":"a","managedFields":[{"manager":"m"}]},"data":{"k":"v"}}]}"#;
+
+    #[test]
+    fn compact_json_is_shared() {
+        let body = Bytes::from(format!("{LIST}\n"));
+        let json = Encoding::Json.to_json(&body, false).unwrap();
+        assert_eq!((json.as_ptr(), &json[..]), (body.as_ptr(), LIST.as_bytes()));
+    }
+
+    #[test]
+    fn documents_in_all_encodings_are_recorded_as_json() {
+        let list = parse(LIST.as_bytes()).unwrap();
+        let ty = document_type("v1", "ConfigMapList").unwrap();
+        for (encoding, body) in [
+            (Encoding::Json, pintle_meta::value::to_pretty_json(&list).into()),
+            (Encoding::Yaml, yaml::emit(&list).into()),
+            (Encoding::Protobuf, protobuf::enveloped(&ty, &list).unwrap()),
+        ] {
+            assert_eq!(encoding.to_json(&body, false).unwrap(), LIST, "{encoding:?}");
+            let bare = LIST.replace(r#","managedFields":[{"manager":"m"}]"#, "");
+            assert_eq!(encoding.to_json(&body, true).unwrap(), bare, "{encoding:?}");
+        }
+    }
+
+    #[test]
+    fn documents_without_kind_are_not_recorded() {
+        for body in [r#"{"major":"1"}"#, r#"{"type":"ERROR","object":{"kind":"Status"}}"#, "[]", "ok"] {
+            assert_eq!(Encoding::Json.to_json(&Bytes::from(body), false), None, "{body}");
+        }
+    }
+
+    #[test]
+    fn response_keeps_its_body() {
+        let mut response = pintle_transport::response::bytes(200, "application/json", "{}");
+        assert!(is_whole(&response));
+        assert_eq!(bytes_of(&mut response).unwrap(), "{}");
+        assert_eq!(bytes_of(&mut response).unwrap(), "{}");
+        assert_eq!(Encoding::of(&response), Some(Encoding::Json));
+        response.extensions_mut().insert(ProxiedResponse);
+        assert_eq!((is_whole(&response), Encoding::of(&response)), (false, None));
+    }
+}

@@ -1,0 +1,184 @@
+//! Events of single requests, in a log file.
+
+use super::*;
+use pintle_config::{AuditDelivery, AuditLogConfig, AuditMode};
+use pintle_meta::Value;
+use pintle_meta::value::{DEPTH_MAX, parse, to_json};
+use pintle_resources::{AuditAnnotations, Query, RequestInfo};
+use pintle_transport::{ClientConnection, Incoming, response};
+use std::path::PathBuf;
+use std::time::Duration;
+
+struct Log {
+    audit: Audit,
+    directory: PathBuf,
+}
+
+impl Log {
+    fn start(name: &str, rules: &str) -> Log {
+        let directory = std::env::temp_dir().join(format!("pintle-audit-{name}-{}", std::process::id()));
+        std::fs::create_dir_all(&directory).unwrap();
+        let policy_file = directory.join("policy.yaml");
+        let policy = format!("apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{rules}]");
+        std::fs::write(&policy_file, policy).unwrap();
+        let delivery = AuditDelivery {
+            mode: AuditMode::Blocking,
+            buffer_size: 100,
+            max_batch_size: 1,
+            max_batch_wait: Duration::ZERO,
+            throttle: None,
+            truncate: None,
+        };
+        let log = AuditLogConfig {
+            path: directory.join("audit.log"),
+            json: true,
+            max_size: 0,
+            max_backups: 0,
+            max_age: 0,
+            compress: false,
+            delivery,
+        };
+        let config = AuditConfig { policy_file: Some(policy_file), log: Some(log), webhook: None };
+        Log { audit: Audit::start(&config, Sources).unwrap(), directory }
+    }
+
+    /// All events, after a shutdown.
+    async fn events(self) -> Vec<Value> {
+        self.audit.shutdown().await;
+        assert_eq!((self.audit.counts().lost_by_log, self.audit.counts().lost_by_webhook), (0, 0));
+        let log = std::fs::read_to_string(self.directory.join("audit.log")).unwrap();
+        std::fs::remove_dir_all(&self.directory).unwrap();
+        let events: Vec<Value> = log.lines().map(|line| parse(line.as_bytes()).unwrap()).collect();
+        assert_eq!(self.audit.counts().events, events.len() as u64);
+        events
+    }
+}
+
+fn received(target: &str) -> Received {
+    let (head, ()) = http::Request::get(target).body(()).unwrap().into_parts();
+    let query = Query::of(&head);
+    Received {
+        audit_id: "id".to_owned(),
+        info: RequestInfo::of(&head.method, head.uri.path(), &query).unwrap(),
+        query,
+        head: Arc::new(head),
+        body: Incoming::empty(),
+        client: ClientConnection {
+            address: ([127, 0, 0, 1], 1).into(),
+            certificate: Arc::default(),
+            draining: Default::default(),
+            goaway: Default::default(),
+            unsent_changes: Default::default(),
+        },
+        arrived: Duration::from_secs(1),
+        annotations: Arc::new(AuditAnnotations::enabled()),
+        audit: None,
+        measured: Default::default(),
+        deadline: None,
+        stages: Arc::default(),
+    }
+}
+
+fn bob() -> User {
+    User { name: "bob".to_owned(), groups: vec!["dev".to_owned()], ..User::default() }
+}
+
+fn json(value: Option<&Value>) -> String {
+    value.map(|value| String::from_utf8(to_json(value)).unwrap()).unwrap_or_default()
+}
+
+#[tokio::test]
+async fn panic_has_an_event_of_its_own() {
+    let log = Log::start("panic", "{level: Metadata}");
+    let mut record = log.audit.open(&mut received("/version"), Some(&bob())).unwrap();
+    assert!(record.request_received().await);
+    record.panicked("on purpose").await;
+    let events = log.events().await;
+    assert_eq!(events.len(), 2, "{events:#?}");
+    assert_eq!(events[1].text_at(&["stage"]), "Panic");
+    assert_eq!(
+        json(events[1].get("responseStatus")),
+        r#"{"metadata":{},"status":"Failure","message":"APIServer panic'd: on purpose","reason":"InternalError","code":500}"#
+    );
+}
+
+#[tokio::test]
+async fn request_without_a_response_has_all_events() {
+    let log = Log::start("early", "{level: Metadata, omitStages: [RequestReceived]}");
+    drop(log.audit.open(&mut received("/api/v1/pods?watch=1"), Some(&bob())));
+    let events = log.events().await;
+    let stages: Vec<_> = events.iter().map(|event| event.text_at(&["stage"])).collect();
+    assert_eq!(stages, ["ResponseStarted", "ResponseComplete"]);
+    assert_eq!(
+        json(events[0].get("responseStatus")),
+        r#"{"metadata":{},"status":"Failure","message":"Timeout: request did not complete within requested timeout - context canceled","reason":"Timeout","details":{},"code":504}"#
+    );
+}
+
+#[test]
+fn object_that_is_too_deep_for_receivers_is_recorded_as_text() {
+    let recorded = |depth: usize| {
+        let mut out = Vec::new();
+        event::write_object(&mut out, ("[".repeat(depth) + &"]".repeat(depth)).as_bytes());
+        out[0]
+    };
+    assert_eq!(recorded(DEPTH_MAX - 3), b'[');
+    assert_eq!(recorded(DEPTH_MAX - 2), b'"');
+}
+
+#[tokio::test]
+async fn event_that_is_still_being_encoded_at_shutdown_is_stored() {
+    let log = Log::start("encoding", "{level: Metadata, omitStages: [RequestReceived]}");
+    let record = log.audit.open(&mut received("/version"), Some(&bob())).unwrap();
+    record.run_blocking(|record| {
+        std::thread::sleep(Duration::from_millis(100));
+        drop(record);
+    });
+    assert_eq!(log.events().await.len(), 1);
+}
+
+#[tokio::test]
+async fn event_names_both_users() {
+    let log = Log::start("users", "{level: Metadata, users: [bob], omitStages: [RequestReceived]}");
+    let mut request = received("/api/v1/namespaces/a/pods/p");
+    let record = log.audit.open(&mut request, Some(&bob())).unwrap();
+    let jane =
+        User { name: "jane".to_owned(), extra: vec![("a/b".to_owned(), vec!["c".to_owned()])], ..bob() };
+    request.audit.unwrap().record_impersonation(&jane, "impersonate:user-info");
+    request.annotations.add("example.com/key", || "value");
+    let response = record.responded(response::text(200, "ok")).await;
+    assert_eq!(response.status(), 200);
+    let events = log.events().await;
+    let event = &events[0];
+    assert_eq!(json(event.get("user")), r#"{"username":"bob","groups":["dev"]}"#);
+    assert_eq!(
+        json(event.get("impersonatedUser")),
+        r#"{"username":"jane","groups":["dev"],"extra":{"a/b":["c"]}}"#
+    );
+    let constraint = r#"{"impersonationConstraint":"impersonate:user-info"}"#;
+    assert_eq!(json(event.get("authenticationMetadata")), constraint);
+    assert_eq!(event.text_at(&["annotations", "example.com/key"]), "value");
+    assert_eq!(event.text_at(&["requestReceivedTimestamp"]), "1970-01-01T00:00:01.000000Z");
+    let fields = "kind apiVersion level auditID stage requestURI verb user impersonatedUser authenticationMetadata \
+                  sourceIPs objectRef responseStatus requestReceivedTimestamp stageTimestamp annotations";
+    let names: Vec<&str> = event.as_map().unwrap().keys().map(|name| name.as_str()).collect();
+    assert_eq!(names.join(" "), fields);
+}
+
+#[tokio::test]
+async fn excluded_request_has_no_record() {
+    let log = Log::start("none", "{level: None, users: [bob]}, {level: Metadata}");
+    let mut request = received("/version");
+    assert!(log.audit.open(&mut request, Some(&bob())).is_none());
+    request.annotations.add("a", || -> &str { unreachable!("the request is not audited") });
+    assert!(request.audit.is_none());
+    let record = log.audit.open(&mut received("/version"), None).unwrap();
+    let mut response = response::text(401, "");
+    record.rejected(&mut response).await;
+    let events = log.events().await;
+    assert_eq!(events.len(), 1);
+    assert_eq!(
+        (events[0].text_at(&["stage"]), json(events[0].get("user")).as_str()),
+        ("ResponseStarted", "{}")
+    );
+}

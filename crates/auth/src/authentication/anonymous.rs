@@ -1,0 +1,46 @@
+//! Requests without credentials.
+//!
+//! Upstream: anonymous.AuthenticateRequest
+
+use pintle_config::{ANONYMOUS, UNAUTHENTICATED, User};
+use std::collections::BTreeSet;
+
+/// Whether requests without credentials are accepted, as the user `system:anonymous`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Anonymous {
+    /// None.
+    #[default]
+    Disabled,
+    /// All.
+    Enabled,
+    /// Only those for these exact paths.
+    Paths(BTreeSet<String>),
+}
+
+impl Anonymous {
+    pub(super) fn user(&self, path: &str) -> Option<User> {
+        let is_accepted = match self {
+            Anonymous::Disabled => false,
+            Anonymous::Enabled => true,
+            Anonymous::Paths(paths) => paths.contains(path),
+        };
+        is_accepted.then(|| User {
+            name: ANONYMOUS.to_owned(),
+            groups: vec![UNAUTHENTICATED.to_owned()],
+            ..User::default()
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn conditions_name_exact_paths() {
+        let paths = Anonymous::Paths(["/livez".to_owned()].into());
+        assert!(paths.user("/livez").is_some());
+        assert!(paths.user("/livez/").is_none() && paths.user("/api").is_none());
+        assert!(Anonymous::Enabled.user("/api").is_some() && Anonymous::Disabled.user("/livez").is_none());
+    }
+}

@@ -1,0 +1,185 @@
+//! Bootstrap tokens, with which new nodes request their certificates: `ID.SECRET`, stored in the Secret
+//! `kube-system/bootstrap-token-ID`.
+//!
+//! Upstream: bootstrap.TokenAuthenticator
+
+use super::{TokenAuthenticator, TokenError, TokenUser};
+use aws_lc_rs::constant_time::verify_slices_are_equal;
+use futures_util::future::BoxFuture;
+use pintle_config::{Sources, User};
+use pintle_meta::time::Time;
+use pintle_meta::{Object, Value, base64};
+use pintle_resources::CachedResource;
+use pintle_watchcache::{Freshness, WatchCache};
+use std::collections::BTreeSet;
+
+const NAMESPACE: &str = "kube-system";
+const TYPE: &str = "bootstrap.kubernetes.io/token";
+/// Group of all users of bootstrap tokens, and prefix of their further groups.
+const GROUP: &str = "system:bootstrappers";
+/// Maximum length of the part of a group name after the prefix.
+const GROUP_MAX: usize = 256;
+
+/// Accepts the tokens in Secrets of the type `bootstrap.kubernetes.io/token`.
+#[derive(Debug)]
+pub struct BootstrapTokens {
+    secrets: CachedResource,
+    sources: Sources,
+}
+
+impl BootstrapTokens {
+    /// Accepts the tokens in the Secrets of `cache`.
+    pub fn new(cache: &WatchCache) -> BootstrapTokens {
+        BootstrapTokens { secrets: CachedResource::new(cache, "", "secrets"), sources: Sources }
+    }
+
+    async fn find(&self, token: &str) -> Result<Option<TokenUser>, TokenError> {
+        let Some((id, secret)) = parse(token) else { return Ok(None) };
+        let name = format!("bootstrap-token-{id}");
+        let in_use = self.secrets.in_use(NAMESPACE, &name);
+        // The token is not signed. So only the watch cache is read, which costs nothing if anybody sends invented ones.
+        let found = self.secrets.get(NAMESPACE, &name, Freshness::Any).await;
+        let Some(found) = found.map_err(|status| TokenError(status.message))? else { return Ok(None) };
+        match user(&found, id, secret, self.sources.unix_seconds()) {
+            Ok(user) => {
+                Ok(Some(TokenUser { user, objects: in_use.into_iter().collect(), ..TokenUser::default() }))
+            }
+            Err(reason) => {
+                tracing::debug!(secret = name, reason, "bootstrap token rejected");
+                Ok(None)
+            }
+        }
+    }
+}
+
+impl TokenAuthenticator for BootstrapTokens {
+    fn authenticate<'a>(
+        &'a self,
+        token: &'a str,
+        _: &'a [String],
+    ) -> BoxFuture<'a, Result<Option<TokenUser>, TokenError>> {
+        Box::pin(self.find(token))
+    }
+}
+
+/// ID and secret of a token. Both have lower-case letters and digits.
+fn parse(token: &str) -> Option<(&str, &str)> {
+    let (id, secret) = token.split_once('.')?;
+    let is_valid = |text: &str, length| {
+        text.len() == length && text.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit())
+    };
+    (is_valid(id, 6) && is_valid(secret, 16)).then_some((id, secret))
+}
+
+/// User of the token that the Secret `stored` contains, or why it is not valid at `now`, in Unix time.
+fn user(stored: &Value, id: &str, secret: &str, now: i64) -> Result<User, &'static str> {
+    let data = |key| base64::decode(stored.text_at(&["data", key]).as_bytes()).unwrap_or_default();
+    if stored.deletion_timestamp().is_some() {
+        return Err("the Secret is being deleted");
+    }
+    if stored.text_at(&["type"]) != TYPE {
+        return Err("the Secret has another type");
+    }
+    if verify_slices_are_equal(&data("token-secret"), secret.as_bytes()).is_err() {
+        return Err("the Secret has another value for token-secret");
+    }
+    if data("token-id") != id.as_bytes() {
+        return Err("the Secret has another value for token-id");
+    }
+    let expiration = String::from_utf8(data("expiration")).map_err(|_| "the expiration is not UTF-8")?;
+    if !expiration.is_empty() && Time::parse(&expiration).map_or(true, |time| time.unix() <= now) {
+        return Err("the token has expired, or its expiration is invalid");
+    }
+    if data("usage-bootstrap-authentication") != b"true" {
+        return Err("the Secret does not have usage-bootstrap-authentication=true");
+    }
+    let groups = String::from_utf8(data("auth-extra-groups")).map_err(|_| "a group is not UTF-8")?;
+    let groups = groups_of(&groups).ok_or("auth-extra-groups has an invalid group")?;
+    Ok(User { name: format!("system:bootstrap:{id}"), groups, ..User::default() })
+}
+
+/// Sorted groups of a user with these further groups. `None` if one has an invalid name.
+fn groups_of(extra: &str) -> Option<Vec<String>> {
+    let mut groups = BTreeSet::from([GROUP.to_owned()]);
+    for group in extra.split(',').filter(|_| !extra.is_empty()) {
+        let rest = group.strip_prefix(GROUP)?.strip_prefix(':')?.as_bytes();
+        let is_letter = |byte: &u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
+        let is_valid = rest.last().is_some_and(is_letter)
+            && rest.len() <= GROUP_MAX
+            && rest.iter().all(|byte| is_letter(byte) || matches!(byte, b':' | b'-'));
+        groups.insert(is_valid.then(|| group.to_owned())?);
+    }
+    Some(groups.into_iter().collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Unix time of 2026-01-01T00:00:00Z.
+    const NOW: i64 = 1_767_225_600;
+    const SECRET: &str = "0123456789abcdef";
+
+    fn stored(change: impl FnOnce(&mut Value)) -> Value {
+        let data = [
+            ("token-id", "abcdef"),
+            ("token-secret", SECRET),
+            ("expiration", "2026-01-01T01:00:01+01:00"),
+            ("usage-bootstrap-authentication", "true"),
+            ("auth-extra-groups", "system:bootstrappers:worker,system:bootstrappers:a:b"),
+        ];
+        let data = data.map(|(key, value)| (key, base64::encode(value.as_bytes()).into()));
+        let mut secret = Value::from([("data", Value::from(data)), ("type", TYPE.into())]);
+        change(&mut secret);
+        secret
+    }
+
+    fn set(key: &'static str, value: &'static str) -> impl FnOnce(&mut Value) {
+        move |secret| *secret.entry_at(&["data", key]).unwrap() = base64::encode(value.as_bytes()).into()
+    }
+
+    #[test]
+    fn token_has_an_id_and_a_secret() {
+        assert_eq!(parse("abcdef.0123456789abcdef"), Some(("abcdef", SECRET)));
+        for token in
+            ["", "abcdef", "abcde.0123456789abcdef", "Abcdef.0123456789abcdef", "abcdef.0123456789abcdef\n"]
+        {
+            assert_eq!(parse(token), None, "{token:?}");
+        }
+    }
+
+    #[test]
+    fn user_is_named_by_the_id_and_has_sorted_groups() {
+        let user = user(&stored(|_| {}), "abcdef", SECRET, NOW).unwrap();
+        assert_eq!(user.name, "system:bootstrap:abcdef");
+        let groups = ["system:bootstrappers", "system:bootstrappers:a:b", "system:bootstrappers:worker"];
+        assert_eq!(user.groups, groups);
+    }
+
+    #[test]
+    fn every_condition_is_necessary() {
+        let is_valid = |secret: Value| user(&secret, "abcdef", SECRET, NOW).is_ok();
+        assert!(is_valid(stored(set("expiration", ""))));
+        assert!(is_valid(stored(set("auth-extra-groups", ""))));
+        assert!(!is_valid(stored(|secret| *secret.entry_at(&["type"]).unwrap() = "Opaque".into())));
+        let deleted = |secret: &mut Value| {
+            *secret.entry_at(&["metadata", "deletionTimestamp"]).unwrap() = "2999-01-01T00:00:00Z".into();
+        };
+        assert!(!is_valid(stored(deleted)));
+        for (key, value) in [
+            ("token-id", "abcdeg"),
+            ("token-secret", "0123456789abcdee"),
+            ("token-secret", ""),
+            ("expiration", "2026-01-01T00:00:00Z"),
+            ("expiration", "tomorrow"),
+            ("usage-bootstrap-authentication", "True"),
+            ("usage-bootstrap-authentication", ""),
+            ("auth-extra-groups", "system:masters"),
+            ("auth-extra-groups", "system:bootstrappers:a,"),
+            ("auth-extra-groups", "system:bootstrappers:a-"),
+            ("auth-extra-groups", "system:bootstrappers:"),
+        ] {
+            assert!(!is_valid(stored(set(key, value))), "{key}={value}");
+        }
+    }
+}

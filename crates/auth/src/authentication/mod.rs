@@ -1,0 +1,205 @@
+//! Authentication: finds the [`User`] of a request for all later stages. Runs before any expensive work.
+//!
+//! Authenticators run in the order of kube-apiserver: front proxy, client certificate, bearer token, token in a WebSocket
+//! subprotocol. The first one that finds a user wins, even if an earlier one rejected its credential. If none finds a
+//! user, the response is 401 if any credential was rejected; a request without credentials is anonymous.
+
+mod anonymous;
+mod bearer;
+mod bootstrap_tokens;
+mod configuration;
+mod csv;
+mod front_proxy;
+pub(crate) mod jwt;
+mod oidc;
+pub(crate) mod service_account;
+mod token;
+mod token_file;
+mod token_review;
+mod token_webhook;
+mod websocket;
+
+pub use anonymous::Anonymous;
+pub use bootstrap_tokens::BootstrapTokens;
+pub use configuration::{AuthenticationFile, AuthenticationFileError, JwtIssuer};
+pub use front_proxy::FrontProxy;
+pub use oidc::JwtAuthenticators;
+pub use token::{AudienceAgnostic, TokenAuthenticator, TokenError, TokenUser, Tokens};
+pub use token_file::{TokenFile, TokenFileError};
+pub use token_review::review_token;
+pub use token_webhook::TokenWebhook;
+pub use websocket::TOKEN_PROTOCOL;
+
+use pintle_config::{
+    ANONYMOUS, AUTHENTICATED, AuthenticationResult, Sources, UNAUTHENTICATED, User,
+    client_certificate_expires, record_authentication,
+};
+use pintle_meta::Status;
+use pintle_resources::{Received, Warnings};
+use pintle_tls::ServerTls;
+use service_account::{IssuerDiscovery, LegacyTokenUses, TokenIssuer};
+use std::sync::Arc;
+
+/// Accepted credentials.
+#[derive(Debug, Default)]
+pub struct Authentication {
+    /// Has the CA bundles of `--client-ca-file` and `--requestheader-client-ca-file`. Without them, client certificates
+    /// and the headers of the front proxy are ignored.
+    pub tls: Option<ServerTls>,
+    /// Headers in which an authenticating proxy names the user.
+    pub front_proxy: FrontProxy,
+    /// Bearer tokens.
+    pub tokens: Tokens,
+    /// Requests without credentials.
+    pub anonymous: Anonymous,
+    /// Issuer of service account tokens. `None` without a signing key.
+    pub token_issuer: Option<TokenIssuer>,
+    /// Documents with which others verify service account tokens.
+    pub issuer_discovery: Option<IssuerDiscovery>,
+    /// Secrets whose legacy token was used.
+    pub legacy_token_uses: Arc<LegacyTokenUses>,
+}
+
+/// User whose credential is valid. Only [`authenticate`] creates it.
+#[derive(Debug)]
+pub struct Identified(User);
+
+impl Identified {
+    /// The user.
+    pub fn user(&self) -> &User {
+        &self.0
+    }
+
+    /// Joins the user with the request that had the credential.
+    pub fn with_request(self, received: Box<Received>) -> Authenticated {
+        Authenticated { received, user: self.0, _proof: () }
+    }
+}
+
+/// Request with its user. Only [`Identified`] creates it.
+#[derive(Debug)]
+#[expect(clippy::manual_non_exhaustive, reason = "other modules of this crate must not create it either")]
+pub struct Authenticated {
+    /// The request.
+    pub received: Box<Received>,
+    /// User who sent the request.
+    pub user: User,
+    _proof: (),
+}
+
+/// Request that fails before its user is known.
+#[derive(Debug)]
+pub struct Unauthenticated {
+    /// The request.
+    pub received: Box<Received>,
+    /// Response to the client.
+    pub status: Status,
+}
+
+/// Rejected credential. Logged, never sent to the client.
+#[derive(Debug, thiserror::Error)]
+enum Rejected {
+    #[error("verifying the client certificate failed: {0}")]
+    Certificate(pintle_tls::InvalidCertificate),
+    #[error("verifying the client certificate of the front proxy failed: {0}")]
+    FrontProxy(#[from] front_proxy::UntrustedProxy),
+    #[error(transparent)]
+    Token(#[from] TokenError),
+    #[error("invalid subprotocol with a bearer token: {0}")]
+    Subprotocol(&'static str),
+}
+
+/// Authenticates a request.
+///
+/// # Errors
+/// 401 if a credential is invalid and none is valid, or if there is none and anonymous requests are not accepted.
+pub async fn authenticate(
+    authentication: &Authentication,
+    sources: Sources,
+    received: &Received,
+    warnings: &Warnings,
+) -> Result<Identified, Status> {
+    let identified = identify(authentication, sources, received, warnings).await;
+    let duration = received.measured.arrived.elapsed();
+    match identified {
+        Ok(user) => {
+            record_authentication(AuthenticationResult::Success(&user.name), duration);
+            Ok(Identified(user))
+        }
+        Err(failed) => {
+            record_authentication(failed, duration);
+            Err(Status::unauthorized())
+        }
+    }
+}
+
+/// Upstream: authenticator.Config.New, union.AuthenticateRequest
+async fn identify(
+    authentication: &Authentication,
+    sources: Sources,
+    received: &Received,
+    warnings: &Warnings,
+) -> Result<User, AuthenticationResult<'static>> {
+    // Most clients have a certificate that the front proxy's CA did not sign. This matters only if no credential is
+    // valid.
+    let mut rejected: Vec<Rejected> = Vec::new();
+    let mut accept = |outcome: Result<Option<User>, Rejected>| {
+        outcome.unwrap_or_else(|reason| {
+            rejected.push(reason);
+            None
+        })
+    };
+    let (headers, certificate, now) =
+        (&received.head.headers, &received.client.certificate, sources.since_epoch());
+    let tls = authentication.tls.as_ref();
+    let authorities = tls.and_then(ServerTls::proxy_authorities);
+    let named = authentication.front_proxy.user(certificate, authorities.as_ref(), now, headers);
+    if let Some(user) = accept(named.map_err(Rejected::from)) {
+        return Ok(with_authenticated(user));
+    }
+    let authorities = tls.and_then(ServerTls::authorities);
+    if let Some(lifetime) = certificate.remaining_lifetime(now) {
+        client_certificate_expires(lifetime);
+    }
+    let user = certificate.user(authorities.as_ref(), now);
+    if let Some(user) = accept(user.map_err(Rejected::Certificate)) {
+        return Ok(with_authenticated(user));
+    }
+    for token in [Ok(bearer::token(headers, warnings)), websocket::token(headers)] {
+        let outcome = match token {
+            Ok(None) => Ok(None),
+            Ok(Some(token)) => {
+                authentication.tokens.authenticate(&token).await.map(Some).map_err(Rejected::from)
+            }
+            Err(rejected) => Err(rejected),
+        };
+        let outcome = outcome.map(|found| {
+            found.map(|found| {
+                found
+                    .annotations
+                    .iter()
+                    .for_each(|(key, value)| received.annotations.add(key, || value.as_str()));
+                found.warnings.iter().for_each(|text| warnings.add(text.as_str()));
+                found.user.clone()
+            })
+        });
+        if let Some(user) = accept(outcome) {
+            return Ok(with_authenticated(user));
+        }
+    }
+    if rejected.is_empty() {
+        return authentication.anonymous.user(&received.info.path).ok_or(AuthenticationResult::Failure);
+    }
+    for reason in rejected {
+        tracing::debug!(%reason, address = %received.client.address, "credential rejected; responding with 401");
+    }
+    Err(AuthenticationResult::Error)
+}
+
+/// Upstream: group.AuthenticatedGroupAdder
+fn with_authenticated(mut user: User) -> User {
+    if user.name != ANONYMOUS && !user.is_in(AUTHENTICATED) && !user.is_in(UNAUTHENTICATED) {
+        user.groups.push(AUTHENTICATED.to_owned());
+    }
+    user
+}

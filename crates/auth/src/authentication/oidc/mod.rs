@@ -1,0 +1,117 @@
+//! JSON Web Tokens of OpenID Connect providers.
+//!
+//! ```text
+//! JwtAuthenticators      the issuers of --oidc-* or --authentication-config; replaced when the file changes
+//!   JwtAuthenticator     one issuer
+//!     provider           discovery document, with the URL of the keys
+//!     verifier           claims of a valid token
+//!       id_token         claims that decide whether it is valid
+//!       remote_keys      keys of the issuer, fetched again when a token has an unknown one
+//!     distributed_claims groups that another server of the issuer knows
+//!     user               user that the claims describe
+//!       expression       CEL expressions on claims and users
+//!   client               HTTPS client
+//! ```
+//!
+//! Upstream: plugin/pkg/authenticator/token/oidc
+
+mod client;
+mod distributed_claims;
+mod expression;
+mod id_token;
+mod jwt_authenticator;
+mod provider;
+mod remote_keys;
+mod user;
+mod verifier;
+
+use super::configuration::JwtIssuer;
+use super::jwt::Jwt;
+use super::{TokenAuthenticator, TokenError, TokenUser};
+use futures_util::future::{BoxFuture, join_all};
+use jwt_authenticator::JwtAuthenticator;
+use parking_lot::RwLock;
+use pintle_config::Sources;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Time limit for the responses of new issuers, before they replace the old ones.
+const READY_MAX: Duration = Duration::from_secs(60);
+/// Issuer of Google's tokens, which may omit the scheme.
+const GOOGLE: &str = "https://accounts.google.com";
+
+/// Authenticators for the tokens of all accepted issuers. Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct JwtAuthenticators(Arc<Shared>);
+
+#[derive(Debug)]
+struct Shared {
+    current: RwLock<Arc<Vec<JwtAuthenticator>>>,
+    sources: Sources,
+}
+
+impl JwtAuthenticators {
+    /// Accepts the tokens of these issuers, whose keys are fetched in the background.
+    ///
+    /// # Errors
+    /// If a CA bundle can't be used.
+    pub fn new(issuers: Vec<JwtIssuer>, sources: Sources) -> Result<JwtAuthenticators, String> {
+        let current = RwLock::new(Arc::new(create(issuers, sources)?));
+        Ok(JwtAuthenticators(Arc::new(Shared { current, sources })))
+    }
+
+    /// Replaces the issuers when all new ones have responded. Requests in flight keep the old ones.
+    ///
+    /// Upstream: authenticator.authenticationConfigUpdater
+    ///
+    /// # Errors
+    /// If an issuer does not respond in time. The old ones stay.
+    pub async fn replace(&self, issuers: Vec<JwtIssuer>) -> Result<(), String> {
+        let new = create(issuers, self.0.sources)?;
+        let ready = join_all(new.iter().map(JwtAuthenticator::ready));
+        if tokio::time::timeout(READY_MAX, ready).await.is_err() {
+            let failures: Vec<String> = new.iter().filter_map(JwtAuthenticator::failure).collect();
+            return Err(failures.join(", "));
+        }
+        *self.0.current.write() = Arc::new(new);
+        Ok(())
+    }
+}
+
+fn create(issuers: Vec<JwtIssuer>, sources: Sources) -> Result<Vec<JwtAuthenticator>, String> {
+    issuers.into_iter().map(|issuer| JwtAuthenticator::new(issuer, sources)).collect()
+}
+
+/// Tokens of other issuers are of another kind. An invalid token of a known issuer is an error.
+impl TokenAuthenticator for JwtAuthenticators {
+    fn authenticate<'a>(
+        &'a self,
+        token: &'a str,
+        _: &'a [String],
+    ) -> BoxFuture<'a, Result<Option<TokenUser>, TokenError>> {
+        Box::pin(async move {
+            let current = Arc::clone(&self.0.current.read());
+            if current.is_empty() {
+                return Ok(None);
+            }
+            let Some(jwt) = Jwt::parse(token) else { return Ok(None) };
+            let issuer = issuer(&jwt);
+            // URLs of issuers are unique.
+            let Some(authenticator) = current.iter().find(|one| one.issuer_url() == issuer) else {
+                return Ok(None);
+            };
+            let user = authenticator.authenticate(&jwt).await.map_err(TokenError)?;
+            Ok(Some(TokenUser { user, ..TokenUser::default() }))
+        })
+    }
+}
+
+/// Issuer that a token names, which is not verified.
+///
+/// Upstream: oidc.untrustedIssuer
+fn issuer<'a>(jwt: &'a Jwt<'_>) -> &'a str {
+    match jwt.unverified_issuer().unwrap_or_default() {
+        "accounts.google.com" => GOOGLE,
+        issuer => issuer,
+    }
+}

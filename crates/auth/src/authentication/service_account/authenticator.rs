@@ -1,0 +1,161 @@
+//! Authenticator for the tokens of service accounts.
+
+use super::legacy_token_uses::LegacyTokenUses;
+use super::objects::TokenObjects;
+use super::{bound, legacy};
+use crate::authentication::jwt::{Algorithm, Claims, Json, Jwt, KeySet};
+use crate::authentication::token::intersect_audiences;
+use crate::authentication::{TokenAuthenticator, TokenError, TokenUser};
+use futures_util::future::BoxFuture;
+use pintle_config::Sources;
+use pintle_meta::field::go_quote;
+use std::sync::Arc;
+
+/// Accepts tokens of some issuers that one of the keys signed.
+///
+/// Upstream: serviceaccount.jwtTokenAuthenticator
+#[derive(Debug)]
+pub struct ServiceAccountTokens {
+    issuers: Vec<String>,
+    keys: Arc<KeySet>,
+    /// Audiences of this API server.
+    audiences: Vec<String>,
+    objects: Arc<TokenObjects>,
+    kind: Kind,
+    sources: Sources,
+}
+
+#[derive(Debug)]
+enum Kind {
+    Bound,
+    /// The uses are `None` if tokens need not exist in a Secret.
+    Legacy(Option<Arc<LegacyTokenUses>>),
+}
+
+impl Kind {
+    /// Whether an object that go-jose decodes has a name twice.
+    fn has_duplicate_claims(&self, claims: &Json) -> bool {
+        if claims.has_duplicates() {
+            return true;
+        }
+        let (Kind::Bound, Some(private)) = (self, claims.get("kubernetes.io")) else { return false };
+        let references = ["serviceaccount", "pod", "secret", "node"];
+        private.has_duplicates()
+            || references.iter().filter_map(|name| private.get(name)).any(Json::has_duplicates)
+    }
+}
+
+impl ServiceAccountTokens {
+    /// Accepts legacy tokens, which are stored in Secrets. `lookup` is `None` if a token may be valid without its
+    /// Secret.
+    pub fn legacy(
+        keys: Arc<KeySet>,
+        audiences: Vec<String>,
+        objects: Arc<TokenObjects>,
+        lookup: Option<Arc<LegacyTokenUses>>,
+    ) -> ServiceAccountTokens {
+        let issuers = vec![legacy::ISSUER.to_owned()];
+        ServiceAccountTokens {
+            issuers,
+            keys,
+            audiences,
+            objects,
+            kind: Kind::Legacy(lookup),
+            sources: Sources,
+        }
+    }
+
+    /// Accepts the bound tokens of `issuers`.
+    pub fn bound(
+        issuers: Vec<String>,
+        keys: Arc<KeySet>,
+        audiences: Vec<String>,
+        objects: Arc<TokenObjects>,
+    ) -> ServiceAccountTokens {
+        ServiceAccountTokens { issuers, keys, audiences, objects, kind: Kind::Bound, sources: Sources }
+    }
+
+    async fn find(&self, token: &str, audiences: &[String]) -> Result<Option<TokenUser>, TokenError> {
+        let Some(jwt) = Jwt::parse(token).filter(|jwt| self.is_issuer(jwt.unverified_issuer())) else {
+            return Ok(None);
+        };
+        let claims =
+            self.keys.verify(&jwt, &Algorithm::ALL).map_err(|invalid| TokenError(invalid.to_string()))?;
+        if self.kind.has_duplicate_claims(jwt.unverified_payload()) {
+            return Err(TokenError("json: duplicate key in object".to_owned()));
+        }
+
+        let registered = Claims::read(claims).map_err(|invalid| TokenError(invalid.to_string()))?;
+        // Unlike the first reading of the issuer, this one respects the case of the name.
+        if !self.is_issuer(Some(&registered.issuer)) {
+            return Err(TokenError(format!("token issuer {} is invalid", go_quote(&registered.issuer))));
+        }
+
+        let shared = self.shared_audiences(&registered.audiences, audiences)?;
+        let now = self.sources.since_epoch();
+        let mut found = match &self.kind {
+            Kind::Bound => bound::authenticate(&self.objects, &registered, claims, now).await?,
+            Kind::Legacy(uses) => {
+                let now = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
+                legacy::authenticate(&self.objects, uses.as_deref(), token, &registered, claims, now).await?
+            }
+        };
+        if registered.audiences.is_empty() {
+            let annotation = ("authentication.k8s.io/legacy-token".to_owned(), registered.subject);
+            found.annotations.insert(0, annotation);
+        }
+        Ok(Some(TokenUser { audiences: shared, ..found }))
+    }
+
+    fn is_issuer(&self, issuer: Option<&str>) -> bool {
+        issuer.is_some_and(|issuer| self.issuers.iter().any(|accepted| accepted == issuer))
+    }
+
+    /// Requested audiences for which the token is valid. A token without audiences is valid for this API server, and a
+    /// request without them is for this API server.
+    fn shared_audiences(&self, token: &[String], requested: &[String]) -> Result<Vec<String>, TokenError> {
+        let or_own =
+            |given: &[String]| if given.is_empty() { self.audiences.clone() } else { given.to_vec() };
+        let (token, requested) = (or_own(token), or_own(requested));
+        let shared = intersect_audiences(&requested, &token);
+        if shared.is_empty() && !self.audiences.is_empty() {
+            let quoted = |audiences: &[String]| {
+                audiences.iter().map(|one| go_quote(one)).collect::<Vec<_>>().join(" ")
+            };
+            return Err(TokenError(format!(
+                "token audiences [{}] is invalid for the target audiences [{}]",
+                quoted(&token),
+                quoted(&requested)
+            )));
+        }
+        Ok(shared)
+    }
+}
+
+impl TokenAuthenticator for ServiceAccountTokens {
+    fn authenticate<'a>(
+        &'a self,
+        token: &'a str,
+        audiences: &'a [String],
+    ) -> BoxFuture<'a, Result<Option<TokenUser>, TokenError>> {
+        Box::pin(self.find(token, audiences))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn duplicates_count_in_the_claims_that_are_decoded() {
+        for (claims, expected) in [
+            (r#"{"exp":1,"exp":2}"#, true),
+            (r#"{"kubernetes.io":{"pod":{},"pod":null}}"#, true),
+            (r#"{"kubernetes.io":{"pod":{"uid":"a","uid":"b"}}}"#, true),
+            (r#"{"exp":1,"EXP":2,"other":{"a":1,"a":2}}"#, false),
+        ] {
+            let parsed = Json::parse(claims.as_bytes()).unwrap();
+            assert_eq!(Kind::Bound.has_duplicate_claims(&parsed), expected, "{claims}");
+        }
+    }
+}

@@ -1,0 +1,323 @@
+//! Bound tokens, which TokenRequests create. A token is valid as long as its service account and the object to which it
+//! is bound exist.
+//!
+//! Upstream: serviceaccount.validator
+
+use super::objects::{self, Reference, TokenObjects};
+use super::user::{Extra, user};
+use crate::authentication::jwt::{Claims, InvalidClaim, TimeError};
+use crate::authentication::{TokenError, TokenUser};
+use pintle_meta::time::Time;
+use pintle_meta::{Object, Value};
+use pintle_resources::{CachedResource, ObjectInUse};
+use pintle_watchcache::Freshness;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Allowed difference between clocks. An object is accepted for this time after its deletionTimestamp.
+///
+/// Upstream: jwt.DefaultLeeway
+const LEEWAY: Duration = Duration::from_secs(60);
+
+/// Claims below `kubernetes.io`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct BoundClaims {
+    namespace: String,
+    service_account: Reference,
+    secret: Option<Reference>,
+    pod: Option<Reference>,
+    node: Option<Reference>,
+    /// Unix time after which the use of the token is noted in the audit event.
+    warn_after: Option<i64>,
+}
+
+/// Objects that a token names, as far as they exist.
+#[derive(Debug, Default)]
+struct Found {
+    service_account: Arc<Value>,
+    secret: Option<Arc<Value>>,
+    pod: Option<Arc<Value>>,
+    node: Option<Arc<Value>>,
+}
+
+/// User of a bound token whose signature, issuer and audience are valid. `now` is the time since the Unix epoch.
+///
+/// # Errors
+/// [`TokenError`] if the token is not valid now, or one of its objects does not exist any more.
+pub(super) async fn authenticate(
+    objects: &TokenObjects,
+    registered: &Claims,
+    claims: &Value,
+    now: Duration,
+) -> Result<TokenUser, TokenError> {
+    let bound = BoundClaims::read(claims).map_err(|invalid| TokenError(invalid.to_string()))?;
+    check_times(registered, now)?;
+    // The watch cache may be behind: it may lack a new object, or have one that was replaced.
+    let in_use = bound.in_use(objects);
+    let cached = bound.find(objects, Freshness::Any).await;
+    if let Ok(user) = cached.and_then(|found| bound.user(registered, &found, now)) {
+        return Ok(TokenUser { objects: in_use, ..user });
+    }
+    let found = bound.find(objects, Freshness::Latest).await?;
+    let user = bound.user(registered, &found, now)?;
+    Ok(TokenUser { objects: bound.in_use(objects), ..user })
+}
+
+fn check_times(registered: &Claims, now: Duration) -> Result<(), TokenError> {
+    registered.check_times(now, LEEWAY).map_err(|error| {
+        let text = match error {
+            TimeError::Expired => "service account token has expired",
+            TimeError::NotValidYet => "service account token is not valid yet",
+            TimeError::IssuedInTheFuture => "service account token is issued in the future",
+        };
+        TokenError(text.to_owned())
+    })
+}
+
+impl BoundClaims {
+    fn read(claims: &Value) -> Result<BoundClaims, InvalidClaim> {
+        let invalid = InvalidClaim("kubernetes.io");
+        let Some(claims) = claims.get("kubernetes.io").filter(|claims| !claims.is_null()) else {
+            return Ok(BoundClaims::default());
+        };
+        let text = |value: &Value, name| match value.get(name) {
+            None | Some(Value::Null) => Ok(String::new()),
+            Some(value) => value.as_str().map(str::to_owned).ok_or(invalid),
+        };
+        let reference = |name| match claims.get(name) {
+            None | Some(Value::Null) => Ok(None),
+            Some(value @ Value::Map(_)) => {
+                Ok(Some(Reference { name: text(value, "name")?, uid: text(value, "uid")? }))
+            }
+            Some(_) => Err(invalid),
+        };
+        Ok(BoundClaims {
+            namespace: text(claims, "namespace")?,
+            service_account: reference("serviceaccount")?.unwrap_or_default(),
+            secret: reference("secret")?,
+            pod: reference("pod")?,
+            node: reference("node")?,
+            warn_after: crate::authentication::jwt::time(claims, "warnafter")?,
+        })
+    }
+
+    async fn find(&self, objects: &TokenObjects, freshness: Freshness) -> Result<Found, TokenError> {
+        let (namespace, account) = (self.namespace.as_str(), &self.service_account);
+        let get = async |resource, reference: Option<&Reference>| match reference {
+            Some(reference) => objects::get(resource, namespace, &reference.name, freshness).await,
+            None => None,
+        };
+        Ok(Found {
+            service_account: objects.service_account(namespace, &account.name, freshness).await?,
+            secret: get(&objects.secrets, self.secret.as_ref()).await,
+            pod: get(&objects.pods, self.pod.as_ref()).await,
+            node: get(&objects.nodes, self.bound_node()).await,
+        })
+    }
+
+    /// The objects that [`find`](Self::find) gets, as far as the watch cache has them.
+    fn in_use(&self, objects: &TokenObjects) -> Vec<ObjectInUse> {
+        let get = |resource: &CachedResource, reference: Option<&Reference>| {
+            reference.and_then(|reference| resource.in_use(&self.namespace, &reference.name))
+        };
+        let found = [
+            get(&objects.service_accounts, Some(&self.service_account)),
+            get(&objects.secrets, self.secret.as_ref()),
+            get(&objects.pods, self.pod.as_ref()),
+            get(&objects.nodes, self.bound_node()),
+        ];
+        found.into_iter().flatten().collect()
+    }
+
+    /// Node to which the token is bound. A token of a pod names its node, too, but does not end with it.
+    fn bound_node(&self) -> Option<&Reference> {
+        self.node.as_ref().filter(|_| self.pod.is_none())
+    }
+
+    /// Upstream: serviceaccount.validator.Validate
+    fn user(&self, registered: &Claims, found: &Found, now: Duration) -> Result<TokenUser, TokenError> {
+        let (namespace, account) = (&self.namespace, &self.service_account);
+        if found.service_account.uid() != account.uid {
+            let (uid, claim) = (found.service_account.uid(), &account.uid);
+            return Err(TokenError(format!("service account UID ({uid}) does not match claim ({claim})")));
+        }
+        if is_deleted(&found.service_account, now) {
+            let name = &account.name;
+            return Err(TokenError(format!("service account {namespace}/{name} has been deleted")));
+        }
+        check("secret", self.secret.as_ref(), found.secret.as_deref(), now)?;
+        check("pod", self.pod.as_ref(), found.pod.as_deref(), now)?;
+        check("node", self.bound_node(), found.node.as_deref(), now)?;
+        let (pod, node) = (self.pod.as_ref(), self.node.as_ref());
+        let extra = Extra {
+            token_id: &registered.id,
+            node_name: node.map_or("", |node| &node.name),
+            node_uid: node.map_or("", |node| &node.uid),
+            pod_name: pod.map_or("", |pod| &pod.name),
+            pod_uid: pod.map_or("", |pod| &pod.uid),
+        };
+        Ok(TokenUser {
+            user: user(namespace, &account.name, &account.uid, &extra),
+            annotations: self.stale(&registered.subject, now).into_iter().collect(),
+            ..TokenUser::default()
+        })
+    }
+
+    /// Annotation for a token that its client should have renewed.
+    fn stale(&self, subject: &str, now: Duration) -> Option<(String, String)> {
+        let warn_after = self.warn_after.filter(|time| *time != 0)?;
+        let seconds = i64::try_from(now.as_secs()).unwrap_or(i64::MAX).saturating_sub(warn_after);
+        let is_stale = seconds > 0 || (seconds == 0 && now.subsec_nanos() > 0);
+        is_stale.then(|| {
+            let text = format!("subject: {subject}, seconds after warning threshold: {seconds}");
+            ("authentication.k8s.io/stale-token".to_owned(), text)
+        })
+    }
+}
+
+/// Checks that the object of `reference` exists.
+fn check(
+    kind: &str,
+    reference: Option<&Reference>,
+    found: Option<&Value>,
+    now: Duration,
+) -> Result<(), TokenError> {
+    let Some(reference) = reference else { return Ok(()) };
+    let invalidated = || TokenError("service account token has been invalidated".to_owned());
+    let found = found.ok_or_else(invalidated)?;
+    if found.uid() != reference.uid {
+        let (uid, claim) = (found.uid(), &reference.uid);
+        return Err(TokenError(format!(
+            "{kind} UID ({uid}) does not match service account {kind} ref claim ({claim})"
+        )));
+    }
+    if is_deleted(found, now) { Err(invalidated()) } else { Ok(()) }
+}
+
+/// Whether the deletionTimestamp of an object is longer ago than [`LEEWAY`].
+fn is_deleted(object: &Value, now: Duration) -> bool {
+    let limit = now.saturating_sub(LEEWAY);
+    let seconds = i64::try_from(limit.as_secs()).unwrap_or(i64::MAX);
+    object.deletion_timestamp().is_some_and(|time| {
+        // A time that can't be read must not keep the token valid.
+        Time::parse(time).map_or(true, |time| {
+            time.unix() < seconds || (time.unix() == seconds && limit.subsec_nanos() > 0)
+        })
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pintle_meta::value::parse;
+
+    /// Unix time of 2026-01-01T00:00:00Z.
+    const NOW: Duration = Duration::from_secs(1_767_225_600);
+
+    fn object(text: &str) -> Arc<Value> {
+        Arc::new(parse(text.as_bytes()).unwrap())
+    }
+
+    fn user(claims: &str, found: &Found) -> Result<TokenUser, String> {
+        let claims = BoundClaims::read(&object(claims)).unwrap();
+        let registered = Claims { id: "t".to_owned(), subject: "s".to_owned(), ..Claims::default() };
+        claims.user(&registered, found, NOW).map_err(|error| error.0)
+    }
+
+    const POD: &str = r#"{"kubernetes.io":{"namespace":"ns","serviceaccount":{"name":"sa","uid":"1"},
+        "pod":{"name":"p","uid":"2"},"node":{"name":"n","uid":"3"}}}"#;
+    const NODE: &str = r#"{"kubernetes.io":{"namespace":"ns","serviceaccount":{"name":"sa","uid":"1"},
+        "node":{"name":"n","uid":"3"}}}"#;
+    const SECRET: &str = r#"{"kubernetes.io":{"namespace":"ns","serviceaccount":{"name":"sa","uid":"1"},
+        "secret":{"name":"s","uid":"4"}}}"#;
+
+    #[test]
+    fn user_has_the_pod_and_its_node() {
+        let found = Found {
+            service_account: object(r#"{"metadata":{"uid":"1"}}"#),
+            pod: Some(object(r#"{"metadata":{"uid":"2"}}"#)),
+            ..Found::default()
+        };
+        // The node does not exist, which matters only for tokens that are bound to it alone.
+        let user = user(POD, &found).unwrap().user;
+        assert_eq!((user.name.as_str(), user.uid.as_str()), ("system:serviceaccount:ns:sa", "1"));
+        assert_eq!(user.groups, ["system:serviceaccounts", "system:serviceaccounts:ns"]);
+        let extra = [
+            ("credential-id", "JTI=t"),
+            ("node-name", "n"),
+            ("node-uid", "3"),
+            ("pod-name", "p"),
+            ("pod-uid", "2"),
+        ];
+        let extra =
+            extra.map(|(key, value)| (format!("authentication.kubernetes.io/{key}"), vec![value.to_owned()]));
+        assert_eq!(user.extra, extra);
+        assert_eq!(self::user(NODE, &found).unwrap_err(), "service account token has been invalidated",);
+    }
+
+    #[test]
+    fn token_ends_with_the_objects_that_it_names() {
+        let account = || object(r#"{"metadata":{"uid":"1"}}"#);
+        let invalidated = "service account token has been invalidated";
+        for (claims, kind, uid) in [(POD, "pod", "2"), (NODE, "node", "3"), (SECRET, "secret", "4")] {
+            let with = |bound: Option<String>| {
+                let bound = bound.map(|text| object(&text));
+                let mut found = Found { service_account: account(), ..Found::default() };
+                match kind {
+                    "pod" => found.pod = bound,
+                    "node" => found.node = bound,
+                    _ => found.secret = bound,
+                }
+                user(claims, &found).map(drop)
+            };
+            let metadata = |uid: &str, deleted: &str| {
+                Some(format!(r#"{{"metadata":{{"uid":"{uid}","deletionTimestamp":"{deleted}"}}}}"#))
+            };
+            assert_eq!(with(Some(format!(r#"{{"metadata":{{"uid":"{uid}"}}}}"#))), Ok(()));
+            assert_eq!(with(None), Err(invalidated.to_owned()));
+            assert_eq!(with(metadata(uid, "2025-12-31T23:59:00Z")), Ok(()));
+            assert_eq!(with(metadata(uid, "2025-12-31T23:58:59Z")), Err(invalidated.to_owned()));
+            let text = format!("{kind} UID (9) does not match service account {kind} ref claim ({uid})");
+            assert_eq!(with(metadata("9", "2026-01-01T00:00:00Z")), Err(text));
+        }
+    }
+
+    #[test]
+    fn token_ends_with_its_service_account() {
+        let with = |account: &str| {
+            let found = Found {
+                service_account: object(account),
+                secret: Some(object(r#"{"metadata":{"uid":"4"}}"#)),
+                ..Found::default()
+            };
+            user(SECRET, &found).map(drop)
+        };
+        let text = "service account UID (7) does not match claim (1)";
+        assert_eq!(with(r#"{"metadata":{"uid":"7"}}"#), Err(text.to_owned()));
+        let deleted = r#"{"metadata":{"uid":"1","deletionTimestamp":"2025-12-31T00:00:00Z"}}"#;
+        assert_eq!(with(deleted), Err("service account ns/sa has been deleted".to_owned()));
+    }
+
+    #[test]
+    fn late_use_of_an_extended_token_is_annotated() {
+        let stale = |warn_after| {
+            BoundClaims { warn_after, ..BoundClaims::default() }.stale("s", NOW).map(|(_, text)| text)
+        };
+        let now = i64::try_from(NOW.as_secs()).unwrap();
+        assert_eq!((stale(None), stale(Some(0)), stale(Some(now))), (None, None, None));
+        let text = "subject: s, seconds after warning threshold: 5";
+        assert_eq!(stale(Some(now - 5)).as_deref(), Some(text));
+    }
+
+    #[test]
+    fn claims_with_wrong_types_are_invalid() {
+        for claims in [
+            r#"{"kubernetes.io":{"namespace":1}}"#,
+            r#"{"kubernetes.io":{"pod":"p"}}"#,
+            r#"{"kubernetes.io":{"serviceaccount":{"uid":[]}}}"#,
+        ] {
+            assert!(BoundClaims::read(&object(claims)).is_err(), "{claims}");
+        }
+        assert_eq!(BoundClaims::read(&object("{}")), Ok(BoundClaims::default()));
+    }
+}

@@ -1,0 +1,123 @@
+//! Keys that sign and verify the tokens of service accounts.
+
+use crate::authentication::jwt::{KeySet, PublicKey, SigningKey, keys_from_pem};
+use pintle_config::ServiceAccountConfig;
+use pintle_x509::{PrivateKey, pem};
+use std::path::{Path, PathBuf};
+
+/// Keys of the settings.
+#[derive(Debug, Default)]
+pub struct ServiceAccountKeys {
+    /// Keys that verify tokens.
+    pub public: KeySet,
+    /// Key that signs tokens.
+    pub signing: Option<SigningKey>,
+}
+
+/// Invalid key file.
+#[derive(Debug, thiserror::Error)]
+#[error("key file '{}' of service accounts {problem}", path.display())]
+pub struct KeyFileError {
+    path: PathBuf,
+    problem: KeyProblem,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum KeyProblem {
+    #[error("cannot be read: {0}")]
+    Unreadable(#[from] std::io::Error),
+    #[error("does not contain any valid RSA or ECDSA public keys: {0}")]
+    NoPublicKey(&'static str),
+    #[error("does not contain a valid RSA or ECDSA private key: {0}")]
+    NoPrivateKey(&'static str),
+}
+
+impl ServiceAccountKeys {
+    /// Loads the keys. As in kube-apiserver, they are loaded once. Without files for public keys, the signing key
+    /// verifies tokens. `serving_key` is the default of these files, and may be of a type that can't verify tokens.
+    ///
+    /// # Errors
+    /// [`KeyFileError`] for a file without keys.
+    pub fn load(
+        config: &ServiceAccountConfig,
+        serving_key: &Path,
+    ) -> Result<ServiceAccountKeys, KeyFileError> {
+        let invalid = |path: &Path, problem| KeyFileError { path: path.to_owned(), problem };
+        let signing = config.signing_key_file.as_deref();
+        let signing =
+            signing.map(|path| signing_key(path).map_err(|problem| invalid(path, problem))).transpose()?;
+
+        let mut public = Vec::new();
+        for path in &config.key_files {
+            match public_keys(path) {
+                Ok(keys) => public.extend(keys),
+                Err(problem) if path == serving_key => {
+                    tracing::warn!(%problem, "the serving key can't verify service account tokens; rejecting them");
+                }
+                Err(problem) => return Err(invalid(path, problem)),
+            }
+        }
+        if config.key_files.is_empty() {
+            public.extend(signing.as_ref().map(|key| key.public_key().clone()));
+        }
+        Ok(ServiceAccountKeys { public: KeySet::new(public), signing })
+    }
+}
+
+fn signing_key(path: &Path) -> Result<SigningKey, KeyProblem> {
+    let text = std::fs::read(path)?;
+    SigningKey::from_pem(&text).ok_or_else(|| KeyProblem::NoPrivateKey(PrivateKey::why_unusable(&text)))
+}
+
+fn public_keys(path: &Path) -> Result<Vec<PublicKey>, KeyProblem> {
+    let text = std::fs::read(path)?;
+    let keys = keys_from_pem(&text);
+    if keys.is_empty() {
+        return Err(KeyProblem::NoPublicKey(PrivateKey::why_unusable(&text)));
+    }
+
+    let markers = pem::count_markers(&text, "KEY") + pem::count_markers(&text, pem::CERTIFICATE);
+    let skipped = markers.saturating_sub(keys.len());
+    if skipped > 0 {
+        tracing::warn!(
+            file = %path.display(), skipped,
+            "service account key file has PEM blocks that are damaged or not RSA or ECDSA keys; skipping them"
+        );
+    }
+    Ok(keys)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keys_come_from_files_with_several_keys() {
+        let directory =
+            std::env::temp_dir().join(format!("pintle-service-account-keys-{}", std::process::id()));
+        std::fs::create_dir_all(&directory).unwrap();
+        let write = |name: &str, text: &str| {
+            std::fs::write(directory.join(name), text).unwrap();
+            directory.join(name)
+        };
+        let key = || rcgen::KeyPair::generate().unwrap().serialize_pem();
+        let (one, two) = (write("one", &key()), write("two", &(key() + &key())));
+        let none = write("none", "text");
+        let load = |key_files: &[&PathBuf], signing: Option<&PathBuf>, serving: &str| {
+            let key_files = key_files.iter().map(|path| path.to_path_buf()).collect();
+            let signing_key_file = signing.cloned();
+            let config = ServiceAccountConfig { key_files, signing_key_file, ..Default::default() };
+            let keys = ServiceAccountKeys::load(&config, &directory.join(serving));
+            keys.map(|keys| keys.public.keys().len()).map_err(|error| error.to_string())
+        };
+        assert_eq!(load(&[&one, &two], None, ""), Ok(3));
+        assert_eq!(load(&[], Some(&one), ""), Ok(1));
+        assert_eq!(load(&[&none], None, "none"), Ok(0));
+        let error = load(&[&one, &none], None, "").unwrap_err();
+        assert!(error.contains("does not contain any valid RSA or ECDSA public keys"), "{error}");
+        let error = load(&[], Some(&none), "").unwrap_err();
+        assert!(error.contains("does not contain a valid RSA or ECDSA private key"), "{error}");
+        assert!(load(&[&directory.join("missing")], None, "").unwrap_err().contains("cannot be read"));
+        std::fs::remove_dir_all(&directory).unwrap();
+    }
+}

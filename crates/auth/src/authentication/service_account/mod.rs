@@ -1,0 +1,27 @@
+//! Tokens of service accounts.
+//!
+//! ```text
+//! authenticator                        signature, issuer and audiences of both kinds of tokens
+//!     bound                            tokens of TokenRequests: they end with the objects that they name
+//!     legacy  legacy_token_uses        tokens in Secrets, which do not expire
+//!     objects  user                    lookup of the objects; user of a service account
+//! token_issuer  issuer_discovery       new tokens; documents with which others verify them
+//! keys                                 keys of the settings
+//! ```
+
+mod authenticator;
+mod bound;
+mod issuer_discovery;
+mod keys;
+mod legacy;
+mod legacy_token_uses;
+mod objects;
+mod token_issuer;
+mod user;
+
+pub use authenticator::ServiceAccountTokens;
+pub use issuer_discovery::{IssuerDiscovery, OPENID_CONFIGURATION_PATH, OPENID_KEYS_PATH};
+pub use keys::{KeyFileError, ServiceAccountKeys};
+pub use legacy_token_uses::{LegacyTokenUses, UsedSecret};
+pub use objects::TokenObjects;
+pub use token_issuer::{BoundObject, NewToken, TokenIssuer, validate_token_request};

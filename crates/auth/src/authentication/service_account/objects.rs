@@ -1,0 +1,66 @@
+//! Objects that tokens name.
+
+use crate::authentication::TokenError;
+use pintle_meta::{GroupResource, Status, Value};
+use pintle_resources::CachedResource;
+use pintle_watchcache::{Freshness, WatchCache};
+use std::sync::Arc;
+
+/// Lookup of the objects that tokens name.
+#[derive(Debug)]
+pub struct TokenObjects {
+    pub(super) service_accounts: CachedResource,
+    pub(super) secrets: CachedResource,
+    pub(super) pods: CachedResource,
+    pub(super) nodes: CachedResource,
+}
+
+/// Name and UID of an object, as a token has them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Reference {
+    pub(super) name: String,
+    pub(super) uid: String,
+}
+
+impl TokenObjects {
+    /// Objects in `cache`.
+    pub fn new(cache: &WatchCache) -> TokenObjects {
+        let core = |plural| CachedResource::new(cache, "", plural);
+        TokenObjects {
+            service_accounts: core("serviceaccounts"),
+            secrets: core("secrets"),
+            pods: core("pods"),
+            nodes: core("nodes"),
+        }
+    }
+
+    /// The service account.
+    ///
+    /// # Errors
+    /// The error of a client that gets it, also if it does not exist.
+    pub(super) async fn service_account(
+        &self,
+        namespace: &str,
+        name: &str,
+        freshness: Freshness,
+    ) -> Result<Arc<Value>, TokenError> {
+        let found = self.service_accounts.get(namespace, name, freshness).await;
+        let missing = || Status::not_found(&GroupResource::new("", "serviceaccounts"), name);
+        found.and_then(|found| found.ok_or_else(missing)).map_err(|status| TokenError(status.message))
+    }
+}
+
+/// An object, or `None` if it does not exist or can't be read. The reason is logged, because the error for clients does
+/// not have it.
+pub(super) async fn get(
+    resource: &CachedResource,
+    namespace: &str,
+    name: &str,
+    freshness: Freshness,
+) -> Option<Arc<Value>> {
+    resource.get(namespace, name, freshness).await.unwrap_or_else(|status| {
+        let kind = &resource.resource().names.plural;
+        tracing::debug!(%kind, namespace, name, %status, "object of a service account token can't be read");
+        None
+    })
+}

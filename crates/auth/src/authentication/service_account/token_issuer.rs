@@ -1,0 +1,266 @@
+//! New tokens, as TokenRequests ask for them.
+//!
+//! Upstream: storage.TokenREST
+
+use crate::authentication::jwt::SigningKey;
+use aws_lc_rs::error::Unspecified;
+use pintle_config::ServiceAccountConfig;
+use pintle_config::service_account::user_name;
+use pintle_meta::{FieldError, Map, Object, Value};
+
+/// Shortest lifetime that can be requested, in seconds.
+const EXPIRATION_MIN: i64 = 10 * 60;
+/// Longest lifetime that can be requested, in seconds.
+const EXPIRATION_MAX: i64 = 1 << 32;
+/// Lifetime that admission requests for the tokens of pods, in seconds. It marks tokens whose clients may not read
+/// renewed ones.
+///
+/// Upstream: serviceaccount.WarnOnlyBoundTokenExpirationSeconds
+const POD_EXPIRATION: i64 = 60 * 60 + 7;
+/// Lifetime that such tokens get, in seconds.
+///
+/// Upstream: serviceaccount.ExpirationExtensionSeconds
+const EXTENDED_EXPIRATION: i64 = 365 * 24 * 60 * 60;
+
+/// Issuer of tokens.
+#[derive(Debug)]
+pub struct TokenIssuer {
+    key: SigningKey,
+    /// `iss` of the tokens.
+    issuer: String,
+    /// Audiences of this API server, which tokens have by default.
+    audiences: Vec<String>,
+    extend_expiration: bool,
+    /// In seconds.
+    max_expiration: Option<i64>,
+}
+
+/// Object to which a token is bound besides its service account.
+#[derive(Clone, Copy, Debug, Default)]
+pub enum BoundObject<'a> {
+    /// None.
+    #[default]
+    None,
+    /// A pod. The token also names its node, if the pod has one.
+    Pod {
+        /// The pod.
+        pod: &'a Value,
+        /// Its node, or only the name of one that does not exist.
+        node: Option<&'a Value>,
+    },
+    /// A Secret.
+    Secret(&'a Value),
+    /// A node.
+    Node(&'a Value),
+}
+
+/// Lifetime of a token in seconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Lifetime {
+    /// Lifetime that the response names.
+    pub reported: i64,
+    /// Lifetime of the token.
+    pub actual: i64,
+    /// Time after which the use of the token is noted in the audit event.
+    pub warn_after: Option<i64>,
+}
+
+/// Values of a new token.
+#[derive(Clone, Copy, Debug)]
+pub struct NewToken<'a> {
+    /// Service account.
+    pub service_account: &'a Value,
+    /// Object to which the token is bound.
+    pub bound_to: BoundObject<'a>,
+    /// Audiences.
+    pub audiences: &'a [String],
+    /// Lifetime.
+    pub lifetime: Lifetime,
+    /// Unique ID.
+    pub id: &'a str,
+    /// Current Unix time in seconds.
+    pub now: i64,
+}
+
+/// Errors of a TokenRequest.
+///
+/// Upstream: validation.ValidateTokenRequest
+pub fn validate_token_request(request: &Value) -> Vec<FieldError> {
+    let seconds = request.at(&["spec", "expirationSeconds"]).and_then(Value::as_int).unwrap_or_default();
+    let why = match seconds {
+        ..EXPIRATION_MIN => "may not specify a duration less than 10 minutes",
+        EXPIRATION_MIN..=EXPIRATION_MAX => return Vec::new(),
+        _ => "may not specify a duration larger than 2^32 seconds",
+    };
+    vec![FieldError::invalid("spec.expirationSeconds", &Value::Int(seconds), why)]
+}
+
+impl TokenIssuer {
+    /// Issues tokens for the first issuer of `config`, signed with `key`.
+    pub fn new(key: SigningKey, config: &ServiceAccountConfig, audiences: &[String]) -> TokenIssuer {
+        TokenIssuer {
+            key,
+            issuer: config.issuers.first().cloned().unwrap_or_default(),
+            audiences: audiences.to_vec(),
+            extend_expiration: config.extend_expiration,
+            max_expiration: config.max_expiration.map(|max| i64::try_from(max.as_secs()).unwrap_or(i64::MAX)),
+        }
+    }
+
+    /// Audiences of a token whose request names none.
+    pub fn audiences(&self) -> &[String] {
+        &self.audiences
+    }
+
+    /// Lifetime of a token for which `requested` seconds were requested.
+    pub fn lifetime(&self, requested: i64, audiences: &[String], bound_to: &BoundObject<'_>) -> Lifetime {
+        let reported = self.max_expiration.map_or(requested, |max| requested.min(max));
+        let is_for_server = audiences.iter().all(|audience| self.audiences.contains(audience));
+        let is_for_pod = matches!(bound_to, BoundObject::Pod { .. });
+        if self.extend_expiration && is_for_pod && reported == POD_EXPIRATION && is_for_server {
+            Lifetime { reported, actual: EXTENDED_EXPIRATION, warn_after: Some(reported) }
+        } else {
+            Lifetime { reported, actual: reported, warn_after: None }
+        }
+    }
+
+    /// Signs a new token.
+    ///
+    /// # Errors
+    /// If the key can't sign.
+    pub fn sign(&self, token: &NewToken<'_>) -> Result<String, Unspecified> {
+        self.key.sign(&self.claims(token))
+    }
+
+    /// Claims in the order of kube-apiserver, which sorts them.
+    ///
+    /// Upstream: serviceaccount.Claims
+    fn claims(&self, token: &NewToken<'_>) -> Value {
+        let account = token.service_account;
+        let mut claims = Map::new();
+        if !token.audiences.is_empty() {
+            let audiences = token.audiences.iter().map(|audience| Value::from(audience.as_str()));
+            claims.insert("aud", audiences.collect::<Value>());
+        }
+        claims.insert("exp", token.now + token.lifetime.actual);
+        claims.insert("iat", token.now);
+        claims.insert("iss", self.issuer.as_str());
+        claims.insert("jti", token.id);
+        claims.insert("kubernetes.io", objects(token));
+        claims.insert("nbf", token.now);
+        claims.insert("sub", user_name(account.namespace(), account.name()));
+        Value::Map(claims)
+    }
+}
+
+fn objects(token: &NewToken<'_>) -> Value {
+    let (pod, secret, node) = match token.bound_to {
+        BoundObject::None => (None, None, None),
+        BoundObject::Pod { pod, node } => (Some(pod), None, node),
+        BoundObject::Secret(secret) => (None, Some(secret), None),
+        BoundObject::Node(node) => (None, None, Some(node)),
+    };
+    let mut objects = Map::new();
+    objects.insert("namespace", token.service_account.namespace());
+    for (kind, object) in
+        [("node", node), ("pod", pod), ("secret", secret), ("serviceaccount", Some(token.service_account))]
+    {
+        if let Some(object) = object {
+            let mut reference = Map::new();
+            reference.insert("name", object.name());
+            if !object.uid().is_empty() {
+                reference.insert("uid", object.uid());
+            }
+            objects.insert(kind, reference);
+        }
+    }
+    if let Some(seconds) = token.lifetime.warn_after {
+        objects.insert("warnafter", token.now + seconds);
+    }
+    Value::Map(objects)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pintle_meta::value::{parse, to_json};
+    use std::time::Duration;
+
+    fn issuer(change: impl FnOnce(&mut ServiceAccountConfig)) -> TokenIssuer {
+        let key = rcgen::KeyPair::generate().unwrap().serialize_pem();
+        let mut config = ServiceAccountConfig {
+            issuers: vec!["i".to_owned()],
+            extend_expiration: true,
+            ..Default::default()
+        };
+        change(&mut config);
+        TokenIssuer::new(SigningKey::from_pem(key.as_bytes()).unwrap(), &config, &["api".to_owned()])
+    }
+
+    #[test]
+    fn only_pods_with_the_marked_lifetime_get_a_year() {
+        let (pod, issuer) = (Value::map(), issuer(|_| {}));
+        let pod = BoundObject::Pod { pod: &pod, node: None };
+        let lifetime = |seconds, audience: &str, bound_to: &BoundObject<'_>| {
+            issuer.lifetime(seconds, &[audience.to_owned()], bound_to)
+        };
+        let year = Lifetime { reported: 3607, actual: 31_536_000, warn_after: Some(3607) };
+        let plain = |seconds| Lifetime { reported: seconds, actual: seconds, warn_after: None };
+        assert_eq!(lifetime(3607, "api", &pod), year);
+        assert_eq!(lifetime(3600, "api", &pod), plain(3600));
+        assert_eq!(lifetime(3607, "vault", &pod), plain(3607));
+        assert_eq!(lifetime(3607, "api", &BoundObject::None), plain(3607));
+        let exact = self::issuer(|config| config.extend_expiration = false);
+        assert_eq!(exact.lifetime(3607, &["api".to_owned()], &pod), plain(3607));
+    }
+
+    #[test]
+    fn lifetime_is_limited() {
+        let issuer = issuer(|config| config.max_expiration = Some(Duration::from_secs(7200)));
+        let lifetime = |seconds| issuer.lifetime(seconds, &[], &BoundObject::None).actual;
+        assert_eq!((lifetime(600), lifetime(7200), lifetime(7201)), (600, 7200, 7200));
+    }
+
+    #[test]
+    fn invalid_lifetimes_are_rejected() {
+        let errors = |seconds: i64| {
+            let spec = Value::from([("expirationSeconds", seconds.into())]);
+            let errors = validate_token_request(&Value::from([("spec", spec)]));
+            errors.first().map(ToString::to_string)
+        };
+        assert_eq!((errors(600), errors(1 << 32)), (None, None));
+        let text =
+            "spec.expirationSeconds: Invalid value: 599: may not specify a duration less than 10 minutes";
+        assert_eq!(errors(599).as_deref(), Some(text));
+        assert!(
+            errors((1 << 32) + 1).unwrap().ends_with("may not specify a duration larger than 2^32 seconds")
+        );
+    }
+
+    #[test]
+    fn claims_name_the_objects() {
+        let object = |name: &str, uid: &str| {
+            parse(format!(r#"{{"metadata":{{"name":"{name}","namespace":"ns","uid":"{uid}"}}}}"#).as_bytes())
+        };
+        let (account, pod, node) = (object("sa", "1"), object("p", "2"), object("n", ""));
+        let (account, pod, node) = (account.unwrap(), pod.unwrap(), node.unwrap());
+        let token = NewToken {
+            service_account: &account,
+            bound_to: BoundObject::Pod { pod: &pod, node: Some(&node) },
+            audiences: &["a".to_owned()],
+            lifetime: Lifetime { reported: 10, actual: 20, warn_after: Some(10) },
+            id: "x",
+            now: 1000,
+        };
+        let issuer = issuer(|_| {});
+        let claims = String::from_utf8(to_json(&issuer.claims(&token))).unwrap();
+        let want = r#"{"aud":["a"],"exp":1020,"iat":1000,"iss":"i","jti":"x","kubernetes.io":{"namespace":"ns",
+            "node":{"name":"n"},"pod":{"name":"p","uid":"2"},"serviceaccount":{"name":"sa","uid":"1"},
+            "warnafter":1010},"nbf":1000,"sub":"system:serviceaccount:ns:sa"}"#;
+        assert_eq!(claims, want.replace(char::is_whitespace, ""));
+        for (bound_to, kind) in [(BoundObject::Secret(&pod), "secret"), (BoundObject::Node(&pod), "node")] {
+            let claims = issuer.claims(&NewToken { bound_to, ..token });
+            assert_eq!(claims.text_at(&["kubernetes.io", kind, "uid"]), "2");
+        }
+    }
+}

@@ -1,0 +1,187 @@
+//! Cache of valid tokens, and lookups that concurrent requests with the same token share.
+//!
+//! Upstream: cache.cachedTokenAuthenticator
+
+use super::cache_key::{CacheKey, CacheSecret};
+use super::{TokenError, TokenUser};
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, Shared, WeakShared};
+use parking_lot::{Mutex, RwLock};
+use pintle_resources::ObjectInUse;
+use std::collections::HashMap;
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How long a valid token is cached. A token that is revoked may stay valid for this time.
+const TTL: Duration = Duration::from_secs(10);
+/// Maximum number of cached tokens: twice that of a cluster with 5000 nodes and 10,000 namespaces.
+const TOKENS_MAX: usize = 32 * 1024;
+/// Maximum duration of a shared lookup.
+const LOOKUP_MAX: Duration = Duration::from_secs(30);
+/// Number of lookups from which abandoned ones are removed.
+const LOOKUPS: usize = 1024;
+
+/// Result of a lookup.
+pub(super) type Outcome = Result<Arc<TokenUser>, TokenError>;
+type Lookup = BoxFuture<'static, Outcome>;
+
+/// Users of valid tokens.
+#[derive(Default)]
+pub(super) struct TokenCache {
+    secret: CacheSecret,
+    users: RwLock<HashMap<CacheKey, (Arc<TokenUser>, Instant)>>,
+    /// Weak, so that a lookup ends when all requests that wait for it have ended.
+    lookups: Mutex<HashMap<CacheKey, WeakShared<Lookup>>>,
+}
+
+impl TokenCache {
+    /// User of a token for `audiences`: a cached one, or the outcome of `lookup`. If another request already waits for
+    /// the same lookup, its outcome is used, even if that request ends earlier.
+    pub(super) async fn get_or(
+        &self,
+        token: &str,
+        audiences: &[String],
+        lookup: impl FnOnce() -> Lookup,
+    ) -> Outcome {
+        let key = self.secret.key(token, audiences);
+        if let Some(user) = self.get(&key) {
+            return Ok(user);
+        }
+        let outcome = self.share(key, lookup).await;
+        if let Ok(user) = &outcome {
+            self.keep(key, user);
+        }
+        self.lookups.lock().remove(&key);
+        outcome
+    }
+
+    fn get(&self, key: &CacheKey) -> Option<Arc<TokenUser>> {
+        let users = self.users.read();
+        let (user, _) = users.get(key).filter(|(_, end)| Instant::now() < *end)?;
+        // Unlike in kube-apiserver, a token does not outlive its service account or pod.
+        user.objects.iter().all(ObjectInUse::exists).then(|| Arc::clone(user))
+    }
+
+    fn share(&self, key: CacheKey, lookup: impl FnOnce() -> Lookup) -> Shared<Lookup> {
+        let mut lookups = self.lookups.lock();
+        if let Some(running) = lookups.get(&key).and_then(WeakShared::upgrade) {
+            return running;
+        }
+        if lookups.len() >= LOOKUPS {
+            lookups.retain(|_, lookup| lookup.upgrade().is_some());
+        }
+        let lookup = lookup();
+        let bounded = async move {
+            let timeout = |_| Err(TokenError("context deadline exceeded".to_owned()));
+            tokio::time::timeout(LOOKUP_MAX, lookup).await.unwrap_or_else(timeout)
+        };
+        let shared = bounded.boxed().shared();
+        if let Some(weak) = shared.downgrade() {
+            lookups.insert(key, weak);
+        }
+        shared
+    }
+
+    fn keep(&self, key: CacheKey, user: &Arc<TokenUser>) {
+        let (now, mut users) = (Instant::now(), self.users.write());
+        if users.len() >= TOKENS_MAX {
+            users.retain(|_, (_, end)| now < *end);
+        }
+        if users.len() >= TOKENS_MAX {
+            users.clear();
+        }
+        // Requests that shared the lookup do not extend the time.
+        let kept = users.entry(key).or_insert_with(|| (Arc::clone(user), now + TTL));
+        if kept.1 <= now || kept.0.objects != user.objects {
+            *kept = (Arc::clone(user), now + TTL);
+        }
+    }
+}
+
+/// Prints the number of tokens.
+impl fmt::Debug for TokenCache {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "TokenCache({} tokens)", self.users.read().len())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::atomic::{AtomicUsize, Ordering};
+    use tokio::sync::Notify;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_valid_tokens_are_cached_for_ten_seconds() {
+        let (cache, lookups) = (TokenCache::default(), Arc::new(AtomicUsize::new(0)));
+        let find = async |is_valid: bool| {
+            let lookups = Arc::clone(&lookups);
+            let lookup = move || {
+                lookups.fetch_add(1, Ordering::SeqCst);
+                let outcome = if is_valid { Ok(Arc::default()) } else { Err(TokenError::unknown()) };
+                std::future::ready(outcome).boxed()
+            };
+            cache.get_or(if is_valid { "valid" } else { "invalid" }, &[], lookup).await.is_ok()
+        };
+        assert!(find(true).await && find(true).await);
+        assert_eq!(lookups.load(Ordering::SeqCst), 1);
+        assert!(!find(false).await && !find(false).await);
+        assert_eq!(lookups.load(Ordering::SeqCst), 3);
+        tokio::time::advance(TTL).await;
+        assert!(find(true).await && find(true).await);
+        assert_eq!(lookups.load(Ordering::SeqCst), 4);
+        assert!(cache.lookups.lock().is_empty());
+    }
+
+    #[tokio::test]
+    async fn shared_lookup_goes_on_when_its_first_caller_leaves() {
+        let (cache, release, lookups) = (TokenCache::default(), Arc::new(Notify::new()), AtomicUsize::new(0));
+        let find = || {
+            cache.get_or("a", &[], || {
+                lookups.fetch_add(1, Ordering::SeqCst);
+                let release = Arc::clone(&release);
+                async move {
+                    release.notified().await;
+                    Ok(Arc::default())
+                }
+                .boxed()
+            })
+        };
+        let (mut first, mut second) = (Box::pin(find()), Box::pin(find()));
+        assert!(
+            futures_util::poll!(&mut first).is_pending() && futures_util::poll!(&mut second).is_pending()
+        );
+        drop(first);
+        release.notify_one();
+        assert!(second.await.is_ok());
+        assert_eq!(lookups.load(Ordering::SeqCst), 1);
+        // Without any caller it ends, and the next caller starts a new one.
+        tokio::time::pause();
+        tokio::time::advance(TTL).await;
+        let mut third = Box::pin(find());
+        assert!(futures_util::poll!(&mut third).is_pending());
+        drop(third);
+        release.notify_one();
+        assert!(find().await.is_ok());
+        assert_eq!(lookups.load(Ordering::SeqCst), 3);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn lookup_has_a_time_limit() {
+        let cache = TokenCache::default();
+        let outcome = cache.get_or("a", &[], || std::future::pending().boxed()).await;
+        assert_eq!(outcome, Err(TokenError("context deadline exceeded".to_owned())));
+    }
+
+    #[tokio::test]
+    async fn cache_is_bounded() {
+        let cache = TokenCache::default();
+        for number in 0..=TOKENS_MAX {
+            let lookup = || std::future::ready(Ok(Arc::default())).boxed();
+            assert!(cache.get_or(&number.to_string(), &[], lookup).await.is_ok());
+        }
+        assert!(cache.users.read().len() <= TOKENS_MAX);
+    }
+}

@@ -1,0 +1,167 @@
+//! Bearer tokens: authenticators, each for one kind of token, in order.
+//!
+//! Upstream: tokenunion.New
+
+mod audience_agnostic;
+mod cache;
+mod cache_key;
+
+pub use audience_agnostic::AudienceAgnostic;
+pub(super) use cache_key::{CacheKey, CacheSecret};
+
+use cache::TokenCache;
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use pintle_config::User;
+use pintle_resources::ObjectInUse;
+use std::collections::HashSet;
+use std::fmt::Debug;
+use std::sync::Arc;
+
+/// The `requested` audiences that are among the `valid` ones, in order. A client can make both lists long.
+///
+/// Upstream: authenticator.Audiences.Intersect
+pub(super) fn intersect_audiences(requested: &[String], valid: &[String]) -> Vec<String> {
+    let valid: HashSet<&String> = valid.iter().collect();
+    requested.iter().filter(|audience| valid.contains(audience)).cloned().collect()
+}
+
+/// Authenticator for one kind of token.
+///
+/// Upstream: authenticator.Token
+pub trait TokenAuthenticator: Debug + Send + Sync {
+    /// User of a token; `None` if the token is of another kind. The token must be for one of `audiences`, unless there are
+    /// none.
+    fn authenticate<'a>(
+        &'a self,
+        token: &'a str,
+        audiences: &'a [String],
+    ) -> BoxFuture<'a, Result<Option<TokenUser>, TokenError>>;
+}
+
+/// User of a token.
+///
+/// Upstream: authenticator.Response
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TokenUser {
+    /// The user.
+    pub user: User,
+    /// Requested audiences for which the token is valid.
+    pub audiences: Vec<String>,
+    /// Annotations for the audit event.
+    pub annotations: Vec<(String, String)>,
+    /// Warnings for the client.
+    pub warnings: Vec<String>,
+    /// Objects with which the token ends. They are checked again each time it is used.
+    pub objects: Vec<ObjectInUse>,
+}
+
+/// Invalid token. Logged, and reported by a TokenReview. Never contains the token.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct TokenError(pub String);
+
+impl TokenError {
+    /// Error for a token that no authenticator knows.
+    pub fn unknown() -> TokenError {
+        TokenError("invalid bearer token".to_owned())
+    }
+}
+
+/// Authenticators for tokens, with a cache.
+#[derive(Debug, Default)]
+pub struct Tokens {
+    authenticators: Arc<[Box<dyn TokenAuthenticator>]>,
+    /// Audiences of this API server.
+    audiences: Vec<String>,
+    cache: TokenCache,
+}
+
+impl Tokens {
+    /// Accepts tokens of these authenticators, in order.
+    pub fn new(authenticators: Vec<Box<dyn TokenAuthenticator>>, audiences: Vec<String>) -> Tokens {
+        Tokens { authenticators: authenticators.into(), audiences, cache: TokenCache::default() }
+    }
+
+    /// Audiences of this API server.
+    pub fn audiences(&self) -> &[String] {
+        &self.audiences
+    }
+
+    /// User of a token for this API server.
+    ///
+    /// # Errors
+    /// [`TokenError`] if no authenticator accepts the token.
+    pub async fn authenticate(&self, token: &str) -> Result<Arc<TokenUser>, TokenError> {
+        self.review(token, &self.audiences).await
+    }
+
+    /// User of a token for one of `audiences`, or for any if there are none.
+    ///
+    /// # Errors
+    /// [`TokenError`] if no authenticator accepts the token.
+    pub async fn review(&self, token: &str, audiences: &[String]) -> Result<Arc<TokenUser>, TokenError> {
+        let lookup = || {
+            let authenticators = Arc::clone(&self.authenticators);
+            let (token, audiences) = (token.to_owned(), audiences.to_vec());
+            async move { find(&authenticators, &token, &audiences).await }.boxed()
+        };
+        self.cache.get_or(token, audiences, lookup).await
+    }
+}
+
+/// The first user that an authenticator finds.
+///
+/// Upstream: union.AuthenticateToken
+async fn find(
+    authenticators: &[Box<dyn TokenAuthenticator>],
+    token: &str,
+    audiences: &[String],
+) -> Result<Arc<TokenUser>, TokenError> {
+    // kube-apiserver asks for its own loopback token first, which returns this error.
+    let mut errors = vec![TokenError::unknown().0];
+    for authenticator in authenticators {
+        match authenticator.authenticate(token, audiences).await {
+            Ok(Some(found)) => return Ok(Arc::new(found)),
+            Ok(None) => {}
+            Err(error) => errors.push(error.0),
+        }
+    }
+    Err(TokenError(pintle_meta::field::aggregate(errors)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Accepts one token, rejects one, and ignores all others.
+    #[derive(Debug)]
+    struct One(&'static str, &'static str);
+
+    impl TokenAuthenticator for One {
+        fn authenticate<'a>(
+            &'a self,
+            token: &'a str,
+            _: &'a [String],
+        ) -> BoxFuture<'a, Result<Option<TokenUser>, TokenError>> {
+            let outcome = if token == self.0 {
+                Ok(Some(TokenUser::default()))
+            } else if token == self.1 {
+                Err(TokenError(format!("{} is bad", self.1)))
+            } else {
+                Ok(None)
+            };
+            Box::pin(std::future::ready(outcome))
+        }
+    }
+
+    #[tokio::test]
+    async fn later_success_wins_over_an_error() {
+        let tokens = Tokens::new(vec![Box::new(One("a", "b")), Box::new(One("b", "c"))], Vec::new());
+        assert!(tokens.authenticate("a").await.is_ok() && tokens.authenticate("b").await.is_ok());
+        let error = |text: &str| Err(TokenError(text.to_owned()));
+        assert_eq!(tokens.authenticate("c").await, error("[invalid bearer token, c is bad]"));
+        assert_eq!(tokens.authenticate("d").await, error("invalid bearer token"));
+        assert_eq!(Tokens::default().authenticate("a").await, error("invalid bearer token"));
+    }
+}

@@ -1,0 +1,191 @@
+//! Static token file (`--token-auth-file`): CSV records of `token,user,uid,"group1,group2"`.
+//!
+//! Upstream: tokenfile.NewCSV
+
+use super::csv::{ParseError, Records};
+use super::{TokenAuthenticator, TokenError, TokenUser};
+use futures_util::future::BoxFuture;
+use pintle_config::{User, warn_ignored};
+use std::collections::HashMap;
+use std::path::{Path, PathBuf};
+
+/// Maximum number of tokens in a file.
+const TOKENS_MAX: usize = 100_000;
+
+/// Users by token.
+#[derive(Default)]
+pub struct TokenFile(HashMap<Vec<u8>, User>);
+
+/// Error in a token file. Contains the position, never a token.
+#[derive(Debug, thiserror::Error)]
+#[error("token file '{}' {problem}", path.display())]
+pub struct TokenFileError {
+    path: PathBuf,
+    problem: Problem,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum Problem {
+    #[error("cannot be read: {0}")]
+    Unreadable(#[from] std::io::Error),
+    #[error("is not CSV: {0}")]
+    NotCsv(#[from] ParseError),
+    #[error("must have at least 3 columns (token, user name, user uid), found {columns} in record {record}")]
+    Columns { columns: usize, record: usize },
+    #[error("has more than {TOKENS_MAX} tokens")]
+    TooMany,
+}
+
+impl TokenFile {
+    /// Loads a token file.
+    ///
+    /// # Errors
+    /// [`TokenFileError`] for the first invalid record. No token of the file is accepted then.
+    pub fn load(path: &Path) -> Result<TokenFile, TokenFileError> {
+        let read = || read(&std::fs::read(path)?, path);
+        read().map(TokenFile).map_err(|problem| TokenFileError { path: path.to_owned(), problem })
+    }
+
+    fn user(&self, token: &[u8]) -> Option<User> {
+        self.0.get(token).cloned()
+    }
+}
+
+impl TokenAuthenticator for TokenFile {
+    fn authenticate<'a>(
+        &'a self,
+        token: &'a str,
+        _: &'a [String],
+    ) -> BoxFuture<'a, Result<Option<TokenUser>, TokenError>> {
+        let found = self.user(token.as_bytes()).map(|user| TokenUser { user, ..TokenUser::default() });
+        Box::pin(std::future::ready(Ok(found)))
+    }
+}
+
+fn read(bytes: &[u8], path: &Path) -> Result<HashMap<Vec<u8>, User>, Problem> {
+    let mut tokens = HashMap::new();
+    for (at, columns) in Records::of(bytes).enumerate() {
+        let (columns, record) = (columns?, at + 1);
+        let [token, name, uid, ..] = &columns[..] else {
+            return Err(Problem::Columns { columns: columns.len(), record });
+        };
+        if let Some(mistake) = likely_mistake(&columns) {
+            warn_ignored(path, &format!("record {record} {mistake}"));
+        }
+        if token.is_empty() {
+            tracing::warn!(
+                file = %path.display(), record,
+                "token file record has an empty token; ignoring the record"
+            );
+            continue;
+        }
+        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+        // As in kube-apiserver, white space is part of a group name, and an empty column is one group with the name "".
+        let groups = columns
+            .get(3)
+            .map(|groups| text(groups).split(',').map(str::to_owned).collect())
+            .unwrap_or_default();
+        let user = User { name: text(name), uid: text(uid), groups, extra: Vec::new() };
+        if tokens.insert(token.clone(), user).is_some() {
+            tracing::warn!(
+                file = %path.display(), record,
+                "token file has a duplicate token; using the last record"
+            );
+        }
+        if tokens.len() > TOKENS_MAX {
+            return Err(Problem::TooMany);
+        }
+    }
+    Ok(tokens)
+}
+
+/// Why a record, which is read as kube-apiserver reads it, does not have the effect that its author expects.
+fn likely_mistake(columns: &[Vec<u8>]) -> Option<&'static str> {
+    if columns.iter().any(|column| column.contains(&b'\r')) {
+        return Some("contains a carriage return, which does not end a record; use LF or CRLF line ends");
+    }
+    if columns.iter().any(|column| column.contains(&b'\n')) {
+        return Some("continues on further lines, which are no records; check its quotes");
+    }
+    if columns.len() > 4 {
+        return Some("has more than 4 columns; put its groups in quotes");
+    }
+    if columns[0].starts_with("\u{feff}".as_bytes()) {
+        return Some("begins with a byte order mark, which is taken as a part of its token");
+    }
+    None
+}
+
+/// Prints the number of tokens, not the tokens.
+impl std::fmt::Debug for TokenFile {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "TokenFile({} tokens)", self.0.len())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn file(text: &str) -> Result<TokenFile, String> {
+        read(text.as_bytes(), Path::new("tokens.csv")).map(TokenFile).map_err(|problem| problem.to_string())
+    }
+
+    #[test]
+    fn records_have_user_and_groups() {
+        let text =
+            "\nt1,bob,u1,\"dev,ops\"\nt2,eve,u2\nt3,joe,u3,dev,more\n,no,token\nt4,ann,u4,\nt2,last,u5\n";
+        let file = file(text).unwrap();
+        for (token, name, groups) in [
+            ("t1", "bob", &["dev", "ops"][..]),
+            ("t2", "last", &[]),
+            ("t3", "joe", &["dev"]),
+            ("t4", "ann", &[""]),
+        ] {
+            let user = file.user(token.as_bytes()).unwrap();
+            assert_eq!(
+                (user.name.as_str(), user.groups),
+                (name, groups.iter().map(ToString::to_string).collect())
+            );
+        }
+        assert_eq!(file.user(b"t5").or(file.user(b"")), None);
+    }
+
+    #[test]
+    fn records_that_are_partly_without_effect_are_recognized() {
+        let mistake = |text: &str| likely_mistake(&Records::of(text.as_bytes()).next().unwrap().unwrap());
+
+        assert_eq!(mistake("t1,bob,u1,\"dev,ops\"\r\n"), None);
+        assert!(mistake("t1,bob,u1\rt2,eve,u2\r").unwrap().contains("carriage return"));
+        assert!(mistake("t1,bob,u1,\"dev\nt2,eve,u2,ops\"\n").unwrap().contains("further lines"));
+        assert!(mistake("t1,bob,u1,dev,ops\n").unwrap().contains("more than 4 columns"));
+        assert!(mistake("\u{feff}t1,bob,u1\n").unwrap().contains("byte order mark"));
+    }
+
+    #[test]
+    fn white_space_is_part_of_token_user_and_group() {
+        let file = file(" t1, bob,u1 ,\"dev, system:masters\"\n").unwrap();
+        let user = file.user(b" t1").unwrap();
+        assert_eq!((user.name.as_str(), user.uid.as_str()), (" bob", "u1 "));
+        assert_eq!(user.groups, ["dev", " system:masters"]);
+        assert_eq!(file.user(b"t1"), None);
+    }
+
+    #[test]
+    fn malformed_record_rejects_file_without_showing_tokens() {
+        for (text, problem) in [
+            (
+                "t1,bob,u1\nt2,eve\n",
+                "must have at least 3 columns (token, user name, user uid), found 2 in record 2",
+            ),
+            ("t1\n", "must have at least 3 columns (token, user name, user uid), found 1 in record 1"),
+            (" \n", "must have at least 3 columns (token, user name, user uid), found 1 in record 1"),
+            (
+                "t1,bob,u1, \"dev,ops\"\n",
+                "is not CSV: parse error on line 1, column 12: bare \" in non-quoted-field",
+            ),
+        ] {
+            assert_eq!(file(text).unwrap_err(), problem, "{text:?}");
+        }
+    }
+}

@@ -1,0 +1,82 @@
+//! `--authentication-token-webhook-config-file`: a server that reviews tokens which no other authenticator accepts. It gets a
+//! TokenReview.
+//!
+//! Upstream: webhook.WebhookTokenAuthenticator
+
+mod cache;
+mod review;
+
+use super::{TokenAuthenticator, TokenError, TokenUser};
+use bytes::Bytes;
+use cache::ResponseCache;
+use futures_util::future::BoxFuture;
+use pintle_config::{Sources, TokenWebhookConfig};
+use pintle_meta::value::to_json;
+use pintle_transport::{Backoff, Kubeconfig, KubeconfigError, WebhookClient};
+use review::ReviewStatus;
+use std::time::Duration;
+
+/// Time limit for one response.
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Webhook that reviews tokens.
+#[derive(Debug)]
+pub struct TokenWebhook {
+    client: WebhookClient,
+    /// `apiVersion` of the reviews.
+    api_version: String,
+    /// Audiences of this API server, for responses without audiences.
+    implicit: Vec<String>,
+    responses: ResponseCache,
+    sources: Sources,
+}
+
+impl TokenWebhook {
+    /// Client of the webhook. `audiences` are those of this API server.
+    ///
+    /// # Errors
+    /// [`KubeconfigError`] for an invalid kubeconfig file.
+    pub fn new(
+        config: &TokenWebhookConfig,
+        audiences: &[String],
+        sources: Sources,
+    ) -> Result<TokenWebhook, KubeconfigError> {
+        Ok(TokenWebhook {
+            client: WebhookClient::new(Kubeconfig::read(&config.config_file)?)?,
+            api_version: format!("authentication.k8s.io/{}", config.version),
+            implicit: audiences.to_vec(),
+            responses: ResponseCache::new(config.cache_ttl),
+            sources,
+        })
+    }
+
+    async fn review(&self, token: &str, audiences: &[String]) -> Result<Option<TokenUser>, TokenError> {
+        let key = self.responses.key(token, audiences);
+        if let Some(user) = self.responses.get(&key) {
+            return Ok(user);
+        }
+        let body = Bytes::from(to_json(&review::question(&self.api_version, token, audiences)));
+        let post = || self.client.post_bytes(body.clone(), TIMEOUT);
+        let response = Backoff::default().retry(self.sources, post).await.map_err(|error| error.to_string());
+        let status =
+            response.and_then(|review| ReviewStatus::read(&review, &self.api_version)).map_err(|error| {
+                // The webhook may repeat the request in its error.
+                let error = error.replace(token, "[token]");
+                tracing::error!(error, "token webhook request failed; rejecting the token");
+                TokenError(error)
+            })?;
+        let user = status.user(audiences, &self.implicit)?;
+        self.responses.add(key, &user);
+        Ok(user)
+    }
+}
+
+impl TokenAuthenticator for TokenWebhook {
+    fn authenticate<'a>(
+        &'a self,
+        token: &'a str,
+        audiences: &'a [String],
+    ) -> BoxFuture<'a, Result<Option<TokenUser>, TokenError>> {
+        Box::pin(self.review(token, audiences))
+    }
+}

@@ -1,0 +1,144 @@
+//! Attributes of an authorization check.
+
+use pintle_config::User;
+use pintle_meta::selector::{FieldRequirement, FieldSelector, LabelRequirement, LabelSelector};
+use pintle_meta::{GroupResource, Status};
+use pintle_resources::RequestInfo;
+
+/// Attributes of an authorization check: who wants to do what.
+///
+/// Upstream: authorizer.AttributesRecord
+#[derive(Clone, Debug)]
+pub struct Attributes<'a> {
+    /// The user.
+    pub user: &'a User,
+    /// `get`, `list`, `create`, ...; for non-resource paths, the HTTP method in lower case.
+    pub verb: &'a str,
+    /// Whether a resource is requested. If not, only `path` is set.
+    pub is_resource: bool,
+    /// URL path.
+    pub path: &'a str,
+    /// API group, "" for core.
+    pub group: &'a str,
+    /// Version within the group.
+    pub version: &'a str,
+    /// Namespace, or "".
+    pub namespace: &'a str,
+    /// URL plural.
+    pub resource: &'a str,
+    /// Subresource, or "".
+    pub subresource: &'a str,
+    /// Object name, or "".
+    pub name: &'a str,
+    /// Requirements of the field selector. Empty if there is none or if it can't be parsed: a selector can only narrow a
+    /// request.
+    pub field_selector: Vec<FieldRequirement>,
+    /// Requirements of the label selector, as `field_selector`.
+    pub label_selector: Vec<LabelRequirement>,
+}
+
+impl<'a> Attributes<'a> {
+    /// Attributes of a request.
+    ///
+    /// Upstream: filters.GetAuthorizerAttributes
+    pub fn of_request(user: &'a User, info: &'a RequestInfo) -> Attributes<'a> {
+        let fields = (!info.field_selector.is_empty()).then(|| FieldSelector::parse(&info.field_selector));
+        let labels = (!info.label_selector.is_empty()).then(|| LabelSelector::parse(&info.label_selector));
+        Attributes {
+            user,
+            verb: &info.verb,
+            is_resource: info.is_resource,
+            path: &info.path,
+            group: &info.group,
+            version: &info.version,
+            namespace: &info.namespace,
+            resource: &info.resource,
+            subresource: &info.subresource,
+            name: &info.name,
+            field_selector: fields.and_then(Result::ok).map_or(Vec::new(), |all| all.requirements().to_vec()),
+            label_selector: labels.and_then(Result::ok).map_or(Vec::new(), |all| all.requirements().to_vec()),
+        }
+    }
+
+    /// Attributes of a resource, without a namespace, name, subresource or selectors.
+    pub fn of_resource(user: &'a User, verb: &'a str, group: &'a str, resource: &'a str) -> Attributes<'a> {
+        Attributes {
+            user,
+            verb,
+            is_resource: true,
+            path: "",
+            group,
+            version: "*",
+            namespace: "",
+            resource,
+            subresource: "",
+            name: "",
+            field_selector: Vec::new(),
+            label_selector: Vec::new(),
+        }
+    }
+
+    /// Resource and subresource as in the rules of a role: `pods/log`.
+    pub fn combined_resource(&self) -> String {
+        let slash = if self.subresource.is_empty() { "" } else { "/" };
+        [self.resource, slash, self.subresource].concat()
+    }
+
+    /// 403 with kube-apiserver's message, and the reason of the authorizers, which may be empty.
+    ///
+    /// Upstream: responsewriters.ForbiddenStatusError
+    pub fn forbidden(&self, reason: &str) -> Status {
+        let resource = GroupResource::new(self.group, self.resource);
+        let colon = if reason.is_empty() { "" } else { ": " };
+        Status::forbidden(&resource, self.name, &format!("{}{colon}{reason}", self.denial()))
+    }
+
+    fn denial(&self) -> String {
+        let quote = pintle_meta::field::go_quote;
+        let (user, verb) = (quote(&self.user.name), self.verb);
+        let text = if !self.is_resource {
+            format!("User {user} cannot {verb} path {}", quote(self.path))
+        } else {
+            let (resource, group) = (quote(&self.combined_resource()), quote(self.group));
+            let scope = match self.namespace {
+                "" => "at the cluster scope".to_owned(),
+                namespace => format!("in the namespace {}", quote(namespace)),
+            };
+            format!("User {user} cannot {verb} resource {resource} in API group {group} {scope}")
+        };
+        // A client may show the message as HTML.
+        text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn denials_name_user_verb_and_target() {
+        let bob = User { name: "b<ob".to_owned(), ..User::default() };
+        let pods = Attributes {
+            namespace: "a",
+            subresource: "log",
+            ..Attributes::of_resource(&bob, "get", "", "pods")
+        };
+        assert_eq!(
+            pods.forbidden("").message,
+            "pods is forbidden: User \"b&lt;ob\" cannot get resource \"pods/log\" in API group \"\" in the namespace \"a\""
+        );
+        let roles = Attributes::of_resource(&bob, "list", "rbac.authorization.k8s.io", "roles");
+        assert!(roles.forbidden("why").message.ends_with("at the cluster scope: why"));
+        let path = Attributes { is_resource: false, path: "/metrics", ..pods };
+        assert!(path.forbidden("").message.ends_with("User \"b&lt;ob\" cannot get path \"/metrics\""));
+    }
+
+    #[test]
+    fn invalid_selectors_count_as_absent() {
+        let bob = User::default();
+        let info =
+            RequestInfo { field_selector: "a=b".into(), label_selector: "a in".into(), ..Default::default() };
+        let attributes = Attributes::of_request(&bob, &info);
+        assert_eq!((attributes.field_selector.len(), attributes.label_selector.len()), (1, 0));
+    }
+}

@@ -1,0 +1,63 @@
+//! Creates the authorizers of a configuration.
+
+use super::{AlwaysAllow, AlwaysDeny, Authorizer, ConfiguredAuthorizer, Webhook};
+use pintle_config::{AuthorizationMode, Sources};
+use pintle_transport::KubeconfigError;
+use std::sync::Arc;
+
+/// Creates authorizers, again after each change of the configuration. Those with a state, such as RBAC, are created once.
+#[derive(Debug)]
+pub struct AuthorizerFactory {
+    lasting: Vec<(AuthorizationMode, Arc<dyn Authorizer>)>,
+    sources: Sources,
+}
+
+/// Authorizer that can't be created.
+#[derive(Debug, thiserror::Error)]
+pub enum AuthorizerError {
+    /// Its type was not configured when the server started.
+    #[error("authorizer type {0} is not allowed if it was not enabled at initial server startup")]
+    NotEnabled(&'static str),
+    /// The kubeconfig file of a webhook is invalid.
+    #[error(transparent)]
+    Kubeconfig(#[from] KubeconfigError),
+}
+
+impl AuthorizerFactory {
+    /// Factory with the authorizers that last as long as the server.
+    pub fn new(
+        lasting: Vec<(AuthorizationMode, Arc<dyn Authorizer>)>,
+        sources: Sources,
+    ) -> AuthorizerFactory {
+        AuthorizerFactory { lasting, sources }
+    }
+
+    /// Authorizers of a configuration, in order.
+    ///
+    /// Upstream: authorizer.reloadableAuthorizerResolver.newForConfig
+    ///
+    /// # Errors
+    /// [`AuthorizerError`].
+    pub fn authorizers(
+        &self,
+        configured: &[ConfiguredAuthorizer],
+    ) -> Result<Vec<Arc<dyn Authorizer>>, AuthorizerError> {
+        configured.iter().map(|entry| self.authorizer(entry)).collect()
+    }
+
+    fn authorizer(&self, configured: &ConfiguredAuthorizer) -> Result<Arc<dyn Authorizer>, AuthorizerError> {
+        match configured {
+            ConfiguredAuthorizer::Webhook(config) => {
+                Ok(Arc::new(Webhook::new(config.clone(), self.sources)?))
+            }
+            ConfiguredAuthorizer::BuiltIn(AuthorizationMode::AlwaysAllow) => Ok(Arc::new(AlwaysAllow)),
+            ConfiguredAuthorizer::BuiltIn(AuthorizationMode::AlwaysDeny) => Ok(Arc::new(AlwaysDeny)),
+            ConfiguredAuthorizer::BuiltIn(mode) => {
+                let lasting = self.lasting.iter().find(|(lasting, _)| lasting == mode);
+                lasting
+                    .map(|(_, authorizer)| Arc::clone(authorizer))
+                    .ok_or(AuthorizerError::NotEnabled(mode.name()))
+            }
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! The `Impersonate-*` headers.
+//!
+//! Upstream: impersonation.processImpersonationHeaders
+
+use http::{HeaderMap, HeaderValue};
+use pintle_config::{User, unescaped_extra_key};
+use pintle_meta::Status;
+use pintle_meta::field::go_quote;
+use std::collections::BTreeMap;
+
+const EXTRA_PREFIX: &str = "impersonate-extra-";
+
+/// User that the headers name; `None` without such headers.
+///
+/// # Errors
+/// 400 if the headers have no user name.
+pub fn wanted_user(headers: &HeaderMap) -> Result<Option<User>, Status> {
+    let text = |value: &HeaderValue| String::from_utf8_lossy(value.as_bytes()).into_owned();
+    let first = |name: &str| headers.get(name).map(text).unwrap_or_default();
+
+    let mut extra: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for name in headers.keys() {
+        let Some(key) = name.as_str().strip_prefix(EXTRA_PREFIX) else { continue };
+        extra.entry(unescaped_extra_key(key)).or_default().extend(headers.get_all(name).iter().map(text));
+    }
+    let user = User {
+        name: first("impersonate-user"),
+        uid: first("impersonate-uid"),
+        groups: headers.get_all("impersonate-group").iter().map(text).collect(),
+        extra: extra.into_iter().collect(),
+    };
+
+    let has_others = !user.uid.is_empty() || !user.groups.is_empty() || !user.extra.is_empty();
+    match (user.name.is_empty(), has_others) {
+        (true, false) => Ok(None),
+        (false, _) => Ok(Some(user)),
+        (true, true) => {
+            Err(Status::bad_request(format!("requested {} without impersonating a user name", in_go(&user))))
+        }
+    }
+}
+
+/// The user as kube-apiserver prints it.
+fn in_go(user: &User) -> String {
+    let list = |texts: &[String]| {
+        let texts: Vec<String> = texts.iter().map(|text| go_quote(text)).collect();
+        format!("[]string{{{}}}", texts.join(", "))
+    };
+    let groups = if user.groups.is_empty() { "[]string(nil)".to_owned() } else { list(&user.groups) };
+    let extra: Vec<String> =
+        user.extra.iter().map(|(key, values)| format!("{}:{}", go_quote(key), list(values))).collect();
+    let extra = match &extra[..] {
+        [] => "map[string][]string(nil)".to_owned(),
+        _ => format!("map[string][]string{{{}}}", extra.join(", ")),
+    };
+    let (name, uid) = (go_quote(&user.name), go_quote(&user.uid));
+    format!("&user.DefaultInfo{{Name:{name}, UID:{uid}, Groups:{groups}, Extra:{extra}}}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use http::HeaderName;
+
+    fn headers(lines: &[(&str, &str)]) -> HeaderMap {
+        let header =
+            |(name, value): &(&str, &str)| (name.parse::<HeaderName>().unwrap(), value.parse().unwrap());
+        lines.iter().map(header).collect()
+    }
+
+    #[test]
+    fn headers_name_user_groups_and_extra() {
+        let user = wanted_user(&headers(&[
+            ("Impersonate-User", "jane"),
+            ("Impersonate-Group", "b"),
+            ("Impersonate-Group", "a"),
+            ("Impersonate-Extra-Acme.com%2FProject", "x"),
+            ("Impersonate-Extra-Scopes", "1"),
+            ("Impersonate-Extra-Scopes", "2"),
+        ]));
+        let user = user.unwrap().unwrap();
+        assert_eq!((user.name.as_str(), &user.groups[..]), ("jane", &["b".to_owned(), "a".to_owned()][..]));
+        let extra = [("acme.com/project", vec!["x"]), ("scopes", vec!["1", "2"])];
+        let extra =
+            extra.map(|(key, values)| (key.to_owned(), values.into_iter().map(str::to_owned).collect()));
+        assert_eq!(user.extra, extra);
+        assert_eq!(wanted_user(&headers(&[("authorization", "x")])), Ok(None));
+    }
+
+    #[test]
+    fn other_headers_need_a_user_name() {
+        for (name, value, printed) in [
+            (
+                "impersonate-group",
+                "devs",
+                "UID:\"\", Groups:[]string{\"devs\"}, Extra:map[string][]string(nil)",
+            ),
+            ("impersonate-uid", "1", "UID:\"1\", Groups:[]string(nil), Extra:map[string][]string(nil)"),
+            (
+                "impersonate-extra-a",
+                "b",
+                "Groups:[]string(nil), Extra:map[string][]string{\"a\":[]string{\"b\"}}",
+            ),
+        ] {
+            let status = wanted_user(&headers(&[(name, value)])).unwrap_err();
+            assert_eq!(status.code, 400);
+            assert!(status.message.contains(printed), "{}", status.message);
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! Impersonation: a client acts as another user, which the `Impersonate-*` headers name.
+//!
+//! Constrained modes let a client act as a user for some requests only. They are tried first, then the legacy mode, which
+//! allows every request. Unlike kube-apiserver, successes are not cached: the decisions are cheap here, and webhooks have a
+//! cache of their own.
+//!
+//! Upstream: impersonation.WithConstrainedImpersonation
+
+mod headers;
+mod mode;
+mod rights;
+
+pub use headers::wanted_user;
+pub use mode::associated_node;
+
+use super::{Attributes, Authorization};
+use crate::authentication::Authenticated;
+use mode::{MODES, Mode};
+use parking_lot::Mutex;
+use pintle_config::{MASTERS, User};
+use pintle_meta::Status;
+use pintle_resources::Received;
+use std::collections::HashMap;
+use std::hash::{BuildHasher, RandomState};
+
+/// Maximum number of clients whose last mode is remembered. When it is reached, all are forgotten.
+const CLIENTS_MAX: usize = 10_000;
+
+/// Request with the user as whom it acts. Only [`impersonate`] creates it.
+#[derive(Debug)]
+pub struct Acting {
+    /// The request.
+    pub received: Box<Received>,
+    /// User as whom the request acts.
+    pub user: User,
+    _proof: (),
+}
+
+/// Mode that each client used last. It is tried first.
+#[derive(Debug, Default)]
+pub struct LastModes {
+    hasher: RandomState,
+    modes: Mutex<HashMap<u64, Mode>>,
+}
+
+impl LastModes {
+    /// Members of `system:masters` always use the legacy mode: docs/decisions/impersonation-by-masters.md.
+    fn get(&self, client: &User) -> Option<Mode> {
+        if client.is_in(MASTERS) {
+            return Some(Mode::Legacy);
+        }
+        self.modes.lock().get(&self.hasher.hash_one(&client.name)).copied()
+    }
+
+    fn set(&self, client: &User, mode: Mode) {
+        let mut modes = self.modes.lock();
+        if modes.len() >= CLIENTS_MAX {
+            modes.clear();
+        }
+        modes.insert(self.hasher.hash_one(&client.name), mode);
+    }
+}
+
+/// Replaces the user of a request by the one that its headers name.
+///
+/// # Errors
+/// 400 without a user name; 403 if the client may not act as this user for this request.
+pub async fn impersonate(
+    authorization: &Authorization,
+    last_modes: &LastModes,
+    request: Authenticated,
+) -> Result<Acting, Status> {
+    let Authenticated { received, user: client, .. } = request;
+    let Some(wanted) = wanted_user(&received.head.headers)? else {
+        return Ok(Acting { received, user: client, _proof: () });
+    };
+    let attributes = Attributes::of_request(&client, &received.info);
+    let last = last_modes.get(&client);
+    let others = MODES.into_iter().filter(|mode| Some(*mode) != last);
+    let mut rejected = None;
+    for mode in last.into_iter().chain(others) {
+        match mode.impersonate(authorization, &attributes, &wanted).await {
+            Ok(Some(user)) => {
+                if last != Some(mode) {
+                    last_modes.set(&client, mode);
+                }
+                drop(attributes);
+                if let Some(audit) = &received.audit {
+                    audit.record_impersonation(&user, mode.constraint());
+                }
+                return Ok(Acting { received, user, _proof: () });
+            }
+            Ok(None) => {}
+            Err(status) => drop(rejected.get_or_insert(status)),
+        }
+    }
+    Err(rejected.unwrap_or_else(|| Status::internal("all impersonation modes failed")))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,209 @@
+//! Authorization: runs after authentication, before the request reads any object.
+//!
+//! The first authorizer in the list that allows or denies a request decides. If none has an opinion, the request is
+//! denied. Members of `system:masters` are allowed before the authorizers run.
+//!
+//! Authorizers that use objects of the cluster read the watch cache, which may be behind. They may allow a request by that
+//! state, as in kube-apiserver, but a request is only rejected by current state: the authorizers first catch
+//! up with storage, and decide again.
+
+mod abac;
+mod attributes;
+mod authorizer;
+mod configuration;
+mod factory;
+pub(crate) mod impersonation;
+mod node;
+pub(crate) mod rbac;
+mod webhook;
+
+pub use abac::{Abac, PolicyFileError};
+pub use attributes::Attributes;
+pub(crate) use authorizer::AlwaysAllow;
+pub use authorizer::{AlwaysDeny, Authorizer, Decision, Evaluation, UserRules};
+pub use configuration::{AuthorizationFile, AuthorizationFileError, ConfiguredAuthorizer};
+pub use factory::{AuthorizerError, AuthorizerFactory};
+pub use node::NodeAuthorizer;
+pub use rbac::{PolicyRule, Rbac};
+pub(crate) use webhook::Webhook;
+
+use impersonation::Acting;
+use parking_lot::RwLock;
+use pintle_config::{ANONYMOUS, AuthorizationResult, MASTERS, User, record_authorization};
+use pintle_meta::Status;
+use pintle_resources::Received;
+use std::sync::Arc;
+use tokio::time::Instant;
+
+/// Audit annotation with the decision: `allow` or `forbid`.
+const DECISION: &str = "authorization.k8s.io/decision";
+/// Audit annotation with the reason of the decision.
+const REASON: &str = "authorization.k8s.io/reason";
+
+/// Authorizers, in order. They can be replaced while requests run.
+///
+/// Upstream: union.unionAuthzHandler
+#[derive(Debug, Default)]
+pub struct Authorization(RwLock<Arc<Vec<Arc<dyn Authorizer>>>>);
+
+impl Authorization {
+    /// Asks these authorizers, in order.
+    pub fn new(authorizers: Vec<Arc<dyn Authorizer>>) -> Authorization {
+        Authorization(RwLock::new(Arc::new(authorizers)))
+    }
+
+    /// Replaces all authorizers. Running checks end with the old ones.
+    pub fn replace(&self, authorizers: Vec<Arc<dyn Authorizer>>) {
+        *self.0.write() = Arc::new(authorizers);
+    }
+
+    /// Decision of all authorizers.
+    pub async fn evaluate(&self, attributes: &Attributes<'_>) -> Evaluation {
+        if attributes.user.is_in(MASTERS) {
+            return Evaluation::allow("");
+        }
+        let authorizers = Arc::clone(&self.0.read());
+        let first = ask(&authorizers, attributes, |_| true).await;
+        // Anonymous users must not cause reads of storage.
+        if first.decision != Decision::NoOpinion || attributes.user.name == ANONYMOUS {
+            return first;
+        }
+        let mut is_behind = Vec::with_capacity(authorizers.len());
+        for authorizer in authorizers.iter() {
+            is_behind.push(authorizer.catch_up(attributes).await);
+        }
+        if !is_behind.contains(&true) {
+            return first;
+        }
+        let second = ask(&authorizers, attributes, |at| is_behind[at]).await;
+        if second.decision == Decision::NoOpinion { first } else { second }
+    }
+
+    /// Rules of all authorizers that apply to a user in a namespace.
+    pub async fn rules(&self, user: &User, namespace: &str) -> UserRules {
+        let mut all = UserRules::default();
+        let authorizers = Arc::clone(&self.0.read());
+        for authorizer in authorizers.iter() {
+            let UserRules { rules, is_incomplete, errors } = authorizer.rules(user, namespace).await;
+            all.rules.extend(rules);
+            all.is_incomplete |= is_incomplete;
+            all.errors.extend(errors);
+        }
+        all
+    }
+
+    /// Checks that an action is allowed which the request needs besides its own.
+    ///
+    /// # Errors
+    /// 403 with kube-apiserver's message; 500 if an authorizer failed and none allows the action.
+    pub async fn check(&self, attributes: &Attributes<'_>) -> Result<(), Status> {
+        match self.evaluate(attributes).await.loaded()? {
+            Evaluation { decision: Decision::Allow, .. } => Ok(()),
+            Evaluation { error: Some(error), .. } => Err(Status::internal(error)),
+            Evaluation { reason, .. } => Err(attributes.forbidden(&reason)),
+        }
+    }
+
+    /// The 403 for an action that is not allowed. Unlike in [`check`](Self::check), the failure of an
+    /// authorizer is a part of its message.
+    ///
+    /// Upstream: impersonation.checkAuthorization, resource.checkAuthorization
+    ///
+    /// # Errors
+    /// 429 while an authorizer is loading.
+    pub async fn denial(&self, attributes: &Attributes<'_>) -> Result<Option<Status>, Status> {
+        let reason = match self.evaluate(attributes).await.loaded()? {
+            Evaluation { decision: Decision::Allow, .. } => return Ok(None),
+            Evaluation { error: Some(error), reason, .. } if reason.is_empty() => error,
+            Evaluation { error: Some(error), reason, .. } => format!("{error}: {reason}"),
+            Evaluation { reason, .. } => reason,
+        };
+        Ok(Some(attributes.forbidden(&reason)))
+    }
+}
+
+/// Asks the authorizers at the positions `includes`.
+async fn ask(
+    authorizers: &[Arc<dyn Authorizer>],
+    attributes: &Attributes<'_>,
+    includes: impl Fn(usize) -> bool,
+) -> Evaluation {
+    let (mut reasons, mut errors, mut is_loading) = (Vec::new(), Vec::new(), false);
+    for (_, authorizer) in authorizers.iter().enumerate().filter(|(at, _)| includes(*at)) {
+        let evaluation = authorizer.authorize(attributes).await;
+        if evaluation.decision != Decision::NoOpinion {
+            return evaluation;
+        }
+        reasons.extend(Some(evaluation.reason).filter(|reason| !reason.is_empty()));
+        is_loading |= evaluation.is_loading;
+        errors.extend(evaluation.error);
+    }
+    let error = (!errors.is_empty()).then(|| pintle_meta::field::aggregate(errors));
+    Evaluation { decision: Decision::NoOpinion, reason: reasons.join("\n"), error, is_loading }
+}
+
+/// Authorized request. Only [`authorize`] creates it.
+#[derive(Debug)]
+#[expect(clippy::manual_non_exhaustive, reason = "other modules of this crate must not create it either")]
+pub struct Authorized {
+    /// The request.
+    pub received: Box<Received>,
+    /// User who sent the request.
+    pub user: User,
+    _proof: (),
+}
+
+/// Why a request is not authorized.
+#[derive(Debug)]
+pub enum Unauthorized {
+    /// 403; 429 while an authorizer is loading.
+    Status(Status),
+    /// An authorizer failed, and none allows the request: 500.
+    Error(String),
+}
+
+/// Authorizes a request.
+///
+/// # Errors
+/// [`Unauthorized`].
+pub async fn authorize(authorization: &Authorization, request: Acting) -> Result<Authorized, Unauthorized> {
+    let Acting { received, user, .. } = request;
+    let attributes = Attributes::of_request(&user, &received.info);
+    let begun = Instant::now();
+    let evaluation = authorization.evaluate(&attributes).await;
+    record_authorization(result(&evaluation), begun.elapsed());
+    match evaluation {
+        Evaluation { decision: Decision::Allow, reason, .. } => {
+            received.annotations.add(DECISION, || "allow");
+            received.annotations.add(REASON, || reason);
+            drop(attributes);
+            Ok(Authorized { received, user, _proof: () })
+        }
+        Evaluation { error: Some(error), is_loading: true, .. } => {
+            Err(Unauthorized::Status(Status::too_many_requests(error, 1)))
+        }
+        Evaluation { error: Some(error), .. } => {
+            received.annotations.add(REASON, || "internal error");
+            Err(Unauthorized::Error(error))
+        }
+        Evaluation { reason, .. } => {
+            let status = attributes.forbidden(&reason);
+            received.annotations.add(DECISION, || "forbid");
+            received.annotations.add(REASON, || reason);
+            Err(Unauthorized::Status(status))
+        }
+    }
+}
+
+/// Result of an evaluation, for metrics.
+fn result(evaluation: &Evaluation) -> AuthorizationResult {
+    match evaluation {
+        Evaluation { decision: Decision::Allow, .. } => AuthorizationResult::Allowed,
+        Evaluation { error: Some(_), .. } => AuthorizationResult::Error,
+        Evaluation { decision: Decision::Deny, .. } => AuthorizationResult::Denied,
+        Evaluation { decision: Decision::NoOpinion, .. } => AuthorizationResult::NoOpinion,
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,412 @@
+//! Index of all roles and bindings, by the users and groups that they name. Immutable: a change makes a new index, which
+//! shares all other parts with the old one.
+
+use super::policy_rule::PolicyRule;
+use super::role::{Requested, Role};
+use crate::authorization::{Attributes, Evaluation};
+use foldhash::HashSet;
+use imbl::HashMap;
+use pintle_config::{User, service_account};
+use pintle_meta::field::{aggregate, go_quote};
+use pintle_meta::{Object, Str, Value};
+use pintle_storage::Revision;
+use std::sync::Arc;
+
+/// Maximum size of the rules that a rules review repeats for further bindings to the same role, in bytes.
+const REPEATED_SIZE_MAX: usize = 1024 * 1024;
+
+/// Roles and bindings at one revision.
+#[derive(Clone, Debug, Default)]
+pub struct Index {
+    /// Revision up to which the index is complete.
+    pub revision: Revision,
+    /// By namespace; ClusterRoles and ClusterRoleBindings in "".
+    scopes: HashMap<Str, Scope>,
+}
+
+/// Bindings by a user or group that is their subject.
+type BindingsBySubject = HashMap<Str, Arc<Vec<Arc<Binding>>>>;
+
+/// Roles and bindings of a namespace.
+#[derive(Clone, Debug, Default)]
+struct Scope {
+    roles: HashMap<Str, Arc<Role>>,
+    bindings: HashMap<Str, Arc<Binding>>,
+    /// Bindings with the user as a subject.
+    of_user: BindingsBySubject,
+    /// Bindings with the group as a subject.
+    of_group: BindingsBySubject,
+}
+
+/// RoleBinding or ClusterRoleBinding.
+#[derive(Debug, PartialEq, Eq)]
+struct Binding {
+    namespace: Str,
+    name: Str,
+    role_kind: Str,
+    role: Str,
+    subjects: Vec<Subject>,
+}
+
+/// Subject of a binding that can name a user.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+enum Subject {
+    User(Str),
+    Group(Str),
+    /// Name of the service account, its namespace, and the user name.
+    ServiceAccount(Str, Str, Str),
+}
+
+/// Bindings of a user, each with its role if that exists.
+#[derive(Debug)]
+pub struct Grants<'a>(Vec<(&'a Arc<Binding>, Option<&'a Arc<Role>>)>);
+
+impl Binding {
+    /// Reads a RoleBinding or ClusterRoleBinding.
+    fn read(binding: &Value) -> Binding {
+        let namespace = Str::from(binding.namespace());
+        let subject = |subject: &Value| {
+            let name = Str::from(subject.text_at(&["name"]));
+            match subject.text_at(&["kind"]) {
+                "User" => Some(Subject::User(name)),
+                "Group" => Some(Subject::Group(name)),
+                "ServiceAccount" => {
+                    // Without a namespace, it is in that of the RoleBinding. A ClusterRoleBinding has none.
+                    let own = Some(subject.text_at(&["namespace"])).filter(|own| !own.is_empty());
+                    let of = Str::from(own.unwrap_or(&namespace));
+                    let user = Str::from(service_account::user_name(of.as_str(), &name));
+                    (!of.is_empty()).then_some(Subject::ServiceAccount(name, of, user))
+                }
+                _ => None,
+            }
+        };
+        let mut seen = HashSet::default();
+        let mut subjects: Vec<Subject> = binding.items_at(&["subjects"]).iter().filter_map(subject).collect();
+        subjects.retain(|subject| seen.insert(subject.clone()));
+        Binding {
+            name: Str::from(binding.name()),
+            role_kind: Str::from(binding.text_at(&["roleRef", "kind"])),
+            role: Str::from(binding.text_at(&["roleRef", "name"])),
+            subjects,
+            namespace,
+        }
+    }
+
+    /// Why the binding applies to a user, for audit events.
+    ///
+    /// Upstream: validation.clusterRoleBindingDescriber, validation.roleBindingDescriber
+    fn describe(&self, user: &User) -> String {
+        let (kind, slash) =
+            if self.namespace.is_empty() { ("ClusterRoleBinding", "") } else { ("RoleBinding", "/") };
+        let name = go_quote(&format!("{}{slash}{}", self.name, self.namespace));
+        let groups: HashSet<&str> = user.groups.iter().map(String::as_str).collect();
+        let subject = match self.subjects.iter().find(|subject| subject.is(&user.name, &groups)) {
+            Some(Subject::User(name)) => format!("User {}", go_quote(name)),
+            Some(Subject::Group(name)) => format!("Group {}", go_quote(name)),
+            Some(Subject::ServiceAccount(name, namespace, _)) => {
+                format!("ServiceAccount {}", go_quote(&format!("{name}/{namespace}")))
+            }
+            None => String::new(),
+        };
+        format!("{kind} {name} of {} {} to {subject}", self.role_kind, go_quote(&self.role))
+    }
+}
+
+impl Subject {
+    /// Whether the subject names this user.
+    ///
+    /// Upstream: validation.appliesToUser
+    fn is(&self, user: &str, groups: &HashSet<&str>) -> bool {
+        match self {
+            Subject::User(name) | Subject::ServiceAccount(_, _, name) => name == user,
+            Subject::Group(name) => groups.contains(name.as_str()),
+        }
+    }
+}
+
+impl Index {
+    /// Sets a Role, or a ClusterRole if `namespace` is empty. `None` deletes it.
+    pub fn set_role(&mut self, namespace: &str, name: &str, role: Option<&Value>) {
+        let role = role.map(|role| Arc::new(Role::new(PolicyRule::of_role(role))));
+        self.change(namespace, |scope| match role {
+            Some(role) => drop(scope.roles.insert(Str::from(name), role)),
+            None => drop(scope.roles.remove(name)),
+        });
+    }
+
+    /// Sets a RoleBinding, or a ClusterRoleBinding if `namespace` is empty. `None` deletes it.
+    pub fn set_binding(&mut self, namespace: &str, name: &str, binding: Option<&Value>) {
+        let binding = binding.map(|binding| Arc::new(Binding::read(binding)));
+        self.change(namespace, |scope| {
+            if let Some(old) = scope.bindings.remove(name) {
+                old.subjects.iter().for_each(|subject| scope.unlink(subject, &old));
+            }
+            if let Some(binding) = binding {
+                binding.subjects.iter().for_each(|subject| scope.link(subject, &binding));
+                scope.bindings.insert(Str::from(name), binding);
+            }
+        });
+    }
+
+    fn change(&mut self, namespace: &str, change: impl FnOnce(&mut Scope)) {
+        // Taken out, so that the parts which no published index shares are changed in place.
+        let mut scope = self.scopes.remove(namespace).unwrap_or_default();
+        change(&mut scope);
+        if !scope.roles.is_empty() || !scope.bindings.is_empty() {
+            self.scopes.insert(Str::from(namespace), scope);
+        }
+    }
+
+    /// Bindings that apply to a user, each once, and their roles: those of the cluster, then those of
+    /// `namespace`. `None` stands for a role that does not exist.
+    ///
+    /// Upstream: validation.DefaultRuleResolver.VisitRulesFor
+    fn bindings<'a>(
+        &'a self,
+        user: &'a User,
+        namespace: &'a str,
+    ) -> impl Iterator<Item = (&'a Arc<Binding>, Option<&'a Arc<Role>>)> {
+        let scopes = [Some(""), Some(namespace).filter(|namespace| !namespace.is_empty())];
+        let scopes = scopes.into_iter().flatten().filter_map(|scope| self.scopes.get(scope));
+
+        // A user can have a group many times, and a binding can name many of the user's groups.
+        let mut seen_lists = HashSet::default();
+        let mut seen_bindings = HashSet::default();
+        scopes
+            .flat_map(|scope| {
+                let groups = user.groups.iter().filter_map(|group| scope.of_group.get(group.as_str()));
+                scope.of_user.get(user.name.as_str()).into_iter().chain(groups)
+            })
+            .filter(move |bindings| seen_lists.insert(Arc::as_ptr(bindings)))
+            .flat_map(|bindings| bindings.iter())
+            .filter(move |binding| seen_bindings.insert(Arc::as_ptr(binding)))
+            .map(|binding| (binding, self.role(&binding.namespace, &binding.role_kind, &binding.role)))
+    }
+
+    /// The role to which a binding in `namespace` refers.
+    ///
+    /// Upstream: validation.DefaultRuleResolver.GetRoleReferenceRules
+    pub fn role(&self, namespace: &str, kind: &str, name: &str) -> Option<&Arc<Role>> {
+        let scope = match kind {
+            "Role" if !namespace.is_empty() => namespace,
+            "ClusterRole" => "",
+            _ => return None,
+        };
+        self.scopes.get(scope)?.roles.get(name)
+    }
+
+    /// Decision for one request.
+    ///
+    /// Upstream: rbac.RBACAuthorizer.Authorize
+    pub fn authorize(&self, attributes: &Attributes<'_>) -> Evaluation {
+        let requested = Requested::new(attributes);
+        let mut errors: Vec<String> = Vec::new();
+        let mut seen_roles = HashSet::default();
+        for (binding, role) in self.bindings(attributes.user, attributes.namespace) {
+            match role {
+                Some(role) if seen_roles.insert(Arc::as_ptr(role)) && role.allows(&requested) => {
+                    return Evaluation::allow(format!(
+                        "RBAC: allowed by {}",
+                        binding.describe(attributes.user)
+                    ));
+                }
+                Some(_) => {}
+                None => errors.push(missing_role(binding)),
+            }
+        }
+        Evaluation::no_opinion(match &errors[..] {
+            [] => String::new(),
+            errors => format!("RBAC: {}", aggregate(errors)),
+        })
+    }
+
+    /// Bindings that apply to a user in the order of storage: those of the cluster first, then by name.
+    ///
+    /// Upstream: validation.DefaultRuleResolver.RulesFor
+    pub fn grants<'a>(&'a self, user: &'a User, namespace: &'a str) -> Grants<'a> {
+        let mut bindings: Vec<_> = self.bindings(user, namespace).collect();
+        bindings.sort_by_key(|&(binding, _)| (&binding.namespace, &binding.name));
+        Grants(bindings)
+    }
+}
+
+impl<'a> Grants<'a> {
+    /// Rules of each role, once.
+    pub fn rules(&self) -> Vec<&'a PolicyRule> {
+        let mut seen = HashSet::default();
+        let roles = self.roles().filter(|role| seen.insert(Arc::as_ptr(role)));
+        roles.flat_map(|role| role.rules()).collect()
+    }
+
+    /// Rules for a rules review. As in kube-apiserver, those of a role are repeated for each binding to it,
+    /// but only up to a size.
+    pub fn listed_rules(&self) -> Vec<PolicyRule> {
+        let mut rules = Vec::new();
+        let mut seen = HashSet::default();
+        let mut repeated_size = 0;
+        for role in self.roles() {
+            if !seen.insert(Arc::as_ptr(role)) {
+                if repeated_size > REPEATED_SIZE_MAX {
+                    continue;
+                }
+                repeated_size += role.rules().iter().map(PolicyRule::size).sum::<usize>();
+            }
+            rules.extend_from_slice(role.rules());
+        }
+        rules
+    }
+
+    /// Names of the roles that do not exist.
+    pub fn missing_roles(&self) -> impl Iterator<Item = &str> {
+        self.dangling().map(|binding| binding.role.as_str())
+    }
+
+    /// Errors about the roles that do not exist, as the authorizer reports them.
+    pub fn errors(&self) -> Vec<String> {
+        self.dangling().map(missing_role).collect()
+    }
+
+    fn roles(&self) -> impl Iterator<Item = &'a Arc<Role>> {
+        self.0.iter().filter_map(|(_, role)| *role)
+    }
+
+    fn dangling(&self) -> impl Iterator<Item = &Binding> {
+        self.0.iter().filter(|(_, role)| role.is_none()).map(|(binding, _)| &***binding)
+    }
+}
+
+impl Scope {
+    /// The subjects of a binding are linked one after another, so a repeated link is the last one.
+    fn link(&mut self, subject: &Subject, binding: &Arc<Binding>) {
+        let (bindings, key) = self.bindings_of(subject);
+        let list = bindings.entry(key.clone()).or_default();
+        if !list.last().is_some_and(|linked| Arc::ptr_eq(linked, binding)) {
+            Arc::make_mut(list).push(Arc::clone(binding));
+        }
+    }
+
+    fn unlink(&mut self, subject: &Subject, binding: &Arc<Binding>) {
+        let (bindings, key) = self.bindings_of(subject);
+        let Some(mut list) = bindings.remove(key) else { return };
+        Arc::make_mut(&mut list).retain(|linked| !Arc::ptr_eq(linked, binding));
+        if !list.is_empty() {
+            bindings.insert(key.clone(), list);
+        }
+    }
+
+    fn bindings_of<'a>(&mut self, subject: &'a Subject) -> (&mut BindingsBySubject, &'a Str) {
+        match subject {
+            Subject::User(name) | Subject::ServiceAccount(_, _, name) => (&mut self.of_user, name),
+            Subject::Group(name) => (&mut self.of_group, name),
+        }
+    }
+}
+
+/// kube-apiserver's text about a binding whose role does not exist.
+fn missing_role(binding: &Binding) -> String {
+    match binding.role_kind.as_str() {
+        "Role" => format!("role.rbac.authorization.k8s.io {} not found", go_quote(&binding.role)),
+        "ClusterRole" => {
+            format!("clusterrole.rbac.authorization.k8s.io {} not found", go_quote(&binding.role))
+        }
+        kind => format!("unsupported role reference kind: {}", go_quote(kind)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pintle_schema::yaml;
+
+    fn read(text: &str) -> Value {
+        yaml::parse(text.as_bytes()).unwrap().value
+    }
+
+    fn bind(index: &mut Index, namespace: &str, name: &str, subjects: &str) {
+        let kind = if namespace.is_empty() { "ClusterRole" } else { "Role" };
+        let text = format!(
+            "{{metadata: {{name: {name}, namespace: '{namespace}'}}, roleRef: {{kind: {kind}, name: r}}, subjects: [{subjects}]}}"
+        );
+        index.set_binding(namespace, name, Some(&read(&text)));
+    }
+
+    fn names(index: &Index, user: &User, namespace: &str) -> Vec<String> {
+        index.bindings(user, namespace).map(|(binding, _)| binding.name.to_string()).collect()
+    }
+
+    #[test]
+    fn bindings_are_found_by_user_group_and_service_account() {
+        let mut index = Index::default();
+        bind(&mut index, "", "c", "{kind: Group, name: dev}, {kind: ServiceAccount, name: s}");
+        bind(&mut index, "a", "u", "{kind: User, name: bob}, {kind: Group, name: dev}");
+        bind(&mut index, "a", "s", "{kind: ServiceAccount, name: s}");
+        bind(&mut index, "b", "t", "{kind: ServiceAccount, name: s, namespace: a}");
+        let bob = User { name: "bob".to_owned(), groups: vec!["dev".to_owned()], ..User::default() };
+        assert_eq!(names(&index, &bob, "a"), ["c", "u"]);
+        assert_eq!(names(&index, &bob, ""), ["c"]);
+        assert_eq!(index.grants(&bob, "a").errors().len(), 2, "each binding counts once");
+        let account = User { name: "system:serviceaccount:a:s".to_owned(), ..User::default() };
+        assert_eq!(names(&index, &account, "a"), ["s"]);
+        assert_eq!(names(&index, &account, "b"), ["t"]);
+        assert_eq!(names(&index, &account, ""), [""; 0], "a ClusterRoleBinding has no namespace");
+    }
+
+    #[test]
+    fn rules_of_a_role_are_repeated_up_to_a_size() {
+        let mut index = Index::default();
+        let name = "x".repeat(REPEATED_SIZE_MAX / 10);
+        index.set_role("a", "r", Some(&read(&format!("{{rules: [{{resourceNames: [{name}]}}]}}"))));
+        for number in 0..100 {
+            bind(
+                &mut index,
+                "a",
+                &format!("b{number}"),
+                "{kind: Group, name: dev}, {kind: Group, name: ops}",
+            );
+        }
+
+        let groups = ["dev", "ops", "dev"].map(str::to_owned).to_vec();
+        let bob = User { name: "bob".to_owned(), groups, ..User::default() };
+        assert_eq!(names(&index, &bob, "a").len(), 100);
+        assert_eq!(index.grants(&bob, "a").rules().len(), 1);
+        assert_eq!(index.grants(&bob, "a").listed_rules().len(), 11);
+    }
+
+    #[test]
+    fn changes_replace_the_subjects_of_a_binding() {
+        let mut index = Index::default();
+        let [bob, eve] = ["bob", "eve"].map(|name| User { name: name.to_owned(), ..User::default() });
+        bind(&mut index, "a", "u", "{kind: User, name: bob}");
+        let before = index.clone();
+        bind(&mut index, "a", "u", "{kind: User, name: eve}");
+        assert_eq!((names(&index, &bob, "a").len(), names(&index, &eve, "a").len()), (0, 1));
+        assert_eq!(names(&before, &bob, "a"), ["u"], "the old index is unchanged");
+        index.set_binding("a", "u", None);
+        assert!(index.scopes.is_empty());
+    }
+
+    #[test]
+    fn reasons_name_binding_role_and_subject() {
+        let mut index = Index::default();
+        bind(&mut index, "", "c", "{kind: Group, name: dev}");
+        bind(&mut index, "a", "s", "{kind: ServiceAccount, name: s}");
+        let account = User {
+            name: "system:serviceaccount:a:s".to_owned(),
+            groups: vec!["dev".to_owned()],
+            ..User::default()
+        };
+        let reasons: Vec<_> =
+            index.bindings(&account, "a").map(|(binding, _)| binding.describe(&account)).collect();
+        assert_eq!(
+            reasons,
+            [
+                "ClusterRoleBinding \"c\" of ClusterRole \"r\" to Group \"dev\"",
+                "RoleBinding \"s/a\" of Role \"r\" to ServiceAccount \"s/a\"",
+            ]
+        );
+        assert_eq!(
+            index.grants(&account, "").errors(),
+            ["clusterrole.rbac.authorization.k8s.io \"r\" not found"]
+        );
+    }
+}

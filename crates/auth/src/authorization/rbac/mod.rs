@@ -1,0 +1,171 @@
+//! Role-based access control: `--authorization-mode=RBAC`, and the checks that nobody grants more than they have.
+//!
+//! An index of all roles and bindings is kept in sync with the watch cache. It states the revision up to
+//! which it is complete, so that a decision can wait for a newer one.
+//!
+//! Upstream: rbac.RBACAuthorizer
+
+mod coverage;
+mod index;
+mod informer;
+mod policy_rule;
+mod role;
+
+pub use coverage::{missing, missing_bounded};
+pub use index::Index;
+pub use policy_rule::{PolicyRule, compact};
+
+use super::{Attributes, Authorizer, Evaluation, UserRules};
+use futures_util::future::BoxFuture;
+use pintle_config::User;
+use pintle_meta::Status;
+use pintle_resources::CachedResource;
+use pintle_schema::Resource;
+use pintle_storage::Revision;
+use pintle_watchcache::{Freshness, WatchCache};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Notify, watch};
+use tokio::time::timeout;
+
+/// API group of roles and bindings.
+pub const GROUP: &str = "rbac.authorization.k8s.io";
+
+/// How long a rejection or a write waits until the index has a revision. Only a failure of storage takes that
+/// long: a busy machine must not deny a right that was just granted.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long requests wait for the first index.
+const LOAD_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// All roles and bindings. Clones share them.
+#[derive(Clone, Debug)]
+pub struct Rbac(Arc<Shared>);
+
+#[derive(Debug)]
+struct Shared {
+    /// ClusterRoles, Roles, ClusterRoleBindings and RoleBindings.
+    resources: [CachedResource; 4],
+    /// `None` until all roles and bindings were read.
+    index: watch::Sender<Option<Arc<Index>>>,
+    /// Newest revision that somebody waits for.
+    wanted: watch::Sender<Revision>,
+    /// Notified when the index has to catch up though nothing has changed.
+    wake: Notify,
+}
+
+/// The index could not catch up with storage in time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NotCurrent;
+
+/// Clients repeat the request.
+impl From<NotCurrent> for Status {
+    fn from(_: NotCurrent) -> Status {
+        Status::too_many_requests("roles and role bindings are not up to date yet", 1)
+    }
+}
+
+impl Rbac {
+    /// Roles and bindings of a cluster. [`run_informer`](Self::run_informer) has to run.
+    pub fn new(cache: &WatchCache) -> Rbac {
+        let resource = |plural| CachedResource::new(cache, GROUP, plural);
+        Rbac(Arc::new(Shared {
+            resources: ["clusterroles", "roles", "clusterrolebindings", "rolebindings"].map(resource),
+            index: watch::Sender::new(None),
+            wanted: watch::Sender::new(Revision::default()),
+            wake: Notify::new(),
+        }))
+    }
+
+    /// The current index. Waits until it is loaded.
+    ///
+    /// # Errors
+    /// [`NotCurrent`] if that takes too long.
+    pub async fn index(&self) -> Result<Arc<Index>, NotCurrent> {
+        if let Some(index) = &*self.0.index.borrow() {
+            return Ok(Arc::clone(index));
+        }
+        self.wait_for(LOAD_TIMEOUT, |_| true).await
+    }
+
+    /// An index with every write that completed before the call.
+    ///
+    /// # Errors
+    /// [`NotCurrent`] if storage or the watch cache doesn't respond in time.
+    pub async fn latest(&self) -> Result<Arc<Index>, NotCurrent> {
+        let view = self.0.resources[0].view();
+        let probe = timeout(CATCH_UP_TIMEOUT, view.get(view.prefix(), Freshness::Latest)).await;
+        let probe = probe.map_err(|_late| NotCurrent)?.map_err(|error| {
+            tracing::debug!(%error, "reading the revision of roles and role bindings failed");
+            NotCurrent
+        })?;
+        self.reach(probe.revision).await
+    }
+
+    /// Waits until the index has a write of a role or binding, so that the client who made it sees its effect. Returns at
+    /// once for other resources.
+    pub async fn wrote(&self, resource: &Resource, revision: Revision) {
+        let is_it = |own: &CachedResource| std::ptr::eq(own.resource(), resource);
+        if self.0.resources.iter().any(is_it) && self.reach(revision).await.is_err() {
+            tracing::debug!(%revision, "roles and role bindings are behind a write; responding without them");
+        }
+    }
+
+    async fn reach(&self, revision: Revision) -> Result<Arc<Index>, NotCurrent> {
+        let has_it = |index: &Arc<Index>| index.revision >= revision;
+        if let Some(index) = self.0.index.borrow().as_ref().filter(|index| has_it(index)) {
+            return Ok(Arc::clone(index));
+        }
+        self.0.wanted.send_if_modified(|wanted| {
+            let is_newer = *wanted < revision;
+            *wanted = revision.max(*wanted);
+            is_newer
+        });
+        self.0.wake.notify_one();
+        self.wait_for(CATCH_UP_TIMEOUT, has_it).await
+    }
+
+    async fn wait_for(
+        &self,
+        limit: Duration,
+        is_enough: impl Fn(&Arc<Index>) -> bool,
+    ) -> Result<Arc<Index>, NotCurrent> {
+        let mut index = self.0.index.subscribe();
+        let found = timeout(limit, index.wait_for(|index| index.as_ref().is_some_and(&is_enough))).await;
+        found.ok().and_then(Result::ok).and_then(|index| index.clone()).ok_or(NotCurrent)
+    }
+}
+
+impl Authorizer for Rbac {
+    fn authorize<'a>(&'a self, attributes: &'a Attributes<'a>) -> BoxFuture<'a, Evaluation> {
+        Box::pin(async move {
+            match self.index().await {
+                Ok(index) => index.authorize(attributes),
+                Err(NotCurrent) => Evaluation::loading("roles and role bindings are not loaded yet"),
+            }
+        })
+    }
+
+    fn catch_up<'a>(&'a self, _: &'a Attributes<'a>) -> BoxFuture<'a, bool> {
+        Box::pin(async move { self.latest().await.is_ok() })
+    }
+
+    fn rules<'a>(&'a self, user: &'a User, namespace: &'a str) -> BoxFuture<'a, UserRules> {
+        Box::pin(async move {
+            // A right that was just granted must not be missing.
+            let index = match self.latest().await {
+                Ok(index) => Ok(index),
+                Err(NotCurrent) => self.index().await,
+            };
+            match index {
+                Ok(index) => {
+                    let grants = index.grants(user, namespace);
+                    UserRules { rules: grants.listed_rules(), errors: grants.errors(), is_incomplete: false }
+                }
+                Err(NotCurrent) => UserRules::incomplete("roles and role bindings are not loaded yet"),
+            }
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,218 @@
+//! Match conditions: CEL expressions that decide which requests a webhook gets.
+
+use super::review;
+use crate::authorization::Attributes;
+use pintle_cel::{
+    CALL_COST_MAX, DeclaredKind, DeclaredObject, DeclaredType, Environment, Program, Type, Val,
+};
+use pintle_config::record_match_conditions;
+use pintle_meta::Value;
+use std::sync::{Arc, LazyLock};
+use tokio::time::Instant;
+
+/// Environment with the variable `request`, the `spec` of a SubjectAccessReview.
+///
+/// Upstream: cel.buildRequestType
+static ENVIRONMENT: LazyLock<Environment> = LazyLock::new(|| {
+    let text = || DeclaredType::from(DeclaredKind::String);
+    let list = |item: DeclaredType| DeclaredType::from(DeclaredKind::List(item.into(), Default::default()));
+    let object = |name: &str, texts: &[&str], others: Vec<(&str, DeclaredType)>| {
+        let texts = texts.iter().map(|name| (*name, text()));
+        let fields = texts.chain(others).map(|(name, ty)| (name.into(), ty));
+        DeclaredType::from(DeclaredKind::Object(DeclaredObject::new(name, fields).into()))
+    };
+    let requirement =
+        || object("kubernetes.SelectorRequirement", &["key", "operator"], vec![("values", list(text()))]);
+    let selector = |name: &str| object(name, &["rawSelector"], vec![("requirements", list(requirement()))]);
+    let resource = object(
+        "kubernetes.ResourceAttributes",
+        &TEXTS,
+        vec![
+            ("fieldSelector", selector("kubernetes.FieldSelectorAttributes")),
+            ("labelSelector", selector("kubernetes.LabelSelectorAttributes")),
+        ],
+    );
+    let non_resource = object("kubernetes.NonResourceAttributes", &["path", "verb"], Vec::new());
+    let request = object(
+        "kubernetes.SubjectAccessReviewSpec",
+        &["user", "uid"],
+        vec![
+            ("resourceAttributes", resource),
+            ("nonResourceAttributes", non_resource),
+            ("groups", list(text())),
+            ("extra", DeclaredKind::Map(list(text()).into()).into()),
+        ],
+    );
+    Environment::kubernetes().with_variable("request", request.ty())
+});
+
+/// Texts in `resourceAttributes`.
+const TEXTS: [&str; 7] = ["namespace", "verb", "group", "version", "resource", "subresource", "name"];
+
+/// Compiles a match condition.
+///
+/// # Errors
+/// kube-apiserver's text.
+pub(in crate::authorization) fn compile(text: &str) -> Result<Arc<Program>, String> {
+    let program = ENVIRONMENT.compile(text).map_err(|error| format!("compilation failed: {error}"))?;
+    match program.ty() {
+        Type::Bool => Ok(Arc::new(program)),
+        other => Err(format!("must evaluate to bool but got {other}")),
+    }
+}
+
+/// Whether a webhook gets a request. One condition that is false outweighs others that fail.
+///
+/// Upstream: cel.CELMatcher.Eval
+///
+/// # Errors
+/// The errors of all conditions.
+pub(super) fn matches(
+    conditions: &[Arc<Program>],
+    attributes: &Attributes<'_>,
+    webhook: &str,
+) -> Result<bool, String> {
+    if conditions.is_empty() {
+        return Ok(true);
+    }
+    let start = Instant::now();
+    let request = request(attributes);
+    let mut errors = Vec::new();
+    let is_excluded = conditions.iter().any(|condition| {
+        let variables = [("request", Val::from_json(&request))];
+        let mut budget = CALL_COST_MAX;
+        match condition.evaluate(&variables, &mut budget) {
+            Ok(value) => value.as_bool() == Some(false),
+            Err(error) => {
+                let text = condition.text();
+                errors.push(format!("cel evaluation error: expression '{text}' resulted in error: {error}"));
+                false
+            }
+        }
+    });
+    record_match_conditions(webhook, start.elapsed(), is_excluded, !errors.is_empty());
+    if is_excluded || errors.is_empty() {
+        Ok(!is_excluded)
+    } else {
+        Err(pintle_meta::field::aggregate(errors))
+    }
+}
+
+/// `spec` of the review with the empty texts and lists that the review omits, so that conditions need not
+/// check whether they are set.
+///
+/// Upstream: cel.convertObjectToUnstructured
+fn request(attributes: &Attributes<'_>) -> Value {
+    let empty_list = || std::iter::empty::<Value>().collect::<Value>();
+    let mut spec = review::spec(attributes, "v1");
+    set_default(&mut spec, "user", "".into());
+    set_default(&mut spec, "uid", "".into());
+    set_default(&mut spec, "groups", empty_list());
+    set_default(&mut spec, "extra", Value::map());
+
+    if let Some(path) = member(&mut spec, "nonResourceAttributes") {
+        set_default(path, "path", "".into());
+        set_default(path, "verb", "".into());
+    }
+
+    if let Some(resource) = member(&mut spec, "resourceAttributes") {
+        for name in TEXTS {
+            set_default(resource, name, "".into());
+        }
+
+        // Each requirement of a field selector has a value.
+        let requirements =
+            member(resource, "labelSelector").and_then(|selector| member(selector, "requirements"));
+        if let Some(requirements) = requirements {
+            let complete = |requirement: &Value| {
+                let mut requirement = requirement.clone();
+                set_default(&mut requirement, "values", empty_list());
+                requirement
+            };
+            *requirements = requirements.items_at(&[]).iter().map(complete).collect();
+        }
+    }
+    spec
+}
+
+fn member<'a>(object: &'a mut Value, name: &str) -> Option<&'a mut Value> {
+    object.as_map_mut()?.get_mut(name)
+}
+
+fn set_default(object: &mut Value, name: &'static str, value: Value) {
+    if let Some(map) = object.as_map_mut()
+        && !map.contains_key(name)
+    {
+        map.insert(name, value);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pintle_config::User;
+    use pintle_resources::RequestInfo;
+
+    fn check(conditions: &[&str], attributes: &Attributes<'_>) -> Result<bool, String> {
+        let conditions: Vec<_> = conditions.iter().map(|text| compile(text).unwrap()).collect();
+        matches(&conditions, attributes, "test")
+    }
+
+    #[test]
+    fn all_conditions_must_be_true() {
+        let user = User { name: "jane".to_owned(), groups: vec!["dev".to_owned()], ..User::default() };
+        let pods = Attributes { namespace: "shop", ..Attributes::of_resource(&user, "get", "", "pods") };
+        let failing = "request.extra['a'] == ['b']";
+        for (conditions, expected) in [
+            (&[][..], Ok(true)),
+            (
+                &["has(request.resourceAttributes)", "request.resourceAttributes.namespace == 'shop'"],
+                Ok(true),
+            ),
+            (
+                &["request.resourceAttributes.name == '' && request.uid == ''", "'dev' in request.groups"],
+                Ok(true),
+            ),
+            (&["'dev' in request.groups", "request.user == 'joe'"], Ok(false)),
+            (&["has(request.nonResourceAttributes)"], Ok(false)),
+            (&[failing, "false"], Ok(false)),
+            (
+                &[failing, "true"],
+                Err(format!(
+                    "cel evaluation error: expression '{failing}' resulted in error: no such key: a"
+                )),
+            ),
+        ] {
+            assert_eq!(check(conditions, &pods), expected, "{conditions:?}");
+        }
+        let path = Attributes { is_resource: false, path: "/metrics", ..pods };
+        assert_eq!(check(&["request.nonResourceAttributes.path.startsWith('/m')"], &path), Ok(true));
+    }
+
+    #[test]
+    fn requirements_have_all_fields() {
+        let user = User::default();
+        let info = RequestInfo {
+            is_resource: true,
+            label_selector: "a,!b,c=".into(),
+            field_selector: "d=".into(),
+            ..RequestInfo::default()
+        };
+        let conditions = [
+            "request.resourceAttributes.labelSelector.requirements.map(r, r.values) == [[], [], ['']]",
+            "request.resourceAttributes.fieldSelector.requirements.map(r, r.values) == [['']]",
+            "!has(request.resourceAttributes.labelSelector.rawSelector)",
+        ];
+        assert_eq!(check(&conditions, &Attributes::of_request(&user, &info)), Ok(true));
+    }
+
+    #[test]
+    fn invalid_conditions_are_errors() {
+        assert_eq!(compile("request.user").unwrap_err(), "must evaluate to bool but got string");
+        let error = compile("request.name == 'a'").unwrap_err();
+        assert!(
+            error.starts_with("compilation failed: ERROR: <input>:1:8: undefined field 'name'"),
+            "{error}"
+        );
+    }
+}

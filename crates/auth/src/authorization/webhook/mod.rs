@@ -1,0 +1,123 @@
+//! `--authorization-mode=Webhook`: a server that decides about requests. It gets a SubjectAccessReview for each request
+//! whose response is not cached.
+
+mod cache;
+pub(super) mod match_conditions;
+mod review;
+
+use super::{Attributes, Authorizer, Decision, Evaluation, UserRules};
+use bytes::Bytes;
+use cache::{Key, ResponseCache};
+use futures_util::future::BoxFuture;
+use pintle_config::{AuthorizationWebhookConfig, FailurePolicy, Sources, User};
+use pintle_meta::value::to_json;
+use pintle_transport::{Backoff, Kubeconfig, KubeconfigError, WebhookClient};
+use review::ReviewStatus;
+
+/// Webhook that authorizes requests.
+///
+/// Upstream: webhook.WebhookAuthorizer
+#[derive(Debug)]
+pub(crate) struct Webhook {
+    config: AuthorizationWebhookConfig,
+    client: WebhookClient,
+    responses: ResponseCache,
+    sources: Sources,
+}
+
+impl Webhook {
+    /// Client of the webhook.
+    ///
+    /// # Errors
+    /// [`KubeconfigError`] for an invalid kubeconfig file.
+    pub(crate) fn new(
+        config: AuthorizationWebhookConfig,
+        sources: Sources,
+    ) -> Result<Webhook, KubeconfigError> {
+        let client = WebhookClient::new(Kubeconfig::read(&config.config_file)?)?;
+        let responses = ResponseCache::new(config.authorized_ttl, config.unauthorized_ttl);
+        Ok(Webhook { config, client, responses, sources })
+    }
+
+    async fn decide(&self, attributes: &Attributes<'_>) -> Evaluation {
+        match match_conditions::matches(&self.config.match_conditions, attributes, &self.config.name) {
+            Ok(true) => {}
+            Ok(false) => return Evaluation::default(),
+            Err(error) => return self.failed(error),
+        }
+        let spec = review::spec(attributes, &self.config.version);
+        let key = Key::of(&spec);
+        if let Some(status) = self.responses.get(&key) {
+            return status.into();
+        }
+        let body = Bytes::from(to_json(&review::document(spec, &self.config.version)));
+        let post = || self.client.post_bytes(body.clone(), self.config.timeout);
+        let response = Backoff::default().retry(self.sources, post).await.map_err(|error| error.to_string());
+        match response.and_then(|review| ReviewStatus::read(&review, &self.config.version)) {
+            Ok(status) => {
+                if review::is_cacheable(attributes) {
+                    self.responses.add(key, &status);
+                }
+                status.into()
+            }
+            Err(error) => self.failed(error),
+        }
+    }
+
+    /// Decision of the failure policy.
+    fn failed(&self, error: String) -> Evaluation {
+        let (webhook, policy) = (&self.config.name, self.config.failure_policy);
+        tracing::error!(webhook, %error, ?policy, "authorization webhook failed; applying the failure policy");
+        let decision = match policy {
+            FailurePolicy::NoOpinion => Decision::NoOpinion,
+            FailurePolicy::Deny => Decision::Deny,
+        };
+        Evaluation { decision, ..Evaluation::failed(error) }
+    }
+}
+
+impl Authorizer for Webhook {
+    fn authorize<'a>(&'a self, attributes: &'a Attributes<'a>) -> BoxFuture<'a, Evaluation> {
+        Box::pin(self.decide(attributes))
+    }
+
+    fn rules<'a>(&'a self, _: &'a User, _: &'a str) -> BoxFuture<'a, UserRules> {
+        let why = "webhook authorizer does not support user rule resolution";
+        Box::pin(std::future::ready(UserRules::incomplete(why)))
+    }
+}
+
+/// A response that both allows and denies the request is an error, and denies it.
+impl From<ReviewStatus> for Evaluation {
+    fn from(status: ReviewStatus) -> Evaluation {
+        let ReviewStatus { is_allowed, is_denied, reason } = status;
+        let decision = match (is_denied, is_allowed) {
+            (true, _) => Decision::Deny,
+            (false, true) => Decision::Allow,
+            (false, false) => Decision::NoOpinion,
+        };
+        let error = (is_denied && is_allowed)
+            .then(|| "webhook subject access review returned both allow and deny response".to_owned());
+        Evaluation { decision, reason, error, is_loading: false }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn denial_has_precedence() {
+        for (is_allowed, is_denied, decision, fails) in [
+            (true, false, Decision::Allow, false),
+            (false, true, Decision::Deny, false),
+            (false, false, Decision::NoOpinion, false),
+            (true, true, Decision::Deny, true),
+        ] {
+            let status = ReviewStatus { is_allowed, is_denied, reason: "why".to_owned() };
+            let evaluation = Evaluation::from(status);
+            assert_eq!((evaluation.decision, evaluation.error.is_some()), (decision, fails));
+            assert_eq!(evaluation.reason, "why");
+        }
+    }
+}

@@ -1,0 +1,30 @@
+//! Authentication, impersonation and authorization: who the user is, and whether the user may make a request.
+//!
+//! It runs before the body of a request is read, so it never sees the object.
+
+mod authentication;
+mod authorization;
+
+pub use authentication::jwt::{Algorithm, Claims, Jwt, KeySet, PublicKey};
+pub use authentication::service_account::{
+    BoundObject, IssuerDiscovery, KeyFileError, LegacyTokenUses, NewToken, OPENID_CONFIGURATION_PATH,
+    OPENID_KEYS_PATH, ServiceAccountKeys, ServiceAccountTokens, TokenIssuer, TokenObjects, UsedSecret,
+    validate_token_request,
+};
+pub use authentication::{
+    Anonymous, AudienceAgnostic, Authenticated, Authentication, AuthenticationFile, AuthenticationFileError,
+    BootstrapTokens, FrontProxy, Identified, JwtAuthenticators, JwtIssuer, TOKEN_PROTOCOL,
+    TokenAuthenticator, TokenError, TokenFile, TokenFileError, TokenUser, TokenWebhook, Tokens,
+    Unauthenticated, authenticate, review_token,
+};
+pub use authorization::impersonation::{LastModes, associated_node, impersonate, wanted_user};
+pub use authorization::{
+    Abac, AlwaysDeny, Attributes, Authorization, AuthorizationFile, AuthorizationFileError, Authorized,
+    Authorizer, AuthorizerError, AuthorizerFactory, ConfiguredAuthorizer, Decision, Evaluation,
+    NodeAuthorizer, PolicyFileError, PolicyRule, Rbac, Unauthorized, UserRules, authorize,
+};
+
+/// Rules of roles, for the check of escalation.
+pub mod rbac {
+    pub use crate::authorization::rbac::{GROUP, Index, compact, missing, missing_bounded};
+}

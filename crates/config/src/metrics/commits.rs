@@ -1,0 +1,82 @@
+//! When this server committed its last revisions. Together with the time at which the watch cache received a change, it
+//! shows how long the change took to reach the clients that watch.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use tokio::time::Instant;
+
+/// Number of revisions that are remembered.
+const REMEMBERED: usize = 4096;
+
+/// Commit times of the last revisions.
+#[derive(Debug)]
+pub struct CommitTimes {
+    started: Instant,
+    /// Revision and time of each commit, at the position revision modulo [`REMEMBERED`].
+    slots: Box<[Slot]>,
+}
+
+#[derive(Debug, Default)]
+struct Slot {
+    revision: AtomicU64,
+    /// Nanoseconds since the start.
+    time: AtomicU64,
+}
+
+/// What the latency of a change is measured from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ChangeOrigin {
+    /// This server committed it.
+    Commit,
+    /// Another server did, and the watch cache received it.
+    Cache,
+}
+
+impl CommitTimes {
+    /// Creates an empty memory.
+    pub(crate) fn new() -> CommitTimes {
+        CommitTimes { started: Instant::now(), slots: (0..REMEMBERED).map(|_| Slot::default()).collect() }
+    }
+
+    /// Remembers that `revision` was committed now.
+    pub fn committed(&self, revision: u64) {
+        let slot = self.slot(revision);
+        let time = u64::try_from(self.started.elapsed().as_nanos()).unwrap_or(u64::MAX);
+        // A reader that sees the revision sees its time, too.
+        slot.revision.store(0, Ordering::Release);
+        slot.time.store(time, Ordering::Release);
+        slot.revision.store(revision, Ordering::Release);
+    }
+
+    /// When `revision` was committed; `None` if another server did, or if it is forgotten.
+    pub fn get(&self, revision: u64) -> Option<Instant> {
+        let slot = self.slot(revision);
+        let is_known = || slot.revision.load(Ordering::Acquire) == revision;
+        let time = is_known().then(|| slot.time.load(Ordering::Acquire));
+        let time = time.filter(|_| is_known())?;
+        Some(self.started + std::time::Duration::from_nanos(time))
+    }
+
+    fn slot(&self, revision: u64) -> &Slot {
+        #[expect(clippy::cast_possible_truncation, reason = "only the lowest bits are used")]
+        &self.slots[revision as usize % REMEMBERED]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::time::Duration;
+
+    #[tokio::test(start_paused = true)]
+    async fn last_commits_are_remembered() {
+        let commits = CommitTimes::new();
+        for revision in 1..=2 * REMEMBERED as u64 {
+            commits.committed(revision);
+            tokio::time::advance(Duration::from_millis(1)).await;
+        }
+        assert_eq!(commits.get(REMEMBERED as u64), None);
+        let last = commits.get(2 * REMEMBERED as u64).unwrap();
+        assert_eq!(last.elapsed(), Duration::from_millis(1));
+        assert_eq!(last - commits.get(REMEMBERED as u64 + 1).unwrap(), Duration::from_millis(4095));
+    }
+}

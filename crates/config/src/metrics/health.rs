@@ -1,0 +1,13 @@
+//! Results of health checks, which `/metrics/slis` shows.
+//!
+//! Upstream: slis.ObserveHealthcheck
+
+use metrics::{counter, gauge};
+
+/// Records the run of a check. `path` is `healthz`, `livez` or `readyz`.
+pub fn record_health_check(name: &'static str, path: &'static str, passed: bool) {
+    let status = if passed { "success" } else { "error" };
+    gauge!("kubernetes_healthcheck", "name" => name, "type" => path).set(u8::from(passed));
+    counter!("kubernetes_healthchecks_total", "name" => name, "type" => path, "status" => status)
+        .increment(1);
+}

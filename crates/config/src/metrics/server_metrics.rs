@@ -1,0 +1,33 @@
+//! Metrics of one server, and the exporter behind them.
+
+use super::{CommitTimes, InFlight, RequestMetrics};
+use pintle_telemetry::Exporter;
+use std::sync::Arc;
+
+/// Metrics of a server that are more than a handle.
+#[derive(Debug)]
+pub struct ServerMetrics {
+    /// Source of the text at `/metrics`.
+    pub exporter: Exporter,
+    /// One scrape at a time: several would only delay each other.
+    pub scraping: tokio::sync::Mutex<()>,
+    /// Requests by resource.
+    pub requests: RequestMetrics,
+    /// Requests in flight.
+    pub in_flight: InFlight,
+    /// Times of recent commits, for the latency of their watch events.
+    pub commits: Arc<CommitTimes>,
+}
+
+impl ServerMetrics {
+    /// Creates the metrics of a server that starts now.
+    pub fn new(exporter: Exporter) -> ServerMetrics {
+        ServerMetrics {
+            exporter,
+            scraping: tokio::sync::Mutex::default(),
+            requests: RequestMetrics::default(),
+            in_flight: InFlight::new(),
+            commits: Arc::new(CommitTimes::new()),
+        }
+    }
+}

@@ -1,0 +1,272 @@
+//! Settings of the API server: plain values, validated by the code that parses the command line; and the decoder of
+//! configuration files.
+
+mod audit;
+mod authentication;
+mod authorization;
+mod document;
+mod expiry;
+mod ignored;
+mod membership;
+
+pub use audit::{
+    AuditConfig, AuditDelivery, AuditLogConfig, AuditMode, AuditThrottle, AuditTruncate, AuditWebhookConfig,
+};
+pub use authentication::{
+    AuthenticationConfig, FrontProxyConfig, OidcConfig, ServiceAccountConfig, TokenWebhookConfig,
+};
+pub use authorization::{AuthorizationConfig, AuthorizationMode, AuthorizationWebhookConfig, FailurePolicy};
+pub use document::ConfigurationKind;
+pub use expiry::ExpiryConfig;
+pub use ignored::{after_json_object, check_single_document, unknown_fields, warn_ignored};
+pub use membership::{EndpointReconciler, MembershipConfig};
+pub use pintle_schema::form::StoredAs;
+pub use pintle_tls::NamedCertificate;
+
+use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// Settings of one API server.
+#[derive(Clone, Debug)]
+pub struct Config {
+    /// Whether privileged containers are allowed.
+    pub allow_privileged: bool,
+    /// Listening address. Port 0 selects a free port.
+    pub bind_address: SocketAddr,
+    /// Address at which members of the cluster reach this API server.
+    pub advertise_address: IpAddr,
+    /// What the server publishes of itself in the cluster.
+    pub membership: MembershipConfig,
+    /// TLS files and options.
+    pub tls: TlsFiles,
+    /// Accepted credentials.
+    pub authentication: AuthenticationConfig,
+    /// Authorizers.
+    pub authorization: AuthorizationConfig,
+    /// Audit logging.
+    pub audit: AuditConfig,
+    /// Enabled admission plugins and their settings.
+    pub admission: AdmissionConfig,
+    /// Whether this server fills the rules of aggregated ClusterRoles, as a controller manager does.
+    pub aggregated_cluster_roles: bool,
+    /// Whether this server creates the ServiceAccount `default` in every namespace, as a controller manager does.
+    pub default_service_accounts: bool,
+    /// Whether connections to Services go to one of their endpoints instead of their ClusterIP.
+    pub route_to_endpoints: bool,
+    /// Connections to extension API servers.
+    pub aggregation: AggregationConfig,
+    /// Controllers for clusters without a controller manager; `None` if they are off.
+    pub controllers: Option<ControllersConfig>,
+    /// CIDRs of ClusterIPs, primary first.
+    pub service_cidrs: Vec<Cidr>,
+    /// Range of node ports, both ends included.
+    pub service_node_ports: (u16, u16),
+    /// Timeout of requests that are not long-running.
+    pub request_timeout: Duration,
+    /// Minimum duration of a watch without `timeoutSeconds`. The maximum is twice as long.
+    pub min_request_timeout: Duration,
+    /// Limits of client connections.
+    pub connections: Connections,
+    /// Settings of the kubelet client.
+    pub kubelets: KubeletClient,
+    /// Size in bytes of the watch cache's history: replaced and deleted values, for watches that start at an old
+    /// revision.
+    pub watch_history_bytes: usize,
+    /// Prefix of all keys in storage, with slashes at both ends: `/registry/`.
+    pub storage_prefix: String,
+    /// Encoding of stored objects. Existing objects are read in either encoding.
+    pub stored_as: StoredAs,
+    /// Time to live of objects that expire.
+    pub expiry: ExpiryConfig,
+    /// Whether storage runs in this process. Each value then has its own buffer, which can be kept without a copy.
+    pub storage_in_process: bool,
+    /// Interval of storage compaction; zero disables it. The API servers of a cluster share the work, so all should
+    /// have the same value.
+    pub compaction_interval: Duration,
+    /// Interval at which the size of storage is read for metrics; zero disables it.
+    pub storage_size_interval: Duration,
+    /// Interval at which objects are counted that the watch cache does not contain; zero disables it.
+    pub object_count_interval: Duration,
+    /// Timeout of the storage health check for `/healthz`. Above zero.
+    pub storage_health_timeout: Duration,
+    /// Timeout of the storage health check for `/readyz`. Above zero.
+    pub storage_ready_timeout: Duration,
+    /// Whether new requests get 429 while open ones finish on shutdown. Otherwise the port is closed then.
+    pub shutdown_send_retry_after: bool,
+    /// Time over which watches end on shutdown; zero if all end at once.
+    pub shutdown_watch_grace_period: Duration,
+    /// Time after the start in which `/livez` does not fail because of start hooks.
+    pub livez_grace_period: Duration,
+    /// Returns whether the log's output has been blocked for two minutes. For the health check `log`.
+    pub log_is_blocked: fn() -> bool,
+    /// Sets the verbosity of the log (klog's `-v`) while the server runs. `None` if clients may not.
+    pub set_log_verbosity: Option<fn(i32)>,
+    /// Origin of this build.
+    pub build: Build,
+}
+
+/// TLS files, all PEM, and options.
+#[derive(Clone, Debug)]
+pub struct TlsFiles {
+    /// Server certificate, followed by intermediate certificates.
+    pub certificate: PathBuf,
+    /// Private key of the server certificate.
+    pub key: PathBuf,
+    /// Certificates for single names of the server.
+    pub named: Vec<NamedCertificate>,
+    /// CA bundle that verifies client certificates. Without it, client certificates are ignored.
+    pub client_ca: Option<PathBuf>,
+    /// Minimum TLS version.
+    pub min_version: TlsVersion,
+    /// Cipher suites for TLS 1.2 by IANA name; empty for all secure ones. Those of TLS 1.3 are not configurable, as in
+    /// Go.
+    pub cipher_suites: Vec<String>,
+}
+
+/// Settings of admission plugins. Their names are those in `admission::PLUGINS`.
+#[derive(Clone, Debug)]
+pub struct AdmissionConfig {
+    /// Plugins to enable.
+    pub enabled: Vec<String>,
+    /// Plugins to disable, of those that are enabled by default. A plugin in both lists is enabled.
+    pub disabled: Vec<String>,
+    /// AdmissionConfiguration file, with the settings of single plugins.
+    pub file: Option<PathBuf>,
+    /// Whether requests stop waiting for a webhook that keeps failing.
+    pub circuit_breaker: bool,
+    /// Default toleration of the taint `not-ready:NoExecute`, in seconds.
+    pub not_ready_toleration_seconds: i64,
+    /// Default toleration of the taint `unreachable:NoExecute`, in seconds.
+    pub unreachable_toleration_seconds: i64,
+}
+
+/// kube-apiserver's defaults.
+impl Default for AdmissionConfig {
+    fn default() -> AdmissionConfig {
+        AdmissionConfig {
+            enabled: Vec::new(),
+            disabled: Vec::new(),
+            file: None,
+            circuit_breaker: true,
+            not_ready_toleration_seconds: 300,
+            unreachable_toleration_seconds: 300,
+        }
+    }
+}
+
+/// Limits of client connections.
+#[derive(Clone, Copy, Debug)]
+pub struct Connections {
+    /// Probability, from 0 to 0.02, that the server sends GOAWAY for an HTTP/2 request, so that the client reconnects.
+    pub goaway_chance: f64,
+    /// Maximum age of a connection, watches on it included. Connections close up to 20 % earlier, so that not all close
+    /// at once.
+    pub age_max: Option<Duration>,
+    /// Maximum number of concurrent streams of an HTTP/2 connection.
+    pub streams_max: u32,
+}
+
+impl Default for Connections {
+    fn default() -> Connections {
+        Connections { goaway_chance: 0.0, age_max: None, streams_max: 1000 }
+    }
+}
+
+/// Settings of the kubelet client, which serves logs, exec, attach and port-forward.
+#[derive(Clone, Debug)]
+pub struct KubeletClient {
+    /// Client certificate, followed by intermediate certificates, and its private key.
+    pub identity: Option<(PathBuf, PathBuf)>,
+    /// CA bundle that verifies kubelets' serving certificates. Without it, they are not verified.
+    pub ca: Option<PathBuf>,
+    /// Preferred types of node addresses. The first type that the node has is used.
+    pub address_types: Vec<String>,
+    /// Port of kubelets whose node has none in its status.
+    pub port: u16,
+    /// Connect timeout.
+    pub timeout: Duration,
+}
+
+/// kube-apiserver's defaults.
+impl Default for KubeletClient {
+    fn default() -> KubeletClient {
+        let types = ["Hostname", "InternalDNS", "InternalIP", "ExternalDNS", "ExternalIP"];
+        KubeletClient {
+            identity: None,
+            ca: None,
+            address_types: types.map(str::to_owned).into(),
+            port: 10250,
+            timeout: Duration::from_secs(5),
+        }
+    }
+}
+
+/// TLS version.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum TlsVersion {
+    /// TLS 1.2 (RFC 5246).
+    #[default]
+    Tls12,
+    /// TLS 1.3 (RFC 8446).
+    Tls13,
+}
+
+/// CIDR: a range of IP addresses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Cidr {
+    /// First address of the range.
+    pub network: IpAddr,
+    /// Prefix length in bits.
+    pub prefix_len: u8,
+}
+
+/// Kubernetes release whose behaviour this server implements.
+pub const KUBERNETES_VERSION: &str = "v1.36.2";
+
+/// Connections to extension API servers.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct AggregationConfig {
+    /// Client certificate and key, by which they know that the user in the headers is authenticated.
+    pub identity: Option<(PathBuf, PathBuf)>,
+    /// Whether their redirects reach clients, which would send their credentials to the new location (CVE-2022-3172).
+    pub forwards_redirects: bool,
+}
+
+/// Settings of the controllers.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ControllersConfig {
+    /// CA bundle that pods get to verify the API server; `None` for the serving certificate.
+    pub root_ca: Option<PathBuf>,
+}
+
+/// Origin of this build, for `/version`. Fields are empty if they are unknown.
+#[derive(Clone, Debug, Default)]
+pub struct Build {
+    /// Git commit.
+    pub commit: &'static str,
+    /// `clean`, or `dirty` if the sources differ from the commit.
+    pub tree_state: &'static str,
+    /// Time of the commit or release, in RFC 3339.
+    pub date: String,
+}
+
+impl Cidr {
+    /// Address number `n` of the range. Number 0 is the network address.
+    pub fn address(&self, n: u32) -> IpAddr {
+        match self.network {
+            IpAddr::V4(network) => {
+                IpAddr::V4(std::net::Ipv4Addr::from_bits(network.to_bits().wrapping_add(n)))
+            }
+            IpAddr::V6(network) => {
+                IpAddr::V6(std::net::Ipv6Addr::from_bits(network.to_bits().wrapping_add(n.into())))
+            }
+        }
+    }
+}
+
+impl std::fmt::Display for Cidr {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}/{}", self.network, self.prefix_len)
+    }
+}

@@ -1,0 +1,53 @@
+//! Conversion of errors of storage, the watch cache and stored objects to [`Status`].
+
+use pintle_meta::Status;
+use pintle_schema::form::StoredError;
+use pintle_watchcache::Error as CacheError;
+
+/// Status for a watch cache error.
+pub fn cache_status(error: CacheError) -> Status {
+    match error {
+        CacheError::TooLargeRevision { requested, current } => {
+            Status::too_large_resource_version(requested.get(), current.get())
+        }
+        CacheError::Expired { oldest } => {
+            Status::expired(format!("too old resource version, the oldest is {oldest}"))
+        }
+        CacheError::NotReady => Status::too_many_requests("storage is (re)initializing", 1),
+        CacheError::Storage(error) => storage_status(&error),
+        undecryptable @ CacheError::Undecryptable { .. } => Status::internal(undecryptable.to_string()),
+    }
+}
+
+/// Status for a storage error.
+pub fn storage_status(error: &pintle_storage::Error) -> Status {
+    use pintle_storage::Error;
+    match error {
+        Error::Compacted { .. } => Status::expired("The provided resource version is too old"),
+        // kube-apiserver sends 500 without a reason.
+        Error::TooLarge => Status::unclassified(error.to_string()),
+        Error::NotApplied(_) | Error::Unknown(_) | Error::LeaderLost => {
+            // The client gets the error. `background::storage_health` logs an outage once, not for each request.
+            tracing::debug!(%error, "storage request failed");
+            Status::unclassified(error.to_string())
+        }
+        other => Status::unclassified(other.to_string()),
+    }
+}
+
+/// Status for the stored object at `key` that cannot be decoded. Like kube-apiserver's, it has no reason.
+pub fn undecodable_status(key: &[u8], error: &StoredError) -> Status {
+    match error {
+        // Clients know this text.
+        StoredError::UnknownVersion(_) => stored_status(error),
+        other => Status::unclassified(format!("cannot decode {}: {other}", String::from_utf8_lossy(key))),
+    }
+}
+
+/// Status for an object that cannot be read back in the requested version.
+pub fn stored_status(error: &StoredError) -> Status {
+    match error {
+        StoredError::UnknownVersion(_) => Status::unclassified(error.to_string()),
+        other => Status::internal(other.to_string()),
+    }
+}

@@ -1,0 +1,26 @@
+//! The life of a request (`request/`), and the state that all requests share (`server`).
+//!
+//! It calls the stages of the crates below it in order, and starts no loop of its own.
+
+mod request;
+mod server;
+mod test_server;
+
+pub use request::RequestHandler;
+pub use request::read::all_objects;
+pub use request::route::build_info;
+pub use request::write::controller::{ControllerAuthorizer, ControllerClient};
+pub use server::{Server, ServerParts, StorageHealth};
+pub use test_server::test_server;
+
+/// ClusterIPs and node ports, for their repair.
+pub mod allocator {
+    pub use crate::request::write::allocator::{Owner, ip_address, is_managed, parent, repair_node_ports};
+}
+
+/// Requests of the server itself, through the stages of those of clients.
+pub mod loopback {
+    pub use crate::request::write::loopback::{
+        Loopback, create, delete, delete_named, get_cached, get_stored, named, update, without_webhooks,
+    };
+}

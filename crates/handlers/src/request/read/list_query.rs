@@ -1,0 +1,193 @@
+//! Reads the objects of a resource at one revision, with selectors and pages.
+
+use super::continue_token::ContinueToken;
+use super::list_options::{ListOptions, ResourceVersionMatch, resource_version_in_storage};
+use super::selection_predicate::SelectionPredicate;
+use crate::request::respond::{ListMeta, ListPage};
+use pintle_config::cache_status;
+use pintle_meta::names::{dns1123_label, path_segment_name};
+use pintle_meta::{ResourceVersion, Status};
+use pintle_resources::ResourceEndpoint;
+use pintle_storage::{KeyRange, Revision};
+use pintle_watchcache::{
+    Error as CacheError, Filter, Freshness, ListReader, ListRequest, Page, ResourceView,
+};
+use std::sync::Arc;
+
+/// Parameters of a list: keys, selectors, revision and limit.
+pub(crate) struct ListQuery<'a> {
+    view: &'a ResourceView,
+    scope: Scope,
+    selection: SelectionPredicate,
+    start: Start,
+}
+
+impl<'a> ListQuery<'a> {
+    /// Creates the list that `options` describe, of one namespace or of all.
+    ///
+    /// # Errors
+    /// 400 for an invalid continue token or resourceVersion.
+    pub(crate) fn new(
+        view: &'a ResourceView,
+        endpoint: &ResourceEndpoint,
+        namespace: Option<&str>,
+        options: &ListOptions,
+    ) -> Result<ListQuery<'a>, Status> {
+        let scope = Scope::new(endpoint, namespace, options);
+        let start = Start::new(options, scope.name.is_some(), view.is_cached())?;
+        Ok(ListQuery { view, scope, selection: SelectionPredicate::new(endpoint, view, options), start })
+    }
+
+    /// Starts to read at the first key. The reader may return more objects than the limit.
+    ///
+    /// # Errors
+    /// 410 if the revision is compacted, 504 if the server does not have it in time, and errors of storage.
+    pub(crate) async fn read(&self) -> Result<ListReader, Status> {
+        let base = self.base();
+        let range = match &self.scope.name {
+            Some(name) => KeyRange::key([&base, name.as_bytes()].concat()),
+            None => from_key(KeyRange::prefix(base.clone()), self.start.key(&base).as_deref()),
+        };
+        let request = ListRequest::new(range, self.start.freshness)
+            .limit(self.start.limit)
+            .field(self.selection.indexed());
+        let filter: Option<Arc<dyn Filter>> = match self.selection.is_everything() {
+            true => None,
+            false => Some(Arc::new(self.selection.clone())),
+        };
+        self.view.read_list(&request, filter).await.map_err(|error| self.to_status(error))
+    }
+
+    /// First page of `objects`, a new reader of [`read`](Self::read).
+    ///
+    /// # Errors
+    /// Those of [`read`](Self::read).
+    pub(crate) async fn page(&self, objects: ListReader) -> Result<ListPage, Status> {
+        let revision = objects.revision();
+        let page = match self.start.limit {
+            0 => Page { objects, next: None },
+            limit => {
+                let page = objects.page(limit).await;
+                page.map_err(|error| self.to_status(error))?
+            }
+        };
+        let base = self.base().len();
+        let meta = ListMeta {
+            revision,
+            continue_token: page.next.as_ref().map(|next| next_token(&next.after[base..], revision)),
+            remaining: page.next.and_then(|next| next.remaining),
+        };
+        Ok(ListPage { objects: page.objects, meta })
+    }
+
+    /// Key prefix of the list.
+    fn base(&self) -> Vec<u8> {
+        self.view.key(self.scope.namespace.as_deref(), "")
+    }
+
+    fn to_status(&self, error: CacheError) -> Status {
+        expired_page(cache_status(error), &self.start)
+    }
+}
+
+/// Keys that a list reads.
+struct Scope {
+    /// `None` for cluster-scoped resources and for all namespaces.
+    namespace: Option<String>,
+    /// Name of the only object that the field selector can match, if its key is known.
+    name: Option<String>,
+}
+
+impl Scope {
+    /// A field selector may set the namespace, and the name of an object in it.
+    ///
+    /// Upstream: registry.Store.ListPredicate
+    fn new(endpoint: &ResourceEndpoint, namespace: Option<&str>, options: &ListOptions) -> Scope {
+        let selected = || {
+            let namespace =
+                options.fields.exact("metadata.namespace").filter(|_| endpoint.is_namespaced())?;
+            dns1123_label(namespace).is_empty().then_some(namespace)
+        };
+        let namespace = namespace.or_else(selected).map(str::to_owned);
+        let is_key = |name: &&str| {
+            !name.is_empty() && path_segment_name(name).is_empty() && options.continue_token.is_empty()
+        };
+        let name = options.fields.exact("metadata.name").filter(is_key);
+        let name = name.filter(|_| namespace.is_some() || !endpoint.is_namespaced()).map(str::to_owned);
+        Scope { namespace, name }
+    }
+}
+
+/// The part of `range` that starts with `first`.
+fn from_key(range: KeyRange, first: Option<&[u8]>) -> KeyRange {
+    match (range, first) {
+        (KeyRange::Between { start, end }, Some(first)) if first > &start[..] => {
+            KeyRange::between(first.to_vec(), end)
+        }
+        (range, _) => range,
+    }
+}
+
+/// Continue token after a page that ends with `key`.
+fn next_token(key: &[u8], revision: Revision) -> String {
+    let start = format!("{}\0", String::from_utf8_lossy(key));
+    ContinueToken { revision: Some(revision.get()), start }.encode()
+}
+
+/// First key, revision and limit of a list.
+struct Start {
+    freshness: Freshness,
+    /// First key, relative to the listed prefix; `None` for the first page.
+    after: Option<String>,
+    /// Maximum number of objects; 0 for all.
+    limit: u64,
+}
+
+impl Start {
+    /// First key, with the listed `prefix`.
+    fn key(&self, prefix: &[u8]) -> Option<Vec<u8>> {
+        self.after.as_ref().map(|after| [prefix, after.as_bytes()].concat())
+    }
+
+    /// `is_single`: the list reads one key, so it has no pages. `is_cached`: the objects are in the watch cache.
+    fn new(options: &ListOptions, is_single: bool, is_cached: bool) -> Result<Start, Status> {
+        let limit = if is_single { 0 } else { u64::try_from(options.limit).unwrap_or_default() };
+        let text = options.resource_version.as_str();
+        if !options.continue_token.is_empty() {
+            if !text.is_empty() && text != "0" {
+                let text = "specifying resource version is not allowed when using continue";
+                return Err(Status::bad_request(text));
+            }
+            let token = ContinueToken::decode(&options.continue_token)?;
+            let freshness = match token.revision {
+                Some(revision) => Freshness::Exact(Revision::new(revision)),
+                None => Freshness::Latest,
+            };
+            return Ok(Start { freshness, after: Some(token.start), limit });
+        }
+        let version = resource_version_in_storage(text)?;
+        let freshness = match (version, options.version_match) {
+            (ResourceVersion::Unset, _) => Freshness::Latest,
+            (ResourceVersion::Any, _) => Freshness::Any,
+            (ResourceVersion::At(revision), ResourceVersionMatch::Exact) => {
+                Freshness::Exact(Revision::new(revision))
+            }
+            // A limit without a match has always meant that very revision.
+            (ResourceVersion::At(revision), ResourceVersionMatch::Unset) if limit > 0 => {
+                Freshness::Exact(Revision::new(revision))
+            }
+            (ResourceVersion::At(revision), _) => Freshness::NotOlderThan(Revision::new(revision)),
+        };
+        // For resourceVersion 0, the watch cache ignores the limit, as upstream.
+        let limit = if freshness == Freshness::Any && is_cached { 0 } else { limit };
+        Ok(Start { freshness, after: None, limit })
+    }
+}
+
+/// Adds a continue token for the latest revision to the error for a page whose revision is compacted.
+fn expired_page(status: Status, start: &Start) -> Status {
+    let Some(after) = start.after.as_ref().filter(|_| status.code == 410) else { return status };
+    let token = ContinueToken { revision: None, start: after.clone() }.encode();
+    let text = "The provided continue parameter is too old to display a consistent list result. You can start a new list without the continue parameter, or use the continue token in this response to retrieve the remainder of the results. Continuing with the provided token results in an inconsistent list - objects that were created, modified, or deleted between the time the first chunk was returned and now may show up in the list.";
+    Status::expired(text).with_continue(token)
+}

@@ -1,0 +1,57 @@
+//! GET, LIST and WATCH. The watch cache serves them, never a full read of storage. Only ComponentStatus is not in it.
+
+mod all_objects;
+mod component_statuses;
+mod continue_token;
+mod get;
+mod list;
+mod list_options;
+mod list_query;
+mod poll_on_wake;
+mod selection_predicate;
+mod watch;
+mod watch_events;
+mod watch_metrics;
+mod watch_timer;
+
+pub use all_objects::all_objects;
+pub(crate) use get::{object, objects};
+pub(crate) use list_options::ListOptions;
+pub(crate) use list_query::ListQuery;
+
+use super::respond;
+use crate::server::Server;
+use pintle_auth::Authorized;
+use pintle_meta::Status;
+use pintle_resources::ResourceEndpoint;
+use pintle_schema::resource::Verb;
+use pintle_transport::Response;
+use std::sync::Arc;
+
+/// Handles a get, list or watch.
+///
+/// # Errors
+/// 4xx for an invalid request, 404, 410 and 504, as kube-apiserver.
+pub(crate) async fn read(
+    server: Arc<Server>,
+    request: Authorized,
+    endpoint: ResourceEndpoint,
+    verb: Verb,
+) -> Result<Response, Status> {
+    let head = &request.received.head;
+    let negotiated = match verb {
+        Verb::Watch => respond::negotiate_stream(head, endpoint.encodings())?,
+        _ => respond::negotiate(head, verb == Verb::List, endpoint.encodings())?,
+    };
+    if endpoint.resource.storage.is_none() {
+        return match verb {
+            Verb::Get => component_statuses::get(&server, &request, &endpoint, negotiated).await,
+            _ => component_statuses::list(&server, &request, &endpoint, negotiated).await,
+        };
+    }
+    match verb {
+        Verb::Get => get::get(&server, &request, &endpoint, negotiated).await,
+        Verb::List => Box::pin(list::list(&server, &request, &endpoint, negotiated)).await,
+        _ => Box::pin(watch::watch(server, &request, endpoint, negotiated)).await,
+    }
+}

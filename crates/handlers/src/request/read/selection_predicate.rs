@@ -1,0 +1,179 @@
+//! Label and field selectors for cached entries. Labels and indexed fields are scanned, names come from the key, other
+//! fields are extracted from an object once.
+//!
+//! An object that has to be decoded for a selector, and can't be, matches: the request then fails with its
+//! error, as in kube-apiserver, instead of leaving it out.
+
+use super::list_options::ListOptions;
+use pintle_meta::selector::{FieldSelector, LabelSelector};
+use pintle_meta::{Str, Value};
+use pintle_resources::ResourceEndpoint;
+use pintle_schema::form;
+use pintle_schema::resource::Version;
+use pintle_schema::strategy::LabelDefault;
+use pintle_watchcache::{Entry, Filter, IndexedField, ResourceView, SelectableFieldsId, WatchScope};
+use std::cell::Cell;
+use std::sync::Arc;
+
+/// Label and field selectors of a list or watch.
+#[derive(Clone, Debug)]
+pub(crate) struct SelectionPredicate {
+    endpoint: ResourceEndpoint,
+    labels: LabelSelector,
+    fields: FieldSelector,
+    indexed: Arc<[IndexedField]>,
+    definition_id: SelectableFieldsId,
+}
+
+impl SelectionPredicate {
+    /// Selectors of `options` for the objects of `endpoint` in `view`.
+    pub(crate) fn new(
+        endpoint: &ResourceEndpoint,
+        view: &ResourceView,
+        options: &ListOptions,
+    ) -> SelectionPredicate {
+        let (labels, fields) = (options.labels.clone(), options.fields.clone());
+        let resource = &endpoint.resource;
+        let version = field_version(endpoint).name.clone();
+        let definition_id =
+            SelectableFieldsId { group: resource.group.clone(), version, generation: resource.generation };
+        SelectionPredicate {
+            endpoint: endpoint.clone(),
+            labels,
+            fields,
+            indexed: view.fields(),
+            definition_id,
+        }
+    }
+
+    /// Whether every object matches.
+    pub(crate) fn is_everything(&self) -> bool {
+        self.labels.is_everything() && self.fields.is_everything()
+    }
+
+    /// The part of the selectors that the watch cache has an index for.
+    pub(crate) fn scope(&self, namespace: &str) -> WatchScope {
+        let name = self.fields.exact("metadata.name").map(Str::from);
+        let namespace = (!namespace.is_empty()).then(|| Str::from(namespace));
+        WatchScope { namespace, name, field: self.indexed() }
+    }
+
+    /// Indexed field that has to have one value, and this value.
+    pub(crate) fn indexed(&self) -> Option<(Str, Str)> {
+        self.indexed.iter().find_map(|indexed| {
+            let mut labels = self.endpoint.version().selectable_fields.iter();
+            let value = labels.find_map(|selectable| {
+                (selectable.field == indexed.name).then(|| self.fields.exact(&selectable.label)).flatten()
+            })?;
+            Some((indexed.name.clone(), Str::from(value)))
+        })
+    }
+
+    fn labels_match(&self, entry: &Entry) -> bool {
+        if self.labels.is_everything() {
+            return true;
+        }
+        if self.lacks_default_labels(entry) {
+            return self.decode(entry).is_none_or(|object| self.labels.matches_object(&object));
+        }
+        let labels = entry.labels();
+        self.labels.matches_by(|key| labels.get(key))
+    }
+
+    /// Whether the object may get labels that its stored bytes do not have, because an old server wrote them.
+    fn lacks_default_labels(&self, entry: &Entry) -> bool {
+        let resource = &self.endpoint.resource;
+        match resource.strategy.label_default() {
+            None => false,
+            Some(LabelDefault::Name(key)) => entry.labels().get(key) != Some(entry.name()),
+            Some(LabelDefault::Template) => entry.labels().is_empty(),
+            Some(LabelDefault::TemplateInRemovedVersions) => {
+                let (Some(storage), Ok(bytes)) = (&resource.storage, entry.value()) else { return false };
+                entry.labels().is_empty() && !form::begins_with_storage_kind(storage, bytes)
+            }
+        }
+    }
+
+    fn fields_match(&self, entry: &Entry) -> bool {
+        if self.fields.is_everything() {
+            return true;
+        }
+        let is_undecodable = Cell::new(false);
+        let matches = self.fields.matches(|label| match label {
+            "metadata.name" => Str::from(entry.name()),
+            "metadata.namespace" => Str::from(entry.namespace()),
+            label => {
+                let member = self.member(label);
+                match self.indexed.iter().find(|indexed| indexed.name == *member) {
+                    Some(indexed) => indexed.value(entry),
+                    None => self.text(entry, member).unwrap_or_else(|| {
+                        is_undecodable.set(true);
+                        Str::new()
+                    }),
+                }
+            }
+        });
+        matches || is_undecodable.get()
+    }
+
+    /// Path of the field that a field label selects by.
+    fn member<'a>(&'a self, label: &'a str) -> &'a str {
+        let selectable = &self.endpoint.version().selectable_fields;
+        selectable.iter().find(|field| field.label == label).map_or(label, |field| &field.field)
+    }
+
+    /// Text of a selectable field; `None` if the object can't be decoded.
+    fn text(&self, entry: &Entry, member: &str) -> Option<Str> {
+        let Some(index) = self.members().position(|selectable| selectable == member) else {
+            return Some(Str::new());
+        };
+        let texts = entry.field_texts(&self.definition_id, || match self.decode(entry) {
+            Some(object) => self.members().map(|member| self.text_in(&object, member)).collect(),
+            None => Arc::default(),
+        });
+        texts.get(index).cloned()
+    }
+
+    /// Selectable fields of all versions, always in the same order.
+    fn members(&self) -> impl Iterator<Item = &Str> {
+        let versions = self.endpoint.resource.versions.iter();
+        versions.flat_map(|version| &version.selectable_fields).map(|selectable| &selectable.field)
+    }
+
+    /// Decodes the object in the version in which its fields are read.
+    fn decode(&self, entry: &Entry) -> Option<Value> {
+        let resource = &self.endpoint.resource;
+        let storage = resource.storage.as_ref()?;
+        let (version, bytes) = (field_version(&self.endpoint), entry.value().ok()?);
+        form::from_stored(resource, storage, version, bytes, entry.mod_revision().get()).ok()
+    }
+
+    /// Text of a selectable field: from the kind's strategy, or from the field at this path.
+    fn text_in(&self, object: &Value, member: &str) -> Str {
+        if let Some(text) = self.endpoint.resource.strategy.selectable_field(object, member) {
+            return Str::from(text);
+        }
+        let path: Vec<&str> = member.split('.').collect();
+        match object.at(&path) {
+            Some(Value::String(text)) => text.clone(),
+            Some(Value::Bool(flag)) => Str::from(flag.to_string()),
+            Some(Value::Int(number)) => Str::from(number.to_string()),
+            _ => Str::new(),
+        }
+    }
+}
+
+/// Version in which fields are read: the storage version, so that requests for all versions share the extracted fields.
+/// Those of custom objects are read in the requested version.
+fn field_version(endpoint: &ResourceEndpoint) -> &Version {
+    let resource = &endpoint.resource;
+    let storage = resource.storage.as_ref().filter(|_| !resource.is_custom());
+    let stored = storage.and_then(|storage| resource.version(&storage.kind.version));
+    stored.unwrap_or(endpoint.version())
+}
+
+impl Filter for SelectionPredicate {
+    fn matches(&self, entry: &Entry) -> bool {
+        self.labels_match(entry) && self.fields_match(entry)
+    }
+}

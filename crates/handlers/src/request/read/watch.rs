@@ -1,0 +1,163 @@
+//! WATCH: initial events if requested, then every change, until the timeout or until the client disconnects.
+
+use super::list_options::{self, ListOptions};
+use super::selection_predicate::SelectionPredicate;
+use super::watch_events::WatchEvents;
+use super::watch_metrics::WatchMetrics;
+use crate::request::respond::{Format, Negotiated, ResponseEncoder};
+use crate::server::Server;
+use bytes::Bytes;
+use http::request::Parts;
+use http::{HeaderValue, header};
+use http_body_util::BodyExt;
+use pintle_auth::{Authorized, TOKEN_PROTOCOL};
+use pintle_config::cache_status;
+use pintle_meta::{Reason, ResourceVersion, Status};
+use pintle_resources::ResourceEndpoint;
+use pintle_storage::Revision;
+use pintle_transport::response::whole;
+use pintle_transport::{Body, Response, websocket};
+use pintle_watchcache::{Error as CacheError, Freshness, Start, WatchRequest};
+use std::sync::Arc;
+use tokio_tungstenite::tungstenite::{Message, Utf8Bytes};
+
+/// Size of the length prefix of a protobuf event, in bytes.
+const LENGTH_PREFIX: usize = 4;
+
+pub(super) async fn watch(
+    server: Arc<Server>,
+    request: &Authorized,
+    endpoint: ResourceEndpoint,
+    negotiated: Negotiated,
+) -> Result<Response, Status> {
+    let (info, query) = (&request.received.info, &request.received.query);
+    // The deprecated path `/watch/` works without `?watch`, and then has the options of a list.
+    let mut options = ListOptions::read(query, &endpoint, query.flag("watch"))?;
+    select_name(&mut options, &info.name)?;
+    let minimum = server.config.min_request_timeout;
+    let timeout = options.timeout.unwrap_or_else(|| server.sources.spread(minimum, minimum));
+    let format = negotiated.format;
+    let content_type = format.stream_type();
+    let namespace = endpoint.namespace_of(info).unwrap_or_default();
+    let encoder = ResponseEncoder::new(&server, &endpoint, negotiated, query)?;
+    let prefix = endpoint.storage_prefix().ok_or_else(Status::method_not_allowed)?;
+    let view = server.cache.resource(prefix);
+    let selection = SelectionPredicate::new(&endpoint, &view, &options);
+    let start = start(&options)?;
+    let watch = WatchRequest::new(start).scope(selection.scope(namespace));
+    let watch = if selection.is_everything() { watch } else { watch.filter(selection) };
+    let watcher = match (start, Revision::new(endpoint.resource.generation)) {
+        // The objects look different since then, so that the client has to list them again.
+        (Start::After(requested), oldest) if requested < oldest => Err(CacheError::Expired { oldest }),
+        _ => view.watch(watch).await,
+    };
+    let events = match watcher {
+        // The CRD changed before the watch began, which would have ended it.
+        Ok(_) if is_outdated(&server, &endpoint) => whole(Bytes::new()),
+        Ok(watcher) => {
+            let draining = request.received.client.draining.clone();
+            let (open, metrics) = (server.watches.open(), WatchMetrics::new(&server, &request.received));
+            WatchEvents::new(watcher, encoder, &options, timeout, draining, open, metrics).boxed_unsync()
+        }
+        Err(CacheError::NotReady) => return Err(cache_status(CacheError::NotReady)),
+        // As in kube-apiserver, errors after validation are events of a successful response.
+        Err(error) => whole(encoder.error_event(&failure(error, start))),
+    };
+    if websocket::is_wanted(&request.received.head.headers) {
+        return over_websocket(&server, &request.received.head, format, events);
+    }
+    Ok(streamed(content_type, events))
+}
+
+/// Whether the CRD has changed since the request was routed.
+fn is_outdated(server: &Server, endpoint: &ResourceEndpoint) -> bool {
+    let resource = &endpoint.resource;
+    if !resource.is_custom() {
+        return false;
+    }
+    let served = server.served();
+    let now = served.resource(&resource.group, &endpoint.version().name, &resource.names.plural);
+    now.is_none_or(|(now, _)| now.generation != resource.generation)
+}
+
+/// Serves the watch over WebSocket. Each event is a message: text for JSON, binary for protobuf.
+fn over_websocket(server: &Server, head: &Parts, format: Format, events: Body) -> Result<Response, Status> {
+    let client = websocket::takeover(head)?;
+    let offered = websocket::protocols(&head.headers);
+    // Browsers close the connection if the server selects none of their subprotocols. The selected one has no effect.
+    let protocol = offered.iter().find(|protocol| !protocol.starts_with(TOKEN_PROTOCOL));
+    let accepted = websocket::accept(&head.headers, protocol.map_or("", String::as_str))?;
+    let message = if format == Format::Protobuf { binary } else { text };
+    Ok(server.upgraded_connections.serve(accepted, websocket::send(client, None, events, message)))
+}
+
+/// Message without the length prefix, which WebSocket does not need.
+fn binary(mut event: Bytes) -> Message {
+    Message::Binary(event.split_off(LENGTH_PREFIX.min(event.len())))
+}
+
+fn text(event: Bytes) -> Message {
+    match Utf8Bytes::try_from(event) {
+        Ok(event) => Message::Text(event),
+        Err(error) => {
+            tracing::error!(%error, "watch over WebSocket closed: a JSON event is not valid UTF-8");
+            Message::Close(None)
+        }
+    }
+}
+
+/// Adds the name in the path to the field selector.
+///
+/// # Errors
+/// 400 if the field selector does not select this name.
+fn select_name(options: &mut ListOptions, name: &str) -> Result<(), Status> {
+    if name.is_empty() {
+        return Ok(());
+    }
+    if options.fields.is_everything() {
+        options.fields = std::mem::take(&mut options.fields).and_equal("metadata.name", name);
+    }
+    if options.fields.exact("metadata.name") == Some(name) {
+        return Ok(());
+    }
+    Err(Status::bad_request("fieldSelector metadata.name doesn't match requested name"))
+}
+
+fn streamed(content_type: &'static str, body: Body) -> Response {
+    let mut response = http::Response::new(body);
+    response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type));
+    response
+}
+
+/// Status in the only event of a watch that could not start.
+fn failure(error: CacheError, start: Start) -> Status {
+    match (error, start) {
+        (CacheError::Expired { oldest }, Start::After(requested)) => {
+            Status::expired(format!("too old resource version: {requested} ({oldest})"))
+        }
+        (error, _) => match cache_status(error) {
+            status if status.reason == Reason::Unknown => {
+                Status::failure(status.code, Reason::InternalError, status.message)
+            }
+            status => status,
+        },
+    }
+}
+
+/// Revision that the watch starts from, and whether initial events come first.
+fn start(options: &ListOptions) -> Result<Start, Status> {
+    let version = list_options::resource_version(&options.resource_version)?;
+    let initial = options.initial_events == Some(true);
+    let unset = options.initial_events.is_none();
+    Ok(match version {
+        ResourceVersion::Unset | ResourceVersion::Any if unset => Start::InitialThenLive(Freshness::Any),
+        ResourceVersion::Unset if initial => Start::InitialThenLive(Freshness::Latest),
+        ResourceVersion::Any if initial => Start::InitialThenLive(Freshness::Any),
+        ResourceVersion::At(revision) if initial => {
+            Start::InitialThenLive(Freshness::NotOlderThan(Revision::new(revision)))
+        }
+        ResourceVersion::At(revision) => Start::After(Revision::new(revision)),
+        ResourceVersion::Unset => Start::Live(Freshness::Latest),
+        ResourceVersion::Any => Start::Live(Freshness::Any),
+    })
+}

@@ -1,0 +1,211 @@
+//! Response body of a watch: events of the watch cache, bookmarks, and the end by timeout or shutdown.
+
+use super::list_options::ListOptions;
+use super::poll_on_wake::OnWake;
+use super::watch_metrics::WatchMetrics;
+use super::watch_timer::{Due, WatchTimer};
+use crate::request::respond::ResponseEncoder;
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use http_body::{Body, Frame};
+use pintle_config::OpenWatch;
+use pintle_meta::Status;
+use pintle_transport::BodyError;
+use pintle_watchcache::{Delivery, EndReason, WatchEvent, Watcher};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
+
+/// Events that a busy watch sends before it yields to other tasks and checks its timer.
+const STREAK_MAX: u8 = 32;
+
+/// Response body of one watch.
+pub(super) struct WatchEvents {
+    watcher: Watcher,
+    encoder: ResponseEncoder,
+    metrics: WatchMetrics,
+    /// Event whose object a webhook converts.
+    converting: Option<BoxFuture<'static, Result<WatchEvent, Status>>>,
+    /// What can happen between events.
+    interrupts: OnWake<Interrupts>,
+    /// Send a bookmark after the initial events: the client requested both.
+    marks_initial_events_end: bool,
+    bookmarks: bool,
+    /// Events since the watch last waited or yielded.
+    streak: u8,
+    first: bool,
+    over: bool,
+}
+
+/// Timer and shutdown signal of a watch.
+struct Interrupts {
+    clock: WatchTimer,
+    /// Completes when the server shuts down or drains the connection.
+    draining: Pin<Box<WaitForCancellationFutureOwned>>,
+    open: OpenWatch,
+    /// Whether `draining` has completed, and the timer has the end of this watch.
+    is_leaving: bool,
+}
+
+impl WatchEvents {
+    /// Sends the events of `watcher` until `timeout`. After `draining` is cancelled, `open` knows the end.
+    pub(super) fn new(
+        watcher: Watcher,
+        encoder: ResponseEncoder,
+        options: &ListOptions,
+        timeout: Duration,
+        draining: CancellationToken,
+        open: OpenWatch,
+        metrics: WatchMetrics,
+    ) -> WatchEvents {
+        WatchEvents {
+            watcher,
+            encoder,
+            metrics,
+            converting: None,
+            interrupts: OnWake::new(Interrupts {
+                clock: WatchTimer::start(timeout, options.bookmarks),
+                draining: Box::pin(draining.cancelled_owned()),
+                open,
+                is_leaving: false,
+            }),
+            marks_initial_events_end: options.bookmarks && options.initial_events == Some(true),
+            bookmarks: options.bookmarks,
+            streak: 0,
+            first: true,
+            over: false,
+        }
+    }
+
+    /// Encodes the next event; `None` at the end.
+    fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
+        while !self.over {
+            if self.streak >= STREAK_MAX {
+                self.streak = 0;
+                // A busy watch gets its bookmarks and its timeout, too.
+                if !self.watcher.is_within_revision()
+                    && let Poll::Ready(Some(bytes)) = self.poll_interrupts(cx)
+                {
+                    return Poll::Ready(Some(bytes));
+                }
+                cx.waker().wake_by_ref();
+                return Poll::Pending;
+            }
+            if let Some(converting) = &mut self.converting {
+                // Nothing else is sent meanwhile: a bookmark would be newer than this event.
+                let converted = ready!(converting.as_mut().poll(cx));
+                self.converting = None;
+                let bytes = match converted {
+                    Ok(event) => self.event(&event),
+                    Err(status) => self.error(&status),
+                };
+                self.first = false;
+                return Poll::Ready(Some(bytes));
+            }
+            let bytes = match self.watcher.poll_next(cx) {
+                Poll::Ready(Delivery::Event(event)) if self.encoder.has_webhook() => {
+                    let encoder = self.encoder.clone();
+                    self.converting = Some(Box::pin(async move {
+                        let entry = encoder.readable(Arc::clone(&event.entry)).await?;
+                        Ok(WatchEvent { entry, ..event })
+                    }));
+                    continue;
+                }
+                Poll::Ready(delivery) => {
+                    self.streak += 1;
+                    self.deliver(delivery)
+                }
+                Poll::Pending => {
+                    self.streak = 0;
+                    ready!(self.poll_interrupts(cx))
+                }
+            };
+            if let Some(bytes) = bytes {
+                self.first = false;
+                return Poll::Ready(Some(bytes));
+            }
+        }
+        Poll::Ready(None)
+    }
+
+    /// Waits for the timer or the shutdown signal, and handles it.
+    fn poll_interrupts(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
+        let due = ready!(self.interrupts.poll_with(cx, Interrupts::poll_next));
+        self.over = due != Some(Due::Bookmark);
+        Poll::Ready(match due {
+            Some(Due::Bookmark) => self.bookmark(),
+            Some(Due::End) => None,
+            // Clients reconnect by themselves, to another server or to this one after its restart, and resume from the
+            // last revision that they received.
+            None => self.bookmarks.then(|| self.bookmark()).flatten(),
+        })
+    }
+
+    fn deliver(&mut self, delivery: Delivery) -> Option<Bytes> {
+        let encoded = match delivery {
+            Delivery::Event(event) => return Some(self.event(&event)),
+            Delivery::InitialEventsEnd(revision) if self.marks_initial_events_end => {
+                self.metrics.listed();
+                self.encoder.bookmark(revision, true, self.first)
+            }
+            Delivery::InitialEventsEnd(_) => return None,
+            Delivery::Ended(EndReason::Expired) => {
+                self.metrics.expired();
+                Err(Status::expired("The resourceVersion for the provided watch is too old."))
+            }
+            Delivery::Ended(EndReason::Stopped | EndReason::StorageLost) => {
+                self.over = true;
+                return None;
+            }
+        };
+        Some(encoded.unwrap_or_else(|status| self.error(&status)))
+    }
+
+    fn event(&mut self, event: &WatchEvent) -> Bytes {
+        match self.encoder.event(event.kind, &event.entry, event.revision, self.first) {
+            Ok(bytes) => {
+                self.metrics.event(event, bytes.len());
+                bytes
+            }
+            Err(status) => self.error(&status),
+        }
+    }
+
+    /// Encodes an error event, and ends the watch.
+    fn error(&mut self, status: &Status) -> Bytes {
+        self.over = true;
+        self.encoder.error_event(status)
+    }
+
+    fn bookmark(&mut self) -> Option<Bytes> {
+        let revision = self.watcher.bookmark_revision()?;
+        let encoded = self.encoder.bookmark(revision, false, self.first);
+        Some(encoded.unwrap_or_else(|status| self.error(&status)))
+    }
+}
+
+impl Interrupts {
+    /// Waits for the timer; `None` at the end that the shutdown signal has set.
+    fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Due>> {
+        if !self.is_leaving && self.draining.as_mut().poll(cx).is_ready() {
+            self.is_leaving = true;
+            self.clock.end_at(self.open.end());
+        }
+        let due = ready!(self.clock.poll_next(cx));
+        Poll::Ready(if self.is_leaving && due == Due::End { None } else { Some(due) })
+    }
+}
+
+impl Body for WatchEvents {
+    type Data = Bytes;
+    type Error = BodyError;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, BodyError>>> {
+        self.poll_next(cx).map(|bytes| bytes.map(|bytes| Ok(Frame::data(bytes))))
+    }
+}

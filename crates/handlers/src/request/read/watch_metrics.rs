@@ -1,0 +1,67 @@
+//! Metrics of one watch.
+
+use crate::server::Server;
+use pintle_config::{ChangeOrigin, CommitTimes, Scope, UnsentChanges};
+use pintle_resources::{MeasuredRequest, Received};
+use pintle_watchcache::WatchEvent;
+use std::sync::Arc;
+use tokio::time::Instant;
+
+/// Handles of the metrics of one watch.
+#[derive(Debug)]
+pub(super) struct WatchMetrics {
+    request: Arc<MeasuredRequest>,
+    scope: Scope,
+    /// Earlier changes are those that the client requested, and not late.
+    begun: Instant,
+    commits: Arc<CommitTimes>,
+    unsent: Arc<UnsentChanges>,
+}
+
+impl WatchMetrics {
+    /// Metrics of a watch that starts now.
+    pub(super) fn new(server: &Server, received: &Received) -> WatchMetrics {
+        let info = &received.info;
+        let scope = match () {
+            () if !info.name.is_empty() => Scope::Object,
+            () if !info.namespace.is_empty() => Scope::Namespace,
+            () => Scope::Cluster,
+        };
+        WatchMetrics {
+            request: Arc::clone(&received.measured),
+            scope,
+            begun: Instant::now(),
+            commits: Arc::clone(&server.metrics.commits),
+            unsent: Arc::clone(&received.client.unsent_changes),
+        }
+    }
+
+    /// Records an event of `size` bytes that is about to be sent.
+    #[expect(clippy::cast_precision_loss, reason = "metrics are floating-point numbers")]
+    pub(super) fn event(&self, event: &WatchEvent, size: usize) {
+        if let Some(endpoint) = self.request.endpoint.get() {
+            let (total, sizes) = endpoint.watch_events();
+            total.increment(1);
+            sizes.record(size as f64);
+        }
+        let Some(received) = event.received.filter(|received| *received >= self.begun) else { return };
+        match self.commits.get(event.revision.get()) {
+            Some(committed) => self.unsent.add(ChangeOrigin::Commit, committed),
+            None => self.unsent.add(ChangeOrigin::Cache, received),
+        }
+    }
+
+    /// Records that all initial events are sent.
+    pub(super) fn listed(&self) {
+        if let Some(endpoint) = self.request.endpoint.get() {
+            endpoint.watch_listed(self.scope, self.request.arrived.elapsed());
+        }
+    }
+
+    /// Records that the watch ends because the client was too slow.
+    pub(super) fn expired(&self) {
+        if let Some(endpoint) = self.request.endpoint.get() {
+            endpoint.watch_expired();
+        }
+    }
+}

@@ -1,0 +1,53 @@
+//! Reads request bodies, bounded in size and time.
+
+use bytes::{Bytes, BytesMut};
+use http_body::Body;
+use http_body_util::BodyExt;
+use pintle_meta::Status;
+use pintle_transport::{DISCARDED_MAX, Incoming};
+use tokio::time::Instant;
+
+/// Size limit of a request body, in bytes.
+pub(crate) const BODY_MAX: usize = 3 * 1024 * 1024;
+
+/// Reads the whole body.
+///
+/// # Errors
+/// 413 for a body above [`BODY_MAX`], 504 at the deadline, 400 if the connection breaks.
+pub(crate) async fn read_body(body: Incoming, deadline: Option<Instant>) -> Result<Bytes, Status> {
+    if body.is_end_stream() {
+        return Ok(Bytes::new());
+    }
+    match deadline {
+        Some(deadline) => tokio::time::timeout_at(deadline, collect(body))
+            .await
+            .map_err(|_| Status::timeout("request did not complete within requested timeout", 0))?,
+        None => collect(body).await,
+    }
+}
+
+async fn collect(mut body: Incoming) -> Result<Bytes, Status> {
+    let announced = body.size_hint().lower();
+    if announced > (BODY_MAX + DISCARDED_MAX) as u64 {
+        return Err(Status::body_too_large(BODY_MAX));
+    }
+    let (mut first, mut all) = (Bytes::new(), BytesMut::new());
+    while let Some(frame) = body.frame().await {
+        let frame = frame.map_err(|error| Status::bad_request(error.to_string()))?;
+        let Ok(data) = frame.into_data() else { continue };
+        let length = first.len() + all.len() + data.len();
+        if length > BODY_MAX {
+            return Err(Status::body_too_large(BODY_MAX));
+        }
+        if first.is_empty() && all.is_empty() {
+            first = data;
+        } else {
+            if all.is_empty() {
+                all.reserve(usize::try_from(announced).unwrap_or(length).clamp(length, BODY_MAX));
+                all.extend_from_slice(&std::mem::take(&mut first));
+            }
+            all.extend_from_slice(&data);
+        }
+    }
+    Ok(if all.is_empty() { first } else { all.freeze() })
+}

@@ -1,0 +1,165 @@
+//! First stage, before authentication: gives a request its audit ID, its deadline and its [`RequestInfo`]. The body is
+//! still unread.
+
+mod body;
+mod content_type;
+
+pub(crate) use body::read_body;
+pub(crate) use content_type::content_type;
+
+use crate::request::respond;
+use crate::server::Server;
+use pintle_auth::Unauthenticated;
+use pintle_meta::Status;
+use pintle_resources::{AuditAnnotations, MeasuredRequest, Query, Received, RequestInfo};
+use pintle_transport::{ClientConnection, Incoming, LongTarget, Response, response};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Time limit for a write of one object, even if the client and the server's request timeout allow more.
+const WRITE_MAX: Duration = Duration::from_secs(34);
+
+/// Reads the path, the query and the timeout of a request.
+///
+/// # Errors
+/// 400 for an invalid timeout, 414 for a proxy request whose URL is too long to forward, 500 for a path without a valid
+/// RequestInfo.
+pub(crate) fn receive(
+    server: &Server,
+    request: http::Request<Incoming>,
+    client: ClientConnection,
+) -> Result<Box<Received>, Rejected> {
+    let (mut head, body) = request.into_parts();
+    let (arrived, audit_id) = (server.sources.since_epoch(), audit_id(server, &head.headers));
+    let long = head.extensions.get::<LongTarget>().cloned();
+    let (path, query) = long.as_ref().map_or((head.uri.path(), head.uri.query()), LongTarget::parts);
+    let query = Query::parse(query.unwrap_or_default());
+    let info = match RequestInfo::of(&head.method, path, &query) {
+        Ok(info) => info,
+        Err(text) => {
+            let response = Box::new(request_info_error(text, &head.uri));
+            return Err(Rejected::Unroutable { audit_id, response });
+        }
+    };
+    if long.is_some() && (info.verb == "proxy" || info.subresource == "proxy") {
+        let text = "the URL of a proxy request can't be longer than 65534 bytes\n";
+        return Err(Rejected::Unroutable { audit_id, response: Box::new(response::text(414, text)) });
+    }
+    // For later stages that get only the head.
+    head.extensions.insert(query.clone());
+    let deadline = deadline(server.config.request_timeout, &info, &query);
+    let annotations =
+        if server.audit.is_enabled() { AuditAnnotations::enabled() } else { Default::default() };
+    // Boxed, because it is moved through the futures of all stages.
+    let mut received = Box::new(Received {
+        audit_id,
+        info,
+        query,
+        head: Arc::new(head),
+        body,
+        client,
+        arrived,
+        annotations: Arc::new(annotations),
+        audit: None,
+        measured: Arc::new(MeasuredRequest::new()),
+        deadline: None,
+        stages: Arc::default(),
+    });
+    match deadline {
+        Ok(deadline) => {
+            received.deadline = deadline;
+            Ok(received)
+        }
+        Err(status) => Err(Rejected::Invalid(Box::new(Unauthenticated { received, status }))),
+    }
+}
+
+/// Response for a path without a valid RequestInfo: plain text, as from kube-apiserver.
+fn request_info_error(why: &str, uri: &http::Uri) -> Response {
+    let address = uri.path_and_query().map_or("/", |address| address.as_str());
+    respond::internal_error(uri, &format!("failed to create RequestInfo: {why}, {address}"))
+}
+
+/// Why a request is rejected before authentication.
+#[derive(Debug)]
+pub(crate) enum Rejected {
+    /// Its path has no RequestInfo, or is too long. It is not audited.
+    Unroutable {
+        /// Audit ID, for the response header.
+        audit_id: String,
+        /// Response with the reason.
+        response: Box<Response>,
+    },
+    /// Its timeout is invalid.
+    Invalid(Box<Unauthenticated>),
+}
+
+/// Audit ID from the client, or a new one.
+fn audit_id(server: &Server, headers: &http::HeaderMap) -> String {
+    let sent = headers.get("audit-id").and_then(|value| value.to_str().ok());
+    match sent.filter(|id| !id.is_empty()) {
+        Some(id) => id.to_owned(),
+        None => server.sources.uuid(),
+    }
+}
+
+/// Deadline by `?timeout=`, after `limit` at the latest; `None` for long-running requests.
+fn deadline(limit: Duration, info: &RequestInfo, query: &Query) -> Result<Option<Instant>, Status> {
+    if info.is_long_running() {
+        return Ok(None);
+    }
+    let requested = match query.first("timeout").filter(|text| !text.is_empty()) {
+        Some(text) => parse_timeout(text)?,
+        None => None,
+    };
+    let limit = if is_write(info) { limit.min(WRITE_MAX) } else { limit };
+    Ok(Some(Instant::now() + requested.unwrap_or(limit).min(limit)))
+}
+
+fn is_write(info: &RequestInfo) -> bool {
+    info.is_resource && matches!(info.verb.as_str(), "create" | "update" | "patch" | "delete")
+}
+
+/// Parses `?timeout=`; `None` for zero or less, which means the server's limit.
+fn parse_timeout(text: &str) -> Result<Option<Duration>, Status> {
+    let parsed = pintle_meta::time::Duration::parse(text).map_err(|error| {
+        Status::bad_request(format!("invalid timeout specified in the request URL - {error}"))
+    })?;
+    Ok(u64::try_from(parsed.nanos()).ok().filter(|nanos| *nanos > 0).map(Duration::from_nanos))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn timeout_parameter_can_only_shorten_the_deadline() {
+        const LIMIT: Duration = Duration::from_secs(60);
+        let left = |query: &str| {
+            let read = deadline(LIMIT, &RequestInfo::default(), &Query::parse(query));
+            read.map(|deadline| deadline.unwrap() - Instant::now()).map_err(|status| status.message)
+        };
+        assert_eq!(left("timeout=1500ms"), Ok(Duration::from_millis(1500)));
+        for query in ["", "timeout=", "timeout=0s", "timeout=-5s", "timeout=1h"] {
+            assert_eq!(left(query), Ok(LIMIT), "{query}");
+        }
+        let message = "invalid timeout specified in the request URL - time: missing unit in duration \"5\"";
+        assert_eq!(left("timeout=5"), Err(message.to_owned()));
+        let write = RequestInfo { is_resource: true, verb: "patch".into(), ..RequestInfo::default() };
+        let until = deadline(LIMIT, &write, &Query::parse("timeout=1m")).unwrap().unwrap();
+        assert_eq!(until - Instant::now(), WRITE_MAX);
+        let watch = RequestInfo { verb: "watch".into(), ..RequestInfo::default() };
+        assert_eq!(deadline(LIMIT, &watch, &Query::parse("timeout=x")).unwrap(), None);
+    }
+
+    #[test]
+    fn path_without_request_info_returns_500_in_plain_text() {
+        let response = request_info_error(
+            "unable to determine kind and namespace from url",
+            &"/api/v1/watch?a=1&b".parse().unwrap(),
+        );
+        assert_eq!(response.status(), 500);
+        assert_eq!(response.headers()["content-type"], "text/plain; charset=utf-8");
+    }
+}

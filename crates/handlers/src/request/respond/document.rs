@@ -1,0 +1,72 @@
+//! Responses with one document, such as a Status, and the headers of every response.
+
+use super::negotiate::{Format, Negotiated, negotiate_error};
+use super::protobuf::enveloped;
+use bytes::Bytes;
+use http::{HeaderValue, header};
+use pintle_meta::value::{to_json, to_pretty_json};
+use pintle_meta::{Status, Value};
+use pintle_resources::Warnings;
+use pintle_transport::{Response, response};
+
+/// Response with a document in the negotiated format, or with the Status of the encoding error.
+pub(crate) fn document(code: u16, negotiated: &Negotiated, document: &Value) -> Response {
+    match encode(negotiated, document) {
+        Ok(encoded) => response::bytes(code, negotiated.format.content_type(), encoded),
+        Err(status) => response::bytes(status.code, "application/json", to_pretty_json(&status.to_value())),
+    }
+}
+
+fn encode(negotiated: &Negotiated, document: &Value) -> Result<Bytes, Status> {
+    Ok(match negotiated.format {
+        Format::Protobuf => return enveloped(document),
+        Format::Yaml => pintle_schema::yaml::emit(document).into(),
+        Format::Json if negotiated.pretty => to_pretty_json(document).into(),
+        Format::Json => {
+            let mut bytes = to_json(document);
+            bytes.push(b'\n');
+            bytes.into()
+        }
+    })
+}
+
+/// Response with a Status in a format that the client accepts, or in indented JSON if it accepts none.
+pub(crate) fn status(head: &http::request::Parts, status: Status) -> Response {
+    let retry = status.details.as_ref().map_or(0, |details| details.retry_after_seconds);
+    let mut response = match negotiate_error(head) {
+        Some(negotiated) => status_document(status.code, &negotiated, status),
+        None => response::bytes(status.code, "application/json", to_pretty_json(&status.to_value())),
+    };
+    if retry > 0 {
+        response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from(retry));
+    }
+    response
+}
+
+/// Response with a Status in the negotiated format. The response has it as an extension, too, for audit events.
+pub(crate) fn status_document(code: u16, negotiated: &Negotiated, status: Status) -> Response {
+    let mut response = document(code, negotiated, &status.to_value());
+    response.extensions_mut().insert(status);
+    response
+}
+
+/// 500 in plain text, for errors that are not those of an object or a resource.
+///
+/// Upstream: responsewriters.InternalError
+pub(crate) fn internal_error(uri: &http::Uri, error: &str) -> Response {
+    let address = uri.path_and_query().map_or("/", |address| address.as_str());
+    let text = format!("Internal Server Error: {}: {error}\n", pintle_meta::field::go_quote(address));
+    // A client may show the text as HTML.
+    response::text(500, text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;"))
+}
+
+/// Sets the headers of every response: audit ID, `Cache-Control` and warnings.
+pub(crate) fn finish(mut response: Response, audit_id: &str, warnings: &Warnings) -> Response {
+    let headers = response.headers_mut();
+    if let Ok(id) = HeaderValue::from_str(audit_id) {
+        headers.insert("audit-id", id);
+    }
+    headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-cache, private"));
+    warnings.write(headers);
+    response
+}

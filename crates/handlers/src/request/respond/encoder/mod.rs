@@ -1,0 +1,347 @@
+//! Encoding of responses: objects, lists and watch events, in JSON, YAML or protobuf, as whole objects, partial
+//! metadata or table rows.
+//!
+//! Whole objects in compact JSON and in protobuf come from the shared cache of encodings, and are copied into lists
+//! without decoding. Everything else is encoded on demand. All lists are encoded while they are sent.
+
+mod json;
+mod objects;
+mod protobuf;
+mod shared;
+mod streamed_list;
+mod text;
+mod type_errors;
+
+use super::document;
+use super::negotiate::{As, Format, Negotiated};
+use crate::server::Server;
+use bytes::Bytes;
+use objects::Objects;
+use pintle_config::undecodable_status;
+use pintle_meta::{List, Map, Object, Status, Str, Value};
+use pintle_resources::{Query, ResourceEndpoint};
+use pintle_schema::resource::View;
+use pintle_schema::table::{self, IncludeObject};
+use pintle_schema::{form, partial};
+use pintle_storage::Revision;
+use pintle_transport::{Response, response};
+use pintle_watchcache::{Entry, EventKind, ListReader};
+use shared::{SharedForm, word};
+use std::sync::Arc;
+
+/// Encodes the objects of one resource as negotiated with the client.
+#[derive(Clone, Debug)]
+pub(crate) struct ResponseEncoder {
+    server: Arc<Server>,
+    endpoint: ResourceEndpoint,
+    negotiated: Negotiated,
+    include: IncludeObject,
+    group_version: Str,
+}
+
+/// One page of a list.
+#[derive(Clone, Debug)]
+pub(crate) struct ListPage {
+    /// Objects of the page, in the order of their keys.
+    pub objects: ListReader,
+    /// Metadata of the page.
+    pub meta: ListMeta,
+}
+
+/// Metadata of a list. Upstream: metav1.ListMeta
+#[derive(Clone, Debug)]
+pub(crate) struct ListMeta {
+    /// Revision at which the list was read.
+    pub revision: Revision,
+    /// Token for the next page; `None` on the last one.
+    pub continue_token: Option<String>,
+    /// Number of objects after this page, if known.
+    pub remaining: Option<u64>,
+}
+
+impl ResponseEncoder {
+    /// Creates the encoder for one request.
+    ///
+    /// # Errors
+    /// 400 for an invalid `includeObject` in a request for a table.
+    pub(crate) fn new(
+        server: &Arc<Server>,
+        endpoint: &ResourceEndpoint,
+        negotiated: Negotiated,
+        query: &Query,
+    ) -> Result<ResponseEncoder, Status> {
+        let include = match &negotiated.shape {
+            As::Table(_) => {
+                IncludeObject::parse(query.first("includeObject").unwrap_or_default()).map_err(|error| {
+                    Status::bad_request(format!("Unable to convert to Table as requested: {error}"))
+                })?
+            }
+            _ => IncludeObject::default(),
+        };
+        let group_version = Str::from(endpoint.version().group_version().to_string());
+        Ok(ResponseEncoder {
+            server: Arc::clone(server),
+            endpoint: endpoint.clone(),
+            negotiated,
+            include,
+            group_version,
+        })
+    }
+
+    /// Response with a cached object.
+    ///
+    /// # Errors
+    /// 500 if the stored bytes can't be decoded, 406 for a representation that only lists have.
+    pub(crate) fn entry(&self, code: u16, entry: &Entry) -> Result<Response, Status> {
+        let form = self.shared_form().filter(|_| *self.endpoint.view() == View::Whole);
+        let Some(form) = form else {
+            let object = self.value(entry, entry.mod_revision())?;
+            self.endpoint.check_document(&object)?;
+            return self.object(code, self.endpoint.document_of(object));
+        };
+        let encoded = self.encoded(form, entry, entry.mod_revision())?;
+        let body = match form {
+            SharedForm::Json => json::with_line_end(&encoded),
+            SharedForm::Protobuf => encoded,
+        };
+        Ok(response::bytes(code, self.negotiated.format.content_type(), body))
+    }
+
+    /// Whether a webhook has to convert objects before they are encoded. Metadata is the same in all versions.
+    pub(crate) fn has_webhook(&self) -> bool {
+        let is_whole = !matches!(self.negotiated.shape, As::Partial(_) | As::PartialList(_));
+        is_whole && self.endpoint.resource.strategy.conversion_webhook().is_some()
+    }
+
+    /// The entry, converted if a webhook has to do that.
+    ///
+    /// # Errors
+    /// 500 if the webhook fails.
+    pub(crate) async fn readable(&self, entry: Arc<Entry>) -> Result<Arc<Entry>, Status> {
+        if !self.has_webhook() {
+            return Ok(entry);
+        }
+        self.server.conversions.entry(&self.endpoint.resource, self.endpoint.version(), entry).await
+    }
+
+    /// Response with an object.
+    ///
+    /// # Errors
+    /// 406 for a representation that only lists have.
+    pub(crate) fn object(&self, code: u16, object: Value) -> Result<Response, Status> {
+        let document = match &self.negotiated.shape {
+            As::Object => object,
+            As::Partial(version) => self.partial(&object, version),
+            As::PartialList(_) => return Err(self.not_a_list()),
+            As::Table(version) => {
+                let meta = Value::from([("resourceVersion", object.resource_version().into())]);
+                let columns = self.endpoint.own_columns().unwrap_or(&self.endpoint.version().columns);
+                table::table(version, Some(columns), meta, vec![self.row(&object)])
+            }
+        };
+        Ok(document::document(code, &self.negotiated, &document))
+    }
+
+    /// Response with a list.
+    ///
+    /// # Errors
+    /// If one of the first objects can't be read, and 406 for a representation that only objects have.
+    pub(crate) async fn list(self, listed: ListPage) -> Result<Response, Status> {
+        self.list_of(Objects::Read(listed.objects), listed.meta.to_value()).await
+    }
+
+    /// Response with a list of objects that are not stored.
+    ///
+    /// # Errors
+    /// 406 for a representation that only objects have.
+    pub(crate) async fn made(self, objects: Vec<Value>) -> Result<Response, Status> {
+        self.list_of(Objects::Made(objects.into_iter()), Value::Map(Map::new())).await
+    }
+
+    async fn list_of(self, objects: Objects, meta: Value) -> Result<Response, Status> {
+        let empty = self.empty_list(meta)?;
+        let objects = self.in_order(objects).await?;
+        let objects = if self.has_webhook() { objects.converted(&self) } else { objects };
+        match self.negotiated.format {
+            Format::Protobuf => self.list_in_protobuf(objects, &empty).await,
+            Format::Json | Format::Yaml => self.list_in_text(objects, &empty).await,
+        }
+    }
+
+    /// Converts an object to an item of a list.
+    fn item(&self, object: Value) -> Result<Value, Status> {
+        match self.negotiated.shape {
+            As::Object if self.endpoint.version().schema.is_open() => Ok(object),
+            As::Object => Ok(untyped(object)),
+            _ => self.shaped(object),
+        }
+    }
+
+    /// Converts an object to the representation that the client requests for items.
+    fn shaped(&self, object: Value) -> Result<Value, Status> {
+        Ok(match &self.negotiated.shape {
+            As::Object => object,
+            As::PartialList(version) => self.partial(&object, version),
+            As::Table(_) => self.row(&object),
+            As::Partial(_) => return Err(self.is_a_list()),
+        })
+    }
+
+    /// The list without its items.
+    fn empty_list(&self, meta: Value) -> Result<Value, Status> {
+        Ok(match &self.negotiated.shape {
+            As::Table(version) => {
+                table::table(version, Some(self.endpoint.version().columns.as_slice()), meta, Vec::new())
+            }
+            As::PartialList(version) => partial::list(Vec::new(), meta, version),
+            As::Object => self.list_document(meta),
+            As::Partial(_) => return Err(self.is_a_list()),
+        })
+    }
+
+    /// Encodes a watch event for `entry` at `revision`. `first`: it is the first event of the watch.
+    ///
+    /// # Errors
+    /// 500 if the stored bytes can't be decoded.
+    pub(crate) fn event(
+        &self,
+        kind: EventKind,
+        entry: &Entry,
+        revision: Revision,
+        first: bool,
+    ) -> Result<Bytes, Status> {
+        let form = self.event_form();
+        if self.negotiated.shape == As::Object {
+            return self.encoded_event(form, kind, entry, revision);
+        }
+        let value = self.value(entry, revision)?;
+        Ok(form.event(word(kind), &form.encode(&self.event_document(&value, first))?))
+    }
+
+    /// Encodes a bookmark event.
+    ///
+    /// # Errors
+    /// 500 if it can't be encoded, which is not expected.
+    pub(crate) fn bookmark(
+        &self,
+        revision: Revision,
+        initial_events_end: bool,
+        first: bool,
+    ) -> Result<Bytes, Status> {
+        let version = self.endpoint.version();
+        let mut object = pintle_schema::decode::zero(&version.schema);
+        form::stamp(version, &mut object, revision.get());
+        if initial_events_end {
+            let annotations = Value::from([("k8s.io/initial-events-end", "true".into())]);
+            pintle_schema::object_meta::set_meta(&version.schema, &mut object, "annotations", annotations);
+        }
+        let form = self.event_form();
+        Ok(form.event("BOOKMARK", &form.encode(&self.event_document(&object, first))?))
+    }
+
+    /// Encodes the error event that ends a watch.
+    pub(crate) fn error_event(&self, status: &Status) -> Bytes {
+        let form = self.event_form();
+        form.event("ERROR", &form.encode(&status.to_value()).unwrap_or_default())
+    }
+
+    fn event_document(&self, object: &Value, first: bool) -> Value {
+        match &self.negotiated.shape {
+            As::Object => object.clone(),
+            As::Partial(version) | As::PartialList(version) => self.partial(object, version),
+            As::Table(version) => {
+                let meta = Value::from([("resourceVersion", object.resource_version().into())]);
+                let columns = first.then_some(self.endpoint.version().columns.as_slice());
+                table::table(version, columns, meta, vec![self.row(object)])
+            }
+        }
+    }
+
+    fn list_document(&self, meta: Value) -> Value {
+        let version = self.endpoint.version();
+        let api_version = Value::String(self.group_version.clone());
+        let items = Value::List(List::default());
+        if version.schema.is_open() {
+            return open_list(&self.endpoint.resource.names.list_kind, api_version, meta, items);
+        }
+        Value::from([
+            ("kind", format!("{}List", version.kind.kind).into()),
+            ("apiVersion", api_version),
+            ("metadata", meta),
+            ("items", items),
+        ])
+    }
+
+    fn value(&self, entry: &Entry, revision: Revision) -> Result<Value, Status> {
+        let bytes = entry.value().map_err(Status::internal)?;
+        let (resource, version) = (&self.endpoint.resource, self.endpoint.version());
+        let storage = resource.storage.as_ref().ok_or_else(Status::method_not_allowed)?;
+        form::from_stored(resource, storage, version, bytes, revision.get())
+            .map_err(|error| undecodable_status(entry.key(), &error))
+    }
+
+    fn partial(&self, object: &Value, version: &str) -> Value {
+        partial::object(object, version, self.endpoint.resource.strategy.conversion_annotations())
+    }
+
+    fn row(&self, object: &Value) -> Value {
+        let now = self.server.sources.unix_seconds();
+        let version = match &self.negotiated.shape {
+            As::Table(version) => version,
+            _ => "v1",
+        };
+        match self.endpoint.own_columns() {
+            Some(columns) => {
+                let schema = self.endpoint.document_schema();
+                table::view_row(columns, schema, object, self.include, version, now)
+            }
+            None => table::row(
+                &self.endpoint.resource,
+                self.endpoint.version(),
+                object,
+                self.include,
+                version,
+                now,
+            ),
+        }
+    }
+}
+
+impl ListMeta {
+    fn to_value(&self) -> Value {
+        let mut map = Map::new();
+        map.insert("resourceVersion", self.revision.to_string());
+        if let Some(token) = &self.continue_token {
+            map.insert("continue", token.as_str());
+        }
+        if let Some(remaining) = self.remaining {
+            map.insert("remainingItemCount", i64::try_from(remaining).unwrap_or(i64::MAX));
+        }
+        Value::Map(map)
+    }
+}
+
+/// List of custom objects, with its members sorted by name.
+fn open_list(kind: &Str, api_version: Value, mut meta: Value, items: Value) -> Value {
+    if let Some(meta) = meta.as_map_mut() {
+        if !meta.contains_key("continue") {
+            meta.insert("continue", "");
+        }
+        meta.sort();
+    }
+    Value::from([
+        ("apiVersion", api_version),
+        ("items", items),
+        ("kind", Value::String(kind.clone())),
+        ("metadata", meta),
+    ])
+}
+
+/// Removes `kind` and `apiVersion`.
+fn untyped(mut object: Value) -> Value {
+    if let Some(map) = object.as_map_mut() {
+        map.remove("kind");
+        map.remove("apiVersion");
+    }
+    object
+}

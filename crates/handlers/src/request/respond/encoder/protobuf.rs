@@ -1,0 +1,125 @@
+//! Protobuf: lists assembled from encoded objects, and watch events with a length prefix.
+
+use super::objects::{Object, Objects};
+use super::streamed_list::{self, Items};
+use super::{ResponseEncoder, SharedForm};
+use crate::request::respond::{self, Format};
+use bytes::Bytes;
+use pintle_meta::{Status, Value};
+use pintle_schema::protobuf::wire::{ReverseWriter, put_text, text_len};
+use pintle_schema::protobuf::{self, Envelope};
+use pintle_transport::Response;
+use std::collections::VecDeque;
+
+/// Field numbers of WatchEvent, and of the RawExtension in it.
+const TYPE: u32 = 1;
+const OBJECT: u32 = 2;
+const RAW: u32 = 1;
+
+/// Bytes of encoded items that are kept while the length of a list is computed. Further items are encoded twice.
+const KEPT_MAX: usize = 1 << 20;
+
+impl ResponseEncoder {
+    /// Response with a list. `empty` is the list without its items. The length comes before the items, so all of them
+    /// are encoded once before the response starts.
+    pub(super) async fn list_in_protobuf(
+        self,
+        mut objects: Objects,
+        empty: &Value,
+    ) -> Result<Response, Status> {
+        // Tables have no protobuf encoding.
+        let Ok(empty_list) = respond::enveloped(empty) else {
+            return Ok(respond::document(200, &self.negotiated, empty));
+        };
+        let empty_list = Envelope::read(&empty_list).map_err(internal)?;
+        // A list has metadata in field 1 and items in field 2. PartialObjectMetadataList v1beta1 has them reversed.
+        let has_items_first = empty_list.raw.first().is_some_and(|tag| tag >> 3 == 2);
+        let field = if has_items_first { 1 } else { 2 };
+        let (mut kept, mut kept_bytes, mut length, mut rest) = (VecDeque::new(), 0, 0, None);
+        loop {
+            if kept_bytes >= KEPT_MAX && rest.is_none() {
+                rest = Some(objects.clone());
+            }
+            let Some(object) = objects.next().await? else { break };
+            let message = self.message(object)?;
+            length += text_len(field, message.len());
+            if rest.is_none() {
+                kept_bytes += message.len();
+                kept.push_back(message);
+            }
+        }
+        let (before, after) =
+            if has_items_first { (&[][..], empty_list.raw) } else { (empty_list.raw, &[][..]) };
+        let mut head = ReverseWriter::with_capacity(256);
+        head.bytes(before);
+        protobuf::begin(&empty_list.api_version, &empty_list.kind, length + after.len(), &mut head);
+        let head = head.finish().map_err(internal)?.to_vec();
+        let tail = [after, protobuf::END].concat();
+        let items = ProtobufItems { encoder: self, kept, rest, field, length, tail };
+        streamed_list::respond(Format::Protobuf.content_type(), head, items).await
+    }
+
+    /// Encodes an object without its envelope.
+    fn message(&self, object: Object) -> Result<Bytes, Status> {
+        let envelope = match (object, self.shared_form()) {
+            (Object::Stored(entry), Some(form @ SharedForm::Protobuf)) => {
+                self.encoded(form, &entry, entry.mod_revision())?
+            }
+            (object, _) => respond::enveloped(&self.shaped(self.object_value(object)?)?)?,
+        };
+        let message = Envelope::read(&envelope).map_err(internal)?.raw;
+        Ok(envelope.slice_ref(message))
+    }
+}
+
+fn internal(error: impl std::fmt::Display) -> Status {
+    Status::internal(error.to_string())
+}
+
+/// Items of a list, and the bytes after them.
+struct ProtobufItems {
+    encoder: ResponseEncoder,
+    kept: VecDeque<Bytes>,
+    /// Items after the kept ones.
+    rest: Option<Objects>,
+    /// Field number of the items in the list.
+    field: u32,
+    /// Bytes of items that are left to send, by the length in the envelope.
+    length: usize,
+    tail: Vec<u8>,
+}
+
+impl ProtobufItems {
+    async fn next(&mut self) -> Result<Option<Bytes>, Status> {
+        if let Some(message) = self.kept.pop_front() {
+            return Ok(Some(message));
+        }
+        let Some(rest) = &mut self.rest else { return Ok(None) };
+        rest.next().await?.map(|object| self.encoder.message(object)).transpose()
+    }
+}
+
+impl Items for ProtobufItems {
+    async fn add_next(&mut self, out: &mut Vec<u8>) -> Result<bool, Status> {
+        let message = self.next().await?;
+        let length = message.as_ref().map_or(0, |message| text_len(self.field, message.len()));
+        // All objects are read at one revision, so an item that is encoded twice has the same length.
+        let left = self.length.checked_sub(length).filter(|left| message.is_some() || *left == 0);
+        self.length = left.ok_or_else(|| Status::internal("length of list items changed during encoding"))?;
+        match &message {
+            Some(message) => put_text(self.field, message, out),
+            None => out.extend_from_slice(&self.tail),
+        }
+        Ok(message.is_some())
+    }
+}
+
+/// Encodes a watch event for an object in its envelope: four bytes of length, then the event, which has no envelope.
+pub(super) fn event(kind: &str, object: &[u8]) -> Bytes {
+    let mut out = ReverseWriter::with_capacity(object.len() + 40);
+    out.message(OBJECT, |out| out.text(RAW, object));
+    out.text(TYPE, kind.as_bytes());
+    let length = u32::try_from(out.len()).expect("an object is far smaller than 4 GB");
+    out.bytes(&length.to_be_bytes());
+    out.finish().expect("an event is two messages deep")
+}

@@ -1,0 +1,248 @@
+//! Lists in JSON (compact or indented) and YAML, written item by item.
+
+use super::objects::{Object, Objects};
+use super::streamed_list::{self, Items};
+use super::{ResponseEncoder, SharedForm};
+use crate::request::respond::Format;
+use pintle_meta::value::{to_pretty_json, write_json};
+use pintle_meta::{List, Map, Status, Str, Value};
+use pintle_schema::yaml;
+use pintle_transport::Response;
+
+/// Indentation of items in an indented JSON list.
+const INDENT: &[u8] = b"    ";
+
+impl ResponseEncoder {
+    /// Response with a list. `empty` is the list without its items.
+    pub(super) async fn list_in_text(self, objects: Objects, empty: &Value) -> Result<Response, Status> {
+        let text = match self.negotiated.format {
+            Format::Yaml => Text::Yaml,
+            _ if self.negotiated.pretty => Text::Indented,
+            _ => Text::Compact,
+        };
+        let (head, frame) = Frame::new(text, empty);
+        let content_type = self.negotiated.format.content_type();
+        let typed = match self.endpoint.version().schema.is_open() {
+            // Items of these lists are whole objects.
+            true => 1,
+            false => typed_prefix_len(&self.endpoint.version().kind.kind, &self.group_version),
+        };
+        streamed_list::respond(content_type, head, TextItems { encoder: self, objects, frame, typed }).await
+    }
+}
+
+/// Items of a list, and the text around them.
+struct TextItems {
+    encoder: ResponseEncoder,
+    objects: Objects,
+    frame: Frame,
+    /// Length of the start of each object's compact JSON that items do not have.
+    typed: usize,
+}
+
+impl Items for TextItems {
+    async fn add_next(&mut self, out: &mut Vec<u8>) -> Result<bool, Status> {
+        let Some(object) = self.objects.next().await? else {
+            self.frame.end(out);
+            return Ok(false);
+        };
+        match (object, self.encoder.shared_form()) {
+            (Object::Stored(entry), Some(form @ SharedForm::Json)) => {
+                let object = self.encoder.encoded(form, &entry, entry.mod_revision())?;
+                // Items of a typed list have neither `kind` nor `apiVersion`.
+                self.frame.spliced(&object[self.typed.min(object.len())..], out);
+            }
+            (object, _) => {
+                let object = self.encoder.object_value(object)?;
+                self.frame.item(self.encoder.item(object)?, out);
+            }
+        }
+        Ok(true)
+    }
+}
+
+/// Length of `{"kind":"K","apiVersion":"V",`, which every object's compact JSON begins with.
+fn typed_prefix_len(kind: &str, api_version: &str) -> usize {
+    "{\"kind\":\"\",\"apiVersion\":\"\",".len() + kind.len() + api_version.len()
+}
+
+/// Text format of a list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Text {
+    Compact,
+    Indented,
+    Yaml,
+}
+
+/// Text around the items of a list.
+struct Frame {
+    text: Text,
+    /// Value of the items in an empty list: `[]` or `null`.
+    none: Vec<u8>,
+    /// Text after the items.
+    tail: Vec<u8>,
+    is_empty: bool,
+}
+
+impl Frame {
+    /// Splits the list `empty`, which has no items, into the text before the items and the frame.
+    fn new(text: Text, empty: &Value) -> (Vec<u8>, Frame) {
+        let mut before: Vec<_> = empty.as_map().into_iter().flat_map(Map::iter).collect();
+        let at = before.iter().position(|(name, _)| matches!(name.as_str(), "items" | "rows"));
+        let mut after = before.split_off(at.expect("a list has items"));
+        let (name, none) = after.remove(0);
+        let (head, tail) = match text {
+            Text::Compact => {
+                let mut head = b"{".to_vec();
+                for (name, value) in before {
+                    write_member(name, value, &mut head);
+                    head.push(b',');
+                }
+                head.extend_from_slice(format!("\"{name}\":").as_bytes());
+                let mut tail = Vec::new();
+                for (name, value) in after {
+                    tail.push(b',');
+                    write_member(name, value, &mut tail);
+                }
+                tail.extend_from_slice(b"}\n");
+                (head, tail)
+            }
+            Text::Indented => {
+                let lines =
+                    |members: Vec<_>| to_pretty_json(&Value::Map(members.into_iter().map(owned).collect()));
+                let mut head = lines(before);
+                // The closing brace comes after the items.
+                head.truncate(head.len() - "\n}".len());
+                head.extend_from_slice(format!(",\n  \"{name}\": ").as_bytes());
+                let tail = match after.is_empty() {
+                    true => b"\n}".to_vec(),
+                    false => [b",", &lines(after)["{".len()..]].concat(),
+                };
+                (head, tail)
+            }
+            Text::Yaml => {
+                // Keys are sorted, so some members come after the items.
+                let others = before.into_iter().chain(after);
+                let (before, after): (Vec<_>, Vec<_>) = others.partition(|(other, _)| *other < name);
+                let yaml_of = |members: Vec<_>| match members.is_empty() {
+                    true => Vec::new(),
+                    false => yaml::emit(&Value::Map(members.into_iter().map(owned).collect())),
+                };
+                let mut head = yaml_of(before);
+                head.extend_from_slice(format!("{name}:").as_bytes());
+                (head, yaml_of(after))
+            }
+        };
+        let mut none_text = Vec::new();
+        write_json(none, &mut none_text);
+        (head, Frame { text, none: none_text, tail, is_empty: true })
+    }
+
+    fn item(&mut self, item: Value, out: &mut Vec<u8>) {
+        self.separate(out);
+        match self.text {
+            Text::Compact => write_json(&item, out),
+            Text::Indented => {
+                // JSON strings contain no raw line breaks, so every line can be indented.
+                for (at, line) in to_pretty_json(&item).split(|byte| *byte == b'\n').enumerate() {
+                    out.extend_from_slice(if at == 0 { b"" } else { b"\n" });
+                    out.extend_from_slice(INDENT);
+                    out.extend_from_slice(line);
+                }
+            }
+            Text::Yaml => out.extend(yaml::emit(&Value::List(List::from_iter([item])))),
+        }
+    }
+
+    /// Appends an item from its compact JSON without the opening brace.
+    fn spliced(&mut self, members: &[u8], out: &mut Vec<u8>) {
+        self.separate(out);
+        out.push(b'{');
+        out.extend_from_slice(members);
+    }
+
+    fn separate(&mut self, out: &mut Vec<u8>) {
+        let is_first = std::mem::take(&mut self.is_empty);
+        out.extend_from_slice(match (self.text, is_first) {
+            (Text::Compact, true) => b"[",
+            (Text::Compact, false) => b",",
+            (Text::Indented, true) => b"[\n",
+            (Text::Indented, false) => b",\n",
+            (Text::Yaml, true) => b"\n",
+            (Text::Yaml, false) => b"",
+        });
+    }
+
+    fn end(&mut self, out: &mut Vec<u8>) {
+        match (self.text, self.is_empty) {
+            (Text::Yaml, true) => {
+                out.push(b' ');
+                out.extend_from_slice(&self.none);
+                out.push(b'\n');
+            }
+            (_, true) => out.extend_from_slice(&self.none),
+            (Text::Compact, false) => out.push(b']'),
+            (Text::Indented, false) => out.extend_from_slice(b"\n  ]"),
+            (Text::Yaml, false) => {}
+        }
+        out.extend_from_slice(&self.tail);
+    }
+}
+
+fn write_member(name: &Str, value: &Value, out: &mut Vec<u8>) {
+    write_json(&Value::String(name.clone()), out);
+    out.push(b':');
+    write_json(value, out);
+}
+
+fn owned((name, value): (&Str, &Value)) -> (Str, Value) {
+    (name.clone(), value.clone())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pintle_meta::value::{parse, to_json};
+
+    /// Encodes the whole list at once.
+    fn whole(text: Text, empty: &Value, items: &[Value]) -> Vec<u8> {
+        let mut list = empty.clone();
+        let name = if empty.get("rows").is_some() { "rows" } else { "items" };
+        if !items.is_empty() {
+            *list.as_map_mut().unwrap().entry(name) = Value::List(items.iter().cloned().collect());
+        }
+        match text {
+            Text::Compact => [to_json(&list), b"\n".to_vec()].concat(),
+            Text::Indented => to_pretty_json(&list),
+            Text::Yaml => yaml::emit(&list),
+        }
+    }
+
+    #[test]
+    fn list_written_item_by_item_equals_the_list_encoded_at_once() {
+        let words =
+            "many words that are folded at the end of a line because they do not fit into eighty columns";
+        let rich = format!(
+            r#"{{"metadata":{{"name":"a","labels":{{"x":"1"}}}},"data":{{"k":"a\nb\n","w":"{words}"}},"l":[1,[2],{{}}]}}"#
+        );
+        let items: Vec<Value> =
+            ["{}", r#"{"cells":["a",null]}"#, &rich, "[]"].map(|item| parse(item.as_bytes()).unwrap()).into();
+        for empty in [
+            r#"{"kind":"PodList","apiVersion":"v1","metadata":{"resourceVersion":"1"},"items":[]}"#,
+            r#"{"apiVersion":"g/v1","items":[],"kind":"TabList","metadata":{"continue":"","resourceVersion":"1"}}"#,
+            r#"{"kind":"PartialObjectMetadataList","apiVersion":"meta.k8s.io/v1","metadata":{},"items":null}"#,
+            r#"{"kind":"Table","apiVersion":"meta.k8s.io/v1","metadata":{},"columnDefinitions":[{"name":"Name"}],"rows":null}"#,
+        ] {
+            let empty = parse(empty.as_bytes()).unwrap();
+            for text in [Text::Compact, Text::Indented, Text::Yaml] {
+                for count in 0..=items.len() {
+                    let (mut out, mut frame) = Frame::new(text, &empty);
+                    items[..count].iter().for_each(|item| frame.item(item.clone(), &mut out));
+                    frame.end(&mut out);
+                    let want = String::from_utf8(whole(text, &empty, &items[..count])).unwrap();
+                    assert_eq!(String::from_utf8(out).unwrap(), want, "{text:?} {count}");
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,17 @@
+//! Responses: content negotiation, encoding, compression and common headers.
+
+mod accept;
+mod document;
+mod encoder;
+mod gzip;
+mod negotiate;
+mod protobuf;
+
+pub(crate) use accept::{Clause, accept_clauses};
+pub(crate) use document::{document, finish, internal_error, status, status_document};
+pub(crate) use encoder::{ListMeta, ListPage, ResponseEncoder};
+pub(crate) use gzip::compressed;
+pub(crate) use negotiate::{
+    As, DISCOVERY, Format, Negotiated, Route, negotiate, negotiate_kind, negotiate_plain, negotiate_stream,
+};
+pub(crate) use protobuf::enveloped;

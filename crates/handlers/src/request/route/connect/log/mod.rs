@@ -1,0 +1,77 @@
+//! Pod logs, streamed from the kubelet.
+
+mod error_status;
+mod websocket_log;
+
+use super::backend_response::streamed;
+use super::{Connect, container};
+use bytes::Bytes;
+use http::{HeaderValue, StatusCode, header};
+use pintle_meta::{Object, Status, Value};
+use pintle_schema::validation::{ErrorList, FieldValue};
+use pintle_transport::{Backend, ProxiedResponse, Response, response, websocket};
+
+/// Options that are passed to the kubelet, sorted by name.
+const KUBELET_OPTIONS: [&str; 7] =
+    ["follow", "limitBytes", "previous", "sinceSeconds", "sinceTime", "tailLines", "timestamps"];
+
+impl Connect {
+    pub(super) async fn log(&self) -> Result<Response, Status> {
+        self.validate_log_options()?;
+        let pod = self.object("pods", &self.info.name).await?;
+        let container = container::choose(&pod, self.options.text_at(&["container"]))?;
+        let node = pod.text_at(&["spec", "nodeName"]);
+        if node.is_empty() {
+            let mut nothing = http::Response::new(response::whole(Bytes::new()));
+            *nothing.status_mut() = StatusCode::NO_CONTENT;
+            return Ok(nothing);
+        }
+        let address = self.kubelet(node).await?.authority();
+        let (namespace, name, query) = (pod.namespace(), pod.name(), self.log_query());
+        let url = format!("https://{address}/containerLogs/{namespace}/{name}/{container}{query}");
+        let unverified = self.options.get("insecureSkipTLSVerifyBackend").and_then(Value::as_bool);
+        let peer = if unverified == Some(true) { Backend::AnyKubelet } else { Backend::Kubelet };
+        let request = http::Request::get(&url).body(response::whole(Bytes::new()));
+        let request = request.map_err(|error| Status::unclassified(error.to_string()))?;
+        let response = self.server.kubelets.send(peer, request).await;
+        let response = response.map_err(|error| Status::unclassified(format!("Get \"{url}\": {error}")))?;
+        if !(200..=206).contains(&response.status().as_u16()) {
+            return Err(error_status::status(response, &self.info.name).await);
+        }
+        if websocket::is_wanted(&self.head.headers) {
+            return self.in_messages(response.into_body());
+        }
+        let mut log = http::Response::new(streamed(response.into_body()));
+        log.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("text/plain"));
+        log.extensions_mut().insert(ProxiedResponse);
+        Ok(log)
+    }
+
+    fn validate_log_options(&self) -> Result<(), Status> {
+        let schema = pintle_catalog::catalog()
+            .kind(&self.endpoint.version().group_version().with_kind("PodLogOptions"));
+        let schema = schema.ok_or_else(|| Status::internal("the catalog lacks PodLogOptions"))?;
+        let mut errors = ErrorList::new();
+        let rules = pintle_catalog::validation::of("", "PodLogOptions");
+        rules.validate(&FieldValue::root(&self.options, schema), &Default::default(), &mut errors);
+        if errors.is_empty() {
+            return Ok(());
+        }
+        Err(Status::invalid("", "PodLogOptions", &self.info.name, &errors))
+    }
+
+    /// Returns the query for the kubelet.
+    fn log_query(&self) -> String {
+        let options = KUBELET_OPTIONS.iter().filter_map(|name| {
+            let text = match self.options.get(name)? {
+                Value::Bool(true) => "true".to_owned(),
+                Value::Int(number) => number.to_string(),
+                Value::String(text) => text.to_string(),
+                _ => return None,
+            };
+            Some((name, text))
+        });
+        let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(options).finish();
+        if query.is_empty() { query } else { format!("?{query}") }
+    }
+}

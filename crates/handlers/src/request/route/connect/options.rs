@@ -1,0 +1,137 @@
+//! Decodes the query of a connect request into a document of its options kind, as the parameter codec of kube-apiserver
+//! does.
+
+use pintle_catalog::catalog;
+use pintle_meta::time::Time;
+use pintle_meta::{GroupVersionKind, Map, Status, Value};
+use pintle_resources::{Query, RequestInfo, ResourceEndpoint};
+use pintle_schema::resource::Access;
+use pintle_schema::types::{Special, Type};
+use pintle_schema::{Struct, decode};
+
+/// Decodes the options of a request for `endpoint`.
+///
+/// # Errors
+/// 400 for an invalid value.
+pub(super) fn read(endpoint: &ResourceEndpoint, info: &RequestInfo, query: &Query) -> Result<Value, Status> {
+    let access = endpoint.subresource().map(|sub| &sub.access);
+    let (kind, path) = match access {
+        Some(Access::Text { options }) => (kind_of(endpoint, options), None),
+        Some(Access::Connect { subpath }) => (endpoint.document_kind().clone(), subpath.then(|| path(info))),
+        _ => return Err(Status::method_not_allowed()),
+    };
+    let schema = catalog().kind(&kind).ok_or_else(|| Status::internal(format!("{kind} is not known")))?;
+    let mut document = Map::new();
+    document.insert("kind", kind.kind.clone());
+    document.insert("apiVersion", kind.group_version().to_string());
+    for field in schema.fields().iter().filter(|field| !matches!(field.name.as_str(), "kind" | "apiVersion"))
+    {
+        let value = match &path {
+            Some(path) if field.name == "path" => Some(Value::from(path.as_str())),
+            _ => value(&field.ty, &field.name, query).map_err(Status::bad_request)?,
+        };
+        if let Some(value) = value {
+            document.insert(field.name.clone(), value);
+        }
+    }
+    let decoded = decode::value(Value::Map(document), schema);
+    Ok(decoded.map_err(|error| Status::bad_request(error.to_string()))?.value)
+}
+
+fn kind_of(endpoint: &ResourceEndpoint, options: &Struct) -> GroupVersionKind {
+    endpoint.version().group_version().with_kind(options.go_name.clone())
+}
+
+/// Returns the value of an option, if the query has it.
+fn value(ty: &Type, name: &str, query: &Query) -> Result<Option<Value>, String> {
+    Ok(match ty {
+        Type::Bool => query.flag_if_given(name).map(Value::Bool),
+        Type::Int(_) => query.integer(name)?.map(Value::Int),
+        Type::String => query.first(name).map(Value::from),
+        Type::Special(Special::Time) => match query.first(name) {
+            None | Some("" | "null") => None,
+            Some(text) => Some(Time::parse(text).map_err(|error| error.to_string())?.to_value()),
+        },
+        Type::List(list) => {
+            let texts: Vec<&str> = query.all(name).collect();
+            let items = match list.item {
+                Type::Int(_) => texts.iter().flat_map(|text| text.split(',')).map(port).collect(),
+                _ => Ok(texts.into_iter().map(Value::from).collect::<Vec<_>>()),
+            };
+            Some(items?.into_iter().collect()).filter(|items: &Value| !items.is_empty())
+        }
+        _ => None,
+    })
+}
+
+/// Parses a port number.
+fn port(text: &str) -> Result<Value, String> {
+    let why = match text.parse::<u16>() {
+        Ok(port) if !text.starts_with('+') => return Ok(Value::Int(port.into())),
+        _ if text.is_empty() || !text.bytes().all(|byte| byte.is_ascii_digit()) => "invalid syntax",
+        _ => "value out of range",
+    };
+    let text = pintle_meta::field::go_quote(text);
+    Err(format!("cannot convert to []int32: strconv.ParseUint: parsing {text}: {why}"))
+}
+
+/// Returns the part of the path after the subresource, with its trailing slash.
+fn path(info: &RequestInfo) -> String {
+    let mut path = info.parts.iter().skip(3).map(|part| format!("/{part}")).collect::<String>();
+    if info.path.ends_with('/') && !path.ends_with('/') {
+        path.push('/');
+    }
+    path
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use http::Method;
+    use pintle_meta::value::to_json;
+    use std::sync::Arc;
+
+    fn options(path: &str, query: &str) -> Result<String, String> {
+        let query = Query::parse(query);
+        let info = RequestInfo::of(&Method::GET, path, &query).unwrap();
+        let pods = catalog().resources().iter().find(|resource| resource.names.plural == "pods").unwrap();
+        let endpoint =
+            ResourceEndpoint::new(Arc::clone(pods), 0).with_subresource(&info.subresource).unwrap();
+        let read = read(&endpoint, &info, &query).map_err(|status| status.message)?;
+        Ok(String::from_utf8(to_json(&read)).unwrap())
+    }
+
+    #[test]
+    fn query_is_decoded_into_the_options_kind() {
+        const POD: &str = "/api/v1/namespaces/a/pods/p";
+        for (subresource, query, want) in [
+            (
+                "exec",
+                "command=ls&command=-l&stdin=false&stdout=1&tty=&container=c",
+                r#""stdout":true,"tty":true,"container":"c","command":["ls","-l"]"#,
+            ),
+            ("portforward", "ports=1,2&ports=3", r#""ports":[1,2,3]"#),
+            (
+                "log",
+                "tailLines=5&sinceTime=2020-01-02T03:04:05%2B01:00&follow=true",
+                r#""follow":true,"sinceTime":"2020-01-02T02:04:05Z","tailLines":5"#,
+            ),
+            ("proxy/a%2Fb/", "path=x", r#""path":"/a/b/""#),
+            ("proxy", "", ""),
+        ] {
+            let read = options(&format!("{POD}/{subresource}"), query).unwrap();
+            let (_, rest) = read.split_once(r#""apiVersion":"v1""#).unwrap();
+            assert_eq!(rest.trim_matches([',', '}']), want, "{subresource}");
+        }
+        for (subresource, query, want) in [
+            ("log", "tailLines=abc", "strconv.ParseInt: parsing \"abc\": invalid syntax"),
+            (
+                "portforward",
+                "ports=70000",
+                "cannot convert to []int32: strconv.ParseUint: parsing \"70000\": value out of range",
+            ),
+        ] {
+            assert_eq!(options(&format!("{POD}/{subresource}"), query).unwrap_err(), want);
+        }
+    }
+}

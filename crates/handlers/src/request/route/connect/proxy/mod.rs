@@ -1,0 +1,205 @@
+//! The proxy subresource: any HTTP request, to a port of a node, a pod, or one of the pods behind a service.
+
+mod endpoint;
+mod forward;
+mod links;
+
+use super::{Connect, headers};
+use pintle_meta::{Status, Value};
+use pintle_transport::{Backend, Incoming, Response, authority, is_proxyable};
+use std::net::IpAddr;
+use tokio::net::lookup_host;
+
+/// Backend of a proxy request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Location {
+    peer: Backend,
+    /// `http` or `https`.
+    scheme: &'static str,
+    /// Host, and port if there is one.
+    authority: String,
+}
+
+/// Object name in a proxy URL: `name`, `name:port` or `scheme:name:port`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct SchemeNamePort<'a> {
+    scheme: &'static str,
+    name: &'a str,
+    port: &'a str,
+}
+
+impl<'a> SchemeNamePort<'a> {
+    fn read(text: &'a str) -> Option<SchemeNamePort<'a>> {
+        let parts: Vec<&str> = text.split(':').collect();
+        let (scheme, name, port) = match parts[..] {
+            [name] => ("", name, ""),
+            [name, port] => ("", name, port),
+            [scheme, name, port] => (scheme, name, port),
+            _ => return None,
+        };
+        let scheme = match scheme {
+            "" | "http" => "http",
+            "https" => "https",
+            _ => return None,
+        };
+        (!name.is_empty()).then_some(SchemeNamePort { scheme, name, port })
+    }
+}
+
+impl Connect {
+    pub(super) async fn proxy(&self, body: Incoming) -> Result<Response, Status> {
+        let location = match self.info.resource.as_str() {
+            "nodes" => self.node().await?,
+            "services" => self.service().await?,
+            _ => self.pod().await?,
+        };
+        let path = forward::Path::new(self.options.text_at(&["path"]), &self.head.uri, &self.info.path);
+        if headers::asks_upgrade(&self.head.headers) {
+            return self.hand_over(location.peer, path.url(&location)?).await;
+        }
+        self.forward(&location, &path, body).await
+    }
+
+    fn scheme_name_port(&self, kind: &str) -> Result<SchemeNamePort<'_>, Status> {
+        let text = self.info.name.as_str();
+        let invalid = || {
+            let text = pintle_meta::field::go_quote(text);
+            Status::bad_request(format!("invalid {kind} request {text}"))
+        };
+        SchemeNamePort::read(text).ok_or_else(invalid)
+    }
+
+    /// Returns the backend on a node: its kubelet, unless the request names another port.
+    async fn node(&self) -> Result<Location, Status> {
+        let parts = self.scheme_name_port("node")?;
+        let kubelet = self.kubelet(parts.name).await?;
+        let addresses = lookup_host((kubelet.host.as_str(), kubelet.port)).await;
+        let addresses =
+            addresses.map_err(|error| Status::bad_request(format!("lookup {}: {error}", kubelet.host)))?;
+        for address in addresses {
+            allow(address.ip())?;
+        }
+        if parts.port.is_empty() || parts.port == kubelet.port.to_string() {
+            return Ok(Location {
+                peer: Backend::ProxiedKubelet,
+                scheme: "https",
+                authority: kubelet.authority(),
+            });
+        }
+        Ok(Location {
+            peer: Backend::Pod,
+            scheme: parts.scheme,
+            authority: at_port(&kubelet.host, parts.port)?,
+        })
+    }
+
+    /// Returns the backend in a pod: the first container port, unless the request names another.
+    async fn pod(&self) -> Result<Location, Status> {
+        let parts = self.scheme_name_port("pod")?;
+        let pod = self.object("pods", parts.name).await?;
+        let port = if parts.port.is_empty() { first_port(&pod) } else { parts.port.to_owned() };
+        let address = first_address(&pod);
+        allow(address.parse().map_err(|_| not_allowed())?)?;
+        let authority = match port.as_str() {
+            "" if address.contains(':') => format!("[{address}]"),
+            "" => address.to_owned(),
+            port => at_port(address, port)?,
+        };
+        Ok(Location { peer: Backend::Pod, scheme: parts.scheme, authority })
+    }
+
+    /// Returns the backend of a service: one of its pods.
+    async fn service(&self) -> Result<Location, Status> {
+        let parts = self.scheme_name_port("service")?;
+        let mut port = parts.port.to_owned();
+        if let Ok(number) = port.parse::<i64>() {
+            let service = self.object("services", parts.name).await?;
+            let ports = service.at(&["spec", "ports"]).and_then(Value::as_list).into_iter().flatten();
+            let mut named = ports.filter(|port| port.get("port").and_then(Value::as_int) == Some(number));
+            let missing = || {
+                let name = pintle_meta::field::go_quote(parts.name);
+                Status::service_unavailable(format!("no service port {number} found for service {name}"))
+            };
+            port = named.next().ok_or_else(missing)?.text_at(&["name"]).to_owned();
+        }
+        let authority = endpoint::choose(self, parts.name, &port).await?;
+        Ok(Location { peer: Backend::Pod, scheme: parts.scheme, authority })
+    }
+}
+
+/// Returns `host:port`. The port must be a number: any other text after it could change the host
+/// (`10.0.0.1:80@elsewhere`).
+fn at_port(host: &str, port: &str) -> Result<String, Status> {
+    let whole = authority(host, port);
+    let is_number = port.bytes().all(|byte| byte.is_ascii_digit());
+    let why = match port.parse::<u16>() {
+        Ok(_) if is_number => return Ok(whole),
+        _ if is_number => format!("address {port}: invalid port"),
+        _ => format!("lookup {whole}: no such host"),
+    };
+    Err(Status::service_unavailable(format!("error trying to reach service: dial tcp: {why}")))
+}
+
+/// Returns the first port of the containers of a pod; "" if they have none.
+fn first_port(pod: &Value) -> String {
+    let containers = pod.at(&["spec", "containers"]).and_then(Value::as_list).into_iter().flatten();
+    let ports = containers.filter_map(|container| container.get("ports")?.as_list()?.first());
+    let mut numbers = ports.filter_map(|port| port.get("containerPort")?.as_int());
+    numbers.next().map(|port| port.to_string()).unwrap_or_default()
+}
+
+fn first_address(pod: &Value) -> &str {
+    let addresses = pod.at(&["status", "podIPs"]).and_then(Value::as_list);
+    addresses.and_then(|addresses| addresses.first()).map_or("", |address| address.text_at(&["ip"]))
+}
+
+fn not_allowed() -> Status {
+    Status::bad_request("address not allowed")
+}
+
+/// Checks the address before connecting, so that the client gets 400.
+fn allow(address: IpAddr) -> Result<(), Status> {
+    if is_proxyable(address) { Ok(()) } else { Err(not_allowed()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pintle_meta::value::parse;
+
+    #[test]
+    fn scheme_and_port_are_parsed_from_the_name() {
+        let read = |text| SchemeNamePort::read(text).map(|parts| (parts.scheme, parts.name, parts.port));
+        assert_eq!(read("s"), Some(("http", "s", "")));
+        assert_eq!(read("s:web"), Some(("http", "s", "web")));
+        assert_eq!(read("https:s:"), Some(("https", "s", "")));
+        assert_eq!([read("ftp:s:web"), read("a:b:c:d"), read(":80"), read("")], [None; 4]);
+    }
+
+    #[test]
+    fn port_must_be_a_number() {
+        assert_eq!(at_port("10.0.0.1", "80").unwrap(), "10.0.0.1:80");
+        assert_eq!(at_port("fd00::1", "80").unwrap(), "[fd00::1]:80");
+        for (port, why) in [
+            ("80@169.254.169.254", "lookup 10.0.0.1:80@169.254.169.254: no such host"),
+            ("80?x", "lookup 10.0.0.1:80?x: no such host"),
+            ("+80", "lookup 10.0.0.1:+80: no such host"),
+            ("99999", "address 99999: invalid port"),
+        ] {
+            let rejected = at_port("10.0.0.1", port).unwrap_err();
+            assert_eq!(rejected.code, 503);
+            assert!(rejected.message.ends_with(why), "{}", rejected.message);
+        }
+    }
+
+    #[test]
+    fn pod_backend_is_its_first_port_and_address() {
+        let pod = parse(
+            br#"{"spec":{"containers":[{"name":"a"},{"ports":[{"containerPort":8080},{"containerPort":1}]}]},
+                 "status":{"podIPs":[{"ip":"10.0.0.1"}]}}"#,
+        );
+        let pod = pod.unwrap();
+        assert_eq!((first_port(&pod).as_str(), first_address(&pod)), ("8080", "10.0.0.1"));
+        assert_eq!((first_port(&Value::map()).as_str(), first_address(&Value::map())), ("", ""));
+    }
+}

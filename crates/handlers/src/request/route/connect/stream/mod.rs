@@ -1,0 +1,122 @@
+//! The exec, attach and portforward subresources: the client connection is upgraded to a stream to the kubelet.
+//!
+//! ```text
+//! SPDY, older WebSockets, kubelets that support WebSockets      copied unchanged (upgrade)
+//! v5.channel.k8s.io                                             WebSocket to the client, SPDY to the kubelet (session)
+//! SPDY/3.1+portforward.k8s.io                                   SPDY in WebSocket messages, unpacked (websocket)
+//! ```
+
+mod copy;
+mod exec_status;
+mod session;
+mod spdy_tunnel;
+mod upgrade;
+
+pub(in crate::request::route) use upgrade::join;
+
+use super::{Connect, container, headers};
+use http::{Method, Uri};
+use pintle_auth::{Attributes, Decision};
+use pintle_meta::{GroupResource, Object, Status, Value};
+use pintle_transport::{Backend, Response};
+use upgrade::Upgrade;
+
+/// Option names, and the query parameters of the kubelet for them.
+const FLAGS: [(&str, &str); 4] =
+    [("stdin", "input"), ("stdout", "output"), ("stderr", "error"), ("tty", "tty")];
+
+impl Connect {
+    pub(super) async fn stream(&self) -> Result<Response, Status> {
+        self.authorize_create().await?;
+        let pod = self.object("pods", &self.info.name).await?;
+        let forwards = self.info.subresource == "portforward";
+        let container =
+            if forwards { "" } else { container::choose(&pod, self.options.text_at(&["container"]))? };
+        let node = pod.text_at(&["spec", "nodeName"]);
+        if node.is_empty() {
+            return Err(Status::bad_request(format!("pod {} does not have a host assigned", self.info.name)));
+        }
+        let kubelet = self.kubelet(node).await?;
+        let path = if forwards { "portForward" } else { self.info.subresource.as_str() };
+        let slash = if forwards { "" } else { "/" };
+        let (namespace, name, query) = (pod.namespace(), pod.name(), self.stream_query());
+        let url =
+            format!("https://{}/{path}/{namespace}/{name}{slash}{container}{query}", kubelet.authority());
+        let url: Uri = url.parse().map_err(|_| Status::unclassified("the kubelet URL is invalid"))?;
+        if !headers::asks_upgrade(&self.head.headers) {
+            return Err(Status::bad_request("Upgrade request required"));
+        }
+        let protocols = pintle_transport::websocket::protocols(&self.head.headers);
+        let offers = |wanted: fn(&str) -> bool| protocols.iter().any(|protocol| wanted(protocol));
+        if kubelet.speaks_websockets {
+            return self.hand_over(Backend::Kubelet, url).await;
+        }
+        if !forwards && offers(|protocol| protocol == session::PROTOCOL) {
+            return self.open_session(url);
+        }
+        if forwards && offers(spdy_tunnel::is_tunnel) {
+            return self.unpack_tunnel(url, &protocols).await;
+        }
+        self.hand_over(Backend::Kubelet, url).await
+    }
+
+    /// Requires the verb `create`. A WebSocket request is a GET, which authorization maps to `get`, but it does the
+    /// same as a POST.
+    ///
+    /// Upstream: rest.ensureAuthorizedForVerb
+    async fn authorize_create(&self) -> Result<(), Status> {
+        if self.info.verb == "create" {
+            return Ok(());
+        }
+        let attributes = Attributes { verb: "create", ..Attributes::of_request(&self.user, &self.info) };
+        let evaluation = self.server.authorization.evaluate(&attributes).await.loaded()?;
+        if let Some(error) = evaluation.error {
+            return Err(Status::unclassified(error));
+        }
+        if evaluation.decision != Decision::Allow {
+            let resource = GroupResource::new(attributes.group, attributes.resource);
+            return Err(Status::forbidden(&resource, attributes.name, &evaluation.reason));
+        }
+        Ok(())
+    }
+
+    /// Returns whether a boolean option is true.
+    pub(super) fn has(&self, option: &str) -> bool {
+        self.options.get(option).and_then(Value::as_bool) == Some(true)
+    }
+
+    /// Returns the query for the kubelet.
+    fn stream_query(&self) -> String {
+        let list = |name: &str| self.options.get(name).and_then(Value::as_list).into_iter().flatten();
+        let mut args: Vec<(&str, String)> =
+            list("command").filter_map(Value::as_str).map(|word| ("command", word.to_owned())).collect();
+        args.extend(FLAGS.iter().filter(|(name, _)| self.has(name)).map(|(_, flag)| (*flag, "1".to_owned())));
+        let ports: Vec<String> =
+            list("ports").filter_map(Value::as_int).map(|port| port.to_string()).collect();
+        if !ports.is_empty() {
+            args.push(("port", ports.join(",")));
+        }
+        let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(args).finish();
+        if query.is_empty() { query } else { format!("?{query}") }
+    }
+
+    /// Proxies the upgrade request unchanged, and connects both streams if the backend accepts.
+    pub(super) async fn hand_over(&self, peer: Backend, url: Uri) -> Result<Response, Status> {
+        let mut wanted = self.backend_headers(true);
+        // An upgrade request has no body: its end would be read as the start of the stream.
+        wanted.remove(http::header::CONTENT_LENGTH);
+        wanted.remove(http::header::TRANSFER_ENCODING);
+        let upgrade = Upgrade { peer, method: self.head.method.clone(), url, headers: wanted };
+        self.upgrade(upgrade).await
+    }
+
+    /// Returns the request that upgrades a kubelet connection to SPDY, with `protocols` as the offered stream
+    /// protocols.
+    fn spdy_upgrade(&self, url: Uri, protocols: &[&str]) -> Upgrade {
+        let mut wanted = self.backend_headers(false);
+        for name in spdy_tunnel::HEADERS {
+            wanted.remove(name);
+        }
+        Upgrade { peer: Backend::Kubelet, method: Method::POST, url, headers: wanted }.into_spdy(protocols)
+    }
+}

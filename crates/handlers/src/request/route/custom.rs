@@ -1,0 +1,60 @@
+//! Routes to custom resources. They are not those of built-in resources, because kube-apiserver has no router for them.
+//!
+//! Upstream: apiserver.crdHandler
+
+use crate::server::Server;
+use pintle_meta::Status;
+use pintle_resources::{RequestInfo, ResourceEndpoint, ServedResources};
+use pintle_schema::resource::Verb;
+use std::sync::Arc;
+
+/// Resources that are served now. If the requested one is not among them, but has a CRD, waits until it is:
+/// the garbage collector deletes dependents after a wrong 404.
+///
+/// # Errors
+/// 503 until the CRDs are loaded, and errors of storage.
+pub(super) async fn served(server: &Server, info: &RequestInfo) -> Result<Arc<ServedResources>, Status> {
+    let served = server.served();
+    let is_known = served.resource(&info.group, &info.version, &info.resource).is_some();
+    if is_known || info.prefix != "apis" || is_built_in(&served, info) {
+        return Ok(served);
+    }
+    let has_crd = server.crds.wait_for(&info.group, &info.resource).await?;
+    Ok(if has_crd { server.served() } else { served })
+}
+
+/// Whether only built-in resources can have this group and version.
+fn is_built_in(served: &ServedResources, info: &RequestInfo) -> bool {
+    served
+        .group(&info.group)
+        .and_then(|group| group.version(&info.version))
+        .is_some_and(|version| !version.is_custom())
+}
+
+/// Endpoint and verb of a request. `None` where kube-apiserver responds with a plain 404.
+pub(super) fn locate(
+    endpoint: ResourceEndpoint,
+    info: &RequestInfo,
+) -> Option<Result<(ResourceEndpoint, Verb), Status>> {
+    let is_across = matches!(info.verb.as_str(), "list" | "watch");
+    match (endpoint.is_namespaced(), !info.namespace.is_empty()) {
+        (false, true) => return None,
+        (true, false) if !is_across => return None,
+        _ => {}
+    }
+    let resource = endpoint.group_resource();
+    let endpoint = match info.subresource.as_str() {
+        "" => endpoint,
+        name => match endpoint.with_subresource(name) {
+            Some(endpoint) => endpoint,
+            None => return Some(Err(Status::not_found(&resource, &info.name))),
+        },
+    };
+    let verbs = endpoint.subresource().map_or(endpoint.version().verbs, |sub| sub.verbs);
+    let verb = Verb::parse(&info.verb).filter(|verb| verbs.has(*verb));
+    Some(match verb {
+        None => Err(Status::verb_not_supported(&resource, &info.verb)),
+        Some(Verb::Update | Verb::Patch) if info.name.is_empty() => Err(super::missing_name()),
+        Some(verb) => Ok((endpoint, verb)),
+    })
+}

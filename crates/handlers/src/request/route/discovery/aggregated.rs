@@ -1,0 +1,165 @@
+//! Aggregated discovery (apidiscovery.k8s.io, KEP-3352): everything below `/api` or `/apis` in one document.
+
+use super::legacy::{insert_names, resource_verbs, words};
+use super::listing::{ListedGroup, ListedVersion};
+use crate::request::respond::{self, Negotiated};
+use aws_lc_rs::digest;
+use http::request::Parts;
+use http::{HeaderValue, header};
+use pintle_meta::value::to_json;
+use pintle_meta::{GroupVersionKind, Map, Value};
+use pintle_schema::Resource;
+use pintle_schema::resource::{Scope, Subresource};
+use pintle_transport::{Response, response};
+
+/// Media type parameters of aggregated discovery in `Accept` and `Content-Type`.
+const PARAMETERS: &str = ";g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
+
+/// Returns the encoding in which the client accepts aggregated discovery; `None` if it does not accept it. Only v2 is
+/// served: Kubernetes removed v2beta1.
+pub(super) fn wanted(head: &Parts) -> Option<Negotiated> {
+    respond::negotiate_kind(
+        head,
+        &GroupVersionKind::new("apidiscovery.k8s.io", "v2", "APIGroupDiscoveryList"),
+    )
+}
+
+/// Returns the document of `/api` (core group) or `/apis` (all other groups); 304 if the ETag matches.
+pub(super) fn respond(
+    groups: &[ListedGroup<'_>],
+    core: bool,
+    negotiated: &Negotiated,
+    head: &Parts,
+) -> Response {
+    let document = document(groups, core);
+    let tag = etag(&to_json(&document));
+    let is_match =
+        head.headers.get(header::IF_NONE_MATCH).is_some_and(|value| value.as_bytes() == tag.as_bytes());
+    let mut response =
+        if is_match { response::not_modified() } else { respond::document(200, negotiated, &document) };
+    let content_type = format!("{}{PARAMETERS}", negotiated.format.content_type());
+    let headers = response.headers_mut();
+    let mut set = |name, text: &str| {
+        if let Ok(value) = HeaderValue::from_str(text) {
+            headers.insert(name, value);
+        }
+    };
+    if !is_match {
+        set(header::CONTENT_TYPE, &content_type);
+    }
+    set(header::ETAG, &tag);
+    set(header::VARY, "Accept");
+    set(header::CACHE_CONTROL, "public");
+    response
+}
+
+/// Builds the document of the core group, or of all other groups.
+pub(super) fn document(groups: &[ListedGroup<'_>], core: bool) -> Value {
+    let groups = groups.iter().filter(|group| group.name.is_empty() == core);
+    Value::from([
+        ("kind", "APIGroupDiscoveryList".into()),
+        ("apiVersion", "apidiscovery.k8s.io/v2".into()),
+        ("metadata", Value::map()),
+        ("items", groups.map(group).collect()),
+    ])
+}
+
+fn etag(body: &[u8]) -> String {
+    let digest = digest::digest(&digest::SHA512, body);
+    let hex: String = digest.as_ref().iter().map(|byte| format!("{byte:02X}")).collect();
+    format!("\"{hex}\"")
+}
+
+fn group(group: &ListedGroup<'_>) -> Value {
+    let mut meta = Map::new();
+    if !group.name.is_empty() {
+        meta.insert("name", group.name.clone());
+    }
+    Value::from([("metadata", meta.into()), ("versions", group.versions.iter().map(version).collect())])
+}
+
+/// The resources of an extension server are its last good ones, so that no client waits for it.
+fn version(version: &ListedVersion<'_>) -> Value {
+    let (resources, is_reachable) = match version {
+        ListedVersion::Local(local) => {
+            (Some(local.resources.iter().map(|(resource, at)| whole(resource, *at)).collect()), true)
+        }
+        ListedVersion::Remote(extension) => (extension.discovery(), extension.is_available()),
+    };
+    let freshness = if is_reachable && resources.is_some() { "Current" } else { "Stale" };
+    let mut map = Map::new();
+    map.insert("version", version.name().clone());
+    if let Some(resources) = resources.filter(|resources| !resources.is_empty()) {
+        map.insert("resources", resources);
+    }
+    map.insert("freshness", freshness);
+    Value::Map(map)
+}
+
+fn whole(resource: &Resource, at: usize) -> Value {
+    let shown = &resource.versions[at];
+    let mut map = Map::new();
+    map.insert("resource", resource.names.plural.clone());
+    let owner = (!resource.is_custom()).then_some(&shown.kind);
+    map.insert("responseKind", kind(&shown.kind, owner));
+    map.insert("scope", if resource.scope == Scope::Namespaced { "Namespaced" } else { "Cluster" });
+    map.insert("singularResource", resource.names.singular.clone());
+    map.insert("verbs", resource_verbs(resource, shown.verbs));
+    insert_names(&mut map, "shortNames", &resource.names.short_names);
+    insert_names(&mut map, "categories", &resource.names.categories);
+    if !shown.subresources.is_empty() {
+        let mut parts: Vec<&Subresource> = shown.subresources.iter().collect();
+        if !resource.is_custom() {
+            parts.sort_by(|a, b| a.name.cmp(&b.name));
+        }
+        map.insert("subresources", parts.into_iter().map(|sub| part(owner, sub)).collect::<Value>());
+    }
+    Value::Map(map)
+}
+
+fn part(owner: Option<&GroupVersionKind>, sub: &Subresource) -> Value {
+    Value::from([
+        ("subresource", sub.name.clone().into()),
+        ("responseKind", kind(&sub.kind, owner)),
+        ("verbs", words(sub.verbs)),
+    ])
+}
+
+/// Kind of a response. Group and version are empty if they are those of `owner`, which custom resources do not have.
+fn kind(kind: &GroupVersionKind, owner: Option<&GroupVersionKind>) -> Value {
+    let same = owner.is_some_and(|owner| kind.group_version() == owner.group_version());
+    let shown = |text: &pintle_meta::Str| if same { Value::from("") } else { Value::from(text.clone()) };
+    Value::from([
+        ("group", shown(&kind.group)),
+        ("version", shown(&kind.version)),
+        ("kind", kind.kind.clone().into()),
+    ])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::request::respond::Format;
+
+    #[test]
+    fn aggregated_discovery_is_preferred_to_other_accepted_types() {
+        const V2: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
+        const BETA: &str = "application/json;g=apidiscovery.k8s.io;v=v2beta1;as=APIGroupDiscoveryList";
+        for (accept, want) in [
+            (V2.to_owned(), Some(Format::Json)),
+            (format!("{V2},application/json"), Some(Format::Json)),
+            (format!("application/json,{V2}"), Some(Format::Json)),
+            (format!("text/html,{V2}"), Some(Format::Json)),
+            (format!("{BETA},{V2},application/json"), Some(Format::Json)),
+            (format!("{BETA},application/json"), None),
+            (BETA.to_owned(), None),
+            ("*/*".to_owned(), None),
+            (format!("{V2};sv=v1"), None),
+            (V2.replace("json", "*"), Some(Format::Json)),
+            (V2.replace("json", "vnd.kubernetes.protobuf"), Some(Format::Protobuf)),
+        ] {
+            let head = http::Request::get("/apis").header("accept", &accept).body(()).unwrap().into_parts().0;
+            assert_eq!(wanted(&head).map(|negotiated| negotiated.format), want, "{accept}");
+        }
+    }
+}

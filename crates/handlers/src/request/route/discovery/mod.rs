@@ -1,0 +1,96 @@
+//! API discovery, in two formats: unaggregated, with a document for each group and version, and aggregated
+//! (apidiscovery.k8s.io), with everything below `/api` or `/apis` in one document with an ETag.
+
+mod aggregated;
+mod legacy;
+mod listing;
+#[cfg(test)]
+mod tests;
+
+use super::not_found;
+use crate::request::respond::{self, DISCOVERY};
+
+use crate::server::Server;
+use http::Method;
+use http::request::Parts;
+use pintle_meta::{Status, Value};
+use pintle_transport::Response;
+
+/// Parsed discovery path.
+enum DiscoveryPath<'a> {
+    /// `/api`
+    CoreVersions,
+    /// `/apis`
+    Groups,
+    /// `/apis/GROUP`
+    Group(&'a str),
+    /// `/api/VERSION`, `/apis/GROUP/VERSION`
+    Resources(&'a str, &'a str),
+}
+
+/// Responds to a path below `/api` or `/apis`; 404 if it is not a discovery path.
+///
+/// # Errors
+/// 404 for an unknown version, 405, 406.
+pub(super) fn respond(server: &Server, head: &Parts, path: &str) -> Result<Response, Status> {
+    let Some(parsed) = DiscoveryPath::of(path) else { return Ok(not_found()) };
+    let (served, api_services) = (server.served(), server.aggregation.api_services().unwrap_or_default());
+    let listed = || listing::groups(&served, &api_services);
+    let document = match parsed {
+        // kube-aggregator serves these two for every method, and its routes do not check media types.
+        DiscoveryPath::Group(name) => match listed().iter().find(|group| group.name == name) {
+            Some(group) => return document_response(head, &legacy::group(group, true)),
+            None => return Ok(not_found()),
+        },
+        DiscoveryPath::Groups => {
+            let aggregated = aggregated::wanted(head).filter(|_| !path.ends_with('/'));
+            return match aggregated {
+                Some(negotiated) => Ok(aggregated::respond(&listed(), false, &negotiated, head)),
+                None => document_response(head, &legacy::groups(&listed())),
+            };
+        }
+        DiscoveryPath::CoreVersions => {
+            only_get(head)?;
+            DISCOVERY.check(head)?;
+            if let Some(negotiated) = aggregated::wanted(head) {
+                return Ok(aggregated::respond(&listed(), true, &negotiated, head));
+            }
+            legacy::core(&served, server.advertised_address())
+        }
+        DiscoveryPath::Resources(name, version) => {
+            let Some(group) = served.group(name) else { return Ok(not_found()) };
+            let version = match group.version(version) {
+                Some(version) => version,
+                None if group.is_custom() => return Ok(not_found()),
+                None => return Err(Status::no_such_path()),
+            };
+            only_get(head)?;
+            DISCOVERY.check(head)?;
+            legacy::resources(name, version)
+        }
+    };
+    document_response(head, &document)
+}
+
+impl<'a> DiscoveryPath<'a> {
+    fn of(path: &'a str) -> Option<DiscoveryPath<'a>> {
+        let parts: Vec<&str> = path.strip_prefix('/')?.trim_end_matches('/').split('/').collect();
+        match parts[..] {
+            ["api"] => Some(DiscoveryPath::CoreVersions),
+            ["apis"] => Some(DiscoveryPath::Groups),
+            ["api", version] => Some(DiscoveryPath::Resources("", version)),
+            ["apis", group] => Some(DiscoveryPath::Group(group)),
+            ["apis", group, version] => Some(DiscoveryPath::Resources(group, version)),
+            _ => None,
+        }
+    }
+}
+
+fn only_get(head: &Parts) -> Result<(), Status> {
+    if head.method == Method::GET { Ok(()) } else { Err(Status::method_not_allowed()) }
+}
+
+fn document_response(head: &Parts, document: &Value) -> Result<Response, Status> {
+    let negotiated = respond::negotiate_plain(head)?;
+    Ok(respond::document(200, &negotiated, document))
+}

@@ -1,0 +1,164 @@
+//! `/healthz`, `/livez`, `/readyz`: health checks of the server.
+//!
+//! Each path runs a list of named checks. `?verbose` lists all of them, `?exclude=` skips some, and a subpath runs one.
+//! Everybody may read the lists, so they have no reasons: these are in the log, and in the responses of single checks.
+
+use super::not_found;
+use crate::server::{FailingChecks, Server};
+use pintle_auth::Authorized;
+use pintle_config::{StartHook, record_health_check};
+use pintle_resources::Query;
+use pintle_transport::{Response, response};
+use std::collections::BTreeSet;
+use std::fmt::Write;
+
+const PATHS: [&str; 3] = ["healthz", "livez", "readyz"];
+
+/// Health check that was run.
+struct Check {
+    name: &'static str,
+    /// An error has the reason.
+    outcome: Result<(), String>,
+}
+
+impl Check {
+    fn new(name: &'static str, holds: bool, reason: &str) -> Check {
+        Check { name, outcome: if holds { Ok(()) } else { Err(reason.to_owned()) } }
+    }
+}
+
+/// Runs all checks of `path`, in kube-apiserver's order. As there, `livez` includes storage.
+fn run(server: &Server, path: &str) -> Vec<Check> {
+    let (is_readyz, storage) = (path == "readyz", server.storage_health());
+    let mut checks = vec![
+        Check::new("ping", true, ""),
+        Check::new("log", !(server.config.log_is_blocked)(), "logging blocked"),
+        Check { name: "etcd", outcome: storage.health },
+    ];
+    if is_readyz {
+        checks.push(Check { name: "etcd-readiness", outcome: storage.readiness });
+        checks.push(Check::new("informer-sync", server.cache.is_ready(), "the watch cache is not loaded"));
+    }
+    // A restart would only delay a long start.
+    let is_starting = path == "livez" && server.started.elapsed() <= server.config.livez_grace_period;
+    let hook = |(hook, passed): (StartHook, bool)| {
+        Check::new(hook.check_name(), passed || is_starting, "not finished")
+    };
+    checks.extend(server.start_hooks.all().into_iter().map(hook));
+    if is_readyz {
+        let is_stopping = server.stopping.announced.is_cancelled();
+        checks.push(Check::new("shutdown", !is_stopping, "process is shutting down"));
+    }
+    checks
+}
+
+/// Responds to a health check path.
+pub(super) fn respond(server: &Server, request: &Authorized) -> Response {
+    let path = request.received.info.path.as_str();
+    let Some((path, rest)) = PATHS.iter().find_map(|known| Some((*known, path[1..].strip_prefix(known)?)))
+    else {
+        return not_found();
+    };
+    match rest.strip_prefix('/') {
+        None if rest.is_empty() => {
+            all(path, run(server, path), &request.received.query, &server.failing_checks)
+        }
+        None => not_found(),
+        Some(name) => match run(server, path).into_iter().find(|check| check.name == name) {
+            Some(Check { outcome: Ok(()), .. }) => response::text(200, "ok"),
+            Some(Check { outcome: Err(reason), .. }) => {
+                response::text(500, format!("internal server error: {reason}\n"))
+            }
+            None => not_found(),
+        },
+    }
+}
+
+/// Returns the paths of all checks, for the index.
+pub(super) fn paths(server: &Server) -> Vec<String> {
+    let of = |path: &&str| {
+        let checks = run(server, path).into_iter().map(|check| format!("/{path}/{}", check.name));
+        std::iter::once(format!("/{path}")).chain(checks).collect::<Vec<_>>()
+    };
+    PATHS.iter().flat_map(of).collect()
+}
+
+/// Responds with the result of all checks. Probes are frequent, so it logs only when a check begins to fail.
+///
+/// Upstream: healthz.handleRootHealth
+fn all(path: &'static str, checks: Vec<Check>, query: &Query, failing: &FailingChecks) -> Response {
+    let mut excluded: BTreeSet<&str> = query.all("exclude").collect();
+    let (mut output, mut failed) = (String::new(), Vec::new());
+    let mut has_new_failure = false;
+    for Check { name, outcome } in checks {
+        if !excluded.contains(name) {
+            record_health_check(name, path, outcome.is_ok());
+            if outcome.is_ok() {
+                failing.lock().remove(&(path, name));
+            } else {
+                has_new_failure |= failing.lock().insert((path, name));
+            }
+        }
+        let line = match outcome {
+            _ if excluded.remove(name) => format!("[+]{name} excluded: ok"),
+            Ok(()) => format!("[+]{name} ok"),
+            Err(reason) => {
+                failed.push(format!("{name}: {reason}"));
+                format!("[-]{name} failed: reason withheld")
+            }
+        };
+        let _ = writeln!(output, "{line}");
+    }
+    if !excluded.is_empty() {
+        let names: Vec<String> = excluded.iter().map(|name| pintle_meta::field::go_quote(name)).collect();
+        let _ = writeln!(
+            output,
+            "warn: some health checks cannot be excluded: no matches for {}",
+            names.join(",")
+        );
+    }
+    if has_new_failure {
+        tracing::warn!(path, failed = failed.join("; "), "health check failed; responding with 500");
+    }
+    if !failed.is_empty() {
+        return response::text(500, format!("{output}{path} check failed\n"));
+    }
+    match query.first("verbose") {
+        Some(_) => response::text(200, format!("{output}{path} check passed\n")),
+        None => response::text(200, "ok"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use http_body_util::BodyExt;
+
+    async fn response_for(query: &str, log_is_blocked: bool) -> (u16, String) {
+        let checks = vec![
+            Check::new("ping", true, ""),
+            Check::new("log", !log_is_blocked, "logging blocked"),
+            Check::new("poststarthook/rbac/bootstrap-roles", true, ""),
+        ];
+        let response = all("livez", checks, &Query::parse(query), &FailingChecks::default());
+        let status = response.status().as_u16();
+        let body = response.into_body().collect().await.unwrap().to_bytes();
+        (status, String::from_utf8(body.to_vec()).unwrap())
+    }
+
+    #[tokio::test]
+    async fn response_lists_checks_as_in_kube_apiserver() {
+        assert_eq!(response_for("", false).await, (200, "ok".to_owned()));
+        let passed = "[+]ping ok\n[+]log ok\n[+]poststarthook/rbac/bootstrap-roles ok\nlivez check passed\n";
+        assert_eq!(response_for("verbose", false).await, (200, passed.to_owned()));
+        let failed = "[+]ping ok\n[-]log failed: reason withheld\n[+]poststarthook/rbac/bootstrap-roles ok\n\
+                      livez check failed\n";
+        assert_eq!(response_for("", true).await, (500, failed.to_owned()));
+        assert_eq!(response_for("exclude=log", true).await, (200, "ok".to_owned()));
+        let excluded = "[+]ping ok\n[+]log excluded: ok\n[+]poststarthook/rbac/bootstrap-roles ok\n\
+                        warn: some health checks cannot be excluded: no matches for \"a\",\"b\"\n\
+                        livez check passed\n";
+        let query = "verbose&exclude=b&exclude=log&exclude=a";
+        assert_eq!(response_for(query, true).await, (200, excluded.to_owned()));
+    }
+}

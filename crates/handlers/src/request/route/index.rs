@@ -1,0 +1,33 @@
+//! `/`: list of all paths.
+
+use crate::server::Server;
+use http::request::Parts;
+use pintle_meta::value::to_pretty_json;
+use pintle_meta::{List, Value};
+use pintle_transport::{Response, response};
+
+/// Responds to `/`.
+pub(super) fn respond(server: &Server, _head: &Parts) -> Response {
+    let mut paths: Vec<String> =
+        ["/api", "/apis", "/apis/", "/openapi/v2", "/openapi/v3", "/openapi/v3/", "/version"]
+            .map(str::to_owned)
+            .into();
+    let served = server.served();
+    for group in served.groups() {
+        let base = if group.name.is_empty() { "/api".to_owned() } else { format!("/apis/{}", group.name) };
+        if !group.name.is_empty() {
+            paths.push(base.clone());
+        }
+        paths.extend(group.versions.iter().map(|version| format!("{base}/{}", version.version)));
+    }
+    for extension in server.aggregation.extensions() {
+        paths.extend([format!("/apis/{}", extension.group), extension.path()]);
+    }
+    paths.extend(super::health::paths(server));
+    paths.extend(super::metrics::PATHS.map(str::to_owned));
+    paths.extend(super::issuer::paths(server));
+    paths.sort();
+    paths.dedup();
+    let list: List = paths.into_iter().map(Value::from).collect();
+    response::bytes(200, "application/json", to_pretty_json(&Value::from([("paths", Value::List(list))])))
+}

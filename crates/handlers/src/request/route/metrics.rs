@@ -1,0 +1,45 @@
+//! `/metrics` and `/metrics/slis` in Prometheus' text format.
+//!
+//! As on kube-apiserver, the second path has the results of health checks, and DELETE sets all counters to 0. Other
+//! formats are not served: clients that prefer OpenMetrics get the text format, too.
+
+use super::not_found;
+use crate::request::respond;
+use crate::server::Server;
+use http::Method;
+use pintle_auth::Authorized;
+use pintle_transport::{Response, response};
+use std::sync::Arc;
+
+const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8; escaping=underscores";
+/// Prefix of the metrics at `/metrics/slis`, which are not at `/metrics`.
+const HEALTH_CHECKS: &str = "kubernetes_healthcheck";
+
+/// Paths, for the index.
+pub(super) const PATHS: [&str; 2] = ["/metrics", "/metrics/slis"];
+
+/// Responds to a path that is `/metrics` or below it.
+pub(super) async fn respond(server: &Arc<Server>, request: &Authorized) -> Response {
+    let path = request.received.info.path.as_str();
+    if !PATHS.contains(&path) {
+        return not_found();
+    }
+    if request.received.head.method == Method::DELETE {
+        server.metrics.exporter.reset();
+        return response::text(200, "metrics reset\n");
+    }
+    let is_health = path == PATHS[1];
+    let _one_at_a_time = server.metrics.scraping.lock().await;
+    let exporter = server.metrics.exporter.clone();
+    // It takes milliseconds, which other requests of this thread would wait.
+    let rendering = tokio::task::spawn_blocking(move || {
+        exporter.render(|name| name.starts_with(HEALTH_CHECKS) == is_health)
+    });
+    match rendering.await {
+        Ok(text) => response::bytes(200, CONTENT_TYPE, text),
+        Err(error) => {
+            tracing::error!(%error, "rendering metrics failed; responding with 500");
+            respond::internal_error(&request.received.head.uri, "metrics can't be rendered")
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! `/ui`: a web page that shows the server at work. Its files have no data. It gets objects from the API with the rights
+//! of its user, and everything else from `/ui/state`.
+
+use super::not_found;
+use crate::server::Server;
+use http::request::Parts;
+use http::{HeaderValue, Method, header};
+use pintle_meta::value::to_json;
+use pintle_meta::{Status, Value};
+use pintle_resources::{ServedResources, UI_PATH};
+use pintle_schema::resource::Scope;
+use pintle_storage::MemberStatus;
+use pintle_transport::{Response, response};
+use std::collections::BTreeSet;
+
+/// Nothing is loaded from elsewhere, and no text of an object can run as a script.
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; \
+    base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'";
+
+pub(super) async fn respond(server: &Server, head: &Parts, path: &str) -> Result<Response, Status> {
+    if !matches!(head.method, Method::GET | Method::HEAD) {
+        return Err(Status::method_not_allowed());
+    }
+    let mut response = match &path[UI_PATH.len()..] {
+        "" | "/" => response::bytes(200, "text/html; charset=utf-8", include_str!("page.html")),
+        "/page.css" => response::bytes(200, "text/css; charset=utf-8", include_str!("page.css")),
+        "/page.js" => response::bytes(200, "text/javascript; charset=utf-8", include_str!("page.js")),
+        "/state" => response::bytes(200, "application/json", to_json(&state(server).await?)),
+        _ => return Ok(not_found()),
+    };
+    response.headers_mut().insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static(POLICY));
+    response.headers_mut().insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    Ok(response)
+}
+
+async fn state(server: &Server) -> Result<Value, Status> {
+    let members =
+        server.storage.members().await.map_err(|error| Status::service_unavailable(error.to_string()))?;
+    Ok(Value::from([
+        ("server", server.advertised_address().to_string().into()),
+        ("resources", resources(server, &server.served())),
+        ("members", members.into_iter().map(member).collect()),
+        ("requests", server.recent_requests.read()),
+    ]))
+}
+
+/// Each stored resource, in its preferred version.
+fn resources(server: &Server, served: &ServedResources) -> Value {
+    let mut known = BTreeSet::new();
+    let all = served.groups().flat_map(|group| &group.versions).flat_map(|version| &version.resources);
+    let described = all.filter_map(|(resource, at)| {
+        let storage = resource.storage.as_ref().filter(|storage| known.insert(storage.prefix.clone()))?;
+        let (view, version) = (server.cache.resource(&storage.prefix), &resource.versions[*at].name);
+        let base = if resource.group.is_empty() {
+            format!("/api/{version}")
+        } else {
+            format!("/apis/{}/{version}", resource.group)
+        };
+        Some(Value::from([
+            ("name", resource.group_resource().to_string().into()),
+            ("base", base.into()),
+            ("plural", resource.names.plural.clone().into()),
+            ("namespaced", (resource.scope == Scope::Namespaced).into()),
+            ("objects", if view.is_cached() { number(view.stats().objects) } else { Value::Null }),
+            ("watchers", number(view.watchers())),
+            ("revision", number(view.last_change().get())),
+        ]))
+    });
+    described.collect()
+}
+
+fn member(MemberStatus { address, status }: MemberStatus) -> Value {
+    let status = match status {
+        Ok(status) => status,
+        Err(error) => return Value::from([("address", address.into()), ("error", error.into())]),
+    };
+    let role = match status.leader {
+        Some(leader) if leader == status.member => "leader",
+        _ if status.learner => "learner",
+        Some(_) => "follower",
+        None => "no leader",
+    };
+    Value::from([
+        ("address", address.into()),
+        ("id", format!("{:x}", status.member).into()),
+        ("role", role.into()),
+        ("revision", number(status.revision.get())),
+        ("bytes", number(status.size)),
+    ])
+}
+
+fn number(count: impl TryInto<i64>) -> Value {
+    count.try_into().unwrap_or(i64::MAX).into()
+}

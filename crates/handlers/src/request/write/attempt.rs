@@ -1,0 +1,275 @@
+//! Attempts to store an object. An attempt starts from the live object; if another write is faster, the next one starts
+//! from what that stored. The deadline of the request ends them. No attempt follows one that may have been
+//! stored.
+//!
+//! ```text
+//! live object > update > mutating admission > escalation check > allocate
+//!      ^                                                             v
+//!      +-- conflict -- commit < validating admission < validate < prepare
+//! ```
+
+use super::allocator::{self, Allocation};
+use super::commit::{self, CommitOptions, CommitOutcome};
+use super::live::{self, LiveObject, Refreshed};
+use super::mutating_admission::{self, Mutated};
+use super::options::WriteOptions;
+use super::validating_admission::{self, Admitted};
+use super::{WriteContext, escalation, metadata, prepare, scale, validate};
+use pintle_auth::Attributes;
+use pintle_meta::{Object, ResourceVersion, Status, Value};
+use pintle_resources::check_object_name;
+use pintle_schema::object_meta;
+
+/// How many generated names are tried.
+///
+/// Upstream: rest.maxNameGenerationCreateAttempts
+const NAME_ATTEMPTS: usize = 8;
+
+/// What an update, a patch, an apply or an action makes of an object.
+///
+/// Upstream: rest.UpdatedObjectInfo
+pub(super) trait UpdatedObjectInfo: Send + Sync {
+    /// The document that replaces the one of `live`, with its managed fields.
+    ///
+    /// # Errors
+    /// Those of the client's document.
+    fn updated(&self, ctx: &WriteContext, live: &LiveObject, options: &WriteOptions)
+    -> Result<Value, Status>;
+
+    /// The object to create where none exists.
+    ///
+    /// # Errors
+    /// 404 unless the request may create an object.
+    fn created(&self, ctx: &WriteContext, _options: &WriteOptions) -> Result<Value, Status> {
+        Err(ctx.not_found())
+    }
+
+    /// Whether an object that is too large may be stored without its managed fields.
+    fn may_drop_managed_fields(&self) -> bool {
+        true
+    }
+}
+
+/// Object after an update.
+pub(super) struct Updated {
+    pub(super) object: Value,
+    /// The update created it.
+    pub(super) is_new: bool,
+}
+
+impl Updated {
+    /// HTTP status code of the response.
+    pub(super) fn code(&self) -> u16 {
+        if self.is_new { 201 } else { 200 }
+    }
+}
+
+/// What an attempt starts from.
+#[derive(Clone, Copy)]
+enum Base<'a> {
+    /// Nothing: a create.
+    Create,
+    /// Nothing: an update or an apply that creates the object.
+    CreateOnUpdate,
+    /// The live object.
+    Update(&'a LiveObject),
+}
+
+/// Creates an object, with a generated name if it has `generateName` and no name.
+///
+/// # Errors
+/// 409 when the name exists; those of the stages.
+pub(super) async fn create(
+    ctx: &WriteContext,
+    mutated: Mutated,
+    options: CommitOptions,
+) -> Result<Value, Status> {
+    let object = &mutated.document;
+    escalation::check(ctx, object, None).await?;
+    let is_generated = object.name().is_empty() && !object.generate_name().is_empty();
+    let attempts = if is_generated { NAME_ATTEMPTS } else { 1 };
+    let mut taken = Status::already_exists(&ctx.group_resource(), object.name());
+    for _ in 0..attempts {
+        let mut named = mutated.clone();
+        if is_generated {
+            let name = metadata::generate_name(ctx, object.generate_name());
+            object_meta::set_meta(&ctx.endpoint.version().schema, &mut named.document, "name", name);
+        }
+        let name = named.document.name().to_owned();
+        match allocate_and_commit(ctx, named, Base::Create, options).await? {
+            CommitOutcome::Done(created) => return Ok(created),
+            CommitOutcome::Unconfirmed(status) => return Err(status),
+            CommitOutcome::Conflict(found) => {
+                let is_terminating = found.is_some_and(|live| live.object.deletion_timestamp().is_some());
+                // An object with both a name and `generateName` gets the message about generated names.
+                taken = metadata::name_taken(ctx, &name, !object.generate_name().is_empty(), is_terminating);
+            }
+        }
+    }
+    Err(taken)
+}
+
+/// Updates the object of the URL, or creates it if the request may do so.
+///
+/// # Errors
+/// 404 when it does not exist; those of the stages.
+pub(super) async fn update(
+    ctx: &WriteContext,
+    info: &dyn UpdatedObjectInfo,
+    options: &WriteOptions,
+) -> Result<Updated, Status> {
+    check_object_name(&ctx.name)?;
+    let commit_options =
+        CommitOptions { dry_run: options.dry_run, may_drop_managed_fields: info.may_drop_managed_fields() };
+    retry(ctx, &ctx.name, |live| async move {
+        let (mutated, base) = match &live {
+            Some(live) => {
+                let document = info.updated(ctx, live, options)?;
+                let mutated = mutating_admission::update(ctx, document, live, options.dry_run).await?;
+                escalation::check(ctx, &mutated.document, Some(live)).await?;
+                let mut mutated = scale::to_object(ctx, mutated, live)?;
+                metadata::check_resource_version(ctx, &mut mutated.document, live)?;
+                (mutated, Base::Update(live))
+            }
+            None if ctx.endpoint.subresource().is_some() => return Err(ctx.not_found()),
+            None => {
+                let object = info.created(ctx, options)?;
+                let mutated = mutating_admission::create(ctx, object, options.dry_run).await?;
+                metadata::check_name_in_url(ctx, &mutated.document)?;
+                escalation::check(ctx, &mutated.document, None).await?;
+                (mutated, Base::CreateOnUpdate)
+            }
+        };
+        let outcome = allocate_and_commit(ctx, mutated, base, commit_options).await?;
+        Ok(outcome.map(|object| Updated { object, is_new: live.is_none() }))
+    })
+    .await
+}
+
+/// Repeats `attempt` with the live object until no other write is faster.
+///
+/// # Errors
+/// Those of `attempt`. If the object came from the watch cache, they are final only if storage has the same revision.
+pub(super) async fn retry<T, F>(
+    ctx: &WriteContext,
+    name: &str,
+    attempt: impl Fn(Option<LiveObject>) -> F,
+) -> Result<T, Status>
+where
+    F: Future<Output = Result<CommitOutcome<T>, Status>>,
+{
+    let mut live = live::get(ctx, name).await?;
+    loop {
+        let version = live.as_ref().map(LiveObject::version);
+        live = match attempt(live).await {
+            Ok(CommitOutcome::Done(done)) => return Ok(done),
+            Ok(CommitOutcome::Unconfirmed(status)) => return Err(status),
+            Ok(CommitOutcome::Conflict(now)) => now,
+            Err(status) => {
+                let Some(version) = version else { return Err(status) };
+                match live::refresh(ctx, name, version).await? {
+                    Refreshed::Current => return Err(status),
+                    Refreshed::Moved(now) => Some(now),
+                    Refreshed::Gone => None,
+                }
+            }
+        };
+    }
+}
+
+/// Allocates what the object needs, validates and commits it, and releases what is not used.
+async fn allocate_and_commit(
+    ctx: &WriteContext,
+    mut mutated: Mutated,
+    base: Base<'_>,
+    options: CommitOptions,
+) -> Result<CommitOutcome<Value>, Status> {
+    let live = if let Base::Update(live) = base { Some(live) } else { None };
+    let allocated = allocator::allocate(ctx, &mut mutated.document, live, options.dry_run);
+    let mut allocation = ctx.stages.run("allocation", allocated).await?;
+    let outcome = match live {
+        Some(live) => commit_update(ctx, mutated, live, &mut allocation, options).await,
+        None => commit_create(ctx, mutated, base, &mut allocation, options).await,
+    };
+    // Before the response: the client may request a released address at once.
+    allocation.settle().await;
+    outcome
+}
+
+async fn commit_create(
+    ctx: &WriteContext,
+    mutated: Mutated,
+    base: Base<'_>,
+    allocation: &mut Allocation,
+    options: CommitOptions,
+) -> Result<CommitOutcome<Value>, Status> {
+    let valid = validate::create(ctx, prepare::create(ctx, mutated)).await?;
+    if matches!(base, Base::CreateOnUpdate) {
+        authorize_create(ctx).await?;
+    }
+    let admitted = validating_admission::create(ctx, valid, options.dry_run).await?;
+    let version = ResourceVersion::parse(admitted.object.resource_version());
+    // Upstream checks it in storage, which a dry run does not reach.
+    if matches!(base, Base::Create) && !options.dry_run && matches!(version, Ok(ResourceVersion::At(_))) {
+        return Err(Status::unclassified("resourceVersion should not be set on objects to be created"));
+    }
+    // Preparation may have set the name.
+    let name = admitted.object.name().to_owned();
+    commit::create(ctx, &name, admitted, allocation, options).await
+}
+
+async fn commit_update(
+    ctx: &WriteContext,
+    mutated: Mutated,
+    live: &LiveObject,
+    allocation: &mut Allocation,
+    options: CommitOptions,
+) -> Result<CommitOutcome<Value>, Status> {
+    let valid = validate::update(ctx, prepare::update(ctx, mutated, live), live).await?;
+    let admitted = validating_admission::update(ctx, valid, live, options.dry_run).await?;
+    if finishes_deletion(ctx, &admitted.object, live) {
+        return finish_deletion(ctx, admitted, live, options).await;
+    }
+    let stored = commit::to_stored(ctx, admitted, Some(live)).await?;
+    if commit::is_unchanged(&stored, live) {
+        return Ok(match live::refresh(ctx, &ctx.name, live.version()).await? {
+            Refreshed::Current => CommitOutcome::Done(live.object.clone()),
+            Refreshed::Moved(now) => CommitOutcome::Conflict(Some(now)),
+            Refreshed::Gone => CommitOutcome::Conflict(None),
+        });
+    }
+    commit::update(ctx, &ctx.name, stored, live, allocation, options).await
+}
+
+/// Whether the update removes the last finalizer of an object that is being deleted.
+fn finishes_deletion(ctx: &WriteContext, object: &Value, live: &LiveObject) -> bool {
+    let old = &live.object;
+    object.finalizers().next().is_none()
+        && old.deletion_timestamp().is_some()
+        && old.deletion_grace_period_seconds().unwrap_or_default() == 0
+        && ctx.endpoint.resource.strategy.may_finish_deletion(object)
+}
+
+async fn finish_deletion(
+    ctx: &WriteContext,
+    admitted: Admitted,
+    live: &LiveObject,
+    options: CommitOptions,
+) -> Result<CommitOutcome<Value>, Status> {
+    let (object, permit) = admitted.into_deletion();
+    if options.dry_run {
+        return Ok(CommitOutcome::Done(object));
+    }
+    Ok(match commit::delete(ctx, &ctx.name, live, permit).await? {
+        CommitOutcome::Conflict(Some(now)) => CommitOutcome::Conflict(Some(now)),
+        CommitOutcome::Unconfirmed(status) => CommitOutcome::Unconfirmed(status),
+        // If another request deleted it, the outcome is the same.
+        CommitOutcome::Done(_) | CommitOutcome::Conflict(None) => CommitOutcome::Done(object),
+    })
+}
+
+/// Creating with an update or an apply needs permission to create, too.
+async fn authorize_create(ctx: &WriteContext) -> Result<(), Status> {
+    let attributes = Attributes { verb: "create", ..Attributes::of_request(&ctx.user, &ctx.info) };
+    ctx.server.authorization.check(&attributes).await
+}

@@ -1,0 +1,382 @@
+//! Commit: one transaction, which succeeds only if the object has not changed since it was read. It also
+//! charges the quotas that count the object.
+//!
+//! An error of a commit means that nothing was stored. Each failure after which the object is or may be
+//! stored is [`CommitOutcome::Unconfirmed`].
+
+use super::allocator::{self, Allocation, Outcome};
+use super::live::{self, LiveObject};
+use super::validating_admission::{AdmissionPermit, Admitted};
+use super::{WriteContext, quota};
+use bytes::Bytes;
+use pintle_admission::{QuotaCharge, QuotaReservation};
+use pintle_config::{storage_status, stored_status};
+use pintle_meta::value::to_json;
+use pintle_meta::{Object, ObjectMut, ResourceVersion, Status, Value};
+use pintle_schema::form;
+use pintle_storage::trace::{STAGE, shorten};
+use pintle_storage::{
+    Compare, Error as StorageError, Op, Result as StorageResult, Revision, Txn, TxnResponse,
+};
+
+/// Options of a commit.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct CommitOptions {
+    /// Store nothing.
+    pub(super) dry_run: bool,
+    /// Store an object that is too large without its managed fields.
+    pub(super) may_drop_managed_fields: bool,
+}
+
+/// Object in its storage version, encoded.
+#[derive(Clone, Debug)]
+pub(super) struct Stored {
+    object: Value,
+    bytes: Bytes,
+    /// The bytes that it replaces.
+    before: Option<Bytes>,
+    charge: Option<QuotaCharge>,
+}
+
+/// Outcome of a commit.
+pub(super) enum CommitOutcome<T> {
+    Done(T),
+    /// Another write was faster. The object as it is now, if it exists.
+    Conflict(Option<LiveObject>),
+    /// The write is or may be stored, but the request fails with this server error. Another attempt could
+    /// apply it twice, or report a conflict with itself.
+    Unconfirmed(Status),
+}
+
+impl<T> CommitOutcome<T> {
+    /// Outcome of a failure after the write was stored. Clients take 4xx to mean that nothing has changed,
+    /// and client-go repeats a request by itself after `Retry-After`, so the response has neither.
+    pub(super) fn failed_after_store(status: Status) -> CommitOutcome<T> {
+        let asks_for_retry = status.details.as_ref().is_some_and(|details| details.retry_after_seconds > 0);
+        if status.code < 500 || asks_for_retry {
+            return CommitOutcome::Unconfirmed(Status::internal(status.message));
+        }
+        CommitOutcome::Unconfirmed(status)
+    }
+
+    pub(super) fn map<U>(self, change: impl FnOnce(T) -> U) -> CommitOutcome<U> {
+        match self {
+            CommitOutcome::Done(done) => CommitOutcome::Done(change(done)),
+            CommitOutcome::Conflict(now) => CommitOutcome::Conflict(now),
+            CommitOutcome::Unconfirmed(status) => CommitOutcome::Unconfirmed(status),
+        }
+    }
+}
+
+/// Stores a new object.
+pub(super) async fn create(
+    ctx: &WriteContext,
+    name: &str,
+    admitted: Admitted,
+    allocation: &mut Allocation,
+    options: CommitOptions,
+) -> Result<CommitOutcome<Value>, Status> {
+    let sent_version = ResourceVersion::parse(admitted.object.resource_version());
+    let stored = to_stored(ctx, admitted, None).await?;
+    if options.dry_run {
+        // Nothing gives it a version, so it keeps the one that it was sent with.
+        let revision = match sent_version {
+            Ok(ResourceVersion::At(revision)) => Revision::new(revision),
+            _ => Revision::ZERO,
+        };
+        return match live::get_stored(ctx, name).await? {
+            Some(live) => Ok(CommitOutcome::Conflict(Some(live))),
+            None => Ok(CommitOutcome::Done(served(ctx, stored.object, revision).await?)),
+        };
+    }
+    put(ctx, None, name, stored, allocation, options).await
+}
+
+/// Replaces the live object.
+pub(super) async fn update(
+    ctx: &WriteContext,
+    name: &str,
+    stored: Stored,
+    live: &LiveObject,
+    allocation: &mut Allocation,
+    options: CommitOptions,
+) -> Result<CommitOutcome<Value>, Status> {
+    if options.dry_run {
+        return Ok(CommitOutcome::Done(served(ctx, stored.object, live.revision).await?));
+    }
+    put(ctx, Some(live.revision), name, stored, allocation, options).await
+}
+
+/// Stores the object if its revision is still `expected`; `None` if it must not exist.
+async fn put(
+    ctx: &WriteContext,
+    expected: Option<Revision>,
+    name: &str,
+    mut stored: Stored,
+    allocation: &mut Allocation,
+    options: CommitOptions,
+) -> Result<CommitOutcome<Value>, Status> {
+    let (key, charge) = (ctx.key(name), stored.charge.take());
+    let mut reservation = match &charge {
+        Some(charge) => Some(charge.reserve().await?),
+        None => None,
+    };
+    loop {
+        let quotas = reservation
+            .as_ref()
+            .map(|reservation| quota::encode(ctx, reservation))
+            .transpose()?
+            .unwrap_or_default();
+        let others = other_keys(ctx, reservation.as_ref(), &quotas);
+        let is_unchanged = Compare::unchanged(key.clone(), expected.unwrap_or(Revision::ZERO));
+        let txn = others.when(is_unchanged);
+
+        let mut result = send(ctx, &txn, &key, &stored, allocation).await;
+        if options.may_drop_managed_fields && matches!(result, Err(StorageError::TooLarge)) {
+            stored.object.remove_meta("managedFields");
+            stored.bytes = stored_bytes(ctx, &stored.object, stored.before.as_ref())?;
+            result = send(ctx, &txn, &key, &stored, allocation).await;
+        }
+        let response = match result {
+            Ok(response) => response,
+            Err(error) => return storage_failure(&error),
+        };
+
+        let revision = response.revision;
+        if response.succeeded {
+            if let Some(reservation) = reservation {
+                reservation.committed(revision, quotas);
+            }
+            settle(ctx, revision).await;
+            // Quotas share the object until here, and the response would have to copy it to edit it.
+            drop(charge);
+            let object = served(ctx, stored.object, revision).await;
+            return Ok(object.map_or_else(CommitOutcome::failed_after_store, CommitOutcome::Done));
+        }
+
+        let now = conflicting_object(ctx, response).await?;
+        if now.as_ref().map(|now| now.revision) != expected {
+            return Ok(CommitOutcome::Conflict(now));
+        }
+        // The object is as expected, so a quota or the CRD has changed. Admission need not run again for
+        // that.
+        let is_recharged = match &mut reservation {
+            Some(reservation) => Box::pin(reservation.recharge(revision)).await?,
+            None => false,
+        };
+        if !is_recharged && !ctx.conditions.is_empty() {
+            return Err(Status::conflict(
+                &ctx.group_resource(),
+                name,
+                "an object that the write depends on has changed",
+            ));
+        }
+        if !is_recharged && ctx.endpoint.resource.is_custom() {
+            wait_for_crd(ctx).await?;
+        }
+    }
+}
+
+/// The part of the transaction that is not about the object itself: the CRD of its resource, and quotas.
+fn other_keys(
+    ctx: &WriteContext,
+    reservation: Option<&QuotaReservation<'_>>,
+    quotas: &[(Value, Bytes)],
+) -> Txn {
+    let conditions =
+        ctx.server.crds.unchanged(&ctx.endpoint.resource).into_iter().chain(ctx.conditions.iter().cloned());
+    let txn = conditions
+        .chain(reservation.into_iter().flat_map(QuotaReservation::conditions))
+        .fold(Txn::new(), Txn::when);
+    let charged = reservation.into_iter().flat_map(QuotaReservation::charged).zip(quotas);
+    charged.map(|((quota, _), (_, bytes))| Op::put(quota.key.clone(), bytes.clone())).fold(txn, Txn::then)
+}
+
+/// Waits until this server knows the latest CRD of the resource. The object was prepared by an older one.
+///
+/// # Errors
+/// 404 if the CRD was deleted, and 503 if the new one makes another object of the request: the client sends
+/// it again.
+async fn wait_for_crd(ctx: &WriteContext) -> Result<(), Status> {
+    let (resource, version) = (&ctx.endpoint.resource, ctx.endpoint.version());
+    if !ctx.server.crds.wait_for(&resource.group, &resource.names.plural).await? {
+        return Err(Status::no_such_path());
+    }
+    let served = ctx.server.served();
+    match served.resource(&resource.group, &version.name, &resource.names.plural) {
+        Some((now, _)) if now.generation == resource.generation => Ok(()),
+        _ => {
+            let text = "the definition of the custom resource has changed; please try again";
+            Err(Status::service_unavailable(text).retry_after(1))
+        }
+    }
+}
+
+/// Sends `txn` with a write of the object.
+async fn send(
+    ctx: &WriteContext,
+    txn: &Txn,
+    key: &Bytes,
+    stored: &Stored,
+    allocation: &mut Allocation,
+) -> StorageResult<TxnResponse> {
+    let span = if stored.before.is_none() { "Create etcd3" } else { "GuaranteedUpdate etcd3" };
+    run(ctx, span, key, allocation, put_bytes(ctx, txn, key, stored.bytes.clone())).await
+}
+
+/// Runs `txn` with a write of this value. If objects of the resource expire, it gets a storage lease.
+async fn put_bytes(ctx: &WriteContext, txn: &Txn, key: &Bytes, value: Bytes) -> StorageResult<TxnResponse> {
+    let (storage, leases) = (&*ctx.server.storage, &ctx.server.shared_leases);
+    let put = |value, lease| {
+        let put = Op::Put { key: key.clone(), value, lease };
+        storage.txn(txn.clone().then(put).otherwise(Op::get(key.clone())))
+    };
+    if !ctx.endpoint.resource.flags.expires {
+        return put(value, None).await;
+    }
+    let lease = leases.get(storage).await?;
+    match (put(value.clone(), lease).await, lease) {
+        // Revoked by an operator, or expired because storage did not respond for so long.
+        (Err(StorageError::LeaseNotFound), Some(lost)) => {
+            leases.forget(lost);
+            put(value, leases.get(storage).await?).await
+        }
+        (outcome, _) => outcome,
+    }
+}
+
+/// Runs a transaction for the object with this key, as a stage with a span. Its outcome decides what
+/// `allocation` releases.
+async fn run(
+    ctx: &WriteContext,
+    name: &'static str,
+    key: &Bytes,
+    allocation: &mut Allocation,
+    request: impl Future<Output = StorageResult<TxnResponse>>,
+) -> StorageResult<TxnResponse> {
+    let span = tracing::info_span!(
+        target: STAGE,
+        "storage",
+        otel.name = name,
+        key = shorten(&String::from_utf8_lossy(key)),
+        group = ctx.endpoint.group_resource().group.as_str(),
+        resource = ctx.endpoint.group_resource().resource.as_str(),
+    );
+
+    // It stays unknown if the request is cancelled while it waits for storage.
+    allocation.record(Outcome::Unknown);
+    let result = ctx.stages.run_in("storage", span, request).await;
+    allocation.record(match &result {
+        Ok(response) if response.succeeded => Outcome::Stored,
+        Err(error) if error.may_have_applied() => Outcome::Unknown,
+        Ok(_) | Err(_) => Outcome::NotStored,
+    });
+    result
+}
+
+/// Outcome of a transaction that has failed with `error`.
+fn storage_failure<T>(error: &StorageError) -> Result<CommitOutcome<T>, Status> {
+    let status = storage_status(error);
+    if error.may_have_applied() { Ok(CommitOutcome::Unconfirmed(status)) } else { Err(status) }
+}
+
+/// Whether storing it would change nothing.
+pub(super) fn is_unchanged(stored: &Stored, live: &LiveObject) -> bool {
+    !live.stale && stored.bytes == live.stored
+}
+
+/// Deletes the live object.
+pub(super) async fn delete(
+    ctx: &WriteContext,
+    name: &str,
+    live: &LiveObject,
+    _permit: AdmissionPermit,
+) -> Result<CommitOutcome<Revision>, Status> {
+    let key = ctx.key(name);
+    let txn = Txn::new()
+        .when(Compare::unchanged(key.clone(), live.revision))
+        .then(Op::delete(key.clone()))
+        .otherwise(Op::get(key.clone()));
+
+    // Nothing is allocated, but an unknown outcome may leak what the object has.
+    let mut allocation = Allocation::of(ctx, &live.object);
+    let response = match run(ctx, "Delete etcd3", &key, &mut allocation, ctx.server.storage.txn(txn)).await {
+        Ok(response) => response,
+        Err(error) => return storage_failure(&error),
+    };
+
+    if response.succeeded {
+        settle(ctx, response.revision).await;
+        allocator::release_deleted(ctx, &live.object).await;
+        return Ok(CommitOutcome::Done(response.revision));
+    }
+    Ok(CommitOutcome::Conflict(conflicting_object(ctx, response).await?))
+}
+
+/// Makes the write visible to later requests of the same client: to admission and authorization, which read the watch
+/// cache.
+async fn settle(ctx: &WriteContext, revision: Revision) {
+    ctx.server.metrics.commits.committed(revision.get());
+    ctx.server.crds.wrote(&ctx.endpoint.resource, revision);
+    ctx.server.admission.wrote(&ctx.endpoint.resource, revision);
+    if !ctx.is_loopback() {
+        ctx.server.rbac.wrote(&ctx.endpoint.resource, revision).await;
+    }
+}
+
+/// The object that made a transaction fail.
+async fn conflicting_object(ctx: &WriteContext, response: TxnResponse) -> Result<Option<LiveObject>, Status> {
+    let range = response.responses.into_iter().find_map(pintle_storage::OpResponse::into_range);
+    let kv = range.and_then(|range| range.kvs.into_iter().next());
+    match kv {
+        Some(kv) => live::from_storage(ctx, &kv).await.map(Some),
+        None => Ok(None),
+    }
+}
+
+/// Converts the object to its storage version and encodes it. `live` is the object that it replaces.
+pub(super) async fn to_stored(
+    ctx: &WriteContext,
+    admitted: Admitted,
+    live: Option<&LiveObject>,
+) -> Result<Stored, Status> {
+    let storage = ctx.storage()?;
+    let (resource, version) = (&ctx.endpoint.resource, ctx.endpoint.version());
+    let (version, object) = ctx.server.conversions.to_storage(resource, version, admitted.object).await?;
+    let object = form::to_stored(resource, storage, version, object);
+    let before = live.map(|live| live.stored.clone());
+    let bytes = stored_bytes(ctx, &object, before.as_ref())?;
+    Ok(Stored { object, bytes, before, charge: admitted.charge })
+}
+
+/// Encodes an object in its storage version, with the unknown fields of the bytes that it replaces.
+pub(super) fn stored_bytes(
+    ctx: &WriteContext,
+    object: &Value,
+    before: Option<&Bytes>,
+) -> Result<Bytes, Status> {
+    let storage = ctx.storage()?;
+    let bytes = form::stored_bytes(storage, object, ctx.server.config.stored_as)
+        .map_err(|error| Status::internal(error.to_string()))?;
+    match before {
+        Some(before) => {
+            form::keep_unknown(storage, before, bytes).map_err(|error| Status::internal(error.to_string()))
+        }
+        None => Ok(bytes),
+    }
+}
+
+async fn served(ctx: &WriteContext, stored: Value, revision: Revision) -> Result<Value, Status> {
+    let (resource, version) = (&ctx.endpoint.resource, ctx.endpoint.version());
+    let Some(storage) = resource.storage.as_ref() else { return Ok(stored) };
+    if resource.strategy.conversion_webhook().is_none() {
+        return Ok(form::serve(resource, storage, version, stored, revision.get()));
+    }
+    let bytes = Bytes::from(to_json(&stored));
+    let readable = ctx.server.conversions.stored(resource, version, bytes).await?;
+    form::from_stored(resource, storage, version, &readable, revision.get())
+        .map_err(|error| stored_status(&error))
+}
+
+#[cfg(test)]
+mod tests;

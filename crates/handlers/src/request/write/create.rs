@@ -1,0 +1,23 @@
+//! POST: creates an object.
+
+use super::commit::CommitOptions;
+use super::options::{OptionsKind, WriteOptions};
+use super::{WriteContext, attempt, decode, field_manager, metadata, mutating_admission};
+use pintle_meta::Status;
+use pintle_schema::object_meta;
+use pintle_transport::{Incoming, Response};
+
+pub(super) async fn create(ctx: WriteContext, body: Incoming) -> Result<Response, Status> {
+    let format = decode::body_format(&ctx.head.headers)?;
+    let body = ctx.read_body(body).await?;
+    let options = WriteOptions::read(&ctx.query, OptionsKind::Create)?;
+    let mut object = decode::object(&ctx.endpoint, format, &body, options.field_validation, &ctx.warnings)?;
+    ctx.record(|audit| audit.record_object(&object));
+    object_meta::wipe_system(&mut object);
+    metadata::set_namespace(&ctx, &mut object)?;
+    metadata::dedup_owner_references(&ctx, &mut object, "");
+    field_manager::track_create(&ctx, &mut object);
+    let mutated = mutating_admission::create(&ctx, object, options.dry_run).await?;
+    let commit_options = CommitOptions { dry_run: options.dry_run, may_drop_managed_fields: true };
+    ctx.respond(201, attempt::create(&ctx, mutated, commit_options).await?)
+}

@@ -1,0 +1,330 @@
+//! Decoding of request bodies to objects in canonical form. The kind must be that of the endpoint.
+
+use super::options::FieldValidation;
+use crate::request::receive::content_type;
+use http::HeaderMap;
+use pintle_meta::{GroupVersion, GroupVersionKind, Object, Status, Value};
+use pintle_resources::{ResourceEndpoint, Warnings};
+use pintle_schema::decode::{self, DecodeError, Decoded, TypeMeta};
+use pintle_schema::protobuf::Envelope;
+use pintle_schema::resource::View;
+use pintle_schema::{Struct, form, yaml};
+
+/// Media types of request bodies, in kube-apiserver's order.
+const BODY_TYPES: [&str; 3] = ["application/json", "application/yaml", "application/vnd.kubernetes.protobuf"];
+
+/// Encoding of a request body.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum BodyFormat {
+    Json,
+    Yaml,
+    Protobuf,
+}
+
+/// Encoding that `Content-Type` names.
+///
+/// # Errors
+/// 415 for an unsupported one.
+pub(super) fn body_format(headers: &HeaderMap) -> Result<BodyFormat, Status> {
+    match content_type(headers).as_deref() {
+        Some("" | "application/json") => Ok(BodyFormat::Json),
+        Some("application/yaml") => Ok(BodyFormat::Yaml),
+        Some("application/vnd.kubernetes.protobuf") => Ok(BodyFormat::Protobuf),
+        _ => Err(Status::unsupported_media_type(&BODY_TYPES)),
+    }
+}
+
+/// Kind that an endpoint accepts.
+pub(super) struct Expected<'a> {
+    pub(super) kind: &'a GroupVersionKind,
+    pub(super) schema: &'a Struct,
+    /// Another version with the same fields, which is accepted as this one.
+    pub(super) also: Option<GroupVersionKind>,
+}
+
+impl Expected<'_> {
+    fn is(&self, found: &GroupVersionKind) -> bool {
+        found == self.kind || Some(found) == self.also.as_ref()
+    }
+}
+
+/// Reads the body of a create or update of `endpoint`, with defaults set.
+///
+/// # Errors
+/// 400 with kube-apiserver's message.
+pub(super) fn object(
+    endpoint: &ResourceEndpoint,
+    format: BodyFormat,
+    body: &[u8],
+    validation: FieldValidation,
+    warnings: &Warnings,
+) -> Result<Value, Status> {
+    let expected =
+        Expected { kind: endpoint.document_kind(), schema: endpoint.document_schema(), also: None };
+    let document = document(&expected, format, body, validation, warnings)?;
+    if let Some(why) = conversion_error(endpoint, &document) {
+        return Err(cannot_handle(endpoint.document_kind(), &expected, &why));
+    }
+    Ok(defaulted(endpoint, document))
+}
+
+/// Why kube-apiserver can't convert a document of `endpoint` to its internal version; views have no
+/// conversion that fails.
+pub(super) fn conversion_error(endpoint: &ResourceEndpoint, document: &Value) -> Option<String> {
+    if *endpoint.view() == View::Whole { endpoint.resource.strategy.conversion_error(document) } else { None }
+}
+
+/// Sets the defaults of a document of `endpoint`. Views have none.
+pub(super) fn defaulted(endpoint: &ResourceEndpoint, mut document: Value) -> Value {
+    if *endpoint.view() == View::Whole {
+        form::default(&endpoint.resource, endpoint.version(), &mut document);
+    }
+    document
+}
+
+/// Reads a body of the expected kind.
+///
+/// # Errors
+/// 400 with kube-apiserver's message.
+pub(super) fn document(
+    expected: &Expected<'_>,
+    format: BodyFormat,
+    body: &[u8],
+    validation: FieldValidation,
+    warnings: &Warnings,
+) -> Result<Value, Status> {
+    let (decoded, mut strict) = match format {
+        // Unknown fields of a protobuf message come from newer clients. They are ignored.
+        BodyFormat::Protobuf => return message(expected, body),
+        BodyFormat::Json => (decode::json(body, expected.schema), Vec::new()),
+        BodyFormat::Yaml => {
+            let parsed =
+                yaml::parse(body).map_err(|error| unrecognized(expected, &error.to_string(), body))?;
+            (decode::value(parsed.value, expected.schema), parsed.duplicates)
+        }
+    };
+    let Decoded { value, strict: found } = check_kind(expected, format, body, decoded)?;
+    if format == BodyFormat::Yaml && !strict.is_empty() && validation == FieldValidation::Strict {
+        strict = vec![format!("yaml: unmarshal errors:\n  {}", strict.join("\n  "))];
+    }
+    strict.extend(found);
+    match validation {
+        FieldValidation::Ignore => {}
+        FieldValidation::Warn => strict.into_iter().for_each(|text| warnings.add(text)),
+        FieldValidation::Strict if strict.is_empty() => {}
+        FieldValidation::Strict => {
+            let text = format!("strict decoding error: {}", strict.join(", "));
+            return Err(cannot_handle(&kind_of(&value, expected), expected, &text));
+        }
+    }
+    // A custom object keeps its kind, which validation compares.
+    Ok(if expected.schema.is_open() { value } else { with_expected_type(value, expected) })
+}
+
+/// Reads a protobuf body of the expected kind.
+fn message(expected: &Expected<'_>, body: &[u8]) -> Result<Value, Status> {
+    let envelope = Envelope::read(body).map_err(|error| unrecognized(expected, &error.to_string(), body))?;
+    let kind = if envelope.kind.is_empty() { expected.kind.kind.clone() } else { envelope.kind.clone() };
+    let group_version = match envelope.api_version.as_str() {
+        "" => expected.kind.group_version(),
+        text => GroupVersion::parse(text).map_err(|error| unrecognized(expected, &error, body))?,
+    };
+    let found = group_version.with_kind(kind);
+    if !expected.is(&found) {
+        return Err(wrong_kind(&found, expected));
+    }
+    let document = envelope.document(expected.schema);
+    let document = document.map_err(|error| cannot_handle(&found, expected, &error.to_string()))?;
+    Ok(with_expected_type(document, expected))
+}
+
+/// Checks that the document has the endpoint's kind and version. They are the default for missing ones.
+fn check_kind(
+    expected: &Expected<'_>,
+    format: BodyFormat,
+    body: &[u8],
+    decoded: Result<Decoded, DecodeError>,
+) -> Result<Decoded, Status> {
+    let decoded = match decoded {
+        Ok(decoded) if has_expected_type(&decoded.value, expected) => return Ok(decoded),
+        decoded => decoded,
+    };
+    let type_meta = match format {
+        // For protobuf, `message` checks the kind in the envelope.
+        BodyFormat::Json | BodyFormat::Protobuf => decode::type_meta(body),
+        BodyFormat::Yaml => yaml::parse(body)
+            .map_err(|error| DecodeError::Syntax(error.to_string()))
+            .and_then(|parsed| decode::type_meta_of(&parsed.value)),
+    };
+    let type_meta = type_meta.map_err(|error| {
+        let text = format!("couldn't get version/kind; json parse error: {error}");
+        unrecognized(expected, &text, body)
+    })?;
+    if expected.schema.is_open() {
+        return check_custom(expected, body, type_meta, decoded);
+    }
+    let kind = if type_meta.kind.is_empty() { expected.kind.kind.clone() } else { type_meta.kind };
+    let group_version = match type_meta.api_version.as_str() {
+        "" => expected.kind.group_version(),
+        text => GroupVersion::parse(text).map_err(|error| unrecognized(expected, &error, body))?,
+    };
+    let found = group_version.with_kind(kind);
+    if !expected.is(&found) {
+        return Err(wrong_kind(&found, expected));
+    }
+    decoded.map_err(|error| cannot_handle(&found, expected, &error.to_string()))
+}
+
+/// Checks the type of a custom object: it must have a kind, and the endpoint's version.
+fn check_custom(
+    expected: &Expected<'_>,
+    body: &[u8],
+    type_meta: TypeMeta,
+    decoded: Result<Decoded, DecodeError>,
+) -> Result<Decoded, Status> {
+    if type_meta.kind.is_empty() {
+        let text = format!("Object 'Kind' is missing in '{}'", String::from_utf8_lossy(body));
+        return Err(unrecognized(expected, &text, body));
+    }
+    let group_version =
+        GroupVersion::parse(&type_meta.api_version).map_err(|error| unrecognized(expected, &error, body))?;
+    let found = group_version.with_kind(type_meta.kind);
+    let decoded = decoded.map_err(|error| cannot_handle(&found, expected, &error.to_string()))?;
+    if group_version == expected.kind.group_version() {
+        Ok(decoded)
+    } else {
+        Err(wrong_version(&found, expected))
+    }
+}
+
+fn wrong_version(found: &GroupVersionKind, expected: &Expected<'_>) -> Status {
+    Status::bad_request(format!(
+        "the API version in the data ({}) does not match the expected API version ({})",
+        found.group_version(),
+        expected.kind.group_version()
+    ))
+}
+
+fn has_expected_type(document: &Value, expected: &Expected<'_>) -> bool {
+    let want = expected.kind;
+    document.kind() == want.kind.as_str()
+        && GroupVersion::parse(document.api_version()) == Ok(want.group_version())
+}
+
+/// Error for a document with another kind or version than the endpoint's.
+fn wrong_kind(found: &GroupVersionKind, expected: &Expected<'_>) -> Status {
+    if found.kind == expected.kind.kind && pintle_catalog::catalog().understands(found) {
+        return wrong_version(found, expected);
+    }
+    let group = &expected.kind.group;
+    let package = if group.is_empty() { "core" } else { first_label(group) };
+    cannot_handle(found, expected, &no_conversion(found, expected.kind, package))
+}
+
+/// Error message for a failed conversion from the kind `found` to `wanted` in the Go package `package`.
+pub(super) fn no_conversion(found: &GroupVersionKind, wanted: &GroupVersionKind, package: &str) -> String {
+    if pintle_catalog::catalog().understands(found) {
+        let (from, version, to) = (&found.kind, &found.version, &wanted.kind);
+        return format!("converting ({version}.{from}) to ({package}.{to}): unknown conversion");
+    }
+    let (kind, group_version) = (&found.kind, found.group_version());
+    let scheme = "pkg/api/legacyscheme/scheme.go:30";
+    format!("no kind \"{kind}\" is registered for version \"{group_version}\" in scheme \"{scheme}\"")
+}
+
+fn first_label(group: &str) -> &str {
+    group.split('.').next().unwrap_or_default()
+}
+
+fn cannot_handle(found: &GroupVersionKind, expected: &Expected<'_>, text: &str) -> Status {
+    let (kind, version, want) = (&found.kind, &found.version, &expected.kind.kind);
+    Status::bad_request(format!("{kind} in version \"{version}\" cannot be handled as a {want}: {text}"))
+}
+
+fn unrecognized(expected: &Expected<'_>, text: &str, body: &[u8]) -> Status {
+    let summary = summary(body);
+    let want = &expected.kind.kind;
+    Status::bad_request(format!(
+        "the object provided is unrecognized (must be of type {want}): {text} ({summary})"
+    ))
+}
+
+/// Start of a body for an error message: as text if it begins like JSON, else in hexadecimal.
+fn summary(body: &[u8]) -> String {
+    const SHOWN: usize = 30;
+    match body.first() {
+        None => "<empty>".to_owned(),
+        Some(b'{') if body.len() > SHOWN => format!("{} ...", String::from_utf8_lossy(&body[..SHOWN])),
+        Some(b'{') => String::from_utf8_lossy(body).into_owned(),
+        Some(_) => {
+            let hex: String = body.iter().take(SHOWN).map(|byte| format!("{byte:02x}")).collect();
+            if body.len() > SHOWN { format!("{hex} ...") } else { hex }
+        }
+    }
+}
+
+fn kind_of(value: &Value, expected: &Expected<'_>) -> GroupVersionKind {
+    value.group_version_kind().filter(|gvk| !gvk.kind.is_empty()).unwrap_or_else(|| expected.kind.clone())
+}
+
+fn with_expected_type(mut value: Value, expected: &Expected<'_>) -> Value {
+    if let Value::Map(map) = &mut value {
+        decode::set_field(expected.schema, map, "kind", Value::String(expected.kind.kind.clone()));
+        let group_version = expected.kind.group_version().to_string();
+        decode::set_field(expected.schema, map, "apiVersion", Value::from(group_version));
+    }
+    value
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pintle_schema::protobuf::seal;
+    use pintle_schema::protobuf::wire::ReverseWriter;
+
+    fn read(body: &[u8]) -> Result<Value, String> {
+        let kind = GroupVersionKind::new("", "v1", "ConfigMap");
+        let schema = pintle_catalog::catalog().kind(&kind).unwrap();
+        let expected = Expected { kind: &kind, schema, also: None };
+        let (strict, warnings) = (FieldValidation::Strict, Warnings::default());
+        let read = document(&expected, BodyFormat::Protobuf, body, strict, &warnings);
+        read.map_err(|status| status.message)
+    }
+
+    fn sealed(api_version: &str, kind: &str) -> bytes::Bytes {
+        let sealed = seal(api_version, kind, ReverseWriter::default(), |out| {
+            out.text(99, b"from a newer client");
+            out.message(1, |out| out.text(1, b"one"));
+        });
+        sealed.unwrap()
+    }
+
+    #[test]
+    fn protobuf_body_without_kind_has_the_expected_one() {
+        for body in [sealed("v1", "ConfigMap"), sealed("", "")] {
+            let object = read(&body).unwrap();
+            assert_eq!((object.name(), object.kind(), object.api_version()), ("one", "ConfigMap", "v1"));
+        }
+        let text = "Secret in version \"v1\" cannot be handled as a ConfigMap: converting (v1.Secret) to \
+                     (core.ConfigMap): unknown conversion";
+        assert_eq!(read(&sealed("v1", "Secret")).unwrap_err(), text);
+    }
+
+    #[test]
+    fn invalid_protobuf_returns_the_error_of_kube_apiserver() {
+        let prefix = "the object provided is unrecognized (must be of type ConfigMap): ";
+        for (body, text) in [
+            (&b""[..], "empty data (<empty>)"),
+            (b"k8s\0", "empty body (6b387300)"),
+            (
+                b"hello",
+                "provided data does not appear to be a protobuf message, expected prefix [107 56 115 0] (68656c6c6f)",
+            ),
+        ] {
+            assert_eq!(read(body).unwrap_err(), format!("{prefix}{text}"));
+        }
+        let cut_off = seal("v1", "ConfigMap", ReverseWriter::default(), |out| out.bytes(&[0x0a, 0x05]));
+        let text = "ConfigMap in version \"v1\" cannot be handled as a ConfigMap: unexpected EOF";
+        assert_eq!(read(&cut_off.unwrap()).unwrap_err(), text);
+    }
+}

@@ -1,0 +1,175 @@
+//! Options of a delete: from the body, or from the query if the body is empty.
+
+use crate::request::write::WriteContext;
+use crate::request::write::decode::{BodyFormat, body_format};
+use crate::request::write::metadata::Preconditions;
+use crate::request::write::options::{document, dry_run_error, dry_run_member};
+use pintle_admission::{Attributes, OperationOptions};
+use pintle_meta::{FieldError, GroupVersion, Map, ObjectMut, Status, Value};
+use pintle_schema::decode::{self, TypeMeta};
+use pintle_schema::protobuf::Envelope;
+use pintle_schema::yaml;
+
+/// Options of a delete. Upstream: metav1.DeleteOptions
+#[derive(Clone, Debug, Default)]
+pub(in crate::request::write) struct DeleteOptions {
+    pub(in crate::request::write) dry_run: bool,
+    pub(in crate::request::write) grace_period_seconds: Option<i64>,
+    pub(in crate::request::write) preconditions: Preconditions,
+    pub(in crate::request::write) orphan_dependents: Option<bool>,
+    pub(in crate::request::write) propagation: Option<Propagation>,
+}
+
+/// What happens to dependents. Upstream: metav1.DeletionPropagation
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::request::write) enum Propagation {
+    Orphan,
+    Background,
+    Foreground,
+}
+
+impl OperationOptions for DeleteOptions {
+    fn document(&self, attributes: &Attributes<'_>) -> Value {
+        let Preconditions { uid, resource_version } = &self.preconditions;
+        let preconditions = [("uid", uid), ("resourceVersion", resource_version)].into_iter();
+        let preconditions: Map =
+            preconditions.filter_map(|(name, value)| Some((name.into(), value.as_deref()?.into()))).collect();
+        let members = [
+            ("gracePeriodSeconds", self.grace_period_seconds.map(Value::from)),
+            ("preconditions", (!preconditions.is_empty()).then(|| preconditions.into())),
+            ("orphanDependents", self.orphan_dependents.map(Value::from)),
+            ("propagationPolicy", self.propagation.map(|policy| format!("{policy:?}").into())),
+            dry_run_member(attributes),
+        ];
+        document("DeleteOptions", members)
+    }
+}
+
+fn options_from_query(ctx: &WriteContext) -> Result<Value, Status> {
+    let mut document = Value::map();
+    let Some(map) = document.as_map_mut() else { return Ok(document) };
+    if let Some(seconds) = ctx.query.integer("gracePeriodSeconds").map_err(Status::bad_request)? {
+        map.insert("gracePeriodSeconds", seconds);
+    }
+    if let Some(orphan) = ctx.query.flag_if_given("orphanDependents") {
+        map.insert("orphanDependents", orphan);
+    }
+    if let Some(policy) = ctx.query.first("propagationPolicy") {
+        map.insert("propagationPolicy", policy);
+    }
+    let mut preconditions = Map::new();
+    for key in ["uid", "resourceVersion"] {
+        if let Some(wanted) = ctx.query.first(key).filter(|wanted| !wanted.is_empty()) {
+            preconditions.insert(key, wanted);
+        }
+    }
+    map.insert("preconditions", preconditions);
+    map.insert("dryRun", ctx.query.all("dryRun").map(Value::from).collect::<Value>());
+    Ok(document)
+}
+
+fn options_from_body(ctx: &WriteContext, body: &[u8]) -> Result<Value, Status> {
+    const SCHEME: &str = "k8s.io/apimachinery/pkg/apis/meta/internalversion/scheme/register.go:27";
+    let schema = pintle_catalog::catalog()
+        .definition("io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions")
+        .ok_or_else(|| Status::internal("the catalog lacks DeleteOptions"))?;
+    let parsed = match body_format(&ctx.head.headers)? {
+        BodyFormat::Protobuf => {
+            let envelope = Envelope::read(body).map_err(|error| Status::bad_request(error.to_string()))?;
+            let type_meta =
+                TypeMeta { api_version: envelope.api_version.clone(), kind: envelope.kind.clone() };
+            let document =
+                envelope.document(schema).map_err(|error| Status::bad_request(error.to_string()))?;
+            (document, type_meta)
+        }
+        BodyFormat::Json => {
+            let type_meta = decode::type_meta(body).map_err(|error| {
+                Status::bad_request(format!("couldn't get version/kind; json parse error: {error}"))
+            })?;
+            let document =
+                pintle_meta::value::parse(body).map_err(|error| Status::bad_request(error.to_string()))?;
+            (document, type_meta)
+        }
+        BodyFormat::Yaml => {
+            let parsed = yaml::parse(body).map_err(|error| Status::bad_request(error.to_string()))?;
+            let type_meta = decode::type_meta_of(&parsed.value)
+                .map_err(|error| Status::bad_request(error.to_string()))?;
+            (parsed.value, type_meta)
+        }
+    };
+    let (document, TypeMeta { api_version, kind }) = parsed;
+    let version = GroupVersion::parse(&api_version).map_err(Status::bad_request)?;
+    if !kind.is_empty() && kind != "DeleteOptions" {
+        let text =
+            format!("no kind \"{kind}\" is registered for version \"{version}\" in scheme \"{SCHEME}\"");
+        return Err(Status::bad_request(text));
+    }
+    let decoded = decode::value(document, schema).map_err(|error| Status::bad_request(error.to_string()))?;
+    ctx.record(|audit| audit.record_document(&with_internal_version(&decoded.value)));
+    Ok(decoded.value)
+}
+
+/// The options as kube-apiserver's audit events contain them.
+fn with_internal_version(options: &Value) -> Value {
+    let mut options = options.clone();
+    options
+        .set_group_version_kind(&GroupVersion::new("meta.k8s.io", "__internal").with_kind("DeleteOptions"));
+    options
+}
+
+impl DeleteOptions {
+    /// Reads the options of a delete.
+    ///
+    /// # Errors
+    /// 400 for options that can't be decoded, 422 for invalid ones.
+    pub(super) fn read(ctx: &WriteContext, body: &[u8]) -> Result<DeleteOptions, Status> {
+        let document = if body.is_empty() { options_from_query(ctx)? } else { options_from_body(ctx, body)? };
+        let (options, problem) = DeleteOptions::of(&document);
+        problem.map_or(Ok(options), Err)
+    }
+
+    /// Options in a document, and the error if they are invalid.
+    pub(in crate::request::write) fn of(document: &Value) -> (DeleteOptions, Option<Status>) {
+        let policy = document.get("propagationPolicy").and_then(Value::as_str);
+        let orphan = document.get("orphanDependents").and_then(Value::as_bool);
+        let dry_run: Vec<&str> = document
+            .get("dryRun")
+            .and_then(Value::as_list)
+            .into_iter()
+            .flatten()
+            .filter_map(Value::as_str)
+            .collect();
+        let mut errors = Vec::new();
+        if let (Some(policy), Some(_)) = (policy, orphan) {
+            let detail = "orphanDependents and deletionPropagation cannot be both set";
+            errors.push(FieldError::invalid("propagationPolicy", &Value::from(policy), detail));
+        }
+        let propagation = match policy {
+            None => None,
+            Some("Orphan") => Some(Propagation::Orphan),
+            Some("Background") => Some(Propagation::Background),
+            Some("Foreground") => Some(Propagation::Foreground),
+            Some(other) => {
+                let allowed = ["Foreground", "Background", "Orphan", "nil"];
+                errors.push(FieldError::not_supported("propagationPolicy", &Value::from(other), &allowed));
+                None
+            }
+        };
+        errors.extend(dry_run_error(&dry_run));
+        let problem =
+            (!errors.is_empty()).then(|| Status::invalid("meta.k8s.io", "DeleteOptions", "", &errors));
+        let precondition =
+            |key: &str| document.at(&["preconditions", key]).and_then(Value::as_str).map(str::to_owned);
+        let options = DeleteOptions {
+            dry_run: !dry_run.is_empty(),
+            grace_period_seconds: document.get("gracePeriodSeconds").and_then(Value::as_int),
+            preconditions: Preconditions {
+                uid: precondition("uid"),
+                resource_version: precondition("resourceVersion"),
+            },
+            orphan_dependents: orphan,
+            propagation,
+        };
+        (options, problem)
+    }
+}

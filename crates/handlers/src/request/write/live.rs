@@ -1,0 +1,117 @@
+//! The live object: from the watch cache first, from storage if the cache does not have it.
+//!
+//! An error that was computed from a cached object is not final: the caller compares with storage ([`refresh`]), and
+//! starts again if the object has changed.
+
+use super::WriteContext;
+use bytes::Bytes;
+use pintle_config::{cache_status, storage_status, undecodable_status};
+use pintle_meta::{Status, Value};
+use pintle_schema::form;
+use pintle_storage::{KeyRange, KeyValue, RangeRequest, Revision};
+use pintle_watchcache::Freshness;
+
+/// A stored object, in the requested version.
+#[derive(Clone, Debug)]
+pub(super) struct LiveObject {
+    /// The stored bytes.
+    pub(super) stored: Bytes,
+    /// The object, with its resourceVersion.
+    pub(super) object: Value,
+    /// Revision of its last write.
+    pub(super) revision: Revision,
+    /// Its bytes must be written again even if nothing changes, for example for a new encryption key.
+    pub(super) stale: bool,
+    /// It comes from the watch cache, which may be behind.
+    pub(super) cached: bool,
+}
+
+/// Version of a live object, to compare with storage.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct LiveVersion {
+    revision: Revision,
+    cached: bool,
+}
+
+impl LiveObject {
+    pub(super) fn version(&self) -> LiveVersion {
+        LiveVersion { revision: self.revision, cached: self.cached }
+    }
+}
+
+/// The object of this name from the watch cache, or from storage if the cache does not have it.
+pub(super) async fn get(ctx: &WriteContext, name: &str) -> Result<Option<LiveObject>, Status> {
+    match get_cached(ctx, name).await? {
+        Some(live) => Ok(Some(live)),
+        None => get_stored(ctx, name).await,
+    }
+}
+
+/// The object of this name from the watch cache.
+pub(super) async fn get_cached(ctx: &WriteContext, name: &str) -> Result<Option<LiveObject>, Status> {
+    let found = ctx.view().get(&ctx.key(name), Freshness::Any).await.map_err(cache_status)?;
+    let Some(entry) = found.entry else { return Ok(None) };
+    let stored = entry.value().map_err(Status::internal)?.clone();
+    ctx.workload.expect(stored.len()).await;
+    let (revision, stale) = (entry.mod_revision(), entry.is_stale());
+    let entry = ctx.server.conversions.entry(&ctx.endpoint.resource, ctx.endpoint.version(), entry).await?;
+    let object = read_object(ctx, entry.key(), entry.value().map_err(Status::internal)?, revision)?;
+    Ok(Some(LiveObject { stored, object, revision, stale, cached: true }))
+}
+
+/// The object of this name from storage.
+pub(super) async fn get_stored(ctx: &WriteContext, name: &str) -> Result<Option<LiveObject>, Status> {
+    let Some(kv) = read(ctx, name).await? else { return Ok(None) };
+    ctx.workload.expect(kv.bytes().map_err(Status::internal)?.len()).await;
+    from_storage(ctx, &kv).await.map(Some)
+}
+
+async fn read(ctx: &WriteContext, name: &str) -> Result<Option<KeyValue>, Status> {
+    let request = RangeRequest::new(KeyRange::key(ctx.key(name)));
+    let response = ctx.stages.run("storage", ctx.server.storage.range(request)).await;
+    let response = response.map_err(|error| storage_status(&error))?;
+    Ok(response.kvs.into_iter().next())
+}
+
+/// Decodes a value of storage.
+pub(super) async fn from_storage(ctx: &WriteContext, kv: &KeyValue) -> Result<LiveObject, Status> {
+    let stored = kv.bytes().map_err(Status::internal)?.clone();
+    let (resource, version) = (&ctx.endpoint.resource, ctx.endpoint.version());
+    let readable = ctx.server.conversions.stored(resource, version, stored.clone()).await?;
+    let (revision, stale) = (kv.mod_revision, kv.stale);
+    let object = read_object(ctx, &kv.key, &readable, revision)?;
+    Ok(LiveObject { stored, object, revision, stale, cached: false })
+}
+
+/// Reads the object from storage, and compares it with `version`.
+pub(super) async fn refresh(
+    ctx: &WriteContext,
+    name: &str,
+    version: LiveVersion,
+) -> Result<Refreshed, Status> {
+    if !version.cached {
+        return Ok(Refreshed::Current);
+    }
+    Ok(match read(ctx, name).await? {
+        Some(now) if now.mod_revision == version.revision => Refreshed::Current,
+        Some(now) => Refreshed::Moved(from_storage(ctx, &now).await?),
+        None => Refreshed::Gone,
+    })
+}
+
+fn read_object(ctx: &WriteContext, key: &[u8], bytes: &[u8], revision: Revision) -> Result<Value, Status> {
+    let storage = ctx.storage()?;
+    let (resource, version) = (&ctx.endpoint.resource, ctx.endpoint.version());
+    form::from_stored(resource, storage, version, bytes, revision.get())
+        .map_err(|error| undecodable_status(key, &error))
+}
+
+/// Outcome of [`refresh`].
+pub(super) enum Refreshed {
+    /// Unchanged.
+    Current,
+    /// Changed.
+    Moved(LiveObject),
+    /// Deleted.
+    Gone,
+}

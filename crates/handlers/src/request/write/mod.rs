@@ -1,0 +1,259 @@
+//! Writes: create, update, patch, apply, delete, and actions on pods. Each stage takes what the one before it made, so
+//! that none can be left out; [`attempt`] has their order.
+//!
+//! ```text
+//! handlers   create update patch apply delete/ actions/ reviews/
+//! attempt    repeats the stages after a conflict
+//! stages     decode metadata field_manager mutating_admission escalation allocator/ prepare validate validating_admission commit
+//! ```
+
+mod actions;
+pub(crate) mod allocator;
+mod apply;
+mod attempt;
+mod commit;
+pub(crate) mod controller;
+mod create;
+mod decode;
+mod delete;
+mod escalation;
+mod field_manager;
+mod live;
+pub(crate) mod loopback;
+mod metadata;
+mod mutating_admission;
+mod options;
+mod patch;
+mod prepare;
+mod quota;
+mod reviews;
+mod scale;
+#[cfg(test)]
+mod tests;
+mod update;
+mod validate;
+mod validating_admission;
+mod workload;
+
+pub(crate) use actions::{Action, act};
+pub(crate) use reviews::{Review, review};
+
+use super::receive;
+use super::respond::{self, Negotiated, ResponseEncoder};
+use crate::server::Server;
+use bytes::Bytes;
+use pintle_admission::{AdmissionRequest, Attributes, Operation};
+use pintle_auth::Authorized;
+use pintle_config::User;
+use pintle_meta::{GroupResource, Object, Status, Str, Value, names};
+use pintle_resources::{
+    AuditAnnotations, AuditContext, Query, RequestInfo, ResourceEndpoint, Stages, Warnings,
+};
+use pintle_schema::resource::{NameRule, Storage, Verb};
+use pintle_schema::validation::object_meta::NameCheck;
+use pintle_schema::validation::{UserInfo, ValidationContext};
+use pintle_transport::{Incoming, Response};
+use pintle_watchcache::ResourceView;
+use std::sync::Arc;
+use tokio::time::Instant;
+use workload::Workload;
+
+/// Context of one write, for all stages.
+#[derive(Clone)]
+struct WriteContext {
+    server: Arc<Server>,
+    endpoint: ResourceEndpoint,
+    /// `None` if the resource is not stored.
+    view: Option<ResourceView>,
+    query: Query,
+    head: Arc<http::request::Parts>,
+    deadline: Option<Instant>,
+    namespace: Str,
+    /// The name in the URL; "" for creates.
+    name: Str,
+    user: User,
+    origin: Origin,
+    /// Further conditions of the transaction. If one fails, the write ends with 409.
+    conditions: Vec<pintle_storage::Compare>,
+    info: RequestInfo,
+    negotiated: Negotiated,
+    warnings: Arc<Warnings>,
+    annotations: Arc<AuditAnnotations>,
+    /// `None` if the request is not audited.
+    audit: Option<Arc<AuditContext>>,
+    /// Shared with the future that polls the write.
+    workload: Arc<Workload>,
+    /// Times of the stages.
+    stages: Arc<Stages>,
+}
+
+/// Origin of a write. It does not follow from the user name, because a client may have any name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Origin {
+    Client,
+    /// A write of this server that policies and webhooks don't see: see [`loopback::without_webhooks`].
+    Loopback,
+    /// Any other write of this server. Policies and webhooks see it, like one of a controller manager.
+    Controller,
+}
+
+/// Handles a create, update, patch or delete.
+///
+/// # Errors
+/// Those of the stages, with kube-apiserver's messages.
+pub(crate) async fn write(
+    server: Arc<Server>,
+    request: Authorized,
+    endpoint: ResourceEndpoint,
+    verb: Verb,
+    warnings: Arc<Warnings>,
+) -> Result<Response, Status> {
+    let (ctx, body) = begin(server, request, endpoint, warnings)?;
+    let workload = ctx.workload.clone();
+    // Boxed, so that other requests don't reserve memory for these large futures.
+    match verb {
+        Verb::Create => workload.run(Box::pin(create::create(ctx, body))).await,
+        Verb::Update => workload.run(Box::pin(update::update(ctx, body))).await,
+        Verb::Patch => workload.run(Box::pin(patch::patch(ctx, body))).await,
+        Verb::Delete => workload.run(Box::pin(delete::delete(ctx, body))).await,
+        _ => workload.run(Box::pin(delete::delete_collection(ctx, body))).await,
+    }
+}
+
+/// Creates the context of a write. Returns it with the unread body.
+fn begin(
+    server: Arc<Server>,
+    request: Authorized,
+    endpoint: ResourceEndpoint,
+    warnings: Arc<Warnings>,
+) -> Result<(WriteContext, Incoming), Status> {
+    let received = request.received;
+    let negotiated = respond::negotiate(&received.head, false, endpoint.encodings())?;
+    let ctx = WriteContext {
+        view: endpoint.storage_prefix().map(|prefix| server.cache.resource(prefix)),
+        namespace: if endpoint.is_namespaced() { received.info.namespace.clone() } else { Str::new() },
+        name: received.info.name.clone(),
+        user: request.user,
+        origin: Origin::Client,
+        conditions: Vec::new(),
+        info: received.info,
+        server,
+        endpoint,
+        query: received.query,
+        head: received.head,
+        deadline: received.deadline,
+        negotiated,
+        warnings,
+        audit: received.audit,
+        annotations: received.annotations,
+        workload: Arc::default(),
+        stages: received.stages,
+    };
+    Ok((ctx, received.body))
+}
+
+impl WriteContext {
+    async fn read_body(&self, body: Incoming) -> Result<Bytes, Status> {
+        let body = self.stages.run("read body", receive::read_body(body, self.deadline)).await?;
+        self.workload.expect(body.len()).await;
+        Ok(body)
+    }
+
+    /// Records data for the audit events of the request.
+    fn record(&self, record: impl FnOnce(&AuditContext)) {
+        if let Some(audit) = &self.audit {
+            record(audit);
+        }
+    }
+
+    fn group_resource(&self) -> GroupResource {
+        self.endpoint.group_resource()
+    }
+
+    /// How objects of this resource are stored.
+    fn storage(&self) -> Result<&Storage, Status> {
+        self.endpoint.resource.storage.as_ref().ok_or_else(Status::method_not_allowed)
+    }
+
+    /// Entries of this resource in the watch cache.
+    fn view(&self) -> &ResourceView {
+        self.view.as_ref().expect("only reviews have resources that are not stored")
+    }
+
+    /// The storage key of an object of this resource.
+    fn key(&self, name: &str) -> Bytes {
+        let namespace = Some(self.namespace.as_str()).filter(|namespace| !namespace.is_empty());
+        Bytes::from(self.view().key(namespace, name))
+    }
+
+    /// Response with the object in the negotiated format.
+    fn respond(&self, code: u16, object: Value) -> Result<Response, Status> {
+        ResponseEncoder::new(&self.server, &self.endpoint, self.negotiated.clone(), &self.query)?
+            .object(code, self.endpoint.document_of(object))
+    }
+
+    fn not_found(&self) -> Status {
+        Status::not_found(&self.group_resource(), &self.name)
+    }
+
+    /// The current time in the format of metadata.
+    fn now(&self) -> String {
+        self.server.sources.timestamp()
+    }
+
+    /// This write as admission sees it.
+    fn admission_request<'a>(&'a self, operation: Operation<'a>, is_dry_run: bool) -> AdmissionRequest<'a> {
+        let attributes = Attributes {
+            operation,
+            version: &self.endpoint.version().name,
+            resource: self.group_resource(),
+            subresource: self.endpoint.subresource().map(|sub| sub.name.as_str()).unwrap_or_default(),
+            schema: self.endpoint.document_schema(),
+            namespace: &self.namespace,
+            name: match operation {
+                Operation::Update { old } | Operation::Delete { old } => old.name(),
+                Operation::Create | Operation::Connect => &self.name,
+            },
+            user: &self.user,
+            is_dry_run,
+            is_loopback: self.is_loopback(),
+        };
+        AdmissionRequest {
+            attributes,
+            endpoint: &self.endpoint,
+            options: self,
+            deadline: self.deadline,
+            warnings: &self.warnings,
+            annotations: &self.annotations,
+            audits_objects: self.audit.as_deref().is_some_and(AuditContext::records_objects),
+            served: self.server.served(),
+            conversions: &self.server.conversions,
+        }
+    }
+
+    /// Context of this write for strategies and validation.
+    fn validation_context(&self) -> ValidationContext<'_> {
+        ValidationContext {
+            subresource: self.endpoint.subresource().map(|sub| sub.name.as_str()).unwrap_or_default(),
+            now_unix_seconds: self.server.sources.unix_seconds(),
+            user: UserInfo {
+                name: &self.user.name,
+                uid: &self.user.uid,
+                groups: &self.user.groups,
+                extra: &self.user.extra,
+            },
+            allow_privileged: self.server.config.allow_privileged,
+            namespaced: self.endpoint.is_namespaced(),
+            name_check: self.name_check(),
+        }
+    }
+
+    fn name_check(&self) -> NameCheck {
+        match self.endpoint.resource.flags.name {
+            NameRule::Subdomain => names::name_is_dns_subdomain,
+            NameRule::Label => names::name_is_dns_label,
+            NameRule::Label1035 => names::name_is_dns1035_label,
+            NameRule::PathSegment | NameRule::Own => validate::path_segment,
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! Mutating admission: plugins, policies and webhooks change the object. After field management, so that what they add belongs to no manager;
+//! before preparation, which sets defaults again.
+
+use super::live::LiveObject;
+use super::{WriteContext, metadata, scale};
+use pintle_admission::Operation;
+use pintle_meta::{Object, Status, Value};
+
+/// Object, or document of a subresource, after mutating admission. Only this stage makes one.
+#[derive(Clone, Debug)]
+pub(super) struct Mutated {
+    pub(super) document: Value,
+    _proof: (),
+}
+
+/// Mutates a new object, whose name may not be generated yet.
+///
+/// # Errors
+/// 403 if no objects of the resource can be created, and those of the plugins.
+pub(super) async fn create(ctx: &WriteContext, document: Value, is_dry_run: bool) -> Result<Mutated, Status> {
+    if let Some(why) = ctx.endpoint.resource.validation.create_forbidden() {
+        return Err(Status::forbidden(&ctx.group_resource(), document.name(), why));
+    }
+    if ctx.server.admission.provisions_namespaces() && !ctx.namespace.is_empty() && !is_dry_run {
+        Box::pin(provision_namespace(ctx, &document)).await?;
+    }
+    mutate(ctx, Operation::Create, document, is_dry_run).await
+}
+
+/// The plugin NamespaceAutoProvision: creates the namespace of the request if it does not exist.
+async fn provision_namespace(ctx: &WriteContext, document: &Value) -> Result<(), Status> {
+    let (server, namespaces) =
+        (&ctx.server, ctx.server.served().preferred("", "namespaces").ok_or_else(Status::no_such_path)?);
+    let namespace = Value::from([("metadata", Value::from([("name", ctx.namespace.clone().into())]))]);
+    if server.loopback.get(server, &namespaces, &namespace).await?.is_some() {
+        return Ok(());
+    }
+    match server.loopback.create(server, &namespaces, namespace).await {
+        Err(status) if status.code != 409 => {
+            Err(Status::forbidden(&ctx.group_resource(), document.name(), &status.message))
+        }
+        Ok(_) | Err(_) => Ok(()),
+    }
+}
+
+/// Mutates an update of `live`.
+///
+/// # Errors
+/// Those of the plugins.
+pub(super) async fn update(
+    ctx: &WriteContext,
+    document: Value,
+    live: &LiveObject,
+    is_dry_run: bool,
+) -> Result<Mutated, Status> {
+    let old = scale::live_document(ctx, live);
+    mutate(ctx, Operation::Update { old: &old }, document, is_dry_run).await
+}
+
+async fn mutate(
+    ctx: &WriteContext,
+    operation: Operation<'_>,
+    mut document: Value,
+    is_dry_run: bool,
+) -> Result<Mutated, Status> {
+    let request = ctx.admission_request(operation, is_dry_run);
+    ctx.stages.run("mutating admission", ctx.server.admission.mutate(&request, &mut document)).await?;
+    // The user is only authorized for the namespace of the URL, and a webhook may have set another.
+    metadata::set_namespace(ctx, &mut document)?;
+    metadata::dedup_owner_references(ctx, &mut document, " after mutating admission happens");
+    Ok(Mutated { document, _proof: () })
+}

@@ -1,0 +1,136 @@
+//! Validating admission: the last check before a commit. A delete passes both phases of admission here, one object at a
+//! time.
+
+use super::live::LiveObject;
+use super::validate::Valid;
+use super::{WriteContext, mutating_admission, scale};
+use pintle_admission::{AdmissionRequest, Operation, OperationOptions, QuotaCharge};
+use pintle_meta::{Status, Value};
+
+/// Object that may be stored. Only this stage makes one.
+#[derive(Clone, Debug)]
+pub(super) struct Admitted {
+    pub(super) object: Value,
+    /// What its commit must charge to the quotas of its namespace.
+    pub(super) charge: Option<QuotaCharge>,
+    _proof: (),
+}
+
+/// Permission to delete an object, or to change it by an action. Only this stage gives it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct AdmissionPermit(());
+
+impl AdmissionPermit {
+    /// Admits an object that only the server itself has changed.
+    pub(super) fn admit(self, object: Value) -> Admitted {
+        Admitted { object, charge: None, _proof: () }
+    }
+}
+
+#[cfg(test)]
+impl AdmissionPermit {
+    /// Permission for a test of an action.
+    pub(super) fn in_test() -> AdmissionPermit {
+        AdmissionPermit(())
+    }
+}
+
+impl Admitted {
+    /// The object, and the permission to delete it because the update removed its last finalizer.
+    pub(super) fn into_deletion(self) -> (Value, AdmissionPermit) {
+        (self.object, AdmissionPermit(()))
+    }
+}
+
+/// Admits a new object.
+///
+/// # Errors
+/// Those of the plugins.
+pub(super) async fn create(ctx: &WriteContext, valid: Valid, is_dry_run: bool) -> Result<Admitted, Status> {
+    validate(ctx, Operation::Create, valid, is_dry_run).await
+}
+
+/// Admits an update of `live`.
+///
+/// # Errors
+/// Those of the plugins.
+pub(super) async fn update(
+    ctx: &WriteContext,
+    valid: Valid,
+    live: &LiveObject,
+    is_dry_run: bool,
+) -> Result<Admitted, Status> {
+    let old = scale::live_document(ctx, live);
+    validate(ctx, Operation::Update { old: &old }, valid, is_dry_run).await
+}
+
+/// Runs both phases for the document of an action, such as a Binding.
+///
+/// # Errors
+/// Those of the plugins.
+pub(super) async fn action(
+    ctx: &WriteContext,
+    document: Value,
+    is_dry_run: bool,
+) -> Result<(Value, AdmissionPermit), Status> {
+    let document = mutating_admission::create(ctx, document, is_dry_run).await?.document;
+    run(ctx, &ctx.admission_request(Operation::Create, is_dry_run), &document).await?;
+    Ok((document, AdmissionPermit(())))
+}
+
+/// Runs both phases, and validation between them if `is_validated`, for a document that is evaluated and not
+/// stored.
+///
+/// # Errors
+/// Those of the plugins and of validation.
+pub(super) async fn review(
+    ctx: &WriteContext,
+    document: Value,
+    is_validated: bool,
+    is_dry_run: bool,
+) -> Result<Value, Status> {
+    let document = mutating_admission::create(ctx, document, is_dry_run).await?.document;
+    if is_validated {
+        super::validate::review(ctx, &document)?;
+    }
+    run(ctx, &ctx.admission_request(Operation::Create, is_dry_run), &document).await?;
+    Ok(document)
+}
+
+async fn validate(
+    ctx: &WriteContext,
+    operation: Operation<'_>,
+    valid: Valid,
+    is_dry_run: bool,
+) -> Result<Admitted, Status> {
+    let document = ctx.endpoint.document_of(valid.object.clone());
+    let charge = run(ctx, &ctx.admission_request(operation, is_dry_run), &document).await?;
+    Ok(Admitted { object: valid.object, charge, _proof: () })
+}
+
+/// Admits the deletion of `live`, at once or after its grace period.
+///
+/// # Errors
+/// Those of the plugins.
+pub(super) async fn delete(
+    ctx: &WriteContext,
+    live: &LiveObject,
+    options: &dyn OperationOptions,
+    is_dry_run: bool,
+) -> Result<AdmissionPermit, Status> {
+    let request = AdmissionRequest {
+        options,
+        ..ctx.admission_request(Operation::Delete { old: &live.object }, is_dry_run)
+    };
+    ctx.stages.run("mutating admission", ctx.server.admission.mutate(&request, &mut Value::Null)).await?;
+    run(ctx, &request, &Value::Null).await?;
+    Ok(AdmissionPermit(()))
+}
+
+async fn run(
+    ctx: &WriteContext,
+    request: &AdmissionRequest<'_>,
+    document: &Value,
+) -> Result<Option<QuotaCharge>, Status> {
+    ctx.stages.run("validating admission", ctx.server.admission.validate(request, document)).await
+}

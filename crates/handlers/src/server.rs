@@ -1,0 +1,261 @@
+//! `Server`: the state that all requests share. Built once; only the parts with their own locks change.
+
+use futures_util::future::BoxFuture;
+use parking_lot::{Mutex, RwLock};
+use pintle_admission::Admission;
+use pintle_audit::Audit;
+use pintle_auth::{Authentication, Authorization, LastModes, Rbac};
+use pintle_config::{
+    Config, ServerMetrics, SharedLeases, ShutdownSignals, Sources, StartHook, StartHooks, WatchTermination,
+};
+use pintle_meta::{Status, Value};
+use pintle_resources::{
+    Aggregation, ClusterServices, Conversions, Crds, RecentRequests, ResourceEndpoint, ServedResources,
+};
+use pintle_storage::Storage;
+use pintle_transport::{Kubelets, UpgradedConnections};
+use pintle_watchcache::WatchCache;
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use tokio::sync::{Notify, watch};
+use tokio::time::Instant;
+use tokio_util::task::TaskTracker;
+
+/// API server.
+pub struct Server {
+    /// Settings.
+    pub config: Config,
+    /// Clock, UUIDs and random numbers.
+    pub sources: Sources,
+    /// Accepted credentials.
+    pub authentication: Authentication,
+    /// Authorizers, in order.
+    pub authorization: Arc<Authorization>,
+    /// Modes of impersonation that clients used last.
+    pub impersonation_modes: LastModes,
+    /// Roles and bindings, also if no authorizer uses them: writes of them are checked.
+    pub rbac: Rbac,
+    /// Audit logging.
+    pub audit: Audit,
+    /// Admission plugins.
+    pub admission: Admission,
+    /// Storage cluster.
+    pub storage: Arc<dyn Storage>,
+    /// Watch cache of the storage cluster.
+    pub cache: Arc<WatchCache>,
+    /// CustomResourceDefinitions.
+    pub crds: Crds,
+    /// Webhooks that convert custom objects.
+    pub conversions: Conversions,
+    /// Extension API servers.
+    pub aggregation: Aggregation,
+    /// Client for kubelets.
+    pub kubelets: Kubelets,
+    /// Client connections that were upgraded to another protocol.
+    pub upgraded_connections: UpgradedConnections,
+    /// Client of the server itself.
+    pub loopback: &'static dyn LoopbackClient,
+    /// Listening address. With port 0 in the settings, this has the port that was chosen.
+    pub address: SocketAddr,
+    /// Tasks that release allocations that writes did not need. The server waits for them before it stops.
+    pub releases: TaskTracker,
+    /// Storage leases of objects that expire.
+    pub shared_leases: SharedLeases,
+    /// Notified when a ClusterIP or node port may have leaked, so that the next repair runs earlier.
+    pub possible_leak: Notify,
+    served: RwLock<Arc<ServedResources>>,
+    /// Tells of changes of `served`. Its lock lets one writer at a time make the next state, while readers go on.
+    served_changes: watch::Sender<()>,
+    storage_health: RwLock<StorageHealth>,
+    /// Health checks whose failure is logged already.
+    pub(crate) failing_checks: FailingChecks,
+    /// Work that this server does once after its start.
+    pub start_hooks: StartHooks,
+    /// Time at which this server started.
+    pub started: Instant,
+    /// The last requests, while somebody looks at them.
+    pub recent_requests: RecentRequests,
+    /// Open watches.
+    pub watches: WatchTermination,
+    /// Tasks that undo what a running server has published, such as its endpoint. They start when the shutdown is
+    /// announced. Requests are served until they have ended.
+    pub pre_shutdown_hooks: TaskTracker,
+    /// Metrics.
+    pub metrics: ServerMetrics,
+    /// Shutdown signals.
+    pub stopping: ShutdownSignals,
+}
+
+/// Health checks that failed when they last ran, by path and name.
+pub(crate) type FailingChecks = Mutex<BTreeSet<(&'static str, &'static str)>>;
+
+/// Results of a storage health check. Errors have the reason.
+#[derive(Clone, Debug)]
+pub struct StorageHealth {
+    /// Whether storage responded within `storage_health_timeout`.
+    pub health: Result<(), String>,
+    /// Whether storage responded within `storage_ready_timeout`.
+    pub readiness: Result<(), String>,
+}
+
+/// Before the first check.
+impl Default for StorageHealth {
+    fn default() -> StorageHealth {
+        let unknown = || Err("etcd client connection not yet established".to_owned());
+        StorageHealth { health: unknown(), readiness: unknown() }
+    }
+}
+
+/// Client of the server itself: its writes go through the same stages as those of clients. Stages of a write use it for
+/// other objects that they need, such as the IPAddress of a Service.
+///
+/// Upstream: genericapiserver.Config.LoopbackClientConfig
+pub trait LoopbackClient: std::fmt::Debug + Send + Sync {
+    /// Creates an object.
+    fn create<'a>(
+        &self,
+        server: &'a Arc<Server>,
+        endpoint: &'a ResourceEndpoint,
+        object: Value,
+    ) -> BoxFuture<'a, Result<Value, Status>>;
+
+    /// The object with the name and namespace of `named`, read from storage.
+    fn get<'a>(
+        &self,
+        server: &'a Arc<Server>,
+        endpoint: &'a ResourceEndpoint,
+        named: &'a Value,
+    ) -> BoxFuture<'a, Result<Option<Value>, Status>>;
+
+    /// Deletes the object with this UID, if it still exists.
+    fn delete<'a>(
+        &self,
+        server: &'a Arc<Server>,
+        endpoint: &'a ResourceEndpoint,
+        object: &'a Value,
+    ) -> BoxFuture<'a, Result<(), Status>>;
+}
+
+/// Parts from which a [`Server`] is built.
+pub struct ServerParts {
+    /// Settings.
+    pub config: Config,
+    /// Accepted credentials.
+    pub authentication: Authentication,
+    /// Authorizers, in order.
+    pub authorization: Arc<Authorization>,
+    /// Admission control.
+    pub admission: Admission,
+    /// Addresses of Services.
+    pub services: Arc<ClusterServices>,
+    /// Roles and bindings, also if no authorizer uses them: writes of them are checked.
+    pub rbac: Rbac,
+    /// Audit logging.
+    pub audit: Audit,
+    /// Storage cluster.
+    pub storage: Arc<dyn Storage>,
+    /// Watch cache of the storage cluster.
+    pub cache: Arc<WatchCache>,
+    /// Extension API servers.
+    pub aggregation: Aggregation,
+    /// Client for kubelets.
+    pub kubelets: Kubelets,
+    /// Client connections that were upgraded to another protocol.
+    pub upgraded_connections: UpgradedConnections,
+    /// Client of the server itself.
+    pub loopback: &'static dyn LoopbackClient,
+    /// Resources served at start.
+    pub served: ServedResources,
+    /// Listening address.
+    pub address: SocketAddr,
+    /// Metrics.
+    pub metrics: ServerMetrics,
+    /// Shutdown signals.
+    pub stopping: ShutdownSignals,
+}
+
+impl Server {
+    /// Builds a server.
+    pub fn new(parts: ServerParts) -> Server {
+        let watches =
+            WatchTermination::new(parts.config.shutdown_watch_grace_period, parts.stopping.begun.clone());
+        Server {
+            admission: parts.admission,
+            shared_leases: SharedLeases::new(parts.config.expiry),
+            crds: Crds::new(&parts.cache),
+            conversions: Conversions::new(&parts.cache, &parts.services),
+            config: parts.config,
+            sources: Sources,
+            authentication: parts.authentication,
+            authorization: parts.authorization,
+            impersonation_modes: LastModes::default(),
+            rbac: parts.rbac,
+            audit: parts.audit,
+            storage: parts.storage,
+            cache: parts.cache,
+            aggregation: parts.aggregation,
+            kubelets: parts.kubelets,
+            loopback: parts.loopback,
+            upgraded_connections: parts.upgraded_connections,
+            address: parts.address,
+            releases: TaskTracker::new(),
+            possible_leak: Notify::new(),
+            served: RwLock::new(Arc::new(parts.served)),
+            served_changes: watch::Sender::new(()),
+            storage_health: RwLock::default(),
+            failing_checks: FailingChecks::default(),
+            start_hooks: StartHooks::default(),
+            started: Instant::now(),
+            recent_requests: RecentRequests::default(),
+            pre_shutdown_hooks: TaskTracker::new(),
+            watches,
+            metrics: parts.metrics,
+            stopping: parts.stopping,
+        }
+    }
+
+    /// Resources served now. A request calls this once, so that it sees one state from start to end.
+    pub fn served(&self) -> Arc<ServedResources> {
+        Arc::clone(&self.served.read())
+    }
+
+    /// Replaces the served resources by what `change` makes of them.
+    pub fn change_served(&self, change: impl FnOnce(&ServedResources) -> ServedResources) {
+        self.served_changes.send_modify(|()| {
+            let changed = Arc::new(change(&self.served()));
+            *self.served.write() = changed;
+        });
+    }
+
+    /// Tells of later changes of the served resources.
+    pub fn served_changes(&self) -> watch::Receiver<()> {
+        self.served_changes.subscribe()
+    }
+
+    /// Address that is published to clients.
+    pub fn advertised_address(&self) -> SocketAddr {
+        SocketAddr::new(self.config.advertise_address, self.address.port())
+    }
+
+    /// Results of the last storage health check.
+    pub fn storage_health(&self) -> StorageHealth {
+        self.storage_health.read().clone()
+    }
+
+    /// Sets the results of the last storage health check.
+    pub fn set_storage_health(&self, health: StorageHealth) {
+        *self.storage_health.write() = health;
+    }
+
+    /// Whether all bootstrap objects exist.
+    pub fn is_bootstrapped(&self) -> bool {
+        self.start_hooks.has_passed(StartHook::BootstrapObjects)
+    }
+}
+
+impl std::fmt::Debug for Server {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Server").finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,106 @@
+//! A server without a listener, for the tests of this crate and of the loops above it.
+
+use crate::server::Server;
+use crate::server::ServerParts;
+use pintle_auth::{Authentication, Authorization, Rbac};
+use pintle_catalog::catalog;
+use pintle_config::{
+    AdmissionConfig, AuthorizationConfig, AuthorizationMode, Build, Cidr, Config, Connections, ServerMetrics,
+    ShutdownSignals, Sources, StoredAs, TlsFiles, TlsVersion,
+};
+use pintle_resources::{Documents, ServedResources};
+use pintle_storage::Storage;
+use pintle_telemetry::Exporter;
+use pintle_transport::Kubelets;
+use pintle_watchcache::WatchCache;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+/// Server with default settings and RBAC on `storage`. Its watch cache runs on `tasks` until `halt`; no loop is started.
+pub fn test_server(storage: Arc<dyn Storage>, tasks: &TaskTracker, halt: CancellationToken) -> Arc<Server> {
+    let config = config();
+    let cache = WatchCache::start(
+        Arc::clone(&storage),
+        pintle_watchcache::Config { values_own_their_buffers: true, ..pintle_watchcache::Config::default() },
+        tasks,
+        halt,
+    );
+    let (authorization, services) =
+        (Arc::new(Authorization::default()), pintle_resources::ClusterServices::new(&cache, false));
+    Arc::new(Server::new(ServerParts {
+        admission: pintle_admission::Admission::new(&config.admission, &cache, &authorization, &services)
+            .expect("default settings are valid"),
+        aggregation: pintle_resources::Aggregation::new(&config.aggregation, &services)
+            .expect("default settings are valid"),
+        services,
+        kubelets: Kubelets::load(&Default::default()).expect("default settings are valid"),
+        loopback: &crate::request::write::loopback::Loopback,
+        upgraded_connections: Default::default(),
+        audit: Default::default(),
+        authentication: Authentication::default(),
+        authorization,
+        rbac: Rbac::new(&cache),
+        served: ServedResources::new(
+            catalog().resources(),
+            catalog().groups(),
+            Documents::new(Sources.now()),
+        ),
+        address: config.bind_address,
+        metrics: ServerMetrics::new(Exporter::new([])),
+        stopping: ShutdownSignals::default(),
+        config,
+        storage,
+        cache,
+    }))
+}
+
+fn config() -> Config {
+    let minute = Duration::from_secs(60);
+    Config {
+        bind_address: ([127, 0, 0, 1], 6443).into(),
+        advertise_address: [127, 0, 0, 1].into(),
+        membership: Default::default(),
+        expiry: Default::default(),
+        tls: TlsFiles {
+            certificate: "server.crt".into(),
+            key: "server.key".into(),
+            named: Vec::new(),
+            client_ca: None,
+            min_version: TlsVersion::Tls12,
+            cipher_suites: Vec::new(),
+        },
+        authentication: Default::default(),
+        authorization: AuthorizationConfig { modes: vec![AuthorizationMode::Rbac], ..Default::default() },
+        audit: Default::default(),
+        admission: AdmissionConfig::default(),
+        aggregated_cluster_roles: false,
+        route_to_endpoints: false,
+        aggregation: Default::default(),
+        controllers: None,
+        default_service_accounts: false,
+        service_cidrs: vec![Cidr { network: [10, 0, 0, 0].into(), prefix_len: 24 }],
+        service_node_ports: (30_000, 32_767),
+        allow_privileged: true,
+        kubelets: Default::default(),
+        request_timeout: minute,
+        min_request_timeout: minute,
+        connections: Connections::default(),
+        watch_history_bytes: 1 << 20,
+        storage_prefix: "/registry/".to_owned(),
+        stored_as: StoredAs::Json,
+        storage_in_process: true,
+        compaction_interval: Duration::ZERO,
+        storage_size_interval: Duration::ZERO,
+        object_count_interval: Duration::ZERO,
+        storage_health_timeout: minute,
+        storage_ready_timeout: minute,
+        shutdown_send_retry_after: false,
+        shutdown_watch_grace_period: Duration::ZERO,
+        livez_grace_period: Duration::ZERO,
+        log_is_blocked: || false,
+        set_log_verbosity: None,
+        build: Build::default(),
+    }
+}

@@ -1,0 +1,118 @@
+//! Checks whether an extension server can be reached from this server.
+//!
+//! Upstream: remote.AvailableConditionController.sync
+
+use super::Extension;
+use crate::cluster_services::{ServicePort, ready_endpoints};
+use futures_util::FutureExt;
+use futures_util::future::select_ok;
+use http::Method;
+use pintle_config::{MASTERS, User};
+use pintle_transport::authority;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Timeout of a request for the discovery document.
+const TIMEOUT: Duration = Duration::from_secs(5);
+/// Parallel requests of a check after the first has failed. Each may reach another endpoint, and one response
+/// is enough.
+const RETRIES: usize = 4;
+const PASSED: &str = "Passed";
+
+/// Outcome of a check: the reason and message of the condition `Available`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Availability {
+    /// Reason of the condition.
+    pub reason: &'static str,
+    /// Message of the condition.
+    pub message: String,
+}
+
+impl Availability {
+    /// Whether the check has passed.
+    pub fn is_available(&self) -> bool {
+        self.reason == PASSED
+    }
+
+    /// Status of the condition.
+    pub fn status(&self) -> &'static str {
+        match self.reason {
+            PASSED => "True",
+            "ServiceAccessError" | "EndpointsAccessError" => "Unknown",
+            _ => "False",
+        }
+    }
+}
+
+impl Extension {
+    /// Checks the server, unless a check has ended within `max_age`, and keeps the outcome and its discovery document.
+    pub async fn check(&self, max_age: Duration) -> Availability {
+        let _alone = self.checking.lock().await;
+        if let Some((recent, _)) =
+            self.state.read().checked.as_ref().filter(|(_, ended)| ended.elapsed() < max_age)
+        {
+            return recent.clone();
+        }
+        let (reason, message) =
+            self.find_problem().await.err().unwrap_or((PASSED, "all checks passed".to_owned()));
+        let outcome = Availability { reason, message };
+        self.state.write().checked = Some((outcome.clone(), Instant::now()));
+        outcome
+    }
+
+    async fn find_problem(&self) -> Result<(), (&'static str, String)> {
+        let ServicePort { namespace, name, port } = &self.service;
+        let named = format!("service/{name} in {namespace:?}");
+        let unknown = |reason, why| (reason, format!("{named} cannot be checked due to: {why}"));
+        let service =
+            self.services.service(&self.service).await.map_err(|why| unknown("ServiceAccessError", why))?;
+        let service = service.ok_or_else(|| ("ServiceNotFound", format!("{named} is not present")))?;
+        if service.text_at(&["spec", "type"]) == "ClusterIP" {
+            let found = self.service.find_in(&service);
+            let port = found
+                .ok_or_else(|| ("ServicePortError", format!("{named} is not listening on port {port}")))?
+                .text_at(&["name"]);
+            let slices = self
+                .services
+                .slices(&self.service)
+                .await
+                .map_err(|why| unknown("EndpointsAccessError", why))?;
+            if slices.is_empty() {
+                return Err(("EndpointsNotFound", format!("cannot find endpointslices for {named}")));
+            }
+            if slices.iter().all(|slice| ready_endpoints(slice, port).next().is_none()) {
+                return Err((
+                    "MissingEndpoints",
+                    format!("endpointslices for {named} have no addresses with port name {port:?}"),
+                ));
+            }
+        }
+        if self.discover().await.is_ok() {
+            return Ok(());
+        }
+        self.close_idle_connections();
+        select_ok((0..RETRIES).map(|_| self.discover().boxed()))
+            .await
+            .map(drop)
+            .map_err(|why| ("FailedDiscoveryCheck", why))
+    }
+
+    async fn discover(&self) -> Result<(), String> {
+        let groups = vec![MASTERS.to_owned()];
+        let user = User { name: "system:kube-aggregator".to_owned(), groups, ..User::default() };
+        let why = match self.read(&user, Method::GET, &self.path(), None, TIMEOUT).await {
+            Ok(response) if response.status().is_success() => {
+                self.discovered(response.body());
+                return Ok(());
+            }
+            other => other.map(|response| response.status().as_u16()),
+        };
+        let (host, port) = self.services.address(&self.service).await?;
+        let url = format!("https://{}{}", authority(&host, &port.to_string()), self.path());
+        let why = why.map_or_else(
+            |why| format!("Get {url:?}: {why}"),
+            |code| format!("bad status from {url}: {code}"),
+        );
+        Err(format!("failing or missing response from {url}: {why}"))
+    }
+}

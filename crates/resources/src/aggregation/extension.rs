@@ -1,0 +1,276 @@
+//! Extension API server of one APIService: the connections to it, and its last known state.
+
+use super::openapi::OpenApi;
+use super::{Aggregation, Availability, discovery};
+use crate::cluster_services::{ClusterServices, ServicePort};
+use bytes::Bytes;
+use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, header};
+use http_body_util::{BodyExt, Limited};
+use hyper::body::Incoming;
+use hyper_util::client::legacy::Client;
+use hyper_util::rt::{TokioExecutor, TokioTimer};
+use parking_lot::RwLock;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use pintle_config::{AggregationConfig, User};
+use pintle_meta::value::parse;
+use pintle_meta::{Object, Status, Str, Value, base64};
+use pintle_tls::{ClientFiles, ClientTls, DefaultTrust, Pem, TlsError};
+use pintle_transport::{AllowedAddresses, Body, Dialer, innermost_error, response};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// Maximum time that an idle connection stays in the pool.
+const IDLE_MAX: Duration = Duration::from_secs(90);
+/// Maximum size of a response that this server reads itself, in bytes.
+const RESPONSE_MAX: usize = 32 * 1024 * 1024;
+/// Timeout of the requests of controllers.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+/// Characters that are escaped in the name of a header and in a segment of a path.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
+
+/// Extension API server.
+#[derive(Debug)]
+pub struct Extension {
+    /// Name of the APIService.
+    pub name: Str,
+    /// API group that it serves.
+    pub group: Str,
+    /// Version that it serves.
+    pub version: Str,
+    /// Where it runs.
+    pub service: ServicePort,
+    pub(super) services: Arc<ClusterServices>,
+    object: Arc<Value>,
+    /// An error if the CA bundle is unusable.
+    dialer: Result<Dialer, String>,
+    pool: RwLock<Option<Client<Dialer, Body>>>,
+    pub(super) state: RwLock<State>,
+    /// Held during a check, so that requests that need one share it.
+    pub(super) checking: tokio::sync::Mutex<()>,
+}
+
+/// What the checks have found.
+#[derive(Clone, Debug, Default)]
+pub(super) struct State {
+    /// The outcome of the last one, and when it ended.
+    pub(super) checked: Option<(Availability, Instant)>,
+    /// Resources of the last good discovery document, in the aggregated format.
+    pub(super) resources: Option<Value>,
+    pub(super) openapi: OpenApi,
+}
+
+/// Resource of an extension server.
+#[derive(Clone, Debug)]
+pub struct ExtensionResource(pub(super) Value);
+
+impl Extension {
+    /// `former` is the extension of an earlier version of the object, whose documents are the last good ones.
+    pub(super) fn new(
+        object: &Arc<Value>,
+        service: ServicePort,
+        aggregation: &Aggregation,
+        former: Option<&Extension>,
+    ) -> Extension {
+        let spec = &object["spec"];
+        let dialer = || {
+            let bundle =
+                base64::decode(spec.text_at(&["caBundle"]).as_bytes()).map_err(|error| error.to_string())?;
+            let bundle = if bundle.is_empty() { None } else { Some(Pem::CaBundle(bundle)) };
+            let is_insecure = spec["insecureSkipTLSVerify"] == Value::Bool(true);
+            let tls =
+                client_tls(&aggregation.config, bundle, is_insecure).map_err(|error| error.to_string())?;
+            let resolver = aggregation.services.resolver(service.clone());
+            Ok(Dialer::new(tls, CONNECT_TIMEOUT, AllowedAddresses::Anywhere).with_resolver(Some(resolver)))
+        };
+        let state = former
+            .filter(|former| former.object.uid() == object.uid())
+            .map(|former| former.state.read().clone());
+        Extension {
+            name: object.name().into(),
+            group: spec.text_at(&["group"]).into(),
+            version: spec.text_at(&["version"]).into(),
+            dialer: dialer(),
+            service,
+            services: Arc::clone(&aggregation.services),
+            object: Arc::clone(object),
+            pool: RwLock::default(),
+            state: RwLock::new(State { checked: None, ..state.unwrap_or_default() }),
+            checking: tokio::sync::Mutex::default(),
+        }
+    }
+
+    /// Whether it was made of this APIService, apart from its status and metadata.
+    pub fn is_of(&self, object: &Value) -> bool {
+        self.object.uid() == object.uid() && self.object["spec"] == object["spec"]
+    }
+
+    /// The path below which it serves.
+    pub fn path(&self) -> String {
+        format!("/apis/{}/{}", self.group, self.version)
+    }
+
+    /// Outcome of the last check by this server.
+    pub fn availability(&self) -> Option<Availability> {
+        self.state.read().checked.as_ref().map(|(availability, _)| availability.clone())
+    }
+
+    /// Whether the last check has passed.
+    pub fn is_available(&self) -> bool {
+        self.state.read().checked.as_ref().is_some_and(|(availability, _)| availability.is_available())
+    }
+
+    /// Its last good resources, as a list for aggregated discovery; `None` if it has never sent any.
+    pub fn discovery(&self) -> Option<Value> {
+        self.state.read().resources.clone()
+    }
+
+    /// Like [`discovery`](Self::discovery), for controllers.
+    pub fn resources(&self) -> Option<Vec<ExtensionResource>> {
+        Some(self.discovery()?.items_at(&[]).iter().cloned().map(ExtensionResource).collect())
+    }
+
+    /// Path of a collection, or of the object with this name. `namespace` is ignored if the resource is cluster-scoped.
+    pub fn path_of(&self, resource: &ExtensionResource, namespace: &str, name: Option<&str>) -> String {
+        let namespace = resource.is_namespaced().then_some(["namespaces", namespace]);
+        let segments = namespace.into_iter().flatten().chain([resource.plural()]).chain(name);
+        segments
+            .fold(self.path(), |path, segment| format!("{path}/{}", utf8_percent_encode(segment, ESCAPED)))
+    }
+
+    /// Sends a request of `user`. Its URL is only a path with a query, and its headers must not name a user.
+    ///
+    /// # Errors
+    /// Why there is no response.
+    pub async fn send(&self, user: &User, mut request: Request<Body>) -> Result<Response<Incoming>, String> {
+        let target = request.uri().path_and_query().map_or("/", |target| target.as_str());
+        let url = format!("https://{}:{}{target}", self.service.host(), self.service.port);
+        *request.uri_mut() = url.parse().map_err(|error| format!("invalid URL: {error}"))?;
+        name_user(user, request.headers_mut())
+            .map_err(|error| format!("the user can't be sent in headers: {error}"))?;
+        let dialer = self.dialer.as_ref().map_err(String::clone)?;
+        let connect = || {
+            let mut builder = Client::builder(TokioExecutor::new());
+            // As Go spells them, for servers that compare the names of headers exactly.
+            builder.http1_title_case_headers(true);
+            builder.pool_idle_timeout(IDLE_MAX).pool_timer(TokioTimer::new()).build(dialer.clone())
+        };
+        let response = self.pool.write().get_or_insert_with(connect).request(request);
+        response.await.map_err(|error| innermost_error(&error))
+    }
+
+    /// Makes later requests use new connections, which may lead to other endpoints.
+    pub fn close_idle_connections(&self) {
+        *self.pool.write() = None;
+    }
+
+    /// Sends a request without a body as `user`, and reads the response.
+    pub(super) async fn read(
+        &self,
+        user: &User,
+        method: Method,
+        path: &str,
+        etag: Option<&HeaderValue>,
+        timeout: Duration,
+    ) -> Result<Response<Bytes>, String> {
+        let mut request =
+            Request::builder().method(method).uri(path).header(header::ACCEPT, "application/json");
+        if let Some(etag) = etag {
+            request = request.header(header::IF_NONE_MATCH, etag);
+        }
+        let request = request.body(response::whole(Bytes::new())).map_err(|error| error.to_string())?;
+        let exchange = async {
+            let (head, body) = self.send(user, request).await?.into_parts();
+            let body =
+                Limited::new(body, RESPONSE_MAX).collect().await.map_err(|error| innermost_error(&*error))?;
+            Ok(Response::from_parts(head, body.to_bytes()))
+        };
+        tokio::time::timeout(timeout, exchange)
+            .await
+            .unwrap_or_else(|_late| Err("context deadline exceeded".to_owned()))
+    }
+
+    /// Sends a request of a controller, and returns the document of the response.
+    ///
+    /// # Errors
+    /// The Status of the extension server; 503 if there is none. So a 404 is never that of a proxy in between.
+    pub async fn request(&self, user: &User, method: Method, path: &str) -> Result<Value, Status> {
+        let unavailable = |why: String| Status::service_unavailable(format!("{}: {why}", self.name));
+        if !self.is_available() {
+            return Err(unavailable("service unavailable".to_owned()));
+        }
+        let response = self.read(user, method, path, None, REQUEST_TIMEOUT).await.map_err(unavailable)?;
+        match parse(response.body()) {
+            Ok(document) if response.status().is_success() => Ok(document),
+            Ok(document) if document.kind() == "Status" => Err(Status::from_document(&document)),
+            _ => Err(unavailable(format!("invalid response with status {}", response.status()))),
+        }
+    }
+
+    /// Keeps the resources of an APIResourceList, unless the body is something else.
+    pub(super) fn discovered(&self, body: &[u8]) {
+        match parse(body)
+            .ok()
+            .filter(|list| list.get("resources").is_some() || list.kind() == "APIResourceList")
+        {
+            Some(list) => self.state.write().resources = Some(discovery::aggregated_resources(&list)),
+            None => {
+                tracing::debug!(api_service = %self.name, "discovery document is invalid; keeping the last one")
+            }
+        }
+    }
+}
+
+impl ExtensionResource {
+    /// Name of the resource.
+    pub fn plural(&self) -> &str {
+        self.0.text_at(&["resource"])
+    }
+
+    /// Kind of its objects.
+    pub fn kind(&self) -> &str {
+        self.0.text_at(&["responseKind", "kind"])
+    }
+
+    /// Whether its objects are in namespaces.
+    pub fn is_namespaced(&self) -> bool {
+        self.0.text_at(&["scope"]) == "Namespaced"
+    }
+
+    /// Whether it supports a verb.
+    pub fn has_verb(&self, verb: &str) -> bool {
+        self.0.texts_at(&["verbs"]).any(|own| own == verb)
+    }
+}
+
+/// HTTP/1.1, because an upgrade needs a connection of its own, and HTTP/2 would send everything to one endpoint.
+pub(super) fn client_tls(
+    config: &AggregationConfig,
+    ca: Option<Pem>,
+    is_insecure: bool,
+) -> Result<ClientTls, TlsError> {
+    let (certificate, key) =
+        config.identity.clone().map(|(certificate, key)| (certificate.into(), key.into())).unzip();
+    let trust = if is_insecure { DefaultTrust::SkipVerify } else { DefaultTrust::SystemRoots };
+    ClientTls::load(ClientFiles { ca, certificate, key }, trust, "http/1.1")
+}
+
+/// Upstream: transport.SetAuthProxyHeaders
+fn name_user(user: &User, headers: &mut HeaderMap) -> Result<(), http::Error> {
+    let value = |text: &str| HeaderValue::from_bytes(text.as_bytes());
+    headers.insert("x-remote-user", value(&user.name)?);
+    if !user.uid.is_empty() {
+        headers.insert("x-remote-uid", value(&user.uid)?);
+    }
+    for group in &user.groups {
+        headers.try_append("x-remote-group", value(group)?)?;
+    }
+    for (key, values) in &user.extra {
+        let name = HeaderName::try_from(format!("x-remote-extra-{}", utf8_percent_encode(key, ESCAPED)))?;
+        for text in values {
+            headers.try_append(&name, value(text)?)?;
+        }
+    }
+    Ok(())
+}

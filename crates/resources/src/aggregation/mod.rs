@@ -1,0 +1,118 @@
+//! API aggregation: the extension servers that APIServices name, and what this server knows of them.
+//!
+//! `background/api_services` keeps it current; `request/route/aggregation` proxies requests.
+
+mod availability;
+mod discovery;
+mod extension;
+mod openapi;
+
+pub use availability::Availability;
+pub use extension::{Extension, ExtensionResource};
+
+use crate::cluster_services::{ClusterServices, ServicePort};
+use parking_lot::RwLock;
+use pintle_config::AggregationConfig;
+use pintle_meta::{Object, Str, Value};
+use pintle_tls::TlsError;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// API group of APIServices. It is never proxied: nobody could undo that.
+pub const API_REGISTRATION_GROUP: &str = "apiregistration.k8s.io";
+/// Priorities of the group and version of custom resources.
+pub const CUSTOM_PRIORITY: Priority = Priority { group: 1000, version: 100 };
+
+/// The APIServices of the cluster.
+#[derive(Debug)]
+pub struct Aggregation {
+    config: AggregationConfig,
+    services: Arc<ClusterServices>,
+    /// `None` until they are read.
+    known: RwLock<Option<Arc<ApiServices>>>,
+}
+
+/// The APIServices at one moment, by their names: `VERSION.GROUP`.
+#[derive(Debug, Default)]
+pub struct ApiServices {
+    extensions: BTreeMap<Str, Arc<Extension>>,
+    priorities: BTreeMap<Str, Priority>,
+}
+
+/// Priority of a version in discovery; higher numbers come first.
+#[derive(Clone, Copy, Debug)]
+pub struct Priority {
+    /// The group has the highest of those of its versions.
+    pub group: i64,
+    /// Among the versions of the group.
+    pub version: i64,
+}
+
+impl Aggregation {
+    /// Checks the client certificate for extension servers. There are none until [`sync`](Self::sync) is
+    /// called.
+    ///
+    /// # Errors
+    /// If the certificate or its key is unusable.
+    pub fn new(config: &AggregationConfig, services: &Arc<ClusterServices>) -> Result<Aggregation, TlsError> {
+        extension::client_tls(config, None, true)?;
+        Ok(Aggregation { config: config.clone(), services: Arc::clone(services), known: RwLock::default() })
+    }
+
+    /// The Services behind which extension servers run.
+    pub fn services(&self) -> &ClusterServices {
+        &self.services
+    }
+
+    /// The APIServices now; `None` shortly after the start.
+    pub fn api_services(&self) -> Option<Arc<ApiServices>> {
+        self.known.read().clone()
+    }
+
+    /// The servers of all APIServices that name a Service.
+    pub fn extensions(&self) -> Vec<Arc<Extension>> {
+        self.known.read().iter().flat_map(|known| known.extensions().cloned()).collect()
+    }
+
+    /// Replaces the APIServices. An extension whose object has the same UID and specification keeps its state.
+    pub fn sync(&self, objects: &[Arc<Value>]) {
+        let (before, mut now) = (self.api_services().unwrap_or_default(), ApiServices::default());
+        for object in objects {
+            let (name, spec) = (Str::from(object.name()), &object["spec"]);
+            let number = |key: &str| spec[key].as_int().unwrap_or_default();
+            now.priorities.insert(
+                name.clone(),
+                Priority { group: number("groupPriorityMinimum"), version: number("versionPriority") },
+            );
+            let can_be_proxied = !matches!(spec.text_at(&["group"]), "" | API_REGISTRATION_GROUP);
+            if let Some(service) = ServicePort::of(&spec["service"]).filter(|_| can_be_proxied) {
+                let extension = match before.extensions.get(&name) {
+                    Some(known) if known.is_of(object) => Arc::clone(known),
+                    former => Arc::new(Extension::new(object, service, self, former.map(|former| &**former))),
+                };
+                now.extensions.insert(name, extension);
+            }
+        }
+        *self.known.write() = Some(Arc::new(now));
+    }
+}
+
+impl ApiServices {
+    /// The extension that serves a version of a group.
+    pub fn extension(&self, group: &str, version: &str) -> Option<&Arc<Extension>> {
+        if self.extensions.is_empty() {
+            return None;
+        }
+        self.extensions.get(format!("{version}.{group}").as_str()).filter(|found| found.group == group)
+    }
+
+    /// All extensions.
+    pub fn extensions(&self) -> impl Iterator<Item = &Arc<Extension>> {
+        self.extensions.values()
+    }
+
+    /// Priorities of a version. One without an APIService belongs to a CRD that is very new.
+    pub fn priority(&self, group: &str, version: &str) -> Priority {
+        self.priorities.get(format!("{version}.{group}").as_str()).copied().unwrap_or(CUSTOM_PRIORITY)
+    }
+}

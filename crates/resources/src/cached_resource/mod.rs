@@ -1,0 +1,132 @@
+//! Objects of a built-in resource in the watch cache, decoded. Authentication, authorization and admission look up objects
+//! here.
+
+mod entry_memo;
+mod object_in_use;
+
+pub use entry_memo::EntryMemo;
+pub use object_in_use::ObjectInUse;
+
+use pintle_catalog::catalog;
+use pintle_config::{cache_status, undecodable_status};
+use pintle_meta::{Status, Value};
+use pintle_schema::resource::{Scope, Version};
+use pintle_schema::{Resource, form};
+use pintle_watchcache::{Entry, Freshness, ListRequest, ResourceView, Snapshot, WatchCache};
+use std::sync::Arc;
+
+/// Maximum size of the decoded objects of a resource, in bytes as they are stored.
+const DECODED_MAX: usize = 8 * 1024 * 1024;
+
+/// The object of an entry of any stored resource, in `version`.
+///
+/// # Errors
+/// 500 with the key if the stored bytes are not an object of this resource.
+pub fn decode_entry(resource: &Resource, version: &Version, entry: &Entry) -> Result<Value, Status> {
+    let storage = resource.storage.as_ref().expect("only stored resources have entries");
+    let bytes = entry.value().map_err(Status::internal)?;
+    form::from_stored(resource, storage, version, bytes, entry.mod_revision().get())
+        .map_err(|error| undecodable_status(entry.key(), &error))
+}
+
+/// Built-in resource, and its objects in the watch cache.
+#[derive(Debug)]
+pub struct CachedResource {
+    resource: Arc<Resource>,
+    view: ResourceView,
+    decoded: EntryMemo<Value>,
+}
+
+impl CachedResource {
+    /// The resource with this group and plural, which must be built in and stored.
+    pub fn new(cache: &WatchCache, group: &str, plural: &str) -> CachedResource {
+        let is_it = |resource: &&Arc<Resource>| resource.group == group && resource.names.plural == plural;
+        let resource = catalog().resources().iter().find(is_it).expect("the resource is built in");
+        let storage = resource.storage.as_ref().expect("the resource is stored");
+        CachedResource {
+            view: cache.resource(&storage.prefix),
+            resource: Arc::clone(resource),
+            decoded: EntryMemo::new(DECODED_MAX),
+        }
+    }
+
+    /// The resource.
+    pub fn resource(&self) -> &Resource {
+        &self.resource
+    }
+
+    /// The resource, for a caller that keeps it.
+    pub fn shared_resource(&self) -> Arc<Resource> {
+        Arc::clone(&self.resource)
+    }
+
+    /// Its entries in the watch cache.
+    pub fn view(&self) -> &ResourceView {
+        &self.view
+    }
+
+    /// Storage key of an object. `namespace` is ignored if the resource is cluster-scoped.
+    pub fn key(&self, namespace: &str, name: &str) -> Vec<u8> {
+        self.view.key(self.namespace(namespace), name)
+    }
+
+    /// Object with this name, in its storage version with defaults. `namespace` is ignored if the resource is
+    /// cluster-scoped.
+    ///
+    /// # Errors
+    /// Errors of the watch cache, of storage and of decoding.
+    pub async fn get(
+        &self,
+        namespace: &str,
+        name: &str,
+        freshness: Freshness,
+    ) -> Result<Option<Arc<Value>>, Status> {
+        if name.is_empty() || name.contains('/') || namespace.contains('/') {
+            return Ok(None);
+        }
+        let found = self.view.get(&self.key(namespace, name), freshness).await.map_err(cache_status)?;
+        found.entry.map(|entry| self.object(&entry)).transpose()
+    }
+
+    /// Entries of a namespace, or of the whole cluster if the resource is cluster-scoped.
+    ///
+    /// # Errors
+    /// Errors of the watch cache and of storage.
+    pub async fn list(&self, namespace: &str, freshness: Freshness) -> Result<Snapshot, Status> {
+        self.view.list(self.list_request(namespace, freshness)).await.map_err(cache_status)
+    }
+
+    /// Request for [`list`](Self::list).
+    pub fn list_request(&self, namespace: &str, freshness: Freshness) -> ListRequest {
+        ListRequest::new(self.view.range(self.namespace(namespace)), freshness)
+    }
+
+    /// Object of an entry. Objects that are read often are decoded once.
+    ///
+    /// # Errors
+    /// 500 if the stored bytes are not an object of this resource.
+    pub fn object(&self, entry: &Entry) -> Result<Arc<Value>, Status> {
+        if let Some(object) = entry.id().and_then(|id| self.decoded.get(id)) {
+            return Ok(object);
+        }
+        let object = Arc::new(self.decode(entry)?);
+        if let Some(id) = entry.id() {
+            self.decoded.keep(id, entry.size(), Arc::clone(&object));
+        }
+        Ok(object)
+    }
+
+    /// Decodes the object of an entry, for a caller that keeps what it needs.
+    ///
+    /// # Errors
+    /// As for [`object`](Self::object).
+    pub fn decode(&self, entry: &Entry) -> Result<Value, Status> {
+        let storage = self.resource.storage.as_ref().expect("the resource is stored");
+        let version = self.resource.version(&storage.kind.version).expect("the storage version exists");
+        decode_entry(&self.resource, version, entry)
+    }
+
+    fn namespace<'a>(&self, namespace: &'a str) -> Option<&'a str> {
+        (self.resource.scope == Scope::Namespaced).then_some(namespace)
+    }
+}

@@ -1,0 +1,224 @@
+//! Servers that objects of the cluster name by a Service or a URL: admission and conversion webhooks, and extension API
+//! servers.
+
+use crate::cached_resource::CachedResource;
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use pintle_config::Sources;
+use pintle_meta::url::Url;
+use pintle_meta::{Str, Value};
+use pintle_transport::{Kubeconfig, KubeconfigUsers, Resolver, WebhookClient, clean_path};
+use pintle_watchcache::{Entry, Freshness, Start, WatchCache, WatchRequest, WatchScope};
+use std::sync::Arc;
+
+/// Label of an EndpointSlice that names its Service.
+const SERVICE_NAME: &str = "kubernetes.io/service-name";
+
+/// Finds the addresses of Services.
+#[derive(Debug)]
+pub struct ClusterServices {
+    services: CachedResource,
+    slices: CachedResource,
+    /// Whether connections go to an endpoint, because this host can't reach ClusterIPs.
+    routes_to_endpoints: bool,
+}
+
+/// Port of a Service.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ServicePort {
+    /// Namespace of the Service.
+    pub namespace: Str,
+    /// Name of the Service.
+    pub name: Str,
+    /// Number of the port.
+    pub port: u16,
+}
+
+#[derive(Debug)]
+struct ServiceResolver(Arc<ClusterServices>, ServicePort);
+
+impl Resolver for ServiceResolver {
+    fn resolve(&self) -> BoxFuture<'_, Result<(String, u16), String>> {
+        self.0.address(&self.1).boxed()
+    }
+
+    fn resolve_all(&self) -> BoxFuture<'_, Result<Vec<(String, u16)>, String>> {
+        self.0.addresses(&self.1).boxed()
+    }
+}
+
+impl ServicePort {
+    /// Reads a ServiceReference; `None` if it is null.
+    pub fn of(reference: &Value) -> Option<ServicePort> {
+        reference.as_map()?;
+        Some(ServicePort {
+            namespace: reference.text_at(&["namespace"]).into(),
+            name: reference.text_at(&["name"]).into(),
+            port: reference["port"].as_int().and_then(|port| u16::try_from(port).ok()).unwrap_or(443),
+        })
+    }
+
+    /// Name that the certificate of its servers must have.
+    pub fn host(&self) -> String {
+        format!("{}.{}.svc", self.name, self.namespace)
+    }
+
+    /// Whether an EndpointSlice of its namespace belongs to the Service.
+    pub fn owns(&self, slice: &Entry) -> bool {
+        slice.labels().get(SERVICE_NAME) == Some(self.name.as_str())
+    }
+
+    /// The entry for this port in the `ports` of its Service.
+    pub fn find_in<'a>(&self, service: &'a Value) -> Option<&'a Value> {
+        service
+            .items_at(&["spec", "ports"])
+            .iter()
+            .find(|port| port["port"].as_int() == Some(self.port.into()))
+    }
+}
+
+impl ClusterServices {
+    /// Reads Services and EndpointSlices from `cache`.
+    pub fn new(cache: &WatchCache, routes_to_endpoints: bool) -> Arc<ClusterServices> {
+        Arc::new(ClusterServices {
+            services: CachedResource::new(cache, "", "services"),
+            slices: CachedResource::new(cache, "discovery.k8s.io", "endpointslices"),
+            routes_to_endpoints,
+        })
+    }
+
+    /// Client for the `clientConfig` of a webhook, with the credentials that `users` has for it.
+    ///
+    /// Upstream: webhook.ClientManager.HookClient
+    ///
+    /// # Errors
+    /// Text about an invalid URL, CA bundle or user.
+    pub fn webhook_client(
+        self: &Arc<Self>,
+        config: &Value,
+        users: &KubeconfigUsers,
+    ) -> Result<WebhookClient, String> {
+        let service = ServicePort::of(&config["service"]);
+        let url = match &service {
+            Some(service) => {
+                let path = clean_path(config.text_at(&["service", "path"]));
+                format!("https://{}:{}{path}", service.host(), service.port)
+            }
+            None => {
+                let url = Url::parse(config.text_at(&["url"]))?;
+                format!("{}://{}{}", url.scheme, url.host, clean_path(&url.path))
+            }
+        };
+        let server = url.parse().map_err(|error| format!("invalid URL {url:?}: {error}"))?;
+        let mut kubeconfig = Kubeconfig::for_server(server).with_user_of(users)?;
+        if let Some(service) = service {
+            kubeconfig = kubeconfig.with_resolver(self.resolver(service));
+        }
+        let authorities =
+            BASE64_STANDARD.decode(config.text_at(&["caBundle"])).map_err(|error| error.to_string())?;
+        if !authorities.is_empty() {
+            kubeconfig = kubeconfig.with_authorities(authorities);
+        }
+        WebhookClient::new(kubeconfig).map_err(|error| error.to_string())
+    }
+
+    /// Resolver for the connections to a Service.
+    pub(crate) fn resolver(self: &Arc<Self>, service: ServicePort) -> Arc<dyn Resolver> {
+        Arc::new(ServiceResolver(Arc::clone(self), service))
+    }
+
+    /// The Service, if it exists.
+    ///
+    /// # Errors
+    /// Errors of the watch cache, as text.
+    pub async fn service(&self, at: &ServicePort) -> Result<Option<Arc<Value>>, String> {
+        let read = |freshness| self.services.get(&at.namespace, &at.name, freshness);
+        match read(Freshness::Any).await {
+            Ok(Some(service)) => Ok(Some(service)),
+            // It may have been created a moment ago.
+            Ok(None) | Err(_) => read(Freshness::Latest).await.map_err(|status| status.message),
+        }
+    }
+
+    /// The EndpointSlices of the Service.
+    ///
+    /// # Errors
+    /// Errors of the watch cache, as text.
+    pub async fn slices(&self, at: &ServicePort) -> Result<Vec<Arc<Value>>, String> {
+        let all = self.slices.list(&at.namespace, Freshness::Any).await.map_err(|status| status.message)?;
+        let own = all.iter().filter(|entry| at.owns(entry));
+        own.map(|entry| self.slices.object(entry).map_err(|status| status.message)).collect()
+    }
+
+    /// Returns a future that completes at the next change of the Service or its EndpointSlices; never if they can't be
+    /// watched, so callers also poll.
+    pub async fn next_change(&self, at: &ServicePort) -> impl Future<Output = ()> + Send + use<> {
+        let request = |scope| WatchRequest::new(Start::Live(Freshness::Any)).scope(scope);
+        let in_namespace = WatchScope::namespace(at.namespace.clone());
+        let of_service = request(in_namespace.clone().named(at.name.clone()));
+        let service = at.clone();
+        let of_slices = request(in_namespace).filter(move |slice: &Entry| service.owns(slice));
+
+        let services = self.services.view().watch(of_service).await;
+        let slices = self.slices.view().watch(of_slices).await;
+        async move {
+            let (Ok(mut services), Ok(mut slices)) = (services, slices) else {
+                return std::future::pending().await;
+            };
+            tokio::select! {
+                _ = services.next() => {}
+                _ = slices.next() => {}
+            }
+        }
+    }
+
+    /// Host and port to connect to.
+    ///
+    /// Upstream: proxy.ResolveCluster, proxy.ResolveEndpoint
+    ///
+    /// # Errors
+    /// kube-apiserver's text.
+    pub async fn address(&self, at: &ServicePort) -> Result<(String, u16), String> {
+        let mut addresses = self.addresses(at).await?;
+        let chosen = usize::try_from(Sources.below(addresses.len() as u64)).unwrap_or_default();
+        Ok(addresses.swap_remove(chosen))
+    }
+
+    /// All hosts and ports that a connection may go to: at least one.
+    async fn addresses(&self, at: &ServicePort) -> Result<Vec<(String, u16)>, String> {
+        let service = self.service(at).await?.ok_or_else(|| format!("service {:?} not found", at.name))?;
+        let cluster_ip = service.text_at(&["spec", "clusterIP"]);
+        if service.text_at(&["spec", "type"]) == "ExternalName" {
+            return Ok(vec![(service.text_at(&["spec", "externalName"]).to_owned(), at.port)]);
+        }
+        let port = at
+            .find_in(&service)
+            .ok_or_else(|| format!("no service port {} found for service {:?}", at.port, at.name))?;
+        if !self.routes_to_endpoints && cluster_ip != "None" {
+            return Ok(vec![(cluster_ip.to_owned(), at.port)]);
+        }
+        let slices = self.slices(at).await?;
+        let ready = slices.iter().flat_map(|slice| ready_endpoints(slice, port.text_at(&["name"])));
+        let ready: Vec<_> = ready.map(|(host, port)| (host.to_owned(), port)).collect();
+        if ready.is_empty() {
+            return Err(format!("no endpoints available for service {:?}", at.name));
+        }
+        Ok(ready)
+    }
+}
+
+/// Addresses of the ready endpoints of an EndpointSlice, with the number of the port that has this name.
+pub(crate) fn ready_endpoints<'a>(
+    slice: &'a Value,
+    port_name: &str,
+) -> impl Iterator<Item = (&'a str, u16)> + use<'a> {
+    let named = slice.items_at(&["ports"]).iter().find(|port| port.text_at(&["name"]) == port_name);
+    let port = named.and_then(|port| u16::try_from(port["port"].as_int()?).ok());
+    let ready = slice
+        .items_at(&["endpoints"])
+        .iter()
+        .filter(|endpoint| endpoint["conditions"]["ready"].as_bool() != Some(false));
+    ready.filter_map(move |endpoint| endpoint.texts_at(&["addresses"]).next().zip(port))
+}

@@ -1,0 +1,27 @@
+//! What the metrics of a request need to know of it.
+
+use pintle_config::EndpointMetrics;
+use std::sync::{Arc, OnceLock};
+use tokio::time::Instant;
+
+/// Arrival of a request, and the metrics that count it. The request's stages and its response share this.
+#[derive(Debug)]
+pub struct MeasuredRequest {
+    /// When it arrived.
+    pub arrived: Instant,
+    /// Set by routing. Requests that are rejected before, or that no endpoint serves, are not counted.
+    pub endpoint: OnceLock<Arc<EndpointMetrics>>,
+}
+
+impl MeasuredRequest {
+    /// A request that arrives now.
+    pub fn new() -> MeasuredRequest {
+        MeasuredRequest { arrived: Instant::now(), endpoint: OnceLock::new() }
+    }
+}
+
+impl Default for MeasuredRequest {
+    fn default() -> MeasuredRequest {
+        MeasuredRequest::new()
+    }
+}

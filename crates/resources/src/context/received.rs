@@ -1,0 +1,48 @@
+//! A request before authentication.
+
+use super::{AuditAnnotations, AuditContext, MeasuredRequest, Query, RequestInfo, Stages};
+use pintle_transport::{ClientConnection, Incoming, LongTarget};
+use std::borrow::Cow;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Request whose method and URL are parsed, and whose body is unread.
+#[derive(Debug)]
+pub struct Received {
+    /// ID of the request in its response, in logs and audit events.
+    pub audit_id: String,
+    /// Verb, resource and name.
+    pub info: RequestInfo,
+    /// Decoded query.
+    pub query: Query,
+    /// Method, URI and headers.
+    pub head: Arc<http::request::Parts>,
+    /// Unread body.
+    pub body: Incoming,
+    /// Connection on which it arrived.
+    pub client: ClientConnection,
+    /// When it arrived: wall clock time since the Unix epoch.
+    pub arrived: Duration,
+    /// Annotations of its audit events.
+    pub annotations: Arc<AuditAnnotations>,
+    /// Further data of its audit events; `None` until the user is known, and if the request is not audited.
+    pub audit: Option<Arc<AuditContext>>,
+    /// What its metrics need to know.
+    pub measured: Arc<MeasuredRequest>,
+    /// When the request times out; `None` for watches and streams.
+    pub deadline: Option<Instant>,
+    /// Times of its stages.
+    pub stages: Arc<Stages>,
+}
+
+impl Received {
+    /// Path and query as the client sent them.
+    pub fn target(&self) -> Cow<'_, str> {
+        match self.head.extensions.get::<LongTarget>().map(LongTarget::parts) {
+            Some((path, Some(query))) => format!("{path}?{query}").into(),
+            Some((path, None)) => path.into(),
+            None => self.head.uri.path_and_query().map_or("/", |target| target.as_str()).into(),
+        }
+    }
+}

@@ -1,0 +1,41 @@
+//! Clients of conversion webhooks, kept for their connections.
+
+use crate::cluster_services::ClusterServices;
+use parking_lot::Mutex;
+use pintle_meta::{Str, Value};
+use pintle_transport::{KubeconfigUsers, WebhookClient};
+use std::collections::HashMap;
+use std::sync::Arc;
+
+/// Number of clients that are kept.
+const CLIENTS_MAX: usize = 200;
+
+/// Clients by resource, each with the `clientConfig` that it was made of.
+#[derive(Debug)]
+pub(super) struct WebhookClients {
+    services: Arc<ClusterServices>,
+    clients: Mutex<HashMap<Str, (Value, Arc<WebhookClient>)>>,
+}
+
+impl WebhookClients {
+    pub(super) fn new(services: &Arc<ClusterServices>) -> WebhookClients {
+        WebhookClients { services: Arc::clone(services), clients: Mutex::default() }
+    }
+
+    /// Client for `config`, the `clientConfig` of the resource whose objects are stored below `prefix`.
+    ///
+    /// # Errors
+    /// Text about an invalid configuration.
+    pub(super) fn get(&self, prefix: &Str, config: &Value) -> Result<Arc<WebhookClient>, String> {
+        if let Some((_, client)) = self.clients.lock().get(prefix).filter(|(known, _)| known == config) {
+            return Ok(Arc::clone(client));
+        }
+        let client = Arc::new(self.services.webhook_client(config, &KubeconfigUsers::default())?);
+        let mut clients = self.clients.lock();
+        if clients.len() >= CLIENTS_MAX {
+            clients.clear();
+        }
+        clients.insert(prefix.clone(), (config.clone(), Arc::clone(&client)));
+        Ok(client)
+    }
+}

@@ -1,0 +1,156 @@
+//! CustomResourceDefinitions in the watch cache, and how far the served resources are synced with them.
+
+use crate::cached_resource::{CachedResource, decode_entry};
+use parking_lot::Mutex;
+use pintle_catalog::custom::{has_condition, is_true};
+use pintle_config::cache_status;
+use pintle_meta::{Status, Str, Value};
+use pintle_schema::Resource;
+use pintle_storage::{Compare, Revision};
+use pintle_watchcache::{Entry, Freshness, WatchCache};
+use std::collections::{HashMap, VecDeque};
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout_at};
+
+/// API group of CRDs.
+pub const API_EXTENSIONS_GROUP: &str = "apiextensions.k8s.io";
+/// Plural of CRDs.
+pub const CRD_PLURAL: &str = "customresourcedefinitions";
+/// Version in which CRDs are read.
+const VERSION: &str = "v1";
+
+/// How long a request waits for a CRD that was created just now.
+const WAIT: Duration = Duration::from_secs(5);
+/// Seconds after which clients should try again while the server starts.
+const RETRY_AFTER: u32 = 5;
+/// Number of the last writes that are remembered.
+const OWN_WRITES: usize = 1000;
+
+/// CustomResourceDefinitions.
+#[derive(Debug)]
+pub struct Crds {
+    cached: CachedResource,
+    /// The CRDs that the served resources include; `None` until all are loaded.
+    synced: watch::Sender<Option<HashMap<Str, SyncedCrd>>>,
+    /// Revisions of CRDs that this server wrote. It accepts their names; other servers wait.
+    own_writes: Mutex<VecDeque<Revision>>,
+}
+
+/// State of a CRD that the served resources include.
+#[derive(Clone, Copy, Debug)]
+pub struct SyncedCrd {
+    /// Revision of the CRD.
+    pub revision: Revision,
+    /// Generation of its resource; `None` while the names are not accepted.
+    pub generation: Option<u64>,
+}
+
+impl Crds {
+    /// CRDs of `cache`. None is served before the first sync.
+    pub fn new(cache: &WatchCache) -> Crds {
+        Crds {
+            cached: CachedResource::new(cache, API_EXTENSIONS_GROUP, CRD_PLURAL),
+            synced: watch::Sender::new(None),
+            own_writes: Mutex::default(),
+        }
+    }
+
+    /// Whether the served resources include the CRDs that existed at the start.
+    pub fn is_loaded(&self) -> bool {
+        self.synced.borrow().is_some()
+    }
+
+    /// CRDs in the watch cache.
+    pub fn cached(&self) -> &CachedResource {
+        &self.cached
+    }
+
+    /// CRD in v1.
+    ///
+    /// # Errors
+    /// 500 if the stored bytes are not a CRD.
+    pub fn read(&self, entry: &Entry) -> Result<Value, Status> {
+        read_crd(self.cached.resource(), entry)
+    }
+
+    /// Waits until the served resources include the CRD of a resource. False if there is none, or if its
+    /// names are in use.
+    ///
+    /// # Errors
+    /// 503 until the CRDs are loaded, and errors of storage.
+    pub async fn wait_for(&self, group: &str, plural: &str) -> Result<bool, Status> {
+        let unavailable = || {
+            let text = "the definitions of custom resources are not loaded yet";
+            Status::service_unavailable(text).retry_after(RETRY_AFTER)
+        };
+        let mut synced = self.synced.subscribe();
+        if synced.borrow().is_none() {
+            return Err(unavailable());
+        }
+        let name = Str::from(format!("{plural}.{group}"));
+        if name.contains('/') {
+            return Ok(false);
+        }
+        let (key, deadline) = (self.cached.key("", &name), Instant::now() + WAIT);
+        loop {
+            let found = self.cached.view().get(&key, Freshness::Latest).await.map_err(cache_status)?;
+            let Some(entry) = found.entry else { return Ok(false) };
+            let crd = self.read(&entry)?;
+            let state = synced.borrow_and_update().as_ref().and_then(|all| all.get(&name).copied());
+            // Without this condition, the names are still being compared.
+            let is_reviewed = has_condition(&crd, "NamesAccepted");
+            if is_reviewed && state.is_some_and(|state| state.revision >= entry.mod_revision()) {
+                return Ok(is_true(&crd, "NamesAccepted") || is_true(&crd, "Established"));
+            }
+            if timeout_at(deadline, synced.changed()).await.is_err() {
+                return Err(unavailable());
+            }
+        }
+    }
+
+    /// Condition of a transaction: the CRD still makes this resource. `None` for built-in resources.
+    pub fn unchanged(&self, resource: &Resource) -> Option<Compare> {
+        if !resource.is_custom() {
+            return None;
+        }
+        let name = Str::from(format!("{}.{}", resource.names.plural, resource.group));
+        let synced = self.synced.borrow().as_ref().and_then(|all| all.get(&name).copied());
+        // The served resources may have changed since the request began, and the CRD may be deleted. The
+        // generation is the revision that first made this resource.
+        let revision = synced
+            .filter(|state| state.generation == Some(resource.generation))
+            .map_or(Revision::new(resource.generation), |state| state.revision);
+        Some(Compare::unchanged(self.cached.key("", &name), revision))
+    }
+
+    /// Sets the CRDs that the served resources include.
+    pub fn set_synced(&self, crds: HashMap<Str, SyncedCrd>) {
+        self.synced.send_replace(Some(crds));
+    }
+
+    /// Notes that this server has written an object of `resource`.
+    pub fn wrote(&self, resource: &Resource, revision: Revision) {
+        if resource.group == API_EXTENSIONS_GROUP && resource.names.plural == CRD_PLURAL {
+            let mut own = self.own_writes.lock();
+            own.push_back(revision);
+            if own.len() > OWN_WRITES {
+                own.pop_front();
+            }
+        }
+    }
+
+    /// Whether this server wrote that revision of a CRD.
+    pub fn is_own_write(&self, revision: Revision) -> bool {
+        self.own_writes.lock().contains(&revision)
+    }
+}
+
+/// CRD of an entry in v1.
+///
+/// # Errors
+/// 500 if the stored bytes are not a CRD.
+pub fn read_crd(resource: &Resource, entry: &Entry) -> Result<Value, Status> {
+    let version = resource.version(VERSION).ok_or_else(Status::method_not_allowed)?;
+    decode_entry(resource, version, entry)
+}

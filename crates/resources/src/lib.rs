@@ -1,0 +1,27 @@
+//! What the stages of a request look up: the context of the request, the served resources, CRDs and their conversion,
+//! extension API servers, and the addresses of Services.
+//!
+//! Nothing here decides about a request, or writes to storage.
+
+mod aggregation;
+mod cached_resource;
+mod cluster_services;
+mod context;
+mod conversion;
+mod crds;
+mod served;
+
+pub use aggregation::{
+    API_REGISTRATION_GROUP, Aggregation, ApiServices, Availability, CUSTOM_PRIORITY, Extension,
+    ExtensionResource,
+};
+pub use cached_resource::{CachedResource, EntryMemo, ObjectInUse, decode_entry};
+pub use cluster_services::{ClusterServices, ServicePort};
+pub use context::{
+    AuditAnnotations, AuditContent, AuditContext, MeasuredRequest, Query, Received, RecentRequests,
+    RequestInfo, RequestTrace, Stages, UI_PATH, Warnings, check_object_name, handler_span, path_matches,
+    remove_managed_fields,
+};
+pub use conversion::Conversions;
+pub use crds::{API_EXTENSIONS_GROUP, CRD_PLURAL, Crds, SyncedCrd, read_crd};
+pub use served::{Document, Documents, Encodings, Group, ResourceEndpoint, ServedResources, ServedVersion};

@@ -1,0 +1,237 @@
+//! OpenAPI documents of the served resources. Each is generated at its first request, then cached as bytes. A change of
+//! custom resources replaces only the documents that it affects.
+
+use super::{Group, ServedVersion};
+use aws_lc_rs::digest::{self, Context, SHA512};
+use bytes::Bytes;
+use pintle_catalog::custom::{WithCustom, published};
+use pintle_catalog::{catalog, described};
+use pintle_meta::value::to_json;
+use pintle_meta::{Str, Value};
+use pintle_schema::Resource;
+use pintle_schema::openapi::{Api, proto, v2_document, v3_document, v3_index, v3_names};
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
+use std::time::SystemTime;
+
+/// API version in the `info` of the documents.
+const API_VERSION: &str = "1.36";
+
+/// OpenAPI documents of one set of served resources.
+#[derive(Debug)]
+pub struct Documents {
+    v2: OnceLock<Document>,
+    index: OnceLock<Document>,
+    /// OpenAPI v3 documents of the built-in resources, by name.
+    built_in: Arc<BTreeMap<String, OnceLock<Document>>>,
+    /// Versions of custom resources, by the names of their documents.
+    custom: BTreeMap<String, ServedVersion>,
+    /// Documents of extension servers, by the names of those of version 3.
+    extensions: Arc<BTreeMap<String, ExtensionDocuments>>,
+    made: SystemTime,
+}
+
+/// OpenAPI documents of one version of an extension server.
+#[derive(Clone, Debug, Default)]
+pub struct ExtensionDocuments {
+    /// Document of version 2, with only the paths of this version.
+    pub v2: Option<Arc<Value>>,
+    /// Document of version 3.
+    pub v3: Option<Arc<Document>>,
+}
+
+/// Encoded document.
+#[derive(Debug)]
+pub struct Document {
+    /// JSON encoding.
+    pub json: Bytes,
+    /// Protobuf encoding of gnostic.
+    pub protobuf: Bytes,
+    /// Upper-case hexadecimal SHA-512 of the JSON, or of everything on which it depends.
+    pub hash: String,
+}
+
+/// OpenAPI v3 document of a version of a custom group. Its hash is known before the document is made, because the index
+/// has the hashes of all documents, of which most clients request few.
+#[derive(Debug, Default)]
+pub(crate) struct CustomDocument {
+    hash: OnceLock<String>,
+    document: OnceLock<Document>,
+}
+
+impl Documents {
+    /// Documents of the built-in resources, generated later. `now` is the time of their last change.
+    pub fn new(now: SystemTime) -> Documents {
+        let types = described();
+        let names = v3_names(&Api { resources: catalog().resources(), types: &types, version: API_VERSION });
+        let built_in = Arc::new(names.into_iter().map(|name| (name, OnceLock::new())).collect());
+        Documents {
+            v2: OnceLock::new(),
+            index: OnceLock::new(),
+            built_in,
+            custom: BTreeMap::new(),
+            extensions: Arc::default(),
+            made: now,
+        }
+    }
+
+    /// Documents of the same built-in resources and of the custom resources in `groups`.
+    #[must_use]
+    pub fn with_custom<'a>(&self, groups: impl Iterator<Item = &'a Group>, now: SystemTime) -> Documents {
+        let mut custom = BTreeMap::new();
+        for group in groups {
+            for version in group.versions.iter().filter(|version| version.is_custom()) {
+                custom.insert(format!("apis/{}/{}", group.name, version.version), version.clone());
+            }
+        }
+        self.changed(custom, Arc::clone(&self.extensions), now)
+    }
+
+    /// Documents of the same resources, and those of these extension servers.
+    #[must_use]
+    pub fn with_extensions(
+        &self,
+        extensions: BTreeMap<String, ExtensionDocuments>,
+        now: SystemTime,
+    ) -> Documents {
+        self.changed(self.custom.clone(), Arc::new(extensions), now)
+    }
+
+    fn changed(
+        &self,
+        custom: BTreeMap<String, ServedVersion>,
+        extensions: Arc<BTreeMap<String, ExtensionDocuments>>,
+        made: SystemTime,
+    ) -> Documents {
+        let built_in = Arc::clone(&self.built_in);
+        Documents { v2: OnceLock::new(), index: OnceLock::new(), built_in, custom, extensions, made }
+    }
+
+    fn of_extension(&self, name: &str) -> Option<&Document> {
+        self.extensions.get(name)?.v3.as_deref()
+    }
+
+    /// Time of the last change.
+    pub fn made(&self) -> SystemTime {
+        self.made
+    }
+
+    /// Whether there is an OpenAPI v3 document with this name.
+    pub fn has(&self, name: &str) -> bool {
+        self.built_in.contains_key(name)
+            || self.custom.contains_key(name)
+            || self.of_extension(name).is_some()
+    }
+
+    /// OpenAPI v2 document of all resources. The first call generates it, which is slow.
+    pub fn v2(&self) -> &Document {
+        self.v2.get_or_init(|| {
+            let mut resources: Vec<Arc<Resource>> = catalog().resources().to_vec();
+            for (resource, _) in self.custom.values().flat_map(|version| &version.resources) {
+                if !resources.iter().rev().any(|known| Arc::ptr_eq(known, resource)) {
+                    resources.push(Arc::clone(resource));
+                }
+            }
+            let types = WithCustom::new(resources.iter());
+            let mut document =
+                v2_document(&Api { resources: &resources, types: &types, version: API_VERSION });
+            for extension in self.extensions.values().filter_map(|documents| documents.v2.as_deref()) {
+                merge_v2(&mut document, extension);
+            }
+            Document::new(to_json(&document), proto::v2(&document))
+        })
+    }
+
+    /// OpenAPI v3 document with this name. The first call generates it, which is slow.
+    pub fn v3(&self, name: &str) -> Option<&Document> {
+        if let Some(document) = self.of_extension(name) {
+            return Some(document);
+        }
+        if let Some(version) = self.custom.get(name) {
+            return version.document.get(name, version);
+        }
+        let cell = self.built_in.get(name)?;
+        if cell.get().is_none() {
+            let types = described();
+            let api = Api { resources: catalog().resources(), types: &types, version: API_VERSION };
+            let document = v3_document(&api, name)?;
+            return Some(cell.get_or_init(|| Document::v3(&document)));
+        }
+        cell.get()
+    }
+
+    /// Index of the OpenAPI v3 documents: their URLs with hashes. The first call generates the documents of the built-in
+    /// resources.
+    pub fn index(&self) -> &Document {
+        self.index.get_or_init(|| {
+            let built_in =
+                self.built_in.keys().filter_map(|name| Some((name.as_str(), self.v3(name)?.hash.as_str())));
+            let custom =
+                self.custom.iter().map(|(name, version)| (name.as_str(), version.document.hash(version)));
+            let extensions = self
+                .extensions
+                .keys()
+                .filter_map(|name| Some((name.as_str(), self.of_extension(name)?.hash.as_str())));
+            let all: BTreeMap<&str, &str> = built_in.chain(custom).chain(extensions).collect();
+            Document::new(v3_index(all), Bytes::new())
+        })
+    }
+}
+
+/// Adds the paths and definitions of an extension server. Each has copies of the common types, and ours stay.
+fn merge_v2(document: &mut Value, extension: &Value) {
+    for section in ["paths", "definitions", "parameters"] {
+        let (Some(Value::Map(own)), Some(more)) =
+            (document.entry_at(&[section]), extension[section].as_map())
+        else {
+            continue;
+        };
+        let mut all: BTreeMap<Str, Value> = BTreeMap::new();
+        all.extend(more.iter().chain(own.iter()).map(|(name, value)| (name.clone(), value.clone())));
+        *own = all.into_iter().collect();
+    }
+}
+
+impl Document {
+    /// Encodes a document of version 3.
+    pub fn v3(document: &Value) -> Document {
+        Document::new(to_json(document), proto::v3(document))
+    }
+
+    fn new(json: Vec<u8>, protobuf: Bytes) -> Document {
+        let hash = hexadecimal(&digest::digest(&SHA512, &json));
+        Document { json: json.into(), protobuf, hash }
+    }
+}
+
+impl CustomDocument {
+    fn hash(&self, version: &ServedVersion) -> &str {
+        self.hash.get_or_init(|| {
+            let mut inputs = Context::new(&SHA512);
+            // A newer program can make another document of the same CRDs.
+            inputs.update(env!("CARGO_PKG_VERSION").as_bytes());
+            for (resource, at) in &version.resources {
+                inputs.update(&published(resource, &resource.versions[*at]));
+            }
+            hexadecimal(&inputs.finish())
+        })
+    }
+
+    fn get(&self, name: &str, version: &ServedVersion) -> Option<&Document> {
+        if self.document.get().is_none() {
+            let resources: Vec<Arc<Resource>> =
+                version.resources.iter().map(|(resource, _)| Arc::clone(resource)).collect();
+            let types = WithCustom::new(resources.iter());
+            let api = Api { resources: &resources, types: &types, version: API_VERSION };
+            let document = v3_document(&api, name)?;
+            let hash = self.hash(version).to_owned();
+            let made = Document { json: to_json(&document).into(), protobuf: proto::v3(&document), hash };
+            return Some(self.document.get_or_init(|| made));
+        }
+        self.document.get()
+    }
+}
+
+fn hexadecimal(digest: &digest::Digest) -> String {
+    digest.as_ref().iter().map(|byte| format!("{byte:02X}")).collect()
+}

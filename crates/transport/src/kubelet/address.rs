@@ -1,0 +1,104 @@
+//! Address of the kubelet of a node, from the status of the Node.
+
+use super::Kubelets;
+use crate::server::authority;
+use pintle_meta::Value;
+use std::net::IpAddr;
+
+/// Declared feature of kubelets that serve exec, attach and port-forward over WebSockets.
+const SPEAKS_WEBSOCKETS: &str = "ExtendWebSocketsToKubelet";
+
+/// Address of a kubelet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct KubeletAddress {
+    /// Host name or IP address.
+    pub host: String,
+    /// Port of the kubelet API.
+    pub port: u16,
+    /// Whether WebSocket connections can be proxied to it unchanged.
+    pub speaks_websockets: bool,
+}
+
+impl Kubelets {
+    /// Returns the address of the kubelet of `node`, of the first type in `--kubelet-preferred-address-types` that the
+    /// node has.
+    ///
+    /// # Errors
+    /// The message of kube-apiserver, when the node has no valid address of these types.
+    pub fn address_of(&self, node: &Value) -> Result<KubeletAddress, String> {
+        let list = |path: &[&str]| node.at(path).and_then(Value::as_list).into_iter().flatten();
+        let addresses = || list(&["status", "addresses"]);
+        let of_type = |ty: &String| addresses().find(|address| address.text_at(&["type"]) == ty.as_str());
+        let Some(found) = self.address_types.iter().find_map(of_type) else {
+            let known = addresses().map(|address| {
+                format!("{{{} {}}}", address.text_at(&["type"]), address.text_at(&["address"]))
+            });
+            let known: Vec<String> = known.collect();
+            return Err(format!("no preferred addresses found; known addresses: [{}]", known.join(" ")));
+        };
+        let host = found.text_at(&["address"]);
+        if !is_host(host) {
+            return Err(format!("dial tcp: lookup {host}: no such host"));
+        }
+        let port = node.at(&["status", "daemonEndpoints", "kubeletEndpoint", "Port"]).and_then(Value::as_int);
+        let port = port.and_then(|port| u16::try_from(port).ok()).filter(|port| *port != 0);
+        Ok(KubeletAddress {
+            host: host.to_owned(),
+            port: port.unwrap_or(self.port),
+            speaks_websockets: list(&["status", "declaredFeatures"])
+                .any(|feature| feature.as_str() == Some(SPEAKS_WEBSOCKETS)),
+        })
+    }
+}
+
+impl KubeletAddress {
+    /// Returns `host:port`, as in a URL.
+    pub fn authority(&self) -> String {
+        authority(&self.host, &self.port.to_string())
+    }
+}
+
+/// Returns whether a text is only a host. Nodes report their own addresses: one with a path in it would make this
+/// server send other requests with its client certificate.
+fn is_host(text: &str) -> bool {
+    let is_valid = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.' | b'_');
+    text.parse::<IpAddr>().is_ok() || (!text.is_empty() && text.bytes().all(is_valid))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pintle_config::KubeletClient;
+    use pintle_meta::value::parse;
+
+    #[test]
+    fn kubelet_address_comes_from_the_node_status() {
+        let types = ["Hostname", "InternalIP"].map(str::to_owned).into();
+        let kubelets = Kubelets::load(&KubeletClient { address_types: types, ..Default::default() }).unwrap();
+        let address = |status: &str| {
+            let node = parse(format!(r#"{{"status":{status}}}"#).as_bytes()).unwrap();
+            kubelets.address_of(&node).map(|address| (address.authority(), address.speaks_websockets))
+        };
+        let addresses =
+            r#"[{"type":"ExternalIP","address":"1.1.1.1"},{"type":"InternalIP","address":"fd00::1"}]"#;
+        assert_eq!(
+            address(&format!(r#"{{"addresses":{addresses}}}"#)),
+            Ok(("[fd00::1]:10250".to_owned(), false))
+        );
+        assert_eq!(
+            address(&format!(
+                r#"{{"addresses":{addresses},"daemonEndpoints":{{"kubeletEndpoint":{{"Port":7}}}},
+                    "declaredFeatures":["ExtendWebSocketsToKubelet"]}}"#
+            )),
+            Ok(("[fd00::1]:7".to_owned(), true))
+        );
+        assert_eq!(
+            address(r#"{"addresses":[{"type":"ExternalIP","address":"1.1.1.1"}]}"#),
+            Err("no preferred addresses found; known addresses: [{ExternalIP 1.1.1.1}]".to_owned())
+        );
+        for host in ["", "10.0.0.1/api/v1/secrets?", "a@10.0.0.1", "10.0.0.1:443", "a b"] {
+            let rejected = address(&format!(r#"{{"addresses":[{{"type":"Hostname","address":"{host}"}}]}}"#));
+            assert_eq!(rejected, Err(format!("dial tcp: lookup {host}: no such host")));
+        }
+    }
+}

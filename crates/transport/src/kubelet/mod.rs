@@ -1,0 +1,132 @@
+//! Client connections to kubelets and pods: TLS configuration, timeouts, and a pool of idle connections.
+//!
+//! This module does not depend on the content or the user of a request.
+
+mod address;
+
+pub use address::KubeletAddress;
+
+use crate::server::{AllowedAddresses, Body, Dialer, innermost_error};
+use hyper::body::Incoming;
+use hyper_util::client::legacy::Client;
+use hyper_util::rt::{TokioExecutor, TokioTimer};
+use pintle_config::KubeletClient;
+use pintle_tls::{ClientFiles, ClientTls, DefaultTrust, TlsError};
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// Maximum time that an idle connection stays in the pool.
+const IDLE_MAX: Duration = Duration::from_secs(90);
+/// Maximum number of idle connections to one address.
+const KEPT_MAX: usize = 8;
+
+/// Type of the server to connect to, which determines the certificates and the allowed addresses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Backend {
+    /// Kubelet, verified with `--kubelet-certificate-authority` if that is set.
+    Kubelet,
+    /// Kubelet that is not verified, because the request sets `insecureSkipTLSVerifyBackend`.
+    AnyKubelet,
+    /// Kubelet as the target of a proxy request.
+    ProxiedKubelet,
+    /// Server in a pod or on another port of a node. It gets no client certificate and is not verified.
+    Pod,
+    /// Controller manager or scheduler on this machine. It gets no client certificate and is not verified.
+    Component,
+}
+
+/// Clients for all kubelets, pods and components of the control plane.
+#[derive(Debug)]
+pub struct Kubelets {
+    address_types: Vec<String>,
+    port: u16,
+    kubelet: Client<Dialer, Body>,
+    any_kubelet: Client<Dialer, Body>,
+    /// Separate from `kubelet`, whose open connections may lead to addresses that a proxy must not reach.
+    proxied_kubelet: Client<Dialer, Body>,
+    pod: Client<Dialer, Body>,
+    component: Client<Dialer, Body>,
+}
+
+/// Connection or request failure. The text is returned to the client.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct Unreachable(String);
+
+impl Kubelets {
+    /// Loads the client certificate, its key and the CA bundle.
+    ///
+    /// # Errors
+    /// [`TlsError`] naming the file and the reason.
+    pub fn load(settings: &KubeletClient) -> Result<Kubelets, TlsError> {
+        let client = |has_identity: bool, ca: Option<PathBuf>, reach| {
+            // Upgraded streams need a connection of their own, which only HTTP/1.1 provides.
+            let identity = settings.identity.clone().filter(|_| has_identity);
+            let (certificate, key) =
+                identity.map(|(certificate, key)| (certificate.into(), key.into())).unzip();
+            let files = ClientFiles { ca: ca.map(Into::into), certificate, key };
+            let tls = ClientTls::load(files, DefaultTrust::SkipVerify, "http/1.1")?;
+            let dialer = Dialer::new(tls, settings.timeout, reach);
+            Ok(Client::builder(TokioExecutor::new())
+                .pool_idle_timeout(IDLE_MAX)
+                .pool_max_idle_per_host(KEPT_MAX)
+                .pool_timer(TokioTimer::new())
+                .build(dialer))
+        };
+        Ok(Kubelets {
+            address_types: settings.address_types.clone(),
+            port: settings.port,
+            kubelet: client(true, settings.ca.clone(), AllowedAddresses::Anywhere)?,
+            any_kubelet: client(true, None, AllowedAddresses::Anywhere)?,
+            proxied_kubelet: client(true, settings.ca.clone(), AllowedAddresses::Proxyable)?,
+            pod: client(false, None, AllowedAddresses::Proxyable)?,
+            component: client(false, None, AllowedAddresses::Anywhere)?,
+        })
+    }
+
+    /// Sends a request to the host in its URL. Returns when the response headers have arrived.
+    ///
+    /// # Errors
+    /// [`Unreachable`], when there is no response.
+    pub async fn send(
+        &self,
+        peer: Backend,
+        request: http::Request<Body>,
+    ) -> Result<http::Response<Incoming>, Unreachable> {
+        let client = match peer {
+            Backend::Kubelet => &self.kubelet,
+            Backend::AnyKubelet => &self.any_kubelet,
+            Backend::ProxiedKubelet => &self.proxied_kubelet,
+            Backend::Pod => &self.pod,
+            Backend::Component => &self.component,
+        };
+        client.request(request).await.map_err(|error| Unreachable(innermost_error(&error)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::server::response::whole;
+    use bytes::Bytes;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+
+    #[tokio::test]
+    async fn components_are_on_this_machine_and_pods_are_not() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}/healthz", listener.local_addr().unwrap());
+        let serve = async {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            let read = stream.read(&mut [0; 1024]).await.unwrap();
+            assert_ne!(read, 0);
+            stream.write_all(b"HTTP/1.1 204 No Content\r\n\r\n").await.unwrap();
+        };
+        let kubelets = Kubelets::load(&KubeletClient::default()).unwrap();
+        let send =
+            |backend| kubelets.send(backend, http::Request::get(&url).body(whole(Bytes::new())).unwrap());
+        assert_eq!(send(Backend::Pod).await.unwrap_err().to_string(), "address not allowed");
+        let (response, ()) = tokio::join!(send(Backend::Component), serve);
+        assert_eq!(response.unwrap().status(), 204);
+    }
+}

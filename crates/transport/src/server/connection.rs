@@ -1,0 +1,155 @@
+//! One connection after its TLS handshake: HTTP/1.1 or HTTP/2, until either side ends it.
+
+use super::connection_drain::ConnectionDrain;
+use super::in_flight::InFlightRequests;
+use super::request_body::discardable;
+use super::request_target::{self, HEAD_MAX, HEAD_SLACK, TargetRewriter, TooLarge};
+use super::timeouts::TimeoutStream;
+use super::tls_records::RecordSizedStream;
+use super::write_coalescer::batched;
+use super::{Incoming, Response, ServeOptions, ShutdownPhases, response};
+use futures_util::future::BoxFuture;
+use http::{HeaderValue, StatusCode, Version, header};
+use hyper::body::Body;
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioExecutor, TokioIo};
+use hyper_util::server::conn::auto::Builder;
+use pintle_config::{ClientCertificate, UnsentChanges};
+use std::convert::Infallible;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use tokio::net::TcpStream;
+use tokio_rustls::server::TlsStream;
+use tokio_util::sync::CancellationToken;
+
+/// Maximum size of request headers in hyper, in bytes: those that [`request_target`] passes, and a header that it may
+/// add.
+const HYPER_HEAD_MAX: usize = HEAD_MAX + 2 * HEAD_SLACK;
+/// Maximum number of headers of an HTTP/1.1 request. hyper allocates memory for all of them in each request.
+const HEADERS_MAX: usize = 1024;
+/// Maximum unsent data of one HTTP/2 stream, in bytes. Thousands of watches share a connection.
+const SEND_BUFFER_MAX: usize = 64 * 1024;
+/// Initial flow-control window of an HTTP/2 stream, in bytes; as in kube-apiserver.
+const STREAM_WINDOW: u32 = 256 * 1024;
+/// Number of full stream windows that fit in the connection window. This bounds the unread data of a connection: 25
+/// MiB, as in kube-apiserver.
+const UNREAD_MAX: u32 = 100;
+
+/// Connection of a client.
+#[derive(Clone, Debug)]
+pub struct ClientConnection {
+    /// Remote address.
+    pub address: SocketAddr,
+    /// Certificate that the client sent in the handshake. It is verified by authentication, not here.
+    pub certificate: Arc<ClientCertificate>,
+    /// Cancelled when watches and other long-running requests of this connection have to end, so that the client
+    /// reconnects to another server.
+    pub draining: CancellationToken,
+    /// Cancelled by a request that must be the last one on this connection.
+    pub goaway: CancellationToken,
+    /// Changes in watch events that are not written yet.
+    pub unsent_changes: Arc<UnsentChanges>,
+}
+
+/// Responds to the requests of all connections.
+pub trait Handler: Clone + Send + Sync + 'static {
+    /// Response to one request. Errors and panics are responses, too.
+    fn respond(
+        &self,
+        request: http::Request<Incoming>,
+        client: ClientConnection,
+    ) -> impl Future<Output = Response> + Send + 'static;
+}
+
+/// Serves the requests of one client.
+pub(super) async fn serve<H: Handler>(
+    options: &ServeOptions,
+    handler: H,
+    stream: TlsStream<TcpStream>,
+    client: ClientConnection,
+    draining: ConnectionDrain,
+) {
+    let address = client.address;
+    let (requests, unsent_changes) = (InFlightRequests::new(), Arc::clone(&client.unsent_changes));
+    let h2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
+    let stream = TimeoutStream::new(RecordSizedStream::new(stream), h2, requests.clone());
+    let stream = TargetRewriter::new(stream, h2, requests.clone());
+    let (sources, settings, phases) = (options.sources, options.connections, options.phases.clone());
+    let by_chance = draining.clone();
+    let open = requests.clone();
+    let service = service_fn(move |request: http::Request<hyper::body::Incoming>| {
+        by_chance.begin();
+        // As in kube-apiserver, GOAWAY at random applies only to HTTP/2: HTTP/1.1 clients open new connections often
+        // enough.
+        if h2 {
+            by_chance.dice(sources, settings.goaway_chance);
+        }
+        serve_request(handler.clone(), request, client.clone(), open.clone(), &phases)
+    });
+    let builder = if h2 { http2(settings.streams_max) } else { http1() };
+    let (stream, batch) = batched(stream, unsent_changes);
+    let served = builder.serve_connection_with_upgrades(TokioIo::new(stream), service).into_owned();
+    // `Timeouts` closes idle HTTP/1.1 connections.
+    let requests = h2.then_some(&requests);
+    if let Err(error) = draining.serve(served, batch, sources, &settings, requests).await {
+        tracing::debug!(%address, %error, "connection ended");
+    }
+}
+
+/// Handles one request. The future is boxed: a watch lives much longer than the work for its response, and must not
+/// keep the memory of that work.
+fn serve_request<H: Handler>(
+    handler: H,
+    mut request: http::Request<hyper::body::Incoming>,
+    client: ClientConnection,
+    requests: InFlightRequests,
+    phases: &ShutdownPhases,
+) -> BoxFuture<'static, Result<Response, Infallible>> {
+    let open = requests.begin(!request.body().is_end_stream(), Some(phases.requests.token()));
+    let (version, announced) = (request.version(), phases.announced.clone());
+    Box::pin(async move {
+        let response = match request_target::restore(&mut request) {
+            Ok(()) => {
+                let (request, unread) = discardable(request, requests);
+                let mut response = handler.respond(request, client).await;
+                // Over HTTP/2, only the stream ends.
+                let is_http1 =
+                    response.status() != StatusCode::SWITCHING_PROTOCOLS && version < Version::HTTP_2;
+                let is_last = !unread.discard().await || announced.is_cancelled();
+                if is_last && is_http1 {
+                    response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+                }
+                response
+            }
+            Err(TooLarge) => response::text(
+                431,
+                format!("the URL and the headers must be no larger than {HEAD_MAX} bytes\n"),
+            ),
+        };
+        Ok(open.track_response(response))
+    })
+}
+
+fn http1() -> Builder<TokioExecutor> {
+    let mut builder = Builder::new(TokioExecutor::new()).http1_only();
+    // The header read timeout of hyper is not set; see `Timeouts`.
+    builder.http1().max_buf_size(HYPER_HEAD_MAX).max_headers(HEADERS_MAX);
+    builder
+}
+
+/// HTTP/2 without keepalive pings: a suspended client (Ctrl-Z) does not respond to them, and TCP keepalive
+/// detects dead ones.
+fn http2(streams_max: u32) -> Builder<TokioExecutor> {
+    let mut builder = Builder::new(TokioExecutor::new()).http2_only();
+    builder
+        .http2()
+        .max_concurrent_streams(streams_max)
+        // Requests that are cancelled during a pause of this process all arrive at once. By default, the 21st
+        // closes the connection with its watches and writes.
+        .max_pending_accept_reset_streams(streams_max as usize)
+        .max_header_list_size(HYPER_HEAD_MAX as u32)
+        .max_send_buf_size(SEND_BUFFER_MAX)
+        .initial_stream_window_size(STREAM_WINDOW)
+        .initial_connection_window_size(UNREAD_MAX * STREAM_WINDOW);
+    builder
+}

@@ -1,0 +1,345 @@
+//! Opens connections to kubelets, pods and webhooks: name resolution, TCP, and TLS for https URLs, within a timeout. Error texts
+//! are those of Go's net package.
+
+use super::tcp_keepalive;
+use futures_util::future::{BoxFuture, select_ok};
+use futures_util::stream::{FuturesUnordered, StreamExt};
+use http::Uri;
+use hyper_util::client::legacy::connect::{Connected, Connection};
+use hyper_util::rt::TokioIo;
+use pintle_meta::net::is_global_unicast;
+use pintle_tls::ClientTls;
+use std::error::Error;
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::{TcpStream, lookup_host};
+use tokio::time::{sleep, timeout};
+
+/// Idle time before TCP keepalive probes are sent.
+const KEEPALIVE_TIME: Duration = Duration::from_secs(30);
+/// Wait for a connection after which the next address of a host is tried, too. Upstream: net.Dialer.FallbackDelay
+const FALLBACK_DELAY: Duration = Duration::from_millis(300);
+
+/// Connector of a hyper client.
+#[derive(Clone, Debug)]
+pub struct Dialer {
+    tls: ClientTls,
+    /// Name in the server's certificate, if it is not the host of the URL.
+    server_name: Option<String>,
+    limit: Duration,
+    reach: AllowedAddresses,
+    resolver: Option<Arc<dyn Resolver>>,
+}
+
+/// Chooses the server for each new connection, in place of the host and port of the URL.
+pub trait Resolver: std::fmt::Debug + Send + Sync {
+    /// Host and port to connect to, or why there is none.
+    fn resolve(&self) -> BoxFuture<'_, Result<(String, u16), String>>;
+
+    /// All that [`resolve`](Self::resolve) may choose: at least one.
+    fn resolve_all(&self) -> BoxFuture<'_, Result<Vec<(String, u16)>, String>>;
+}
+
+/// Text of the innermost error of a request: the outer ones say only that it failed.
+pub fn innermost_error(error: &(dyn Error + 'static)) -> String {
+    if let Some(tls) = pintle_tls::tls_error_text(error) {
+        return tls;
+    }
+    let mut deepest = error;
+    while let Some(source) = deepest.source() {
+        deepest = source;
+    }
+    deepest.to_string()
+}
+
+/// `host:port`, with brackets around an IPv6 address.
+pub fn authority(host: &str, port: &str) -> String {
+    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+}
+
+/// Addresses that may be connected to. Each resolved address is checked right before it is used: a name may resolve to
+/// another address each time (CVE-2020-8562).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AllowedAddresses {
+    /// All addresses: the operator configures them.
+    Anywhere,
+    /// Addresses that [`is_proxyable`] allows: the client of a proxy chooses the request.
+    Proxyable,
+}
+
+/// Connection with or without TLS.
+#[derive(Debug)]
+pub enum Stream {
+    Plain(TcpStream),
+    Tls(Box<pintle_tls::Stream<TcpStream>>),
+}
+
+impl Dialer {
+    /// Dialer that connects only to addresses in `reach`, within `limit`.
+    pub fn new(tls: ClientTls, limit: Duration, reach: AllowedAddresses) -> Dialer {
+        Dialer { tls, server_name: None, limit, reach, resolver: None }
+    }
+
+    /// Connects to the servers that `resolver` chooses. Their certificates must still have the host of the URL.
+    pub fn with_resolver(self, resolver: Option<Arc<dyn Resolver>>) -> Dialer {
+        Dialer { resolver, ..self }
+    }
+
+    /// Expects this name in the server's certificate, instead of the host of the URL.
+    pub(crate) fn with_server_name(self, server_name: Option<String>) -> Dialer {
+        Dialer { server_name, ..self }
+    }
+
+    /// Dialer for other servers that the one of `url` redirects to. Those of a Service need its name in their certificate.
+    pub(crate) fn for_redirects_from(&self, url: &Uri) -> Dialer {
+        let mut dialer = self.clone();
+        if dialer.resolver.take().is_some() {
+            dialer.server_name.get_or_insert_with(|| host_and_port(url).0);
+        }
+        dialer
+    }
+
+    /// Opens a connection to the server of a URL.
+    pub async fn dial(self, to: Uri) -> io::Result<TokioIo<Stream>> {
+        let (host, port) = host_and_port(&to);
+        let host_port = authority(&host, &port.to_string());
+        let open = async {
+            let address = match &self.resolver {
+                Some(resolver) => resolver.resolve().await.map_err(io::Error::other)?,
+                None => (host, port),
+            };
+            self.open(&to, address).await
+        };
+
+        let opened = timeout(self.limit, open).await;
+        opened.map_err(|_late| io::Error::other(format!("dial tcp {host_port}: i/o timeout")))?
+    }
+
+    /// Connects to all servers that [`dial`](Self::dial) may choose, without a timeout. Succeeds with the first connection.
+    pub async fn probe(&self, to: &Uri) -> io::Result<()> {
+        let addresses = match &self.resolver {
+            Some(resolver) => resolver.resolve_all().await.map_err(io::Error::other)?,
+            None => vec![host_and_port(to)],
+        };
+        let attempts = addresses.into_iter().map(|address| Box::pin(self.open(to, address)));
+        select_ok(attempts).await.map(drop)
+    }
+
+    async fn open(&self, to: &Uri, address: (String, u16)) -> io::Result<TokioIo<Stream>> {
+        let tcp = self.reach.connect(&address.0, address.1).await?;
+        tcp.set_nodelay(true)?;
+        // A followed log may send nothing for days, and ends when its node fails.
+        tcp_keepalive::ask_after(KEEPALIVE_TIME, &tcp);
+        if to.scheme_str() != Some("https") {
+            return Ok(TokioIo::new(Stream::Plain(tcp)));
+        }
+
+        let (host, _) = host_and_port(to);
+        let tls = self.tls.connect(self.server_name.as_deref().unwrap_or(&host), tcp).await?;
+        Ok(TokioIo::new(Stream::Tls(Box::new(tls))))
+    }
+}
+
+fn host_and_port(url: &Uri) -> (String, u16) {
+    let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
+    let default_port = if url.scheme_str() == Some("https") { 443 } else { 80 };
+    (host.to_owned(), url.port_u16().unwrap_or(default_port))
+}
+
+impl AllowedAddresses {
+    fn allows(self, address: IpAddr) -> bool {
+        self == AllowedAddresses::Anywhere || is_proxyable(address)
+    }
+
+    /// Connects to the first address of `host` that accepts. Fails if any address is not allowed.
+    async fn connect(self, host: &str, port: u16) -> io::Result<TcpStream> {
+        let unknown = || io::Error::other(format!("dial tcp: lookup {host}: no such host"));
+        let addresses: Vec<SocketAddr> = lookup_host((host, port)).await.map_err(|_| unknown())?.collect();
+        if !addresses.iter().all(|address| self.allows(address.ip())) {
+            return Err(io::Error::other("address not allowed"));
+        }
+        connect_to_any(addresses).await.map_err(|error| error.unwrap_or_else(unknown))
+    }
+}
+
+/// Tries the addresses in their order, without waiting long for one that drops packets. Fails with the last error, if any.
+async fn connect_to_any(addresses: Vec<SocketAddr>) -> Result<TcpStream, Option<io::Error>> {
+    let connect = |address: SocketAddr| async move {
+        TcpStream::connect(address).await.map_err(|error| dial_error(address, &error))
+    };
+    let mut untried = addresses.into_iter();
+    let mut attempts = FuturesUnordered::new();
+    let mut last_error = None;
+
+    loop {
+        attempts.extend(untried.next().map(connect));
+        tokio::select! {
+            result = attempts.next() => match result {
+                Some(Ok(stream)) => return Ok(stream),
+                Some(Err(error)) => last_error = Some(error),
+                None => return Err(last_error),
+            },
+            () = sleep(FALLBACK_DELAY), if untried.len() > 0 => {}
+        }
+    }
+}
+
+/// Returns whether a client of the proxy may reach an address. Excludes loopback, link-local and other addresses that
+/// only this machine or its network may reach.
+///
+/// Upstream: proxy.isProxyableIP
+pub fn is_proxyable(address: IpAddr) -> bool {
+    is_global_unicast(address.to_canonical())
+}
+
+fn dial_error(address: SocketAddr, error: &io::Error) -> io::Error {
+    let text = error.to_string();
+    let why = text.split(" (os error").next().unwrap_or_default().to_lowercase();
+    io::Error::other(format!("dial tcp {address}: connect: {why}"))
+}
+
+impl tower_service::Service<Uri> for Dialer {
+    type Response = TokioIo<Stream>;
+    type Error = io::Error;
+    type Future = BoxFuture<'static, io::Result<TokioIo<Stream>>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, to: Uri) -> Self::Future {
+        Box::pin(self.clone().dial(to))
+    }
+}
+
+impl Connection for Stream {
+    fn connected(&self) -> Connected {
+        Connected::new()
+    }
+}
+
+impl AsyncRead for Stream {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        match self.get_mut() {
+            Stream::Plain(stream) => Pin::new(stream).poll_read(cx, buffer),
+            Stream::Tls(stream) => match Pin::new(stream).poll_read(cx, buffer) {
+                // As in Go, a server may close without TLS' close_notify. HTTP still notices a cut body that has a length.
+                Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => {
+                    Poll::Ready(Ok(()))
+                }
+                other => other,
+            },
+        }
+    }
+}
+
+impl AsyncWrite for Stream {
+    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        match self.get_mut() {
+            Stream::Plain(stream) => Pin::new(stream).poll_write(cx, bytes),
+            Stream::Tls(stream) => Pin::new(stream).poll_write(cx, bytes),
+        }
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        match self.get_mut() {
+            Stream::Plain(stream) => Pin::new(stream).poll_flush(cx),
+            Stream::Tls(stream) => Pin::new(stream).poll_flush(cx),
+        }
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        match self.get_mut() {
+            Stream::Plain(stream) => Pin::new(stream).poll_shutdown(cx),
+            Stream::Tls(stream) => Pin::new(stream).poll_shutdown(cx),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pintle_tls::{ClientFiles, DefaultTrust};
+    use tokio::net::TcpListener;
+
+    #[tokio::test]
+    async fn proxy_checks_the_resolved_address() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let port = listener.local_addr().unwrap().port();
+        // `localhost` stands for a name that resolved to an allowed address before.
+        let rejected = AllowedAddresses::Proxyable.connect("localhost", port).await.unwrap_err();
+        assert_eq!(rejected.to_string(), "address not allowed");
+        assert!(AllowedAddresses::Anywhere.connect("localhost", port).await.is_ok());
+    }
+
+    #[tokio::test]
+    async fn address_that_drops_packets_does_not_hide_the_next() {
+        // A listener drops packets while its queue is full.
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let full = socket.listen(1).unwrap();
+        let silent = full.local_addr().unwrap();
+        let mut queued = Vec::new();
+        while let Ok(Ok(stream)) = timeout(FALLBACK_DELAY, TcpStream::connect(silent)).await {
+            queued.push(stream);
+        }
+
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        let connected = timeout(Duration::from_secs(30), connect_to_any(vec![silent, address])).await;
+        assert_eq!(connected.unwrap().unwrap().peer_addr().unwrap(), address);
+    }
+
+    #[derive(Debug)]
+    struct Endpoints(Vec<(String, u16)>);
+
+    impl Resolver for Endpoints {
+        fn resolve(&self) -> BoxFuture<'_, Result<(String, u16), String>> {
+            Box::pin(std::future::ready(Ok(self.0[0].clone())))
+        }
+
+        fn resolve_all(&self) -> BoxFuture<'_, Result<Vec<(String, u16)>, String>> {
+            Box::pin(std::future::ready(Ok(self.0.clone())))
+        }
+    }
+
+    #[tokio::test]
+    async fn probe_needs_only_one_of_the_endpoints() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let ports = [1, listener.local_addr().unwrap().port()];
+        let endpoints = Endpoints(ports.map(|port| ("127.0.0.1".to_owned(), port)).into());
+        let tls = ClientTls::load(ClientFiles::default(), DefaultTrust::SkipVerify, "http/1.1").unwrap();
+        let dialer = Dialer::new(tls, Duration::from_secs(30), AllowedAddresses::Anywhere)
+            .with_resolver(Some(Arc::new(endpoints)));
+
+        let url = Uri::from_static("http://webhook.default.svc/");
+        assert!(dialer.probe(&url).await.is_ok());
+        assert!(dialer.dial(url).await.is_err());
+    }
+
+    #[test]
+    fn loopback_and_link_local_addresses_are_not_proxyable() {
+        for (address, allowed) in [
+            ("10.0.0.1", true),
+            ("2001:db8::1", true),
+            ("127.0.0.1", false),
+            ("::1", false),
+            ("::ffff:127.0.0.1", false),
+            ("169.254.169.254", false),
+            ("fe80::1", false),
+            ("0.0.0.0", false),
+            ("224.0.0.1", false),
+        ] {
+            assert_eq!(is_proxyable(address.parse().unwrap()), allowed, "{address}");
+        }
+    }
+}

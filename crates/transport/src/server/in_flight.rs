@@ -1,0 +1,164 @@
+//! Open requests of one connection, each from its headers to the last byte of its response.
+
+use super::{BodyObserver, Response, observed};
+use http::StatusCode;
+use parking_lot::Mutex;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, sleep_until};
+use tokio_util::task::task_tracker::TaskTrackerToken;
+
+/// Extension that marks the response of a long-running request (watch, log, exec, proxy).
+#[derive(Clone, Copy, Debug)]
+pub struct LongRunning;
+
+/// Counters of the requests of one connection.
+#[derive(Clone, Debug)]
+pub(super) struct InFlightRequests(Arc<Mutex<Counts>>);
+
+#[derive(Debug)]
+struct Counts {
+    begun: usize,
+    open: usize,
+    /// Open requests that are [`LongRunning`].
+    long_running: usize,
+    /// Requests so far whose bodies may be partly unread.
+    unread: usize,
+    /// Whether data of a [`LongRunning`] response may be unsent.
+    may_pause: bool,
+    /// Time at which the last request ended, or the connection started.
+    since: Instant,
+    /// Whether the connection was upgraded (101). No timeouts apply then.
+    is_upgraded: bool,
+}
+
+/// Open request; it ends when this is dropped.
+#[derive(Debug)]
+pub(super) struct OpenRequest {
+    connection: InFlightRequests,
+    is_long_running: bool,
+    /// Delays the shutdown of the server. `None` once the request is known to be long-running.
+    delays_shutdown: Option<TaskTrackerToken>,
+}
+
+impl InFlightRequests {
+    /// Creates the counters of a connection that starts now.
+    pub(super) fn new() -> InFlightRequests {
+        let counts = Counts {
+            begun: 0,
+            open: 0,
+            long_running: 0,
+            unread: 0,
+            may_pause: false,
+            since: Instant::now(),
+            is_upgraded: false,
+        };
+        InFlightRequests(Arc::new(Mutex::new(counts)))
+    }
+
+    /// Records a new request. The shutdown of the server waits for `delays_shutdown`.
+    pub(super) fn begin(&self, has_body: bool, delays_shutdown: Option<TaskTrackerToken>) -> OpenRequest {
+        let mut counts = self.0.lock();
+        counts.begun += 1;
+        counts.unread += usize::from(has_body);
+        counts.open += 1;
+        OpenRequest { connection: self.clone(), is_long_running: false, delays_shutdown }
+    }
+
+    /// Returns the number of requests so far.
+    pub(super) fn begun(&self) -> usize {
+        self.0.lock().begun
+    }
+
+    /// Records that the body of a request has been read completely.
+    pub(super) fn has_read_body(&self) {
+        self.0.lock().unread -= 1;
+    }
+
+    /// Returns whether the next bytes of an HTTP/1.1 connection must be a new request.
+    pub(super) fn is_between(&self) -> bool {
+        let counts = self.0.lock();
+        counts.open == 0 && counts.unread == 0 && !counts.is_upgraded
+    }
+
+    /// Returns whether any request is open.
+    pub(super) fn any(&self) -> bool {
+        let counts = self.0.lock();
+        counts.open > 0 || counts.is_upgraded
+    }
+
+    /// Returns whether the client may stop reading without a timeout.
+    pub(super) fn may_pause(&self) -> bool {
+        let counts = self.0.lock();
+        counts.may_pause || counts.is_upgraded
+    }
+
+    /// Records that all written data is sent.
+    pub(super) fn sent(&self) {
+        let mut counts = self.0.lock();
+        counts.may_pause = counts.long_running > 0;
+    }
+
+    /// Waits until no request has been open for `time`, counted from this call at the earliest.
+    pub(super) async fn idle_for(&self, time: Duration) {
+        let mut until = Instant::now() + time;
+        loop {
+            sleep_until(until).await;
+            let since = if self.any() { Instant::now() } else { self.0.lock().since };
+            if since + time <= until {
+                return;
+            }
+            until = since + time;
+        }
+    }
+}
+
+impl OpenRequest {
+    /// Wraps a response, so that the request ends with its body.
+    pub(super) fn track_response(mut self, response: Response) -> Response {
+        {
+            let mut counts = self.connection.0.lock();
+            if response.status() == StatusCode::SWITCHING_PROTOCOLS {
+                counts.is_upgraded = true;
+                self.delays_shutdown = None;
+            } else if response.extensions().get::<LongRunning>().is_some() {
+                self.is_long_running = true;
+                self.delays_shutdown = None;
+                counts.long_running += 1;
+                counts.may_pause = true;
+            }
+        }
+        response.map(|body| observed(body, self))
+    }
+}
+
+impl Drop for OpenRequest {
+    fn drop(&mut self) {
+        let mut counts = self.connection.0.lock();
+        counts.open -= 1;
+        counts.long_running -= usize::from(self.is_long_running);
+        counts.since = Instant::now();
+    }
+}
+
+impl BodyObserver for OpenRequest {}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn idle_time_starts_when_the_last_request_ends() {
+        const MINUTE: Duration = Duration::from_secs(60);
+        let (in_flight, begun) = (InFlightRequests::new(), Instant::now());
+        let request = in_flight.begin(false, None);
+        let requests = async {
+            sleep_until(begun + 10 * MINUTE).await;
+            drop(request);
+        };
+        tokio::join!(in_flight.idle_for(MINUTE), requests);
+        assert_eq!(begun.elapsed().as_secs(), 11 * 60);
+        in_flight.idle_for(MINUTE).await;
+        assert_eq!(begun.elapsed().as_secs(), 12 * 60, "counted from the call");
+    }
+}

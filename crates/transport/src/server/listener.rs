@@ -1,0 +1,138 @@
+//! HTTPS listener: accepts connections, performs the TLS handshake, serves them, and drains them on shutdown.
+
+use super::connection_drain::ConnectionDrain;
+use super::{ClientConnection, Handler, ShutdownPhases, connection, plain_http, tcp_keepalive};
+use futures_util::FutureExt;
+use pintle_config::{ClientCertificate, Connections, Sources};
+use pintle_tls::ServerTls;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::net::{TcpListener, TcpStream};
+use tokio_rustls::TlsAcceptor;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+/// Maximum duration of the TLS handshake.
+const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
+/// Idle time before TCP keepalive probes are sent, as in kube-apiserver.
+const KEEPALIVE_TIME: Duration = Duration::from_secs(3 * 60);
+/// Time for the last responses to arrive before a connection is closed on shutdown, as in kube-apiserver.
+const LINGER_MAX: Duration = Duration::from_secs(2);
+/// Maximum number of connections that the kernel has accepted, and that are still served when the port closes.
+const BACKLOG_MAX: usize = 1024;
+
+/// Bound port that is not served yet.
+#[derive(Debug)]
+pub struct Listener {
+    tcp: TcpListener,
+    /// Listen address. The port is the assigned one if the configured port is 0.
+    pub address: SocketAddr,
+}
+
+impl Listener {
+    /// Binds `address`.
+    ///
+    /// # Errors
+    /// Error of the operating system, with the address in its text.
+    pub async fn bind(address: SocketAddr) -> io::Result<Listener> {
+        let named =
+            |error: io::Error| io::Error::new(error.kind(), format!("cannot listen on {address}: {error}"));
+        let tcp = TcpListener::bind(address).await.map_err(named)?;
+        let address = tcp.local_addr().map_err(named)?;
+        Ok(Listener { tcp, address })
+    }
+}
+
+/// Options of all connections.
+#[derive(Clone, Debug)]
+pub struct ServeOptions {
+    /// Limits of one connection.
+    pub connections: Connections,
+    /// Random numbers for GOAWAY and for the age of connections.
+    pub sources: Sources,
+    /// Shutdown signals.
+    pub phases: ShutdownPhases,
+}
+
+/// Serves connections until the port has to close, then waits until all have ended or have to be closed.
+pub async fn serve<H: Handler>(listener: Listener, tls: ServerTls, options: ServeOptions, handler: H) {
+    let (connections, phases) = (TaskTracker::new(), options.phases.clone());
+    let closed = CancellationToken::new();
+    let open = |(stream, address)| {
+        let draining = ConnectionDrain::new(&phases.drain);
+        let served = connect(options.clone(), handler.clone(), tls.clone(), stream, address, draining);
+        connections.spawn(closed.clone().run_until_cancelled_owned(served));
+    };
+    loop {
+        let accepted = tokio::select! {
+            accepted = listener.tcp.accept() => accepted,
+            () = phases.close_port.cancelled() => break,
+        };
+        match accepted {
+            Ok(accepted) => open(accepted),
+            Err(error) => {
+                // Probably out of file descriptors: give connections time to close.
+                tracing::warn!(%error, "accept failed; retrying in 100 ms");
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
+        }
+    }
+    // Otherwise the kernel would reset them.
+    for _ in 0..BACKLOG_MAX {
+        let Some(Ok(accepted)) = listener.tcp.accept().now_or_never() else { break };
+        open(accepted);
+    }
+    drop(listener);
+    connections.close();
+    let close = async {
+        phases.close.cancelled().await;
+        tokio::time::sleep(LINGER_MAX).await;
+        closed.cancel();
+    };
+    tokio::select! {
+        () = connections.wait() => {}
+        () = close => connections.wait().await,
+    }
+}
+
+async fn connect<H: Handler>(
+    options: ServeOptions,
+    handler: H,
+    tls: ServerTls,
+    stream: TcpStream,
+    address: SocketAddr,
+    draining: ConnectionDrain,
+) {
+    if let Err(error) = stream.set_nodelay(true) {
+        tracing::debug!(%address, %error, "setting TCP_NODELAY failed; responses may be delayed");
+    }
+    tcp_keepalive::ask_after(KEEPALIVE_TIME, &stream);
+    let handshake = async {
+        let own_address = stream.local_addr()?.ip();
+        let Some(stream) = plain_http::reject(stream).await? else { return Ok(None) };
+        TlsAcceptor::from(tls.current_at(own_address).await).accept(stream).await.map(Some)
+    };
+    let stream = match tokio::time::timeout(HANDSHAKE_MAX, handshake).await {
+        Ok(Ok(Some(stream))) => stream,
+        Ok(Ok(None)) => return tracing::debug!(%address, "client sent an HTTP request to an HTTPS server"),
+        Ok(Err(error)) => {
+            metrics::counter!("apiserver_tls_handshake_errors_total").increment(1);
+            return tracing::debug!(%address, %error, "TLS handshake failed");
+        }
+        Err(_) => {
+            metrics::counter!("apiserver_tls_handshake_errors_total").increment(1);
+            return tracing::debug!(%address, "TLS handshake timed out");
+        }
+    };
+    let certificate =
+        match ClientCertificate::read(stream.get_ref().1.peer_certificates().unwrap_or_default()) {
+            Ok(certificate) => Arc::new(certificate),
+            Err(error) => return tracing::debug!(%address, %error, "connection closed: invalid certificate"),
+        };
+    let (streams, goaway) = (draining.streams(), draining.goaway());
+    let client =
+        ClientConnection { address, certificate, draining: streams, goaway, unsent_changes: Arc::default() };
+    connection::serve(&options, handler, stream, client, draining).await;
+}

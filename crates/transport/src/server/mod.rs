@@ -1,0 +1,42 @@
+//! Client connections: sockets, TLS, HTTP/1.1 and HTTP/2, timeouts, and the types of bodies and responses. Also opens
+//! the server's own connections to other servers (`dialer`).
+//!
+//! ```text
+//! listener > plain_http > TLS > tls_records > timeouts > request_target > write_coalescer
+//!          > connection (hyper) > Handler
+//! ```
+//! This module does not depend on users or resources.
+
+mod connection;
+mod connection_drain;
+mod dialer;
+mod in_flight;
+mod listener;
+mod observed_body;
+mod plain_http;
+mod request_body;
+mod request_target;
+pub(crate) mod response;
+mod server_tls;
+mod shutdown_phases;
+pub(crate) mod tcp_keepalive;
+mod timeouts;
+mod tls_records;
+mod upgraded_connections;
+pub(crate) mod websocket;
+mod write_coalescer;
+
+pub use connection::ClientConnection;
+pub use connection::Handler;
+pub use dialer::{AllowedAddresses, Dialer, Resolver, authority, innermost_error, is_proxyable};
+pub use in_flight::LongRunning;
+pub use listener::{Listener, ServeOptions, serve};
+pub use observed_body::{BodyObserver, observed};
+pub use request_body::DISCARDED_MAX;
+pub use request_body::Incoming;
+pub use request_target::LongTarget;
+pub use response::{Body, BodyError, ProxiedResponse, Response};
+pub use server_tls::{server_tls, watch_files};
+pub use shutdown_phases::ShutdownPhases;
+pub use upgraded_connections::UpgradedConnection;
+pub use upgraded_connections::UpgradedConnections;

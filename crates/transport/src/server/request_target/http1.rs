@@ -1,0 +1,136 @@
+//! Rewrites the request lines of an HTTP/1.1 connection; all other bytes pass unchanged. Only hyper knows where a body
+//! ends, and a body must never be parsed as a request: a request line is expected only while no request is open and no
+//! body is unread. Pipelined requests pass unchanged.
+
+use super::{HEAD_MAX, HEAD_SLACK, HEADER, URI_MAX, escaped};
+use crate::server::in_flight::InFlightRequests;
+
+/// Rewriter of the request lines of one connection.
+#[derive(Debug)]
+pub(super) struct RequestLines {
+    requests: InFlightRequests,
+    /// Start of an incomplete request line.
+    line: Vec<u8>,
+    /// Number of requests begun when the last request line was passed on; `None` before the first.
+    passed: Option<usize>,
+    /// Set after a request line that is too long. All later bytes are dropped.
+    is_over: bool,
+}
+
+impl RequestLines {
+    pub(super) fn new(requests: InFlightRequests) -> RequestLines {
+        RequestLines { requests, line: Vec::new(), passed: None, is_over: false }
+    }
+
+    /// Returns whether the next bytes can be passed on unchanged, because no request line is expected.
+    pub(super) fn pass(&self) -> bool {
+        !self.is_over && !self.is_expected()
+    }
+
+    /// Rewrites `bytes`, which start or continue a request line, and appends the result to `out`.
+    pub(super) fn rewrite(&mut self, mut bytes: &[u8], out: &mut Vec<u8>) {
+        if self.is_over {
+            return;
+        }
+        if self.line.is_empty() {
+            // Empty lines may come before a request (RFC 9112, section 2.2).
+            let begin = bytes.iter().position(|byte| !b"\r\n".contains(byte)).unwrap_or(bytes.len());
+            out.extend_from_slice(&bytes[..begin]);
+            bytes = &bytes[begin..];
+        }
+        let end = bytes.iter().position(|byte| *byte == b'\n');
+        let (line, rest) = bytes.split_at(end.map_or(bytes.len(), |end| end + 1));
+        self.line.extend_from_slice(line);
+        if self.line.len() > HEAD_MAX + HEAD_SLACK {
+            (self.line, self.is_over) = (Vec::new(), true);
+            let header = HEADER.as_str();
+            // Placeholder request, which gets a 431 response.
+            out.extend_from_slice(
+                format!("GET / HTTP/1.1\r\nconnection: close\r\n{header}:\r\n\r\n").as_bytes(),
+            );
+            return;
+        }
+        if end.is_none() {
+            return;
+        }
+        let line = std::mem::take(&mut self.line);
+        self.passed = Some(self.requests.begun());
+        out.extend_from_slice(&rewrite_line(&line).unwrap_or(line));
+        out.extend_from_slice(rest);
+    }
+
+    /// Returns whether the next byte belongs to a request line: no request is open, and hyper has read the last one.
+    fn is_expected(&self) -> bool {
+        self.passed.is_none_or(|passed| self.requests.begun() > passed && self.requests.is_between())
+    }
+}
+
+/// Rewrites a request line whose target `http::Uri` can't hold: escapes the target, or moves a longer one to a header.
+/// Returns `None` if the line needs no change.
+fn rewrite_line(line: &[u8]) -> Option<Vec<u8>> {
+    let mut words = line.splitn(3, |byte| *byte == b' ');
+    let (method, target, version) = (words.next()?, words.next()?, words.next()?);
+    let new = escaped(target);
+    let is_long = new.len() > URI_MAX;
+    if !target.starts_with(b"/") || (new.len() == target.len() && !is_long) {
+        return None;
+    }
+    Some(if is_long {
+        [method, b" / ", version, HEADER.as_str().as_bytes(), b": ", &new, b"\r\n"].concat()
+    } else {
+        [method, b" ", &new, b" ", version].concat()
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn rewritten(lines: &mut RequestLines, pieces: &[&str]) -> String {
+        let mut out = Vec::new();
+        for piece in pieces {
+            if lines.pass() {
+                out.extend_from_slice(piece.as_bytes());
+            } else {
+                lines.rewrite(piece.as_bytes(), &mut out);
+            }
+        }
+        String::from_utf8(out).unwrap()
+    }
+
+    #[test]
+    fn request_lines_are_rewritten_only_between_requests() {
+        let requests = InFlightRequests::new();
+        let mut lines = RequestLines::new(requests.clone());
+        let head = rewritten(&mut lines, &["\r\nPOST /a?b", "=<c HTTP/1.1\r\nhost: x\r\n", "\r\n"]);
+        assert_eq!(head, "\r\nPOST /a?b=%3Cc HTTP/1.1\r\nhost: x\r\n\r\n");
+        let request = requests.begin(false, None);
+        let body = "GET /<body> HTTP/1.1\r\n";
+        assert_eq!(rewritten(&mut lines, &[body]), body);
+        drop(request);
+        assert_eq!(rewritten(&mut lines, &["GET /<next> HTTP/1.1\r\n"]), "GET /%3Cnext%3E HTTP/1.1\r\n");
+        drop(requests.begin(true, None));
+        assert_eq!(rewritten(&mut lines, &[body]), body, "unread body");
+    }
+
+    #[test]
+    fn long_target_moves_to_a_header() {
+        let target = format!("/api/v1/nodes?labelSelector={}", "x".repeat(URI_MAX));
+        let mut lines = RequestLines::new(InFlightRequests::new());
+        let (first, second) = target.split_at(1000);
+        let head = rewritten(&mut lines, &["GET ", first, second, " HTTP/1.1\r\nhost: x\r\n\r\n"]);
+        assert_eq!(head, format!("GET / HTTP/1.1\r\n{}: {target}\r\nhost: x\r\n\r\n", HEADER.as_str()));
+    }
+
+    #[test]
+    fn buffered_request_line_is_bounded() {
+        let mut lines = RequestLines::new(InFlightRequests::new());
+        let piece = "x".repeat(64 * 1024);
+        assert_eq!(rewritten(&mut lines, &[piece.as_str(); 16]), "");
+        let rejected = rewritten(&mut lines, &[piece.as_str(), " HTTP/1.1\r\n\r\n"]);
+        assert_eq!(rejected, format!("GET / HTTP/1.1\r\nconnection: close\r\n{}:\r\n\r\n", HEADER.as_str()));
+        let mut lines = RequestLines::new(InFlightRequests::new());
+        let empty = "\r\n".repeat(1_000_000);
+        assert!(rewritten(&mut lines, &[&empty]) == empty, "empty lines pass without limit");
+    }
+}

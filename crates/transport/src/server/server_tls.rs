@@ -1,0 +1,41 @@
+//! TLS configuration of the listener, from flags. Certificates and keys are reloaded when their files change.
+
+use pintle_config::{TlsFiles, TlsVersion};
+use pintle_tls::{ClientAuth, ServerFiles, ServerTls, TlsError, TlsProtocol, TlsVersions};
+use std::path::Path;
+use std::time::Duration;
+use tokio_util::sync::CancellationToken;
+
+/// Interval at which the files are checked.
+const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Loads the serving certificate, its key, the client CA bundle, and the CA bundle of the front proxy.
+///
+/// # Errors
+/// [`TlsError`] naming the file and the reason.
+pub fn server_tls(files: &TlsFiles, proxy_ca: Option<&Path>) -> Result<ServerTls, TlsError> {
+    let versions = match files.min_version {
+        TlsVersion::Tls12 => TlsVersions::All,
+        TlsVersion::Tls13 => TlsVersions::Only13,
+    };
+    let protocol = TlsProtocol { versions, cipher_suites: files.cipher_suites.clone() };
+    let files = ServerFiles {
+        certificate: files.certificate.clone(),
+        key: files.key.clone(),
+        named: files.named.clone(),
+        client_ca: files.client_ca.clone(),
+        proxy_ca: proxy_ca.map(Path::to_owned),
+        // A client with an unknown certificate may still authenticate with a token.
+        client_auth: ClientAuth::Request,
+        ..ServerFiles::default()
+    };
+    ServerTls::load_with(files, protocol)
+}
+
+/// Reloads changed files until `halt` is cancelled. New connections do this by themselves. This task serves requests on
+/// open connections, whose client certificates may be signed by a CA that was removed.
+pub async fn watch_files(tls: ServerTls, halt: CancellationToken) {
+    while halt.run_until_cancelled(tokio::time::sleep(RELOAD_INTERVAL)).await.is_some() {
+        tls.current().await;
+    }
+}

@@ -1,0 +1,176 @@
+//! WebSocket connections of clients (RFC 6455): the handshake, and bodies sent as messages.
+//!
+//! ```text
+//! is_wanted > accept (101) > open > messages > end
+//! ```
+//! Subprotocols are implemented by the callers.
+
+use super::{BodyError, Response, response};
+use aws_lc_rs::digest;
+use bytes::Bytes;
+use futures_util::{SinkExt, StreamExt};
+use http::StatusCode;
+use http::header::{self, HeaderMap, HeaderValue};
+use http::request::Parts;
+use http_body::Body;
+use http_body_util::BodyExt;
+use hyper::upgrade::{OnUpgrade, Upgraded};
+use hyper_util::rt::TokioIo;
+use pintle_meta::{Status, base64};
+use std::time::Duration;
+use tokio::io::AsyncWriteExt;
+use tokio::time::timeout;
+use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
+use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
+use tokio_tungstenite::tungstenite::{Error, Message, Utf8Bytes};
+
+/// Upgraded client connection.
+pub type WebSocket = WebSocketStream<TokioIo<Upgraded>>;
+
+/// GUID that the server appends to the key of the client (RFC 6455, section 4.2.2).
+const KEY_SUFFIX: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
+/// Maximum length of a message, in bytes; as in kube-apiserver.
+const MESSAGE_MAX: usize = 32 * 1024 * 1024;
+/// Size of the read buffer, in bytes.
+const AHEAD: usize = 16 * 1024;
+/// Maximum duration of the closing handshake.
+const CLOSE_MAX: Duration = Duration::from_secs(10);
+
+/// Returns whether the client requests a protocol upgrade.
+pub fn asks_upgrade(headers: &HeaderMap) -> bool {
+    let mut values = headers.get_all(header::CONNECTION).iter().filter_map(|value| value.to_str().ok());
+    values.any(|text| text.to_ascii_lowercase().contains("upgrade"))
+}
+
+/// Returns whether the client requests a WebSocket.
+pub fn is_wanted(headers: &HeaderMap) -> bool {
+    let upgrade = headers.get(header::UPGRADE).and_then(|value| value.to_str().ok());
+    upgrade.is_some_and(|upgrade| upgrade.eq_ignore_ascii_case("websocket")) && asks_upgrade(headers)
+}
+
+/// Returns the subprotocols that the client offers; none if it does not request a WebSocket.
+pub fn protocols(headers: &HeaderMap) -> Vec<String> {
+    if !is_wanted(headers) {
+        return Vec::new();
+    }
+    let offered = headers.get_all(header::SEC_WEBSOCKET_PROTOCOL).iter();
+    let offered = offered.filter_map(|value| value.to_str().ok()).flat_map(|text| text.split(','));
+    offered.map(|protocol| protocol.trim().to_owned()).collect()
+}
+
+/// Returns the future of the upgraded connection, which resolves after the 101 response.
+///
+/// # Errors
+/// 500 over HTTP/2, where all requests share the connection.
+pub fn takeover(head: &Parts) -> Result<OnUpgrade, Status> {
+    let takeover = head.extensions.get::<OnUpgrade>().cloned();
+    takeover.ok_or_else(|| Status::unclassified("the connection can't be upgraded to another protocol"))
+}
+
+/// Returns the 101 response to a WebSocket handshake. `protocol` is the selected subprotocol, or "" for none.
+///
+/// # Errors
+/// 400 if the version is not 13 or the key is missing.
+pub fn accept(headers: &HeaderMap, protocol: &str) -> Result<Response, Status> {
+    let key = headers.get(header::SEC_WEBSOCKET_KEY).and_then(|key| key.to_str().ok());
+    let version = headers.get(header::SEC_WEBSOCKET_VERSION).is_some_and(|version| version == "13");
+    let Some(key) = key.filter(|_| version) else {
+        return Err(Status::bad_request("a WebSocket handshake needs Sec-WebSocket-Key and version 13"));
+    };
+    let proof = digest::digest(&digest::SHA1_FOR_LEGACY_USE_ONLY, format!("{key}{KEY_SUFFIX}").as_bytes());
+    let mut response = http::Response::new(response::whole(Bytes::new()));
+    *response.status_mut() = StatusCode::SWITCHING_PROTOCOLS;
+    let fields = [
+        (header::CONNECTION, "Upgrade"),
+        (header::UPGRADE, "websocket"),
+        (header::SEC_WEBSOCKET_ACCEPT, &base64::encode(proof.as_ref())),
+        (header::SEC_WEBSOCKET_PROTOCOL, protocol),
+    ];
+    for (name, value) in fields.into_iter().filter(|(_, value)| !value.is_empty()) {
+        let value = HeaderValue::from_str(value);
+        response.headers_mut().insert(name, value.map_err(|error| Status::internal(error.to_string()))?);
+    }
+    Ok(response)
+}
+
+/// Waits for the upgrade and returns the WebSocket; `None` if the upgrade fails.
+pub async fn open(client: OnUpgrade) -> Option<WebSocket> {
+    let upgraded = match client.await {
+        Ok(upgraded) => upgraded,
+        Err(error) => {
+            tracing::debug!(%error, "WebSocket upgrade failed; closing the connection");
+            return None;
+        }
+    };
+    let config = WebSocketConfig::default()
+        .read_buffer_size(AHEAD)
+        .write_buffer_size(0)
+        .max_message_size(Some(MESSAGE_MAX))
+        .max_frame_size(Some(MESSAGE_MAX));
+    Some(WebSocketStream::from_raw_socket(TokioIo::new(upgraded), Role::Server, Some(config)).await)
+}
+
+/// Sends each frame of a body as one message, until the body ends or the client disconnects.
+pub async fn send(
+    client: OnUpgrade,
+    first: Option<Message>,
+    mut body: impl Body<Data = Bytes, Error = BodyError> + Unpin,
+    message: impl Fn(Bytes) -> Message,
+) {
+    let Some(client) = open(client).await else { return };
+    let (mut to_client, mut from_client) = client.split();
+    let sending = async {
+        if let Some(first) = first {
+            to_client.send(first).await?;
+        }
+        while let Some(Ok(frame)) = body.frame().await {
+            if let Ok(bytes) = frame.into_data() {
+                to_client.send(message(bytes)).await?;
+            }
+        }
+        Ok::<_, Error>(())
+    };
+    // Messages of the client are ignored, but the body is dropped when the client disconnects.
+    let listening = async { while let Some(Ok(_)) = from_client.next().await {} };
+    tokio::select! {
+        sent = sending => if let Err(error) = sent {
+            tracing::debug!(%error, "WebSocket send failed; closing the connection");
+        },
+        () = listening => {}
+    }
+    if let Ok(client) = to_client.reunite(from_client) {
+        end(client).await;
+    }
+}
+
+/// Closes the WebSocket and waits for the client to close it too: unread data would be lost otherwise.
+pub async fn end(mut client: WebSocket) {
+    let normal = CloseFrame { code: CloseCode::Normal, reason: Utf8Bytes::default() };
+    let closing = async {
+        client.close(Some(normal)).await?;
+        while let Some(Ok(_)) = client.next().await {}
+        Ok::<_, Error>(client.get_mut().shutdown().await?)
+    };
+    if !matches!(timeout(CLOSE_MAX, closing).await, Ok(Ok(()))) {
+        tracing::debug!("WebSocket closing handshake failed; closing the connection");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn subprotocols_are_read_only_from_websocket_requests() {
+        let mut headers = HeaderMap::new();
+        headers.insert(
+            "sec-websocket-protocol",
+            HeaderValue::from_static("v5.channel.k8s.io, v4.channel.k8s.io"),
+        );
+        assert!(protocols(&headers).is_empty());
+        headers.insert("upgrade", HeaderValue::from_static("WebSocket"));
+        headers.insert("connection", HeaderValue::from_static("keep-alive, Upgrade"));
+        assert_eq!(protocols(&headers), ["v5.channel.k8s.io", "v4.channel.k8s.io"]);
+    }
+}

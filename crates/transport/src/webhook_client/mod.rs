@@ -1,0 +1,385 @@
+//! HTTP client of webhooks: servers that decide about tokens, requests and objects, convert objects, or store audit
+//! events. A kubeconfig file or an object of the cluster names the server and the credentials.
+//!
+//! Upstream: webhook.GenericWebhook
+
+mod backoff;
+mod kubeconfig;
+mod kubeconfig_document;
+mod redirect;
+mod response;
+
+pub use backoff::Backoff;
+pub use kubeconfig::{Kubeconfig, KubeconfigError, KubeconfigUsers};
+pub use redirect::clean_path;
+
+use crate::server::{Dialer, innermost_error};
+use bytes::Bytes;
+use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
+use http::{HeaderValue, Method, Request, Response, StatusCode, Uri};
+use http_body_util::Full;
+use hyper::body::Incoming;
+use hyper_util::client::legacy::Client;
+use hyper_util::rt::{TokioExecutor, TokioTimer};
+use kubeconfig::Credentials;
+use metrics::{counter, histogram};
+use parking_lot::RwLock;
+use pintle_meta::Value;
+use pintle_meta::value::{parse, to_json};
+use std::time::Duration;
+use tokio::time::{Instant, sleep, timeout_at};
+
+const JSON: &str = "application/json";
+/// Maximum size of a response, in bytes, besides what it repeats of the request.
+const RESPONSE_MAX: usize = 3 * 1024 * 1024;
+/// Factor by which a request may grow when a response repeats it, with other escapes and with indentation.
+const ECHO_GROWTH: usize = 8;
+/// Maximum number of header fields in a response.
+const HEADERS_MAX: usize = 1000;
+/// Maximum size of the header of a response, in bytes. Upstream: http.Transport.maxHeaderResponseSize
+const HEADER_BYTES_MAX: usize = 10 * 1024 * 1024;
+/// Maximum number of requests in a chain of redirects. Upstream: http.defaultCheckRedirect
+const REDIRECTS_MAX: usize = 10;
+/// Maximum number of times that a call is repeated after `Retry-After`. Upstream: rest.NewRequest
+const RETRIES_MAX: usize = 10;
+/// Timeout of a connection attempt.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
+/// Maximum time that an idle connection stays in the pool.
+const IDLE_MAX: Duration = Duration::from_secs(90);
+
+/// Client of one webhook.
+#[derive(Debug)]
+pub struct WebhookClient {
+    url: Uri,
+    credentials: Credentials,
+    dialer: Dialer,
+    client: RwLock<Client<Dialer, Full<Bytes>>>,
+}
+
+/// Failed request to a webhook.
+#[derive(Clone, Debug, PartialEq, thiserror::Error)]
+pub enum WebhookError {
+    /// There was no response.
+    #[error("Post \"{url}\": {reason}")]
+    Unreachable {
+        /// URL of the webhook.
+        url: String,
+        /// Why.
+        reason: String,
+    },
+    /// There was no response in time.
+    #[error("Post \"{url}\": context deadline exceeded")]
+    TimedOut {
+        /// URL of the webhook.
+        url: String,
+    },
+    /// The response has an error code.
+    #[error("the server responded with the status code {code}: {text}")]
+    Rejected {
+        /// HTTP status code.
+        code: StatusCode,
+        /// Message of the response.
+        text: String,
+        /// Delay in the `Retry-After` header, with which the server asks for a retry.
+        retry_after: Option<Duration>,
+        /// What client-go reports for the response.
+        reported: String,
+    },
+    /// The response is too large.
+    #[error("the response has more than {limit} bytes")]
+    TooLarge {
+        /// Maximum size, in bytes.
+        limit: usize,
+    },
+    /// The response is incomplete or no document.
+    #[error("invalid response: {0}")]
+    Invalid(String),
+}
+
+impl WebhookError {
+    /// Whether the same request may succeed later.
+    ///
+    /// Upstream: webhook.DefaultShouldRetry
+    pub fn is_transient(&self) -> bool {
+        match self {
+            WebhookError::Unreachable { reason, .. } => reason.to_lowercase().contains("connection reset"),
+            WebhookError::TimedOut { .. } | WebhookError::TooLarge { .. } | WebhookError::Invalid(_) => false,
+            WebhookError::Rejected { code, retry_after, .. } => {
+                retry_after.is_some() || matches!(code.as_u16(), 429 | 500 | 504)
+            }
+        }
+    }
+}
+
+impl WebhookClient {
+    /// Client of the server that `config` names.
+    ///
+    /// # Errors
+    /// [`KubeconfigError`] for invalid certificates or keys.
+    pub fn new(config: Kubeconfig) -> Result<WebhookClient, KubeconfigError> {
+        let dialer = config.dialer(CONNECT_TIMEOUT)?;
+        let client = RwLock::new(connection_pool(dialer.clone()));
+        Ok(WebhookClient { url: config.server, credentials: config.credentials, dialer, client })
+    }
+
+    /// URL of the webhook.
+    pub fn url(&self) -> &Uri {
+        &self.url
+    }
+
+    /// Opens a connection, with its TLS handshake, and closes it again. Of several endpoints, one is enough.
+    ///
+    /// # Errors
+    /// Why there is none within `timeout`.
+    pub async fn probe(&self, timeout: Duration) -> Result<(), String> {
+        match tokio::time::timeout(timeout, self.dialer.probe(&self.url)).await {
+            Ok(opened) => opened.map_err(|error| innermost_error(&error)),
+            Err(_late) => Err(format!("no connection within {timeout:?}")),
+        }
+    }
+
+    /// Makes later requests use new connections. Requests in progress continue.
+    pub fn close_idle_connections(&self) {
+        *self.client.write() = connection_pool(self.dialer.clone());
+    }
+
+    /// Like [`read_response`](Self::read_response), and tells the server the timeout in the query, in whole seconds. Repeats
+    /// the request within that time if the server asks for it.
+    ///
+    /// Upstream: rest.checkWait
+    ///
+    /// # Errors
+    /// [`WebhookError`].
+    pub async fn call(&self, body: Bytes, timeout: Duration) -> Result<Bytes, WebhookError> {
+        let seconds = timeout.as_secs() + u64::from(timeout.subsec_nanos() > 0);
+        let url = format!("{}?timeout={seconds}s", self.url);
+        let parsed =
+            url.parse().map_err(|error| WebhookError::Unreachable { url, reason: format!("{error}") })?;
+
+        let deadline = Instant::now() + timeout;
+        for _ in 0..RETRIES_MAX {
+            match self.send(&parsed, body.clone(), deadline).await {
+                Err(WebhookError::Rejected { code, retry_after: Some(delay), .. })
+                    if code == StatusCode::TOO_MANY_REQUESTS || code.as_u16() >= 500 =>
+                {
+                    let waited = timeout_at(deadline, sleep(delay)).await;
+                    waited.map_err(|_late| WebhookError::TimedOut { url: parsed.to_string() })?;
+                }
+                result => return result,
+            }
+        }
+        self.send(&parsed, body, deadline).await
+    }
+
+    /// Posts a document, and returns that of the response; null for an empty response.
+    ///
+    /// # Errors
+    /// [`WebhookError`]. The caller decides about retries: see [`Backoff`].
+    pub async fn post(&self, document: &Value, timeout: Duration) -> Result<Value, WebhookError> {
+        self.post_bytes(to_json(document).into(), timeout).await
+    }
+
+    /// Like [`post`](Self::post), for a document that is encoded already, as JSON.
+    ///
+    /// # Errors
+    /// [`WebhookError`].
+    pub async fn post_bytes(&self, body: Bytes, timeout: Duration) -> Result<Value, WebhookError> {
+        response::document(&self.read_response(body, timeout).await?)
+    }
+
+    /// Like [`post_bytes`](Self::post_bytes), for a caller that parses the response.
+    ///
+    /// # Errors
+    /// [`WebhookError`].
+    pub async fn read_response(&self, body: Bytes, timeout: Duration) -> Result<Bytes, WebhookError> {
+        self.send(&self.url, body, Instant::now() + timeout).await
+    }
+
+    /// Sends any request to a path of the same server, and returns the document of the response.
+    ///
+    /// # Errors
+    /// [`WebhookError`].
+    pub async fn request(
+        &self,
+        method: Method,
+        path: &str,
+        (content_type, body): (&'static str, Bytes),
+        timeout: Duration,
+    ) -> Result<Value, WebhookError> {
+        let url = format!(
+            "{}://{}{path}",
+            self.url.scheme_str().unwrap_or("https"),
+            self.url.authority().map_or("", |host| host.as_str())
+        );
+        let parsed = url
+            .parse()
+            .map_err(|error| WebhookError::Unreachable { url: url.clone(), reason: format!("{error}") })?;
+        let response =
+            tokio::time::timeout(timeout, self.exchange(method, &parsed, content_type, body)).await;
+        parse(&response.map_err(|_late| WebhookError::TimedOut { url })??)
+            .map_err(|error| WebhookError::Invalid(error.to_string()))
+    }
+
+    async fn send(&self, url: &Uri, body: Bytes, deadline: Instant) -> Result<Bytes, WebhookError> {
+        let begun = Instant::now();
+        let result = match timeout_at(deadline, self.exchange(Method::POST, url, JSON, body)).await {
+            Ok(result) => result,
+            Err(_late) => Err(WebhookError::TimedOut { url: url.to_string() }),
+        };
+        self.record(&result, begun.elapsed());
+        result
+    }
+
+    /// Posts an encoded document to a webhook whose response has no meaning besides its status code.
+    ///
+    /// # Errors
+    /// [`WebhookError`], except `Invalid` and `TooLarge`.
+    pub async fn notify(&self, body: Bytes, timeout: Duration) -> Result<(), WebhookError> {
+        match self.post_bytes(body, timeout).await {
+            Ok(_) | Err(WebhookError::Invalid(_) | WebhookError::TooLarge { .. }) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Upstream: rest.Request.request, which records all requests of a client
+    fn record(&self, result: &Result<Bytes, WebhookError>, duration: Duration) {
+        let host = self.url.authority().map(ToString::to_string).unwrap_or_default();
+        let code = match result {
+            Ok(_) | Err(WebhookError::Invalid(_) | WebhookError::TooLarge { .. }) => "200".to_owned(),
+            Err(WebhookError::Rejected { code, .. }) => code.as_str().to_owned(),
+            Err(WebhookError::Unreachable { .. } | WebhookError::TimedOut { .. }) => "<error>".to_owned(),
+        };
+        counter!("rest_client_requests_total", "code" => code, "method" => "POST", "host" => host.clone())
+            .increment(1);
+        histogram!("rest_client_request_duration_seconds", "verb" => "POST", "host" => host).record(duration);
+    }
+
+    /// Sends a request, follows redirects, and returns the body of the last response.
+    async fn exchange(
+        &self,
+        mut method: Method,
+        url: &Uri,
+        content_type: &'static str,
+        mut body: Bytes,
+    ) -> Result<Bytes, WebhookError> {
+        let limit = RESPONSE_MAX + ECHO_GROWTH * body.len();
+        let unreachable = |reason| WebhookError::Unreachable { url: url.to_string(), reason };
+
+        let mut next = url.clone();
+        for _ in 0..REDIRECTS_MAX {
+            let response = self.round_trip(method.clone(), &next, content_type, body.clone()).await;
+            let (head, content) = response.map_err(unreachable)?.into_parts();
+            let Some(target) = redirect::target(&next, &head).map_err(unreachable)? else {
+                return response::read(&head, content, limit).await;
+            };
+
+            next = target;
+            if !redirect::keeps_request(head.status) {
+                method = Method::GET;
+                body = Bytes::new();
+            }
+        }
+        Err(unreachable(format!("stopped after {REDIRECTS_MAX} redirects")))
+    }
+
+    async fn round_trip(
+        &self,
+        method: Method,
+        url: &Uri,
+        content_type: &'static str,
+        body: Bytes,
+    ) -> Result<Response<Incoming>, String> {
+        let mut request = Request::new(Full::new(body));
+        *request.method_mut() = method;
+        *request.uri_mut() = url.clone();
+        request.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
+        request.headers_mut().insert(ACCEPT, HeaderValue::from_static(JSON));
+        request.headers_mut().insert(USER_AGENT, HeaderValue::from_static("kube-apiserver-webhook"));
+        // Also after a redirect, as in client-go.
+        if let Some(value) = self.credentials.header().await? {
+            request.headers_mut().insert(AUTHORIZATION, value);
+        }
+
+        let client = if redirect::is_same_server(url, &self.url) {
+            self.client.read().clone()
+        } else {
+            connection_pool(self.dialer.for_redirects_from(&self.url))
+        };
+        client.request(request).await.map_err(|error| innermost_error(&error))
+    }
+}
+
+fn connection_pool(dialer: Dialer) -> Client<Dialer, Full<Bytes>> {
+    Client::builder(TokioExecutor::new())
+        .pool_idle_timeout(IDLE_MAX)
+        .pool_timer(TokioTimer::new())
+        // Go's client reads such responses.
+        .http1_allow_obsolete_multiline_headers_in_responses(true)
+        .http1_allow_spaces_after_header_name_in_responses(true)
+        .http1_max_headers(HEADERS_MAX)
+        .http1_max_buf_size(HEADER_BYTES_MAX)
+        .build(dialer)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+
+    /// Response of a server that sends `text` and closes the connection.
+    async fn post(text: String) -> Result<Value, WebhookError> {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let server = format!("http://{}/check", listener.local_addr().unwrap());
+        let config = Kubeconfig::for_server(server.parse().unwrap());
+        let client = WebhookClient::new(config).unwrap();
+        let serve = async {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            let mut request = vec![0; 4096];
+            let length = stream.read(&mut request).await.unwrap();
+            stream.write_all(text.as_bytes()).await.unwrap();
+            String::from_utf8_lossy(&request[..length]).into_owned()
+        };
+        let document = Value::from([("kind", "Question".into())]);
+        let (result, request) = tokio::join!(client.post(&document, Duration::from_secs(9)), serve);
+        assert!(request.starts_with("POST /check HTTP/1.1\r\n"), "{request}");
+        result
+    }
+
+    fn response(code: &str, headers: &str, body: &str) -> String {
+        format!("HTTP/1.1 {code}\r\ncontent-length: {}\r\n{headers}\r\n{body}", body.len())
+    }
+
+    #[tokio::test]
+    async fn responses_are_documents_or_errors() {
+        let result = post(response("200 OK", "", r#"{"kind":"Review"}"#)).await;
+        assert_eq!(result.unwrap().text_at(&["kind"]), "Review");
+        let result = post(response("200 OK", "a: b\r\n c\r\nd : e\r\n", "kind: Review")).await;
+        assert_eq!(result.unwrap().text_at(&["kind"]), "Review");
+        assert!(matches!(post(response("207 Multi", "", "{}")).await, Err(WebhookError::Rejected { .. })));
+        assert_eq!(post(response("200 OK", "", "")).await, Ok(Value::Null));
+        let rejected = post(response("403 Forbidden", "", r#"{"message":"no"}"#)).await.unwrap_err();
+        assert_eq!(rejected.to_string(), "the server responded with the status code 403 Forbidden: no");
+        assert!(!rejected.is_transient());
+        assert!(
+            post(response("403 Forbidden", "retry-after: 1\r\n", "no")).await.unwrap_err().is_transient()
+        );
+        assert!(post(response("500 Oh", "", "no")).await.unwrap_err().is_transient());
+        assert!(matches!(post(response("200 OK", "", "<html>")).await, Err(WebhookError::Invalid(_))));
+    }
+
+    /// A webhook may repeat a part of the object there. With the failure policy Ignore, an error would lose
+    /// its denial.
+    #[tokio::test]
+    async fn headers_may_be_large() {
+        let header = format!("x-object: {}\r\n", "a".repeat(1 << 20));
+        assert_eq!(post(response("200 OK", &header, "{}")).await, Ok(Value::map()));
+    }
+
+    #[tokio::test]
+    async fn responses_are_bounded() {
+        let limit = RESPONSE_MAX + ECHO_GROWTH * r#"{"kind":"Question"}"#.len();
+        let large = "x".repeat(limit + 1);
+        assert_eq!(post(response("200 OK", "", &large)).await, Err(WebhookError::TooLarge { limit }));
+    }
+}
