@@ -2,11 +2,13 @@
 //!
 //! Nothing here knows of resources, or decides who a user is.
 
+mod http_client;
 mod kubelet;
 mod server;
 mod spdy;
 mod webhook_client;
 
+pub use http_client::{HttpClient, HttpOptions};
 pub use kubelet::{Backend, KubeletAddress, Kubelets, Unreachable};
 pub use server::{
     AllowedAddresses, Body, BodyError, BodyObserver, ClientConnection, DISCARDED_MAX, Dialer, Handler,

@@ -7,22 +7,18 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, header};
 use http_body_util::{BodyExt, Limited};
 use hyper::body::Incoming;
-use hyper_util::client::legacy::Client;
-use hyper_util::rt::{TokioExecutor, TokioTimer};
 use parking_lot::RwLock;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use pintle_config::{AggregationConfig, User};
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Status, Str, Value, base64};
 use pintle_tls::{ClientFiles, ClientTls, DefaultTrust, Pem, TlsError};
-use pintle_transport::{AllowedAddresses, Body, Dialer, innermost_error, response};
+use pintle_transport::{AllowedAddresses, Body, Dialer, HttpClient, HttpOptions, innermost_error, response};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Maximum time that an idle connection stays in the pool.
-const IDLE_MAX: Duration = Duration::from_secs(90);
 /// Maximum size of a response that this server reads itself, in bytes.
 const RESPONSE_MAX: usize = 32 * 1024 * 1024;
 /// Timeout of the requests of controllers.
@@ -44,8 +40,7 @@ pub struct Extension {
     pub(super) services: Arc<ClusterServices>,
     object: Arc<Value>,
     /// An error if the CA bundle is unusable.
-    dialer: Result<Dialer, String>,
-    pool: RwLock<Option<Client<Dialer, Body>>>,
+    client: Result<HttpClient, String>,
     pub(super) state: RwLock<State>,
     /// Held during a check, so that requests that need one share it.
     pub(super) checking: tokio::sync::Mutex<()>,
@@ -74,7 +69,7 @@ impl Extension {
         former: Option<&Extension>,
     ) -> Extension {
         let spec = &object["spec"];
-        let dialer = || {
+        let client = || {
             let bundle =
                 base64::decode(spec.text_at(&["caBundle"]).as_bytes()).map_err(|error| error.to_string())?;
             let bundle = if bundle.is_empty() { None } else { Some(Pem::CaBundle(bundle)) };
@@ -82,7 +77,9 @@ impl Extension {
             let tls =
                 client_tls(&aggregation.config, bundle, is_insecure).map_err(|error| error.to_string())?;
             let resolver = aggregation.services.resolver(service.clone());
-            Ok(Dialer::new(tls, CONNECT_TIMEOUT, AllowedAddresses::Anywhere).with_resolver(Some(resolver)))
+            let dialer =
+                Dialer::new(tls, CONNECT_TIMEOUT, AllowedAddresses::Anywhere).with_resolver(Some(resolver));
+            Ok(HttpClient::new(dialer, HttpOptions { title_case_headers: true, ..HttpOptions::default() }))
         };
         let state = former
             .filter(|former| former.object.uid() == object.uid())
@@ -91,11 +88,10 @@ impl Extension {
             name: object.name().into(),
             group: spec.text_at(&["group"]).into(),
             version: spec.text_at(&["version"]).into(),
-            dialer: dialer(),
+            client: client(),
             service,
             services: Arc::clone(&aggregation.services),
             object: Arc::clone(object),
-            pool: RwLock::default(),
             state: RwLock::new(State { checked: None, ..state.unwrap_or_default() }),
             checking: tokio::sync::Mutex::default(),
         }
@@ -149,20 +145,16 @@ impl Extension {
         *request.uri_mut() = url.parse().map_err(|error| format!("invalid URL: {error}"))?;
         name_user(user, request.headers_mut())
             .map_err(|error| format!("the user can't be sent in headers: {error}"))?;
-        let dialer = self.dialer.as_ref().map_err(String::clone)?;
-        let connect = || {
-            let mut builder = Client::builder(TokioExecutor::new());
-            // As Go spells them, for servers that compare the names of headers exactly.
-            builder.http1_title_case_headers(true);
-            builder.pool_idle_timeout(IDLE_MAX).pool_timer(TokioTimer::new()).build(dialer.clone())
-        };
-        let response = self.pool.write().get_or_insert_with(connect).request(request);
-        response.await.map_err(|error| innermost_error(&error))
+
+        let client = self.client.as_ref().map_err(String::clone)?;
+        client.send(request).await
     }
 
     /// Makes later requests use new connections, which may lead to other endpoints.
     pub fn close_idle_connections(&self) {
-        *self.pool.write() = None;
+        if let Ok(client) = &self.client {
+            client.close_idle_connections();
+        }
     }
 
     /// Sends a request without a body as `user`, and reads the response.

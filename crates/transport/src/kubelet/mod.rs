@@ -6,19 +6,15 @@ mod address;
 
 pub use address::KubeletAddress;
 
-use crate::server::{AllowedAddresses, Body, Dialer, innermost_error};
+use crate::http_client::{HttpClient, HttpOptions};
+use crate::server::{AllowedAddresses, Body, Dialer};
 use hyper::body::Incoming;
-use hyper_util::client::legacy::Client;
-use hyper_util::rt::{TokioExecutor, TokioTimer};
 use pintle_config::KubeletClient;
 use pintle_tls::{ClientFiles, ClientTls, DefaultTrust, TlsError};
 use std::path::PathBuf;
-use std::time::Duration;
 
-/// Maximum time that an idle connection stays in the pool.
-const IDLE_MAX: Duration = Duration::from_secs(90);
 /// Maximum number of idle connections to one address.
-const KEPT_MAX: usize = 8;
+const IDLE_CONNECTIONS_MAX: usize = 8;
 
 /// Type of the server to connect to, which determines the certificates and the allowed addresses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,12 +36,12 @@ pub enum Backend {
 pub struct Kubelets {
     address_types: Vec<String>,
     port: u16,
-    kubelet: Client<Dialer, Body>,
-    any_kubelet: Client<Dialer, Body>,
+    kubelet: HttpClient,
+    any_kubelet: HttpClient,
     /// Separate from `kubelet`, whose open connections may lead to addresses that a proxy must not reach.
-    proxied_kubelet: Client<Dialer, Body>,
-    pod: Client<Dialer, Body>,
-    component: Client<Dialer, Body>,
+    proxied_kubelet: HttpClient,
+    pod: HttpClient,
+    component: HttpClient,
 }
 
 /// Connection or request failure. The text is returned to the client.
@@ -60,19 +56,19 @@ impl Kubelets {
     /// [`TlsError`] naming the file and the reason.
     pub fn load(settings: &KubeletClient) -> Result<Kubelets, TlsError> {
         let client = |has_identity: bool, ca: Option<PathBuf>, reach| {
+            let mut files = ClientFiles { ca: ca.map(Into::into), ..ClientFiles::default() };
+            if has_identity && let Some((certificate, key)) = settings.identity.clone() {
+                files.certificate = Some(certificate.into());
+                files.key = Some(key.into());
+            }
+
             // Upgraded streams need a connection of their own, which only HTTP/1.1 provides.
-            let identity = settings.identity.clone().filter(|_| has_identity);
-            let (certificate, key) =
-                identity.map(|(certificate, key)| (certificate.into(), key.into())).unzip();
-            let files = ClientFiles { ca: ca.map(Into::into), certificate, key };
             let tls = ClientTls::load(files, DefaultTrust::SkipVerify, "http/1.1")?;
-            let dialer = Dialer::new(tls, settings.timeout, reach);
-            Ok(Client::builder(TokioExecutor::new())
-                .pool_idle_timeout(IDLE_MAX)
-                .pool_max_idle_per_host(KEPT_MAX)
-                .pool_timer(TokioTimer::new())
-                .build(dialer))
+            let options =
+                HttpOptions { idle_connections_max: Some(IDLE_CONNECTIONS_MAX), ..HttpOptions::default() };
+            Ok(HttpClient::new(Dialer::new(tls, settings.timeout, reach), options))
         };
+
         Ok(Kubelets {
             address_types: settings.address_types.clone(),
             port: settings.port,
@@ -100,7 +96,7 @@ impl Kubelets {
             Backend::Pod => &self.pod,
             Backend::Component => &self.component,
         };
-        client.request(request).await.map_err(|error| Unreachable(innermost_error(&error)))
+        client.send(request).await.map_err(Unreachable)
     }
 }
 

@@ -13,17 +13,15 @@ pub use backoff::Backoff;
 pub use kubeconfig::{Kubeconfig, KubeconfigError, KubeconfigUsers};
 pub use redirect::clean_path;
 
-use crate::server::{Dialer, innermost_error};
+use crate::http_client::{HttpClient, HttpOptions};
+use crate::server::innermost_error;
+use crate::server::response::whole;
 use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
 use http::{HeaderValue, Method, Request, Response, StatusCode, Uri};
-use http_body_util::Full;
 use hyper::body::Incoming;
-use hyper_util::client::legacy::Client;
-use hyper_util::rt::{TokioExecutor, TokioTimer};
 use kubeconfig::Credentials;
 use metrics::{counter, histogram};
-use parking_lot::RwLock;
 use pintle_meta::Value;
 use pintle_meta::value::{parse, to_json};
 use std::time::Duration;
@@ -34,26 +32,21 @@ const JSON: &str = "application/json";
 const RESPONSE_MAX: usize = 3 * 1024 * 1024;
 /// Factor by which a request may grow when a response repeats it, with other escapes and with indentation.
 const ECHO_GROWTH: usize = 8;
-/// Maximum number of header fields in a response.
-const HEADERS_MAX: usize = 1000;
-/// Maximum size of the header of a response, in bytes. Upstream: http.Transport.maxHeaderResponseSize
-const HEADER_BYTES_MAX: usize = 10 * 1024 * 1024;
 /// Maximum number of requests in a chain of redirects. Upstream: http.defaultCheckRedirect
 const REDIRECTS_MAX: usize = 10;
 /// Maximum number of times that a call is repeated after `Retry-After`. Upstream: rest.NewRequest
 const RETRIES_MAX: usize = 10;
 /// Timeout of a connection attempt.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
-/// Maximum time that an idle connection stays in the pool.
-const IDLE_MAX: Duration = Duration::from_secs(90);
+const HTTP_OPTIONS: HttpOptions =
+    HttpOptions { lenient_responses: true, title_case_headers: false, idle_connections_max: None };
 
 /// Client of one webhook.
 #[derive(Debug)]
 pub struct WebhookClient {
     url: Uri,
     credentials: Credentials,
-    dialer: Dialer,
-    client: RwLock<Client<Dialer, Full<Bytes>>>,
+    client: HttpClient,
 }
 
 /// Failed request to a webhook.
@@ -117,9 +110,8 @@ impl WebhookClient {
     /// # Errors
     /// [`KubeconfigError`] for invalid certificates or keys.
     pub fn new(config: Kubeconfig) -> Result<WebhookClient, KubeconfigError> {
-        let dialer = config.dialer(CONNECT_TIMEOUT)?;
-        let client = RwLock::new(connection_pool(dialer.clone()));
-        Ok(WebhookClient { url: config.server, credentials: config.credentials, dialer, client })
+        let client = HttpClient::new(config.dialer(CONNECT_TIMEOUT)?, HTTP_OPTIONS);
+        Ok(WebhookClient { url: config.server, credentials: config.credentials, client })
     }
 
     /// URL of the webhook.
@@ -132,7 +124,7 @@ impl WebhookClient {
     /// # Errors
     /// Why there is none within `timeout`.
     pub async fn probe(&self, timeout: Duration) -> Result<(), String> {
-        match tokio::time::timeout(timeout, self.dialer.probe(&self.url)).await {
+        match tokio::time::timeout(timeout, self.client.dialer.probe(&self.url)).await {
             Ok(opened) => opened.map_err(|error| innermost_error(&error)),
             Err(_late) => Err(format!("no connection within {timeout:?}")),
         }
@@ -140,7 +132,7 @@ impl WebhookClient {
 
     /// Makes later requests use new connections. Requests in progress continue.
     pub fn close_idle_connections(&self) {
-        *self.client.write() = connection_pool(self.dialer.clone());
+        self.client.close_idle_connections();
     }
 
     /// Like [`read_response`](Self::read_response), and tells the server the timeout in the query, in whole seconds. Repeats
@@ -289,7 +281,7 @@ impl WebhookClient {
         content_type: &'static str,
         body: Bytes,
     ) -> Result<Response<Incoming>, String> {
-        let mut request = Request::new(Full::new(body));
+        let mut request = Request::new(whole(body));
         *request.method_mut() = method;
         *request.uri_mut() = url.clone();
         request.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
@@ -300,25 +292,12 @@ impl WebhookClient {
             request.headers_mut().insert(AUTHORIZATION, value);
         }
 
-        let client = if redirect::is_same_server(url, &self.url) {
-            self.client.read().clone()
-        } else {
-            connection_pool(self.dialer.for_redirects_from(&self.url))
-        };
-        client.request(request).await.map_err(|error| innermost_error(&error))
+        if redirect::is_same_server(url, &self.url) {
+            return self.client.send(request).await;
+        }
+        let dialer = self.client.dialer.for_redirects_from(&self.url);
+        HttpClient::new(dialer, HTTP_OPTIONS).send(request).await
     }
-}
-
-fn connection_pool(dialer: Dialer) -> Client<Dialer, Full<Bytes>> {
-    Client::builder(TokioExecutor::new())
-        .pool_idle_timeout(IDLE_MAX)
-        .pool_timer(TokioTimer::new())
-        // Go's client reads such responses.
-        .http1_allow_obsolete_multiline_headers_in_responses(true)
-        .http1_allow_spaces_after_header_name_in_responses(true)
-        .http1_max_headers(HEADERS_MAX)
-        .http1_max_buf_size(HEADER_BYTES_MAX)
-        .build(dialer)
 }
 
 #[cfg(test)]

@@ -4,12 +4,11 @@ use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, LOCATION, USER_AGENT};
 use http::uri::PathAndQuery;
 use http::{HeaderValue, Request, Response, Uri};
-use http_body_util::{BodyExt, Empty, Limited};
-use hyper::body::Incoming;
-use hyper_util::client::legacy::Client;
-use hyper_util::rt::{TokioExecutor, TokioTimer};
+use http_body_util::{BodyExt, Limited};
 use pintle_tls::{ClientFiles, ClientTls, DefaultTrust, Pem};
-use pintle_transport::{AllowedAddresses, Dialer, innermost_error};
+use pintle_transport::response::whole;
+use pintle_transport::{AllowedAddresses, Dialer, HttpClient, HttpOptions, innermost_error};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Time limit for a response, with all redirects.
@@ -20,12 +19,10 @@ const RESPONSE_MAX: usize = 1024 * 1024;
 const REDIRECTS_MAX: usize = 10;
 /// Maximum length of a server's text in an error, in characters.
 const TEXT_MAX: usize = 256;
-/// Maximum time that an idle connection stays in the pool.
-const IDLE_MAX: Duration = Duration::from_secs(90);
 
 /// Client with the CA bundle of one issuer. Cheap to clone.
 #[derive(Clone, Debug)]
-pub(super) struct ProviderClient(Client<Dialer, Empty<Bytes>>);
+pub(super) struct ProviderClient(Arc<HttpClient>);
 
 impl ProviderClient {
     /// Client that trusts this CA bundle in PEM, or the system's certificates if it is "".
@@ -35,11 +32,8 @@ impl ProviderClient {
         let files = ClientFiles { ca, ..ClientFiles::default() };
         let tls = ClientTls::load(files, DefaultTrust::SystemRoots, "http/1.1");
         let tls = tls.map_err(|error| format!("oidc: {error}"))?;
-        let client = Client::builder(TokioExecutor::new())
-            .pool_idle_timeout(IDLE_MAX)
-            .pool_timer(TokioTimer::new())
-            .build(Dialer::new(tls, TIMEOUT, AllowedAddresses::Anywhere));
-        Ok(ProviderClient(client))
+        let dialer = Dialer::new(tls, TIMEOUT, AllowedAddresses::Anywhere);
+        Ok(ProviderClient(Arc::new(HttpClient::new(dialer, HttpOptions::default()))))
     }
 
     /// Body of the document at `url`, which gets `access_token` as a bearer token.
@@ -66,7 +60,7 @@ impl ProviderClient {
             .transpose()
             .map_err(|_| "the access token has control characters")?;
         for _ in 0..=REDIRECTS_MAX {
-            let mut request = Request::new(Empty::new());
+            let mut request = Request::new(whole(Bytes::new()));
             *request.uri_mut() = url.clone();
             request.headers_mut().insert(ACCEPT, HeaderValue::from_static("application/json"));
             request.headers_mut().insert(USER_AGENT, HeaderValue::from_static("kube-apiserver"));
@@ -74,7 +68,7 @@ impl ProviderClient {
                 value.set_sensitive(true);
                 request.headers_mut().insert(AUTHORIZATION, value.clone());
             }
-            let response = self.0.request(request).await.map_err(|error| innermost_error(&error))?;
+            let response = self.0.send(request).await?;
             let Some(next) = redirect(&url, &response) else {
                 let (head, body) = response.into_parts();
                 let body = Limited::new(body, RESPONSE_MAX).collect().await;
@@ -89,7 +83,7 @@ impl ProviderClient {
 }
 
 /// URL to which a response redirects: any https URL, or a path on the same server.
-fn redirect(from: &Uri, response: &Response<Incoming>) -> Option<Uri> {
+fn redirect<B>(from: &Uri, response: &Response<B>) -> Option<Uri> {
     if !matches!(response.status().as_u16(), 301 | 302 | 303 | 307 | 308) {
         return None;
     }
