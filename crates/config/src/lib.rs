@@ -11,6 +11,7 @@ mod shutdown;
 mod sources;
 mod start_hooks;
 mod storage_errors;
+mod ttl_cache;
 mod watch_termination;
 
 pub use identity::{
@@ -43,6 +44,7 @@ pub use shutdown::ShutdownSignals;
 pub use sources::{Sources, micro_time};
 pub use start_hooks::{StartHook, StartHooks};
 pub use storage_errors::{cache_status, storage_status, stored_status, undecodable_status};
+pub use ttl_cache::TtlCache;
 pub use watch_termination::{OpenWatch, WatchTermination};
 
 /// User names and groups of service accounts.

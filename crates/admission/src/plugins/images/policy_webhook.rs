@@ -4,23 +4,19 @@ use crate::configuration_file::PluginSettings;
 use crate::{Attributes, Finding, Lister, Operation, Rejection, Validates};
 use aws_lc_rs::digest::{SHA256, digest};
 use futures_util::FutureExt;
-use lru::LruCache;
-use parking_lot::Mutex;
-use pintle_config::Sources;
+use pintle_config::{Sources, TtlCache};
 use pintle_meta::value::to_json;
 use pintle_meta::{Map, Object, Value};
 use pintle_transport::{Backoff, Kubeconfig, WebhookClient};
-use std::num::NonZero;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::Instant;
 
 const ANNOTATION_PREFIX: &str = "imagepolicywebhook.image-policy.k8s.io/";
 /// Fields of the settings.
 const FIELDS: [&str; 5] = ["kubeConfigFile", "allowTTL", "denyTTL", "retryBackoff", "defaultAllow"];
 const TIMEOUT: Duration = Duration::from_secs(30);
-const CACHE_SIZE: NonZero<usize> = NonZero::new(1024).expect("it is not zero");
+const CACHE_SIZE: usize = 1024;
 /// Maximum size of a response that is cached, in bytes.
 const CACHED_MAX: usize = 16 * 1024;
 
@@ -38,8 +34,8 @@ struct Backend {
     backoff: Backoff,
     allow_ttl: Duration,
     deny_ttl: Duration,
-    /// Responses with their expiry time, by the digest of their request.
-    responses: Mutex<LruCache<Vec<u8>, (Value, Instant)>>,
+    /// Responses by the digest of their request.
+    responses: TtlCache<Vec<u8>, Value>,
 }
 
 impl ImagePolicyWebhook {
@@ -69,7 +65,7 @@ impl ImagePolicyWebhook {
             client: Kubeconfig::read(Path::new(file))
                 .and_then(WebhookClient::new)
                 .map_err(|error| error.to_string())?,
-            responses: Mutex::new(LruCache::new(CACHE_SIZE)),
+            responses: TtlCache::new(CACHE_SIZE),
         };
         Ok(ImagePolicyWebhook {
             backend: Arc::new(backend),
@@ -97,8 +93,8 @@ impl Backend {
     /// `status` of the ImageReview with this `spec`.
     async fn review(self: Arc<Self>, spec: Value) -> Result<Value, String> {
         let key = digest(&SHA256, &to_json(&spec)).as_ref().to_vec();
-        if let Some((status, _)) = self.responses.lock().get(&key).filter(|(_, end)| Instant::now() < *end) {
-            return Ok(status.clone());
+        if let Some(status) = self.responses.get(&key) {
+            return Ok(status);
         }
         let review = Value::from([
             ("kind", "ImageReview".into()),
@@ -111,7 +107,7 @@ impl Backend {
         let status = response.map_err(|error| error.to_string())?["status"].clone();
         if to_json(&status).len() <= CACHED_MAX {
             let ttl = if status["allowed"] == Value::Bool(true) { self.allow_ttl } else { self.deny_ttl };
-            self.responses.lock().put(key, (status.clone(), Instant::now() + ttl));
+            self.responses.insert(key, status.clone(), ttl);
         }
         Ok(status)
     }

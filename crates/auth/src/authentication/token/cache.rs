@@ -6,13 +6,12 @@ use super::cache_key::{CacheKey, CacheSecret};
 use super::{TokenError, TokenUser};
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Shared, WeakShared};
-use parking_lot::{Mutex, RwLock};
+use parking_lot::Mutex;
+use pintle_config::TtlCache;
 use pintle_resources::ObjectInUse;
 use std::collections::HashMap;
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::Instant;
 
 /// How long a valid token is cached. A token that is revoked may stay valid for this time.
 const TTL: Duration = Duration::from_secs(10);
@@ -28,12 +27,22 @@ pub(super) type Outcome = Result<Arc<TokenUser>, TokenError>;
 type Lookup = BoxFuture<'static, Outcome>;
 
 /// Users of valid tokens.
-#[derive(Default)]
+#[derive(Debug)]
 pub(super) struct TokenCache {
     secret: CacheSecret,
-    users: RwLock<HashMap<CacheKey, (Arc<TokenUser>, Instant)>>,
+    users: TtlCache<CacheKey, Arc<TokenUser>>,
     /// Weak, so that a lookup ends when all requests that wait for it have ended.
     lookups: Mutex<HashMap<CacheKey, WeakShared<Lookup>>>,
+}
+
+impl Default for TokenCache {
+    fn default() -> TokenCache {
+        TokenCache {
+            secret: CacheSecret::default(),
+            users: TtlCache::new(TOKENS_MAX),
+            lookups: Mutex::default(),
+        }
+    }
 }
 
 impl TokenCache {
@@ -46,22 +55,22 @@ impl TokenCache {
         lookup: impl FnOnce() -> Lookup,
     ) -> Outcome {
         let key = self.secret.key(token, audiences);
-        if let Some(user) = self.get(&key) {
+        // Unlike in kube-apiserver, a token does not outlive its service account or pod.
+        if let Some(user) = self.users.peek(&key)
+            && user.objects.iter().all(ObjectInUse::exists)
+        {
             return Ok(user);
         }
+
         let outcome = self.share(key, lookup).await;
-        if let Ok(user) = &outcome {
-            self.keep(key, user);
+        // Requests that shared the lookup do not extend the time.
+        if let Ok(user) = &outcome
+            && self.users.peek(&key).is_none_or(|cached| cached.objects != user.objects)
+        {
+            self.users.insert(key, Arc::clone(user), TTL);
         }
         self.lookups.lock().remove(&key);
         outcome
-    }
-
-    fn get(&self, key: &CacheKey) -> Option<Arc<TokenUser>> {
-        let users = self.users.read();
-        let (user, _) = users.get(key).filter(|(_, end)| Instant::now() < *end)?;
-        // Unlike in kube-apiserver, a token does not outlive its service account or pod.
-        user.objects.iter().all(ObjectInUse::exists).then(|| Arc::clone(user))
     }
 
     fn share(&self, key: CacheKey, lookup: impl FnOnce() -> Lookup) -> Shared<Lookup> {
@@ -82,28 +91,6 @@ impl TokenCache {
             lookups.insert(key, weak);
         }
         shared
-    }
-
-    fn keep(&self, key: CacheKey, user: &Arc<TokenUser>) {
-        let (now, mut users) = (Instant::now(), self.users.write());
-        if users.len() >= TOKENS_MAX {
-            users.retain(|_, (_, end)| now < *end);
-        }
-        if users.len() >= TOKENS_MAX {
-            users.clear();
-        }
-        // Requests that shared the lookup do not extend the time.
-        let kept = users.entry(key).or_insert_with(|| (Arc::clone(user), now + TTL));
-        if kept.1 <= now || kept.0.objects != user.objects {
-            *kept = (Arc::clone(user), now + TTL);
-        }
-    }
-}
-
-/// Prints the number of tokens.
-impl fmt::Debug for TokenCache {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "TokenCache({} tokens)", self.users.read().len())
     }
 }
 
@@ -175,13 +162,13 @@ mod tests {
         assert_eq!(outcome, Err(TokenError("context deadline exceeded".to_owned())));
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn cache_is_bounded() {
         let cache = TokenCache::default();
         for number in 0..=TOKENS_MAX {
             let lookup = || std::future::ready(Ok(Arc::default())).boxed();
             assert!(cache.get_or(&number.to_string(), &[], lookup).await.is_ok());
         }
-        assert!(cache.users.read().len() <= TOKENS_MAX);
+        assert_eq!(format!("{:?}", cache.users), format!("TtlCache({TOKENS_MAX} entries)"));
     }
 }

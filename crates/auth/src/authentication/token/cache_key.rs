@@ -9,7 +9,8 @@ use aws_lc_rs::rand::SystemRandom;
 /// Key of a token for certain audiences.
 pub(in crate::authentication) type CacheKey = [u8; 32];
 
-/// Secret of one cache.
+/// Secret of one cache. `Debug` prints only its algorithm.
+#[derive(Debug)]
 pub(in crate::authentication) struct CacheSecret(hmac::Key);
 
 impl Default for CacheSecret {

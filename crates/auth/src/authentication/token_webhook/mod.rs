@@ -3,14 +3,13 @@
 //!
 //! Upstream: webhook.WebhookTokenAuthenticator
 
-mod cache;
 mod review;
 
+use super::token::{CacheKey, CacheSecret};
 use super::{TokenAuthenticator, TokenError, TokenUser};
 use bytes::Bytes;
-use cache::ResponseCache;
 use futures_util::future::BoxFuture;
-use pintle_config::{Sources, TokenWebhookConfig};
+use pintle_config::{Sources, TokenWebhookConfig, TtlCache};
 use pintle_meta::value::to_json;
 use pintle_transport::{Backoff, Kubeconfig, KubeconfigError, WebhookClient};
 use review::ReviewStatus;
@@ -18,6 +17,8 @@ use std::time::Duration;
 
 /// Time limit for one response.
 const TIMEOUT: Duration = Duration::from_secs(30);
+/// Maximum number of cached responses.
+const RESPONSES_MAX: usize = 32 * 1024;
 
 /// Webhook that reviews tokens.
 #[derive(Debug)]
@@ -27,7 +28,10 @@ pub struct TokenWebhook {
     api_version: String,
     /// Audiences of this API server, for responses without audiences.
     implicit: Vec<String>,
-    responses: ResponseCache,
+    secret: CacheSecret,
+    /// Users and rejections, but no errors.
+    responses: TtlCache<CacheKey, Option<TokenUser>>,
+    cache_ttl: Duration,
     sources: Sources,
 }
 
@@ -45,14 +49,16 @@ impl TokenWebhook {
             client: WebhookClient::new(Kubeconfig::read(&config.config_file)?)?,
             api_version: format!("authentication.k8s.io/{}", config.version),
             implicit: audiences.to_vec(),
-            responses: ResponseCache::new(config.cache_ttl),
+            secret: CacheSecret::default(),
+            responses: TtlCache::new(RESPONSES_MAX),
+            cache_ttl: config.cache_ttl,
             sources,
         })
     }
 
     async fn review(&self, token: &str, audiences: &[String]) -> Result<Option<TokenUser>, TokenError> {
-        let key = self.responses.key(token, audiences);
-        if let Some(user) = self.responses.get(&key) {
+        let key = self.secret.key(token, audiences);
+        if let Some(user) = self.responses.peek(&key) {
             return Ok(user);
         }
         let body = Bytes::from(to_json(&review::question(&self.api_version, token, audiences)));
@@ -66,7 +72,7 @@ impl TokenWebhook {
                 TokenError(error)
             })?;
         let user = status.user(audiences, &self.implicit)?;
-        self.responses.add(key, &user);
+        self.responses.insert(key, user.clone(), self.cache_ttl);
         Ok(user)
     }
 }

@@ -2,16 +2,13 @@
 
 use super::review::ReviewStatus;
 use aws_lc_rs::digest::{SHA256, digest};
-use lru::LruCache;
-use parking_lot::Mutex;
+use pintle_config::TtlCache;
 use pintle_meta::Value;
 use pintle_meta::value::to_json;
-use std::num::NonZeroUsize;
 use std::time::Duration;
-use tokio::time::Instant;
 
 /// Maximum number of cached responses. The least recently used one is removed first.
-const RESPONSES_MAX: NonZeroUsize = NonZeroUsize::new(8192).expect("not zero");
+const RESPONSES_MAX: usize = 8192;
 
 /// SHA-256 of the `spec` of a review. It has all that the webhook knows of the request, and can be long.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -28,7 +25,7 @@ impl Key {
 /// Responses by request.
 #[derive(Debug)]
 pub(super) struct ResponseCache {
-    responses: Mutex<LruCache<Key, (Instant, ReviewStatus)>>,
+    responses: TtlCache<Key, ReviewStatus>,
     authorized_ttl: Duration,
     unauthorized_ttl: Duration,
 }
@@ -36,29 +33,17 @@ pub(super) struct ResponseCache {
 impl ResponseCache {
     /// Keeps responses for these times; zero for not at all.
     pub(super) fn new(authorized_ttl: Duration, unauthorized_ttl: Duration) -> ResponseCache {
-        ResponseCache {
-            responses: Mutex::new(LruCache::new(RESPONSES_MAX)),
-            authorized_ttl,
-            unauthorized_ttl,
-        }
+        ResponseCache { responses: TtlCache::new(RESPONSES_MAX), authorized_ttl, unauthorized_ttl }
     }
 
     pub(super) fn get(&self, key: &Key) -> Option<ReviewStatus> {
-        let mut responses = self.responses.lock();
-        let (expires, status) = responses.get(key)?;
-        if Instant::now() < *expires {
-            return Some(status.clone());
-        }
-        responses.pop(key);
-        None
+        self.responses.get(key)
     }
 
     pub(super) fn add(&self, key: Key, status: &ReviewStatus) {
         let ttl = if status.is_allowed { self.authorized_ttl } else { self.unauthorized_ttl };
-        // No time at all, or longer than the clock can tell.
-        let Some(expires) = Instant::now().checked_add(ttl).filter(|_| !ttl.is_zero()) else { return };
         if status.is_cacheable() {
-            self.responses.lock().put(key, (expires, status.clone()));
+            self.responses.insert(key, status.clone(), ttl);
         }
     }
 }
