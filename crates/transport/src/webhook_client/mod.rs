@@ -5,7 +5,6 @@
 
 mod backoff;
 mod kubeconfig;
-mod kubeconfig_document;
 mod redirect;
 mod response;
 

@@ -1,10 +1,25 @@
 //! Fields of a kubeconfig file. Errors of the YAML parser and of generic decoders quote values, which may be
 //! secrets here, so the errors of this module only name lines and fields.
 
+use pintle_config::{unknown_fields, warn_ignored};
 use pintle_meta::Value;
 use pintle_schema::yaml::{self, YamlError};
 use std::collections::HashMap;
 use std::fmt;
+use std::path::Path;
+
+const FILE_FIELDS: [&str; 8] =
+    ["apiVersion", "kind", "preferences", "current-context", "clusters", "contexts", "users", "extensions"];
+
+/// Settings of an entry, each with one that takes precedence over it.
+const OVERRIDDEN: [(&str, &str); 6] = [
+    ("certificate-authority", "certificate-authority-data"),
+    ("client-certificate", "client-certificate-data"),
+    ("client-key", "client-key-data"),
+    ("token", "tokenFile"),
+    ("username", "tokenFile"),
+    ("username", "token"),
+];
 
 /// Entries of a file by name.
 #[derive(Debug, Default)]
@@ -45,23 +60,42 @@ pub(super) struct User {
 }
 
 impl File {
-    pub(super) fn parse(text: &[u8]) -> Result<File, String> {
-        let document = yaml::first_document(text).map_err(|error| without_content(&error))?.parsed.value;
+    /// Reads a file, and logs the documents and fields in it that have no effect. client-go ignores most of
+    /// them, too.
+    pub(super) fn read(path: &Path) -> Result<File, String> {
+        let text = std::fs::read(path).map_err(|error| error.to_string())?;
+
+        let mut ignored = Vec::new();
+        let file = File::parse(&text, &mut ignored);
+        for what in ignored {
+            warn_ignored(path, &what);
+        }
+        file
+    }
+
+    /// Adds the parts that have no effect to `ignored`, up to the first error.
+    pub(super) fn parse(text: &[u8], ignored: &mut Vec<String>) -> Result<File, String> {
+        let first = yaml::first_document(text).map_err(|error| without_content(&error))?;
+        let document = first.parsed.value;
+        ignored.extend(first.parsed.duplicates.into_iter().map(without_malformed_key));
+        ignored.extend(first.warning);
+        ignored.extend(unknown_fields(&document, "", &FILE_FIELDS));
         if document.as_map().is_none() {
             return Err("the file must be a YAML or JSON object".to_owned());
         }
 
-        let file = Fields { object: &document, prefix: String::new() };
+        let mut file = Fields { object: &document, prefix: String::new(), known: Vec::new() };
         Ok(File {
             current_context: file.text("current-context")?,
-            clusters: file.entries("clusters", "cluster", cluster)?,
-            contexts: file.entries("contexts", "context", context)?,
-            users: file.entries("users", "user", user)?,
+            clusters: file.entries("clusters", "cluster", cluster, ignored)?,
+            contexts: file.entries("contexts", "context", context, ignored)?,
+            users: file.entries("users", "user", user, ignored)?,
         })
     }
 }
 
-fn cluster(fields: &Fields<'_>) -> Result<Cluster, String> {
+fn cluster(fields: &mut Fields<'_>) -> Result<Cluster, String> {
+    fields.known.push("disable-compression");
     Ok(Cluster {
         server: fields.text("server")?,
         certificate_authority: fields.text("certificate-authority")?,
@@ -72,11 +106,13 @@ fn cluster(fields: &Fields<'_>) -> Result<Cluster, String> {
     })
 }
 
-fn context(fields: &Fields<'_>) -> Result<Context, String> {
+fn context(fields: &mut Fields<'_>) -> Result<Context, String> {
+    fields.known.push("namespace");
     Ok(Context { cluster: fields.text("cluster")?, user: fields.text("user")? })
 }
 
-fn user(fields: &Fields<'_>) -> Result<User, String> {
+fn user(fields: &mut Fields<'_>) -> Result<User, String> {
+    let plugins = [fields.get("exec"), fields.get("auth-provider")];
     Ok(User {
         client_certificate: fields.text("client-certificate")?,
         client_certificate_data: fields.text("client-certificate-data")?,
@@ -86,7 +122,7 @@ fn user(fields: &Fields<'_>) -> Result<User, String> {
         token_file: fields.text("tokenFile")?,
         username: fields.text("username")?,
         password: fields.text("password")?,
-        has_plugin: fields.get("exec").is_some() || fields.get("auth-provider").is_some(),
+        has_plugin: plugins.iter().any(Option::is_some),
     })
 }
 
@@ -101,11 +137,25 @@ fn without_content(error: &YamlError) -> String {
     format!("invalid YAML ({}); put values with special characters in quotes", problem.trim_end())
 }
 
+/// Removes a key that may hold a secret from the text of a duplicate. Without a space after the colon,
+/// `{token:secret}` is one key.
+fn without_malformed_key(duplicate: String) -> String {
+    let Some((line, rest)) = duplicate.split_once(": key ") else { return duplicate };
+    let key = rest.trim_end_matches(" already set in map");
+    if key.contains([':', '=', ' ']) {
+        format!("{line}: malformed key already set in map")
+    } else {
+        duplicate
+    }
+}
+
 /// Object in the file.
 struct Fields<'a> {
     object: &'a Value,
     /// Its path and a dot; "" for the document.
     prefix: String,
+    /// Fields that were read, or that are not meant for this client.
+    known: Vec<&'static str>,
 }
 
 impl<'a> Fields<'a> {
@@ -113,30 +163,32 @@ impl<'a> Fields<'a> {
         if object.as_map().is_none() {
             return Err(format!("{path} must be an object"));
         }
-        Ok(Fields { object, prefix: format!("{path}.") })
+        Ok(Fields { object, prefix: format!("{path}."), known: vec!["extensions"] })
     }
 
     /// A field that is null is absent: `users: null` is common.
-    fn get(&self, name: &str) -> Option<&'a Value> {
+    fn get(&mut self, name: &'static str) -> Option<&'a Value> {
+        self.known.push(name);
         self.object.get(name).filter(|value| !value.is_null())
     }
 
-    fn text(&self, name: &str) -> Result<String, String> {
+    fn text(&mut self, name: &'static str) -> Result<String, String> {
         let text = self.get(name).map_or(Some(""), Value::as_str).map(str::to_owned);
         text.ok_or_else(|| format!("{}{name} must be a string; put its value in quotes", self.prefix))
     }
 
-    fn flag(&self, name: &str) -> Result<bool, String> {
+    fn flag(&mut self, name: &'static str) -> Result<bool, String> {
         let flag = self.get(name).map_or(Some(false), Value::as_bool);
         flag.ok_or_else(|| format!("{}{name} must be true or false", self.prefix))
     }
 
     /// Items of a list by their names, each read from its field `field`. Of equal names the first is used.
     fn entries<T>(
-        &self,
-        list: &str,
-        field: &str,
-        read: fn(&Fields<'_>) -> Result<T, String>,
+        &mut self,
+        list: &'static str,
+        field: &'static str,
+        read: fn(&mut Fields<'_>) -> Result<T, String>,
+        ignored: &mut Vec<String>,
     ) -> Result<HashMap<String, T>, String> {
         let mut entries = HashMap::new();
         let Some(items) = self.get(list) else { return Ok(entries) };
@@ -144,10 +196,14 @@ impl<'a> Fields<'a> {
 
         for (index, item) in items.iter().enumerate() {
             let path = format!("{list}[{index}]");
-            let item = Fields::of(item, &path)?;
+            let mut item = Fields::of(item, &path)?;
+            ignored.extend(unknown_fields(item.object, &item.prefix, &["name", field]));
             let name = item.text("name")?;
             let Some(content) = item.get(field) else { continue };
-            let entry = read(&Fields::of(content, &format!("{path}.{field}"))?)?;
+
+            let mut settings = Fields::of(content, &format!("{path}.{field}"))?;
+            let entry = read(&mut settings)?;
+            settings.report_ignored(ignored);
 
             if entries.contains_key(&name) {
                 tracing::warn!(entry = path, name, "kubeconfig file repeats a name; using its first entry");
@@ -155,6 +211,22 @@ impl<'a> Fields<'a> {
             entries.entry(name).or_insert(entry);
         }
         Ok(entries)
+    }
+
+    /// Adds the fields that are unknown, and those that are not used because another one is set or missing.
+    fn report_ignored(&self, ignored: &mut Vec<String>) {
+        let prefix = &self.prefix;
+        ignored.extend(unknown_fields(self.object, prefix, &self.known));
+
+        let has = |field: &str| !self.object.text_at(&[field]).is_empty();
+        for (field, other) in OVERRIDDEN {
+            if has(field) && has(other) {
+                ignored.push(format!("field \"{prefix}{field}\", because {other} is set"));
+            }
+        }
+        if has("password") && !has("username") {
+            ignored.push(format!("field \"{prefix}password\", because username is not set"));
+        }
     }
 }
 
@@ -169,5 +241,58 @@ impl fmt::Debug for Cluster {
 impl fmt::Debug for User {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("User").finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn ignored_parts(text: &[u8]) -> Vec<String> {
+        let mut ignored = Vec::new();
+        File::parse(text, &mut ignored).unwrap();
+        ignored
+    }
+
+    #[test]
+    fn ignored_parts_are_named_without_their_content() {
+        let text = "clusters:\n- name: a\n  cluster: {server: b, server: c}\n  certificate-authority: d\n\
+                    users: [{name: u, user: {token:hunter2, tokenfile: hunter2}}]\n---\nusers: []";
+        let expected = [
+            "line 3: key \"server\" already set in map",
+            "only the first document is read; ignoring all from line 6",
+            "unknown field \"clusters[0].certificate-authority\"",
+            "unknown field without a value at \"users[0].user.*\"",
+            "unknown field \"users[0].user.tokenfile\"",
+        ];
+        assert_eq!(ignored_parts(text.as_bytes()), expected);
+    }
+
+    #[test]
+    fn name_that_has_swallowed_a_value_is_not_shown() {
+        let text = "users:\n- user:\n    token:hunter2 username: bob\n    password hunter2: x";
+        let expected = "unknown field with a malformed name at \"users[0].user.*\"";
+        assert_eq!(ignored_parts(text.as_bytes()), [expected; 2]);
+    }
+
+    #[test]
+    fn repeated_name_that_has_swallowed_a_value_is_not_shown() {
+        let expected = [
+            "line 1: malformed key already set in map",
+            "unknown field without a value at \"users[0].user.*\"",
+        ];
+        assert_eq!(ignored_parts(b"users: [{user: {token:hunter2, token:hunter2}}]"), expected);
+    }
+
+    #[test]
+    fn overridden_settings_are_named() {
+        let text = "clusters: [{cluster: {certificate-authority: a, certificate-authority-data: b}}]\n\
+                    users: [{user: {token: a, username: b, password: c}}, {user: {password: c}}]";
+        let expected = [
+            "field \"clusters[0].cluster.certificate-authority\", because certificate-authority-data is set",
+            "field \"users[0].user.username\", because token is set",
+            "field \"users[1].user.password\", because username is not set",
+        ];
+        assert_eq!(ignored_parts(text.as_bytes()), expected);
     }
 }

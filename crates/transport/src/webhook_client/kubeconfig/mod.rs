@@ -2,7 +2,6 @@
 
 mod file;
 
-use super::kubeconfig_document::read_kubeconfig_text;
 use crate::server::{AllowedAddresses, Dialer, Resolver};
 use file::{File, User};
 use http::uri::PathAndQuery;
@@ -67,9 +66,9 @@ impl Kubeconfig {
     /// # Errors
     /// [`KubeconfigError`] if the file can't be read, or has no valid current context.
     pub fn read(path: &Path) -> Result<Kubeconfig, KubeconfigError> {
-        let text = read_kubeconfig_text(path).map_err(|error| error.to_string());
         let directory = path.parent().unwrap_or(Path::new(""));
-        text.and_then(|text| Kubeconfig::parse(&text, directory))
+        File::read(path)
+            .and_then(|file| Kubeconfig::of_file(&file, directory))
             .map_err(|reason| KubeconfigError::File { path: path.to_owned(), reason })
     }
 
@@ -126,8 +125,7 @@ impl Kubeconfig {
         self
     }
 
-    fn parse(text: &[u8], directory: &Path) -> Result<Kubeconfig, String> {
-        let file = File::parse(text)?;
+    fn of_file(file: &File, directory: &Path) -> Result<Kubeconfig, String> {
         let missing = |what: &str, name: &str| format!("{what} {name:?} does not exist");
         let context = file.contexts.get(&file.current_context);
         let context = context.ok_or_else(|| missing("the current context", &file.current_context))?;
@@ -188,8 +186,7 @@ impl KubeconfigUsers {
     /// [`KubeconfigError`] if the file can't be read or parsed.
     pub fn read(path: &Path) -> Result<KubeconfigUsers, KubeconfigError> {
         let file =
-            read_kubeconfig_text(path).map_err(|error| error.to_string()).and_then(|text| File::parse(&text));
-        let file = file.map_err(|reason| KubeconfigError::File { path: path.to_owned(), reason })?;
+            File::read(path).map_err(|reason| KubeconfigError::File { path: path.to_owned(), reason })?;
         Ok(KubeconfigUsers { file, directory: path.parent().unwrap_or(Path::new("")).to_owned() })
     }
 
@@ -298,12 +295,16 @@ impl fmt::Debug for Credentials {
 mod tests {
     use super::*;
 
+    fn read(text: &[u8]) -> Result<Kubeconfig, String> {
+        Kubeconfig::of_file(&File::parse(text, &mut Vec::new())?, Path::new("/etc/hook"))
+    }
+
     fn parse(cluster: &str, user: &str) -> Result<Kubeconfig, String> {
         let text = format!(
             "current-context: c\ncontexts: [{{name: c, context: {{cluster: a, user: u}}}}]\n\
              clusters: [{{name: a, cluster: {{{cluster}}}}}]\nusers: [{{name: u, user: {{{user}}}}}]\n"
         );
-        Kubeconfig::parse(text.as_bytes(), Path::new("/etc/hook"))
+        read(text.as_bytes())
     }
 
     #[tokio::test]
@@ -340,7 +341,7 @@ mod tests {
 
         let mut configs = Vec::from(users.map(|user| parse("server: a", user)));
         configs.extend(servers.map(|server| parse(&format!("server: {server}"), "")));
-        configs.extend(files.map(|text| Kubeconfig::parse(text.as_bytes(), Path::new(""))));
+        configs.extend(files.map(|text| read(text.as_bytes())));
         for config in configs {
             let error = match config {
                 Err(error) => error,
@@ -377,12 +378,9 @@ mod tests {
             let found = parse(cluster, user).unwrap_err();
             assert!(found.contains(error), "{found}");
         }
-        let found = Kubeconfig::parse(b"current-context: x", Path::new("")).unwrap_err();
+        let found = read(b"current-context: x").unwrap_err();
         assert_eq!(found, "the current context \"x\" does not exist");
         let context = b"current-context: c\ncontexts: [{name: c, context: {cluster: a}}]";
-        assert_eq!(
-            Kubeconfig::parse(context, Path::new("")).unwrap_err(),
-            "the cluster \"a\" does not exist"
-        );
+        assert_eq!(read(context).unwrap_err(), "the cluster \"a\" does not exist");
     }
 }
