@@ -140,6 +140,7 @@ mod tests {
         assert_eq!(read(r#"{"aud":["a","b"]}"#).unwrap().audiences, ["a", "b"]);
         for (text, name) in [
             (r#"{"iss":1}"#, "iss"),
+            (r#"{"iss":["i"]}"#, "iss"),
             (r#"{"aud":["a",1]}"#, "aud"),
             (r#"{"aud":{}}"#, "aud"),
             (r#"{"aud":null}"#, "aud"),

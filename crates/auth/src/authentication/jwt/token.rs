@@ -112,6 +112,18 @@ mod tests {
     }
 
     #[test]
+    fn what_go_tolerates_is_a_token() {
+        let header = encode(br#"{"alg":"ES256","typ":1}"#);
+        let claims = encode(b"{\"sub\":\"\xff\"}");
+        // An encoder writes this signature as "AA".
+        let token = format!("{header}.{claims}.AB");
+
+        let jwt = Jwt::parse(&token).unwrap();
+        assert_eq!(jwt.unverified_claims().text_at(&["sub"]), "\u{fffd}");
+        assert_eq!(jwt.signature, [0]);
+    }
+
+    #[test]
     fn only_three_parts_with_two_json_objects_are_a_token() {
         let part = |text: &str| encode(text.as_bytes());
         let (header, claims) = (part(r#"{"alg":"ES256","kid":"k"}"#), part(r#"{"iss":"a"}"#));
@@ -126,6 +138,8 @@ mod tests {
             format!("{header}.{claims}"),
             format!("{header}.{claims}.c2ln.c2ln"),
             format!("{header}.{claims}.c2ln="),
+            format!("{header}.{claims}.AA=="),
+            format!(r#"{{"protected":"{header}","payload":"{claims}","signature":"c2ln"}}"#),
             format!("{header}.{}.c2ln", part("[]")),
             format!("{}.{claims}.c2ln", part("1")),
             format!("{header}.{claims}.{}", "A".repeat(LENGTH_MAX)),
