@@ -19,6 +19,7 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::{sleep, timeout};
+use tokio_util::either::Either;
 
 /// Idle time before TCP keepalive probes are sent.
 const KEEPALIVE_TIME: Duration = Duration::from_secs(30);
@@ -74,10 +75,7 @@ pub enum AllowedAddresses {
 
 /// Connection with or without TLS.
 #[derive(Debug)]
-pub enum Stream {
-    Plain(TcpStream),
-    Tls(Box<pintle_tls::Stream<TcpStream>>),
-}
+pub struct Stream(Either<TcpStream, Box<pintle_tls::Stream<TcpStream>>>);
 
 impl Dialer {
     /// Dialer that connects only to addresses in `reach`, within `limit`.
@@ -136,12 +134,12 @@ impl Dialer {
         // A followed log may send nothing for days, and ends when its node fails.
         tcp_keepalive::ask_after(KEEPALIVE_TIME, &tcp);
         if to.scheme_str() != Some("https") {
-            return Ok(TokioIo::new(Stream::Plain(tcp)));
+            return Ok(TokioIo::new(Stream(Either::Left(tcp))));
         }
 
         let (host, _) = host_and_port(to);
         let tls = self.tls.connect(self.server_name.as_deref().unwrap_or(&host), tcp).await?;
-        Ok(TokioIo::new(Stream::Tls(Box::new(tls))))
+        Ok(TokioIo::new(Stream(Either::Right(Box::new(tls)))))
     }
 }
 
@@ -229,39 +227,26 @@ impl AsyncRead for Stream {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Stream::Plain(stream) => Pin::new(stream).poll_read(cx, buffer),
-            Stream::Tls(stream) => match Pin::new(stream).poll_read(cx, buffer) {
-                // As in Go, a server may close without TLS' close_notify. HTTP still notices a cut body that has a length.
-                Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => {
-                    Poll::Ready(Ok(()))
-                }
-                other => other,
-            },
+        match Pin::new(&mut self.get_mut().0).poll_read(cx, buffer) {
+            // As in Go, a server may close without TLS' close_notify. HTTP still notices a cut body that has
+            // a length.
+            Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => Poll::Ready(Ok(())),
+            other => other,
         }
     }
 }
 
 impl AsyncWrite for Stream {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        match self.get_mut() {
-            Stream::Plain(stream) => Pin::new(stream).poll_write(cx, bytes),
-            Stream::Tls(stream) => Pin::new(stream).poll_write(cx, bytes),
-        }
+        Pin::new(&mut self.get_mut().0).poll_write(cx, bytes)
     }
 
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Stream::Plain(stream) => Pin::new(stream).poll_flush(cx),
-            Stream::Tls(stream) => Pin::new(stream).poll_flush(cx),
-        }
+        Pin::new(&mut self.get_mut().0).poll_flush(cx)
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Stream::Plain(stream) => Pin::new(stream).poll_shutdown(cx),
-            Stream::Tls(stream) => Pin::new(stream).poll_shutdown(cx),
-        }
+        Pin::new(&mut self.get_mut().0).poll_shutdown(cx)
     }
 }
 
