@@ -166,25 +166,22 @@ async fn identify(
         return Ok(with_authenticated(user));
     }
     for token in [Ok(bearer::token(headers, warnings)), websocket::token(headers)] {
-        let outcome = match token {
-            Ok(None) => Ok(None),
-            Ok(Some(token)) => {
-                authentication.tokens.authenticate(&token).await.map(Some).map_err(Rejected::from)
-            }
-            Err(rejected) => Err(rejected),
+        let found = match token {
+            Ok(None) => continue,
+            Ok(Some(token)) => authentication.tokens.authenticate(&token).await.map_err(Rejected::from),
+            Err(reason) => Err(reason),
         };
-        let outcome = outcome.map(|found| {
-            found.map(|found| {
-                found
-                    .annotations
-                    .iter()
-                    .for_each(|(key, value)| received.annotations.add(key, || value.as_str()));
-                found.warnings.iter().for_each(|text| warnings.add(text.as_str()));
-                found.user.clone()
-            })
-        });
-        if let Some(user) = accept(outcome) {
-            return Ok(with_authenticated(user));
+        match found {
+            Ok(found) => {
+                for (key, value) in &found.annotations {
+                    received.annotations.add(key, || value.as_str());
+                }
+                for text in &found.warnings {
+                    warnings.add(text.as_str());
+                }
+                return Ok(with_authenticated(found.user.clone()));
+            }
+            Err(reason) => rejected.push(reason),
         }
     }
     if rejected.is_empty() {

@@ -16,9 +16,7 @@ pub async fn review_token(tokens: &Tokens, mut document: Value) -> Result<Value,
     if token.is_empty() {
         return Err(Status::bad_request("token is required for TokenReview in authentication"));
     }
-    let requested = document.at(&["spec", "audiences"]).and_then(Value::as_list);
-    let requested: Vec<String> =
-        requested.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect();
+    let requested: Vec<String> = document.texts_at(&["spec", "audiences"]).map(str::to_owned).collect();
     let audiences = if requested.is_empty() { tokens.audiences() } else { &requested };
     let token = bearer::token_of(format!("Bearer {token}").as_bytes())
         .map(|token| String::from_utf8_lossy(token).into_owned())

@@ -3,22 +3,12 @@
 //!
 //! Upstream: websocket.ProtocolAuthenticator
 
-use super::Rejected;
-use base64::Engine;
-use base64::alphabet::URL_SAFE;
-use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use super::{Rejected, jwt};
 use http::HeaderMap;
 use pintle_transport::websocket;
 
 /// Prefix of the subprotocol with the token, which follows in unpadded base64url.
 pub const TOKEN_PROTOCOL: &str = "base64url.bearer.authorization.k8s.io.";
-
-const ENGINE: GeneralPurpose = GeneralPurpose::new(
-    &URL_SAFE,
-    GeneralPurposeConfig::new()
-        .with_decode_allow_trailing_bits(true)
-        .with_decode_padding_mode(DecodePaddingMode::RequireNone),
-);
 
 /// Token in the offered subprotocols.
 pub(super) fn token(headers: &HeaderMap) -> Result<Option<String>, Rejected> {
@@ -30,8 +20,7 @@ pub(super) fn token(headers: &HeaderMap) -> Result<Option<String>, Rejected> {
         [protocol] => &protocol[TOKEN_PROTOCOL.len()..],
         _ => return Err(Rejected::Subprotocol("multiple tokens")),
     };
-    let token =
-        ENGINE.decode(encoded).map_err(|_| Rejected::Subprotocol("the token is not unpadded base64url"))?;
+    let token = jwt::decode(encoded).ok_or(Rejected::Subprotocol("the token is not unpadded base64url"))?;
     let token = String::from_utf8(token).map_err(|_| Rejected::Subprotocol("the token is not UTF-8"))?;
     if token.is_empty() {
         return Ok(None);

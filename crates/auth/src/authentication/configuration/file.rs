@@ -33,14 +33,11 @@ impl AuthenticationFile {
         path: &Path,
         disallowed_issuers: &[String],
     ) -> Result<AuthenticationFile, AuthenticationFileError> {
-        let read = || {
-            let text = std::fs::read(path).map_err(|error| error.to_string())?;
-            check_single_document(path, &text)?;
-            let configuration = AuthenticationConfiguration::read(&text, disallowed_issuers)?;
-            Ok((text, configuration))
-        };
-        let (text, configuration) =
-            read().map_err(|reason| AuthenticationFileError { path: path.to_owned(), reason })?;
+        let failed = |reason| AuthenticationFileError { path: path.to_owned(), reason };
+        let text = std::fs::read(path).map_err(|error| failed(error.to_string()))?;
+        check_single_document(path, &text).map_err(failed)?;
+        let configuration = AuthenticationConfiguration::read(&text, disallowed_issuers).map_err(failed)?;
+
         let disallowed_issuers = disallowed_issuers.to_vec();
         Ok(AuthenticationFile { path: path.to_owned(), disallowed_issuers, text, configuration })
     }

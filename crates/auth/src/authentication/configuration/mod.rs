@@ -80,7 +80,7 @@ impl AuthenticationConfiguration {
         }
         let document = KIND.decode(text)?;
         let expressions = check(&document, disallowed_issuers)?;
-        let issuers = items(&document, "jwt").iter().zip(expressions);
+        let issuers = document.items_at(&["jwt"]).iter().zip(expressions);
         Ok(AuthenticationConfiguration {
             // The key decides the algorithm.
             issuers: issuers.map(|(jwt, expressions)| issuer(jwt, &Algorithm::ALL, expressions)).collect(),
@@ -144,11 +144,6 @@ fn check(document: &Value, disallowed_issuers: &[String]) -> Result<Vec<Expressi
     })
 }
 
-/// Items of a list; none if it is not set.
-fn items<'a>(value: &'a Value, field: &str) -> &'a [Value] {
-    value.get(field).and_then(Value::as_list).map_or(&[][..], |list| list)
-}
-
 /// Settings of a valid entry of `jwt`.
 fn issuer(jwt: &Value, algorithms: &[Algorithm], expressions: Expressions) -> JwtIssuer {
     let text = |path: &[&str]| jwt.text_at(path).to_owned();
@@ -156,7 +151,6 @@ fn issuer(jwt: &Value, algorithms: &[Algorithm], expressions: Expressions) -> Jw
         claim: text(&["claimMappings", field, "claim"]),
         prefix: text(&["claimMappings", field, "prefix"]),
     };
-    let provider = jwt.get("issuer").unwrap_or(&Value::Null);
     let rule =
         |rule: &Value| (rule.text_at(&["claim"]).to_owned(), rule.text_at(&["requiredValue"]).to_owned());
     let is_claim = |rule: &&Value| !rule.text_at(&["claim"]).is_empty();
@@ -164,20 +158,21 @@ fn issuer(jwt: &Value, algorithms: &[Algorithm], expressions: Expressions) -> Jw
         url: text(&["issuer", "url"]),
         discovery_url: Some(text(&["issuer", "discoveryURL"])).filter(|url| !url.is_empty()),
         certificate_authority: text(&["issuer", "certificateAuthority"]),
-        audiences: items(provider, "audiences").iter().filter_map(Value::as_str).map(str::to_owned).collect(),
+        audiences: jwt.texts_at(&["issuer", "audiences"]).map(str::to_owned).collect(),
         algorithms: algorithms.to_vec(),
         username: mapping("username"),
         groups: Some(mapping("groups")).filter(|groups| !groups.claim.is_empty()),
         uid_claim: text(&["claimMappings", "uid", "claim"]),
-        required_claims: items(jwt, "claimValidationRules").iter().filter(is_claim).map(rule).collect(),
+        required_claims: jwt.items_at(&["claimValidationRules"]).iter().filter(is_claim).map(rule).collect(),
         expressions,
     }
 }
 
 fn anonymous(config: &Value) -> Anonymous {
-    let paths = items(config, "conditions").iter().map(|condition| condition.text_at(&["path"]).to_owned());
+    let paths =
+        config.items_at(&["conditions"]).iter().map(|condition| condition.text_at(&["path"]).to_owned());
     match config.get("enabled").and_then(Value::as_bool) {
-        Some(true) if items(config, "conditions").is_empty() => Anonymous::Enabled,
+        Some(true) if config.items_at(&["conditions"]).is_empty() => Anonymous::Enabled,
         Some(true) => Anonymous::Paths(paths.collect()),
         _ => Anonymous::Disabled,
     }

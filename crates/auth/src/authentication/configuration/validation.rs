@@ -1,7 +1,6 @@
 //! Validation of an AuthenticationConfiguration.
 
 use super::expressions::{self, Expressions, Rule};
-use super::items;
 use pintle_meta::Value;
 use pintle_meta::field::FieldError;
 use pintle_meta::names::domain_prefixed_path;
@@ -21,7 +20,7 @@ pub(super) fn validate(
     document: &Value,
     disallowed_issuers: &[String],
 ) -> Result<Vec<Expressions>, Vec<FieldError>> {
-    let issuers = items(document, "jwt");
+    let issuers = document.items_at(&["jwt"]);
     if issuers.len() > ISSUERS_MAX {
         return Err(vec![FieldError::too_many("jwt", issuers.len(), ISSUERS_MAX)]);
     }
@@ -29,18 +28,18 @@ pub(super) fn validate(
     let (mut urls, mut discovery_urls) = (Vec::new(), Vec::new());
     for (at, jwt) in issuers.iter().enumerate() {
         let path = format!("jwt[{at}]");
-        let provider = jwt.get("issuer").unwrap_or(&Value::Null);
+        let provider = &jwt["issuer"];
         issuer(provider, disallowed_issuers, &format!("{path}.issuer"), &mut errors);
         let claim_rules = claim_rules(
-            items(jwt, "claimValidationRules"),
+            jwt.items_at(&["claimValidationRules"]),
             &format!("{path}.claimValidationRules"),
             &mut errors,
         );
         let mut expressions = Expressions { claim_rules, ..Expressions::default() };
-        let mappings = jwt.get("claimMappings").unwrap_or(&Value::Null);
+        let mappings = &jwt["claimMappings"];
         claim_mappings(mappings, &format!("{path}.claimMappings"), &mut expressions, &mut errors);
         expressions.user_rules = user_rules(
-            items(jwt, "userValidationRules"),
+            jwt.items_at(&["userValidationRules"]),
             &format!("{path}.userValidationRules"),
             &mut errors,
         );
@@ -56,8 +55,8 @@ pub(super) fn validate(
         urls.push(url);
         discovery_urls.push(discovery_url);
     }
-    let anonymous = document.get("anonymous").unwrap_or(&Value::Null);
-    let conditions = items(anonymous, "conditions");
+    let anonymous = &document["anonymous"];
+    let conditions = anonymous.items_at(&["conditions"]);
     if !conditions.is_empty() && anonymous.get("enabled").and_then(Value::as_bool) != Some(true) {
         let shown: Value =
             conditions.iter().map(|one| Value::from([("Path", one.text_at(&["path"]).into())])).collect();
@@ -129,7 +128,7 @@ fn url(text: &str, disallowed: &[String], path: &str, errors: &mut Vec<FieldErro
 
 /// Upstream: validation.validateAudiences
 fn audiences(issuer: &Value, path: &str, errors: &mut Vec<FieldError>) {
-    let audiences = items(issuer, "audiences");
+    let audiences = issuer.items_at(&["audiences"]);
     let path_of_all = format!("{path}.audiences");
     if audiences.is_empty() {
         let detail = format!("at least one {path_of_all} is required");
@@ -243,7 +242,7 @@ fn claim_mappings(mappings: &Value, path: &str, expressions: &mut Expressions, e
         }
     }
     let mut keys = Vec::new();
-    for (at, mapping) in items(mappings, "extra").iter().enumerate() {
+    for (at, mapping) in mappings.items_at(&["extra"]).iter().enumerate() {
         let path = format!("{path}.extra[{at}]");
         let key = mapping.text_at(&["key"]);
         extra_key(key, &format!("{path}.key"), errors);

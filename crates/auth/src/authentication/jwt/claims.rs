@@ -68,22 +68,28 @@ impl Claims {
     /// # Errors
     /// [`TimeError`].
     pub(crate) fn check_times(&self, now: Duration, leeway: Duration) -> Result<(), TimeError> {
-        let seconds = |time: Duration| i64::try_from(time.as_secs()).unwrap_or(i64::MAX);
-        let latest = seconds(now.saturating_add(leeway));
         let earliest = now.saturating_sub(leeway);
-        let is_after = |time: i64| {
-            seconds(earliest) > time || (seconds(earliest) == time && earliest.subsec_nanos() > 0)
-        };
-        if self.not_before.is_some_and(|time| latest < time) {
+        let latest = now.saturating_add(leeway);
+        if self.not_before.is_some_and(|time| is_after(time, latest)) {
             Err(TimeError::NotValidYet)
-        } else if self.expires.is_some_and(is_after) {
+        } else if self.expires.is_some_and(|time| is_before(time, earliest)) {
             Err(TimeError::Expired)
-        } else if self.issued_at.is_some_and(|time| latest < time) {
+        } else if self.issued_at.is_some_and(|time| is_after(time, latest)) {
             Err(TimeError::IssuedInTheFuture)
         } else {
             Ok(())
         }
     }
+}
+
+/// Whether a Unix time in seconds is before `moment`, a time since the Unix epoch.
+pub(crate) fn is_before(time: i64, moment: Duration) -> bool {
+    time < 0 || Duration::from_secs(time.unsigned_abs()) < moment
+}
+
+/// Whether a Unix time in seconds is after `moment`.
+pub(crate) fn is_after(time: i64, moment: Duration) -> bool {
+    time > 0 && Duration::from_secs(time.unsigned_abs()) > moment
 }
 
 /// One audience or a list of them.

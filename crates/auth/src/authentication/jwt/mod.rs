@@ -27,8 +27,7 @@ mod token;
 
 pub use algorithm::Algorithm;
 pub use claims::Claims;
-pub(crate) use claims::{InvalidClaim, TimeError};
-pub(crate) use claims::{go_seconds, time};
+pub(crate) use claims::{InvalidClaim, TimeError, go_seconds, is_after, is_before, time};
 pub use key_set::KeySet;
 pub(crate) use members::Json;
 pub(crate) use pem::keys_from_pem;
@@ -53,6 +52,6 @@ fn encode(bytes: &[u8]) -> String {
     BASE64.encode(bytes)
 }
 
-fn decode(text: &str) -> Option<Vec<u8>> {
+pub(super) fn decode(text: &str) -> Option<Vec<u8>> {
     BASE64.decode(text).ok()
 }

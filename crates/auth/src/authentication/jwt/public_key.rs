@@ -67,11 +67,6 @@ impl Curve {
             Curve::P521 => 66,
         }
     }
-
-    fn key(self, point: Vec<u8>) -> Option<Key> {
-        let is_point = point.first() == Some(&4) && point.len() == 1 + 2 * self.length();
-        is_point.then_some(Key::Ec { curve: self, point })
-    }
 }
 
 impl PublicKey {
@@ -103,9 +98,9 @@ impl PublicKey {
             "RSA" => rsa(&bytes("n")?, &bytes("e")?)?,
             "EC" => {
                 let curve = Curve::ALL.into_iter().find(|curve| curve.name() == jwk.text_at(&["crv"]))?;
-                let (x, y) = (bytes("x")?, bytes("y")?);
-                let is_whole = x.len() == curve.length() && y.len() == curve.length();
-                curve.key([&[4], &x[..], &y[..]].concat()).filter(|_| is_whole)?
+                let x = bytes("x").filter(|x| x.len() == curve.length())?;
+                let y = bytes("y").filter(|y| y.len() == curve.length())?;
+                Key::Ec { curve, point: [&[4], &x[..], &y[..]].concat() }
             }
             _ => return None,
         };

@@ -14,12 +14,8 @@ static UNTYPED: LazyLock<DeclaredType> = LazyLock::new(|| DeclaredKind::Untyped.
 /// If it fails, or returns no text. `name` is the name of the mapping.
 pub(super) fn text(program: &Program, claims: &Value, name: &str) -> Result<String, String> {
     let result = evaluate(program, "claims", claims);
-    let text = result.and_then(|value| {
-        value
-            .as_str()
-            .map(str::to_owned)
-            .ok_or_else(|| format!("{name} claim expression must return a string"))
-    });
+    let wrong_type = || format!("{name} claim expression must return a string");
+    let text = result.and_then(|value| value.as_str().map(str::to_owned).ok_or_else(wrong_type));
     text.map_err(|error| format!("oidc: error evaluating {name} claim expression: {error}"))
 }
 

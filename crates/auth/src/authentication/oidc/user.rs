@@ -36,12 +36,10 @@ pub(super) fn user(issuer: &JwtIssuer, claims: &Value) -> Result<User, String> {
 fn username(issuer: &JwtIssuer, claims: &Value) -> Result<String, String> {
     if let Some(program) = &issuer.expressions.username {
         let name = expression::text(program, claims, "username")?;
-        let is_empty = name.is_empty();
-        return if is_empty {
-            Err("oidc: empty username via CEL expression is not allowed".to_owned())
-        } else {
-            Ok(name)
-        };
+        if name.is_empty() {
+            return Err("oidc: empty username via CEL expression is not allowed".to_owned());
+        }
+        return Ok(name);
     }
     let claim = issuer.username.claim.as_str();
     let name = text(claims, claim)

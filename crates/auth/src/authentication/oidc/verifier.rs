@@ -3,7 +3,8 @@
 use super::id_token::IdToken;
 use super::issuer;
 use super::remote_keys::RemoteKeys;
-use crate::authentication::jwt::{Algorithm, Jwt};
+use crate::authentication::jwt::{Algorithm, Jwt, is_after, is_before};
+use crate::authentication::token::quoted;
 use pintle_meta::field::go_quote;
 use pintle_meta::{Value, time};
 use std::time::Duration;
@@ -43,8 +44,7 @@ impl Verifier {
         }
         check_times(claims.expires, claims.not_before, now)?;
         if !jwt.algorithm().is_some_and(|algorithm| self.algorithms.contains(&algorithm)) {
-            let names: Vec<String> =
-                self.algorithms.iter().map(|algorithm| algorithm.name().to_owned()).collect();
+            let names: Vec<&str> = self.algorithms.iter().copied().map(Algorithm::name).collect();
             let expected = quoted(&names);
             return Err(format!("oidc: id token signed with unsupported algorithm, expected {expected}"));
         }
@@ -54,22 +54,15 @@ impl Verifier {
 }
 
 fn check_times(expires: Option<i64>, not_before: Option<i64>, now: Duration) -> Result<(), String> {
-    let seconds = |time: Duration| i64::try_from(time.as_secs()).unwrap_or(i64::MAX);
     let expires = expires.unwrap_or_else(|| time::Time::ZERO.unix());
-    if expires < seconds(now) || (expires == seconds(now) && now.subsec_nanos() > 0) {
+    if is_before(expires, now) {
         let expires = time::Time::from_unix(expires);
         return Err(format!("oidc: token is expired (Token Expiry: {expires})"));
     }
-    if not_before.is_some_and(|start| seconds(now + LEEWAY) < start) {
+    if not_before.is_some_and(|start| is_after(start, now + LEEWAY)) {
         return Err("oidc: current time before the nbf (not before) time".to_owned());
     }
     Ok(())
-}
-
-/// List as Go prints it with `%q`.
-fn quoted(texts: &[impl AsRef<str>]) -> String {
-    let texts: Vec<String> = texts.iter().map(|text| go_quote(text.as_ref())).collect();
-    format!("[{}]", texts.join(" "))
 }
 
 #[cfg(test)]

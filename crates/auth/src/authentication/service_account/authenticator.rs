@@ -4,7 +4,7 @@ use super::legacy_token_uses::LegacyTokenUses;
 use super::objects::TokenObjects;
 use super::{bound, legacy};
 use crate::authentication::jwt::{Algorithm, Claims, Json, Jwt, KeySet};
-use crate::authentication::token::intersect_audiences;
+use crate::authentication::token::{intersect_audiences, quoted};
 use crate::authentication::{TokenAuthenticator, TokenError, TokenUser};
 use futures_util::future::BoxFuture;
 use pintle_config::Sources;
@@ -119,11 +119,8 @@ impl ServiceAccountTokens {
         let (token, requested) = (or_own(token), or_own(requested));
         let shared = intersect_audiences(&requested, &token);
         if shared.is_empty() && !self.audiences.is_empty() {
-            let quoted = |audiences: &[String]| {
-                audiences.iter().map(|one| go_quote(one)).collect::<Vec<_>>().join(" ")
-            };
             return Err(TokenError(format!(
-                "token audiences [{}] is invalid for the target audiences [{}]",
+                "token audiences {} is invalid for the target audiences {}",
                 quoted(&token),
                 quoted(&requested)
             )));

@@ -5,7 +5,7 @@
 
 use super::objects::{self, Reference, TokenObjects};
 use super::user::{Extra, user};
-use crate::authentication::jwt::{Claims, InvalidClaim, TimeError};
+use crate::authentication::jwt::{Claims, InvalidClaim, TimeError, is_before};
 use crate::authentication::{TokenError, TokenUser};
 use pintle_meta::time::Time;
 use pintle_meta::{Object, Value};
@@ -166,12 +166,12 @@ impl BoundClaims {
     /// Annotation for a token that its client should have renewed.
     fn stale(&self, subject: &str, now: Duration) -> Option<(String, String)> {
         let warn_after = self.warn_after.filter(|time| *time != 0)?;
+        if !is_before(warn_after, now) {
+            return None;
+        }
         let seconds = i64::try_from(now.as_secs()).unwrap_or(i64::MAX).saturating_sub(warn_after);
-        let is_stale = seconds > 0 || (seconds == 0 && now.subsec_nanos() > 0);
-        is_stale.then(|| {
-            let text = format!("subject: {subject}, seconds after warning threshold: {seconds}");
-            ("authentication.k8s.io/stale-token".to_owned(), text)
-        })
+        let text = format!("subject: {subject}, seconds after warning threshold: {seconds}");
+        Some(("authentication.k8s.io/stale-token".to_owned(), text))
     }
 }
 
@@ -196,14 +196,9 @@ fn check(
 
 /// Whether the deletionTimestamp of an object is longer ago than [`LEEWAY`].
 fn is_deleted(object: &Value, now: Duration) -> bool {
-    let limit = now.saturating_sub(LEEWAY);
-    let seconds = i64::try_from(limit.as_secs()).unwrap_or(i64::MAX);
-    object.deletion_timestamp().is_some_and(|time| {
-        // A time that can't be read must not keep the token valid.
-        Time::parse(time).map_or(true, |time| {
-            time.unix() < seconds || (time.unix() == seconds && limit.subsec_nanos() > 0)
-        })
-    })
+    let Some(deleted) = object.deletion_timestamp() else { return false };
+    // A time that can't be read must not keep the token valid.
+    Time::parse(deleted).map_or(true, |time| is_before(time.unix(), now.saturating_sub(LEEWAY)))
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@ use cache::TokenCache;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use pintle_config::User;
+use pintle_meta::field::go_quote;
 use pintle_resources::ObjectInUse;
 use std::collections::HashSet;
 use std::fmt::Debug;
@@ -24,6 +25,12 @@ use std::sync::Arc;
 pub(super) fn intersect_audiences(requested: &[String], valid: &[String]) -> Vec<String> {
     let valid: HashSet<&String> = valid.iter().collect();
     requested.iter().filter(|audience| valid.contains(audience)).cloned().collect()
+}
+
+/// List as Go prints it with `%q`.
+pub(super) fn quoted(texts: &[impl AsRef<str>]) -> String {
+    let texts: Vec<String> = texts.iter().map(|text| go_quote(text.as_ref())).collect();
+    format!("[{}]", texts.join(" "))
 }
 
 /// Authenticator for one kind of token.

@@ -49,7 +49,7 @@ impl ConfiguredAuthorizer {
 /// kube-apiserver's text with all errors.
 fn read(text: &[u8], required: &[AuthorizationMode]) -> Result<Vec<ConfiguredAuthorizer>, String> {
     let document = if text.is_empty() { Value::map() } else { decode(text)? };
-    let authorizers = document.get("authorizers").and_then(Value::as_list).map_or(&[][..], |list| list);
+    let authorizers = document.items_at(&["authorizers"]);
     let conditions =
         validation::validate(authorizers).map_err(|errors| pintle_meta::field::aggregate(&errors))?;
     let entries = authorizers.iter().zip(conditions);

@@ -118,7 +118,7 @@ fn webhook(
             errors.push(FieldError::invalid(path(field), &shown(ttl), "must be > 0s"));
         }
     }
-    let conditions = webhook.get("matchConditions").and_then(Value::as_list).map_or(&[][..], |list| list);
+    let conditions = webhook.items_at(&["matchConditions"]);
     choice(webhook, "subjectAccessReviewVersion", &["v1", "v1beta1"], Some(""), path, errors);
     let why = (!conditions.is_empty()).then_some("required if match conditions are specified");
     choice(webhook, "matchConditionSubjectAccessReviewVersion", &["v1"], why, path, errors);
