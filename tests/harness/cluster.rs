@@ -14,9 +14,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Server, and a connection of its administrator.
 #[derive(Debug)]
-pub struct Cluster {
+pub struct Cluster<S = Apiserver> {
     /// The server.
-    pub server: Apiserver,
+    pub server: S,
     /// The connection.
     pub client: Connection,
 }
@@ -34,7 +34,9 @@ impl Cluster {
         let client = server.connect(Protocol::H2).await;
         Cluster { server, client }
     }
+}
 
+impl<S> Cluster<S> {
     /// Sends a request, again if the server asks for that, as client libraries do.
     pub async fn send(&mut self, method: &str, path: &str, body: &str) -> Reply {
         loop {
@@ -87,12 +89,7 @@ impl Cluster {
             if let Some(document) = parse(&reply.body).ok().filter(&condition) {
                 return document;
             }
-            assert!(
-                begun.elapsed() < TIMEOUT,
-                "{path} did not change in time: {}\n{}",
-                reply.text(),
-                self.server.log()
-            );
+            assert!(begun.elapsed() < TIMEOUT, "{path} did not change in time: {}", reply.text());
             sleep(POLL_INTERVAL).await;
         }
     }

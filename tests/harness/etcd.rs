@@ -115,7 +115,7 @@ fn member(directory: &Directory, listener: &Listener) -> Child {
     // A killed member leaves its socket, and etcd 3.4 does not replace it.
     let _ = std::fs::remove_file(directory.path().join("etcd:1"));
     let log = File::options().create(true).append(true).open(directory.path().join("log")).unwrap();
-    let mut command = Command::new(binary());
+    let mut command = command();
     let url = match listener {
         Listener::Socket => "unix://etcd:1",
         Listener::Tls { url, pki } => {
@@ -130,7 +130,6 @@ fn member(directory: &Directory, listener: &Listener) -> Child {
     };
     command
         .current_dir(directory.path())
-        .env("ETCD_UNSUPPORTED_ARCH", std::env::consts::ARCH)
         .args(["--data-dir", "data", "--logger", "zap"])
         .args(["--listen-client-urls", url, "--advertise-client-urls", url])
         .args(["--listen-peer-urls", "http://127.0.0.1:0"])
@@ -149,6 +148,13 @@ fn restorer() -> Option<OsString> {
         let output = command.env("ETCDCTL_API", "3").args(["snapshot", "restore", "--help"]).output();
         output.is_ok_and(|output| String::from_utf8_lossy(&output.stdout).contains("--data-dir"))
     })
+}
+
+/// Command that runs etcd, without flags.
+pub(crate) fn command() -> Command {
+    let mut command = Command::new(binary());
+    command.env("ETCD_UNSUPPORTED_ARCH", std::env::consts::ARCH);
+    command
 }
 
 fn binary() -> OsString {

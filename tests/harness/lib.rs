@@ -8,6 +8,7 @@
 //! member      members of a storage cluster, each a process, and `pintle ctl`
 //! Balancer    TCP load balancer for several servers
 //! Etcd        real etcd, when installed
+//! ControlPlane  kubeadm's control plane, of Pintle and the stock programs
 //! Connection  minimal HTTP/1.1 or HTTP/2 client, for headers and bad input
 //! Route       every route that a server has, from its discovery
 //! Kubectl     real kubectl, when installed
@@ -25,6 +26,7 @@ mod balancer;
 mod binary;
 mod certificates;
 mod cluster;
+mod control_plane;
 mod directory;
 mod etcd;
 mod http;
@@ -44,6 +46,7 @@ pub use crate::etcd::Etcd;
 pub use crate::http::{Connection, Protocol, Reply, request, was_not_processed};
 pub use binary::{pintle, xtask};
 pub use certificates::{acceptor, issue, issue_clients};
+pub use control_plane::{ControlPlane, ControlPlaneServer, Implementation};
 pub use directory::Directory;
 pub use kubectl::{Kubectl, Said};
 pub use pintle_skip::{shared, skip};

@@ -7,4 +7,5 @@ mod durable;
 mod etcdctl;
 mod helm;
 mod monitoring;
+mod peers;
 mod storage;

@@ -1,0 +1,309 @@
+//! Runs a control plane with the certificates and flags of kubeadm, on free loopback ports. Each component is
+//! either Pintle or the stock program. Kubernetes' programs come from `$KUBERNETES_SERVER_BIN` or `$PATH`.
+
+use crate::apiserver::TOKEN;
+use crate::binary::pintle;
+use crate::cluster::Cluster;
+use crate::directory::Directory;
+use crate::http::{Connection, Protocol, request};
+use crate::member::{Member, good};
+use crate::tls::dial;
+use crate::{program, skip};
+use pintle_storage::suite::free_ports;
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// Time limit for a run of kubeadm, and for the start of a component.
+const TIMEOUT: Duration = Duration::from_secs(120);
+/// Interval between two polls.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// kubeadm rejects a loopback address for the node. This one, reserved for documentation, is never dialed.
+const PLACEHOLDER_ADDRESS: &str = "192.0.2.1";
+
+// Paths are relative to the directory of the control plane.
+const STORAGE_FLAGS: &[&str] = &[
+    "--cert-file=pki/etcd/server.crt",
+    "--client-cert-auth=true",
+    "--data-dir=data",
+    "--experimental-initial-corrupt-check=true",
+    "--experimental-watch-progress-notify-interval=5s",
+    "--key-file=pki/etcd/server.key",
+    "--name=control-plane",
+    "--peer-cert-file=pki/etcd/peer.crt",
+    "--peer-client-cert-auth=true",
+    "--peer-key-file=pki/etcd/peer.key",
+    "--peer-trusted-ca-file=pki/etcd/ca.crt",
+    "--snapshot-count=10000",
+    "--trusted-ca-file=pki/etcd/ca.crt",
+];
+const APISERVER_FLAGS: &[&str] = &[
+    "--allow-privileged=true",
+    "--authorization-mode=Node,RBAC",
+    "--client-ca-file=pki/ca.crt",
+    "--enable-admission-plugins=NodeRestriction",
+    "--enable-bootstrap-token-auth=true",
+    "--etcd-cafile=pki/etcd/ca.crt",
+    "--etcd-certfile=pki/apiserver-etcd-client.crt",
+    "--etcd-keyfile=pki/apiserver-etcd-client.key",
+    "--proxy-client-cert-file=pki/front-proxy-client.crt",
+    "--proxy-client-key-file=pki/front-proxy-client.key",
+    "--requestheader-allowed-names=front-proxy-client",
+    "--requestheader-client-ca-file=pki/front-proxy-ca.crt",
+    "--requestheader-extra-headers-prefix=X-Remote-Extra-",
+    "--requestheader-group-headers=X-Remote-Group",
+    "--requestheader-username-headers=X-Remote-User",
+    "--service-account-issuer=https://kubernetes.default.svc.cluster.local",
+    "--service-account-key-file=pki/sa.pub",
+    "--service-account-signing-key-file=pki/sa.key",
+    "--service-cluster-ip-range=10.96.0.0/12",
+    "--tls-cert-file=pki/apiserver.crt",
+    "--tls-private-key-file=pki/apiserver.key",
+];
+const CONTROLLER_MANAGER_FLAGS: &[&str] = &[
+    "--client-ca-file=pki/ca.crt",
+    "--cluster-signing-cert-file=pki/ca.crt",
+    "--cluster-signing-key-file=pki/ca.key",
+    "--controllers=*,bootstrapsigner,tokencleaner",
+    "--requestheader-client-ca-file=pki/front-proxy-ca.crt",
+    "--root-ca-file=pki/ca.crt",
+    "--service-account-private-key-file=pki/sa.key",
+    "--use-service-account-credentials=true",
+];
+
+/// Program that runs as a component.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Implementation {
+    /// `pintle storage` or `pintle apiserver`.
+    Pintle,
+    /// etcd or kube-apiserver.
+    Stock,
+}
+
+/// Files and addresses of a control plane. Each process that it starts is killed on drop, and prints its log
+/// if the test has failed.
+#[derive(Debug)]
+pub struct ControlPlane {
+    directory: Directory,
+    storage_client: SocketAddr,
+    storage_peer: SocketAddr,
+}
+
+/// Running API server of a control plane; killed on drop.
+#[derive(Debug)]
+pub struct ControlPlaneServer {
+    /// Listen address.
+    pub address: SocketAddr,
+    _process: Member,
+}
+
+impl ControlPlane {
+    /// Whether Kubernetes' programs are installed; skips the test when they are not.
+    pub fn is_here() -> bool {
+        let names = ["kubeadm", "kube-apiserver", "kube-controller-manager", "kube-scheduler"];
+        let missing = names.into_iter().find(|name| find_program(name).is_none());
+        if let Some(name) = missing {
+            skip(format!(
+                "install {name} (conda-forge: kubernetes-server=1.34), or set KUBERNETES_SERVER_BIN"
+            ));
+        }
+        missing.is_none()
+    }
+
+    /// Lets kubeadm write the certificates. No component runs yet.
+    pub async fn new() -> ControlPlane {
+        let directory = Directory::new();
+        let root = directory.path().display();
+
+        // With an explicit version and socket, kubeadm looks for no release and no container runtime.
+        let config = format!(
+            "apiVersion: kubeadm.k8s.io/v1beta4\n\
+             kind: InitConfiguration\n\
+             localAPIEndpoint: {{advertiseAddress: {PLACEHOLDER_ADDRESS}, bindPort: 6443}}\n\
+             nodeRegistration: {{name: control-plane, criSocket: 'unix://{root}/cri.sock'}}\n\
+             ---\n\
+             apiVersion: kubeadm.k8s.io/v1beta4\n\
+             kind: ClusterConfiguration\n\
+             kubernetesVersion: v1.34.0\n\
+             certificatesDir: '{root}/pki'\n\
+             apiServer: {{certSANs: [127.0.0.1]}}\n"
+        );
+        directory.write("kubeadm.yaml", &config);
+        let token = TOKEN.trim_start_matches("Bearer ");
+        directory.write("tokens.csv", &format!("{token},admin,1,system:masters\n"));
+
+        let plane = ControlPlane { directory, storage_client: free_address(), storage_peer: free_address() };
+        plane.kubeadm_phase(&["certs", "all"]).await;
+        plane
+    }
+
+    /// Path of a file in kubeadm's layout, such as `pki/ca.crt`.
+    pub fn path(&self, name: &str) -> PathBuf {
+        self.directory.path().join(name)
+    }
+
+    /// Starts the only storage member, on the data of an earlier start if there was one. Waits until it is
+    /// healthy.
+    pub async fn start_storage(&self, implementation: Implementation) -> Member {
+        let mut command = match implementation {
+            Implementation::Pintle => pintle_command(&["storage", "--disk-reserve-bytes=0"]),
+            Implementation::Stock => crate::etcd::command(),
+        };
+        command.args(STORAGE_FLAGS).args([
+            format!("--listen-client-urls=https://{}", self.storage_client),
+            format!("--advertise-client-urls=https://{}", self.storage_client),
+            format!("--listen-peer-urls=https://{}", self.storage_peer),
+            format!("--initial-advertise-peer-urls=https://{}", self.storage_peer),
+            format!("--initial-cluster=control-plane=https://{}", self.storage_peer),
+        ]);
+        let member = self.spawn(command, "storage");
+
+        let connect = async || self.connect_to_storage(Some("pki/etcd/healthcheck-client")).await;
+        until_ok(connect, "/health", &[]).await;
+        member
+    }
+
+    /// Starts an API server with these flags besides kubeadm's, and waits until it is ready.
+    pub async fn start_apiserver(
+        &self,
+        implementation: Implementation,
+        flags: &[&str],
+    ) -> Cluster<ControlPlaneServer> {
+        let address = free_address();
+        let mut command = match implementation {
+            Implementation::Pintle => pintle_command(&["apiserver"]),
+            Implementation::Stock => stock_command("kube-apiserver"),
+        };
+        command.args(APISERVER_FLAGS).arg(format!("--etcd-servers=https://{}", self.storage_client));
+        command.args(["--bind-address=127.0.0.1", &format!("--secure-port={}", address.port())]);
+        // A loopback address can't be an endpoint of the Service `kubernetes`.
+        command.args(["--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none"]);
+        command.arg("--token-auth-file=tokens.csv").args(flags);
+        let process = self.spawn(command, &format!("apiserver-{implementation:?}-{}", address.port()));
+
+        let connect = async || self.connect_to_apiserver(address, None).await;
+        // Anonymous probes are forbidden until the default roles exist.
+        until_ok(&connect, "/readyz", &[("authorization", TOKEN)]).await;
+
+        let client = connect().await.unwrap();
+        Cluster { server: ControlPlaneServer { address, _process: process }, client }
+    }
+
+    /// Starts kube-controller-manager. It may not be the leader yet.
+    pub async fn start_controller_manager(&self, apiserver: SocketAddr) -> Member {
+        let mut command = self.apiserver_client("controller-manager", apiserver).await;
+        command.args(CONTROLLER_MANAGER_FLAGS);
+        // The default directory is in /usr, and would be created.
+        command.arg("--flex-volume-plugin-dir=volume-plugins");
+        // No kubelet sends heartbeats.
+        command.arg("--node-monitor-grace-period=1h");
+        self.spawn(command, "controller-manager")
+    }
+
+    /// Starts kube-scheduler. It may not be the leader yet.
+    pub async fn start_scheduler(&self, apiserver: SocketAddr) -> Member {
+        self.spawn(self.apiserver_client("scheduler", apiserver).await, "scheduler")
+    }
+
+    /// Connects to an API server. `client` is the path of a certificate and its key, without `.crt` or `.key`.
+    ///
+    /// # Errors
+    /// When the connection or the TLS handshake fails.
+    pub async fn connect_to_apiserver(
+        &self,
+        address: SocketAddr,
+        client: Option<&str>,
+    ) -> io::Result<Connection> {
+        self.connect(address, "pki/ca.crt", client).await
+    }
+
+    /// Like `connect_to_apiserver`, to the client port of the storage.
+    ///
+    /// # Errors
+    /// When the connection or the TLS handshake fails.
+    pub async fn connect_to_storage(&self, client: Option<&str>) -> io::Result<Connection> {
+        self.connect(self.storage_client, "pki/etcd/ca.crt", client).await
+    }
+
+    async fn connect(&self, address: SocketAddr, ca: &str, client: Option<&str>) -> io::Result<Connection> {
+        let files = client.map(|name| (self.path(&format!("{name}.crt")), self.path(&format!("{name}.key"))));
+        let tls = dial(address, &self.path(ca), files, &[Protocol::H2.name()]).await?;
+        Connection::over(tls, Protocol::H2).await.map_err(io::Error::other)
+    }
+
+    /// Command of `kube-COMPONENT`, with the kubeconfig that kubeadm writes for it.
+    async fn apiserver_client(&self, component: &str, apiserver: SocketAddr) -> Command {
+        self.kubeadm_phase(&["kubeconfig", component, "--kubeconfig-dir=."]).await;
+        let name = format!("{component}.conf");
+        let kubeconfig = std::fs::read_to_string(self.path(&name)).unwrap();
+        let placeholder = format!("{PLACEHOLDER_ADDRESS}:6443");
+        assert!(kubeconfig.contains(&placeholder), "{name} names another server");
+        self.directory.write(&name, &kubeconfig.replace(&placeholder, &apiserver.to_string()));
+
+        let mut command = stock_command(&format!("kube-{component}"));
+        for flag in ["--kubeconfig", "--authentication-kubeconfig", "--authorization-kubeconfig"] {
+            command.args([flag, &name]);
+        }
+        command.args(["--bind-address=127.0.0.1", &format!("--secure-port={}", free_address().port())]);
+        command.arg("--leader-elect=true");
+        command
+    }
+
+    async fn kubeadm_phase(&self, arguments: &[&str]) {
+        let mut command = stock_command("kubeadm");
+        command.args(["init", "phase"]).args(arguments).arg("--config=kubeadm.yaml");
+        command.current_dir(self.directory.path());
+        good(program::run(command.into(), "", TIMEOUT).await);
+    }
+
+    fn spawn(&self, mut command: Command, name: &str) -> Member {
+        command.current_dir(self.directory.path());
+        Member::spawn(command, self.path(&format!("{name}.log")))
+    }
+}
+
+/// Polls a path on new connections until it returns 200.
+async fn until_ok(connect: impl AsyncFn() -> io::Result<Connection>, path: &str, headers: &[(&str, &str)]) {
+    let get = async || {
+        let mut connection = connect().await?;
+        let response = connection.send(request("GET", path, headers, "")).await.map_err(io::Error::other)?;
+        if response.status != 200 {
+            return Err(io::Error::other(format!("{} {}", response.status, response.text())));
+        }
+        Ok(())
+    };
+
+    let deadline = Instant::now() + TIMEOUT;
+    loop {
+        match get().await {
+            Ok(()) => return,
+            Err(error) => assert!(Instant::now() < deadline, "{path} did not return 200 in time: {error}"),
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+fn free_address() -> SocketAddr {
+    (Ipv4Addr::LOCALHOST, free_ports(1).unwrap()[0]).into()
+}
+
+fn pintle_command(arguments: &[&str]) -> Command {
+    let mut command = Command::new(pintle());
+    command.args(arguments);
+    command
+}
+
+fn stock_command(name: &str) -> Command {
+    Command::new(find_program(name).expect("`is_here` returned true"))
+}
+
+/// Absolute path of one of Kubernetes' programs.
+fn find_program(name: &str) -> Option<PathBuf> {
+    let configured = std::env::var_os("KUBERNETES_SERVER_BIN").filter(|directory| !directory.is_empty());
+    let directories = configured.or_else(|| std::env::var_os("PATH"))?;
+    std::env::split_paths(&directories).find_map(|directory| directory.join(name).canonicalize().ok())
+}
