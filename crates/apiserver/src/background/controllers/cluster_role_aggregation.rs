@@ -3,7 +3,7 @@
 //!
 //! Upstream: clusterroleaggregation.ClusterRoleAggregationController
 
-use super::informer::Informer;
+use super::lister::Lister;
 use super::queue::{Queue, Synced};
 use pintle_auth::PolicyRule;
 use pintle_auth::rbac::GROUP;
@@ -20,13 +20,13 @@ pub(in crate::background) async fn run(server: Arc<Server>) {
     server.cache.wait_ready().await;
 
     let client = ControllerClient { server: &server, name: "clusterrole-aggregation-controller" };
-    let informer = Informer::built_in(&server, GROUP, "clusterroles");
+    let lister = Lister::built_in(&server, GROUP, "clusterroles");
     let roles = CachedResource::new(&server.cache, GROUP, "clusterroles");
     // Any change can affect every aggregated role, so there is only one key.
     let queue = Queue::new("ClusterRoleAggregator");
     tokio::join!(
-        informer.watch_events(|_| queue.add(())),
-        queue.run(|()| sync(client, &informer.endpoint, &roles))
+        lister.watch_events(|_| queue.add(())),
+        queue.run(|()| sync(client, &lister.endpoint, &roles))
     );
 }
 

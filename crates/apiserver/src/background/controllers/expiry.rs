@@ -1,7 +1,7 @@
 //! Deletes objects whose time is over: finished Jobs with a time to live, old CertificateSigningRequests, and expired
 //! bootstrap tokens.
 
-use super::informer::{Informer, Key};
+use super::lister::{Key, Lister};
 use super::queue::{Queue, Synced};
 use futures_util::future::join_all;
 use pintle_handlers::{ControllerClient, Server};
@@ -58,20 +58,20 @@ pub(super) async fn run(server: Arc<Server>) {
 }
 
 async fn run_rule(server: &Arc<Server>, rule: &Rule) {
-    let (informer, queue) = (Informer::built_in(server, rule.group, rule.plural), Queue::new(rule.name));
-    let changes = informer.watch_events(|event| {
+    let (lister, queue) = (Lister::built_in(server, rule.group, rule.plural), Queue::new(rule.name));
+    let changes = lister.watch_events(|event| {
         if rule.namespace.is_none_or(|only| only == event.entry.namespace()) {
-            queue.add(informer.key(&event.entry));
+            queue.add(lister.key(&event.entry));
         }
     });
     tokio::join!(
         changes,
-        queue.run(|key| sync(ControllerClient { server, name: rule.name }, rule, &informer, key))
+        queue.run(|key| sync(ControllerClient { server, name: rule.name }, rule, &lister, key))
     );
 }
 
-async fn sync(client: ControllerClient<'_>, rule: &Rule, informer: &Informer, key: Key) -> Synced {
-    let object = informer
+async fn sync(client: ControllerClient<'_>, rule: &Rule, lister: &Lister, key: Key) -> Synced {
+    let object = lister
         .get(&key.namespace, &key.name, Freshness::Any)
         .await?
         .filter(|object| object.deletion_timestamp().is_none());
@@ -79,7 +79,7 @@ async fn sync(client: ControllerClient<'_>, rule: &Rule, informer: &Informer, ke
     match u64::try_from(expiry - client.server.sources.unix_seconds()) {
         Ok(left @ 1..) => Ok(Some(Duration::from_secs(left))),
         // The resourceVersion is a precondition, so an object whose time was extended stays.
-        Ok(0) | Err(_) => client.delete(&informer.endpoint, &object, rule.propagation).await.map(|_| None),
+        Ok(0) | Err(_) => client.delete(&lister.endpoint, &object, rule.propagation).await.map(|_| None),
     }
 }
 

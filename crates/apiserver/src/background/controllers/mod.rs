@@ -6,7 +6,7 @@
 pub(super) mod cluster_role_aggregation;
 mod expiry;
 mod garbage_collector;
-mod informer;
+mod lister;
 mod namespace_deletion;
 mod protection;
 mod queue;

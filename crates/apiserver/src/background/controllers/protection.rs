@@ -2,7 +2,7 @@
 //!
 //! Upstream: pvcprotection.Controller, pvprotection.Controller, vacprotection.Controller
 
-use super::informer::{Informer, Key};
+use super::lister::{Key, Lister};
 use super::queue::{Queue, Synced};
 use futures_util::future::join_all;
 use pintle_handlers::{ControllerClient, Server};
@@ -59,30 +59,29 @@ pub(super) async fn run(server: Arc<Server>) {
 }
 
 async fn run_rule(server: &Arc<Server>, rule: &Rule) {
-    let (informer, queue) = (Informer::built_in(server, rule.group, rule.plural), Queue::new(rule.name));
-    let changes = informer.watch_events(|event| {
+    let (lister, queue) = (Lister::built_in(server, rule.group, rule.plural), Queue::new(rule.name));
+    let changes = lister.watch_events(|event| {
         if event.entry.is_terminating() {
-            queue.add(informer.key(&event.entry));
+            queue.add(lister.key(&event.entry));
         }
     });
     tokio::join!(
         changes,
-        queue.run(|key| sync(ControllerClient { server, name: rule.name }, rule, &informer, key))
+        queue.run(|key| sync(ControllerClient { server, name: rule.name }, rule, &lister, key))
     );
 }
 
-async fn sync(client: ControllerClient<'_>, rule: &Rule, informer: &Informer, key: Key) -> Synced {
+async fn sync(client: ControllerClient<'_>, rule: &Rule, lister: &Lister, key: Key) -> Synced {
     let is_waiting = |object: &Value| {
         object.deletion_timestamp().is_some() && object.finalizers().any(|own| own == rule.finalizer)
     };
-    let Some(object) = informer.get(&key.namespace, &key.name, Freshness::Any).await?.filter(is_waiting)
-    else {
+    let Some(object) = lister.get(&key.namespace, &key.name, Freshness::Any).await?.filter(is_waiting) else {
         return Ok(None);
     };
     for plural in rule.users {
-        let users = Informer::built_in(client.server, "", plural);
+        let users = Lister::built_in(client.server, "", plural);
         for entry in users
-            .list(informer.endpoint.is_namespaced().then_some(&key.namespace), Freshness::Latest)
+            .list(lister.endpoint.is_namespaced().then_some(&key.namespace), Freshness::Latest)
             .await?
             .iter()
         {
@@ -92,7 +91,7 @@ async fn sync(client: ControllerClient<'_>, rule: &Rule, informer: &Informer, ke
             tokio::task::coop::consume_budget().await;
         }
     }
-    client.remove_finalizer(&informer.endpoint, &object, rule.finalizer).await.map(|()| None)
+    client.remove_finalizer(&lister.endpoint, &object, rule.finalizer).await.map(|()| None)
 }
 
 /// A pod without a node does not count: no kubelet starts it with a deleted claim.

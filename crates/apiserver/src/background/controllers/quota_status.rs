@@ -2,7 +2,7 @@
 //!
 //! Upstream: resourcequota.Controller
 
-use super::informer::{Informer, Key, watch_all};
+use super::lister::{Key, Lister, watch_all};
 use super::queue::{Queue, Synced};
 use parking_lot::Mutex;
 use pintle_catalog::amounts::{Amounts, quantities};
@@ -22,7 +22,7 @@ const INTERVAL: Duration = Duration::from_secs(300);
 
 struct Counter<'a> {
     client: ControllerClient<'a>,
-    quotas: Informer,
+    quotas: Lister,
     queue: Queue<Key>,
     /// The quotas of each namespace that has any.
     known: Mutex<HashMap<Str, BTreeSet<Key>>>,
@@ -31,32 +31,31 @@ struct Counter<'a> {
 pub(super) async fn run(server: Arc<Server>) {
     let counter = Counter {
         client: ControllerClient { server: &server, name: "resourcequota-controller" },
-        quotas: Informer::built_in(&server, "", "resourcequotas"),
+        quotas: Lister::built_in(&server, "", "resourcequotas"),
         queue: Queue::new("resourcequota_primary"),
         known: Mutex::default(),
     };
     tokio::join!(
-        watch_all(&server, |informer, delivery| counter.observe(informer, delivery)),
+        watch_all(&server, |lister, delivery| counter.observe(lister, delivery)),
         counter.queue.run(|key| counter.sync(key))
     );
 }
 
 impl Counter<'_> {
-    fn observe(&self, informer: &Informer, delivery: &Delivery) {
+    fn observe(&self, lister: &Lister, delivery: &Delivery) {
         let mut known = self.known.lock();
         let Delivery::Event(event) = delivery else {
             // A resource is new, or deletes were missed.
             return known.values().flatten().for_each(|key| self.queue.add_after(key.clone(), BATCH_DELAY));
         };
         let namespace = event.entry.namespace();
-        if informer.prefix == self.quotas.prefix {
-            let (key, in_namespace) =
-                (informer.key(&event.entry), known.entry(namespace.into()).or_default());
+        if lister.prefix == self.quotas.prefix {
+            let (key, in_namespace) = (lister.key(&event.entry), known.entry(namespace.into()).or_default());
             if event.kind == EventKind::Deleted {
                 in_namespace.remove(&key);
                 known.retain(|_, quotas| !quotas.is_empty());
             } else if in_namespace.insert(key.clone())
-                || informer
+                || lister
                     .decode(&event.entry)
                     .map_or(true, |quota| quota["spec"]["hard"] != quota["status"]["hard"])
             {
@@ -66,7 +65,7 @@ impl Counter<'_> {
         let Some(quotas) = known.get(namespace) else { return };
         let can_lower = match event.kind {
             EventKind::Added => false,
-            EventKind::Modified => Evaluator::of(&informer.endpoint.group_resource())
+            EventKind::Modified => Evaluator::of(&lister.endpoint.group_resource())
                 .is_some_and(|evaluator| !evaluator.only_counts()),
             EventKind::Deleted => true,
         };
@@ -86,8 +85,8 @@ impl Counter<'_> {
         let mut quota = self.quotas.decode(&entry)?;
         let (hard, before) = (quantities(&quota["spec"]["hard"]), quantities(&quota["status"]["used"]));
         let (mut used, mut conditions, now) = (Amounts::new(), Vec::new(), server.sources.unix_seconds());
-        for informer in Informer::namespaced(server) {
-            let Some(evaluator) = Evaluator::of(&informer.endpoint.group_resource()) else { continue };
+        for lister in Lister::namespaced(server) {
+            let Some(evaluator) = Evaluator::of(&lister.endpoint.group_resource()) else { continue };
             let names: Vec<&Str> = hard.keys().filter(|name| evaluator.measures(name)).collect();
             if names.is_empty() {
                 continue;
@@ -95,16 +94,16 @@ impl Counter<'_> {
             for name in &names {
                 used.entry(Str::clone(name)).or_insert_with(|| quota::count(0));
             }
-            let listed = informer.list(Some(&key.namespace), Freshness::NotOlderThan(revision)).await?;
+            let listed = lister.list(Some(&key.namespace), Freshness::NotOlderThan(revision)).await?;
             for entry in listed.iter() {
-                let object = if evaluator.only_counts() { Value::Null } else { informer.decode(entry)? };
+                let object = if evaluator.only_counts() { Value::Null } else { lister.decode(entry)? };
                 evaluator.add_usage(&quota, &object, now, &mut used);
                 tokio::task::coop::consume_budget().await;
             }
             // Nobody is charged for a limit that is not in the status yet, so a create would not change the quota.
             if names.iter().any(|name| quota["status"]["hard"].get(name).is_none()) {
                 conditions.push(Compare::not_created_after(
-                    informer.view.range(Some(&key.namespace)),
+                    lister.view.range(Some(&key.namespace)),
                     listed.revision(),
                 ));
             }

@@ -2,7 +2,7 @@
 //!
 //! Upstream: rootcacertpublisher.Publisher
 
-use super::informer::Informer;
+use super::lister::Lister;
 use super::queue::{Queue, Synced};
 use pintle_handlers::loopback::named;
 use pintle_handlers::{ControllerClient, Server};
@@ -21,7 +21,7 @@ const INTERVAL: Duration = Duration::from_secs(600);
 pub(super) async fn run(server: Arc<Server>) {
     let client = ControllerClient { server: &server, name: "root-ca-cert-publisher" };
     let [namespaces, config_maps] =
-        ["namespaces", "configmaps"].map(|plural| Informer::built_in(&server, "", plural));
+        ["namespaces", "configmaps"].map(|plural| Lister::built_in(&server, "", plural));
     let queue = Queue::new("root_ca_cert_publisher");
     tokio::join!(
         namespaces.watch_events(|event| queue.add(Str::from(event.entry.name()))),
@@ -36,8 +36,8 @@ pub(super) async fn run(server: Arc<Server>) {
 
 async fn sync(
     client: ControllerClient<'_>,
-    namespaces: &Informer,
-    config_maps: &Informer,
+    namespaces: &Lister,
+    config_maps: &Lister,
     namespace: Str,
 ) -> Synced {
     if namespaces.entry("", &namespace, Freshness::Any).await?.0.is_none_or(|entry| entry.is_terminating()) {

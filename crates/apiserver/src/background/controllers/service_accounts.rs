@@ -3,7 +3,7 @@
 //!
 //! Upstream: serviceaccount.ServiceAccountsController
 
-use super::informer::Informer;
+use super::lister::Lister;
 use super::queue::{Queue, Synced};
 use pintle_handlers::loopback::named;
 use pintle_handlers::{ControllerClient, Server};
@@ -18,8 +18,8 @@ pub(in crate::background) async fn run(server: Arc<Server>) {
     server.cache.wait_ready().await;
 
     let client = ControllerClient { server: &server, name: "service-account-controller" };
-    let namespaces = Informer::built_in(&server, "", "namespaces");
-    let accounts = Informer::built_in(&server, "", "serviceaccounts");
+    let namespaces = Lister::built_in(&server, "", "namespaces");
+    let accounts = Lister::built_in(&server, "", "serviceaccounts");
     let queue = Queue::new("serviceaccount");
     tokio::join!(
         namespaces.watch_events(|event| queue.add(Str::from(event.entry.name()))),
@@ -34,8 +34,8 @@ pub(in crate::background) async fn run(server: Arc<Server>) {
 
 async fn sync(
     client: ControllerClient<'_>,
-    namespaces: &Informer,
-    accounts: &Informer,
+    namespaces: &Lister,
+    accounts: &Lister,
     namespace: Str,
 ) -> Synced {
     let (entry, _) = namespaces.entry("", &namespace, Freshness::Any).await?;

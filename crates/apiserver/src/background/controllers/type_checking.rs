@@ -2,7 +2,7 @@
 //!
 //! Upstream: validatingadmissionpolicystatus.Controller
 
-use super::informer::Informer;
+use super::lister::Lister;
 use super::queue::{Queue, Synced};
 use pintle_admission::type_warnings;
 use pintle_handlers::{ControllerClient, Server};
@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 pub(super) async fn run(server: Arc<Server>) {
     let client = ControllerClient { server: &server, name: "validatingadmissionpolicy-status-controller" };
-    let policies = Informer::built_in(&server, "admissionregistration.k8s.io", "validatingadmissionpolicies");
+    let policies = Lister::built_in(&server, "admissionregistration.k8s.io", "validatingadmissionpolicies");
     let queue = Queue::new("validatingadmissionpolicy-status");
     tokio::join!(
         policies.watch_events(|event| queue.add(Str::from(event.entry.name()))),
@@ -20,7 +20,7 @@ pub(super) async fn run(server: Arc<Server>) {
     );
 }
 
-async fn sync(client: ControllerClient<'_>, policies: &Informer, name: Str) -> Synced {
+async fn sync(client: ControllerClient<'_>, policies: &Lister, name: Str) -> Synced {
     let is_new = |policy: &Value| policy["status"]["observedGeneration"].as_int() < Some(policy.generation());
     let Some(policy) = policies.get("", &name, Freshness::Any).await?.filter(is_new) else { return Ok(None) };
     let served = client.server.served();

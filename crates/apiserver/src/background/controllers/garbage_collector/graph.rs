@@ -1,6 +1,6 @@
 //! Which objects name which owners, according to the watch events so far. It does no I/O.
 
-use super::super::informer::Key;
+use super::super::lister::Key;
 use super::{FOREGROUND, ORPHAN};
 use pintle_meta::{Object, Str, Value};
 use std::collections::{BTreeMap, HashMap};

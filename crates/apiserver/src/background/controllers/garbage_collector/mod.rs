@@ -5,7 +5,7 @@
 mod graph;
 mod owner;
 
-use super::informer::{Informer, Key, watch_all};
+use super::lister::{Key, Lister, watch_all};
 use super::queue::{Queue, Synced};
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use graph::Graph;
@@ -47,48 +47,48 @@ pub(super) async fn run(server: Arc<Server>) {
         interrupted: Mutex::default(),
     };
     tokio::join!(
-        watch_all(&server, |informer, delivery| collector.observe(informer, delivery)),
+        watch_all(&server, |lister, delivery| collector.observe(lister, delivery)),
         collector.queue.run(|key| collector.sync(key))
     );
 }
 
 impl Collector<'_> {
-    fn observe(&self, informer: &Informer, delivery: &Delivery) {
+    fn observe(&self, lister: &Lister, delivery: &Delivery) {
         let affected = match delivery {
             Delivery::Event(event) if event.kind == EventKind::Deleted => {
-                self.graph.lock().remove(&informer.key(&event.entry), &event.entry.uid())
+                self.graph.lock().remove(&lister.key(&event.entry), &event.entry.uid())
             }
             Delivery::Event(event) => {
                 let is_relevant = |entry: &Arc<pintle_watchcache::Entry>| {
                     entry.has_owner_references() || entry.is_terminating()
                 };
                 match (is_relevant(&event.entry) || event.previous.as_ref().is_some_and(is_relevant))
-                    .then(|| informer.decode(&event.entry))
+                    .then(|| lister.decode(&event.entry))
                 {
-                    Some(Ok(object)) => self.graph.lock().update(&informer.key(&event.entry), &object),
+                    Some(Ok(object)) => self.graph.lock().update(&lister.key(&event.entry), &object),
                     // Its check fails in the same way, and says so.
-                    Some(Err(_)) => vec![informer.key(&event.entry)],
+                    Some(Err(_)) => vec![lister.key(&event.entry)],
                     None => Vec::new(),
                 }
             }
             Delivery::InitialEventsEnd(revision) => {
-                self.seen.lock().insert(informer.prefix.clone(), *revision);
+                self.seen.lock().insert(lister.prefix.clone(), *revision);
                 // Owners may have been deleted since the last watch ended.
-                if self.interrupted.lock().remove(&informer.prefix) {
+                if self.interrupted.lock().remove(&lister.prefix) {
                     self.graph.lock().all()
                 } else {
                     Vec::new()
                 }
             }
             Delivery::Ended(_) => {
-                self.seen.lock().remove(&informer.prefix);
-                self.interrupted.lock().insert(informer.prefix.clone());
+                self.seen.lock().remove(&lister.prefix);
+                self.interrupted.lock().insert(lister.prefix.clone());
                 self.graph
                     .lock()
-                    .forget(&informer.endpoint.resource.group, &informer.endpoint.resource.names.plural)
+                    .forget(&lister.endpoint.resource.group, &lister.endpoint.resource.names.plural)
             }
         };
-        if let (Delivery::Event(event), Some(seen)) = (delivery, self.seen.lock().get_mut(&informer.prefix)) {
+        if let (Delivery::Event(event), Some(seen)) = (delivery, self.seen.lock().get_mut(&lister.prefix)) {
             *seen = event.revision;
         }
         affected.into_iter().for_each(|key| self.queue.add(key));
@@ -98,23 +98,23 @@ impl Collector<'_> {
     /// the deletion of an owner before the creation of a dependent.
     fn has_seen(&self, revision: Revision) -> bool {
         let server = self.client.server;
-        let (all, seen) = (Informer::all(server), self.seen.lock());
-        let has_caught_up = |informer: &Informer| {
-            seen.get(&informer.prefix).is_some_and(|seen| *seen >= revision.min(informer.view.last_change()))
+        let (all, seen) = (Lister::all(server), self.seen.lock());
+        let has_caught_up = |lister: &Lister| {
+            seen.get(&lister.prefix).is_some_and(|seen| *seen >= revision.min(lister.view.last_change()))
         };
-        server.crds.is_loaded() && all.iter().filter(|informer| informer.view.is_cached()).all(has_caught_up)
+        server.crds.is_loaded() && all.iter().filter(|lister| lister.view.is_cached()).all(has_caught_up)
     }
 
     async fn sync(&self, key: Key) -> Synced {
-        let Some(informer) = Informer::find(self.client.server, &key.group, &key.plural) else {
+        let Some(lister) = Lister::find(self.client.server, &key.group, &key.plural) else {
             return Ok(None);
         };
-        let (Some(entry), revision) = informer.entry(&key.namespace, &key.name, Freshness::Any).await? else {
+        let (Some(entry), revision) = lister.entry(&key.namespace, &key.name, Freshness::Any).await? else {
             return Ok(None);
         };
-        let object = informer.decode(&entry)?;
+        let object = lister.decode(&entry)?;
         if object.deletion_timestamp().is_none() {
-            return self.collect(&informer, &object, revision).await;
+            return self.collect(&lister, &object, revision).await;
         }
         let has_finalizer = |name: &str| object.finalizers().any(|finalizer| finalizer == name);
         let Some(finalizer) = [ORPHAN, FOREGROUND].into_iter().find(|name| has_finalizer(name)) else {
@@ -133,11 +133,11 @@ impl Collector<'_> {
         if finalizer == ORPHAN {
             self.orphan_dependents(&object).await?;
         }
-        self.client.remove_finalizer(&informer.endpoint, &object, finalizer).await.map(|()| None)
+        self.client.remove_finalizer(&lister.endpoint, &object, finalizer).await.map(|()| None)
     }
 
     /// Deletes an object unless one of its owners is alive. Upstream: GarbageCollector.attemptToDeleteItem
-    async fn collect(&self, informer: &Informer, object: &Value, revision: Revision) -> Synced {
+    async fn collect(&self, lister: &Lister, object: &Value, revision: Revision) -> Synced {
         let (mut states, mut lost) = (Vec::new(), Vec::new());
         for reference in object.owner_references() {
             let uid = reference.text_at(&["uid"]);
@@ -155,7 +155,7 @@ impl Collector<'_> {
         }
         if lost.len() < states.len() {
             if !lost.is_empty() {
-                self.client.change(&informer.endpoint, object, |object| remove_owners(object, &lost)).await?;
+                self.client.change(&lister.endpoint, object, |object| remove_owners(object, &lost)).await?;
             }
             return Ok(states.contains(&OwnerState::AliveElsewhere).then_some(EXTENSION_INTERVAL));
         }
@@ -171,22 +171,22 @@ impl Collector<'_> {
             }
             if self.graph.lock().has_finalizing_dependent(object.uid()) {
                 // In a cycle, each object would wait for the next one.
-                self.client.change(&informer.endpoint, object, unblock_owners).await?;
+                self.client.change(&lister.endpoint, object, unblock_owners).await?;
             }
             if self.graph.lock().dependents(object.uid(), object.namespace()).next().is_some() {
                 propagation = "Foreground";
             }
         }
-        self.delete(informer, object, propagation).await.map(|()| None)
+        self.delete(lister, object, propagation).await.map(|()| None)
     }
 
     /// Deletes an object as long as it has the same owners, even if something else about it keeps changing.
-    async fn delete(&self, informer: &Informer, object: &Value, propagation: &str) -> Result<(), Status> {
-        let conflict = match self.client.delete(&informer.endpoint, object, propagation).await {
+    async fn delete(&self, lister: &Lister, object: &Value, propagation: &str) -> Result<(), Status> {
+        let conflict = match self.client.delete(&lister.endpoint, object, propagation).await {
             Err(status) if status.code == 409 => status,
             outcome => return outcome.map(drop),
         };
-        let Some(mut now) = informer.get(object.namespace(), object.name(), Freshness::Latest).await? else {
+        let Some(mut now) = lister.get(object.namespace(), object.name(), Freshness::Latest).await? else {
             return Ok(());
         };
         if now.uid() != object.uid() || !owner_uids(&now).eq(owner_uids(object)) {
@@ -196,7 +196,7 @@ impl Collector<'_> {
             return Ok(());
         }
         now.remove_meta("resourceVersion");
-        self.client.delete(&informer.endpoint, &now, propagation).await.map(drop)
+        self.client.delete(&lister.endpoint, &now, propagation).await.map(drop)
     }
 
     async fn orphan_dependents(&self, owner: &Value) -> Result<(), Status> {
@@ -207,14 +207,14 @@ impl Collector<'_> {
             .map(|(key, _)| key.clone())
             .collect();
         let orphan = |key: Key| async move {
-            let Some(informer) = Informer::find(self.client.server, &key.group, &key.plural) else {
+            let Some(lister) = Lister::find(self.client.server, &key.group, &key.plural) else {
                 return Ok(());
             };
-            let Some(dependent) = informer.get(&key.namespace, &key.name, Freshness::Any).await? else {
+            let Some(dependent) = lister.get(&key.namespace, &key.name, Freshness::Any).await? else {
                 return Ok(());
             };
             self.client
-                .change(&informer.endpoint, &dependent, |object| remove_owners(object, &[owner.uid()]))
+                .change(&lister.endpoint, &dependent, |object| remove_owners(object, &[owner.uid()]))
                 .await
         };
         stream::iter(dependents).map(Ok).try_for_each_concurrent(PARALLEL_WRITES, orphan).await

@@ -2,7 +2,7 @@
 //!
 //! Upstream: garbagecollector.isDangling
 
-use super::super::informer::Informer;
+use super::super::lister::Lister;
 use super::FOREGROUND;
 use http::Method;
 use pintle_config::User;
@@ -42,20 +42,20 @@ pub(super) async fn state(
             .await?
             .ok_or_else(unknown);
     }
-    let informer = server
+    let lister = server
         .served()
         .of_kind(&kind)
-        .and_then(|endpoint| Informer::of(server, &endpoint.resource))
+        .and_then(|endpoint| Lister::of(server, &endpoint.resource))
         .ok_or_else(unknown)?;
-    if informer.endpoint.is_namespaced() && namespace.is_empty() {
+    if lister.endpoint.is_namespaced() && namespace.is_empty() {
         return Ok(OwnerState::Unresolvable);
     }
     // A cached owner that is gone does no harm: its deletion will be seen. Only a consistent read shows that there is none.
     for freshness in [Freshness::Any, Freshness::Latest] {
-        let Some(entry) = informer.entry(namespace, text("name"), freshness).await?.0 else { continue };
+        let Some(entry) = lister.entry(namespace, text("name"), freshness).await?.0 else { continue };
         // An object whose UID can't be read may be the owner, and then fails to decode.
-        if entry.uid() == text("uid") || informer.decode(&entry)?.uid() == text("uid") {
-            let waits = entry.is_terminating() && waits_for_dependents(&informer.decode(&entry)?);
+        if entry.uid() == text("uid") || lister.decode(&entry)?.uid() == text("uid") {
+            let waits = entry.is_terminating() && waits_for_dependents(&lister.decode(&entry)?);
             return Ok(if waits { OwnerState::WaitsForDependents } else { OwnerState::Alive });
         }
     }

@@ -4,7 +4,7 @@
 
 mod conditions;
 
-use super::informer::{Informer, watch_all};
+use super::lister::{Lister, watch_all};
 use super::queue::{Queue, Synced};
 use conditions::Progress;
 use futures_util::stream::{self, StreamExt};
@@ -33,7 +33,7 @@ const INTERVAL: Duration = Duration::from_secs(5);
 
 struct Deleter<'a> {
     client: ControllerClient<'a>,
-    namespaces: Informer,
+    namespaces: Lister,
     queue: Queue<Str>,
     /// Terminating namespaces, and those that went a moment ago, with that time. A create that was admitted before the
     /// deletion can be stored after it, and its object is deleted too.
@@ -43,21 +43,21 @@ struct Deleter<'a> {
 pub(super) async fn run(server: Arc<Server>) {
     let deleter = Deleter {
         client: ControllerClient { server: &server, name: "namespace-controller" },
-        namespaces: Informer::built_in(&server, "", "namespaces"),
+        namespaces: Lister::built_in(&server, "", "namespaces"),
         queue: Queue::new("namespace"),
         watched: Mutex::default(),
     };
     tokio::join!(
-        watch_all(&server, |informer, delivery| deleter.observe(informer, delivery)),
+        watch_all(&server, |lister, delivery| deleter.observe(lister, delivery)),
         deleter.queue.run(|name| deleter.sync(name))
     );
 }
 
 impl Deleter<'_> {
-    fn observe(&self, informer: &Informer, delivery: &Delivery) {
+    fn observe(&self, lister: &Lister, delivery: &Delivery) {
         let Delivery::Event(event) = delivery else { return };
         let (entry, mut watched) = (&event.entry, self.watched.lock());
-        if informer.prefix != self.namespaces.prefix {
+        if lister.prefix != self.namespaces.prefix {
             if watched.contains_key(entry.namespace()) {
                 self.queue.add_after(entry.namespace().into(), BATCH_DELAY);
             }
@@ -86,7 +86,7 @@ impl Deleter<'_> {
         }
         let mut progress = Progress::default();
         // Pods go first, so that none runs without its NetworkPolicies (CVE-2024-7598).
-        let pods = Informer::built_in(self.client.server, "", "pods");
+        let pods = Lister::built_in(self.client.server, "", "pods");
         self.delete_stored(&pods, &name, revision, &mut progress).await;
         if !progress.has_remaining() {
             self.delete_all_stored(&name, revision, &mut progress).await;
@@ -132,20 +132,20 @@ impl Deleter<'_> {
     }
 
     async fn delete_all_stored(&self, namespace: &str, revision: Revision, progress: &mut Progress) {
-        for informer in &Informer::namespaced(self.client.server) {
-            self.delete_stored(informer, namespace, revision, progress).await;
+        for lister in &Lister::namespaced(self.client.server) {
+            self.delete_stored(lister, namespace, revision, progress).await;
         }
     }
 
     /// Deletes the objects that existed at `revision`. Later ones may belong to a new namespace with the same name.
     async fn delete_stored(
         &self,
-        informer: &Informer,
+        lister: &Lister,
         namespace: &str,
         revision: Revision,
         progress: &mut Progress,
     ) {
-        let listed = match informer.list(Some(namespace), Freshness::NotOlderThan(revision)).await {
+        let listed = match lister.list(Some(namespace), Freshness::NotOlderThan(revision)).await {
             Ok(listed) => listed,
             Err(status) => return progress.failed(&status),
         };
@@ -153,13 +153,13 @@ impl Deleter<'_> {
             listed.iter().filter(|entry| entry.create_revision() <= revision).cloned().collect();
         let delete = |entry: Arc<Entry>| async move {
             if entry.is_terminating() {
-                return informer.decode(&entry).map(Some);
+                return lister.decode(&entry).map(Some);
             }
             let mut object = named(namespace, entry.name());
             object.set_meta("uid", entry.uid());
-            self.client.delete(&informer.endpoint, &object, "Background").await
+            self.client.delete(&lister.endpoint, &object, "Background").await
         };
-        let resource = &informer.endpoint.resource;
+        let resource = &lister.endpoint.resource;
         let mut outcomes = stream::iter(entries).map(delete).buffer_unordered(PARALLEL_DELETES);
         while let Some(outcome) = outcomes.next().await {
             match outcome {

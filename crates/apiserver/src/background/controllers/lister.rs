@@ -1,4 +1,4 @@
-//! Informers: controllers read and watch built-in and custom resources through them.
+//! Listers: controllers read and watch built-in and custom resources through them.
 
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use pintle_config::cache_status;
@@ -20,14 +20,14 @@ const RESTART: Duration = Duration::from_millis(100);
 
 /// Reads and watches a resource in its storage version, which needs no conversion webhook.
 #[derive(Clone, Debug)]
-pub(super) struct Informer {
+pub(super) struct Lister {
     pub(super) endpoint: ResourceEndpoint,
     /// Key prefix, which identifies the resource.
     pub(super) prefix: Str,
     pub(super) view: ResourceView,
 }
 
-/// Key of an object of an [`Informer`].
+/// Key of an object of a [`Lister`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Key {
     pub(super) group: Str,
@@ -36,12 +36,12 @@ pub(super) struct Key {
     pub(super) name: Str,
 }
 
-impl Informer {
+impl Lister {
     /// `None` if the resource is not stored.
-    pub(super) fn of(server: &Server, resource: &Arc<Resource>) -> Option<Informer> {
+    pub(super) fn of(server: &Server, resource: &Arc<Resource>) -> Option<Lister> {
         let storage = resource.storage.as_ref()?;
         let at = resource.versions.iter().position(|version| version.kind == storage.kind)?;
-        Some(Informer {
+        Some(Lister {
             endpoint: ResourceEndpoint::new(Arc::clone(resource), at),
             prefix: storage.prefix.clone(),
             view: server.cache.resource(&storage.prefix),
@@ -49,28 +49,28 @@ impl Informer {
     }
 
     /// `None` if the resource is not served.
-    pub(super) fn find(server: &Server, group: &str, plural: &str) -> Option<Informer> {
-        Informer::of(server, &server.served().preferred(group, plural)?.resource)
+    pub(super) fn find(server: &Server, group: &str, plural: &str) -> Option<Lister> {
+        Lister::of(server, &server.served().preferred(group, plural)?.resource)
     }
 
-    pub(super) fn built_in(server: &Server, group: &str, plural: &str) -> Informer {
-        Informer::find(server, group, plural).expect("the resource is built in and stored")
+    pub(super) fn built_in(server: &Server, group: &str, plural: &str) -> Lister {
+        Lister::find(server, group, plural).expect("the resource is built in and stored")
     }
 
     /// All served resources, once each.
-    pub(super) fn all(server: &Server) -> Vec<Informer> {
+    pub(super) fn all(server: &Server) -> Vec<Lister> {
         let served = server.served();
         let resources =
             served.groups().flat_map(|group| &group.versions).flat_map(|version| &version.resources);
-        let by_prefix: BTreeMap<Str, Informer> = resources
-            .filter_map(|(resource, _)| Informer::of(server, resource))
-            .map(|informer| (informer.prefix.clone(), informer))
+        let by_prefix: BTreeMap<Str, Lister> = resources
+            .filter_map(|(resource, _)| Lister::of(server, resource))
+            .map(|lister| (lister.prefix.clone(), lister))
             .collect();
         by_prefix.into_values().collect()
     }
 
-    pub(super) fn namespaced(server: &Server) -> Vec<Informer> {
-        Informer::all(server).into_iter().filter(|informer| informer.endpoint.is_namespaced()).collect()
+    pub(super) fn namespaced(server: &Server) -> Vec<Lister> {
+        Lister::all(server).into_iter().filter(|lister| lister.endpoint.is_namespaced()).collect()
     }
 
     pub(super) fn subresource(&self, name: &str) -> ResourceEndpoint {
@@ -123,7 +123,7 @@ impl Informer {
 
     /// Passes all objects to `handle`, and then their changes. After an interruption it begins with all objects again.
     pub(super) async fn watch_events(&self, handle: impl Fn(&WatchEvent)) {
-        let events = |_: &Informer, delivery: &Delivery| {
+        let events = |_: &Lister, delivery: &Delivery| {
             if let Delivery::Event(event) = delivery {
                 handle(event);
             }
@@ -134,7 +134,7 @@ impl Informer {
     }
 
     /// Ends with [`Delivery::Ended`] when changes were lost, or the resource is not served any more.
-    async fn watch(&self, handle: &impl Fn(&Informer, &Delivery), is_served: impl Fn() -> bool) {
+    async fn watch(&self, handle: &impl Fn(&Lister, &Delivery), is_served: impl Fn() -> bool) {
         let mut position = None;
         let reason = loop {
             let start = position.map_or(Start::InitialThenLive(Freshness::Any), Start::After);
@@ -166,21 +166,21 @@ impl Informer {
 
 /// Watches all served resources, also those that are defined later, except events: they are not in the watch cache. Each
 /// watch begins with all objects.
-pub(super) async fn watch_all(server: &Server, handle: impl Fn(&Informer, &Delivery)) {
+pub(super) async fn watch_all(server: &Server, handle: impl Fn(&Lister, &Delivery)) {
     let (mut changes, mut watches, mut watched) =
         (server.served_changes(), FuturesUnordered::new(), BTreeSet::new());
     loop {
-        for informer in Informer::all(server) {
-            if informer.view.is_cached() && watched.insert(informer.prefix.clone()) {
+        for lister in Lister::all(server) {
+            if lister.view.is_cached() && watched.insert(lister.prefix.clone()) {
                 let handle = &handle;
                 watches.push(async move {
-                    let resource = &informer.endpoint.resource;
-                    informer
+                    let resource = &lister.endpoint.resource;
+                    lister
                         .watch(handle, || {
                             server.served().preferred(&resource.group, &resource.names.plural).is_some()
                         })
                         .await;
-                    informer.prefix
+                    lister.prefix
                 });
             }
         }
