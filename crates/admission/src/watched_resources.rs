@@ -8,7 +8,7 @@ use pintle_meta::Status;
 use pintle_resources::CachedResource;
 use pintle_schema::Resource;
 use pintle_storage::Revision;
-use pintle_watchcache::{Error as CacheError, Freshness, WatchCache};
+use pintle_watchcache::{Error as CacheError, WatchCache};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Resource that admission plugins look up.
@@ -102,9 +102,9 @@ impl WatchedResources {
     ) -> Result<ListerSnapshot<'a>, Status> {
         let written = Revision::new(self.written.load(Ordering::Relaxed));
         let view = self.resource(WatchedResource::Namespaces).view();
-        match view.get(view.prefix(), Freshness::NotOlderThan(written)).await {
+        match view.wait_for_revision(written).await {
             // A stale cache can still be used: before a rejection is returned, plugins run again with current objects.
-            Ok(_) | Err(CacheError::TooLargeRevision { .. }) => {
+            Ok(()) | Err(CacheError::TooLargeRevision { .. }) => {
                 Ok(ListerSnapshot::new(self, request, authorization))
             }
             Err(error) => Err(cache_status(error)),

@@ -4,7 +4,6 @@
 
 mod identity;
 mod metrics;
-mod outage;
 mod settings;
 mod shared_leases;
 mod shutdown;
@@ -29,7 +28,6 @@ pub use metrics::{
     client_certificate_expires, describe_metrics, histogram_buckets, observe_work_queues,
     record_authentication, record_authorization, record_health_check,
 };
-pub use outage::{Outage, OutageChange};
 pub use settings::{
     AdmissionConfig, AggregationConfig, AuditConfig, AuditDelivery, AuditLogConfig, AuditMode, AuditThrottle,
     AuditTruncate, AuditWebhookConfig, AuthenticationConfig, AuthorizationConfig, AuthorizationMode,

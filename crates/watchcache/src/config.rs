@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use pintle_retry::Backoff;
+
 use crate::entry::IndexedField;
 
 /// Configuration of a watch cache.
@@ -84,8 +86,8 @@ pub struct Timing {
     pub stall_timeout: Duration,
     /// How long a storage watch may be disconnected before client watches end and the cache is no longer ready.
     pub outage_timeout: Duration,
-    /// Shortest and longest delay between attempts to load or to open a watch. It doubles with each failure.
-    pub retry_delay: (Duration, Duration),
+    /// Delays between attempts to load or to open a watch.
+    pub backoff: Backoff,
 }
 
 impl Default for Config {
@@ -120,7 +122,7 @@ impl Default for Timing {
             backfill_timeout: Duration::from_secs(10),
             stall_timeout: Duration::from_secs(30),
             outage_timeout: Duration::from_secs(30),
-            retry_delay: (Duration::from_millis(100), Duration::from_secs(5)),
+            backoff: Backoff::new(Duration::from_millis(100), Duration::from_secs(5)),
         }
     }
 }

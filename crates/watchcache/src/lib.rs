@@ -29,7 +29,7 @@
 //! - A watch expires only if it has undelivered events. A slow watcher holds a position, not events.
 //! - All memory is limited in bytes, or by the number of callers.
 //!
-//! Modules use only those to their right: `cache > read > watch > reflector > resource`.
+//! Modules use only those to their right: `cache, informer > read > watch > reflector > resource`.
 //!
 //! The crate does not know HTTP, verbs, API versions or users. It does not decode objects: labels and indexed fields are
 //! found by scanning the stored bytes.
@@ -44,6 +44,7 @@ mod entry;
 mod error;
 mod event;
 mod freshness;
+mod informer;
 mod outage;
 mod progress;
 mod read;
@@ -59,6 +60,7 @@ pub use entry::{Entry, IndexedField, Labels, SelectableFieldsId};
 pub use error::{Error, Result};
 pub use event::{Delivery, EndReason, EventKind, WatchEvent};
 pub use freshness::Freshness;
+pub use informer::{Informer, InformerError};
 pub use read::{GetResponse, ListReader, ListRequest, NextPage, Page, ResourceView};
 pub use resource::Snapshot;
 pub use stats::{ResourceStats, Stats};

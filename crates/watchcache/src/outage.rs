@@ -3,7 +3,6 @@
 
 use parking_lot::Mutex;
 use pintle_storage::Error;
-use tokio::time::Instant;
 
 /// Disconnected reflectors.
 #[derive(Debug, Default)]
@@ -12,8 +11,7 @@ pub(crate) struct Outage(Mutex<OutageState>);
 #[derive(Debug, Default)]
 struct OutageState {
     reflectors: usize,
-    /// Start of the outage.
-    since: Option<Instant>,
+    outage: pintle_retry::Outage,
 }
 
 impl Outage {
@@ -21,8 +19,7 @@ impl Outage {
     pub(crate) fn begin(&self, error: &Error) {
         let mut lost = self.0.lock();
         lost.reflectors += 1;
-        if lost.since.is_none() {
-            lost.since = Some(Instant::now());
+        if lost.outage.begin() {
             drop(lost);
             tracing::warn!(%error, "storage watch disconnected; retrying, cached objects may be stale");
         }
@@ -33,10 +30,10 @@ impl Outage {
         let mut lost = self.0.lock();
         lost.reflectors = lost.reflectors.saturating_sub(1);
         if lost.reflectors == 0
-            && let Some(since) = lost.since.take()
+            && let Some(after) = lost.outage.end()
         {
             drop(lost);
-            tracing::info!(after = ?since.elapsed(), "storage watch reconnected");
+            tracing::info!(?after, "storage watch reconnected");
         }
     }
 }

@@ -11,6 +11,8 @@ use toml::{Table, Value};
 const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     // The tests of every crate may use it.
     ("skip", &[]),
+    // Every crate may use it.
+    ("retry", &[]),
     ("meta", &[]),
     ("cel", &["meta"]),
     ("schema", &["meta", "cel"]),
@@ -172,7 +174,10 @@ fn crates_use_only_allowed_crates() {
             .unwrap_or_else(|| panic!("crates/{directory} has no line in ALLOWED_DEPENDENCIES"));
         for used in manifest.dependencies(&["dependencies", "build-dependencies"]) {
             let Some(used) = used.strip_prefix("pintle-") else { continue };
-            assert!(allowed.contains(&used), "crates/{directory} may not use crates/{used}");
+            assert!(
+                used == "retry" || allowed.contains(&used),
+                "crates/{directory} may not use crates/{used}"
+            );
         }
     }
 }
@@ -254,7 +259,6 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
             &["shared_leases"],
             &[
                 "metrics",
-                "outage",
                 "settings",
                 "shutdown",
                 "sources",
@@ -286,7 +290,7 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
     ModuleOrder {
         directory: "watchcache/src",
         levels: &[
-            &["cache"],
+            &["cache", "informer"],
             &["read"],
             &["progress", "watch"],
             &["reflector"],

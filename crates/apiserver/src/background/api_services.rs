@@ -2,19 +2,20 @@
 //! because their networks may differ. Only the one that holds a Lease writes the condition `Available`, so
 //! that it does not flap.
 
-use super::{changed, leader, watch};
+use super::leader;
 use futures_util::future::{AbortHandle, abortable};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use metrics::counter;
 use pintle_catalog::custom::set_condition;
-use pintle_config::{Outage, OutageChange};
 use pintle_handlers::{Server, loopback};
 use pintle_meta::{Object, Status, Value};
 use pintle_resources::{API_REGISTRATION_GROUP, Availability, CachedResource, Extension};
+use pintle_retry::{Outage, OutageChange};
 use pintle_storage::Revision;
-use pintle_watchcache::Freshness;
+use pintle_watchcache::{Freshness, Informer};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Notify;
 use tokio::sync::watch::{Receiver, Sender};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -34,38 +35,44 @@ pub(super) async fn run(server: Arc<Server>) {
     let api_services = CachedResource::new(&server.cache, API_REGISTRATION_GROUP, "apiservices");
     // Tells of each change of the APIServices, and of each check.
     let news = Sender::new(());
-    let watching = async {
-        let mut outage = Outage::default();
-        loop {
-            let outcome = watch_api_services(&server, &api_services, &news).await;
-            if let (Some(OutageChange::Began), Err(status)) = (outage.record(&outcome), &outcome) {
-                tracing::warn!(%status, "APIService sync failed; retrying");
-            }
-            sleep(RETRY).await;
-        }
-    };
-    tokio::join!(watching, check_all(&server, &news), report(&server, &api_services, news.subscribe()));
+    let changed = Notify::new();
+    tokio::join!(
+        Informer::run(api_services.view(), |_| changed.notify_one()),
+        sync_after_changes(&server, &api_services, &changed, &news),
+        check_all(&server, &news),
+        report(&server, &api_services, news.subscribe()),
+    );
 }
 
-/// Runs until the watch ends.
-async fn watch_api_services(
+async fn sync_after_changes(
     server: &Server,
     api_services: &CachedResource,
+    changed: &Notify,
     news: &Sender<()>,
-) -> Result<(), Status> {
-    let mut changes = watch(api_services).await?;
+) {
+    let mut outage = Outage::default();
     loop {
-        let entries = api_services.list("", Freshness::Any).await?;
-        server
-            .aggregation
-            .sync(&entries.iter().map(|entry| api_services.object(entry)).collect::<Result<Vec<_>, _>>()?);
-        news.send_replace(());
-        if !changed(&mut changes).await {
-            return Ok(());
+        let outcome = sync(server, api_services).await;
+        if let Some(OutageChange::Began(status)) = outage.record(&outcome) {
+            tracing::warn!(%status, "APIService sync failed; retrying");
         }
+        if outcome.is_err() {
+            sleep(RETRY).await;
+            continue;
+        }
+
+        news.send_replace(());
+        changed.notified().await;
         // Thousands of CRDs may be created at once, each with an APIService.
         sleep(CHECK_INTERVAL_MIN).await;
     }
+}
+
+async fn sync(server: &Server, api_services: &CachedResource) -> Result<(), Status> {
+    let entries = api_services.list("", Freshness::Any).await?;
+    let objects = entries.iter().map(|entry| api_services.object(entry)).collect::<Result<Vec<_>, _>>()?;
+    server.aggregation.sync(&objects);
+    Ok(())
 }
 
 /// Keeps one loop of checks for each extension.
@@ -150,7 +157,7 @@ async fn report(server: &Arc<Server>, api_services: &CachedResource, news: Recei
         loop {
             // The next check writes them again.
             let outcome = write_conditions(server, api_services, at_start).await;
-            if let (Some(OutageChange::Began), Err(status)) = (outage.record(&outcome), &outcome) {
+            if let Some(OutageChange::Began(status)) = outage.record(&outcome) {
                 tracing::warn!(%status, "update of the condition Available of an APIService failed; retrying");
             }
             if news.changed().await.is_err() {

@@ -9,11 +9,12 @@ use pintle_config::{AuthorizationMode, StartHook, WorkQueue};
 use pintle_handlers::{Server, loopback};
 use pintle_meta::{Object, Status, Str, Value};
 use pintle_resources::ResourceEndpoint;
+use pintle_retry::{Backoff, Outage};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Backoff after a failure: initial and maximum.
-const RETRY: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(5));
+/// Delays after failures to create an object.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
 
 /// Wait after a failure to copy a role or binding.
 const PRIME_RETRY: Duration = Duration::from_secs(1);
@@ -145,7 +146,8 @@ async fn prime(
 
 /// Creates one object. Retries until it exists or is rejected.
 async fn make_with_retries(server: &Arc<Server>, wanted: &BootstrapObject, queue: &WorkQueue) {
-    let (mut wait, mut failed) = (RETRY.0, false);
+    let mut backoff = BACKOFF;
+    let mut outage = Outage::default();
     while let Err(status) = make(server, wanted).await {
         let (resource, name) = (&wanted.resource, wanted.object.name());
         // Another API server creates the object at the same time.
@@ -155,14 +157,13 @@ async fn make_with_retries(server: &Arc<Server>, wanted: &BootstrapObject, queue
             return;
         }
         // One warning per object is enough: `storage_health` logs the outage, too.
-        if raced || std::mem::replace(&mut failed, true) {
+        if raced || !outage.begin() {
             tracing::debug!(%resource, name, %status, "bootstrap object creation failed; retrying");
         } else {
             tracing::warn!(%resource, name, %status, "bootstrap object creation failed; retrying");
         }
         queue.retry();
-        tokio::time::sleep(wait).await;
-        wait = (wait * 2).min(RETRY.1);
+        tokio::time::sleep(backoff.next_delay()).await;
     }
 }
 

@@ -1,8 +1,8 @@
 //! Storage health check. Runs at an interval, so that requests to `/healthz` and `/readyz` don't cause storage
 //! requests.
 
-use pintle_config::{Outage, OutageChange};
 use pintle_handlers::{Server, StorageHealth};
+use pintle_retry::{Outage, OutageChange};
 use pintle_storage::{Error, Storage};
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,17 +20,17 @@ pub(super) async fn run(server: Arc<Server>) {
             health: result(&outcome, healthy),
             readiness: result(&outcome, ready),
         });
-        match (&outcome, outage.record(&outcome)) {
-            (Err(error), Some(_)) => {
+        match outage.record(&outcome) {
+            Some(OutageChange::Began(error)) => {
                 tracing::warn!(
                     %error,
                     "storage health check failed; the server is not ready until it succeeds"
                 );
             }
-            (Ok(_), Some(OutageChange::Ended(after))) => {
+            Some(OutageChange::Ended(after)) => {
                 tracing::info!(?after, "storage health check succeeded again");
             }
-            _ => {}
+            None => {}
         }
         tokio::time::sleep(EVERY).await;
     }

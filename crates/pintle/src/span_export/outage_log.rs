@@ -4,7 +4,7 @@ use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::error::OTelSdkResult;
 use opentelemetry_sdk::trace::{SpanData, SpanExporter};
 use parking_lot::Mutex;
-use pintle_config::Outage;
+use pintle_retry::{Outage, OutageChange};
 use std::time::Duration;
 
 /// Exporter that logs the outages of another one.
@@ -23,13 +23,12 @@ impl<E> OutageLog<E> {
 impl<E: SpanExporter> SpanExporter for OutageLog<E> {
     async fn export(&self, batch: Vec<SpanData>) -> OTelSdkResult {
         let exported = self.exporter.export(batch).await;
-        let change = self.outage.lock().record(&exported);
-        match (&exported, change) {
-            (Err(error), Some(_)) => {
+        match self.outage.lock().record(&exported) {
+            Some(OutageChange::Began(error)) => {
                 tracing::warn!(%error, "exporting spans failed; spans are dropped until the collector responds");
             }
-            (Ok(()), Some(_)) => tracing::info!("spans are exported again"),
-            _ => {}
+            Some(OutageChange::Ended(_)) => tracing::info!("spans are exported again"),
+            None => {}
         }
         exported
     }

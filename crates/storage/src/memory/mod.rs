@@ -17,9 +17,12 @@ mod leases;
 mod read;
 mod shared;
 mod state;
+mod txn_hook;
 mod version;
 mod watcher;
 mod write;
+
+pub use txn_hook::TxnHook;
 
 use std::borrow::Cow;
 use std::sync::Arc;

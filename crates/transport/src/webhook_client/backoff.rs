@@ -53,13 +53,13 @@ impl Backoff {
     where
         F: Future<Output = Result<T, WebhookError>>,
     {
-        let mut wait = self.initial;
+        let mut delays = pintle_retry::Backoff::new(self.initial, Duration::MAX).with_factor(self.factor);
         for _ in 1..self.steps {
             match attempt().await {
                 Err(error) if may_retry(&error) => {
                     tracing::debug!(%error, "webhook request failed; retrying");
+                    let wait = delays.next_delay();
                     tokio::time::sleep(wait + sources.part_of(wait.mul_f64(self.jitter))).await;
-                    wait = wait.mul_f64(self.factor);
                 }
                 done => return done,
             }

@@ -34,9 +34,7 @@ impl ResourceView {
                 self.get_cached(key)
             }
             Freshness::NotOlderThan(revision) => {
-                let deadline = self.deadline();
-                self.wait_until_loaded(deadline).await?;
-                self.wait_for_revision(revision, deadline).await?;
+                self.wait_for_revision(revision).await?;
                 self.get_cached(key)
             }
             Freshness::Exact(revision) => self.get_at(key, revision).await?,
@@ -61,9 +59,7 @@ impl ResourceView {
     }
 
     async fn get_at(&self, key: &[u8], revision: Revision) -> Result<GetResponse> {
-        let deadline = self.deadline();
-        self.wait_until_loaded(deadline).await?;
-        self.wait_for_revision(revision, deadline).await?;
+        self.wait_for_revision(revision).await?;
         match self.resource.read(|state| state.at(revision)) {
             Some((mut map, changes)) => {
                 undo(&mut map, &changes);

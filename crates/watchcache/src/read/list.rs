@@ -86,7 +86,7 @@ impl ResourceView {
             Freshness::NotOlderThan(revision) => {
                 let deadline = self.deadline();
                 self.wait_until_loaded(deadline).await?;
-                self.wait_for_revision(revision, deadline).await?;
+                self.wait_until_synced(revision, deadline).await?;
                 Ok(Some(self.list_cached(request)))
             }
             Freshness::Exact(revision) => self.list_cached_at(request, revision).await,
@@ -109,7 +109,7 @@ impl ResourceView {
     async fn list_cached_at(&self, request: &ListRequest, revision: Revision) -> Result<Option<Snapshot>> {
         let deadline = self.deadline();
         self.wait_until_loaded(deadline).await?;
-        self.wait_for_revision(revision, deadline).await?;
+        self.wait_until_synced(revision, deadline).await?;
         Ok(self.resource.read(|state| state.at(revision)).map(|(mut map, changes)| {
             undo(&mut map, &changes);
             request.of(revision, map)

@@ -27,11 +27,6 @@ impl ResourceView {
         ResourceView { context, reflector, resource }
     }
 
-    /// Prefix of the resource's keys, with the storage prefix and a trailing slash.
-    pub fn prefix(&self) -> &[u8] {
-        &self.resource.prefix
-    }
-
     /// Key of an object. Cluster-scoped objects have no namespace.
     pub fn key(&self, namespace: Option<&str>, name: &str) -> Vec<u8> {
         let mut key = self.resource.prefix.to_vec();

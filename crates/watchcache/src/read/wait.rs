@@ -10,6 +10,25 @@ use crate::error::{Error, Result};
 use crate::reflector::ReflectorStatus;
 
 impl ResourceView {
+    /// A revision at or above that of every write acknowledged before the call.
+    ///
+    /// # Errors
+    /// [`Storage`](Error::Storage).
+    pub async fn current_revision(&self) -> Result<Revision> {
+        Ok(self.context.current_revision.revision().await?)
+    }
+
+    /// Waits until the cache has loaded the resource, and has every change up to `revision`.
+    ///
+    /// # Errors
+    /// [`NotReady`](Error::NotReady) or [`TooLargeRevision`](Error::TooLargeRevision) after
+    /// [`Timing::read_timeout`](crate::Timing::read_timeout).
+    pub async fn wait_for_revision(&self, revision: Revision) -> Result<()> {
+        let deadline = self.deadline();
+        self.wait_until_loaded(deadline).await?;
+        self.wait_until_synced(revision, deadline).await
+    }
+
     /// Waits until the cache has loaded all values of this resource.
     pub(super) async fn wait_until_loaded(&self, deadline: Instant) -> Result<()> {
         let mut status = self.reflector.status();
@@ -31,7 +50,7 @@ impl ResourceView {
     }
 
     /// Waits until the cache has reached the revision of a request.
-    pub(super) async fn wait_for_revision(&self, revision: Revision, deadline: Instant) -> Result<()> {
+    pub(super) async fn wait_until_synced(&self, revision: Revision, deadline: Instant) -> Result<()> {
         match self.reflector.synced.wait_for(revision, deadline).await {
             true => Ok(()),
             false => {

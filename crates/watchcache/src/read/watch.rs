@@ -32,7 +32,7 @@ impl ResourceView {
             Start::Live(Freshness::Any) => (None, None),
             Start::Live(Freshness::Latest) => (None, Some(self.context.current_revision.revision().await?)),
             Start::Live(Freshness::NotOlderThan(revision)) => {
-                self.wait_for_revision(revision, self.deadline()).await?;
+                self.wait_until_synced(revision, self.deadline()).await?;
                 (None, None)
             }
             Start::InitialThenLive(freshness) => {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
+use pintle_retry::Backoff;
 use pintle_storage::{Error, KeyRange, Revision, WatchRequest, WatchStream};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
@@ -15,12 +16,8 @@ use crate::event::EndReason;
 
 /// Keeps the reflector's resources up to date until the future is dropped.
 pub(crate) async fn run(reflector: Arc<Reflector>, context: Arc<CacheContext>) {
-    let mut watch_loop = WatchLoop {
-        reflector: &reflector,
-        context: &context,
-        lost: None,
-        pause: context.timing.retry_delay.0,
-    };
+    let mut watch_loop =
+        WatchLoop { reflector: &reflector, context: &context, lost: None, backoff: context.timing.backoff };
     let mut replays = true;
     loop {
         match initial_list::read(&reflector, &context).await {
@@ -66,8 +63,7 @@ struct WatchLoop<'a> {
     context: &'a CacheContext,
     /// Start of the disconnection.
     lost: Option<Instant>,
-    /// Delay before the next attempt.
-    pause: Duration,
+    backoff: Backoff,
 }
 
 impl WatchLoop<'_> {
@@ -196,7 +192,7 @@ impl WatchLoop<'_> {
             self.context.outage.end();
             self.reflector.reconnect();
         }
-        self.pause = self.context.timing.retry_delay.0;
+        self.backoff.reset();
     }
 
     /// Waits before the next attempt, with exponential backoff.
@@ -206,8 +202,7 @@ impl WatchLoop<'_> {
             self.context.outage.begin(&error);
         }
         self.check_outage();
-        sleep(self.pause).await;
-        self.pause = (self.pause * 2).min(self.context.timing.retry_delay.1);
+        sleep(self.backoff.next_delay()).await;
         self.check_outage();
     }
 

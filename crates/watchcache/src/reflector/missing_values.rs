@@ -10,7 +10,7 @@ use crate::resource::ResourceCache;
 
 /// Retries until all values of the resource are loaded.
 pub(crate) async fn load(reflector: &Reflector, resource: &ResourceCache, context: &CacheContext) {
-    let mut pause = context.timing.retry_delay.0;
+    let mut backoff = context.timing.backoff;
     loop {
         match read_range(context, KeyRange::prefix(resource.prefix.to_vec())).await {
             Ok((revision, read)) => {
@@ -22,7 +22,6 @@ pub(crate) async fn load(reflector: &Reflector, resource: &ResourceCache, contex
             // The reflector logs the outage.
             Err(error) => tracing::debug!(%error, "values of a new resource could not be read; retrying"),
         }
-        sleep(pause).await;
-        pause = (pause * 2).min(context.timing.retry_delay.1);
+        sleep(backoff.next_delay()).await;
     }
 }

@@ -4,6 +4,7 @@
 
 mod consistent_reads;
 mod fixture;
+mod informer;
 mod loading;
 mod many_watchers;
 mod no_progress;

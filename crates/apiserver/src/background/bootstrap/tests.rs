@@ -3,11 +3,8 @@
 use super::*;
 use pintle_handlers::test_server;
 use pintle_meta::value::{parse, to_json};
-use pintle_storage::memory::Memory;
-use pintle_storage::{
-    KeyRange, Lease, LeaseId, LeaseTimeToLive, Op, RangeRequest, RangeResponse, Revision, Storage,
-    StorageFuture, Txn, TxnResponse, WatchRequest, WatchStream,
-};
+use pintle_storage::memory::{Memory, TxnHook};
+use pintle_storage::{KeyRange, Op, RangeRequest, Storage, Txn, TxnResponse};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::Notify;
@@ -149,56 +146,18 @@ fn strip(value: &mut Value) {
     }
 }
 
-impl Storage for Mortal {
-    fn txn(&self, txn: Txn) -> StorageFuture<'_, TxnResponse> {
-        Box::pin(async move {
-            let writes = txn.success.iter().any(|op| !matches!(op, Op::Range(_)));
-            let left = |left: u64| left.checked_sub(1);
-            if writes && self.writes_left.fetch_update(Ordering::SeqCst, Ordering::SeqCst, left).is_err() {
-                self.killed.notify_one();
-                self.revived.notified().await;
-            }
-            self.memory.txn(txn).await
-        })
+impl TxnHook for Mortal {
+    fn memory(&self) -> &Memory {
+        &self.memory
     }
 
-    fn range(&self, request: RangeRequest) -> StorageFuture<'_, RangeResponse> {
-        self.memory.range(request)
-    }
-
-    fn watch(&self, request: WatchRequest) -> StorageFuture<'_, WatchStream> {
-        self.memory.watch(request)
-    }
-
-    fn request_progress(&self) -> StorageFuture<'_, ()> {
-        self.memory.request_progress()
-    }
-
-    fn revision(&self) -> StorageFuture<'_, Revision> {
-        self.memory.revision()
-    }
-
-    fn compact(&self, revision: Revision) -> StorageFuture<'_, Revision> {
-        self.memory.compact(revision)
-    }
-
-    fn lease_grant(&self, ttl: Duration, id: Option<LeaseId>) -> StorageFuture<'_, Lease> {
-        self.memory.lease_grant(ttl, id)
-    }
-
-    fn lease_revoke(&self, id: LeaseId) -> StorageFuture<'_, Revision> {
-        self.memory.lease_revoke(id)
-    }
-
-    fn lease_keep_alive(&self, id: LeaseId) -> StorageFuture<'_, Lease> {
-        self.memory.lease_keep_alive(id)
-    }
-
-    fn lease_time_to_live(&self, id: LeaseId, keys: bool) -> StorageFuture<'_, LeaseTimeToLive> {
-        self.memory.lease_time_to_live(id, keys)
-    }
-
-    fn status(&self) -> StorageFuture<'_, pintle_storage::Status> {
-        self.memory.status()
+    async fn on_txn(&self, txn: Txn) -> pintle_storage::Result<TxnResponse> {
+        let writes = txn.success.iter().any(|op| !matches!(op, Op::Range(_)));
+        let left = |left: u64| left.checked_sub(1);
+        if writes && self.writes_left.fetch_update(Ordering::SeqCst, Ordering::SeqCst, left).is_err() {
+            self.killed.notify_one();
+            self.revived.notified().await;
+        }
+        self.memory.txn(txn).await
     }
 }

@@ -2,12 +2,12 @@
 //! bootstrap tokens.
 
 use super::lister::{Key, Lister};
-use super::queue::{Queue, Synced};
+use super::queue::Synced;
 use futures_util::future::join_all;
 use pintle_handlers::{ControllerClient, Server};
 use pintle_meta::time::Time;
 use pintle_meta::{Object, Value, base64};
-use pintle_watchcache::Freshness;
+use pintle_watchcache::{Entry, Freshness};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -58,16 +58,10 @@ pub(super) async fn run(server: Arc<Server>) {
 }
 
 async fn run_rule(server: &Arc<Server>, rule: &Rule) {
-    let (lister, queue) = (Lister::built_in(server, rule.group, rule.plural), Queue::new(rule.name));
-    let changes = lister.watch_events(|event| {
-        if rule.namespace.is_none_or(|only| only == event.entry.namespace()) {
-            queue.add(lister.key(&event.entry));
-        }
-    });
-    tokio::join!(
-        changes,
-        queue.run(|key| sync(ControllerClient { server, name: rule.name }, rule, &lister, key))
-    );
+    let client = ControllerClient { server, name: rule.name };
+    let lister = Lister::built_in(server, rule.group, rule.plural);
+    let is_wanted = |entry: &Entry| rule.namespace.is_none_or(|only| only == entry.namespace());
+    lister.sync_each(rule.name, is_wanted, |key| sync(client, rule, &lister, key)).await;
 }
 
 async fn sync(client: ControllerClient<'_>, rule: &Rule, lister: &Lister, key: Key) -> Synced {

@@ -1,5 +1,6 @@
 //! Listers: controllers read and watch built-in and custom resources through them.
 
+use super::queue::{Queue, Synced};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use pintle_config::cache_status;
 use pintle_handlers::Server;
@@ -8,15 +9,10 @@ use pintle_resources::{ResourceEndpoint, decode_entry};
 use pintle_schema::Resource;
 use pintle_storage::Revision;
 use pintle_watchcache::{
-    Delivery, EndReason, Entry, Freshness, ListRequest, ResourceView, Snapshot, Start, WatchEvent,
-    WatchRequest,
+    Delivery, Entry, Freshness, Informer, ListRequest, ResourceView, Snapshot, WatchEvent,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
-
-/// Wait before a watch that has ended is started again.
-const RESTART: Duration = Duration::from_millis(100);
 
 /// Reads and watches a resource in its storage version, which needs no conversion webhook.
 #[derive(Clone, Debug)]
@@ -121,46 +117,59 @@ impl Lister {
         decode_entry(&self.endpoint.resource, self.endpoint.version(), entry)
     }
 
-    /// Passes all objects to `handle`, and then their changes. After an interruption it begins with all objects again.
-    pub(super) async fn watch_events(&self, handle: impl Fn(&WatchEvent)) {
-        let events = |_: &Lister, delivery: &Delivery| {
+    /// Passes all objects to `handler`, and then their changes. After an interruption it begins with all objects again.
+    pub(super) async fn watch_events(&self, handler: impl Fn(&WatchEvent)) {
+        Informer::run(&self.view, |delivery| {
             if let Delivery::Event(event) = delivery {
-                handle(event);
+                handler(event);
             }
-        };
-        loop {
-            self.watch(&events, || true).await;
-        }
+        })
+        .await;
     }
 
-    /// Ends with [`Delivery::Ended`] when changes were lost, or the resource is not served any more.
-    async fn watch(&self, handle: &impl Fn(&Lister, &Delivery), is_served: impl Fn() -> bool) {
-        let mut position = None;
-        let reason = loop {
-            let start = position.map_or(Start::InitialThenLive(Freshness::Any), Start::After);
-            let Ok(mut watcher) = self.view.watch(WatchRequest::new(start)).await else {
-                break EndReason::Expired;
-            };
-            // If it is served now, its removal will end this watch. If not, the deletes of its objects are all that is left.
-            let is_served = is_served();
-            let reason = loop {
-                let delivery = if is_served { Some(watcher.next().await) } else { watcher.try_next() };
-                match &delivery {
-                    None => break EndReason::Expired,
-                    Some(Delivery::Ended(reason)) => break *reason,
-                    Some(Delivery::InitialEventsEnd(revision)) => position = Some(*revision),
-                    Some(Delivery::Event(event)) => position = position.map(|_| event.revision),
-                }
-                delivery.iter().for_each(|delivery| handle(self, delivery));
-            };
-            // Each change of a CRD stops its watches, and so does the deletion, right before its objects go.
-            if reason != EndReason::Stopped || position.is_none() || !is_served {
-                break reason;
+    /// Runs a controller that syncs each object for which `is_wanted` holds, at the start and after its changes.
+    pub(super) async fn sync_each<F: Future<Output = Synced>>(
+        &self,
+        queue_name: &'static str,
+        is_wanted: impl Fn(&Entry) -> bool,
+        sync: impl Fn(Key) -> F,
+    ) {
+        let queue = Queue::new(queue_name);
+        let watching = self.watch_events(|event| {
+            if is_wanted(&event.entry) {
+                queue.add(self.key(&event.entry));
             }
-            tokio::task::yield_now().await;
+        });
+        tokio::join!(watching, queue.run(sync));
+    }
+
+    /// Runs a controller that keeps an object with this name in every namespace that is not terminating. `sync` gets the
+    /// namespace, after each change of it or of the object.
+    pub(super) async fn sync_in_namespaces<F: Future<Output = Synced>>(
+        &self,
+        server: &Server,
+        queue_name: &'static str,
+        name: &str,
+        sync: impl Fn(Str) -> F,
+    ) {
+        let namespaces = &Lister::built_in(server, "", "namespaces");
+        let queue = Queue::new(queue_name);
+        let sync = &sync;
+        let sync_active = |namespace: Str| async move {
+            match namespaces.entry("", &namespace, Freshness::Any).await? {
+                (Some(entry), _) if !entry.is_terminating() => sync(namespace).await,
+                _ => Ok(None),
+            }
         };
-        handle(self, &Delivery::Ended(reason));
-        tokio::time::sleep(RESTART).await;
+        tokio::join!(
+            namespaces.watch_events(|event| queue.add(Str::from(event.entry.name()))),
+            self.watch_events(|event| {
+                if event.entry.name() == name {
+                    queue.add(event.entry.namespace().into());
+                }
+            }),
+            queue.run(sync_active),
+        );
     }
 }
 
@@ -175,11 +184,9 @@ pub(super) async fn watch_all(server: &Server, handle: impl Fn(&Lister, &Deliver
                 let handle = &handle;
                 watches.push(async move {
                     let resource = &lister.endpoint.resource;
-                    lister
-                        .watch(handle, || {
-                            server.served().preferred(&resource.group, &resource.names.plural).is_some()
-                        })
-                        .await;
+                    let is_served =
+                        || server.served().preferred(&resource.group, &resource.names.plural).is_some();
+                    Informer::run_once(&lister.view, is_served, |delivery| handle(&lister, delivery)).await;
                     lister.prefix
                 });
             }

@@ -3,11 +3,11 @@
 //! Upstream: pvcprotection.Controller, pvprotection.Controller, vacprotection.Controller
 
 use super::lister::{Key, Lister};
-use super::queue::{Queue, Synced};
+use super::queue::Synced;
 use futures_util::future::join_all;
 use pintle_handlers::{ControllerClient, Server};
 use pintle_meta::{Object, Value};
-use pintle_watchcache::Freshness;
+use pintle_watchcache::{Entry, Freshness};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -59,16 +59,9 @@ pub(super) async fn run(server: Arc<Server>) {
 }
 
 async fn run_rule(server: &Arc<Server>, rule: &Rule) {
-    let (lister, queue) = (Lister::built_in(server, rule.group, rule.plural), Queue::new(rule.name));
-    let changes = lister.watch_events(|event| {
-        if event.entry.is_terminating() {
-            queue.add(lister.key(&event.entry));
-        }
-    });
-    tokio::join!(
-        changes,
-        queue.run(|key| sync(ControllerClient { server, name: rule.name }, rule, &lister, key))
-    );
+    let client = ControllerClient { server, name: rule.name };
+    let lister = Lister::built_in(server, rule.group, rule.plural);
+    lister.sync_each(rule.name, Entry::is_terminating, |key| sync(client, rule, &lister, key)).await;
 }
 
 async fn sync(client: ControllerClient<'_>, rule: &Rule, lister: &Lister, key: Key) -> Synced {

@@ -7,6 +7,7 @@ use futures_util::stream::{FuturesUnordered, StreamExt};
 use parking_lot::Mutex;
 use pintle_config::{WaitingItem, WorkQueue};
 use pintle_meta::Status;
+use pintle_retry::{Backoff, Outage};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::time::Duration;
@@ -15,8 +16,9 @@ use tokio::time::{Instant, sleep_until};
 
 /// Keys that are worked on at the same time, so that their writes share the syncs of storage.
 const WORKERS: usize = 16;
-/// Wait after the first failure of a key, and the longest one.
-const BACKOFF: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(30));
+/// Delays after the failures of a key.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(10), BACKOFF_MAX);
+const BACKOFF_MAX: Duration = Duration::from_secs(30);
 /// Longest wait for a key. Times that objects name may be far away.
 const DELAY_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -80,18 +82,18 @@ impl<K: Clone + Ord + Debug> Queue<K> {
                 () = sleep_until(next.unwrap_or_else(Instant::now)), if next.is_some() => continue,
             };
             self.state.lock().working.remove(&key);
-            let waited = backoffs.remove(&key);
+            let (mut backoff, mut outage) = backoffs.remove(&key).unwrap_or((BACKOFF, Outage::default()));
             match outcome {
                 Ok(again) => again.into_iter().for_each(|delay| self.add_after(key.clone(), delay)),
                 Err(status) => {
-                    let wait = waited.map_or(BACKOFF.0, |waited: Duration| (waited * 2).min(BACKOFF.1));
+                    let wait = backoff.next_delay();
                     // Conflicts and short outages are normal. One warning says that the failure lasts.
-                    if wait == BACKOFF.1 && waited != Some(wait) {
+                    if wait == BACKOFF_MAX && outage.begin() {
                         tracing::warn!(controller = self.name, ?key, %status, "controller keeps failing; trying again");
                     }
                     tracing::debug!(controller = self.name, ?key, %status, "controller failed; trying again");
                     self.metrics.retry();
-                    backoffs.insert(key.clone(), wait);
+                    backoffs.insert(key.clone(), (backoff, outage));
                     self.add_after(key, wait);
                 }
             }

@@ -3,7 +3,7 @@
 //! Upstream: rootcacertpublisher.Publisher
 
 use super::lister::Lister;
-use super::queue::{Queue, Synced};
+use super::queue::Synced;
 use pintle_handlers::loopback::named;
 use pintle_handlers::{ControllerClient, Server};
 use pintle_meta::{Status, Str, Value};
@@ -20,29 +20,12 @@ const INTERVAL: Duration = Duration::from_secs(600);
 
 pub(super) async fn run(server: Arc<Server>) {
     let client = ControllerClient { server: &server, name: "root-ca-cert-publisher" };
-    let [namespaces, config_maps] =
-        ["namespaces", "configmaps"].map(|plural| Lister::built_in(&server, "", plural));
-    let queue = Queue::new("root_ca_cert_publisher");
-    tokio::join!(
-        namespaces.watch_events(|event| queue.add(Str::from(event.entry.name()))),
-        config_maps.watch_events(|event| {
-            if event.entry.name() == NAME {
-                queue.add(event.entry.namespace().into());
-            }
-        }),
-        queue.run(|namespace| sync(client, &namespaces, &config_maps, namespace)),
-    );
+    let config_maps = Lister::built_in(&server, "", "configmaps");
+    let publish = |namespace| sync(client, &config_maps, namespace);
+    config_maps.sync_in_namespaces(&server, "root_ca_cert_publisher", NAME, publish).await;
 }
 
-async fn sync(
-    client: ControllerClient<'_>,
-    namespaces: &Lister,
-    config_maps: &Lister,
-    namespace: Str,
-) -> Synced {
-    if namespaces.entry("", &namespace, Freshness::Any).await?.0.is_none_or(|entry| entry.is_terminating()) {
-        return Ok(None);
-    }
+async fn sync(client: ControllerClient<'_>, config_maps: &Lister, namespace: Str) -> Synced {
     let config = &client.server.config;
     let path =
         config.controllers.as_ref().and_then(|own| own.root_ca.as_ref()).unwrap_or(&config.tls.certificate);

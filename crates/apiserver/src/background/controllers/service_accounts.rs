@@ -4,11 +4,11 @@
 //! Upstream: serviceaccount.ServiceAccountsController
 
 use super::lister::Lister;
-use super::queue::{Queue, Synced};
+use super::queue::Synced;
 use pintle_handlers::loopback::named;
 use pintle_handlers::{ControllerClient, Server};
 use pintle_meta::{Reason, Str};
-use pintle_watchcache::{EventKind, Freshness};
+use pintle_watchcache::Freshness;
 use std::sync::Arc;
 
 /// Name of the ServiceAccount.
@@ -18,31 +18,13 @@ pub(in crate::background) async fn run(server: Arc<Server>) {
     server.cache.wait_ready().await;
 
     let client = ControllerClient { server: &server, name: "service-account-controller" };
-    let namespaces = Lister::built_in(&server, "", "namespaces");
     let accounts = Lister::built_in(&server, "", "serviceaccounts");
-    let queue = Queue::new("serviceaccount");
-    tokio::join!(
-        namespaces.watch_events(|event| queue.add(Str::from(event.entry.name()))),
-        accounts.watch_events(|event| {
-            if event.kind == EventKind::Deleted && event.entry.name() == NAME {
-                queue.add(event.entry.namespace().into());
-            }
-        }),
-        queue.run(|namespace| sync(client, &namespaces, &accounts, namespace)),
-    );
+    accounts
+        .sync_in_namespaces(&server, "serviceaccount", NAME, |namespace| sync(client, &accounts, namespace))
+        .await;
 }
 
-async fn sync(
-    client: ControllerClient<'_>,
-    namespaces: &Lister,
-    accounts: &Lister,
-    namespace: Str,
-) -> Synced {
-    let (entry, _) = namespaces.entry("", &namespace, Freshness::Any).await?;
-    if entry.is_none_or(|entry| entry.is_terminating()) {
-        return Ok(None);
-    }
-
+async fn sync(client: ControllerClient<'_>, accounts: &Lister, namespace: Str) -> Synced {
     let (account, _) = accounts.entry(&namespace, NAME, Freshness::Any).await?;
     if account.is_some() {
         return Ok(None);

@@ -3,7 +3,7 @@
 //! Upstream: validatingadmissionpolicystatus.Controller
 
 use super::lister::Lister;
-use super::queue::{Queue, Synced};
+use super::queue::Synced;
 use pintle_admission::type_warnings;
 use pintle_handlers::{ControllerClient, Server};
 use pintle_meta::{Object, Status, Str, Value};
@@ -13,11 +13,9 @@ use std::sync::Arc;
 pub(super) async fn run(server: Arc<Server>) {
     let client = ControllerClient { server: &server, name: "validatingadmissionpolicy-status-controller" };
     let policies = Lister::built_in(&server, "admissionregistration.k8s.io", "validatingadmissionpolicies");
-    let queue = Queue::new("validatingadmissionpolicy-status");
-    tokio::join!(
-        policies.watch_events(|event| queue.add(Str::from(event.entry.name()))),
-        queue.run(|name| sync(client, &policies, name))
-    );
+    policies
+        .sync_each("validatingadmissionpolicy-status", |_| true, |key| sync(client, &policies, key.name))
+        .await;
 }
 
 async fn sync(client: ControllerClient<'_>, policies: &Lister, name: Str) -> Synced {

@@ -7,7 +7,7 @@ use super::named;
 use pintle_handlers::{Server, all_objects, loopback};
 use pintle_meta::{Object, Status, Str, Value};
 use pintle_resources::{API_REGISTRATION_GROUP, CUSTOM_PRIORITY, Group, ResourceEndpoint};
-use pintle_watchcache::{Delivery, EventKind, Freshness, Watcher};
+use pintle_watchcache::{Delivery, EventKind, Freshness};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -19,26 +19,30 @@ const MANAGED: &str = "kube-aggregator.kubernetes.io/automanaged";
 pub(super) struct ApiServices {
     /// `None` until they are read.
     known: Option<BTreeSet<Str>>,
-    /// Those that somebody has changed or deleted since.
-    edited: BTreeSet<Str>,
+}
+
+/// Changes of APIServices that the next sync has to check.
+#[derive(Default)]
+pub(super) struct Edits {
+    /// Those that somebody has changed or deleted.
+    names: BTreeSet<Str>,
+    /// Whether changes may have been missed.
+    is_relisted: bool,
+}
+
+impl Edits {
+    /// Records what an informer delivers. Returns whether it needs a sync.
+    pub(super) fn record(&mut self, delivery: &Delivery) -> bool {
+        match delivery {
+            Delivery::Event(event) if event.kind == EventKind::Added => return false,
+            Delivery::Event(event) => drop(self.names.insert(event.entry.name().into())),
+            Delivery::InitialEventsEnd(_) | Delivery::Ended(_) => self.is_relisted = true,
+        }
+        true
+    }
 }
 
 impl ApiServices {
-    /// Waits until an APIService is changed or deleted, and has it checked by the next `sync`. False if the
-    /// watch has ended.
-    pub(super) async fn edited(&mut self, changes: &mut Watcher) -> bool {
-        loop {
-            match changes.next().await {
-                Delivery::Event(event) if event.kind != EventKind::Added => {
-                    self.edited.insert(event.entry.name().into());
-                    return true;
-                }
-                Delivery::Event(_) | Delivery::InitialEventsEnd(_) => {}
-                Delivery::Ended(_) => return false,
-            }
-        }
-    }
-
     /// Creates the missing objects for `groups`, and deletes those of versions that are not served any more.
     ///
     /// # Errors
@@ -47,6 +51,7 @@ impl ApiServices {
         &mut self,
         server: &Arc<Server>,
         groups: &BTreeMap<Str, Arc<Group>>,
+        edits: Edits,
     ) -> Result<(), Status> {
         let Some(endpoint) = server.served().preferred(API_REGISTRATION_GROUP, "apiservices") else {
             return Ok(());
@@ -59,8 +64,8 @@ impl ApiServices {
         });
         let served: BTreeMap<Str, (Str, Str)> = served.collect();
         let known = match &mut self.known {
-            Some(known) => known,
-            None => self.known.insert(existing(server, &endpoint).await?),
+            Some(known) if !edits.is_relisted => known,
+            _ => self.known.insert(existing(server, &endpoint).await?),
         };
         let gone: Vec<Str> = known.iter().filter(|name| !served.contains_key(*name)).cloned().collect();
         for name in gone {
@@ -72,12 +77,11 @@ impl ApiServices {
             known.remove(&name);
         }
         for (name, (group, version)) in served {
-            if !known.contains(&name) || self.edited.contains(&name) {
+            if !known.contains(&name) || edits.names.contains(&name) {
                 ensure(server, &endpoint, made(&name, group, version)).await?;
                 known.insert(name);
             }
         }
-        self.edited.clear();
         Ok(())
     }
 }

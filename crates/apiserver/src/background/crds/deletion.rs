@@ -8,6 +8,7 @@ use pintle_config::cache_status;
 use pintle_handlers::{Server, loopback};
 use pintle_meta::{Object, ObjectMut, Status};
 use pintle_resources::ResourceEndpoint;
+use pintle_retry::Outage;
 use pintle_schema::Resource;
 use pintle_storage::Revision;
 use pintle_watchcache::{Freshness, ListRequest, Start, WatchRequest};
@@ -26,11 +27,10 @@ const OVERLAPPING: [&str; 2] =
 
 /// Deletes the objects of `resource` and removes the finalizer. Ends when the CRD is gone.
 pub(super) async fn run(server: &Arc<Server>, name: &str, resource: Option<&Arc<Resource>>) {
-    let mut is_logged = false;
+    let mut outage = Outage::default();
     while let Err(status) = finish(server, name, resource).await {
-        if !is_logged {
+        if outage.begin() {
             tracing::warn!(crd = name, %status, "deletion of the objects of a CRD failed; retrying");
-            is_logged = true;
         }
         sleep(RETRY).await;
     }

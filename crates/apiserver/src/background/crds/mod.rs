@@ -13,18 +13,22 @@ mod deletion;
 mod names;
 mod state;
 
-use super::{changed, watch};
-use api_services::ApiServices;
-use pintle_config::{Outage, WorkQueue};
+use api_services::{ApiServices, Edits};
+use parking_lot::Mutex;
+use pintle_config::WorkQueue;
 use pintle_handlers::{Server, loopback};
 use pintle_meta::{Object, Status, Str, Value};
-use pintle_resources::{API_EXTENSIONS_GROUP, CRD_PLURAL, CachedResource, Group, ResourceEndpoint};
+use pintle_resources::{
+    API_EXTENSIONS_GROUP, API_REGISTRATION_GROUP, CRD_PLURAL, CachedResource, Group, ResourceEndpoint,
+};
+use pintle_retry::{Outage, OutageChange};
 use pintle_schema::Resource;
-use pintle_watchcache::Freshness;
+use pintle_watchcache::{Freshness, Informer};
 use state::CrdState;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
@@ -38,20 +42,20 @@ const NAMING_TIMEOUT: Duration = Duration::from_secs(1);
 /// Syncs CRDs until the future is dropped.
 pub(super) async fn run(server: Arc<Server>) {
     let queue = WorkQueue::new("crd_naming_condition_controller");
-    let mut controller = CrdController::default();
-    let mut outage = Outage::default();
-    loop {
-        server.cache.wait_ready().await;
-        let outcome = controller.run(&server, &queue).await;
-        let change = outage.record(&outcome);
-        if let Err(status) = outcome {
-            queue.retry();
-            if change.is_some() {
-                tracing::warn!(%status, "CRD sync failed; retrying");
+    server.cache.wait_ready().await;
+
+    let api_services = CachedResource::new(&server.cache, API_REGISTRATION_GROUP, "apiservices");
+    let changed = Notify::new();
+    let edits = Mutex::new(Edits::default());
+    tokio::join!(
+        Informer::run(server.crds.cached().view(), |_| changed.notify_one()),
+        Informer::run(api_services.view(), |delivery| {
+            if edits.lock().record(delivery) {
+                changed.notify_one();
             }
-        }
-        sleep(RETRY).await;
-    }
+        }),
+        CrdController::default().run(&server, &queue, &changed, &edits),
+    );
 }
 
 /// Time after which compiled schemas are dropped that no request uses.
@@ -79,42 +83,38 @@ struct Changed {
 }
 
 impl CrdController {
-    /// Runs until the watch ends or a step fails.
-    async fn run(&mut self, server: &Arc<Server>, queue: &WorkQueue) -> Result<(), Status> {
-        let mut changes = watch(server.crds.cached()).await?;
-        let mut api_services = watch(&CachedResource::new(
-            &server.cache,
-            pintle_resources::API_REGISTRATION_GROUP,
-            "apiservices",
-        ))
-        .await?;
-        self.api_services = ApiServices::default();
+    /// Syncs now and after each change.
+    async fn run(mut self, server: &Arc<Server>, queue: &WorkQueue, changed: &Notify, edits: &Mutex<Edits>) {
+        let mut outage = Outage::default();
         let mut last_cleanup = Instant::now();
         loop {
             if last_cleanup.elapsed() >= IDLE {
                 last_cleanup = Instant::now();
                 self.drop_idle_schemas(server);
             }
+
             let next = Instant::now() + INTERVAL;
-            let is_waiting = queue.run(self.update(server)).await?;
-            while let Some(name) = self.deletions.try_join_next() {
-                self.deleted.remove(&name.map_err(|error| Status::internal(error.to_string()))?);
+            let edits = std::mem::take(&mut *edits.lock());
+            let outcome = queue.run(self.update(server, edits)).await;
+            if let Some(OutageChange::Began(status)) = outage.record(&outcome) {
+                tracing::warn!(%status, "CRD sync failed; retrying");
             }
-            let wait = if is_waiting { NAMING_TIMEOUT } else { IDLE };
-            let is_watching = tokio::select! {
-                outcome = timeout(wait, changed(&mut changes)) => outcome.unwrap_or(true),
-                is_watching = self.api_services.edited(&mut api_services) => is_watching,
-            };
-            if !is_watching {
-                return Ok(());
+
+            if let Ok(is_waiting) = outcome {
+                let _ = timeout(if is_waiting { NAMING_TIMEOUT } else { IDLE }, changed.notified()).await;
+                sleep_until(next).await;
+            } else {
+                queue.retry();
+                self.api_services = ApiServices::default();
+                sleep(RETRY).await;
+                server.cache.wait_ready().await;
             }
-            sleep_until(next).await;
         }
     }
 
     /// Serves the resources of the CRDs as they are now, and accepts their names. True if another server has
     /// to accept some first.
-    async fn update(&mut self, server: &Arc<Server>) -> Result<bool, Status> {
+    async fn update(&mut self, server: &Arc<Server>, edits: Edits) -> Result<bool, Status> {
         let listed = server.crds.cached().list("", Freshness::Any).await?;
         let mut changed = Changed::default();
         let mut gone: BTreeSet<Str> = self.crds.keys().cloned().collect();
@@ -141,7 +141,10 @@ impl CrdController {
         self.serve(server, &changed);
         let is_waiting = self.accept_names(server).await?;
         self.delete_objects(server);
-        self.api_services.sync(server, &self.groups).await?;
+        self.api_services.sync(server, &self.groups, edits).await?;
+        while let Some(name) = self.deletions.try_join_next() {
+            self.deleted.remove(&name.map_err(|error| Status::internal(error.to_string()))?);
+        }
         Ok(is_waiting)
     }
 

@@ -4,8 +4,8 @@ use super::*;
 use pintle_handlers::{loopback, test_server};
 use pintle_meta::ObjectMut;
 use pintle_meta::value::parse;
-use pintle_storage::Storage;
 use pintle_storage::memory::Memory;
+use pintle_storage::{Op, Storage, Txn};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
 
@@ -147,4 +147,38 @@ async fn second_server_serves_the_resource_without_a_wrong_404() {
         one.define(plural, &plural.to_uppercase()).await;
         assert!(other.served(plural).await.is_some(), "{plural}");
     }
+}
+
+#[derive(Clone, Default)]
+struct Log(Arc<Mutex<Vec<u8>>>);
+
+impl std::io::Write for Log {
+    fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
+        self.0.lock().write(bytes)
+    }
+
+    fn flush(&mut self) -> std::io::Result<()> {
+        Ok(())
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn lasting_sync_failure_is_logged_once() {
+    let log = Log::default();
+    let writer = log.clone();
+    let _logging = tracing::subscriber::set_default(
+        tracing_subscriber::fmt().with_writer(move || writer.clone()).finish(),
+    );
+
+    // Both loops fail at an APIService that can't be decoded.
+    let storage = Arc::new(Memory::new());
+    let invalid = Op::put("/registry/apiregistration.k8s.io/apiservices/v1.example.com", "invalid");
+    storage.txn(Txn::new().then(invalid)).await.unwrap();
+    let cluster = Cluster::start(storage).await;
+    let api_services = crate::background::api_services::run(Arc::clone(&cluster.server));
+    timeout(10 * RETRY, api_services).await.unwrap_err();
+
+    let log = String::from_utf8(log.0.lock().clone()).unwrap();
+    assert_eq!(log.matches("CRD sync failed").count(), 1, "{log}");
+    assert_eq!(log.matches("APIService sync failed").count(), 1, "{log}");
 }

@@ -16,13 +16,13 @@ use std::time::Duration;
 const EVERY: Duration = Duration::from_secs(3600);
 
 /// Deletes expired leases at each interval.
-pub(super) async fn run(server: &Arc<Server>) {
-    if !ready(server).await {
+pub(in crate::background) async fn run(server: Arc<Server>) {
+    if !ready(&server).await {
         return;
     }
     let queue = WorkQueue::new("identity_lease_garbage_collector");
     loop {
-        if let Err(status) = queue.run(delete_expired(server)).await {
+        if let Err(status) = queue.run(delete_expired(&server)).await {
             tracing::warn!(%status, "deletion of expired identity leases failed; retrying in an hour");
             queue.retry();
         }

@@ -9,19 +9,18 @@
 //! All of them begin when the server is ready, and remove what they published when a shutdown begins.
 
 mod endpoints;
-mod expired_leases;
+pub(super) mod expired_leases;
 mod identity_lease;
 mod peer_endpoint;
 mod server_key;
 
-use pintle_config::{Outage, OutageChange, StartHook, WorkQueue};
+use pintle_config::{StartHook, WorkQueue};
 use pintle_handlers::Server;
 use pintle_meta::Status;
+use pintle_retry::Outage;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
-use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
 
 /// Interval of renewals.
 const RENEW_EVERY: Duration = Duration::from_secs(10);
@@ -32,16 +31,13 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// Interval at which readiness is checked.
 const READY_POLL: Duration = Duration::from_millis(100);
 
-/// Starts all loops. Those that remove something end by themselves, and the server waits for them.
-pub(super) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &CancellationToken) {
-    let of = Arc::clone(server);
-    server.pre_shutdown_hooks.spawn(async move { endpoints::run(of).await });
+/// Starts the loops that publish something. They end by themselves, and the server waits for them.
+pub(super) fn start(server: &Arc<Server>) {
+    server.pre_shutdown_hooks.spawn(endpoints::run(Arc::clone(server)));
     let of = Arc::clone(server);
     server.pre_shutdown_hooks.spawn(async move { peer_endpoint::run(&of).await });
     let of = Arc::clone(server);
     server.pre_shutdown_hooks.spawn(async move { identity_lease::run(&of).await });
-    let (of, until) = (Arc::clone(server), stop.clone());
-    tasks.spawn(async move { until.run_until_cancelled(expired_leases::run(&of)).await });
     for hook in [StartHook::PeerEndpoint, StartHook::IdentityLease, StartHook::IdentityLeaseGarbageCollector]
     {
         server.start_hooks.pass(hook);
@@ -98,17 +94,16 @@ impl Renewals {
     /// Runs a renewal, and returns the time of the next one.
     async fn run(&mut self, renewal: impl Future<Output = Result<(), Status>>) -> Instant {
         let begun = Instant::now();
-        let outcome = self.queue.run(in_time(renewal)).await;
-        let (what, change) = (self.what, self.outage.record(&outcome));
-        match outcome {
+        let what = self.what;
+        match self.queue.run(in_time(renewal)).await {
             Ok(()) => {
-                if let Some(OutageChange::Ended(after)) = change {
+                if let Some(after) = self.outage.end() {
                     tracing::info!(?after, "renewal of {what} succeeded again");
                 }
                 begun + RENEW_EVERY
             }
             Err(status) => {
-                if change.is_some() {
+                if self.outage.begin() {
                     tracing::warn!(%status, "renewal of {what} failed; retrying");
                 }
                 self.queue.retry();

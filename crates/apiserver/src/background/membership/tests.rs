@@ -11,6 +11,8 @@ use pintle_meta::{Object, Value};
 use pintle_storage::memory::Memory;
 use pintle_storage::{KeyRange, KeyValue, Op, RangeRequest, Storage, Txn};
 use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
 
 /// Server whose loops run in this process.
 struct Running {

@@ -6,9 +6,10 @@ mod ip_addresses;
 mod node_ports;
 
 use node_ports::LeakedPorts;
-use pintle_config::{Outage, WorkQueue};
+use pintle_config::WorkQueue;
 use pintle_handlers::Server;
 use pintle_meta::Status;
+use pintle_retry::{Outage, OutageChange};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -45,17 +46,12 @@ pub(super) async fn run(server: Arc<Server>) {
             continue;
         }
         let outcome = queue.run(look_with(&server, &mut strays, lost_before(&server))).await;
-        let change = outage.record(&outcome);
-        next = match outcome {
+        if let Some(OutageChange::Began(status)) = outage.record(&outcome) {
+            tracing::warn!(%status, "repair of ClusterIPs and node ports failed; retrying later");
+        }
+        next = match outcome.inspect_err(|_| queue.retry()) {
             Ok(RepairOutcome::Whole) => EVERY,
-            Ok(RepairOutcome::Strays) => SOON,
-            Err(status) => {
-                if change.is_some() {
-                    tracing::warn!(%status, "repair of ClusterIPs and node ports failed; retrying later");
-                }
-                queue.retry();
-                SOON
-            }
+            Ok(RepairOutcome::Strays) | Err(_) => SOON,
         };
     }
 }

@@ -60,9 +60,7 @@ impl NodeObjects {
         let resources = [&self.pods, &self.volumes, &self.attachments, &self.slices];
         let caught_up = join_all(resources.map(async |resource| {
             let view = resource.view();
-            let latest = view.get(view.prefix(), Freshness::Latest).await?;
-            // The result can come from storage while the cache is still behind.
-            view.get(view.prefix(), Freshness::NotOlderThan(latest.revision)).await
+            view.wait_for_revision(view.current_revision().await?).await
         }));
         timeout(CATCH_UP_TIMEOUT, caught_up).await.is_ok_and(|all| all.iter().all(Result::is_ok))
     }

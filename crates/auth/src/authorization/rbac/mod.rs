@@ -22,10 +22,10 @@ use pintle_meta::Status;
 use pintle_resources::CachedResource;
 use pintle_schema::Resource;
 use pintle_storage::Revision;
-use pintle_watchcache::{Freshness, WatchCache};
+use pintle_watchcache::WatchCache;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{Notify, watch};
+use tokio::sync::watch;
 use tokio::time::timeout;
 
 /// API group of roles and bindings.
@@ -49,8 +49,6 @@ struct Shared {
     index: watch::Sender<Option<Arc<Index>>>,
     /// Newest revision that somebody waits for.
     wanted: watch::Sender<Revision>,
-    /// Notified when the index has to catch up though nothing has changed.
-    wake: Notify,
 }
 
 /// The index could not catch up with storage in time.
@@ -65,14 +63,13 @@ impl From<NotCurrent> for Status {
 }
 
 impl Rbac {
-    /// Roles and bindings of a cluster. [`run_informer`](Self::run_informer) has to run.
+    /// Roles and bindings of a cluster. [`run_informers`](Self::run_informers) has to run.
     pub fn new(cache: &WatchCache) -> Rbac {
         let resource = |plural| CachedResource::new(cache, GROUP, plural);
         Rbac(Arc::new(Shared {
             resources: ["clusterroles", "roles", "clusterrolebindings", "rolebindings"].map(resource),
             index: watch::Sender::new(None),
             wanted: watch::Sender::new(Revision::default()),
-            wake: Notify::new(),
         }))
     }
 
@@ -92,13 +89,12 @@ impl Rbac {
     /// # Errors
     /// [`NotCurrent`] if storage or the watch cache doesn't respond in time.
     pub async fn latest(&self) -> Result<Arc<Index>, NotCurrent> {
-        let view = self.0.resources[0].view();
-        let probe = timeout(CATCH_UP_TIMEOUT, view.get(view.prefix(), Freshness::Latest)).await;
-        let probe = probe.map_err(|_late| NotCurrent)?.map_err(|error| {
+        let current = timeout(CATCH_UP_TIMEOUT, self.0.resources[0].view().current_revision()).await;
+        let current = current.map_err(|_late| NotCurrent)?.map_err(|error| {
             tracing::debug!(%error, "reading the revision of roles and role bindings failed");
             NotCurrent
         })?;
-        self.reach(probe.revision).await
+        self.reach(current).await
     }
 
     /// Waits until the index has a write of a role or binding, so that the client who made it sees its effect. Returns at
@@ -120,7 +116,6 @@ impl Rbac {
             *wanted = revision.max(*wanted);
             is_newer
         });
-        self.0.wake.notify_one();
         self.wait_for(CATCH_UP_TIMEOUT, has_it).await
     }
 

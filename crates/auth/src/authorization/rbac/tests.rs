@@ -51,8 +51,8 @@ async fn index_syncs_changes_for_which_nobody_waits() {
     );
     cache.wait_ready().await;
     let rbac = Rbac::new(&cache);
-    let (mut informers, watched) = (JoinSet::new(), rbac.clone());
-    informers.spawn(async move { watched.run_informer().await });
+    let mut informers = JoinSet::new();
+    informers.spawn(rbac.clone().run_informers());
     for _ in 0..200 {
         let mut last = Revision::default();
         for name in 0..5 {

@@ -2,6 +2,7 @@
 
 use crate::child;
 use crate::storage::config::is_variable;
+use pintle_retry::Backoff;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -13,8 +14,8 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
-/// Initial and maximum delay of restarts.
-const RESTART_DELAY: (Duration, Duration) = (Duration::from_secs(3), Duration::from_secs(30));
+/// Delays of restarts.
+const RESTART_BACKOFF: Backoff = Backoff::new(Duration::from_secs(3), Duration::from_secs(30));
 /// Timeout of a shutdown, slightly longer than the child's own.
 const END_MAX: Duration = Duration::from_secs(28);
 /// A larger log is renamed when the process starts, and replaces the log that was renamed before.
@@ -58,7 +59,7 @@ pub(super) async fn supervise(
 ) {
     // If the receiver is gone, events are dropped.
     let report = async |event| drop(events.send((index, event)).await);
-    let mut again = RESTART_DELAY.0;
+    let mut backoff = RESTART_BACKOFF;
     let mut since = Instant::now();
     loop {
         let mut served = false;
@@ -85,12 +86,14 @@ pub(super) async fn supervise(
             }
         };
         since = Instant::now();
-        again = if served { RESTART_DELAY.0 } else { again };
+        if served {
+            backoff.reset();
+        }
+        let again = backoff.next_delay();
         report(Event::Ended { how, again }).await;
         if timeout(again, stop.cancelled()).await.is_ok() {
             return;
         }
-        again = (again * 2).min(RESTART_DELAY.1);
     }
 }
 

@@ -2,19 +2,23 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::time::Duration;
 
+use pintle_retry::Backoff;
 use pintle_wire::etcdserverpb::StatusRequest;
 use pintle_wire::etcdserverpb::maintenance_client::MaintenanceClient;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Code;
 
-use super::backoff::Backoff;
 use super::lag;
 use super::member::{Member, SUSPECT_TIME};
 use super::pool::Pool;
 use super::session::Session;
 use crate::dial::{Driver, Transport, dial, error_chain};
 use crate::etcd::features::progress_is_trusted;
+
+/// Delays between connection attempts. Short, because calls wait for the next one if no member can be reached.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(2));
 
 /// Keeps a member connected until storage is replaced.
 pub(super) async fn keep_connected(pool: Arc<Pool>, index: usize) {
@@ -30,7 +34,7 @@ pub(super) async fn keep_connected(pool: Arc<Pool>, index: usize) {
 /// Connects to a member, and again whenever the connection ends.
 async fn reconnect(pool: &Pool, index: usize) -> Infallible {
     let member = &pool.members[index];
-    let mut backoff = Backoff::new();
+    let mut backoff = BACKOFF;
     loop {
         match timeout(pool.session_options.connect_timeout, connect(pool, index)).await {
             Ok(Ok((session, driver))) => {
@@ -54,7 +58,8 @@ async fn reconnect(pool: &Pool, index: usize) -> Infallible {
             Err(_) => member.failed("connection timed out".into()),
         }
         pool.changed.send_modify(|count| *count += 1);
-        sleep(backoff.next()).await;
+        // With jitter, so that clients do not reconnect in step.
+        sleep(backoff.next_delay().mul_f64(rand::random_range(0.5..=1.0))).await;
     }
 }
 

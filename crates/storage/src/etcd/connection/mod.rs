@@ -8,7 +8,6 @@
 //!     '- changed                wakes calls that wait for a connection
 //! ```
 
-mod backoff;
 mod connector;
 mod continuity;
 mod lag;

@@ -14,9 +14,10 @@ use super::{RETRY_AFTER, Renewals, in_time, ready, stopping};
 use keys::Changes;
 use objects::{Addresses, Ports};
 use pintle_catalog::validation::is_endpoint_ip;
-use pintle_config::{EndpointReconciler, Outage, WorkQueue};
+use pintle_config::{EndpointReconciler, WorkQueue};
 use pintle_handlers::Server;
 use pintle_meta::{Status, Value};
+use pintle_retry::Outage;
 use std::sync::Arc;
 use tokio::time::{sleep, sleep_until};
 
@@ -97,11 +98,13 @@ impl EndpointsController<'_> {
     async fn run(&mut self) {
         loop {
             let outcome = self.queue.clone().run(self.update()).await;
-            let change = self.outage.record(&outcome);
             match outcome {
-                Ok(()) => self.changes.next(&*self.server.storage).await,
+                Ok(()) => {
+                    self.outage.end();
+                    self.changes.next(&*self.server.storage).await;
+                }
                 Err(status) => {
-                    if change.is_some() {
+                    if self.outage.begin() {
                         tracing::warn!(%status, "update of the endpoints of the Service `kubernetes` failed; retrying");
                     }
                     self.queue.retry();

@@ -16,14 +16,10 @@ use pintle_meta::value::parse;
 use pintle_meta::{Object, ObjectMut, Status, Value};
 use pintle_resources::ResourceEndpoint;
 use pintle_schema::decode;
-use pintle_storage::memory::Memory;
-use pintle_storage::{
-    Error, Lease, LeaseId, LeaseTimeToLive, Op, RangeRequest, RangeResponse, Reason, Revision, Storage,
-    StorageFuture, Txn, TxnResponse, WatchRequest, WatchStream,
-};
+use pintle_storage::memory::{Memory, TxnHook};
+use pintle_storage::{Error, Op, Reason, Storage, Txn, TxnResponse};
 use pintle_watchcache::Freshness;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::Notify;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
@@ -316,63 +312,25 @@ impl FaultyStorage {
     }
 }
 
-impl Storage for FaultyStorage {
-    fn txn(&self, txn: Txn) -> StorageFuture<'_, TxnResponse> {
-        Box::pin(async move {
-            match self.take_fault(&txn) {
-                None => self.memory.txn(txn).await,
-                Some(Fault::Reject) => Err(Error::NotApplied(Reason::NoLeader)),
-                Some(Fault::LoseResponse) => {
-                    assert!(self.memory.txn(txn).await?.succeeded);
-                    Err(Error::Unknown(Reason::TimedOut))
-                }
-                Some(Fault::DelayResponse) => {
-                    let response = self.memory.txn(txn).await;
-                    self.delayed.notify_one();
-                    self.resumed.notified().await;
-                    response
-                }
+impl TxnHook for FaultyStorage {
+    fn memory(&self) -> &Memory {
+        &self.memory
+    }
+
+    async fn on_txn(&self, txn: Txn) -> pintle_storage::Result<TxnResponse> {
+        match self.take_fault(&txn) {
+            None => self.memory.txn(txn).await,
+            Some(Fault::Reject) => Err(Error::NotApplied(Reason::NoLeader)),
+            Some(Fault::LoseResponse) => {
+                assert!(self.memory.txn(txn).await?.succeeded);
+                Err(Error::Unknown(Reason::TimedOut))
             }
-        })
-    }
-
-    fn range(&self, request: RangeRequest) -> StorageFuture<'_, RangeResponse> {
-        self.memory.range(request)
-    }
-
-    fn watch(&self, request: WatchRequest) -> StorageFuture<'_, WatchStream> {
-        self.memory.watch(request)
-    }
-
-    fn request_progress(&self) -> StorageFuture<'_, ()> {
-        self.memory.request_progress()
-    }
-
-    fn revision(&self) -> StorageFuture<'_, Revision> {
-        self.memory.revision()
-    }
-
-    fn compact(&self, revision: Revision) -> StorageFuture<'_, Revision> {
-        self.memory.compact(revision)
-    }
-
-    fn lease_grant(&self, ttl: Duration, id: Option<LeaseId>) -> StorageFuture<'_, Lease> {
-        self.memory.lease_grant(ttl, id)
-    }
-
-    fn lease_revoke(&self, id: LeaseId) -> StorageFuture<'_, Revision> {
-        self.memory.lease_revoke(id)
-    }
-
-    fn lease_keep_alive(&self, id: LeaseId) -> StorageFuture<'_, Lease> {
-        self.memory.lease_keep_alive(id)
-    }
-
-    fn lease_time_to_live(&self, id: LeaseId, keys: bool) -> StorageFuture<'_, LeaseTimeToLive> {
-        self.memory.lease_time_to_live(id, keys)
-    }
-
-    fn status(&self) -> StorageFuture<'_, pintle_storage::Status> {
-        self.memory.status()
+            Some(Fault::DelayResponse) => {
+                let response = self.memory.txn(txn).await;
+                self.delayed.notify_one();
+                self.resumed.notified().await;
+                response
+            }
+        }
     }
 }
