@@ -2,12 +2,12 @@
 //!
 //! Upstream: pvcprotection.Controller, pvprotection.Controller, vacprotection.Controller
 
-use super::informer::{Informer, Key};
-use super::queue::{Queue, Synced};
+use super::lister::{Key, Lister};
+use super::queue::Synced;
 use futures_util::future::join_all;
 use pintle_handlers::{ControllerClient, Server};
 use pintle_meta::{Object, Value};
-use pintle_watchcache::Freshness;
+use pintle_watchcache::{Entry, Freshness};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -59,30 +59,22 @@ pub(super) async fn run(server: Arc<Server>) {
 }
 
 async fn run_rule(server: &Arc<Server>, rule: &Rule) {
-    let (informer, queue) = (Informer::built_in(server, rule.group, rule.plural), Queue::new(rule.name));
-    let changes = informer.watch_events(|event| {
-        if event.entry.is_terminating() {
-            queue.add(informer.key(&event.entry));
-        }
-    });
-    tokio::join!(
-        changes,
-        queue.run(|key| sync(ControllerClient { server, name: rule.name }, rule, &informer, key))
-    );
+    let client = ControllerClient { server, name: rule.name };
+    let lister = Lister::built_in(server, rule.group, rule.plural);
+    lister.sync_each(rule.name, Entry::is_terminating, |key| sync(client, rule, &lister, key)).await;
 }
 
-async fn sync(client: ControllerClient<'_>, rule: &Rule, informer: &Informer, key: Key) -> Synced {
+async fn sync(client: ControllerClient<'_>, rule: &Rule, lister: &Lister, key: Key) -> Synced {
     let is_waiting = |object: &Value| {
         object.deletion_timestamp().is_some() && object.finalizers().any(|own| own == rule.finalizer)
     };
-    let Some(object) = informer.get(&key.namespace, &key.name, Freshness::Any).await?.filter(is_waiting)
-    else {
+    let Some(object) = lister.get(&key.namespace, &key.name, Freshness::Any).await?.filter(is_waiting) else {
         return Ok(None);
     };
     for plural in rule.users {
-        let users = Informer::built_in(client.server, "", plural);
+        let users = Lister::built_in(client.server, "", plural);
         for entry in users
-            .list(informer.endpoint.is_namespaced().then_some(&key.namespace), Freshness::Latest)
+            .list(lister.endpoint.is_namespaced().then_some(&key.namespace), Freshness::Latest)
             .await?
             .iter()
         {
@@ -92,7 +84,7 @@ async fn sync(client: ControllerClient<'_>, rule: &Rule, informer: &Informer, ke
             tokio::task::coop::consume_budget().await;
         }
     }
-    client.remove_finalizer(&informer.endpoint, &object, rule.finalizer).await.map(|()| None)
+    client.remove_finalizer(&lister.endpoint, &object, rule.finalizer).await.map(|()| None)
 }
 
 /// A pod without a node does not count: no kubelet starts it with a deleted claim.

@@ -1,5 +1,6 @@
-//! Informers: controllers read and watch built-in and custom resources through them.
+//! Listers: controllers read and watch built-in and custom resources through them.
 
+use super::queue::{Queue, Synced};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use pintle_config::cache_status;
 use pintle_handlers::Server;
@@ -8,26 +9,21 @@ use pintle_resources::{ResourceEndpoint, decode_entry};
 use pintle_schema::Resource;
 use pintle_storage::Revision;
 use pintle_watchcache::{
-    Delivery, EndReason, Entry, Freshness, ListRequest, ResourceView, Snapshot, Start, WatchEvent,
-    WatchRequest,
+    Delivery, Entry, Freshness, Informer, ListRequest, ResourceView, Snapshot, WatchEvent,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
-
-/// Wait before a watch that has ended is started again.
-const RESTART: Duration = Duration::from_millis(100);
 
 /// Reads and watches a resource in its storage version, which needs no conversion webhook.
 #[derive(Clone, Debug)]
-pub(super) struct Informer {
+pub(super) struct Lister {
     pub(super) endpoint: ResourceEndpoint,
     /// Key prefix, which identifies the resource.
     pub(super) prefix: Str,
     pub(super) view: ResourceView,
 }
 
-/// Key of an object of an [`Informer`].
+/// Key of an object of a [`Lister`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Key {
     pub(super) group: Str,
@@ -36,12 +32,12 @@ pub(super) struct Key {
     pub(super) name: Str,
 }
 
-impl Informer {
+impl Lister {
     /// `None` if the resource is not stored.
-    pub(super) fn of(server: &Server, resource: &Arc<Resource>) -> Option<Informer> {
+    pub(super) fn of(server: &Server, resource: &Arc<Resource>) -> Option<Lister> {
         let storage = resource.storage.as_ref()?;
         let at = resource.versions.iter().position(|version| version.kind == storage.kind)?;
-        Some(Informer {
+        Some(Lister {
             endpoint: ResourceEndpoint::new(Arc::clone(resource), at),
             prefix: storage.prefix.clone(),
             view: server.cache.resource(&storage.prefix),
@@ -49,28 +45,28 @@ impl Informer {
     }
 
     /// `None` if the resource is not served.
-    pub(super) fn find(server: &Server, group: &str, plural: &str) -> Option<Informer> {
-        Informer::of(server, &server.served().preferred(group, plural)?.resource)
+    pub(super) fn find(server: &Server, group: &str, plural: &str) -> Option<Lister> {
+        Lister::of(server, &server.served().preferred(group, plural)?.resource)
     }
 
-    pub(super) fn built_in(server: &Server, group: &str, plural: &str) -> Informer {
-        Informer::find(server, group, plural).expect("the resource is built in and stored")
+    pub(super) fn built_in(server: &Server, group: &str, plural: &str) -> Lister {
+        Lister::find(server, group, plural).expect("the resource is built in and stored")
     }
 
     /// All served resources, once each.
-    pub(super) fn all(server: &Server) -> Vec<Informer> {
+    pub(super) fn all(server: &Server) -> Vec<Lister> {
         let served = server.served();
         let resources =
             served.groups().flat_map(|group| &group.versions).flat_map(|version| &version.resources);
-        let by_prefix: BTreeMap<Str, Informer> = resources
-            .filter_map(|(resource, _)| Informer::of(server, resource))
-            .map(|informer| (informer.prefix.clone(), informer))
+        let by_prefix: BTreeMap<Str, Lister> = resources
+            .filter_map(|(resource, _)| Lister::of(server, resource))
+            .map(|lister| (lister.prefix.clone(), lister))
             .collect();
         by_prefix.into_values().collect()
     }
 
-    pub(super) fn namespaced(server: &Server) -> Vec<Informer> {
-        Informer::all(server).into_iter().filter(|informer| informer.endpoint.is_namespaced()).collect()
+    pub(super) fn namespaced(server: &Server) -> Vec<Lister> {
+        Lister::all(server).into_iter().filter(|lister| lister.endpoint.is_namespaced()).collect()
     }
 
     pub(super) fn subresource(&self, name: &str) -> ResourceEndpoint {
@@ -121,66 +117,77 @@ impl Informer {
         decode_entry(&self.endpoint.resource, self.endpoint.version(), entry)
     }
 
-    /// Passes all objects to `handle`, and then their changes. After an interruption it begins with all objects again.
-    pub(super) async fn watch_events(&self, handle: impl Fn(&WatchEvent)) {
-        let events = |_: &Informer, delivery: &Delivery| {
+    /// Passes all objects to `handler`, and then their changes. After an interruption it begins with all objects again.
+    pub(super) async fn watch_events(&self, handler: impl Fn(&WatchEvent)) {
+        Informer::run(&self.view, |delivery| {
             if let Delivery::Event(event) = delivery {
-                handle(event);
+                handler(event);
             }
-        };
-        loop {
-            self.watch(&events, || true).await;
-        }
+        })
+        .await;
     }
 
-    /// Ends with [`Delivery::Ended`] when changes were lost, or the resource is not served any more.
-    async fn watch(&self, handle: &impl Fn(&Informer, &Delivery), is_served: impl Fn() -> bool) {
-        let mut position = None;
-        let reason = loop {
-            let start = position.map_or(Start::InitialThenLive(Freshness::Any), Start::After);
-            let Ok(mut watcher) = self.view.watch(WatchRequest::new(start)).await else {
-                break EndReason::Expired;
-            };
-            // If it is served now, its removal will end this watch. If not, the deletes of its objects are all that is left.
-            let is_served = is_served();
-            let reason = loop {
-                let delivery = if is_served { Some(watcher.next().await) } else { watcher.try_next() };
-                match &delivery {
-                    None => break EndReason::Expired,
-                    Some(Delivery::Ended(reason)) => break *reason,
-                    Some(Delivery::InitialEventsEnd(revision)) => position = Some(*revision),
-                    Some(Delivery::Event(event)) => position = position.map(|_| event.revision),
-                }
-                delivery.iter().for_each(|delivery| handle(self, delivery));
-            };
-            // Each change of a CRD stops its watches, and so does the deletion, right before its objects go.
-            if reason != EndReason::Stopped || position.is_none() || !is_served {
-                break reason;
+    /// Runs a controller that syncs each object for which `is_wanted` holds, at the start and after its changes.
+    pub(super) async fn sync_each<F: Future<Output = Synced>>(
+        &self,
+        queue_name: &'static str,
+        is_wanted: impl Fn(&Entry) -> bool,
+        sync: impl Fn(Key) -> F,
+    ) {
+        let queue = Queue::new(queue_name);
+        let watching = self.watch_events(|event| {
+            if is_wanted(&event.entry) {
+                queue.add(self.key(&event.entry));
             }
-            tokio::task::yield_now().await;
+        });
+        tokio::join!(watching, queue.run(sync));
+    }
+
+    /// Runs a controller that keeps an object with this name in every namespace that is not terminating. `sync` gets the
+    /// namespace, after each change of it or of the object.
+    pub(super) async fn sync_in_namespaces<F: Future<Output = Synced>>(
+        &self,
+        server: &Server,
+        queue_name: &'static str,
+        name: &str,
+        sync: impl Fn(Str) -> F,
+    ) {
+        let namespaces = &Lister::built_in(server, "", "namespaces");
+        let queue = Queue::new(queue_name);
+        let sync = &sync;
+        let sync_active = |namespace: Str| async move {
+            match namespaces.entry("", &namespace, Freshness::Any).await? {
+                (Some(entry), _) if !entry.is_terminating() => sync(namespace).await,
+                _ => Ok(None),
+            }
         };
-        handle(self, &Delivery::Ended(reason));
-        tokio::time::sleep(RESTART).await;
+        tokio::join!(
+            namespaces.watch_events(|event| queue.add(Str::from(event.entry.name()))),
+            self.watch_events(|event| {
+                if event.entry.name() == name {
+                    queue.add(event.entry.namespace().into());
+                }
+            }),
+            queue.run(sync_active),
+        );
     }
 }
 
 /// Watches all served resources, also those that are defined later, except events: they are not in the watch cache. Each
 /// watch begins with all objects.
-pub(super) async fn watch_all(server: &Server, handle: impl Fn(&Informer, &Delivery)) {
+pub(super) async fn watch_all(server: &Server, handle: impl Fn(&Lister, &Delivery)) {
     let (mut changes, mut watches, mut watched) =
         (server.served_changes(), FuturesUnordered::new(), BTreeSet::new());
     loop {
-        for informer in Informer::all(server) {
-            if informer.view.is_cached() && watched.insert(informer.prefix.clone()) {
+        for lister in Lister::all(server) {
+            if lister.view.is_cached() && watched.insert(lister.prefix.clone()) {
                 let handle = &handle;
                 watches.push(async move {
-                    let resource = &informer.endpoint.resource;
-                    informer
-                        .watch(handle, || {
-                            server.served().preferred(&resource.group, &resource.names.plural).is_some()
-                        })
-                        .await;
-                    informer.prefix
+                    let resource = &lister.endpoint.resource;
+                    let is_served =
+                        || server.served().preferred(&resource.group, &resource.names.plural).is_some();
+                    Informer::run_once(&lister.view, is_served, |delivery| handle(&lister, delivery)).await;
+                    lister.prefix
                 });
             }
         }
