@@ -18,7 +18,7 @@ pub use server::{
 };
 pub use spdy::{SPDY_PROTOCOL, SpdyFrame, SpdyReader, SpdyWriter};
 pub use webhook_client::{
-    Backoff, Kubeconfig, KubeconfigError, KubeconfigUsers, WebhookClient, WebhookError, clean_path,
+    Kubeconfig, KubeconfigError, KubeconfigUsers, WebhookClient, WebhookError, WebhookRetry, clean_path,
 };
 
 /// Constructors of responses.

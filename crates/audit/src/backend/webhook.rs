@@ -5,7 +5,7 @@
 use crate::event;
 use bytes::Bytes;
 use pintle_config::{AuditWebhookConfig, Sources};
-use pintle_transport::{Backoff, Kubeconfig, KubeconfigError, WebhookClient, WebhookError};
+use pintle_transport::{Kubeconfig, KubeconfigError, WebhookClient, WebhookError, WebhookRetry};
 use std::time::Duration;
 
 /// Timeout of one request.
@@ -17,7 +17,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 #[derive(Debug)]
 pub(super) struct Webhook {
     client: WebhookClient,
-    backoff: Backoff,
+    backoff: WebhookRetry,
     sources: Sources,
 }
 
@@ -25,7 +25,7 @@ impl Webhook {
     /// Reads the kubeconfig.
     pub(super) fn new(config: &AuditWebhookConfig, sources: Sources) -> Result<Webhook, KubeconfigError> {
         let client = WebhookClient::new(Kubeconfig::read(&config.config_file)?)?;
-        let backoff = Backoff { initial: config.initial_backoff, ..Backoff::default() };
+        let backoff = WebhookRetry { initial: config.initial_backoff, ..WebhookRetry::default() };
         Ok(Webhook { client, backoff, sources })
     }
 

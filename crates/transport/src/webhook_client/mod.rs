@@ -3,14 +3,14 @@
 //!
 //! Upstream: webhook.GenericWebhook
 
-mod backoff;
 mod kubeconfig;
 mod redirect;
 mod response;
+mod retry;
 
-pub use backoff::Backoff;
 pub use kubeconfig::{Kubeconfig, KubeconfigError, KubeconfigUsers};
 pub use redirect::clean_path;
+pub use retry::WebhookRetry;
 
 use crate::http_client::{HttpClient, HttpOptions};
 use crate::server::innermost_error;
@@ -165,7 +165,7 @@ impl WebhookClient {
     /// Posts a document, and returns that of the response; null for an empty response.
     ///
     /// # Errors
-    /// [`WebhookError`]. The caller decides about retries: see [`Backoff`].
+    /// [`WebhookError`]. The caller decides about retries: see [`WebhookRetry`].
     pub async fn post(&self, document: &Value, timeout: Duration) -> Result<Value, WebhookError> {
         self.post_bytes(to_json(document).into(), timeout).await
     }

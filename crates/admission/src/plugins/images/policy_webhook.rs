@@ -7,7 +7,7 @@ use futures_util::FutureExt;
 use pintle_config::{Sources, TtlCache};
 use pintle_meta::value::to_json;
 use pintle_meta::{Map, Object, Value};
-use pintle_transport::{Backoff, Kubeconfig, WebhookClient};
+use pintle_transport::{Kubeconfig, WebhookClient, WebhookRetry};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,7 +31,7 @@ pub(crate) struct ImagePolicyWebhook {
 #[derive(Debug)]
 struct Backend {
     client: WebhookClient,
-    backoff: Backoff,
+    backoff: WebhookRetry,
     allow_ttl: Duration,
     deny_ttl: Duration,
     /// Responses by the digest of their request.
@@ -56,9 +56,9 @@ impl ImagePolicyWebhook {
             return Err("imagePolicy.defaultAllow must be true or false".to_owned());
         }
         let backend = Backend {
-            backoff: Backoff {
+            backoff: WebhookRetry {
                 initial: Duration::from_millis(number("retryBackoff", 500, 300_000)?),
-                ..Backoff::default()
+                ..WebhookRetry::default()
             },
             allow_ttl: Duration::from_secs(number("allowTTL", 300, 1800)?),
             deny_ttl: Duration::from_secs(number("denyTTL", 30, 1800)?),

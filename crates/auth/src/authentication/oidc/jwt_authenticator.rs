@@ -9,6 +9,7 @@ use crate::authentication::configuration::JwtIssuer;
 use crate::authentication::jwt::Jwt;
 use pintle_config::{Sources, User};
 use pintle_meta::field::go_quote;
+use pintle_retry::{Backoff, Outage};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -83,20 +84,19 @@ impl JwtAuthenticator {
 
 /// Fetches the discovery document until the issuer responds, and then its keys from time to time.
 async fn fetch(issuer: String, verifiers: Verifiers, ready: watch::Sender<Result<Arc<Verifier>, String>>) {
-    let mut wait = RETRY_MIN;
+    let mut backoff = Backoff::new(RETRY_MIN, RETRY_MAX);
+    let mut outage = Outage::default();
     let verifier = loop {
         match Provider::discover(&verifiers, &issuer).await {
             Ok(provider) => break Arc::new(verifiers.verifier(provider)),
             Err(error) => {
-                // Only the first failure of an outage is logged.
-                if wait == RETRY_MIN {
+                if outage.begin() {
                     tracing::warn!(issuer, error, "OpenID Connect discovery failed; retrying");
                 }
                 ready.send_modify(|verifier| *verifier = Err(error));
             }
         }
-        tokio::time::sleep(wait).await;
-        wait = (wait * 2).min(RETRY_MAX);
+        tokio::time::sleep(backoff.next_delay()).await;
     };
     tracing::info!(issuer, "OpenID Connect issuer is ready");
     ready.send_modify(|state| *state = Ok(Arc::clone(&verifier)));

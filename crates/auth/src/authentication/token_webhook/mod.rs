@@ -11,7 +11,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use pintle_config::{Sources, TokenWebhookConfig, TtlCache};
 use pintle_meta::value::to_json;
-use pintle_transport::{Backoff, Kubeconfig, KubeconfigError, WebhookClient};
+use pintle_transport::{Kubeconfig, KubeconfigError, WebhookClient, WebhookRetry};
 use review::ReviewStatus;
 use std::time::Duration;
 
@@ -63,7 +63,8 @@ impl TokenWebhook {
         }
         let body = Bytes::from(to_json(&review::question(&self.api_version, token, audiences)));
         let post = || self.client.post_bytes(body.clone(), TIMEOUT);
-        let response = Backoff::default().retry(self.sources, post).await.map_err(|error| error.to_string());
+        let response =
+            WebhookRetry::default().retry(self.sources, post).await.map_err(|error| error.to_string());
         let status =
             response.and_then(|review| ReviewStatus::read(&review, &self.api_version)).map_err(|error| {
                 // The webhook may repeat the request in its error.

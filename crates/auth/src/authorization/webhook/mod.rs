@@ -11,7 +11,7 @@ use cache::{Key, ResponseCache};
 use futures_util::future::BoxFuture;
 use pintle_config::{AuthorizationWebhookConfig, FailurePolicy, Sources, User};
 use pintle_meta::value::to_json;
-use pintle_transport::{Backoff, Kubeconfig, KubeconfigError, WebhookClient};
+use pintle_transport::{Kubeconfig, KubeconfigError, WebhookClient, WebhookRetry};
 use review::ReviewStatus;
 
 /// Webhook that authorizes requests.
@@ -52,7 +52,8 @@ impl Webhook {
         }
         let body = Bytes::from(to_json(&review::document(spec, &self.config.version)));
         let post = || self.client.post_bytes(body.clone(), self.config.timeout);
-        let response = Backoff::default().retry(self.sources, post).await.map_err(|error| error.to_string());
+        let response =
+            WebhookRetry::default().retry(self.sources, post).await.map_err(|error| error.to_string());
         match response.and_then(|review| ReviewStatus::read(&review, &self.config.version)) {
             Ok(status) => {
                 if review::is_cacheable(attributes) {

@@ -8,7 +8,7 @@ use std::time::Duration;
 ///
 /// Upstream: wait.Backoff, webhook.WithExponentialBackoff
 #[derive(Clone, Copy, Debug)]
-pub struct Backoff {
+pub struct WebhookRetry {
     /// Wait after the first failure.
     pub initial: Duration,
     /// Factor by which each wait is longer than the one before.
@@ -19,16 +19,16 @@ pub struct Backoff {
     pub steps: u32,
 }
 
-/// Backoff of webhooks for authentication and authorization.
+/// Retries of webhooks for authentication and authorization.
 ///
 /// Upstream: options.DefaultAuthWebhookRetryBackoff
-impl Default for Backoff {
-    fn default() -> Backoff {
-        Backoff { initial: Duration::from_millis(500), factor: 1.5, jitter: 0.2, steps: 5 }
+impl Default for WebhookRetry {
+    fn default() -> WebhookRetry {
+        WebhookRetry { initial: Duration::from_millis(500), factor: 1.5, jitter: 0.2, steps: 5 }
     }
 }
 
-impl Backoff {
+impl WebhookRetry {
     /// Repeats `attempt` while its errors are transient.
     ///
     /// # Errors
@@ -77,7 +77,7 @@ mod tests {
     async fn only_transient_errors_are_retried() {
         for (code, attempts) in [(500, 5), (403, 1)] {
             let mut count = 0;
-            let failed: Result<(), WebhookError> = Backoff::default()
+            let failed: Result<(), WebhookError> = WebhookRetry::default()
                 .retry(Sources, || {
                     count += 1;
                     let code = StatusCode::from_u16(code).unwrap();
