@@ -1,7 +1,9 @@
 //! HPACK header compression of HTTP/2 (RFC 7541). Fields are decoded with the dynamic table of the connection, and
 //! encoded without one. Strings stay Huffman-coded unless their text is needed.
 
-use super::{HEAD_MAX, huffman};
+use super::HEAD_MAX;
+pub(super) use pintle_http2::Malformed;
+use pintle_http2::huffman;
 use std::borrow::Cow;
 use std::collections::VecDeque;
 
@@ -76,10 +78,6 @@ const NAMES: [&str; 61] = [
     "via",
     "www-authenticate",
 ];
-
-/// Invalid header fields. The connection can no longer be used.
-#[derive(Debug, PartialEq)]
-pub(super) struct Malformed;
 
 /// String literal as the client sent it.
 #[derive(Clone, Debug, PartialEq)]

@@ -12,7 +12,6 @@
 mod hpack;
 mod http1;
 mod http2;
-mod huffman;
 
 use super::in_flight::InFlightRequests;
 use http::{HeaderName, HeaderValue};

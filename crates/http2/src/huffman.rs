@@ -1,6 +1,6 @@
 //! Huffman code of HPACK (RFC 7541, appendix B). It is canonical: the code lengths determine the codes.
 
-use super::hpack::Malformed;
+use crate::Malformed;
 use std::sync::LazyLock;
 
 /// Code length of each symbol, in bits. The last symbol is EOS (end of string).
@@ -72,7 +72,7 @@ const SHORT_MAX: u8 = 8;
 ///
 /// # Errors
 /// [`Malformed`], when the string contains EOS or its padding is not a prefix of EOS.
-pub(super) fn decode(bytes: &[u8], mut take: impl FnMut(u8)) -> Result<(), Malformed> {
+pub fn decode(bytes: &[u8], mut take: impl FnMut(u8)) -> Result<(), Malformed> {
     let (rows, short) = (&*ROWS, &*SHORT);
     let (mut bits, mut count, mut bytes) = (0_u64, 0_u8, bytes.iter());
     loop {
