@@ -68,11 +68,13 @@ static SHORT: LazyLock<Vec<(u8, u8)>> = LazyLock::new(|| {
 /// Longest code in the lookup table, in bits. It covers letters, digits and most other characters of a URL.
 const SHORT_MAX: u8 = 8;
 
-/// Decodes a string and passes each byte to `take`.
+/// Decodes a string.
 ///
 /// # Errors
 /// [`Malformed`], when the string contains EOS or its padding is not a prefix of EOS.
-pub fn decode(bytes: &[u8], mut take: impl FnMut(u8)) -> Result<(), Malformed> {
+pub(crate) fn decode(bytes: &[u8]) -> Result<Vec<u8>, Malformed> {
+    // The shortest code has five bits.
+    let mut text = Vec::with_capacity(bytes.len() * 8 / 5);
     let (rows, short) = (&*ROWS, &*SHORT);
     let (mut bits, mut count, mut bytes) = (0_u64, 0_u8, bytes.iter());
     loop {
@@ -84,7 +86,7 @@ pub fn decode(bytes: &[u8], mut take: impl FnMut(u8)) -> Result<(), Malformed> {
         }
         let (symbol, length) = short[(bits >> (64 - SHORT_MAX)) as usize];
         if length > 0 && length <= count {
-            take(symbol);
+            text.push(symbol);
             bits <<= length;
             count -= length;
             continue;
@@ -98,13 +100,13 @@ pub fn decode(bytes: &[u8], mut take: impl FnMut(u8)) -> Result<(), Malformed> {
         if symbol == END {
             return Err(Malformed);
         }
-        take(symbol as u8);
+        text.push(symbol as u8);
         bits <<= row.length;
         count -= row.length;
     }
     // Valid padding is shorter than a byte and all ones.
     let is_padding = count < 8 && bits == !(u64::MAX >> count);
-    if is_padding { Ok(()) } else { Err(Malformed) }
+    if is_padding { Ok(text) } else { Err(Malformed) }
 }
 
 #[cfg(test)]
@@ -114,17 +116,30 @@ mod tests {
     /// Examples of RFC 7541, appendix C.
     #[test]
     fn strings_are_decoded_and_invalid_padding_is_rejected() {
-        let decoded = |bytes: &[u8]| {
-            let mut text = String::new();
-            decode(bytes, |byte| text.push(char::from(byte))).ok().map(|()| text)
-        };
         let host = [0xf1, 0xe3, 0xc2, 0xe5, 0xf2, 0x3a, 0x6b, 0xa0, 0xab, 0x90, 0xf4, 0xff];
-        assert_eq!(decoded(&host).as_deref(), Some("www.example.com"));
-        assert_eq!(decoded(&[0xa8, 0xeb, 0x10, 0x64, 0x9c, 0xbf]).as_deref(), Some("no-cache"));
-        assert_eq!(decoded(&[0x64, 0x02]).as_deref(), Some("302"));
-        assert_eq!(decoded(&[]).as_deref(), Some(""));
-        assert_eq!(decoded(&[0xff, 0xff, 0xff, 0xff]), None, "EOS in the string");
-        assert_eq!(decoded(&[0x64, 0x02, 0xff]), None, "a byte of padding");
-        assert_eq!(decoded(&[0xa8, 0xeb, 0x10, 0x64, 0x9c, 0xbe]), None, "padding with a zero bit");
+        assert_eq!(decode(&host).unwrap(), b"www.example.com");
+        assert_eq!(decode(&[0xa8, 0xeb, 0x10, 0x64, 0x9c, 0xbf]).unwrap(), b"no-cache");
+        assert_eq!(decode(&[0x64, 0x02]).unwrap(), b"302");
+        assert_eq!(decode(&[]).unwrap(), b"");
+        assert_eq!(decode(&[0xff, 0xff, 0xff, 0xff]), Err(Malformed), "EOS in the string");
+        assert_eq!(decode(&[0x64, 0x02, 0xff]), Err(Malformed), "a byte of padding");
+        assert_eq!(decode(&[0xa8, 0xeb, 0x10, 0x64, 0x9c, 0xbe]), Err(Malformed), "padding with a zero bit");
+    }
+
+    #[test]
+    fn rejects_padding_of_zeros_or_a_whole_byte() {
+        assert_eq!(decode(&[0x00]), Err(Malformed));
+        assert_eq!(decode(&[0xff]), Err(Malformed));
+        assert_eq!(decode(&[0x07]).unwrap(), b"0");
+    }
+
+    #[test]
+    fn decodes_every_byte() {
+        for byte in 0..=u8::MAX {
+            let row = ROWS.iter().find(|row| row.length == LENGTHS[usize::from(byte)]).unwrap();
+            let at = row.symbols.iter().position(|symbol| *symbol == u16::from(byte)).unwrap();
+            let padded = (row.first as u32 + ((at as u32) << (32 - row.length))) | (u32::MAX >> row.length);
+            assert_eq!(decode(&padded.to_be_bytes()[..usize::from(row.length.div_ceil(8))]), Ok(vec![byte]));
+        }
     }
 }

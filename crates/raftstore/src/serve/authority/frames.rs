@@ -1,226 +1,70 @@
-//! HTTP/2 frames (RFC 9113, section 4), parsed as far as necessary to find header blocks. Other data is passed on
-//! unchanged, in parts of any size.
+//! Decides which header blocks of a connection are corrected. All other data is passed on unchanged.
 
-use super::block::{Rewrite, rewrite_authority};
+use super::block::rewrite_authority;
+use pintle_http2::{Block, Frames, Malformed, PREFACE};
 
-const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-const HEAD: usize = 9;
-const HEADERS: u8 = 0x1;
-const CONTINUATION: u8 = 0x9;
-const END_HEADERS: u8 = 0x4;
-const PADDED: u8 = 0x8;
-const PRIORITY: u8 = 0x20;
-/// Length of the priority fields.
-const PRIORITY_BYTES: usize = 5;
-/// Maximum payload that every receiver accepts.
-const PAYLOAD_MAX: usize = 16 << 10;
 /// Maximum size of a header block with its frames in bytes. Larger ones are not filtered.
-const HELD_MAX: usize = 64 << 10;
+const BLOCK_MAX: usize = 64 << 10;
 
-/// Finds header blocks in the data of a client.
-#[derive(Default)]
-pub(super) struct Frames {
-    position: Position,
-    /// Incomplete preface, frame header or header block.
-    held: Vec<u8>,
+/// Filters the data of a client.
+pub(super) struct FrameFilter {
+    /// `None` when filtering is finished.
+    frames: Option<Frames>,
+    /// Part of the preface that has not arrived yet.
+    preface: &'static [u8],
     /// Whether an invalid authority was found. Then later blocks are filtered, too.
     has_rewritten: bool,
 }
 
-#[derive(Clone, Copy, Default)]
-enum Position {
-    #[default]
-    Preface,
-    /// Before a frame header.
-    Head,
-    /// In a frame that is passed on. Contains the remaining bytes.
-    Payload(usize),
-    /// In a header block. `whole` is the length of the complete frames in `held`.
-    Block { whole: usize },
-    /// Filtering is finished.
-    Over,
+impl Default for FrameFilter {
+    fn default() -> FrameFilter {
+        FrameFilter { frames: Some(Frames::new(BLOCK_MAX)), preface: PREFACE, has_rewritten: false }
+    }
 }
 
-impl Frames {
+impl FrameFilter {
     pub(super) fn is_over(&self) -> bool {
-        matches!(self.position, Position::Over)
+        self.frames.is_none()
     }
 
     /// Processes received data and appends the result to `out`.
     pub(super) fn take(&mut self, mut bytes: &[u8], out: &mut Vec<u8>) {
-        while !bytes.is_empty() {
-            bytes = match self.position {
-                Position::Preface => self.preface(bytes, out),
-                Position::Head => self.head(bytes, out),
-                Position::Payload(left) => {
-                    let (these, others) = bytes.split_at(left.min(bytes.len()));
-                    out.extend_from_slice(these);
-                    let left = left - these.len();
-                    self.position = if left == 0 { Position::Head } else { Position::Payload(left) };
-                    others
-                }
-                Position::Block { whole } => self.block(whole, bytes, out),
-                Position::Over => {
-                    out.extend_from_slice(bytes);
-                    &[]
-                }
-            };
-        }
-    }
-
-    /// Passes on the held data at the end of the connection.
-    pub(super) fn end(&mut self, out: &mut Vec<u8>) {
-        self.position = Position::Over;
-        out.append(&mut self.held);
-    }
-
-    fn preface<'a>(&mut self, bytes: &'a [u8], out: &mut Vec<u8>) -> &'a [u8] {
-        let rest = self.hold(PREFACE.len(), bytes);
-        if !PREFACE.starts_with(&self.held) {
+        let (expected, later) = self.preface.split_at(self.preface.len().min(bytes.len()));
+        self.preface = later;
+        if !bytes.starts_with(expected) {
             // Not HTTP/2.
             self.end(out);
-        } else if self.held.len() == PREFACE.len() {
-            out.append(&mut self.held);
-            self.position = Position::Head;
         }
-        rest
-    }
 
-    fn head<'a>(&mut self, bytes: &'a [u8], out: &mut Vec<u8>) -> &'a [u8] {
-        let rest = self.hold(HEAD, bytes);
-        let Some(head) = Head::of(&self.held) else { return rest };
-        if head.kind == HEADERS {
-            self.position = Position::Block { whole: 0 };
-        } else {
-            out.append(&mut self.held);
-            self.position = if head.length == 0 { Position::Head } else { Position::Payload(head.length) };
-        }
-        if head.kind == HEADERS && head.length == 0 {
-            // The connection ends here, so no filter is needed.
-            self.end(out);
-        }
-        rest
-    }
-
-    /// Holds frames until the header block is complete.
-    fn block<'a>(&mut self, whole: usize, bytes: &'a [u8], out: &mut Vec<u8>) -> &'a [u8] {
-        let rest = self.hold(whole + HEAD, bytes);
-        let Some(head) = Head::of(&self.held[whole..]) else { return rest };
-        let continues = whole == 0 || (head.kind == CONTINUATION && head.stream == stream(&self.held));
-        let end = whole + HEAD + head.length;
-        if !continues || end > HELD_MAX {
-            self.end(out);
-            return rest;
-        }
-        let rest = self.hold(end, rest);
-        if self.held.len() == end {
-            if head.flags & END_HEADERS == 0 {
-                self.position = Position::Block { whole: end };
-            } else {
-                self.finish_block(out);
+        while let Some(frames) = &mut self.frames {
+            match frames.next_block(&mut bytes, out) {
+                Ok(Some(block)) => self.correct(&block, out),
+                Ok(None) => break,
+                Err(Malformed) => self.end(out),
             }
         }
-        rest
+        out.extend_from_slice(bytes);
     }
 
-    /// Passes on a complete block, corrected if necessary.
-    fn finish_block(&mut self, out: &mut Vec<u8>) {
-        let block = Block::of(&self.held);
-        match block.as_ref().map(|block| rewrite_authority(&block.fragments)) {
-            Some(Rewrite::Changed(fields)) => {
+    /// Ends the filtering, and passes on the held data.
+    pub(super) fn end(&mut self, out: &mut Vec<u8>) {
+        if let Some(frames) = self.frames.take() {
+            out.extend_from_slice(frames.held());
+        }
+    }
+
+    fn correct(&mut self, block: &Block, out: &mut Vec<u8>) {
+        match rewrite_authority(&block.fields) {
+            Ok(fields) if fields != block.fields => {
                 self.has_rewritten = true;
-                self.position = Position::Head;
-                block.expect("the block was parsed").write(&fields, out);
-                self.held.clear();
+                block.write(&fields, out);
             }
-            Some(Rewrite::Unchanged) if self.has_rewritten => {
-                self.position = Position::Head;
-                out.append(&mut self.held);
-            }
+            Ok(_) if self.has_rewritten => out.extend_from_slice(&block.sent),
             // All requests of a client have the same authority: if the first one is valid, so are the others.
-            Some(Rewrite::Unchanged | Rewrite::Malformed) | None => self.end(out),
-        }
-    }
-
-    /// Moves bytes to `held` until it has `count`. Returns the remaining ones.
-    fn hold<'a>(&mut self, count: usize, bytes: &'a [u8]) -> &'a [u8] {
-        let missing = count.saturating_sub(self.held.len()).min(bytes.len());
-        let (these, others) = bytes.split_at(missing);
-        self.held.extend_from_slice(these);
-        others
-    }
-}
-
-/// A frame header of nine bytes.
-struct Head {
-    length: usize,
-    kind: u8,
-    flags: u8,
-    stream: [u8; 4],
-}
-
-impl Head {
-    fn of(bytes: &[u8]) -> Option<Head> {
-        let head = bytes.get(..HEAD)?;
-        let length = usize::from(head[0]) << 16 | usize::from(head[1]) << 8 | usize::from(head[2]);
-        Some(Head { length, kind: head[3], flags: head[4], stream: stream(head) })
-    }
-}
-
-fn stream(frame: &[u8]) -> [u8; 4] {
-    [frame[5], frame[6], frame[7], frame[8]]
-}
-
-/// A header block without its frames.
-struct Block {
-    flags: u8,
-    stream: [u8; 4],
-    priority: Vec<u8>,
-    fragments: Vec<u8>,
-}
-
-impl Block {
-    /// Joins the block from complete frames. The first one has the flags. `None` if they are malformed.
-    fn of(mut frames: &[u8]) -> Option<Block> {
-        let first = Head::of(frames)?;
-        let mut block = Block {
-            flags: first.flags & !(PADDED | END_HEADERS),
-            stream: first.stream,
-            priority: Vec::new(),
-            fragments: Vec::new(),
-        };
-        let mut is_first = true;
-        while let Some(head) = Head::of(frames) {
-            let mut payload = frames.get(HEAD..HEAD + head.length)?;
-            frames = &frames[HEAD + head.length..];
-            if is_first && head.flags & PADDED != 0 {
-                let (padding, padded) = payload.split_first()?;
-                payload = padded.get(..padded.len().checked_sub(usize::from(*padding))?)?;
+            Ok(_) | Err(Malformed) => {
+                out.extend_from_slice(&block.sent);
+                self.end(out);
             }
-            if is_first && head.flags & PRIORITY != 0 {
-                block.priority.extend_from_slice(payload.get(..PRIORITY_BYTES)?);
-                payload = &payload[PRIORITY_BYTES..];
-            }
-            block.fragments.extend_from_slice(payload);
-            is_first = false;
-        }
-        Some(block)
-    }
-
-    /// Writes frames with these fields: a HEADERS frame, and CONTINUATION frames if necessary.
-    fn write(mut self, fields: &[u8], out: &mut Vec<u8>) {
-        let mut payload = std::mem::take(&mut self.priority);
-        payload.extend_from_slice(fields);
-        let mut pieces = payload.chunks(PAYLOAD_MAX).peekable();
-        let (mut kind, mut flags) = (HEADERS, self.flags);
-        while let Some(piece) = pieces.next() {
-            let end = if pieces.peek().is_none() { END_HEADERS } else { 0 };
-            let length = u32::try_from(piece.len()).expect("a part fits into a frame");
-            out.extend_from_slice(&length.to_be_bytes()[1..]);
-            out.extend_from_slice(&[kind, flags | end]);
-            out.extend_from_slice(&self.stream);
-            out.extend_from_slice(piece);
-            (kind, flags) = (CONTINUATION, 0);
         }
     }
 }
@@ -228,6 +72,10 @@ impl Block {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use pintle_http2::{CONTINUATION, END_HEADERS, HEADERS, PAYLOAD_MAX};
+
+    const PADDED: u8 = 0x8;
+    const PRIORITY: u8 = 0x20;
 
     /// Encodes `:authority` as a literal with indexing, without Huffman encoding.
     fn authority(value: &str) -> Vec<u8> {
@@ -235,14 +83,13 @@ mod tests {
     }
 
     fn frame(kind: u8, flags: u8, payload: &[u8]) -> Vec<u8> {
-        let length = u32::try_from(payload.len()).unwrap().to_be_bytes();
-        [&length[1..], &[kind, flags, 0, 0, 0, 1], payload].concat()
+        pintle_http2::frame(kind, flags, 1, payload)
     }
 
     /// Returns the result, which must not depend on how the input is split.
     fn through(bytes: &[u8]) -> (Vec<u8>, bool) {
         let cut = |size: usize| {
-            let (mut frames, mut out) = (Frames::default(), Vec::new());
+            let (mut frames, mut out) = (FrameFilter::default(), Vec::new());
             bytes.chunks(size).for_each(|piece| frames.take(piece, &mut out));
             let is_over = frames.is_over();
             frames.end(&mut out);

@@ -4,18 +4,12 @@
 //! accept it, but the h2 crate resets the stream. gRPC services do not use the authority, so its bytes may be changed;
 //! docs/decisions/invalid-authority.md explains why this is safe.
 //!
-//! ```text
-//! bytes --> frames.rs (finds header blocks) --> block.rs (parses fields) --> bytes
-//!                                               huffman.rs
-//! ```
-//!
 //! The filter stops when the first header block is valid or the connection does not use HTTP/2.
 
 mod block;
 mod frames;
-mod huffman;
 
-use frames::Frames;
+use frames::FrameFilter;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::{io, mem};
@@ -27,7 +21,7 @@ const READ_BYTES: usize = 8 << 10;
 /// Filtered data that was not read yet. Its size is limited by one read and one header block.
 #[derive(Default)]
 pub(super) struct AuthorityFilter {
-    frames: Frames,
+    frames: FrameFilter,
     ready: Vec<u8>,
     /// Number of bytes in `ready` that were read.
     read: usize,

@@ -2,14 +2,8 @@
 //! characters that Go's net/http accepts, while a label selector can name thousands of nodes.
 //!
 //! Such a target is escaped between TLS and hyper. If it is too long, a header with a name that only this process knows
-//! carries it to [`restore`].
-//!
-//! ```text
-//! TLS -> http1: request line               -+-> hyper -> restore -> LongTarget
-//!     -> http2: frames, hpack, huffman     -+
-//! ```
+//! carries it to [`restore`]. docs/decisions/request-targets.md has the reasons.
 
-mod hpack;
 mod http1;
 mod http2;
 
@@ -107,14 +101,14 @@ pub(super) struct TargetRewriter<S> {
 #[derive(Debug)]
 enum Rewriter {
     Http1(http1::RequestLines),
-    Http2(http2::Frames),
+    Http2(http2::HeaderBlocks),
 }
 
 impl<S> TargetRewriter<S> {
     /// Wraps the stream of an HTTP/2 or HTTP/1.1 connection, before its first byte is read.
     pub(super) fn new(stream: S, h2: bool, requests: InFlightRequests) -> TargetRewriter<S> {
         let rewriter = if h2 {
-            Rewriter::Http2(http2::Frames::default())
+            Rewriter::Http2(http2::HeaderBlocks::new())
         } else {
             Rewriter::Http1(http1::RequestLines::new(requests))
         };
@@ -149,14 +143,14 @@ impl<S: AsyncRead + Unpin> AsyncRead for TargetRewriter<S> {
             }
             let passes = match &mut this.rewriter {
                 Rewriter::Http1(lines) => lines.pass(),
-                Rewriter::Http2(frames) => frames.pass(read),
+                Rewriter::Http2(blocks) => blocks.pass(read),
             };
             if passes {
                 return Poll::Ready(Ok(()));
             }
             match &mut this.rewriter {
                 Rewriter::Http1(lines) => lines.rewrite(read, &mut this.ready),
-                Rewriter::Http2(frames) => frames.rewrite(read, &mut this.ready),
+                Rewriter::Http2(blocks) => blocks.rewrite(read, &mut this.ready),
             }
             buffer.set_filled(before);
         }
