@@ -14,6 +14,7 @@ mod targets {
     mod impersonation;
     mod kinds;
     mod patches;
+    mod requests;
     mod schemas;
     mod tokens;
 }

@@ -12,7 +12,7 @@ pub use server::{
     AllowedAddresses, Body, BodyError, BodyObserver, ClientConnection, DISCARDED_MAX, Dialer, Handler,
     Incoming, Listener, LongRunning, LongTarget, ProxiedResponse, Resolver, Response, ServeOptions,
     ShutdownPhases, UpgradedConnection, UpgradedConnections, authority, innermost_error, is_proxyable,
-    observed, serve, server_tls, watch_files,
+    observed, serve, serve_connection, server_tls, watch_files,
 };
 pub use spdy::{SPDY_PROTOCOL, SpdyFrame, SpdyReader, SpdyWriter};
 pub use webhook_client::{

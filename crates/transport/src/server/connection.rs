@@ -5,7 +5,6 @@ use super::in_flight::InFlightRequests;
 use super::request_body::discardable;
 use super::request_target::{self, HEAD_MAX, HEAD_SLACK, TargetRewriter, TooLarge};
 use super::timeouts::TimeoutStream;
-use super::tls_records::RecordSizedStream;
 use super::write_coalescer::batched;
 use super::{Incoming, Response, ServeOptions, ShutdownPhases, response};
 use futures_util::future::BoxFuture;
@@ -18,8 +17,7 @@ use pintle_config::{ClientCertificate, UnsentChanges};
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use tokio::net::TcpStream;
-use tokio_rustls::server::TlsStream;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_util::sync::CancellationToken;
 
 /// Maximum size of request headers in hyper, in bytes: those that [`request_target`] passes, and a header that it may
@@ -61,20 +59,29 @@ pub trait Handler: Clone + Send + Sync + 'static {
     ) -> impl Future<Output = Response> + Send + 'static;
 }
 
-/// Serves the requests of one client.
-pub(super) async fn serve<H: Handler>(
+/// Serves the requests of one client, over HTTP/2 if `h2`.
+pub async fn serve_connection(
     options: &ServeOptions,
-    handler: H,
-    stream: TlsStream<TcpStream>,
-    client: ClientConnection,
-    draining: ConnectionDrain,
+    handler: impl Handler,
+    stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
+    h2: bool,
+    address: SocketAddr,
+    certificate: Arc<ClientCertificate>,
 ) {
-    let address = client.address;
-    let (requests, unsent_changes) = (InFlightRequests::new(), Arc::clone(&client.unsent_changes));
-    let h2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
-    let stream = TimeoutStream::new(RecordSizedStream::new(stream), h2, requests.clone());
+    let draining = ConnectionDrain::new(&options.phases.drain);
+    let client = ClientConnection {
+        address,
+        certificate,
+        draining: draining.streams(),
+        goaway: draining.goaway(),
+        unsent_changes: Arc::default(),
+    };
+    let requests = InFlightRequests::new();
+    let stream = TimeoutStream::new(stream, h2, requests.clone());
     let stream = TargetRewriter::new(stream, h2, requests.clone());
-    let (sources, settings, phases) = (options.sources, options.connections, options.phases.clone());
+    let (stream, batch) = batched(stream, Arc::clone(&client.unsent_changes));
+
+    let ServeOptions { connections: settings, sources, phases } = options.clone();
     let by_chance = draining.clone();
     let open = requests.clone();
     let service = service_fn(move |request: http::Request<hyper::body::Incoming>| {
@@ -87,10 +94,9 @@ pub(super) async fn serve<H: Handler>(
         serve_request(handler.clone(), request, client.clone(), open.clone(), &phases)
     });
     let builder = if h2 { http2(settings.streams_max) } else { http1() };
-    let (stream, batch) = batched(stream, unsent_changes);
     let served = builder.serve_connection_with_upgrades(TokioIo::new(stream), service).into_owned();
     // `Timeouts` closes idle HTTP/1.1 connections.
-    let requests = h2.then_some(&requests);
+    let requests = if h2 { Some(&requests) } else { None };
     if let Err(error) = draining.serve(served, batch, sources, &settings, requests).await {
         tracing::debug!(%address, %error, "connection ended");
     }
@@ -106,7 +112,11 @@ fn serve_request<H: Handler>(
     phases: &ShutdownPhases,
 ) -> BoxFuture<'static, Result<Response, Infallible>> {
     let open = requests.begin(!request.body().is_end_stream(), Some(phases.requests.token()));
-    let (version, announced) = (request.version(), phases.announced.clone());
+    if let Some(length @ 1..) = request.body().size_hint().exact() {
+        requests.set_body_length(length);
+    }
+    let version = request.version();
+    let announced = phases.announced.clone();
     Box::pin(async move {
         let response = match request_target::restore(&mut request) {
             Ok(()) => {

@@ -24,6 +24,8 @@ struct Counts {
     long_running: usize,
     /// Requests so far whose bodies may be partly unread.
     unread: usize,
+    /// Content-Length of the last request, if it has a body.
+    body_length: Option<u64>,
     /// Whether data of a [`LongRunning`] response may be unsent.
     may_pause: bool,
     /// Time at which the last request ended, or the connection started.
@@ -49,6 +51,7 @@ impl InFlightRequests {
             open: 0,
             long_running: 0,
             unread: 0,
+            body_length: None,
             may_pause: false,
             since: Instant::now(),
             is_upgraded: false,
@@ -61,6 +64,7 @@ impl InFlightRequests {
         let mut counts = self.0.lock();
         counts.begun += 1;
         counts.unread += usize::from(has_body);
+        counts.body_length = None;
         counts.open += 1;
         OpenRequest { connection: self.clone(), is_long_running: false, delays_shutdown }
     }
@@ -70,12 +74,22 @@ impl InFlightRequests {
         self.0.lock().begun
     }
 
+    /// Records the Content-Length of the last request.
+    pub(super) fn set_body_length(&self, length: u64) {
+        self.0.lock().body_length = Some(length);
+    }
+
+    /// Returns the Content-Length of the last request, if it has a body.
+    pub(super) fn body_length(&self) -> Option<u64> {
+        self.0.lock().body_length
+    }
+
     /// Records that the body of a request has been read completely.
     pub(super) fn has_read_body(&self) {
         self.0.lock().unread -= 1;
     }
 
-    /// Returns whether the next bytes of an HTTP/1.1 connection must be a new request.
+    /// Returns whether no request is open and no body is unread.
     pub(super) fn is_between(&self) -> bool {
         let counts = self.0.lock();
         counts.open == 0 && counts.unread == 0 && !counts.is_upgraded

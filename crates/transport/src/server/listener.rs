@@ -1,7 +1,7 @@
 //! HTTPS listener: accepts connections, performs the TLS handshake, serves them, and drains them on shutdown.
 
-use super::connection_drain::ConnectionDrain;
-use super::{ClientConnection, Handler, ShutdownPhases, connection, plain_http, tcp_keepalive};
+use super::tls_records::RecordSizedStream;
+use super::{Handler, ShutdownPhases, plain_http, serve_connection, tcp_keepalive};
 use futures_util::FutureExt;
 use pintle_config::{ClientCertificate, Connections, Sources};
 use pintle_tls::ServerTls;
@@ -61,8 +61,7 @@ pub async fn serve<H: Handler>(listener: Listener, tls: ServerTls, options: Serv
     let (connections, phases) = (TaskTracker::new(), options.phases.clone());
     let closed = CancellationToken::new();
     let open = |(stream, address)| {
-        let draining = ConnectionDrain::new(&phases.drain);
-        let served = connect(options.clone(), handler.clone(), tls.clone(), stream, address, draining);
+        let served = connect(options.clone(), handler.clone(), tls.clone(), stream, address);
         connections.spawn(closed.clone().run_until_cancelled_owned(served));
     };
     loop {
@@ -103,7 +102,6 @@ async fn connect<H: Handler>(
     tls: ServerTls,
     stream: TcpStream,
     address: SocketAddr,
-    draining: ConnectionDrain,
 ) {
     if let Err(error) = stream.set_nodelay(true) {
         tracing::debug!(%address, %error, "setting TCP_NODELAY failed; responses may be delayed");
@@ -131,8 +129,6 @@ async fn connect<H: Handler>(
             Ok(certificate) => Arc::new(certificate),
             Err(error) => return tracing::debug!(%address, %error, "connection closed: invalid certificate"),
         };
-    let (streams, goaway) = (draining.streams(), draining.goaway());
-    let client =
-        ClientConnection { address, certificate, draining: streams, goaway, unsent_changes: Arc::default() };
-    connection::serve(&options, handler, stream, client, draining).await;
+    let h2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
+    serve_connection(&options, handler, RecordSizedStream::new(stream), h2, address, certificate).await;
 }

@@ -1,6 +1,6 @@
 //! Rewrites the request lines of an HTTP/1.1 connection; all other bytes pass unchanged. Only hyper knows where a body
-//! ends, and a body must never be parsed as a request: a request line is expected only while no request is open and no
-//! body is unread. Pipelined requests pass unchanged.
+//! ends, and a body must never be parsed as a request: a request line is expected only while no request is open, no body
+//! is unread, and hyper holds no part of the next request. Pipelined requests pass unchanged.
 
 use super::{HEAD_MAX, HEAD_SLACK, HEADER, URI_MAX, escaped};
 use crate::server::in_flight::InFlightRequests;
@@ -13,18 +13,33 @@ pub(super) struct RequestLines {
     line: Vec<u8>,
     /// Number of requests begun when the last request line was passed on; `None` before the first.
     passed: Option<usize>,
+    /// Number of bytes passed on after the headers of that request; `None` before their end.
+    after_head: Option<u64>,
+    /// The last bytes that were passed on.
+    tail: [u8; 3],
     /// Set after a request line that is too long. All later bytes are dropped.
     is_over: bool,
 }
 
 impl RequestLines {
     pub(super) fn new(requests: InFlightRequests) -> RequestLines {
-        RequestLines { requests, line: Vec::new(), passed: None, is_over: false }
+        RequestLines {
+            requests,
+            line: Vec::new(),
+            passed: None,
+            after_head: None,
+            tail: [0; 3],
+            is_over: false,
+        }
     }
 
-    /// Returns whether the next bytes can be passed on unchanged, because no request line is expected.
-    pub(super) fn pass(&self) -> bool {
-        !self.is_over && !self.is_expected()
+    /// Consumes `bytes` if they pass unchanged, because no request line is expected.
+    pub(super) fn pass(&mut self, bytes: &[u8]) -> bool {
+        if self.is_over || self.is_expected() {
+            return false;
+        }
+        self.count(bytes);
+        true
     }
 
     /// Rewrites `bytes`, which start or continue a request line, and appends the result to `out`.
@@ -42,7 +57,8 @@ impl RequestLines {
         let (line, rest) = bytes.split_at(end.map_or(bytes.len(), |end| end + 1));
         self.line.extend_from_slice(line);
         if self.line.len() > HEAD_MAX + HEAD_SLACK {
-            (self.line, self.is_over) = (Vec::new(), true);
+            self.line = Vec::new();
+            self.is_over = true;
             let header = HEADER.as_str();
             // Placeholder request, which gets a 431 response.
             out.extend_from_slice(
@@ -57,11 +73,42 @@ impl RequestLines {
         self.passed = Some(self.requests.begun());
         out.extend_from_slice(&rewrite_line(&line).unwrap_or(line));
         out.extend_from_slice(rest);
+        self.after_head = None;
+        self.tail = *b"\0\0\n";
+        self.count(rest);
     }
 
-    /// Returns whether the next byte belongs to a request line: no request is open, and hyper has read the last one.
+    /// Returns whether the next byte belongs to a request line.
     fn is_expected(&self) -> bool {
-        self.passed.is_none_or(|passed| self.requests.begun() > passed && self.requests.is_between())
+        let Some(passed) = self.passed else { return true };
+        let begun = self.requests.begun();
+        if begun == passed || !self.requests.is_between() {
+            return false;
+        }
+        // hyper may hold the start of a pipelined request. That does not end with an empty line, or it would have begun.
+        let ends_with_body = || self.requests.body_length().is_some_and(|body| self.after_head == Some(body));
+        self.ends_with_empty_line() || (begun == passed + 1 && ends_with_body())
+    }
+
+    fn ends_with_empty_line(&self) -> bool {
+        self.tail.ends_with(b"\n\n") || self.tail.ends_with(b"\n\r\n")
+    }
+
+    /// Updates `after_head` and `tail` with bytes that are passed on.
+    fn count(&mut self, mut bytes: &[u8]) {
+        while !bytes.is_empty() {
+            let line_end = if self.after_head.is_none() { memchr::memchr(b'\n', bytes) } else { None };
+            let (piece, rest) = bytes.split_at(line_end.map_or(bytes.len(), |end| end + 1));
+            bytes = rest;
+            for byte in &piece[piece.len().saturating_sub(self.tail.len())..] {
+                self.tail = [self.tail[1], self.tail[2], *byte];
+            }
+            if let Some(after_head) = &mut self.after_head {
+                *after_head += piece.len() as u64;
+            } else if self.ends_with_empty_line() {
+                self.after_head = Some(0);
+            }
+        }
     }
 }
 
@@ -89,7 +136,7 @@ mod tests {
     fn rewritten(lines: &mut RequestLines, pieces: &[&str]) -> String {
         let mut out = Vec::new();
         for piece in pieces {
-            if lines.pass() {
+            if lines.pass(piece.as_bytes()) {
                 out.extend_from_slice(piece.as_bytes());
             } else {
                 lines.rewrite(piece.as_bytes(), &mut out);
@@ -106,11 +153,21 @@ mod tests {
         assert_eq!(head, "\r\nPOST /a?b=%3Cc HTTP/1.1\r\nhost: x\r\n\r\n");
         let request = requests.begin(false, None);
         let body = "GET /<body> HTTP/1.1\r\n";
+        requests.set_body_length(body.len() as u64);
         assert_eq!(rewritten(&mut lines, &[body]), body);
         drop(request);
         assert_eq!(rewritten(&mut lines, &["GET /<next> HTTP/1.1\r\n"]), "GET /%3Cnext%3E HTTP/1.1\r\n");
         drop(requests.begin(true, None));
         assert_eq!(rewritten(&mut lines, &[body]), body, "unread body");
+    }
+
+    #[test]
+    fn rest_of_a_pipelined_request_is_not_a_request_line() {
+        let requests = InFlightRequests::new();
+        let mut lines = RequestLines::new(requests.clone());
+        rewritten(&mut lines, &["GET / HTTP/1.1\r\n\r\nPOST / HTTP/1.1\r\ncontent-length: 8\r\n"]);
+        drop(requests.begin(false, None));
+        assert_eq!(rewritten(&mut lines, &["\r\na /< b\r\n"]), "\r\na /< b\r\n");
     }
 
     #[test]

@@ -142,7 +142,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for TargetRewriter<S> {
                 return Poll::Ready(Ok(()));
             }
             let passes = match &mut this.rewriter {
-                Rewriter::Http1(lines) => lines.pass(),
+                Rewriter::Http1(lines) => lines.pass(read),
                 Rewriter::Http2(blocks) => blocks.pass(read),
             };
             if passes {

@@ -1,0 +1,129 @@
+//! Rewriting of request targets, compared with hyper alone. The first byte of the input is the size of the pieces in
+//! which the rest arrives. The connection uses HTTP/2 if the rest starts as its preface does.
+#![no_main]
+
+use http_body_util::BodyExt;
+use hyper::body::{Body, Bytes};
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioExecutor, TokioIo};
+use hyper_util::server::conn::auto::Builder;
+use libfuzzer_sys::fuzz_target;
+use parking_lot::Mutex;
+use pintle_config::{Connections, Sources};
+use pintle_transport::{
+    ClientConnection, Handler, Incoming, Response, ServeOptions, response, serve_connection,
+};
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::io::{AsyncWriteExt, DuplexStream};
+
+fuzz_target!(|bytes: &[u8]| {
+    let Some((piece @ 1.., sent)) = bytes.split_first() else { return };
+    let h2 = sent.starts_with(b"PRI");
+    let served = requests(sent, *piece, async |stream, handler| with_rewriting(stream, handler, h2).await);
+    let of_hyper =
+        |sent| requests(sent, *piece, async |stream, handler| hyper_alone(stream, handler, h2).await);
+
+    // hyper alone cuts a target at `#`.
+    if !may_have_fragment(sent) {
+        let mut later = served.iter();
+        for request in of_hyper(sent) {
+            assert!(later.any(|served| *served == request), "{request:?} is not in {served:?}");
+        }
+    }
+
+    // Over HTTP/1.1, hyper alone stops at the first invalid target. With letters in it, it finds all boundaries.
+    if !h2 {
+        let valid = with_letters(sent);
+        let expected = of_hyper(&valid);
+        for (served, expected) in served.iter().zip(&expected) {
+            assert_eq!(served.headers.len(), expected.headers.len());
+            assert_eq!(served.body.as_deref().map(with_letters).as_deref(), expected.body.as_deref());
+        }
+        // hyper ignores `Connection: close` in a header that is not ASCII.
+        assert!(served.len() <= expected.len() || !sent.is_ascii(), "{served:?}");
+    }
+});
+
+/// Request as a handler sees it.
+#[derive(Debug, PartialEq)]
+struct Request {
+    method: http::Method,
+    /// Percent-decoded.
+    target: Vec<u8>,
+    headers: http::HeaderMap,
+    /// `None` if it is incomplete.
+    body: Option<Bytes>,
+}
+
+#[derive(Clone, Default)]
+struct Recorder(Arc<Mutex<Vec<Request>>>);
+
+impl Recorder {
+    async fn record(self, request: http::Request<impl Body>) -> Response {
+        let (head, body) = request.into_parts();
+        let target = percent_encoding::percent_decode_str(&head.uri.to_string()).collect();
+        let body = body.collect().await.ok().map(|body| body.to_bytes());
+        self.0.lock().push(Request { method: head.method, target, headers: head.headers, body });
+        response::text(404, "")
+    }
+}
+
+impl Handler for Recorder {
+    fn respond(
+        &self,
+        request: http::Request<Incoming>,
+        _: ClientConnection,
+    ) -> impl Future<Output = Response> + Send + 'static {
+        self.clone().record(request)
+    }
+}
+
+/// Returns the requests that `server` finds in `sent`.
+fn requests(sent: &[u8], piece: u8, server: impl AsyncFnOnce(DuplexStream, Recorder)) -> Vec<Request> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
+    let recorder = Recorder::default();
+    let (mut client, stream) = tokio::io::duplex(1 << 20);
+    let send = async move {
+        for piece in sent.chunks(piece.into()) {
+            if client.write_all(piece).await.is_err() {
+                break;
+            }
+            // Paused time advances when the server has nothing more to do.
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+    };
+    runtime.expect("a runtime").block_on(async { tokio::join!(send, server(stream, recorder.clone())) });
+    std::mem::take(&mut *recorder.0.lock())
+}
+
+async fn with_rewriting(stream: DuplexStream, recorder: Recorder, h2: bool) {
+    let options =
+        ServeOptions { connections: Connections::default(), sources: Sources, phases: Default::default() };
+    serve_connection(&options, recorder, stream, h2, ([127, 0, 0, 1], 1).into(), Arc::default()).await;
+}
+
+async fn hyper_alone(stream: DuplexStream, recorder: Recorder, h2: bool) {
+    let builder = Builder::new(TokioExecutor::new());
+    let mut builder = if h2 { builder.http2_only() } else { builder.http1_only() };
+    builder.http1().max_headers(1024);
+    let service = service_fn(|request| {
+        let recorded = recorder.clone().record(request);
+        async { Ok::<_, Infallible>(recorded.await) }
+    });
+    // Most inputs end with an error of the protocol.
+    let _ = builder.serve_connection(TokioIo::new(stream), service).await;
+}
+
+/// Replaces the bytes that are escaped in a target.
+fn with_letters(bytes: &[u8]) -> Vec<u8> {
+    bytes.iter().map(|byte| if b"\"#<>`".contains(byte) || !byte.is_ascii() { b'Z' } else { *byte }).collect()
+}
+
+/// Returns whether the bytes contain `#`, or its Huffman code at any bit.
+fn may_have_fragment(bytes: &[u8]) -> bool {
+    let has_code = |bits: u32| (0..8).any(|shift| (bits >> shift) & 0xfff == 0xffa);
+    bytes.contains(&b'#')
+        || bytes.array_windows().any(|&[a, b, c]| has_code(u32::from_be_bytes([0, a, b, c])))
+}
