@@ -35,26 +35,23 @@ fn is_built_in(served: &ServedResources, info: &RequestInfo) -> bool {
 pub(super) fn locate(
     endpoint: ResourceEndpoint,
     info: &RequestInfo,
-) -> Option<Result<(ResourceEndpoint, Verb), Status>> {
+) -> Result<Option<(ResourceEndpoint, Verb)>, Status> {
     let is_across = matches!(info.verb.as_str(), "list" | "watch");
-    match (endpoint.is_namespaced(), !info.namespace.is_empty()) {
-        (false, true) => return None,
-        (true, false) if !is_across => return None,
-        _ => {}
+    let in_namespace = !info.namespace.is_empty();
+    let fits_scope = if endpoint.is_namespaced() { in_namespace || is_across } else { !in_namespace };
+    if !fits_scope {
+        return Ok(None);
     }
+
     let resource = endpoint.group_resource();
     let endpoint = match info.subresource.as_str() {
         "" => endpoint,
-        name => match endpoint.with_subresource(name) {
-            Some(endpoint) => endpoint,
-            None => return Some(Err(Status::not_found(&resource, &info.name))),
-        },
+        name => endpoint.with_subresource(name).ok_or_else(|| Status::not_found(&resource, &info.name))?,
     };
     let verbs = endpoint.subresource().map_or(endpoint.version().verbs, |sub| sub.verbs);
-    let verb = Verb::parse(&info.verb).filter(|verb| verbs.has(*verb));
-    Some(match verb {
+    match Verb::parse(&info.verb).filter(|verb| verbs.has(*verb)) {
         None => Err(Status::verb_not_supported(&resource, &info.verb)),
         Some(Verb::Update | Verb::Patch) if info.name.is_empty() => Err(super::missing_name()),
-        Some(verb) => Ok((endpoint, verb)),
-    })
+        Some(verb) => Ok(Some((endpoint, verb))),
+    }
 }

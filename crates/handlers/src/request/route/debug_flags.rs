@@ -11,20 +11,16 @@ use pintle_meta::Status;
 use pintle_meta::field::go_quote;
 use pintle_transport::{Response, response};
 use std::num::IntErrorKind;
+use std::sync::Arc;
 
 const INDEX: &str = "<html>\n<head>\n<title>/debug/flags/</title>\n</head>\n<body>\n/debug/flags/<br>\n<br>\nflags:<br>\n\
                      <table>\n<tr>v<br>\n</table>\n<br>\nfull flags configurable<br>\n</body>\n</html>\n";
-
-/// Whether a path is below `/debug/flags`.
-pub(super) fn has(path: &str) -> bool {
-    path.strip_prefix("/debug/flags").is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-}
 
 /// Responds to a path below `/debug/flags`. With `--profiling=false` there is none.
 ///
 /// # Errors
 /// Those of reading the body.
-pub(super) async fn respond(server: &Server, request: Authorized) -> Result<Response, Status> {
+pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<Response, Status> {
     let Some(set_verbosity) = server.config.set_log_verbosity else { return Ok(not_found()) };
     let received = request.received;
     if received.info.path != "/debug/flags/v" {
@@ -73,11 +69,5 @@ mod tests {
             assert_eq!(level(text), Err("invalid syntax"), "{text:?}");
         }
         assert_eq!(level("4294967296"), Err("value out of range"));
-    }
-
-    #[test]
-    fn only_paths_below_the_prefix_match() {
-        assert!(has("/debug/flags") && has("/debug/flags/") && has("/debug/flags/v"));
-        assert!(!has("/debug/flagsx") && !has("/debug"));
     }
 }

@@ -2,16 +2,15 @@
 
 use crate::server::Server;
 use pintle_admission::WebhookState;
+use pintle_auth::Authorized;
 use pintle_meta::value::to_pretty_json;
-use pintle_meta::{Map, Value};
+use pintle_meta::{Map, Status, Value};
 use pintle_transport::{Response, response};
+use std::sync::Arc;
 
-/// Path of the page.
-pub(super) const PATH: &str = "/debug/admission/webhooks";
-
-pub(super) fn respond(server: &Server) -> Response {
+pub(super) async fn respond(server: Arc<Server>, _: Authorized) -> Result<Response, Status> {
     let webhooks: Value = server.admission.webhook_states().into_iter().map(describe).collect();
-    response::bytes(200, "application/json", to_pretty_json(&Value::from([("webhooks", webhooks)])))
+    Ok(response::bytes(200, "application/json", to_pretty_json(&Value::from([("webhooks", webhooks)]))))
 }
 
 fn describe(state: WebhookState) -> Value {

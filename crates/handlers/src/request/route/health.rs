@@ -3,16 +3,18 @@
 //! Each path runs a list of named checks. `?verbose` lists all of them, `?exclude=` skips some, and a subpath runs one.
 //! Everybody may read the lists, so they have no reasons: these are in the log, and in the responses of single checks.
 
-use super::not_found;
+use super::{measure, not_found};
 use crate::server::{FailingChecks, Server};
 use pintle_auth::Authorized;
 use pintle_config::{StartHook, record_health_check};
+use pintle_meta::Status;
 use pintle_resources::Query;
 use pintle_transport::{Response, response};
 use std::collections::BTreeSet;
 use std::fmt::Write;
+use std::sync::Arc;
 
-const PATHS: [&str; 3] = ["healthz", "livez", "readyz"];
+pub(super) const PATHS: [&str; 3] = ["/healthz", "/livez", "/readyz"];
 
 /// Health check that was run.
 struct Check {
@@ -52,35 +54,32 @@ fn run(server: &Server, path: &str) -> Vec<Check> {
     checks
 }
 
-/// Responds to a health check path.
-pub(super) fn respond(server: &Server, request: &Authorized) -> Response {
-    let path = request.received.info.path.as_str();
-    let Some((path, rest)) = PATHS.iter().find_map(|known| Some((*known, path[1..].strip_prefix(known)?)))
-    else {
-        return not_found();
+/// Responds to `path`, which is one of [`PATHS`], or to a single check below it.
+pub(super) async fn respond(
+    server: Arc<Server>,
+    request: Authorized,
+    path: &'static str,
+) -> Result<Response, Status> {
+    let checks = run(&server, &path[1..]);
+    let Some(name) = request.received.info.path[path.len()..].strip_prefix('/') else {
+        // Single checks are not counted, as in kube-apiserver.
+        measure::path(&server, &request, path);
+        return Ok(all(&path[1..], checks, &request.received.query, &server.failing_checks));
     };
-    match rest.strip_prefix('/') {
-        None if rest.is_empty() => {
-            all(path, run(server, path), &request.received.query, &server.failing_checks)
-        }
+    Ok(match checks.into_iter().find(|check| check.name == name).map(|check| check.outcome) {
+        Some(Ok(())) => response::text(200, "ok"),
+        Some(Err(reason)) => response::text(500, format!("internal server error: {reason}\n")),
         None => not_found(),
-        Some(name) => match run(server, path).into_iter().find(|check| check.name == name) {
-            Some(Check { outcome: Ok(()), .. }) => response::text(200, "ok"),
-            Some(Check { outcome: Err(reason), .. }) => {
-                response::text(500, format!("internal server error: {reason}\n"))
-            }
-            None => not_found(),
-        },
-    }
+    })
 }
 
 /// Returns the paths of all checks, for the index.
 pub(super) fn paths(server: &Server) -> Vec<String> {
-    let of = |path: &&str| {
-        let checks = run(server, path).into_iter().map(|check| format!("/{path}/{}", check.name));
-        std::iter::once(format!("/{path}")).chain(checks).collect::<Vec<_>>()
-    };
-    PATHS.iter().flat_map(of).collect()
+    let mut paths = Vec::from(PATHS.map(str::to_owned));
+    for path in PATHS {
+        paths.extend(run(server, &path[1..]).iter().map(|check| format!("{path}/{}", check.name)));
+    }
+    paths
 }
 
 /// Responds with the result of all checks. Probes are frequent, so it logs only when a check begins to fail.

@@ -1,13 +1,14 @@
 //! `/`: list of all paths.
 
 use crate::server::Server;
-use http::request::Parts;
+use pintle_auth::Authorized;
 use pintle_meta::value::to_pretty_json;
-use pintle_meta::{List, Value};
+use pintle_meta::{Status, Value};
 use pintle_transport::{Response, response};
+use std::sync::Arc;
 
 /// Responds to `/`.
-pub(super) fn respond(server: &Server, _head: &Parts) -> Response {
+pub(super) async fn respond(server: Arc<Server>, _: Authorized) -> Result<Response, Status> {
     let mut paths: Vec<String> =
         ["/api", "/apis", "/apis/", "/openapi/v2", "/openapi/v3", "/openapi/v3/", "/version"]
             .map(str::to_owned)
@@ -23,11 +24,11 @@ pub(super) fn respond(server: &Server, _head: &Parts) -> Response {
     for extension in server.aggregation.extensions() {
         paths.extend([format!("/apis/{}", extension.group), extension.path()]);
     }
-    paths.extend(super::health::paths(server));
-    paths.extend(super::metrics::PATHS.map(str::to_owned));
-    paths.extend(super::issuer::paths(server));
+    paths.extend(super::health::paths(&server));
+    paths.extend(["/metrics", super::metrics::SLIS_PATH].map(str::to_owned));
+    paths.extend(super::issuer::paths(&server));
     paths.sort();
     paths.dedup();
-    let list: List = paths.into_iter().map(Value::from).collect();
-    response::bytes(200, "application/json", to_pretty_json(&Value::from([("paths", Value::List(list))])))
+    let paths: Value = paths.into_iter().map(Value::from).collect();
+    Ok(response::bytes(200, "application/json", to_pretty_json(&Value::from([("paths", paths)]))))
 }

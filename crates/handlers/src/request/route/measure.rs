@@ -35,14 +35,6 @@ pub(super) fn resource(server: &Server, request: &Authorized, endpoint: &Resourc
     let _is_new = received.measured.endpoint.set(endpoint.metrics(&server.metrics.requests, labels));
 }
 
-/// Sets the endpoint of a request to all health checks of a kind. Single checks are not counted, as in kube-apiserver.
-pub(super) fn health_path(server: &Server, request: &Authorized) {
-    let paths = ["/healthz", "/livez", "/readyz"];
-    if let Some(found) = paths.into_iter().find(|path| *path == request.received.info.path) {
-        path(server, request, found);
-    }
-}
-
 /// Sets the endpoint of a request to a path that is no resource.
 pub(super) fn path(server: &Server, request: &Authorized, path: &'static str) {
     let verb = VerbLabel::of_method(&request.received.head.method);

@@ -3,11 +3,11 @@
 //! As on kube-apiserver, the second path has the results of health checks, and DELETE sets all counters to 0. Other
 //! formats are not served: clients that prefer OpenMetrics get the text format, too.
 
-use super::not_found;
 use crate::request::respond;
 use crate::server::Server;
 use http::Method;
 use pintle_auth::Authorized;
+use pintle_meta::Status;
 use pintle_transport::{Response, response};
 use std::sync::Arc;
 
@@ -15,31 +15,26 @@ const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8; escaping=u
 /// Prefix of the metrics at `/metrics/slis`, which are not at `/metrics`.
 const HEALTH_CHECKS: &str = "kubernetes_healthcheck";
 
-/// Paths, for the index.
-pub(super) const PATHS: [&str; 2] = ["/metrics", "/metrics/slis"];
+pub(super) const SLIS_PATH: &str = "/metrics/slis";
 
-/// Responds to a path that is `/metrics` or below it.
-pub(super) async fn respond(server: &Arc<Server>, request: &Authorized) -> Response {
-    let path = request.received.info.path.as_str();
-    if !PATHS.contains(&path) {
-        return not_found();
-    }
+/// Responds to both paths.
+pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<Response, Status> {
     if request.received.head.method == Method::DELETE {
         server.metrics.exporter.reset();
-        return response::text(200, "metrics reset\n");
+        return Ok(response::text(200, "metrics reset\n"));
     }
-    let is_health = path == PATHS[1];
+    let is_health = request.received.info.path == SLIS_PATH;
     let _one_at_a_time = server.metrics.scraping.lock().await;
     let exporter = server.metrics.exporter.clone();
     // It takes milliseconds, which other requests of this thread would wait.
     let rendering = tokio::task::spawn_blocking(move || {
         exporter.render(|name| name.starts_with(HEALTH_CHECKS) == is_health)
     });
-    match rendering.await {
+    Ok(match rendering.await {
         Ok(text) => response::bytes(200, CONTENT_TYPE, text),
         Err(error) => {
             tracing::error!(%error, "rendering metrics failed; responding with 500");
             respond::internal_error(&request.received.head.uri, "metrics can't be rendered")
         }
-    }
+    })
 }

@@ -12,6 +12,7 @@ mod index;
 mod issuer;
 mod measure;
 mod metrics;
+mod non_resource;
 mod openapi;
 mod ui;
 mod version;
@@ -28,6 +29,9 @@ use pintle_schema::resource::{Access, Verb, View};
 use pintle_transport::{Response, response};
 use std::sync::Arc;
 
+/// Verbs of the path of one object.
+const OBJECT_VERBS: [Verb; 4] = [Verb::Get, Verb::Update, Verb::Patch, Verb::Delete];
+
 /// Responds to an authorized request.
 ///
 /// # Errors
@@ -37,29 +41,36 @@ pub(crate) async fn route(
     request: Authorized,
     warnings: Arc<Warnings>,
 ) -> Result<Response, Status> {
-    if debug_flags::has(&request.received.info.path) {
-        return debug_flags::respond(&server, request).await;
-    }
+    let info = &request.received.info;
     // The core group has no path below `/apis`.
-    if request.received.info.path.starts_with("/apis//") {
+    if info.path.starts_with("/apis//") {
         return Ok(not_found());
     }
-    if let Some(extension) = aggregation::extension_of(&server, &request.received.info.path)? {
+    if let Some(extension) = aggregation::extension_of(&server, &info.path)? {
         return Box::pin(aggregation::proxy(server, extension, request)).await;
     }
-    if !request.received.info.is_resource {
-        return non_resource(&server, &request).await;
+    if !info.is_resource {
+        return Ok(Box::pin(non_resource::respond(server, request)).await);
     }
-    let served = custom::served(&server, &request.received.info).await?;
-    let Some(found) = find(&served, &request) else {
-        return Ok(not_found());
-    };
-    let (endpoint, verb) = found?;
+
+    let served = custom::served(&server, info).await?;
+    let Some((endpoint, verb)) = find(&served, &request)? else { return Ok(not_found()) };
     measure::resource(&server, &request, &endpoint, verb);
     if let Some(warning) = &endpoint.version().deprecated {
         warnings.add(warning.clone());
         request.received.annotations.add("k8s.io/deprecated", || "true");
     }
+    dispatch(server, request, endpoint, verb, warnings).await
+}
+
+/// Calls the handler of an endpoint and verb.
+async fn dispatch(
+    server: Arc<Server>,
+    request: Authorized,
+    endpoint: ResourceEndpoint,
+    verb: Verb,
+    warnings: Arc<Warnings>,
+) -> Result<Response, Status> {
     if matches!(access(&endpoint), Access::Connect { .. } | Access::Text { .. }) {
         return Box::pin(connect::connect(server, request, endpoint, warnings)).await;
     }
@@ -81,74 +92,76 @@ pub(crate) async fn route(
 
 /// Returns the endpoint and verb of a resource request. `None` where kube-apiserver has no such API group, or
 /// does not recognize the path as one of a resource.
-fn find(served: &ServedResources, request: &Authorized) -> Option<Result<(ResourceEndpoint, Verb), Status>> {
+fn find(served: &ServedResources, request: &Authorized) -> Result<Option<(ResourceEndpoint, Verb)>, Status> {
     let info = &request.received.info;
     if info.path.starts_with("//") {
-        return None;
+        return Ok(None);
     }
-    let group = served.group(&info.group)?;
+    let Some(group) = served.group(&info.group) else { return Ok(None) };
     let Some((resource, at)) = served.resource(&info.group, &info.version, &info.resource) else {
-        return (!group.is_custom()).then(|| Err(Status::no_such_path()));
+        return if group.is_custom() { Ok(None) } else { Err(Status::no_such_path()) };
     };
+
     let endpoint = ResourceEndpoint::new(Arc::clone(resource), at);
     if endpoint.resource.is_custom() {
-        custom::locate(endpoint, info)
-    } else {
-        Some(locate(endpoint, request))
+        return custom::locate(endpoint, info);
     }
+    let endpoint = endpoint_of_path(endpoint, info).ok_or_else(Status::no_such_path)?;
+    let verb = supported_verb(&endpoint, &request.received.head.method, info)?;
+    Ok(Some((endpoint, verb)))
 }
 
-/// Checks that the path fits the scope of its resource, and that the resource supports the verb.
-fn locate(endpoint: ResourceEndpoint, request: &Authorized) -> Result<(ResourceEndpoint, Verb), Status> {
-    let (info, method) = (&request.received.info, &request.received.head.method);
-    let in_namespace = info.has_namespace_segments();
-    let is_subresource_watch = info.verb == "watch" && !info.subresource.is_empty();
-    if info.verb == "proxy" || is_subresource_watch || (in_namespace && !endpoint.is_namespaced()) {
-        return Err(Status::no_such_path());
-    }
+/// Returns the built-in resource or its subresource, if the path has a route for any method.
+fn endpoint_of_path(resource: ResourceEndpoint, info: &RequestInfo) -> Option<ResourceEndpoint> {
     let named = info.parts.len() > 1;
-    if named && endpoint.is_namespaced() && !in_namespace {
-        return Err(Status::no_such_path());
+    let in_namespace = info.has_namespace_segments();
+    let fits_scope = if resource.is_namespaced() { in_namespace || !named } else { !in_namespace };
+    let is_subresource_watch = info.verb == "watch" && !info.subresource.is_empty();
+    if info.verb == "proxy" || is_subresource_watch || !fits_scope {
+        return None;
     }
-    let endpoint = match info.subresource.as_str() {
-        "" => endpoint,
-        name => endpoint.with_subresource(name).ok_or_else(Status::no_such_path)?,
+
+    if !info.subresource.is_empty() {
+        let endpoint = resource.with_subresource(&info.subresource)?;
+        let has_subpath = matches!(access(&endpoint), Access::Connect { subpath: true });
+        return if info.parts.len() <= 3 || has_subpath { Some(endpoint) } else { None };
+    }
+
+    let verbs = resource.version().verbs;
+    let has_route = if named {
+        info.parts.len() <= 3 && OBJECT_VERBS.into_iter().any(|verb| verbs.has(verb))
+    } else {
+        in_namespace || !resource.is_namespaced() || verbs.has(Verb::List)
     };
-    let has_subpath = matches!(access(&endpoint), Access::Connect { subpath: true });
-    if info.parts.len() > 3 && !has_subpath {
-        return Err(Status::no_such_path());
-    }
-    if let Access::Connect { .. } = access(&endpoint) {
-        let passes =
-            matches!(*method, Method::GET | Method::POST) || (has_subpath && is_proxy_method(method));
-        if !passes {
+    if has_route { Some(resource) } else { None }
+}
+
+/// Returns the verb of a request to a built-in endpoint: 405 if it has no such verb, 400 if a name is empty.
+fn supported_verb(endpoint: &ResourceEndpoint, method: &Method, info: &RequestInfo) -> Result<Verb, Status> {
+    if let Access::Connect { subpath } = access(endpoint) {
+        let is_supported =
+            matches!(*method, Method::GET | Method::POST) || (*subpath && is_proxy_method(method));
+        if !is_supported {
             return Err(Status::method_not_allowed());
         }
-        check_segments(info)?;
-        return Ok((endpoint, Verb::Get));
+        return check_segments(info).map(|()| Verb::Get);
     }
+
     let verbs = endpoint.subresource().map_or(endpoint.version().verbs, |sub| sub.verbs);
-    let across_namespaces = endpoint.is_namespaced() && !in_namespace;
-    let has_route = match named {
-        true => {
-            let of_items = [Verb::Get, Verb::Update, Verb::Patch, Verb::Delete];
-            endpoint.subresource().is_some() || of_items.into_iter().any(|verb| verbs.has(verb))
-        }
-        false => !across_namespaces || verbs.has(Verb::List),
-    };
-    if !has_route {
-        return Err(Status::no_such_path());
+    let verb =
+        verb_of(method, info).filter(|verb| verbs.has(*verb)).ok_or_else(Status::method_not_allowed)?;
+    // Without a namespace, or with an empty one, they cover all namespaces.
+    if matches!(verb, Verb::List | Verb::Watch) {
+        return Ok(verb);
     }
-    let verb = verb_of(method, info).ok_or_else(Status::method_not_allowed)?;
-    let only_in_namespace = !matches!(verb, Verb::List | Verb::Watch);
-    if !verbs.has(verb) || (across_namespaces && only_in_namespace) {
+    if endpoint.is_namespaced() && !info.has_namespace_segments() {
         return Err(Status::method_not_allowed());
     }
-    // With an empty namespace, lists cover all namespaces, and validation rejects a create.
-    if !matches!(verb, Verb::List | Verb::Watch) && (named || verb != Verb::Create) {
+    // Validation rejects a create with an empty namespace.
+    if info.parts.len() > 1 || verb != Verb::Create {
         check_segments(info)?;
     }
-    Ok((endpoint, verb))
+    Ok(verb)
 }
 
 /// Rejects an empty name or namespace in the path, which clients send by mistake.
@@ -193,36 +206,11 @@ fn verb_of(method: &Method, info: &RequestInfo) -> Option<Verb> {
         Verb::Watch => method == Method::GET,
     };
     // kube-apiserver has no HEAD routes for resources.
-    (fits && method != Method::HEAD).then_some(verb)
+    if fits && method != Method::HEAD { Some(verb) } else { None }
 }
 
-/// Responds to a non-resource path.
-async fn non_resource(server: &Arc<Server>, request: &Authorized) -> Result<Response, Status> {
-    let path = request.received.info.path.as_str();
-    let head = &request.received.head;
-    match path {
-        "/" | "/index.html" => Ok(index::respond(server, head)),
-        "/version" | "/version/" => version::respond(server, head),
-        _ if path.starts_with("/version/") => Err(Status::no_such_path()),
-        _ if path.starts_with("/metrics") => Ok(metrics::respond(server, request).await),
-        _ if path.starts_with("/healthz") || path.starts_with("/livez") || path.starts_with("/readyz") => {
-            measure::health_path(server, request);
-            Ok(health::respond(server, request))
-        }
-        _ if issuer::has(server, path) => issuer::respond(server, head, path),
-        _ if path.starts_with(pintle_resources::UI_PATH) => ui::respond(server, head, path).await,
-        debug_webhooks::PATH => Ok(debug_webhooks::respond(server)),
-        "/openapi/v2" => openapi::v2(server, head).await,
-        "/openapi/v3" => {
-            measure::path(server, request, "openapi/v3");
-            openapi::v3(server, head, path, &request.received.query).await
-        }
-        _ if path.starts_with("/openapi/v3/") => {
-            measure::path(server, request, "openapi/v3/");
-            openapi::v3(server, head, path, &request.received.query).await
-        }
-        _ => discovery::respond(server, head, path),
-    }
+fn only_get(head: &http::request::Parts) -> Result<(), Status> {
+    if head.method == Method::GET { Ok(()) } else { Err(Status::method_not_allowed()) }
 }
 
 /// 501 for a resource that discovery lists but no handler implements, so that clients do not take the response for

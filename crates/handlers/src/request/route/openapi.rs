@@ -6,8 +6,10 @@ use crate::server::Server;
 use http::header::{self, HeaderName};
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, StatusCode};
+use httpdate::fmt_http_date;
+use pintle_auth::Authorized;
 use pintle_meta::Status;
-use pintle_resources::{Document, Documents, Query};
+use pintle_resources::{Document, Documents};
 use pintle_schema::openapi::v3_address;
 use pintle_transport::{Response, response};
 use std::sync::Arc;
@@ -49,7 +51,8 @@ const fn protobuf(subtype: &'static str, content_type: &'static str) -> Form {
 ///
 /// # Errors
 /// 500 when generating the document fails.
-pub(super) async fn v2(server: &Server, head: &Parts) -> Result<Response, Status> {
+pub(super) async fn v2(server: Arc<Server>, request: Authorized) -> Result<Response, Status> {
+    let head = &request.received.head;
     let Some(form) = choose(&head.headers, &V2_FORMS) else { return Ok(empty(406)) };
     let documents = Arc::clone(server.served().documents());
     made(&documents, |documents| _ = documents.v2()).await?;
@@ -60,7 +63,11 @@ pub(super) async fn v2(server: &Server, head: &Parts) -> Result<Response, Status
 ///
 /// # Errors
 /// 500 when generating the document fails.
-pub(super) async fn v3(server: &Server, head: &Parts, path: &str, query: &Query) -> Result<Response, Status> {
+pub(super) async fn v3(server: Arc<Server>, request: Authorized) -> Result<Response, Status> {
+    let head = &request.received.head;
+    let path = request.received.info.path.as_str();
+    super::measure::path(&server, &request, if path == "/openapi/v3" { "openapi/v3" } else { "openapi/v3/" });
+
     let documents = Arc::clone(server.served().documents());
     let Some(name) = path.strip_prefix("/openapi/v3/").filter(|name| !name.is_empty()) else {
         made(&documents, |documents| _ = documents.index()).await?;
@@ -74,7 +81,7 @@ pub(super) async fn v3(server: &Server, head: &Parts, path: &str, query: &Query)
     let wanted = name.to_owned();
     made(&documents, move |documents| _ = documents.v3(&wanted)).await?;
     let Some(found) = documents.v3(name) else { return Ok(empty(404)) };
-    let hash = query.first("hash").unwrap_or_default();
+    let hash = request.received.query.first("hash").unwrap_or_default();
     if hash.is_empty() {
         return Ok(document(head, found, form, documents.made()));
     }
@@ -83,7 +90,7 @@ pub(super) async fn v3(server: &Server, head: &Parts, path: &str, query: &Query)
     }
     let mut response = document(head, found, form, documents.made());
     set(response.headers_mut(), header::CACHE_CONTROL, "public, immutable");
-    let expires = http_date(server.sources.now() + KEPT).replace("GMT", "UTC");
+    let expires = fmt_http_date(server.sources.now() + KEPT).replace("GMT", "UTC");
     set(response.headers_mut(), header::EXPIRES, &expires);
     Ok(response)
 }
@@ -121,7 +128,7 @@ fn document(head: &Parts, found: &Document, form: Form, changed: SystemTime) -> 
     let headers = response.headers_mut();
     set(headers, header::VARY, "Accept");
     set(headers, header::ETAG, &format!("\"{}\"", found.hash));
-    set(headers, header::LAST_MODIFIED, &http_date(changed));
+    set(headers, header::LAST_MODIFIED, &fmt_http_date(changed));
     response
 }
 
@@ -132,7 +139,7 @@ fn index(head: &Parts, found: &Document, now: SystemTime) -> Response {
         response::bytes(200, "text/plain; charset=utf-8", found.json.clone())
     };
     set(response.headers_mut(), header::ETAG, &format!("\"{}\"", found.hash));
-    set(response.headers_mut(), header::LAST_MODIFIED, &http_date(now));
+    set(response.headers_mut(), header::LAST_MODIFIED, &fmt_http_date(now));
     response
 }
 
@@ -163,8 +170,4 @@ fn set(headers: &mut HeaderMap, name: HeaderName, text: &str) {
     if let Ok(value) = HeaderValue::from_str(text) {
         headers.insert(name, value);
     }
-}
-
-fn http_date(time: SystemTime) -> String {
-    httpdate::fmt_http_date(time)
 }

@@ -2,12 +2,12 @@
 
 use crate::request::respond::Route;
 use crate::server::Server;
-use http::Method;
-use http::request::Parts;
+use pintle_auth::Authorized;
 use pintle_config::KUBERNETES_VERSION;
 use pintle_meta::value::to_pretty_json;
 use pintle_meta::{Status, Value};
 use pintle_transport::{Response, response};
+use std::sync::Arc;
 
 /// Minor version of the Kubernetes API that is served.
 const MINOR: &str = "36";
@@ -50,11 +50,13 @@ fn platform() -> String {
 /// Responds to `/version`.
 ///
 /// # Errors
-/// 405 for methods other than GET, 406 if the client does not accept JSON.
-pub(super) fn respond(server: &Server, head: &Parts) -> Result<Response, Status> {
-    if head.method != Method::GET {
-        return Err(Status::method_not_allowed());
+/// 404 below the path, 405 for methods other than GET, 406 if the client does not accept JSON.
+pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<Response, Status> {
+    if !matches!(request.received.info.path.as_str(), "/version" | "/version/") {
+        return Err(Status::no_such_path());
     }
+    let head = &request.received.head;
+    super::only_get(head)?;
     const JSON: &[&str] = &["application/json"];
     Route { consumes: Some(JSON), produces: JSON }.check(head)?;
     let document = Value::from([

@@ -7,14 +7,14 @@ mod listing;
 #[cfg(test)]
 mod tests;
 
-use super::not_found;
+use super::{not_found, only_get};
 use crate::request::respond::{self, DISCOVERY};
-
 use crate::server::Server;
-use http::Method;
 use http::request::Parts;
+use pintle_auth::Authorized;
 use pintle_meta::{Status, Value};
 use pintle_transport::Response;
+use std::sync::Arc;
 
 /// Parsed discovery path.
 enum DiscoveryPath<'a> {
@@ -32,9 +32,12 @@ enum DiscoveryPath<'a> {
 ///
 /// # Errors
 /// 404 for an unknown version, 405, 406.
-pub(super) fn respond(server: &Server, head: &Parts, path: &str) -> Result<Response, Status> {
+pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<Response, Status> {
+    let head = &request.received.head;
+    let path = request.received.info.path.as_str();
     let Some(parsed) = DiscoveryPath::of(path) else { return Ok(not_found()) };
-    let (served, api_services) = (server.served(), server.aggregation.api_services().unwrap_or_default());
+    let served = server.served();
+    let api_services = server.aggregation.api_services().unwrap_or_default();
     let listed = || listing::groups(&served, &api_services);
     let document = match parsed {
         // kube-aggregator serves these two for every method, and its routes do not check media types.
@@ -43,7 +46,7 @@ pub(super) fn respond(server: &Server, head: &Parts, path: &str) -> Result<Respo
             None => return Ok(not_found()),
         },
         DiscoveryPath::Groups => {
-            let aggregated = aggregated::wanted(head).filter(|_| !path.ends_with('/'));
+            let aggregated = if path.ends_with('/') { None } else { aggregated::wanted(head) };
             return match aggregated {
                 Some(negotiated) => Ok(aggregated::respond(&listed(), false, &negotiated, head)),
                 None => document_response(head, &legacy::groups(&listed())),
@@ -84,10 +87,6 @@ impl<'a> DiscoveryPath<'a> {
             _ => None,
         }
     }
-}
-
-fn only_get(head: &Parts) -> Result<(), Status> {
-    if head.method == Method::GET { Ok(()) } else { Err(Status::method_not_allowed()) }
 }
 
 fn document_response(head: &Parts, document: &Value) -> Result<Response, Status> {

@@ -3,8 +3,8 @@
 
 use super::not_found;
 use crate::server::Server;
-use http::request::Parts;
 use http::{HeaderValue, Method, header};
+use pintle_auth::Authorized;
 use pintle_meta::value::to_json;
 use pintle_meta::{Status, Value};
 use pintle_resources::{ServedResources, UI_PATH};
@@ -12,20 +12,21 @@ use pintle_schema::resource::Scope;
 use pintle_storage::MemberStatus;
 use pintle_transport::{Response, response};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// Nothing is loaded from elsewhere, and no text of an object can run as a script.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; \
     base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'";
 
-pub(super) async fn respond(server: &Server, head: &Parts, path: &str) -> Result<Response, Status> {
-    if !matches!(head.method, Method::GET | Method::HEAD) {
+pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<Response, Status> {
+    if !matches!(request.received.head.method, Method::GET | Method::HEAD) {
         return Err(Status::method_not_allowed());
     }
-    let mut response = match &path[UI_PATH.len()..] {
+    let mut response = match &request.received.info.path[UI_PATH.len()..] {
         "" | "/" => response::bytes(200, "text/html; charset=utf-8", include_str!("page.html")),
         "/page.css" => response::bytes(200, "text/css; charset=utf-8", include_str!("page.css")),
         "/page.js" => response::bytes(200, "text/javascript; charset=utf-8", include_str!("page.js")),
-        "/state" => response::bytes(200, "application/json", to_json(&state(server).await?)),
+        "/state" => response::bytes(200, "application/json", to_json(&state(&server).await?)),
         _ => return Ok(not_found()),
     };
     response.headers_mut().insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static(POLICY));

@@ -1,0 +1,117 @@
+//! axum's router of all paths that are not those of a resource. It gets only authorized requests.
+//!
+//! Handlers check the method themselves: axum's 405 has an `Allow` header and no Status, unlike that of kube-apiserver.
+
+use super::{
+    debug_flags, debug_webhooks, discovery, health, index, issuer, metrics, not_found, openapi, ui, version,
+};
+use crate::request::respond;
+use crate::server::Server;
+use axum::Router;
+use axum::body::Body;
+use axum::extract::Request;
+use axum::routing::{MethodRouter, any};
+use futures_util::future::BoxFuture;
+use http::header;
+use http_body_util::BodyExt;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
+use pintle_auth::{Authorized, OPENID_CONFIGURATION_PATH, OPENID_KEYS_PATH};
+use pintle_meta::Status;
+use pintle_resources::UI_PATH;
+use pintle_transport::{BodyError, Response};
+use std::sync::{Arc, LazyLock};
+use tower_service::Service;
+
+/// Bytes of a path that are escaped for the router: all that no route contains.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/').remove(b'.').remove(b'-');
+/// Number of bytes of a path that choose its route. A whole path may be too long for `http::Uri`.
+const ROUTED_MAX: usize = 256;
+
+static ROUTER: LazyLock<Router> = LazyLock::new(|| {
+    let mut router = Router::new()
+        .route("/", handler(index::respond))
+        .route("/index.html", handler(index::respond))
+        .merge(subtree("/version", handler(version::respond)))
+        .merge(subtree("/api", handler(discovery::respond)))
+        .merge(subtree("/apis", handler(discovery::respond)))
+        .route("/openapi/v2", handler(openapi::v2))
+        .merge(subtree("/openapi/v3", handler(openapi::v3)))
+        .merge(subtree(OPENID_CONFIGURATION_PATH, handler(issuer::respond)))
+        .merge(subtree(OPENID_KEYS_PATH, handler(issuer::respond)))
+        .route("/metrics", handler(metrics::respond))
+        .route(metrics::SLIS_PATH, handler(metrics::respond))
+        .merge(subtree("/debug/flags", handler(debug_flags::respond)))
+        .route("/debug/admission/webhooks", handler(debug_webhooks::respond))
+        .route(UI_PATH, handler(ui::respond))
+        .route(&format!("{UI_PATH}{{*file}}"), handler(ui::respond))
+        .fallback(handler(async |_, _| Ok(not_found())));
+    for path in health::PATHS {
+        router = router
+            .merge(subtree(path, handler(move |server, request| health::respond(server, request, path))));
+    }
+    router
+});
+
+/// Arguments of a handler. They pass through axum as an extension of an otherwise empty request.
+struct Arguments {
+    server: Arc<Server>,
+    request: Authorized,
+}
+
+/// Responds to a non-resource path.
+pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Response {
+    // The route follows from the decoded path, which is the one that was authorized.
+    let path = request.received.info.path.as_bytes();
+    let escaped = percent_encode(&path[..path.len().min(ROUTED_MAX)], ESCAPED).to_string();
+    let routed = Request::get(escaped).extension(Arc::new(Arguments { server, request })).body(Body::empty());
+    // `OPTIONS *` and CONNECT have no path.
+    let Ok(routed) = routed else { return not_found() };
+
+    let Ok(mut response) = ROUTER.clone().call(routed).await;
+    // axum has set it, but the body may still be compressed.
+    response.headers_mut().remove(header::CONTENT_LENGTH);
+    response.map(|body| body.map_err(|error| BodyError(error.to_string())).boxed_unsync())
+}
+
+/// Routes `path` and all paths below it.
+fn subtree(path: &str, handler: MethodRouter) -> Router {
+    Router::new()
+        .route(path, handler.clone())
+        .route(&format!("{path}/"), handler.clone())
+        .route(&format!("{path}/{{*rest}}"), handler)
+}
+
+/// Routes all methods to `respond`. Its type is erased, so that axum's generic code is compiled once.
+fn handler<F>(respond: impl Fn(Arc<Server>, Authorized) -> F + Send + Sync + 'static) -> MethodRouter
+where
+    F: Future<Output = Result<Response, Status>> + Send + 'static,
+{
+    erased_handler(Arc::new(move |Arguments { server, request }| Box::pin(respond(server, request))))
+}
+
+type ErasedHandler = dyn Fn(Arguments) -> BoxFuture<'static, Result<Response, Status>> + Send + Sync;
+
+fn erased_handler(handler: Arc<ErasedHandler>) -> MethodRouter {
+    any(move |mut routed: Request| async move {
+        let arguments = routed.extensions_mut().remove().and_then(Arc::<Arguments>::into_inner);
+        let arguments = arguments.expect("`respond` adds the arguments, and keeps no reference");
+        let head = Arc::clone(&arguments.request.received.head);
+        handler(arguments).await.unwrap_or_else(|status| respond::status(&head, status))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn only_paths_below_the_prefix_match() {
+        let mut router = subtree("/flags", any(async || ()));
+        for (path, code) in
+            [("/flags", 200), ("/flags/", 200), ("/flags/v", 200), ("/flagsx", 404), ("/", 404)]
+        {
+            let Ok(response) = router.call(Request::get(path).body(Body::empty()).unwrap()).await;
+            assert_eq!(response.status(), code, "{path}");
+        }
+    }
+}
