@@ -21,7 +21,7 @@ pub use webhook_client::{
 
 /// Constructors of responses.
 pub mod response {
-    pub use crate::server::response::{bytes, not_modified, text, whole, without_body};
+    pub use crate::server::response::{bytes, empty, text, whole, without_body};
 }
 
 /// WebSocket handshake and messages.

@@ -78,8 +78,8 @@ pub async fn serve_connection(
     };
     let requests = InFlightRequests::new();
     let stream = TimeoutStream::new(stream, h2, requests.clone());
-    let stream = TargetRewriter::new(stream, h2, requests.clone());
     let (stream, batch) = batched(stream, Arc::clone(&client.unsent_changes));
+    let stream = tokio::io::join(TargetRewriter::new(stream.reader(), h2, requests.clone()), stream);
 
     let ServeOptions { connections: settings, sources, phases } = options.clone();
     let by_chance = draining.clone();

@@ -2,7 +2,7 @@
 //! the server's own connections to other servers (`dialer`).
 //!
 //! ```text
-//! listener > plain_http > TLS > tls_records > timeouts > request_target > write_coalescer
+//! listener > plain_http > TLS > tls_records > timeouts > write_coalescer > request_target
 //!          > connection (hyper) > Handler
 //! ```
 //! This module does not depend on users or resources.

@@ -41,10 +41,10 @@ pub fn text(code: u16, text: impl Into<String>) -> Response {
     response
 }
 
-/// 304 Not Modified.
-pub fn not_modified() -> Response {
+/// Response without a body.
+pub fn empty(code: u16) -> Response {
     let mut response = http::Response::new(whole(Bytes::new()));
-    *response.status_mut() = StatusCode::NOT_MODIFIED;
+    *response.status_mut() = StatusCode::from_u16(code).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     response
 }
 

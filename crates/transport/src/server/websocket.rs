@@ -9,7 +9,6 @@ use super::{BodyError, Response, response};
 use aws_lc_rs::digest;
 use bytes::Bytes;
 use futures_util::{SinkExt, StreamExt};
-use http::StatusCode;
 use http::header::{self, HeaderMap, HeaderValue};
 use http::request::Parts;
 use http_body::Body;
@@ -79,8 +78,7 @@ pub fn accept(headers: &HeaderMap, protocol: &str) -> Result<Response, Status> {
         return Err(Status::bad_request("a WebSocket handshake needs Sec-WebSocket-Key and version 13"));
     };
     let proof = digest::digest(&digest::SHA1_FOR_LEGACY_USE_ONLY, format!("{key}{KEY_SUFFIX}").as_bytes());
-    let mut response = http::Response::new(response::whole(Bytes::new()));
-    *response.status_mut() = StatusCode::SWITCHING_PROTOCOLS;
+    let mut response = response::empty(101);
     let fields = [
         (header::CONNECTION, "Upgrade"),
         (header::UPGRADE, "websocket"),

@@ -115,6 +115,13 @@ impl<S: AsyncWrite + Unpin> Stream<S> {
     }
 }
 
+impl<S> CoalescedStream<S> {
+    /// Returns another handle of the stream, for reading.
+    pub(super) fn reader(&self) -> CoalescedStream<S> {
+        CoalescedStream(Arc::clone(&self.0))
+    }
+}
+
 impl<S: AsyncRead + Unpin> AsyncRead for CoalescedStream<S> {
     fn poll_read(
         self: Pin<&mut Self>,

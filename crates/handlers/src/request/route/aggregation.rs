@@ -6,12 +6,11 @@ use super::connect::{self, backend_response, headers};
 use crate::server::Server;
 use bytes::Bytes;
 use http::{HeaderValue, StatusCode, header};
-use http_body_util::BodyExt;
 use pintle_auth::Authorized;
 use pintle_catalog::custom::is_true;
 use pintle_meta::Status;
 use pintle_resources::{API_REGISTRATION_GROUP, CachedResource, Extension};
-use pintle_transport::{BodyError, Response, response, websocket};
+use pintle_transport::{Response, response, websocket};
 use pintle_watchcache::Freshness;
 use std::sync::Arc;
 use std::time::Duration;
@@ -57,18 +56,16 @@ pub(super) async fn proxy(
     let client = headers::asks_upgrade(&head.headers).then(|| websocket::takeover(head)).transpose()?;
     let mut forwarded = http::Request::new(match client {
         Some(_) => response::whole(Bytes::new()),
-        None => received.body.map_err(|error| BodyError(error.to_string())).boxed_unsync(),
+        None => backend_response::streamed(received.body),
     });
     (*forwarded.method_mut(), *forwarded.uri_mut()) = (head.method.clone(), head.uri.clone());
     let fields = forwarded.headers_mut();
     *fields = headers::of_request(&head.headers, &server.authentication.front_proxy, &received.client, false);
     fields.remove(header::HOST);
     // An audit event here and one there then have the same ID.
-    fields.extend(
-        HeaderValue::from_str(&received.audit_id)
-            .ok()
-            .map(|id| (http::HeaderName::from_static("audit-id"), id)),
-    );
+    if let Ok(id) = HeaderValue::from_str(&received.audit_id) {
+        fields.insert("audit-id", id);
+    }
     if let Some(protocol) = head.headers.get(header::UPGRADE).filter(|_| client.is_some()) {
         // Not the client's `Connection`: it could name the headers with the user, and have them removed.
         fields.insert(header::CONNECTION, HeaderValue::from_static("Upgrade"));

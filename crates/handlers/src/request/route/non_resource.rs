@@ -2,6 +2,7 @@
 //!
 //! Handlers check the method themselves: axum's 405 has an `Allow` header and no Status, unlike that of kube-apiserver.
 
+use super::connect::backend_response::streamed;
 use super::{
     debug_flags, debug_webhooks, discovery, health, index, issuer, metrics, not_found, openapi, ui, version,
 };
@@ -13,12 +14,11 @@ use axum::extract::Request;
 use axum::routing::{MethodRouter, any};
 use futures_util::future::BoxFuture;
 use http::header;
-use http_body_util::BodyExt;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use pintle_auth::{Authorized, OPENID_CONFIGURATION_PATH, OPENID_KEYS_PATH};
 use pintle_meta::Status;
 use pintle_resources::UI_PATH;
-use pintle_transport::{BodyError, Response};
+use pintle_transport::Response;
 use std::sync::{Arc, LazyLock};
 use tower_service::Service;
 
@@ -70,7 +70,7 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Respons
     let Ok(mut response) = ROUTER.clone().call(routed).await;
     // axum has set it, but the body may still be compressed.
     response.headers_mut().remove(header::CONTENT_LENGTH);
-    response.map(|body| body.map_err(|error| BodyError(error.to_string())).boxed_unsync())
+    response.map(streamed)
 }
 
 /// Routes `path` and all paths below it.

@@ -5,7 +5,7 @@ use crate::request::respond::{Clause, accept_clauses};
 use crate::server::Server;
 use http::header::{self, HeaderName};
 use http::request::Parts;
-use http::{HeaderMap, HeaderValue, StatusCode};
+use http::{HeaderMap, HeaderValue};
 use httpdate::fmt_http_date;
 use pintle_auth::Authorized;
 use pintle_meta::Status;
@@ -53,7 +53,7 @@ const fn protobuf(subtype: &'static str, content_type: &'static str) -> Form {
 /// 500 when generating the document fails.
 pub(super) async fn v2(server: Arc<Server>, request: Authorized) -> Result<Response, Status> {
     let head = &request.received.head;
-    let Some(form) = choose(&head.headers, &V2_FORMS) else { return Ok(empty(406)) };
+    let Some(form) = choose(&head.headers, &V2_FORMS) else { return Ok(response::empty(406)) };
     let documents = Arc::clone(server.served().documents());
     made(&documents, |documents| _ = documents.v2()).await?;
     Ok(document(head, documents.v2(), form, documents.made()))
@@ -75,12 +75,12 @@ pub(super) async fn v3(server: Arc<Server>, request: Authorized) -> Result<Respo
         return Ok(index(head, documents.index(), now));
     };
     if !documents.has(name) {
-        return Ok(empty(404));
+        return Ok(response::empty(404));
     }
-    let Some(form) = choose(&head.headers, &V3_FORMS) else { return Ok(empty(406)) };
+    let Some(form) = choose(&head.headers, &V3_FORMS) else { return Ok(response::empty(406)) };
     let wanted = name.to_owned();
     made(&documents, move |documents| _ = documents.v3(&wanted)).await?;
-    let Some(found) = documents.v3(name) else { return Ok(empty(404)) };
+    let Some(found) = documents.v3(name) else { return Ok(response::empty(404)) };
     let hash = request.received.query.first("hash").unwrap_or_default();
     if hash.is_empty() {
         return Ok(document(head, found, form, documents.made()));
@@ -120,7 +120,7 @@ fn accepts(clause: &Clause, form: &Form) -> bool {
 
 fn document(head: &Parts, found: &Document, form: Form, changed: SystemTime) -> Response {
     let mut response = if is_not_modified(&head.headers, found, changed) {
-        response::not_modified()
+        response::empty(304)
     } else {
         let bytes = if form.protobuf { &found.protobuf } else { &found.json };
         response::bytes(200, form.content_type, bytes.clone())
@@ -134,7 +134,7 @@ fn document(head: &Parts, found: &Document, form: Form, changed: SystemTime) -> 
 
 fn index(head: &Parts, found: &Document, now: SystemTime) -> Response {
     let mut response = if is_not_modified(&head.headers, found, now) {
-        response::not_modified()
+        response::empty(304)
     } else {
         response::bytes(200, "text/plain; charset=utf-8", found.json.clone())
     };
@@ -154,15 +154,9 @@ fn is_not_modified(headers: &HeaderMap, found: &Document, changed: SystemTime) -
 }
 
 fn moved(address: &str, form: Form) -> Response {
-    let mut response = empty(301);
+    let mut response = response::empty(301);
     set(response.headers_mut(), header::LOCATION, address);
     set(response.headers_mut(), header::CONTENT_TYPE, form.content_type);
-    response
-}
-
-fn empty(code: u16) -> Response {
-    let mut response = http::Response::new(response::whole(bytes::Bytes::new()));
-    *response.status_mut() = StatusCode::from_u16(code).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     response
 }
 

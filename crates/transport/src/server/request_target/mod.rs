@@ -15,7 +15,7 @@ use std::io;
 use std::pin::Pin;
 use std::sync::LazyLock;
 use std::task::{Context, Poll, ready};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, ReadBuf};
 
 /// Maximum size of a request line and its headers, in bytes: kube-apiserver's MaxHeaderBytes.
 pub(super) const HEAD_MAX: usize = 1024 * 1024;
@@ -88,7 +88,7 @@ fn escaped(target: &[u8]) -> Cow<'_, [u8]> {
     Cow::Owned(escaped)
 }
 
-/// Stream that rewrites request targets, so that `http::Uri` can hold them.
+/// Reader that rewrites request targets, so that `http::Uri` can hold them.
 #[derive(Debug)]
 pub(super) struct TargetRewriter<S> {
     stream: S,
@@ -122,7 +122,8 @@ impl<S> TargetRewriter<S> {
         self.taken += length;
         if self.taken == self.ready.len() {
             // Frees the memory, so that idle connections hold none.
-            (self.ready, self.taken) = (Vec::new(), 0);
+            self.ready = Vec::new();
+            self.taken = 0;
         }
     }
 }
@@ -156,32 +157,6 @@ impl<S: AsyncRead + Unpin> AsyncRead for TargetRewriter<S> {
         }
         this.copy_ready(buffer);
         Poll::Ready(Ok(()))
-    }
-}
-
-impl<S: AsyncWrite + Unpin> AsyncWrite for TargetRewriter<S> {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write(cx, bytes)
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        slices: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write_vectored(cx, slices)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.stream.is_write_vectored()
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(cx)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(cx)
     }
 }
 

@@ -1,6 +1,7 @@
 //! Responses of kubelets, pods and services that are proxied to the client.
 
 use super::headers;
+use bytes::Bytes;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use pintle_meta::Status;
@@ -16,8 +17,10 @@ const CROSS_ORIGIN: [http::HeaderName; 4] = [
 /// How much of an error response is read, in bytes.
 const ERROR_TEXT_MAX: usize = 64 * 1024;
 
-/// Body that is streamed to the client.
-pub(super) fn streamed(body: Incoming) -> Body {
+/// Body that is passed on as it arrives.
+pub(in crate::request::route) fn streamed(
+    body: impl http_body::Body<Data = Bytes, Error: ToString> + Send + 'static,
+) -> Body {
     body.map_err(|error| BodyError(error.to_string())).boxed_unsync()
 }
 

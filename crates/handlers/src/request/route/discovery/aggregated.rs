@@ -36,7 +36,7 @@ pub(super) fn respond(
     let is_match =
         head.headers.get(header::IF_NONE_MATCH).is_some_and(|value| value.as_bytes() == tag.as_bytes());
     let mut response =
-        if is_match { response::not_modified() } else { respond::document(200, negotiated, &document) };
+        if is_match { response::empty(304) } else { respond::document(200, negotiated, &document) };
     let content_type = format!("{}{PARAMETERS}", negotiated.format.content_type());
     let headers = response.headers_mut();
     let mut set = |name, text: &str| {

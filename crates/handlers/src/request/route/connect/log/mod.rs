@@ -6,7 +6,7 @@ mod websocket_log;
 use super::backend_response::streamed;
 use super::{Connect, container};
 use bytes::Bytes;
-use http::{HeaderValue, StatusCode, header};
+use http::{HeaderValue, header};
 use pintle_meta::{Object, Status, Value};
 use pintle_schema::validation::{ErrorList, FieldValue};
 use pintle_transport::{Backend, ProxiedResponse, Response, response, websocket};
@@ -22,9 +22,7 @@ impl Connect {
         let container = container::choose(&pod, self.options.text_at(&["container"]))?;
         let node = pod.text_at(&["spec", "nodeName"]);
         if node.is_empty() {
-            let mut nothing = http::Response::new(response::whole(Bytes::new()));
-            *nothing.status_mut() = StatusCode::NO_CONTENT;
-            return Ok(nothing);
+            return Ok(response::empty(204));
         }
         let address = self.kubelet(node).await?.authority();
         let (namespace, name, query) = (pod.namespace(), pod.name(), self.log_query());

@@ -1,14 +1,13 @@
 //! Proxies a request without an upgrade. Redirects and links in the response are rewritten to lead through the proxy.
 
 use super::super::Connect;
-use super::super::backend_response::proxied;
+use super::super::backend_response::{proxied, streamed};
 use super::{Location, links};
 use http::header::{self, HeaderName, HeaderValue};
-use http::{Method, StatusCode, Uri};
-use http_body_util::BodyExt;
+use http::{Method, Uri};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use pintle_meta::Status;
-use pintle_transport::{BodyError, Incoming, Response, response};
+use pintle_transport::{Incoming, Response, response};
 
 /// Characters that Go escapes in paths.
 const ESCAPED: &AsciiSet = &CONTROLS
@@ -111,8 +110,7 @@ impl Connect {
             return self.with_slash(path);
         }
         let url = path.url(location)?;
-        let mut request =
-            http::Request::new(body.map_err(|error| BodyError(error.to_string())).boxed_unsync());
+        let mut request = http::Request::new(streamed(body));
         *request.method_mut() = self.method().clone();
         *request.uri_mut() = url;
         *request.headers_mut() = self.backend_headers(false);
@@ -159,8 +157,7 @@ impl Connect {
     fn with_slash(&self, path: &Path) -> Result<Response, Status> {
         let target = format!("{}/{}", utf8_percent_encode(&self.info.path, ESCAPED), path.query);
         let target = HeaderValue::from_str(&target).map_err(|error| Status::internal(error.to_string()))?;
-        let mut moved = http::Response::new(response::whole(bytes::Bytes::new()));
-        *moved.status_mut() = StatusCode::MOVED_PERMANENTLY;
+        let mut moved = response::empty(301);
         moved.headers_mut().insert(header::LOCATION, target);
         Ok(moved)
     }

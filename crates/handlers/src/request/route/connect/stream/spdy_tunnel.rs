@@ -36,8 +36,6 @@ impl Connect {
         let inner: Vec<&str> = offered
             .iter()
             .filter(|protocol| is_tunnel(protocol))
-            .collect::<Vec<_>>()
-            .into_iter()
             .filter_map(|protocol| protocol.strip_prefix(TUNNEL.0))
             .collect();
         let response = self.spdy_upgrade(url, &inner).send(&self.server).await;
