@@ -39,22 +39,21 @@ fuzz_target!(|bytes: &[u8]| {
         let expected = of_hyper(&valid);
         for (served, expected) in served.iter().zip(&expected) {
             assert_eq!(served.headers.len(), expected.headers.len());
-            assert_eq!(served.body.as_deref().map(with_letters).as_deref(), expected.body.as_deref());
+            assert_eq!(with_letters(&served.body), expected.body);
         }
         // hyper ignores `Connection: close` in a header that is not ASCII.
         assert!(served.len() <= expected.len() || !sent.is_ascii(), "{served:?}");
     }
 });
 
-/// Request as a handler sees it.
+/// Complete request, as a handler sees it.
 #[derive(Debug, PartialEq)]
 struct Request {
     method: http::Method,
     /// Percent-decoded.
     target: Vec<u8>,
     headers: http::HeaderMap,
-    /// `None` if it is incomplete.
-    body: Option<Bytes>,
+    body: Bytes,
 }
 
 #[derive(Clone, Default)]
@@ -64,9 +63,15 @@ impl Recorder {
     async fn record(self, request: http::Request<impl Body>) -> Response {
         let (head, body) = request.into_parts();
         let target = percent_encoding::percent_decode_str(&head.uri.to_string()).collect();
-        let body = body.collect().await.ok().map(|body| body.to_bytes());
-        self.0.lock().push(Request { method: head.method, target, headers: head.headers, body });
-        response::text(404, "")
+        if let Ok(body) = body.collect().await {
+            self.0.lock().push(Request {
+                method: head.method,
+                target,
+                headers: head.headers,
+                body: body.to_bytes(),
+            });
+        }
+        response::empty(404)
     }
 }
 
