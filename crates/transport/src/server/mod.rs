@@ -2,7 +2,7 @@
 //! the server's own connections to other servers (`dialer`).
 //!
 //! ```text
-//! listener > plain_http > TLS > tls_records > timeouts > request_target > write_coalescer
+//! listener > plain_http > TLS > tls_records > timeouts > write_coalescer > request_target
 //!          > connection (hyper) > Handler
 //! ```
 //! This module does not depend on users or resources.
@@ -26,17 +26,14 @@ mod upgraded_connections;
 pub(crate) mod websocket;
 mod write_coalescer;
 
-pub use connection::ClientConnection;
-pub use connection::Handler;
+pub use connection::{ClientConnection, Handler, serve_connection};
 pub use dialer::{AllowedAddresses, Dialer, Resolver, authority, innermost_error, is_proxyable};
 pub use in_flight::LongRunning;
 pub use listener::{Listener, ServeOptions, serve};
 pub use observed_body::{BodyObserver, observed};
-pub use request_body::DISCARDED_MAX;
-pub use request_body::Incoming;
+pub use request_body::{DISCARDED_MAX, Incoming};
 pub use request_target::LongTarget;
 pub use response::{Body, BodyError, ProxiedResponse, Response};
 pub use server_tls::{server_tls, watch_files};
 pub use shutdown_phases::ShutdownPhases;
-pub use upgraded_connections::UpgradedConnection;
-pub use upgraded_connections::UpgradedConnections;
+pub use upgraded_connections::{UpgradedConnection, UpgradedConnections};

@@ -2,17 +2,10 @@
 //! characters that Go's net/http accepts, while a label selector can name thousands of nodes.
 //!
 //! Such a target is escaped between TLS and hyper. If it is too long, a header with a name that only this process knows
-//! carries it to [`restore`].
-//!
-//! ```text
-//! TLS -> http1: request line               -+-> hyper -> restore -> LongTarget
-//!     -> http2: frames, hpack, huffman     -+
-//! ```
+//! carries it to [`restore`]. docs/decisions/request-targets.md has the reasons.
 
-mod hpack;
 mod http1;
 mod http2;
-mod huffman;
 
 use super::in_flight::InFlightRequests;
 use http::{HeaderName, HeaderValue};
@@ -22,7 +15,7 @@ use std::io;
 use std::pin::Pin;
 use std::sync::LazyLock;
 use std::task::{Context, Poll, ready};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, ReadBuf};
 
 /// Maximum size of a request line and its headers, in bytes: kube-apiserver's MaxHeaderBytes.
 pub(super) const HEAD_MAX: usize = 1024 * 1024;
@@ -95,7 +88,7 @@ fn escaped(target: &[u8]) -> Cow<'_, [u8]> {
     Cow::Owned(escaped)
 }
 
-/// Stream that rewrites request targets, so that `http::Uri` can hold them.
+/// Reader that rewrites request targets, so that `http::Uri` can hold them.
 #[derive(Debug)]
 pub(super) struct TargetRewriter<S> {
     stream: S,
@@ -108,14 +101,14 @@ pub(super) struct TargetRewriter<S> {
 #[derive(Debug)]
 enum Rewriter {
     Http1(http1::RequestLines),
-    Http2(http2::Frames),
+    Http2(http2::HeaderBlocks),
 }
 
 impl<S> TargetRewriter<S> {
     /// Wraps the stream of an HTTP/2 or HTTP/1.1 connection, before its first byte is read.
     pub(super) fn new(stream: S, h2: bool, requests: InFlightRequests) -> TargetRewriter<S> {
         let rewriter = if h2 {
-            Rewriter::Http2(http2::Frames::default())
+            Rewriter::Http2(http2::HeaderBlocks::new())
         } else {
             Rewriter::Http1(http1::RequestLines::new(requests))
         };
@@ -129,7 +122,8 @@ impl<S> TargetRewriter<S> {
         self.taken += length;
         if self.taken == self.ready.len() {
             // Frees the memory, so that idle connections hold none.
-            (self.ready, self.taken) = (Vec::new(), 0);
+            self.ready = Vec::new();
+            self.taken = 0;
         }
     }
 }
@@ -149,46 +143,20 @@ impl<S: AsyncRead + Unpin> AsyncRead for TargetRewriter<S> {
                 return Poll::Ready(Ok(()));
             }
             let passes = match &mut this.rewriter {
-                Rewriter::Http1(lines) => lines.pass(),
-                Rewriter::Http2(frames) => frames.pass(read),
+                Rewriter::Http1(lines) => lines.pass(read),
+                Rewriter::Http2(blocks) => blocks.pass(read),
             };
             if passes {
                 return Poll::Ready(Ok(()));
             }
             match &mut this.rewriter {
                 Rewriter::Http1(lines) => lines.rewrite(read, &mut this.ready),
-                Rewriter::Http2(frames) => frames.rewrite(read, &mut this.ready),
+                Rewriter::Http2(blocks) => blocks.rewrite(read, &mut this.ready),
             }
             buffer.set_filled(before);
         }
         this.copy_ready(buffer);
         Poll::Ready(Ok(()))
-    }
-}
-
-impl<S: AsyncWrite + Unpin> AsyncWrite for TargetRewriter<S> {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write(cx, bytes)
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        slices: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write_vectored(cx, slices)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.stream.is_write_vectored()
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(cx)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(cx)
     }
 }
 
