@@ -19,14 +19,15 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("x509", &[]),
     ("catalog", &["meta", "cel", "schema", "x509"]),
     ("wire", &[]),
+    ("http2", &[]),
     ("tls", &["x509"]),
     // Only for those that serve /metrics; all others record through the facade `metrics`.
     ("telemetry", &[]),
     ("storage", &["tls", "wire"]),
-    ("raftstore", &["storage", "tls", "wire"]),
+    ("raftstore", &["http2", "storage", "tls", "wire"]),
     ("watchcache", &["meta", "schema", "storage"]),
     ("config", &["catalog", "cel", "meta", "schema", "storage", "telemetry", "tls", "watchcache"]),
-    ("transport", &["config", "meta", "schema", "tls"]),
+    ("transport", &["config", "http2", "meta", "schema", "tls"]),
     ("resources", &["catalog", "config", "meta", "schema", "storage", "tls", "transport", "watchcache"]),
     ("audit", &["catalog", "config", "meta", "resources", "schema", "transport"]),
     (
@@ -250,7 +251,7 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
     },
     ModuleOrder {
         directory: "transport/src",
-        levels: &[&["kubelet", "spdy", "webhook_client"], &["server"]],
+        levels: &[&["kubelet", "spdy", "webhook_client"], &["http_client"], &["server"]],
     },
     ModuleOrder {
         directory: "config/src",
@@ -264,6 +265,7 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
                 "sources",
                 "start_hooks",
                 "storage_errors",
+                "ttl_cache",
                 "watch_termination",
             ],
         ],
