@@ -1,13 +1,14 @@
-//! Admission control: plugins, policies and webhooks that change or reject objects, beyond the defaults and the
-//! validation of their kinds.
+//! Admission control: plugins, policies and webhooks that change or reject objects, beyond the defaults and
+//! the validation of their kinds.
 //!
 //! ```text
-//! mutate     plugins > policies > webhooks, one by one; all once more if a policy or webhook changed the object
+//! mutate     plugins > policies > webhooks, one by one; all again if a policy or webhook changed the object
 //! validate   plugins > policies > webhooks, in parallel > quota, which the commit charges
 //! ```
 //!
-//! Plugins are pure functions of the request's attributes, the object, and what they get from [`Lister`]. Its objects come
-//! from the watch cache and may be stale, so a rejection is final only after a consistent read of all of them.
+//! Plugins are pure functions of the request's attributes, the object, and what they get from [`Lister`]. Its
+//! objects come from the watch cache and may be stale, so a rejection is final only after a consistent read
+//! of all of them.
 
 mod access_check;
 mod attributes;
@@ -35,7 +36,7 @@ pub use dynamic::{WebhookState, type_warnings};
 pub use lister::{Call, Finding, Lister};
 pub use plugin::{Mutates, PluginPhases, Rejection, Retry, Validates};
 pub use plugin_registry::{PLUGINS, PluginEntry};
-pub use quota::{QuotaCharge, QuotaReservation, StoredQuota};
+pub use quota::{EncodedQuota, QuotaCharge, QuotaReservation, StoredQuota};
 pub use request::{AdmissionRequest, OperationOptions};
 pub use watched_resources::WatchedResource;
 
@@ -119,8 +120,8 @@ impl Admission {
         .await
     }
 
-    /// Runs the validating phase on `object`, which is valid, or null for a delete. Returns what the commit has to charge to
-    /// quotas.
+    /// Runs the validating phase on `object`, which is valid, or null for a delete. Returns what the commit
+    /// has to charge to quotas.
     ///
     /// # Errors
     /// As for [`Admission::mutate`].
@@ -160,7 +161,8 @@ impl Admission {
         [&self.mutating, &self.validating].into_iter().flat_map(DynamicAdmission::webhook_states).collect()
     }
 
-    /// Records that this server wrote an object of `resource`, so that later requests wait until the watch cache has it.
+    /// Records that this server wrote an object of `resource`, so that later requests wait until the watch
+    /// cache has it.
     pub fn wrote(&self, resource: &Resource, revision: Revision) {
         self.plugins.wrote(resource, revision);
         self.mutating.wrote(resource, revision);

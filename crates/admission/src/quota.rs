@@ -1,5 +1,5 @@
-//! The plugin ResourceQuota. Unlike in kube-apiserver, a write is charged in the transaction that stores its object, so a
-//! failed write charges nothing, and no number of API servers can pass a limit together.
+//! The plugin ResourceQuota. Unlike in kube-apiserver, a write is charged in the transaction that stores its
+//! object, so a failed write charges nothing, and no number of API servers can pass a limit together.
 //!
 //! ```text
 //! validating admission: QuotaCharge > commit: reserve > QuotaReservation > transaction > committed
@@ -40,8 +40,8 @@ const KINDS: [ConfigurationKind; 2] = [
 pub(super) struct Quotas {
     cached: CachedResource,
     limited: Vec<LimitedResource>,
-    /// Writes that charge quotas wait for each other, by namespace: in parallel, all but one would fail. Each leaves the
-    /// quotas for the next one, because the watch cache does not have them yet.
+    /// Writes that charge quotas wait for each other, by namespace: in parallel, all but one would fail. Each
+    /// leaves the quotas for the next one, because the watch cache does not have them yet.
     queues: Mutex<HashMap<Str, Weak<Queue<NamespaceQuotas>>>>,
 }
 
@@ -65,6 +65,15 @@ pub struct StoredQuota {
     pub bytes: Bytes,
 }
 
+/// A quota with its new usage, as a transaction writes it.
+#[derive(Debug)]
+pub struct EncodedQuota {
+    /// The object.
+    pub object: Value,
+    /// The bytes to store.
+    pub bytes: Bytes,
+}
+
 /// A write that quotas may count.
 #[derive(Clone, Debug)]
 pub struct QuotaCharge {
@@ -81,27 +90,26 @@ pub struct QuotaReservation<'a> {
     snapshot: NamespaceQuotas,
     /// Quotas with their new usage, by their position in `snapshot`.
     charged: Vec<(usize, Value)>,
-    /// The place at the head of the queue; `None` as long as no quota is charged.
+    /// Lock on the queue of the namespace; `None` as long as no quota is charged.
     head: Option<OwnedMutexGuard<NamespaceQuotas>>,
 }
 
 impl Quotas {
     pub(super) fn new(settings: &PluginSettings<'_>, cache: &WatchCache) -> Result<Quotas, String> {
         let configuration = settings.decode(&KINDS, KINDS[0].kind)?;
-        let read = |(at, limited): (usize, &Value)| match limited.text_at(&["resource"]) {
-            "" => Err(format!("limitedResources[{at}].resource: Required value")),
-            resource => Ok(LimitedResource {
-                resource: GroupResource::new(limited.text_at(&["apiGroup"]), resource),
-                match_contains: limited.texts_at(&["matchContains"]).map(str::to_owned).collect(),
-                match_scopes: limited.items_at(&["matchScopes"]).to_vec(),
-            }),
-        };
-        let limited = configuration
-            .items_at(&["limitedResources"])
-            .iter()
-            .enumerate()
-            .map(read)
-            .collect::<Result<_, _>>()?;
+        let mut limited = Vec::new();
+        for (at, entry) in configuration.items_at(&["limitedResources"]).iter().enumerate() {
+            let resource = entry.text_at(&["resource"]);
+            if resource.is_empty() {
+                return Err(format!("limitedResources[{at}].resource: Required value"));
+            }
+            limited.push(LimitedResource {
+                resource: GroupResource::new(entry.text_at(&["apiGroup"]), resource),
+                match_contains: entry.texts_at(&["matchContains"]).map(str::to_owned).collect(),
+                match_scopes: entry.items_at(&["matchScopes"]).to_vec(),
+            });
+        }
+
         Ok(Quotas {
             cached: CachedResource::new(cache, "", "resourcequotas"),
             limited,
@@ -121,7 +129,11 @@ impl Quotas {
             return None;
         }
         let evaluator = Evaluator::of(&attributes.resource)?;
-        evaluator.handles(attributes.subresource, object, attributes.old()).then(|| QuotaCharge {
+        if !evaluator.handles(attributes.subresource, object, attributes.old()) {
+            return None;
+        }
+
+        Some(QuotaCharge {
             quotas: Arc::clone(self),
             namespace: attributes.namespace.into(),
             resource: attributes.resource.clone(),
@@ -153,6 +165,7 @@ impl Quotas {
         if let Some(queue) = queues.get(namespace).and_then(Weak::upgrade) {
             return queue;
         }
+
         queues.retain(|_, queue| queue.strong_count() > 0);
         let queue = Arc::default();
         queues.insert(namespace.clone(), Arc::downgrade(&queue));
@@ -164,7 +177,8 @@ impl QuotaCharge {
     /// Checks the quotas. If any is charged, waits until the earlier writes that charge them are done.
     ///
     /// # Errors
-    /// 403 if a quota does not allow the write, by a consistent read; errors of the watch cache and of storage.
+    /// 403 if a quota does not allow the write, by a consistent read; errors of the watch cache and of
+    /// storage.
     pub async fn reserve(&self) -> Result<QuotaReservation<'_>, Status> {
         let snapshot = self.quotas.read(&self.namespace, Freshness::Any).await?;
         let mut reservation = QuotaReservation { charge: self, snapshot, charged: Vec::new(), head: None };
@@ -188,44 +202,50 @@ impl QuotaReservation<'_> {
         self.charged.iter().map(|(at, object)| (&self.snapshot.quotas[*at], object))
     }
 
-    /// Conditions of the transaction: no quota of the namespace is new or changed, and those that it writes still exist.
+    /// Conditions of the transaction: no quota of the namespace is new or changed, and those that it writes
+    /// still exist.
     pub fn conditions(&self) -> impl Iterator<Item = Compare> {
         let all = self.charge.quotas.cached.view().range(Some(&self.charge.namespace));
         let written = self.charged().map(|(quota, _)| Compare::unchanged(quota.key.clone(), quota.revision));
         written.chain([Compare::not_written_after(all, self.snapshot.revision)])
     }
 
-    /// Checks the quotas again after a transaction has failed at `revision`. Returns false if they have not changed, so that
-    /// something else was the cause.
+    /// Checks the quotas again after a transaction has failed at `revision`. Returns false if they have not
+    /// changed, so that something else was the cause.
     ///
     /// # Errors
     /// As for [`QuotaCharge::reserve`].
     pub async fn recharge(&mut self, revision: Revision) -> Result<bool, Status> {
-        let (quotas, namespace) = (&self.charge.quotas, &self.charge.namespace);
+        let QuotaCharge { quotas, namespace, .. } = self.charge;
         let now = match quotas.read(namespace, Freshness::NotOlderThan(revision)).await {
             Ok(now) => now,
             // This read goes to storage if the watch cache is behind.
             Err(_) => quotas.read(namespace, Freshness::Latest).await?,
         };
+
         let versions = |snapshot: &NamespaceQuotas| {
             snapshot.quotas.iter().map(|quota| (quota.key.clone(), quota.revision)).collect::<Vec<_>>()
         };
         if versions(&now) == versions(&self.snapshot) {
             return Ok(false);
         }
+
         self.snapshot = now;
-        self.check_in_order(true).await.map(|()| true)
+        self.check_in_order(true).await?;
+        Ok(true)
     }
 
-    /// Leaves the quotas that were written at `revision` to the next write. `written` has the objects and bytes of
+    /// Leaves the quotas that were written at `revision` to the next write. `written` is in the order of
     /// [`QuotaReservation::charged`].
-    pub fn committed(mut self, revision: Revision, written: Vec<(Value, Bytes)>) {
+    pub fn committed(mut self, revision: Revision, written: Vec<EncodedQuota>) {
         let Some(mut head) = self.head.take() else { return };
         let schema = &self.charge.quotas.cached.resource().versions[0].schema;
-        for ((at, _), (mut object, bytes)) in self.charged.iter().zip(written) {
+        for ((at, _), EncodedQuota { mut object, bytes }) in self.charged.iter().zip(written) {
             form::set_revision(schema, &mut object, revision.get());
             let quota = &mut self.snapshot.quotas[*at];
-            (quota.revision, quota.object, quota.bytes) = (revision, Arc::new(object), bytes);
+            quota.revision = revision;
+            quota.object = Arc::new(object);
+            quota.bytes = bytes;
         }
         *head = NamespaceQuotas { revision, quotas: self.snapshot.quotas };
     }
@@ -241,14 +261,16 @@ impl QuotaReservation<'_> {
                     let head = quotas.queue(namespace).lock_owned().await;
                     if head.revision > self.snapshot.revision {
                         // It may still have a quota that was deleted since.
-                        (self.snapshot, is_current) = (head.clone(), false);
+                        self.snapshot = head.clone();
+                        is_current = false;
                     }
                     self.head = Some(head);
                 }
                 Err(error) if is_current => return Err(self.charge.rejection(error)),
                 Err(_) => {
                     self.head = None;
-                    (self.snapshot, is_current) = (quotas.read(namespace, Freshness::Latest).await?, true);
+                    self.snapshot = quotas.read(namespace, Freshness::Latest).await?;
+                    is_current = true;
                 }
             }
         }

@@ -1,6 +1,6 @@
-//! Attempts to store an object. An attempt starts from the live object; if another write is faster, the next one starts
-//! from what that stored. The deadline of the request ends them. No attempt follows one that may have been
-//! stored.
+//! Attempts to store an object. An attempt starts from the live object; if another write is faster, the next
+//! one starts from what that stored. The deadline of the request ends them. No attempt follows one that may
+//! have been stored.
 //!
 //! ```text
 //! live object > update > mutating admission > escalation check > allocate
@@ -86,8 +86,11 @@ pub(super) async fn create(
 ) -> Result<Value, Status> {
     let object = &mutated.document;
     escalation::check(ctx, object, None).await?;
-    let is_generated = object.name().is_empty() && !object.generate_name().is_empty();
+
+    let has_generate_name = !object.generate_name().is_empty();
+    let is_generated = has_generate_name && object.name().is_empty();
     let attempts = if is_generated { NAME_ATTEMPTS } else { 1 };
+
     let mut taken = Status::already_exists(&ctx.group_resource(), object.name());
     for _ in 0..attempts {
         let mut named = mutated.clone();
@@ -96,13 +99,14 @@ pub(super) async fn create(
             object_meta::set_meta(&ctx.endpoint.version().schema, &mut named.document, "name", name);
         }
         let name = named.document.name().to_owned();
+
         match allocate_and_commit(ctx, named, Base::Create, options).await? {
             CommitOutcome::Done(created) => return Ok(created),
             CommitOutcome::Unconfirmed(status) => return Err(status),
             CommitOutcome::Conflict(found) => {
                 let is_terminating = found.is_some_and(|live| live.object.deletion_timestamp().is_some());
                 // An object with both a name and `generateName` gets the message about generated names.
-                taken = metadata::name_taken(ctx, &name, !object.generate_name().is_empty(), is_terminating);
+                taken = metadata::name_taken(ctx, &name, has_generate_name, is_terminating);
             }
         }
     }
@@ -121,24 +125,11 @@ pub(super) async fn update(
     check_object_name(&ctx.name)?;
     let commit_options =
         CommitOptions { dry_run: options.dry_run, may_drop_managed_fields: info.may_drop_managed_fields() };
+
     retry(ctx, &ctx.name, |live| async move {
         let (mutated, base) = match &live {
-            Some(live) => {
-                let document = info.updated(ctx, live, options)?;
-                let mutated = mutating_admission::update(ctx, document, live, options.dry_run).await?;
-                escalation::check(ctx, &mutated.document, Some(live)).await?;
-                let mut mutated = scale::to_object(ctx, mutated, live)?;
-                metadata::check_resource_version(ctx, &mut mutated.document, live)?;
-                (mutated, Base::Update(live))
-            }
-            None if ctx.endpoint.subresource().is_some() => return Err(ctx.not_found()),
-            None => {
-                let object = info.created(ctx, options)?;
-                let mutated = mutating_admission::create(ctx, object, options.dry_run).await?;
-                metadata::check_name_in_url(ctx, &mutated.document)?;
-                escalation::check(ctx, &mutated.document, None).await?;
-                (mutated, Base::CreateOnUpdate)
-            }
+            Some(live) => (mutate_existing(ctx, info, live, options).await?, Base::Update(live)),
+            None => (mutate_new(ctx, info, options).await?, Base::CreateOnUpdate),
         };
         let outcome = allocate_and_commit(ctx, mutated, base, commit_options).await?;
         Ok(outcome.map(|object| Updated { object, is_new: live.is_none() }))
@@ -146,10 +137,44 @@ pub(super) async fn update(
     .await
 }
 
+/// The object that an update makes of `live`, after mutating admission.
+async fn mutate_existing(
+    ctx: &WriteContext,
+    info: &dyn UpdatedObjectInfo,
+    live: &LiveObject,
+    options: &WriteOptions,
+) -> Result<Mutated, Status> {
+    let document = info.updated(ctx, live, options)?;
+    let mutated = mutating_admission::update(ctx, document, live, options.dry_run).await?;
+    escalation::check(ctx, &mutated.document, Some(live)).await?;
+
+    let mut mutated = scale::to_object(ctx, mutated, live)?;
+    metadata::check_resource_version(ctx, &mut mutated.document, live)?;
+    Ok(mutated)
+}
+
+/// The object that an update creates, after mutating admission.
+async fn mutate_new(
+    ctx: &WriteContext,
+    info: &dyn UpdatedObjectInfo,
+    options: &WriteOptions,
+) -> Result<Mutated, Status> {
+    if ctx.endpoint.subresource().is_some() {
+        return Err(ctx.not_found());
+    }
+
+    let object = info.created(ctx, options)?;
+    let mutated = mutating_admission::create(ctx, object, options.dry_run).await?;
+    metadata::check_name_in_url(ctx, &mutated.document)?;
+    escalation::check(ctx, &mutated.document, None).await?;
+    Ok(mutated)
+}
+
 /// Repeats `attempt` with the live object until no other write is faster.
 ///
 /// # Errors
-/// Those of `attempt`. If the object came from the watch cache, they are final only if storage has the same revision.
+/// Those of `attempt`. If the object came from the watch cache, they are final only if storage has the same
+/// revision.
 pub(super) async fn retry<T, F>(
     ctx: &WriteContext,
     name: &str,
@@ -169,8 +194,8 @@ where
                 let Some(version) = version else { return Err(status) };
                 match live::refresh(ctx, name, version).await? {
                     Refreshed::Current => return Err(status),
-                    Refreshed::Moved(now) => Some(now),
-                    Refreshed::Gone => None,
+                    Refreshed::Changed(now) => Some(now),
+                    Refreshed::Deleted => None,
                 }
             }
         };
@@ -187,10 +212,12 @@ async fn allocate_and_commit(
     let live = if let Base::Update(live) = base { Some(live) } else { None };
     let allocated = allocator::allocate(ctx, &mut mutated.document, live, options.dry_run);
     let mut allocation = ctx.stages.run("allocation", allocated).await?;
+
     let outcome = match live {
         Some(live) => commit_update(ctx, mutated, live, &mut allocation, options).await,
         None => commit_create(ctx, mutated, base, &mut allocation, options).await,
     };
+
     // Before the response: the client may request a released address at once.
     allocation.settle().await;
     outcome
@@ -203,16 +230,20 @@ async fn commit_create(
     allocation: &mut Allocation,
     options: CommitOptions,
 ) -> Result<CommitOutcome<Value>, Status> {
-    let valid = validate::create(ctx, prepare::create(ctx, mutated)).await?;
+    let prepared = prepare::create(ctx, mutated);
+    let valid = validate::create(ctx, prepared).await?;
     if matches!(base, Base::CreateOnUpdate) {
         authorize_create(ctx).await?;
     }
     let admitted = validating_admission::create(ctx, valid, options.dry_run).await?;
-    let version = ResourceVersion::parse(admitted.object.resource_version());
+
     // Upstream checks it in storage, which a dry run does not reach.
-    if matches!(base, Base::Create) && !options.dry_run && matches!(version, Ok(ResourceVersion::At(_))) {
+    let version = ResourceVersion::parse(admitted.object.resource_version());
+    let has_version = matches!(version, Ok(ResourceVersion::At(_)));
+    if has_version && matches!(base, Base::Create) && !options.dry_run {
         return Err(Status::unclassified("resourceVersion should not be set on objects to be created"));
     }
+
     // Preparation may have set the name.
     let name = admitted.object.name().to_owned();
     commit::create(ctx, &name, admitted, allocation, options).await
@@ -225,18 +256,16 @@ async fn commit_update(
     allocation: &mut Allocation,
     options: CommitOptions,
 ) -> Result<CommitOutcome<Value>, Status> {
-    let valid = validate::update(ctx, prepare::update(ctx, mutated, live), live).await?;
+    let prepared = prepare::update(ctx, mutated, live);
+    let valid = validate::update(ctx, prepared, live).await?;
     let admitted = validating_admission::update(ctx, valid, live, options.dry_run).await?;
     if finishes_deletion(ctx, &admitted.object, live) {
         return finish_deletion(ctx, admitted, live, options).await;
     }
+
     let stored = commit::to_stored(ctx, admitted, Some(live)).await?;
     if commit::is_unchanged(&stored, live) {
-        return Ok(match live::refresh(ctx, &ctx.name, live.version()).await? {
-            Refreshed::Current => CommitOutcome::Done(live.object.clone()),
-            Refreshed::Moved(now) => CommitOutcome::Conflict(Some(now)),
-            Refreshed::Gone => CommitOutcome::Conflict(None),
-        });
+        return commit::skip(ctx, &ctx.name, live).await;
     }
     commit::update(ctx, &ctx.name, stored, live, allocation, options).await
 }
@@ -260,6 +289,7 @@ async fn finish_deletion(
     if options.dry_run {
         return Ok(CommitOutcome::Done(object));
     }
+
     Ok(match commit::delete(ctx, &ctx.name, live, permit).await? {
         CommitOutcome::Conflict(Some(now)) => CommitOutcome::Conflict(Some(now)),
         CommitOutcome::Unconfirmed(status) => CommitOutcome::Unconfirmed(status),

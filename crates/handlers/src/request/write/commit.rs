@@ -4,12 +4,13 @@
 //! An error of a commit means that nothing was stored. Each failure after which the object is or may be
 //! stored is [`CommitOutcome::Unconfirmed`].
 
+use super::WriteContext;
 use super::allocator::{self, Allocation, Outcome};
-use super::live::{self, LiveObject};
+use super::live::{self, LiveObject, Refreshed};
+use super::quota;
 use super::validating_admission::{AdmissionPermit, Admitted};
-use super::{WriteContext, quota};
 use bytes::Bytes;
-use pintle_admission::{QuotaCharge, QuotaReservation};
+use pintle_admission::{EncodedQuota, QuotaCharge, QuotaReservation};
 use pintle_config::{storage_status, stored_status};
 use pintle_meta::value::to_json;
 use pintle_meta::{Object, ObjectMut, ResourceVersion, Status, Value};
@@ -52,8 +53,8 @@ impl<T> CommitOutcome<T> {
     /// Outcome of a failure after the write was stored. Clients take 4xx to mean that nothing has changed,
     /// and client-go repeats a request by itself after `Retry-After`, so the response has neither.
     pub(super) fn failed_after_store(status: Status) -> CommitOutcome<T> {
-        let asks_for_retry = status.details.as_ref().is_some_and(|details| details.retry_after_seconds > 0);
-        if status.code < 500 || asks_for_retry {
+        let has_retry_after = status.details.as_ref().is_some_and(|details| details.retry_after_seconds > 0);
+        if status.code < 500 || has_retry_after {
             return CommitOutcome::Unconfirmed(Status::internal(status.message));
         }
         CommitOutcome::Unconfirmed(status)
@@ -78,6 +79,7 @@ pub(super) async fn create(
 ) -> Result<CommitOutcome<Value>, Status> {
     let sent_version = ResourceVersion::parse(admitted.object.resource_version());
     let stored = to_stored(ctx, admitted, None).await?;
+
     if options.dry_run {
         // Nothing gives it a version, so it keeps the one that it was sent with.
         let revision = match sent_version {
@@ -89,6 +91,7 @@ pub(super) async fn create(
             None => Ok(CommitOutcome::Done(served(ctx, stored.object, revision).await?)),
         };
     }
+
     put(ctx, None, name, stored, allocation, options).await
 }
 
@@ -107,7 +110,20 @@ pub(super) async fn update(
     put(ctx, Some(live.revision), name, stored, allocation, options).await
 }
 
-/// Stores the object if its revision is still `expected`; `None` if it must not exist.
+/// Outcome of a write that changes nothing: the live object, unless storage has a newer one.
+pub(super) async fn skip(
+    ctx: &WriteContext,
+    name: &str,
+    live: &LiveObject,
+) -> Result<CommitOutcome<Value>, Status> {
+    Ok(match live::refresh(ctx, name, live.version()).await? {
+        Refreshed::Current => CommitOutcome::Done(live.object.clone()),
+        Refreshed::Changed(now) => CommitOutcome::Conflict(Some(now)),
+        Refreshed::Deleted => CommitOutcome::Conflict(None),
+    })
+}
+
+/// Reserves quota, stores the object, and returns it as the client sees it.
 async fn put(
     ctx: &WriteContext,
     expected: Option<Revision>,
@@ -116,80 +132,140 @@ async fn put(
     allocation: &mut Allocation,
     options: CommitOptions,
 ) -> Result<CommitOutcome<Value>, Status> {
-    let (key, charge) = (ctx.key(name), stored.charge.take());
-    let mut reservation = match &charge {
+    let charge = stored.charge.take();
+    let reservation = match &charge {
         Some(charge) => Some(charge.reserve().await?),
         None => None,
     };
-    loop {
-        let quotas = reservation
-            .as_ref()
-            .map(|reservation| quota::encode(ctx, reservation))
-            .transpose()?
-            .unwrap_or_default();
-        let others = other_keys(ctx, reservation.as_ref(), &quotas);
-        let is_unchanged = Compare::unchanged(key.clone(), expected.unwrap_or(Revision::ZERO));
-        let txn = others.when(is_unchanged);
 
-        let mut result = send(ctx, &txn, &key, &stored, allocation).await;
-        if options.may_drop_managed_fields && matches!(result, Err(StorageError::TooLarge)) {
-            stored.object.remove_meta("managedFields");
-            stored.bytes = stored_bytes(ctx, &stored.object, stored.before.as_ref())?;
-            result = send(ctx, &txn, &key, &stored, allocation).await;
-        }
-        let response = match result {
-            Ok(response) => response,
-            Err(error) => return storage_failure(&error),
-        };
+    let mut put = Put { ctx, name, key: ctx.key(name), expected, stored: &mut stored, allocation, options };
+    let revision = match put.store(reservation).await? {
+        CommitOutcome::Done(revision) => revision,
+        CommitOutcome::Conflict(now) => return Ok(CommitOutcome::Conflict(now)),
+        CommitOutcome::Unconfirmed(status) => return Ok(CommitOutcome::Unconfirmed(status)),
+    };
 
-        let revision = response.revision;
-        if response.succeeded {
-            if let Some(reservation) = reservation {
-                reservation.committed(revision, quotas);
-            }
-            settle(ctx, revision).await;
-            // Quotas share the object until here, and the response would have to copy it to edit it.
-            drop(charge);
-            let object = served(ctx, stored.object, revision).await;
-            return Ok(object.map_or_else(CommitOutcome::failed_after_store, CommitOutcome::Done));
-        }
-
-        let now = conflicting_object(ctx, response).await?;
-        if now.as_ref().map(|now| now.revision) != expected {
-            return Ok(CommitOutcome::Conflict(now));
-        }
-        // The object is as expected, so a quota or the CRD has changed. Admission need not run again for
-        // that.
-        let is_recharged = match &mut reservation {
-            Some(reservation) => Box::pin(reservation.recharge(revision)).await?,
-            None => false,
-        };
-        if !is_recharged && !ctx.conditions.is_empty() {
-            return Err(Status::conflict(
-                &ctx.group_resource(),
-                name,
-                "an object that the write depends on has changed",
-            ));
-        }
-        if !is_recharged && ctx.endpoint.resource.is_custom() {
-            wait_for_crd(ctx).await?;
-        }
-    }
+    // The object is stored: nothing below may return an error.
+    settle(ctx, revision).await;
+    // Quotas share the object until here, and the response would have to copy it to edit it.
+    drop(charge);
+    Ok(match served(ctx, stored.object, revision).await {
+        Ok(object) => CommitOutcome::Done(object),
+        Err(status) => CommitOutcome::failed_after_store(status),
+    })
 }
 
-/// The part of the transaction that is not about the object itself: the CRD of its resource, and quotas.
-fn other_keys(
-    ctx: &WriteContext,
-    reservation: Option<&QuotaReservation<'_>>,
-    quotas: &[(Value, Bytes)],
-) -> Txn {
-    let conditions =
-        ctx.server.crds.unchanged(&ctx.endpoint.resource).into_iter().chain(ctx.conditions.iter().cloned());
-    let txn = conditions
-        .chain(reservation.into_iter().flat_map(QuotaReservation::conditions))
-        .fold(Txn::new(), Txn::when);
-    let charged = reservation.into_iter().flat_map(QuotaReservation::charged).zip(quotas);
-    charged.map(|((quota, _), (_, bytes))| Op::put(quota.key.clone(), bytes.clone())).fold(txn, Txn::then)
+/// Conditional write of one object to storage.
+struct Put<'a> {
+    ctx: &'a WriteContext,
+    name: &'a str,
+    key: Bytes,
+    /// Revision that the object must still have; `None` if it must not exist.
+    expected: Option<Revision>,
+    stored: &'a mut Stored,
+    allocation: &'a mut Allocation,
+    options: CommitOptions,
+}
+
+impl Put<'_> {
+    /// Stores the object and its quotas, and returns their revision. A transaction is only repeated if
+    /// storage has reported that the one before it changed nothing.
+    async fn store(
+        &mut self,
+        mut reservation: Option<QuotaReservation<'_>>,
+    ) -> Result<CommitOutcome<Revision>, Status> {
+        loop {
+            let quotas = match &reservation {
+                Some(reservation) => quota::encode(self.ctx, reservation)?,
+                None => Vec::new(),
+            };
+            let txn = self.transaction(reservation.as_ref(), &quotas);
+
+            let mut result = self.send(&txn).await;
+            if self.options.may_drop_managed_fields && matches!(result, Err(StorageError::TooLarge)) {
+                self.drop_managed_fields()?;
+                result = self.send(&txn).await;
+            }
+            let response = match result {
+                Ok(response) => response,
+                Err(error) => return storage_failure(&error),
+            };
+
+            let revision = response.revision;
+            if response.succeeded {
+                if let Some(reservation) = reservation {
+                    reservation.committed(revision, quotas);
+                }
+                return Ok(CommitOutcome::Done(revision));
+            }
+
+            let now = conflicting_object(self.ctx, response).await?;
+            if now.as_ref().map(|now| now.revision) != self.expected {
+                return Ok(CommitOutcome::Conflict(now));
+            }
+            self.refresh_conditions(reservation.as_mut(), revision).await?;
+        }
+    }
+
+    /// The transaction without the write of the object: all conditions, and the writes of `quotas`.
+    fn transaction(&self, reservation: Option<&QuotaReservation<'_>>, quotas: &[EncodedQuota]) -> Txn {
+        let ctx = self.ctx;
+        let mut txn = Txn::new();
+        if let Some(crd_is_unchanged) = ctx.server.crds.unchanged(&ctx.endpoint.resource) {
+            txn.compares.push(crd_is_unchanged);
+        }
+        txn.compares.extend_from_slice(&ctx.conditions);
+
+        if let Some(reservation) = reservation {
+            txn.compares.extend(reservation.conditions());
+            for ((before, _), quota) in reservation.charged().zip(quotas) {
+                txn.success.push(Op::put(before.key.clone(), quota.bytes.clone()));
+            }
+        }
+
+        txn.when(Compare::unchanged(self.key.clone(), self.expected.unwrap_or(Revision::ZERO)))
+    }
+
+    /// Sends `txn` with the write of the object.
+    async fn send(&mut self, txn: &Txn) -> StorageResult<TxnResponse> {
+        let span = if self.stored.before.is_none() { "Create etcd3" } else { "GuaranteedUpdate etcd3" };
+        let bytes = self.stored.bytes.clone();
+        run(self.ctx, span, &self.key, self.allocation, put_bytes(self.ctx, txn, &self.key, bytes)).await
+    }
+
+    fn drop_managed_fields(&mut self) -> Result<(), Status> {
+        self.stored.object.remove_meta("managedFields");
+        self.stored.bytes = stored_bytes(self.ctx, &self.stored.object, self.stored.before.as_ref())?;
+        Ok(())
+    }
+
+    /// Prepares the next transaction after one has failed at `revision` although the object is as expected.
+    /// So a quota, a condition of the caller or the CRD has changed. Admission need not run again for that.
+    ///
+    /// # Errors
+    /// 409 for a condition of the caller; those of [`QuotaReservation::recharge`] and [`wait_for_crd`].
+    async fn refresh_conditions(
+        &self,
+        reservation: Option<&mut QuotaReservation<'_>>,
+        revision: Revision,
+    ) -> Result<(), Status> {
+        if let Some(reservation) = reservation {
+            let quotas_have_changed = Box::pin(reservation.recharge(revision)).await?;
+            if quotas_have_changed {
+                return Ok(());
+            }
+        }
+
+        if !self.ctx.conditions.is_empty() {
+            let why = "an object that the write depends on has changed";
+            return Err(Status::conflict(&self.ctx.group_resource(), self.name, why));
+        }
+
+        if self.ctx.endpoint.resource.is_custom() {
+            wait_for_crd(self.ctx).await?;
+        }
+        Ok(())
+    }
 }
 
 /// Waits until this server knows the latest CRD of the resource. The object was prepared by an older one.
@@ -198,12 +274,13 @@ fn other_keys(
 /// 404 if the CRD was deleted, and 503 if the new one makes another object of the request: the client sends
 /// it again.
 async fn wait_for_crd(ctx: &WriteContext) -> Result<(), Status> {
-    let (resource, version) = (&ctx.endpoint.resource, ctx.endpoint.version());
+    let resource = &ctx.endpoint.resource;
     if !ctx.server.crds.wait_for(&resource.group, &resource.names.plural).await? {
         return Err(Status::no_such_path());
     }
+
     let served = ctx.server.served();
-    match served.resource(&resource.group, &version.name, &resource.names.plural) {
+    match served.resource(&resource.group, &ctx.endpoint.version().name, &resource.names.plural) {
         Some((now, _)) if now.generation == resource.generation => Ok(()),
         _ => {
             let text = "the definition of the custom resource has changed; please try again";
@@ -212,21 +289,9 @@ async fn wait_for_crd(ctx: &WriteContext) -> Result<(), Status> {
     }
 }
 
-/// Sends `txn` with a write of the object.
-async fn send(
-    ctx: &WriteContext,
-    txn: &Txn,
-    key: &Bytes,
-    stored: &Stored,
-    allocation: &mut Allocation,
-) -> StorageResult<TxnResponse> {
-    let span = if stored.before.is_none() { "Create etcd3" } else { "GuaranteedUpdate etcd3" };
-    run(ctx, span, key, allocation, put_bytes(ctx, txn, key, stored.bytes.clone())).await
-}
-
 /// Runs `txn` with a write of this value. If objects of the resource expire, it gets a storage lease.
 async fn put_bytes(ctx: &WriteContext, txn: &Txn, key: &Bytes, value: Bytes) -> StorageResult<TxnResponse> {
-    let (storage, leases) = (&*ctx.server.storage, &ctx.server.shared_leases);
+    let storage = &*ctx.server.storage;
     let put = |value, lease| {
         let put = Op::Put { key: key.clone(), value, lease };
         storage.txn(txn.clone().then(put).otherwise(Op::get(key.clone())))
@@ -234,15 +299,19 @@ async fn put_bytes(ctx: &WriteContext, txn: &Txn, key: &Bytes, value: Bytes) -> 
     if !ctx.endpoint.resource.flags.expires {
         return put(value, None).await;
     }
+
+    let leases = &ctx.server.shared_leases;
     let lease = leases.get(storage).await?;
-    match (put(value.clone(), lease).await, lease) {
+    let result = put(value.clone(), lease).await;
+    if let Some(lease) = lease
+        && matches!(result, Err(StorageError::LeaseNotFound))
+    {
         // Revoked by an operator, or expired because storage did not respond for so long.
-        (Err(StorageError::LeaseNotFound), Some(lost)) => {
-            leases.forget(lost);
-            put(value, leases.get(storage).await?).await
-        }
-        (outcome, _) => outcome,
+        leases.forget(lease);
+        let new_lease = leases.get(storage).await?;
+        return put(value, new_lease).await;
     }
+    result
 }
 
 /// Runs a transaction for the object with this key, as a stage with a span. Its outcome decides what
@@ -313,8 +382,8 @@ pub(super) async fn delete(
     Ok(CommitOutcome::Conflict(conflicting_object(ctx, response).await?))
 }
 
-/// Makes the write visible to later requests of the same client: to admission and authorization, which read the watch
-/// cache.
+/// Makes the write visible to later requests of the same client: to admission and authorization, which read
+/// the watch cache.
 async fn settle(ctx: &WriteContext, revision: Revision) {
     ctx.server.metrics.commits.committed(revision.get());
     ctx.server.crds.wrote(&ctx.endpoint.resource, revision);
@@ -341,9 +410,11 @@ pub(super) async fn to_stored(
     live: Option<&LiveObject>,
 ) -> Result<Stored, Status> {
     let storage = ctx.storage()?;
-    let (resource, version) = (&ctx.endpoint.resource, ctx.endpoint.version());
-    let (version, object) = ctx.server.conversions.to_storage(resource, version, admitted.object).await?;
+    let resource = &ctx.endpoint.resource;
+    let (version, object) =
+        ctx.server.conversions.to_storage(resource, ctx.endpoint.version(), admitted.object).await?;
     let object = form::to_stored(resource, storage, version, object);
+
     let before = live.map(|live| live.stored.clone());
     let bytes = stored_bytes(ctx, &object, before.as_ref())?;
     Ok(Stored { object, bytes, before, charge: admitted.charge })
@@ -366,12 +437,15 @@ pub(super) fn stored_bytes(
     }
 }
 
+/// Converts an object in its storage version to the version of the request.
 async fn served(ctx: &WriteContext, stored: Value, revision: Revision) -> Result<Value, Status> {
-    let (resource, version) = (&ctx.endpoint.resource, ctx.endpoint.version());
+    let resource = &ctx.endpoint.resource;
+    let version = ctx.endpoint.version();
     let Some(storage) = resource.storage.as_ref() else { return Ok(stored) };
     if resource.strategy.conversion_webhook().is_none() {
         return Ok(form::serve(resource, storage, version, stored, revision.get()));
     }
+
     let bytes = Bytes::from(to_json(&stored));
     let readable = ctx.server.conversions.stored(resource, version, bytes).await?;
     form::from_stored(resource, storage, version, &readable, revision.get())

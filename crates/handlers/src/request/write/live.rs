@@ -1,7 +1,7 @@
 //! The live object: from the watch cache first, from storage if the cache does not have it.
 //!
-//! An error that was computed from a cached object is not final: the caller compares with storage ([`refresh`]), and
-//! starts again if the object has changed.
+//! An error that was computed from a cached object is not final: the caller compares with storage
+//! ([`refresh`]), and starts again if the object has changed.
 
 use super::WriteContext;
 use bytes::Bytes;
@@ -53,7 +53,9 @@ pub(super) async fn get_cached(ctx: &WriteContext, name: &str) -> Result<Option<
     let Some(entry) = found.entry else { return Ok(None) };
     let stored = entry.value().map_err(Status::internal)?.clone();
     ctx.workload.expect(stored.len()).await;
-    let (revision, stale) = (entry.mod_revision(), entry.is_stale());
+
+    let revision = entry.mod_revision();
+    let stale = entry.is_stale();
     let entry = ctx.server.conversions.entry(&ctx.endpoint.resource, ctx.endpoint.version(), entry).await?;
     let object = read_object(ctx, entry.key(), entry.value().map_err(Status::internal)?, revision)?;
     Ok(Some(LiveObject { stored, object, revision, stale, cached: true }))
@@ -76,11 +78,10 @@ async fn read(ctx: &WriteContext, name: &str) -> Result<Option<KeyValue>, Status
 /// Decodes a value of storage.
 pub(super) async fn from_storage(ctx: &WriteContext, kv: &KeyValue) -> Result<LiveObject, Status> {
     let stored = kv.bytes().map_err(Status::internal)?.clone();
-    let (resource, version) = (&ctx.endpoint.resource, ctx.endpoint.version());
-    let readable = ctx.server.conversions.stored(resource, version, stored.clone()).await?;
-    let (revision, stale) = (kv.mod_revision, kv.stale);
-    let object = read_object(ctx, &kv.key, &readable, revision)?;
-    Ok(LiveObject { stored, object, revision, stale, cached: false })
+    let resource = &ctx.endpoint.resource;
+    let readable = ctx.server.conversions.stored(resource, ctx.endpoint.version(), stored.clone()).await?;
+    let object = read_object(ctx, &kv.key, &readable, kv.mod_revision)?;
+    Ok(LiveObject { stored, object, revision: kv.mod_revision, stale: kv.stale, cached: false })
 }
 
 /// Reads the object from storage, and compares it with `version`.
@@ -94,24 +95,19 @@ pub(super) async fn refresh(
     }
     Ok(match read(ctx, name).await? {
         Some(now) if now.mod_revision == version.revision => Refreshed::Current,
-        Some(now) => Refreshed::Moved(from_storage(ctx, &now).await?),
-        None => Refreshed::Gone,
+        Some(now) => Refreshed::Changed(from_storage(ctx, &now).await?),
+        None => Refreshed::Deleted,
     })
 }
 
 fn read_object(ctx: &WriteContext, key: &[u8], bytes: &[u8], revision: Revision) -> Result<Value, Status> {
-    let storage = ctx.storage()?;
-    let (resource, version) = (&ctx.endpoint.resource, ctx.endpoint.version());
-    form::from_stored(resource, storage, version, bytes, revision.get())
+    form::from_stored(&ctx.endpoint.resource, ctx.storage()?, ctx.endpoint.version(), bytes, revision.get())
         .map_err(|error| undecodable_status(key, &error))
 }
 
 /// Outcome of [`refresh`].
 pub(super) enum Refreshed {
-    /// Unchanged.
     Current,
-    /// Changed.
-    Moved(LiveObject),
-    /// Deleted.
-    Gone,
+    Changed(LiveObject),
+    Deleted,
 }

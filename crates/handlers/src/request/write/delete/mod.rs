@@ -10,7 +10,7 @@ pub(super) use options::DeleteOptions;
 use super::allocator::Allocation;
 use super::attempt::retry;
 use super::commit::{self, CommitOptions, CommitOutcome};
-use super::live::{self, LiveObject, Refreshed};
+use super::live::{self, LiveObject};
 use super::metadata::{self, Preconditions};
 use super::{WriteContext, validating_admission};
 use crate::request::respond;
@@ -25,20 +25,20 @@ pub(super) async fn delete(ctx: WriteContext, body: Incoming) -> Result<Response
     let body = ctx.read_body(body).await?;
     let options = DeleteOptions::read(&ctx, &body)?;
     warn_of_dependents(&ctx, &options);
+
     check_object_name(&ctx.name)?;
     if let Some(why) = ctx.endpoint.resource.validation.delete_forbidden(&ctx.name) {
         return Err(Status::forbidden(&ctx.group_resource(), &ctx.name, why));
     }
+
     let deleted = delete_object(&ctx, &ctx.name, &options).await?;
-    let code = match &deleted {
-        Deleted::Pending(_) if options.orphan_dependents == Some(false) => 202,
-        _ => 200,
-    };
     match deleted {
-        Deleted::Gone(object) if !ctx.endpoint.resource.flags.returns_deleted_object => {
-            Ok(respond::status_document(code, &ctx.negotiated, success(&ctx, &object)))
+        Deleted::Pending(object) if options.orphan_dependents == Some(false) => ctx.respond(202, object),
+        Deleted::Pending(object) => ctx.respond(200, object),
+        Deleted::Gone(object) if ctx.endpoint.resource.flags.returns_deleted_object => {
+            ctx.respond(200, object)
         }
-        Deleted::Gone(object) | Deleted::Pending(object) => ctx.respond(code, object),
+        Deleted::Gone(object) => Ok(respond::status_document(200, &ctx.negotiated, success(&ctx, &object))),
     }
 }
 
@@ -50,11 +50,12 @@ pub(super) enum Deleted {
     Pending(Value),
 }
 
-/// Adds a warning for kinds that orphan their dependents by default, unless the request has a propagation policy.
+/// Adds a warning for kinds that orphan their dependents by default, unless the request has a propagation
+/// policy.
 fn warn_of_dependents(ctx: &WriteContext, options: &DeleteOptions) {
-    if options.orphan_dependents.is_none() && options.propagation.is_none() {
-        let warning = ctx.endpoint.resource.strategy.delete_warning();
-        warning.into_iter().for_each(|text| ctx.warnings.add(text.to_owned()));
+    let has_policy = options.orphan_dependents.is_some() || options.propagation.is_some();
+    if !has_policy && let Some(warning) = ctx.endpoint.resource.strategy.delete_warning() {
+        ctx.warnings.add(warning);
     }
 }
 
@@ -88,12 +89,9 @@ async fn delete_attempt(
     options: &DeleteOptions,
 ) -> Result<CommitOutcome<Deleted>, Status> {
     metadata::check_preconditions(ctx, &live.object, &options.preconditions)?;
+
     match plan::plan(ctx, &live.object, options) {
-        Plan::Wait => Ok(match live::refresh(ctx, name, live.version()).await? {
-            Refreshed::Current => CommitOutcome::Done(Deleted::Pending(live.object.clone())),
-            Refreshed::Moved(now) => CommitOutcome::Conflict(Some(now)),
-            Refreshed::Gone => CommitOutcome::Conflict(None),
-        }),
+        Plan::Wait => Ok(commit::skip(ctx, name, live).await?.map(Deleted::Pending)),
         Plan::Remove => remove(ctx, name, live, options).await,
         Plan::Mark(object) => mark(ctx, name, live, object, options).await,
         Plan::MarkAndRemove(object) => match mark(ctx, name, live, object, options).await? {
@@ -119,16 +117,13 @@ async fn remove(
     if options.dry_run {
         return Ok(CommitOutcome::Done(Deleted::Gone(live.object.clone())));
     }
+
     let outcome = commit::delete(ctx, name, live, permit).await?;
     Ok(outcome.map(|revision| {
         // The watch event of the deletion has the same resourceVersion.
+        let schema = &ctx.endpoint.version().schema;
         let mut object = live.object.clone();
-        object_meta::set_meta(
-            &ctx.endpoint.version().schema,
-            &mut object,
-            "resourceVersion",
-            revision.to_string(),
-        );
+        object_meta::set_meta(schema, &mut object, "resourceVersion", revision.to_string());
         Deleted::Gone(object)
     }))
 }
@@ -140,29 +135,27 @@ async fn mark(
     object: Value,
     options: &DeleteOptions,
 ) -> Result<CommitOutcome<Deleted>, Status> {
-    let marked = admit(ctx, live, options, object.deletion_grace_period_seconds()).await?.admit(object);
+    let permit = admit(ctx, live, options, object.deletion_grace_period_seconds()).await?;
+    let stored = commit::to_stored(ctx, permit.admit(object), Some(live)).await?;
+
     let commit_options = CommitOptions { dry_run: options.dry_run, may_drop_managed_fields: false };
-    let stored = commit::to_stored(ctx, marked, Some(live)).await?;
     let outcome = commit::update(ctx, name, stored, live, &mut Allocation::default(), commit_options).await?;
     Ok(outcome.map(Deleted::Pending))
 }
 
-/// Runs admission. For kinds with graceful deletion, it sees the grace period that applies instead of the requested one.
+/// Runs admission. For kinds with graceful deletion, it sees the grace period that applies instead of the
+/// requested one.
 async fn admit(
     ctx: &WriteContext,
     live: &LiveObject,
     options: &DeleteOptions,
-    grace: Option<i64>,
+    grace_period_seconds: Option<i64>,
 ) -> Result<validating_admission::AdmissionPermit, Status> {
-    let grace_period_seconds =
-        if ctx.endpoint.resource.flags.graceful_deletion { grace } else { options.grace_period_seconds };
-    validating_admission::delete(
-        ctx,
-        live,
-        &DeleteOptions { grace_period_seconds, ..options.clone() },
-        options.dry_run,
-    )
-    .await
+    let mut options = options.clone();
+    if ctx.endpoint.resource.flags.graceful_deletion {
+        options.grace_period_seconds = grace_period_seconds;
+    }
+    validating_admission::delete(ctx, live, &options, options.dry_run).await
 }
 
 /// Deletes an object that was marked with no grace period left and no finalizers. The mark has fulfilled the
@@ -174,7 +167,9 @@ async fn remove_marked(
     options: &DeleteOptions,
 ) -> Result<CommitOutcome<Deleted>, Status> {
     let mut found = live::get_stored(ctx, name).await?;
-    while let Some(live) = found.filter(|live| live.object.uid() == marked.uid()) {
+    while let Some(live) = found
+        && live.object.uid() == marked.uid()
+    {
         found = match remove(ctx, name, &live, options).await? {
             CommitOutcome::Conflict(now) => now,
             outcome => return Ok(outcome),
