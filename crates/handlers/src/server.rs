@@ -65,7 +65,8 @@ pub struct Server {
     /// Notified when a ClusterIP or node port may have leaked, so that the next repair runs earlier.
     pub possible_leak: Notify,
     served: RwLock<Arc<ServedResources>>,
-    /// Tells of changes of `served`. Its lock lets one writer at a time make the next state, while readers go on.
+    /// Tells of changes of `served`. Its lock lets one writer at a time make the next state, while readers go
+    /// on.
     served_changes: watch::Sender<()>,
     storage_health: RwLock<StorageHealth>,
     /// Health checks whose failure is logged already.
@@ -78,8 +79,8 @@ pub struct Server {
     pub recent_requests: RecentRequests,
     /// Open watches.
     pub watches: WatchTermination,
-    /// Tasks that undo what a running server has published, such as its endpoint. They start when the shutdown is
-    /// announced. Requests are served until they have ended.
+    /// Tasks that undo what a running server has published, such as its endpoint. They start when the
+    /// shutdown is announced. Requests are served until they have ended.
     pub pre_shutdown_hooks: TaskTracker,
     /// Metrics.
     pub metrics: ServerMetrics,
@@ -107,8 +108,8 @@ impl Default for StorageHealth {
     }
 }
 
-/// Client of the server itself: its writes go through the same stages as those of clients. Stages of a write use it for
-/// other objects that they need, such as the IPAddress of a Service.
+/// Client of the server itself: its writes go through the same stages as those of clients. Stages of a write
+/// use it for other objects that they need, such as the IPAddress of a Service.
 ///
 /// Upstream: genericapiserver.Config.LoopbackClientConfig
 pub trait LoopbackClient: std::fmt::Debug + Send + Sync {

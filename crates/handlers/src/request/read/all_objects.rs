@@ -4,12 +4,11 @@ use crate::server::Server;
 use pintle_config::cache_status;
 use pintle_meta::{Status, Value};
 use pintle_resources::{ResourceEndpoint, decode_entry};
-
 use pintle_watchcache::{Entry, Freshness, ListRequest};
 use std::sync::Arc;
 
 /// Objects that are decoded before the task yields.
-const AT_ONCE: usize = 256;
+const BATCH_SIZE: usize = 256;
 
 /// All objects of a resource from the watch cache, for the server itself.
 ///
@@ -20,15 +19,15 @@ pub async fn all_objects(
     endpoint: &ResourceEndpoint,
     freshness: Freshness,
 ) -> Result<Vec<Value>, Status> {
-    let (resource, version) = (&endpoint.resource, endpoint.version());
-    let storage = resource.storage.as_ref().ok_or_else(Status::method_not_allowed)?;
+    let storage = endpoint.resource.storage.as_ref().ok_or_else(Status::method_not_allowed)?;
     let view = server.cache.resource(&storage.prefix);
     let found = view.list(ListRequest::new(view.range(None), freshness)).await.map_err(cache_status)?;
     let entries: Vec<Arc<Entry>> = found.iter().cloned().collect();
+
     let mut objects = Vec::with_capacity(entries.len());
-    for some in entries.chunks(AT_ONCE) {
-        for entry in some {
-            objects.push(decode_entry(resource, version, entry)?);
+    for batch in entries.chunks(BATCH_SIZE) {
+        for entry in batch {
+            objects.push(decode_entry(&endpoint.resource, endpoint.version(), entry)?);
         }
         // Other requests share this thread.
         tokio::task::yield_now().await;

@@ -1,4 +1,5 @@
-//! ComponentStatus: health of the control plane's components. It is not stored: each request probes the components.
+//! ComponentStatus: health of the control plane's components. It is not stored: each request probes the
+//! components.
 
 use super::list_options::ListOptions;
 use crate::request::respond::{Negotiated, ResponseEncoder};
@@ -53,7 +54,7 @@ pub(super) async fn get(
     negotiated: Negotiated,
 ) -> Result<Response, Status> {
     let name = request.received.info.name.as_str();
-    let Some((name, source)) = COMPONENTS.into_iter().find(|(known, _)| *known == name) else {
+    let Some((name, source)) = COMPONENTS.into_iter().find(|(component, _)| *component == name) else {
         // kube-apiserver uses the singular here.
         return Err(Status::not_found(&GroupResource::new("", "componentstatus"), name));
     };
@@ -71,6 +72,7 @@ pub(super) async fn list(
     let query = &request.received.query;
     let options = ListOptions::read(query, endpoint, false)?;
     let encoder = ResponseEncoder::new(server, endpoint, negotiated, query)?;
+
     let components = COMPONENTS.into_iter().map(|(name, source)| component(server, name, source));
     let mut components = join_all(components).await;
     components.retain(|component| is_selected(component, &options));
@@ -104,6 +106,7 @@ async fn probe(server: &Server, port: u16) -> Health {
     let Ok(request) = http::Request::get(&url).body(response::whole(Bytes::new())) else {
         return Health::default();
     };
+
     let exchange = async {
         let response =
             server.kubelets.send(Backend::Component, request).await.map_err(|error| error.to_string())?;
@@ -111,6 +114,7 @@ async fn probe(server: &Server, port: u16) -> Health {
         let body = Limited::new(body, RESPONSE_MAX).collect().await.map_err(|error| error.to_string())?;
         Ok((head.status, String::from_utf8_lossy(&body.to_bytes()).into_owned()))
     };
+
     let response = timeout(PROBE_TIMEOUT, exchange).await;
     match response.unwrap_or_else(|_late| Err("context deadline exceeded".to_owned())) {
         Ok((status, text)) => Health::from_response(status, text),

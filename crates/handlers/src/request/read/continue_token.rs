@@ -1,5 +1,5 @@
-//! Continue tokens of paged lists: the next key and the revision. The format is kube-apiserver's, so another server can
-//! return the next page.
+//! Continue tokens of paged lists: the next key and the revision. The format is kube-apiserver's, so another
+//! server can return the next page.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -47,6 +47,7 @@ fn decode(token: &str) -> Result<ContinueToken, String> {
     let bytes = URL_SAFE_NO_PAD.decode(token).map_err(|error| base64_error(&error))?;
     let document =
         parse(&bytes).map_err(|error| syntax_error(&bytes).unwrap_or_else(|| error.to_string()))?;
+
     let version = document.text_at(&["v"]);
     if version != FORMAT {
         return Err(format!("server does not recognize this encoded version {version}"));
@@ -55,11 +56,14 @@ fn decode(token: &str) -> Result<ContinueToken, String> {
         0 => return Err(format!("incorrect encoded start resourceVersion (version {FORMAT})")),
         revision => u64::try_from(revision).ok(),
     };
+
     let start = document.text_at(&["start"]);
     if start.is_empty() {
         return Err(format!("no start key present (version {FORMAT})"));
     }
-    // Against path traversal: rejects what Go's `path.Clean` would change. No key of this server is like that.
+
+    // Against path traversal: rejects what Go's `path.Clean` would change. No key of this server is like
+    // that.
     let is_clean = !start.split('/').any(|part| matches!(part, "." | "..")) && !start.contains("//");
     if !is_clean || (start.len() > 1 && start.ends_with('/')) {
         return Err(start.to_owned());

@@ -19,31 +19,36 @@ pub(super) async fn get(
     endpoint: &ResourceEndpoint,
     negotiated: Negotiated,
 ) -> Result<Response, Status> {
-    let (info, query) = (&request.received.info, &request.received.query);
+    let info = &request.received.info;
+    let query = &request.received.query;
     if query.flag("export") {
         let text = "the export parameter, deprecated since v1.14, is no longer supported";
         return Err(Status::bad_request(text));
     }
     check_object_name(&info.name)?;
+
     let prefix = endpoint.storage_prefix().ok_or_else(Status::method_not_allowed)?;
     let view = server.cache.resource(prefix);
     let version = query.first("resourceVersion").unwrap_or_default();
     // Upstream's watch cache and its etcd storage return different errors for an invalid version.
-    let version = match view.is_cached() {
-        true => list_options::resource_version(version),
-        false => list_options::resource_version_in_storage(version),
+    let version = if view.is_cached() {
+        list_options::resource_version(version)?
+    } else {
+        list_options::resource_version_in_storage(version)?
     };
-    let freshness = match version? {
+    let freshness = match version {
         ResourceVersion::Unset => Freshness::Latest,
         ResourceVersion::Any => Freshness::Any,
         ResourceVersion::At(revision) => Freshness::NotOlderThan(Revision::new(revision)),
     };
+
     let key = view.key(endpoint.namespace_of(info), &info.name);
     let found = request.received.stages.run("cacher.Get", view.get(&key, freshness)).await;
     let found = found.map_err(cache_status)?;
     let Some(entry) = found.entry else {
         return Err(Status::not_found(&endpoint.group_resource(), &info.name));
     };
+
     let encoder = ResponseEncoder::new(server, endpoint, negotiated, query)?;
     let entry = encoder.readable(entry).await?;
     encoder.entry(200, &entry)
@@ -77,8 +82,10 @@ pub(crate) async fn objects(
     query: &Query,
 ) -> Result<Vec<Value>, Status> {
     let prefix = endpoint.storage_prefix().ok_or_else(Status::method_not_allowed)?;
-    let (view, options) = (server.cache.resource(prefix), ListOptions::read(query, endpoint, false)?);
+    let view = server.cache.resource(prefix);
+    let options = ListOptions::read(query, endpoint, false)?;
     let mut found = ListQuery::new(&view, endpoint, Some(namespace), &options)?.read().await?;
+
     let mut objects = Vec::new();
     while let Some(entry) = found.next().await.map_err(cache_status)? {
         objects.push(decode(endpoint, &entry)?);

@@ -16,13 +16,16 @@ pub(super) async fn list(
     endpoint: &ResourceEndpoint,
     negotiated: Negotiated,
 ) -> Result<Response, Status> {
-    let (info, query) = (&request.received.info, &request.received.query);
+    let query = &request.received.query;
     let options = ListOptions::read(query, endpoint, false)?;
     let prefix = endpoint.storage_prefix().ok_or_else(Status::method_not_allowed)?;
     let view = server.cache.resource(prefix);
-    let listing = ListQuery::new(&view, endpoint, endpoint.namespace_of(info), &options)?;
+    let namespace = endpoint.namespace_of(&request.received.info);
+    let list_query = ListQuery::new(&view, endpoint, namespace, &options)?;
     let encoder = ResponseEncoder::new(server, endpoint, negotiated, query)?;
+
     let stages = &request.received.stages;
-    let page = stages.run("cacher.GetList", async { listing.page(listing.read().await?).await }).await?;
+    let read_page = async { list_query.page(list_query.read().await?).await };
+    let page = stages.run("cacher.GetList", read_page).await?;
     stages.run("SerializeObject", encoder.list(page)).await
 }

@@ -1,4 +1,5 @@
-//! Options of list and watch requests: decoded, defaulted and validated in kube-apiserver's order, with its messages.
+//! Options of list and watch requests: decoded, defaulted and validated in kube-apiserver's order, with its
+//! messages.
 
 use pintle_meta::selector::{FieldSelector, LabelSelector};
 use pintle_meta::{FieldError, ResourceVersion, Status, Value};
@@ -56,6 +57,7 @@ impl ListOptions {
         let labels = labels.map_err(|error| Status::bad_request(error.to_string()))?;
         let fields = FieldSelector::parse(query.first("fieldSelector").unwrap_or_default());
         let fields = fields.map_err(|error| Status::bad_request(error.to_string()))?;
+
         let mut options = ListOptions {
             labels,
             fields,
@@ -67,6 +69,7 @@ impl ListOptions {
             bookmarks: query.flag("allowWatchBookmarks"),
             initial_events: query.flag_if_given("sendInitialEvents"),
         };
+
         let match_name = query.first("resourceVersionMatch").unwrap_or_default();
         let match_name = options.default_watch_list(watch, match_name);
         options.version_match = match match_name {
@@ -74,6 +77,7 @@ impl ListOptions {
             "NotOlderThan" => ResourceVersionMatch::NotOlderThan,
             _ => ResourceVersionMatch::Unset,
         };
+
         let errors = if watch { options.watch_errors(match_name) } else { options.list_errors(match_name) };
         if !errors.is_empty() {
             return Err(Status::invalid("meta.k8s.io", "ListOptions", "", &errors));
@@ -82,7 +86,8 @@ impl ListOptions {
         Ok(options)
     }
 
-    /// Without a resourceVersion, or with 0, a watch starts with the existing objects. Returns `resourceVersionMatch`.
+    /// Without a resourceVersion, or with 0, a watch starts with the existing objects. Returns
+    /// `resourceVersionMatch`.
     fn default_watch_list<'a>(&mut self, watch: bool, match_name: &'a str) -> &'a str {
         let has_revision = !matches!(self.resource_version.as_str(), "" | "0");
         if !watch || self.initial_events.is_some() || !match_name.is_empty() || has_revision {
@@ -148,7 +153,10 @@ impl ListOptions {
 /// Converts seconds as Go does: `None` for 0, zero for a negative result, and an overflow wraps around.
 fn go_seconds(seconds: i64) -> Option<Duration> {
     let nanos = seconds.wrapping_mul(1_000_000_000);
-    (nanos != 0).then(|| Duration::from_nanos(u64::try_from(nanos).unwrap_or_default()))
+    if nanos == 0 {
+        return None;
+    }
+    Some(Duration::from_nanos(u64::try_from(nanos).unwrap_or_default()))
 }
 
 /// Parses the resourceVersion of a get or watch.
@@ -177,28 +185,26 @@ fn version_error(text: &str, error: &str) -> String {
 /// Rejects a field selector with a field that the resource does not support.
 fn check_field_labels(fields: &FieldSelector, endpoint: &ResourceEndpoint) -> Result<(), Status> {
     let selectable = &endpoint.version().selectable_fields;
-    let usual = |name: &str| matches!(name, "metadata.name" | "metadata.namespace");
-    let only_usual = !endpoint.resource.is_custom()
+    let is_generic = |name: &str| matches!(name, "metadata.name" | "metadata.namespace");
+    let has_only_generic = !endpoint.resource.is_custom()
         && selectable.len() != 1
-        && selectable.iter().all(|field| usual(&field.label));
-    let known = |name: &str| {
-        if only_usual { usual(name) } else { selectable.iter().any(|field| field.label == name) }
-    };
-    match fields.requirements().iter().find(|requirement| !known(&requirement.field)) {
-        None => Ok(()),
-        Some(unknown) if only_usual => {
-            let name = pintle_meta::field::go_quote(&unknown.field);
-            let text = format!(
-                "{name} is not a known field selector: only \"metadata.name\", \"metadata.namespace\""
-            );
-            Err(Status::bad_request(text))
+        && selectable.iter().all(|field| is_generic(&field.label));
+
+    for requirement in fields.requirements() {
+        let field = &requirement.field;
+        if has_only_generic && !is_generic(field) {
+            return Err(Status::bad_request(format!(
+                "{} is not a known field selector: only \"metadata.name\", \"metadata.namespace\"",
+                pintle_meta::field::go_quote(field)
+            )));
         }
-        Some(unknown) => {
-            let (field, kind) = (&unknown.field, &endpoint.version().kind);
-            let message = endpoint.resource.strategy.unsupported_field_label(kind, field);
-            Err(Status::bad_request(message.unwrap_or_else(|| format!("field label not supported: {field}"))))
+        if !has_only_generic && !selectable.iter().any(|supported| supported.label == field.as_str()) {
+            let message = endpoint.resource.strategy.unsupported_field_label(&endpoint.version().kind, field);
+            let message = message.unwrap_or_else(|| format!("field label not supported: {field}"));
+            return Err(Status::bad_request(message));
         }
     }
+    Ok(())
 }
 
 #[cfg(test)]

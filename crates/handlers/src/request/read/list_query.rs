@@ -14,6 +14,12 @@ use pintle_watchcache::{
 };
 use std::sync::Arc;
 
+const EXPIRED_PAGE: &str = "The provided continue parameter is too old to display a consistent list result. \
+    You can start a new list without the continue parameter, or use the continue token in this response to \
+    retrieve the remainder of the results. Continuing with the provided token results in an inconsistent \
+    list - objects that were created, modified, or deleted between the time the first chunk was returned and \
+    now may show up in the list.";
+
 /// Parameters of a list: keys, selectors, revision and limit.
 pub(crate) struct ListQuery<'a> {
     view: &'a ResourceView,
@@ -51,10 +57,9 @@ impl<'a> ListQuery<'a> {
         let request = ListRequest::new(range, self.start.freshness)
             .limit(self.start.limit)
             .field(self.selection.indexed());
-        let filter: Option<Arc<dyn Filter>> = match self.selection.is_everything() {
-            true => None,
-            false => Some(Arc::new(self.selection.clone())),
-        };
+
+        let filter: Option<Arc<dyn Filter>> =
+            if self.selection.is_everything() { None } else { Some(Arc::new(self.selection.clone())) };
         self.view.read_list(&request, filter).await.map_err(|error| self.to_status(error))
     }
 
@@ -66,11 +71,9 @@ impl<'a> ListQuery<'a> {
         let revision = objects.revision();
         let page = match self.start.limit {
             0 => Page { objects, next: None },
-            limit => {
-                let page = objects.page(limit).await;
-                page.map_err(|error| self.to_status(error))?
-            }
+            limit => objects.page(limit).await.map_err(|error| self.to_status(error))?,
         };
+
         let base = self.base().len();
         let meta = ListMeta {
             revision,
@@ -85,8 +88,16 @@ impl<'a> ListQuery<'a> {
         self.view.key(self.scope.namespace.as_deref(), "")
     }
 
+    /// The error for a later page whose revision is compacted gets a continue token for the latest revision.
     fn to_status(&self, error: CacheError) -> Status {
-        expired_page(cache_status(error), &self.start)
+        let status = cache_status(error);
+        if status.code == 410
+            && let Some(after) = &self.start.after
+        {
+            let token = ContinueToken { revision: None, start: after.clone() };
+            return Status::expired(EXPIRED_PAGE).with_continue(token.encode());
+        }
+        status
     }
 }
 
@@ -103,18 +114,19 @@ impl Scope {
     ///
     /// Upstream: registry.Store.ListPredicate
     fn new(endpoint: &ResourceEndpoint, namespace: Option<&str>, options: &ListOptions) -> Scope {
-        let selected = || {
-            let namespace =
-                options.fields.exact("metadata.namespace").filter(|_| endpoint.is_namespaced())?;
-            dns1123_label(namespace).is_empty().then_some(namespace)
-        };
-        let namespace = namespace.or_else(selected).map(str::to_owned);
-        let is_key = |name: &&str| {
-            !name.is_empty() && path_segment_name(name).is_empty() && options.continue_token.is_empty()
-        };
-        let name = options.fields.exact("metadata.name").filter(is_key);
-        let name = name.filter(|_| namespace.is_some() || !endpoint.is_namespaced()).map(str::to_owned);
-        Scope { namespace, name }
+        let mut namespace = namespace;
+        if namespace.is_none() && endpoint.is_namespaced() {
+            namespace =
+                options.fields.exact("metadata.namespace").filter(|name| dns1123_label(name).is_empty());
+        }
+
+        let mut name = None;
+        let has_one_prefix = namespace.is_some() || !endpoint.is_namespaced();
+        if has_one_prefix && options.continue_token.is_empty() {
+            let is_valid = |name: &&str| !name.is_empty() && path_segment_name(name).is_empty();
+            name = options.fields.exact("metadata.name").filter(is_valid);
+        }
+        Scope { namespace: namespace.map(str::to_owned), name: name.map(str::to_owned) }
     }
 }
 
@@ -149,10 +161,12 @@ impl Start {
         self.after.as_ref().map(|after| [prefix, after.as_bytes()].concat())
     }
 
-    /// `is_single`: the list reads one key, so it has no pages. `is_cached`: the objects are in the watch cache.
+    /// `is_single`: the list reads one key, so it has no pages. `is_cached`: the objects are in the watch
+    /// cache.
     fn new(options: &ListOptions, is_single: bool, is_cached: bool) -> Result<Start, Status> {
         let limit = if is_single { 0 } else { u64::try_from(options.limit).unwrap_or_default() };
         let text = options.resource_version.as_str();
+
         if !options.continue_token.is_empty() {
             if !text.is_empty() && text != "0" {
                 let text = "specifying resource version is not allowed when using continue";
@@ -165,6 +179,7 @@ impl Start {
             };
             return Ok(Start { freshness, after: Some(token.start), limit });
         }
+
         let version = resource_version_in_storage(text)?;
         let freshness = match (version, options.version_match) {
             (ResourceVersion::Unset, _) => Freshness::Latest,
@@ -178,16 +193,9 @@ impl Start {
             }
             (ResourceVersion::At(revision), _) => Freshness::NotOlderThan(Revision::new(revision)),
         };
+
         // For resourceVersion 0, the watch cache ignores the limit, as upstream.
         let limit = if freshness == Freshness::Any && is_cached { 0 } else { limit };
         Ok(Start { freshness, after: None, limit })
     }
-}
-
-/// Adds a continue token for the latest revision to the error for a page whose revision is compacted.
-fn expired_page(status: Status, start: &Start) -> Status {
-    let Some(after) = start.after.as_ref().filter(|_| status.code == 410) else { return status };
-    let token = ContinueToken { revision: None, start: after.clone() }.encode();
-    let text = "The provided continue parameter is too old to display a consistent list result. You can start a new list without the continue parameter, or use the continue token in this response to retrieve the remainder of the results. Continuing with the provided token results in an inconsistent list - objects that were created, modified, or deleted between the time the first chunk was returned and now may show up in the list.";
-    Status::expired(text).with_continue(token)
 }

@@ -1,4 +1,5 @@
-//! GET, LIST and WATCH. The watch cache serves them, never a full read of storage. Only ComponentStatus is not in it.
+//! GET, LIST and WATCH. The watch cache serves them, never a full read of storage. Only ComponentStatus is
+//! not in it.
 
 mod all_objects;
 mod component_statuses;
@@ -43,6 +44,7 @@ pub(crate) async fn read(
         Verb::Watch => respond::negotiate_stream(head, endpoint.encodings())?,
         _ => respond::negotiate(head, verb == Verb::List, endpoint.encodings())?,
     };
+
     if endpoint.resource.storage.is_none() {
         return match verb {
             Verb::Get => component_statuses::get(&server, &request, &endpoint, negotiated).await,

@@ -1,5 +1,5 @@
-//! Wrapper that polls a future only after its own wake-up. Otherwise each wake-up of a task polls all of its futures,
-//! such as the timer of a watch at each event.
+//! Wrapper that polls a future only after its own wake-up. Otherwise each wake-up of a task polls all of its
+//! futures, such as the timer of a watch at each event.
 
 use futures_util::task::AtomicWaker;
 use std::sync::Arc;
@@ -10,19 +10,19 @@ use std::task::{Context, Poll, Wake, Waker};
 #[derive(Debug)]
 pub(super) struct OnWake<T> {
     inner: T,
-    waker: Arc<OwnWaker>,
+    waker: Arc<InnerWaker>,
 }
 
 /// Waker of the inner future. Remembers the wake-up, and wakes the task.
 #[derive(Debug)]
-struct OwnWaker {
+struct InnerWaker {
     woken: AtomicBool,
     task: AtomicWaker,
 }
 
 impl<T> OnWake<T> {
     pub(super) fn new(inner: T) -> OnWake<T> {
-        let waker = OwnWaker { woken: AtomicBool::new(true), task: AtomicWaker::new() };
+        let waker = InnerWaker { woken: AtomicBool::new(true), task: AtomicWaker::new() };
         OnWake { inner, waker: Arc::new(waker) }
     }
 
@@ -37,6 +37,7 @@ impl<T> OnWake<T> {
         if !self.waker.woken.swap(false, Ordering::AcqRel) {
             return Poll::Pending;
         }
+
         let waker = Waker::from(Arc::clone(&self.waker));
         let polled = poll(&mut self.inner, &mut Context::from_waker(&waker));
         if polled.is_ready() {
@@ -47,7 +48,7 @@ impl<T> OnWake<T> {
     }
 }
 
-impl Wake for OwnWaker {
+impl Wake for InnerWaker {
     fn wake(self: Arc<Self>) {
         self.wake_by_ref();
     }

@@ -1,5 +1,5 @@
-//! Label and field selectors for cached entries. Labels and indexed fields are scanned, names come from the key, other
-//! fields are extracted from an object once.
+//! Label and field selectors for cached entries. Labels and indexed fields are scanned, names come from the
+//! key, other fields are extracted from an object once.
 //!
 //! An object that has to be decoded for a selector, and can't be, matches: the request then fails with its
 //! error, as in kube-apiserver, instead of leaving it out.
@@ -32,15 +32,14 @@ impl SelectionPredicate {
         view: &ResourceView,
         options: &ListOptions,
     ) -> SelectionPredicate {
-        let (labels, fields) = (options.labels.clone(), options.fields.clone());
         let resource = &endpoint.resource;
         let version = field_version(endpoint).name.clone();
         let definition_id =
             SelectableFieldsId { group: resource.group.clone(), version, generation: resource.generation };
         SelectionPredicate {
             endpoint: endpoint.clone(),
-            labels,
-            fields,
+            labels: options.labels.clone(),
+            fields: options.fields.clone(),
             indexed: view.fields(),
             definition_id,
         }
@@ -54,19 +53,22 @@ impl SelectionPredicate {
     /// The part of the selectors that the watch cache has an index for.
     pub(crate) fn scope(&self, namespace: &str) -> WatchScope {
         let name = self.fields.exact("metadata.name").map(Str::from);
-        let namespace = (!namespace.is_empty()).then(|| Str::from(namespace));
+        let namespace = if namespace.is_empty() { None } else { Some(Str::from(namespace)) };
         WatchScope { namespace, name, field: self.indexed() }
     }
 
     /// Indexed field that has to have one value, and this value.
     pub(crate) fn indexed(&self) -> Option<(Str, Str)> {
-        self.indexed.iter().find_map(|indexed| {
-            let mut labels = self.endpoint.version().selectable_fields.iter();
-            let value = labels.find_map(|selectable| {
-                (selectable.field == indexed.name).then(|| self.fields.exact(&selectable.label)).flatten()
-            })?;
-            Some((indexed.name.clone(), Str::from(value)))
-        })
+        for indexed in self.indexed.iter() {
+            for selectable in &self.endpoint.version().selectable_fields {
+                if selectable.field == indexed.name
+                    && let Some(value) = self.fields.exact(&selectable.label)
+                {
+                    return Some((indexed.name.clone(), Str::from(value)));
+                }
+            }
+        }
+        None
     }
 
     fn labels_match(&self, entry: &Entry) -> bool {
@@ -98,6 +100,7 @@ impl SelectionPredicate {
         if self.fields.is_everything() {
             return true;
         }
+
         let is_undecodable = Cell::new(false);
         let matches = self.fields.matches(|label| match label {
             "metadata.name" => Str::from(entry.name()),
@@ -144,7 +147,8 @@ impl SelectionPredicate {
     fn decode(&self, entry: &Entry) -> Option<Value> {
         let resource = &self.endpoint.resource;
         let storage = resource.storage.as_ref()?;
-        let (version, bytes) = (field_version(&self.endpoint), entry.value().ok()?);
+        let bytes = entry.value().ok()?;
+        let version = field_version(&self.endpoint);
         form::from_stored(resource, storage, version, bytes, entry.mod_revision().get()).ok()
     }
 
@@ -163,12 +167,14 @@ impl SelectionPredicate {
     }
 }
 
-/// Version in which fields are read: the storage version, so that requests for all versions share the extracted fields.
-/// Those of custom objects are read in the requested version.
+/// Version in which fields are read: the storage version, so that requests for all versions share the
+/// extracted fields. Those of custom objects are read in the requested version.
 fn field_version(endpoint: &ResourceEndpoint) -> &Version {
     let resource = &endpoint.resource;
-    let storage = resource.storage.as_ref().filter(|_| !resource.is_custom());
-    let stored = storage.and_then(|storage| resource.version(&storage.kind.version));
+    if resource.is_custom() {
+        return endpoint.version();
+    }
+    let stored = resource.storage.as_ref().and_then(|storage| resource.version(&storage.kind.version));
     stored.unwrap_or(endpoint.version())
 }
 

@@ -30,25 +30,30 @@ pub(super) async fn watch(
     endpoint: ResourceEndpoint,
     negotiated: Negotiated,
 ) -> Result<Response, Status> {
-    let (info, query) = (&request.received.info, &request.received.query);
+    let info = &request.received.info;
+    let query = &request.received.query;
     // The deprecated path `/watch/` works without `?watch`, and then has the options of a list.
     let mut options = ListOptions::read(query, &endpoint, query.flag("watch"))?;
     select_name(&mut options, &info.name)?;
     let minimum = server.config.min_request_timeout;
     let timeout = options.timeout.unwrap_or_else(|| server.sources.spread(minimum, minimum));
     let format = negotiated.format;
-    let content_type = format.stream_type();
-    let namespace = endpoint.namespace_of(info).unwrap_or_default();
     let encoder = ResponseEncoder::new(&server, &endpoint, negotiated, query)?;
+
     let prefix = endpoint.storage_prefix().ok_or_else(Status::method_not_allowed)?;
     let view = server.cache.resource(prefix);
     let selection = SelectionPredicate::new(&endpoint, &view, &options);
+    let namespace = endpoint.namespace_of(info).unwrap_or_default();
     let start = start(&options)?;
-    let watch = WatchRequest::new(start).scope(selection.scope(namespace));
-    let watch = if selection.is_everything() { watch } else { watch.filter(selection) };
-    let watcher = match (start, Revision::new(endpoint.resource.generation)) {
+    let mut watch = WatchRequest::new(start).scope(selection.scope(namespace));
+    if !selection.is_everything() {
+        watch = watch.filter(selection);
+    }
+
+    let oldest = Revision::new(endpoint.resource.generation);
+    let watcher = match start {
         // The objects look different since then, so that the client has to list them again.
-        (Start::After(requested), oldest) if requested < oldest => Err(CacheError::Expired { oldest }),
+        Start::After(requested) if requested < oldest => Err(CacheError::Expired { oldest }),
         _ => view.watch(watch).await,
     };
     let events = match watcher {
@@ -56,17 +61,19 @@ pub(super) async fn watch(
         Ok(_) if is_outdated(&server, &endpoint) => whole(Bytes::new()),
         Ok(watcher) => {
             let draining = request.received.client.draining.clone();
-            let (open, metrics) = (server.watches.open(), WatchMetrics::new(&server, &request.received));
+            let open = server.watches.open();
+            let metrics = WatchMetrics::new(&server, &request.received);
             WatchEvents::new(watcher, encoder, &options, timeout, draining, open, metrics).boxed_unsync()
         }
         Err(CacheError::NotReady) => return Err(cache_status(CacheError::NotReady)),
         // As in kube-apiserver, errors after validation are events of a successful response.
         Err(error) => whole(encoder.error_event(&failure(error, start))),
     };
+
     if websocket::is_wanted(&request.received.head.headers) {
         return over_websocket(&server, &request.received.head, format, events);
     }
-    Ok(streamed(content_type, events))
+    Ok(streamed(format.stream_type(), events))
 }
 
 /// Whether the CRD has changed since the request was routed.
@@ -84,9 +91,11 @@ fn is_outdated(server: &Server, endpoint: &ResourceEndpoint) -> bool {
 fn over_websocket(server: &Server, head: &Parts, format: Format, events: Body) -> Result<Response, Status> {
     let client = websocket::takeover(head)?;
     let offered = websocket::protocols(&head.headers);
-    // Browsers close the connection if the server selects none of their subprotocols. The selected one has no effect.
+    // Browsers close the connection if the server selects none of their subprotocols. The selected one has no
+    // effect.
     let protocol = offered.iter().find(|protocol| !protocol.starts_with(TOKEN_PROTOCOL));
     let accepted = websocket::accept(&head.headers, protocol.map_or("", String::as_str))?;
+
     let message = if format == Format::Protobuf { binary } else { text };
     Ok(server.upgraded_connections.serve(accepted, websocket::send(client, None, events, message)))
 }

@@ -36,17 +36,17 @@ pub(super) struct WatchEvents {
     /// Events since the watch last waited or yielded.
     streak: u8,
     first: bool,
-    over: bool,
+    is_over: bool,
 }
 
 /// Timer and shutdown signal of a watch.
 struct Interrupts {
-    clock: WatchTimer,
+    timer: WatchTimer,
     /// Completes when the server shuts down or drains the connection.
     draining: Pin<Box<WaitForCancellationFutureOwned>>,
     open: OpenWatch,
     /// Whether `draining` has completed, and the timer has the end of this watch.
-    is_leaving: bool,
+    is_draining: bool,
 }
 
 impl WatchEvents {
@@ -66,22 +66,22 @@ impl WatchEvents {
             metrics,
             converting: None,
             interrupts: OnWake::new(Interrupts {
-                clock: WatchTimer::start(timeout, options.bookmarks),
+                timer: WatchTimer::start(timeout, options.bookmarks),
                 draining: Box::pin(draining.cancelled_owned()),
                 open,
-                is_leaving: false,
+                is_draining: false,
             }),
             marks_initial_events_end: options.bookmarks && options.initial_events == Some(true),
             bookmarks: options.bookmarks,
             streak: 0,
             first: true,
-            over: false,
+            is_over: false,
         }
     }
 
     /// Encodes the next event; `None` at the end.
     fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
-        while !self.over {
+        while !self.is_over {
             if self.streak >= STREAK_MAX {
                 self.streak = 0;
                 // A busy watch gets its bookmarks and its timeout, too.
@@ -93,6 +93,7 @@ impl WatchEvents {
                 cx.waker().wake_by_ref();
                 return Poll::Pending;
             }
+
             if let Some(converting) = &mut self.converting {
                 // Nothing else is sent meanwhile: a bookmark would be newer than this event.
                 let converted = ready!(converting.as_mut().poll(cx));
@@ -104,6 +105,7 @@ impl WatchEvents {
                 self.first = false;
                 return Poll::Ready(Some(bytes));
             }
+
             let bytes = match self.watcher.poll_next(cx) {
                 Poll::Ready(Delivery::Event(event)) if self.encoder.has_webhook() => {
                     let encoder = self.encoder.clone();
@@ -133,13 +135,14 @@ impl WatchEvents {
     /// Waits for the timer or the shutdown signal, and handles it.
     fn poll_interrupts(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
         let due = ready!(self.interrupts.poll_with(cx, Interrupts::poll_next));
-        self.over = due != Some(Due::Bookmark);
+        self.is_over = due != Some(Due::Bookmark);
         Poll::Ready(match due {
             Some(Due::Bookmark) => self.bookmark(),
             Some(Due::End) => None,
-            // Clients reconnect by themselves, to another server or to this one after its restart, and resume from the
-            // last revision that they received.
-            None => self.bookmarks.then(|| self.bookmark()).flatten(),
+            // Clients reconnect by themselves, to another server or to this one after its restart, and resume
+            // from the last revision that they received.
+            None if self.bookmarks => self.bookmark(),
+            None => None,
         })
     }
 
@@ -156,7 +159,7 @@ impl WatchEvents {
                 Err(Status::expired("The resourceVersion for the provided watch is too old."))
             }
             Delivery::Ended(EndReason::Stopped | EndReason::StorageLost) => {
-                self.over = true;
+                self.is_over = true;
                 return None;
             }
         };
@@ -175,7 +178,7 @@ impl WatchEvents {
 
     /// Encodes an error event, and ends the watch.
     fn error(&mut self, status: &Status) -> Bytes {
-        self.over = true;
+        self.is_over = true;
         self.encoder.error_event(status)
     }
 
@@ -189,12 +192,12 @@ impl WatchEvents {
 impl Interrupts {
     /// Waits for the timer; `None` at the end that the shutdown signal has set.
     fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Due>> {
-        if !self.is_leaving && self.draining.as_mut().poll(cx).is_ready() {
-            self.is_leaving = true;
-            self.clock.end_at(self.open.end());
+        if !self.is_draining && self.draining.as_mut().poll(cx).is_ready() {
+            self.is_draining = true;
+            self.timer.end_at(self.open.end());
         }
-        let due = ready!(self.clock.poll_next(cx));
-        Poll::Ready(if self.is_leaving && due == Due::End { None } else { Some(due) })
+        let due = ready!(self.timer.poll_next(cx));
+        Poll::Ready(if self.is_draining && due == Due::End { None } else { Some(due) })
     }
 }
 

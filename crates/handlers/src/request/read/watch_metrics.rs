@@ -22,10 +22,12 @@ impl WatchMetrics {
     /// Metrics of a watch that starts now.
     pub(super) fn new(server: &Server, received: &Received) -> WatchMetrics {
         let info = &received.info;
-        let scope = match () {
-            () if !info.name.is_empty() => Scope::Object,
-            () if !info.namespace.is_empty() => Scope::Namespace,
-            () => Scope::Cluster,
+        let scope = if !info.name.is_empty() {
+            Scope::Object
+        } else if !info.namespace.is_empty() {
+            Scope::Namespace
+        } else {
+            Scope::Cluster
         };
         WatchMetrics {
             request: Arc::clone(&received.measured),

@@ -1,4 +1,5 @@
-//! Timer of a watch: bookmarks and the timeout. One timer serves both, because there are thousands of watches.
+//! Timer of a watch: bookmarks and the timeout. One timer serves both, because there are thousands of
+//! watches.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -31,9 +32,9 @@ impl WatchTimer {
     pub(super) fn start(timeout: Duration, bookmarks: bool) -> WatchTimer {
         let now = Instant::now();
         let end = now + timeout;
-        let mut clock = WatchTimer { next: Box::pin(sleep_until(end)), end, bookmarks };
-        clock.schedule_next(now);
-        clock
+        let mut timer = WatchTimer { next: Box::pin(sleep_until(end)), end, bookmarks };
+        timer.schedule_next(now);
+        timer
     }
 
     /// Sets an earlier end.
@@ -55,10 +56,11 @@ impl WatchTimer {
 
     /// Sets the timer to the first bookmark after `now`, or to the end.
     fn schedule_next(&mut self, now: Instant) {
-        let last_bookmark = self.end.checked_sub(LAST_BOOKMARK_BEFORE).filter(|last| *last > now);
-        let next = match last_bookmark.filter(|_| self.bookmarks) {
-            Some(last) => last.min(now + BOOKMARK_INTERVAL),
-            None => self.end,
+        let next = match self.end.checked_sub(LAST_BOOKMARK_BEFORE) {
+            Some(last_bookmark) if self.bookmarks && last_bookmark > now => {
+                last_bookmark.min(now + BOOKMARK_INTERVAL)
+            }
+            _ => self.end,
         };
         self.next.as_mut().reset(next);
     }

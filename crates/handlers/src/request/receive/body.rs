@@ -31,7 +31,10 @@ async fn collect(mut body: Incoming) -> Result<Bytes, Status> {
     if announced > (BODY_MAX + DISCARDED_MAX) as u64 {
         return Err(Status::body_too_large(BODY_MAX));
     }
-    let (mut first, mut all) = (Bytes::new(), BytesMut::new());
+
+    // A body of one frame is not copied.
+    let mut first = Bytes::new();
+    let mut all = BytesMut::new();
     while let Some(frame) = body.frame().await {
         let frame = frame.map_err(|error| Status::bad_request(error.to_string()))?;
         let Ok(data) = frame.into_data() else { continue };
@@ -39,6 +42,7 @@ async fn collect(mut body: Incoming) -> Result<Bytes, Status> {
         if length > BODY_MAX {
             return Err(Status::body_too_large(BODY_MAX));
         }
+
         if first.is_empty() && all.is_empty() {
             first = data;
         } else {

@@ -11,18 +11,22 @@ pub(crate) fn content_type(headers: &HeaderMap) -> Option<String> {
     if text.is_empty() {
         return Some(String::new());
     }
+
     let (media_type, parameters) = text.split_at(text.find(';').unwrap_or(text.len()));
     let media_type = media_type.trim().to_lowercase();
     let (ty, rest) = token(&media_type);
-    let named = match rest.strip_prefix('/') {
+    let has_valid_rest = match rest.strip_prefix('/') {
         Some(rest) => matches!(token(rest), (subtype, "") if !subtype.is_empty()),
         None => rest.is_empty(),
     };
-    (named && !ty.is_empty() && are_parameters_valid(parameters)).then_some(media_type)
+    if ty.is_empty() || !has_valid_rest || !are_parameters_valid(parameters) {
+        return None;
+    }
+    Some(media_type)
 }
 
-/// Whether `text` is a sequence of `;name=value`. Values may be quoted, a trailing semicolon is allowed, and a repeated
-/// name must have the same value.
+/// Whether `text` is a sequence of `;name=value`. Values may be quoted, a trailing semicolon is allowed, and
+/// a repeated name must have the same value.
 fn are_parameters_valid(mut text: &str) -> bool {
     let mut seen: HashMap<String, String> = HashMap::new();
     loop {
@@ -49,17 +53,18 @@ fn parameter(text: &str) -> Option<(String, String, &str)> {
     }
     let (value, rest) = match rest.strip_prefix('"') {
         Some(quoted) => unquoted(quoted)?,
-        None => {
-            let (value, rest) = token(rest);
-            (Some(value).filter(|value| !value.is_empty())?.to_owned(), rest)
-        }
+        None => match token(rest) {
+            ("", _) => return None,
+            (value, rest) => (value.to_owned(), rest),
+        },
     };
     Some((name.to_lowercase(), value, rest))
 }
 
 /// Splits `text` at the closing quote, and unescapes the part before it.
 fn unquoted(text: &str) -> Option<(String, &str)> {
-    let (mut value, mut escaped) = (String::new(), false);
+    let mut value = String::new();
+    let mut escaped = false;
     for (at, c) in text.char_indices() {
         match c {
             _ if escaped => {

@@ -1,5 +1,5 @@
-//! First stage, before authentication: gives a request its audit ID, its deadline and its [`RequestInfo`]. The body is
-//! still unread.
+//! First stage, before authentication: gives a request its audit ID, its deadline and its [`RequestInfo`].
+//! The body is still unread.
 
 mod body;
 mod content_type;
@@ -23,15 +23,17 @@ const WRITE_MAX: Duration = Duration::from_secs(34);
 /// Reads the path, the query and the timeout of a request.
 ///
 /// # Errors
-/// 400 for an invalid timeout, 414 for a proxy request whose URL is too long to forward, 500 for a path without a valid
-/// RequestInfo.
+/// 400 for an invalid timeout, 414 for a proxy request whose URL is too long to forward, 500 for a path
+/// without a valid RequestInfo.
 pub(crate) fn receive(
     server: &Server,
     request: http::Request<Incoming>,
     client: ClientConnection,
 ) -> Result<Box<Received>, Rejected> {
     let (mut head, body) = request.into_parts();
-    let (arrived, audit_id) = (server.sources.since_epoch(), audit_id(server, &head.headers));
+    let arrived = server.sources.since_epoch();
+    let audit_id = audit_id(server, &head.headers);
+
     let long = head.extensions.get::<LongTarget>().cloned();
     let (path, query) = long.as_ref().map_or((head.uri.path(), head.uri.query()), LongTarget::parts);
     let query = Query::parse(query.unwrap_or_default());
@@ -46,6 +48,7 @@ pub(crate) fn receive(
         let text = "the URL of a proxy request can't be longer than 65534 bytes\n";
         return Err(Rejected::Unroutable { audit_id, response: Box::new(response::text(414, text)) });
     }
+
     // For later stages that get only the head.
     head.extensions.insert(query.clone());
     let deadline = deadline(server.config.request_timeout, &info, &query);
@@ -66,6 +69,7 @@ pub(crate) fn receive(
         deadline: None,
         stages: Arc::default(),
     });
+
     match deadline {
         Ok(deadline) => {
             received.deadline = deadline;

@@ -1,5 +1,5 @@
-//! Parser of `Accept` that behaves like kube-apiserver's (goautoneg): names are case-sensitive, invalid clauses are
-//! skipped, an invalid quality is 0, and only the first header counts.
+//! Parser of `Accept` that behaves like kube-apiserver's (goautoneg): names are case-sensitive, invalid
+//! clauses are skipped, an invalid quality is 0, and only the first header counts.
 
 use http::HeaderMap;
 
@@ -22,8 +22,8 @@ impl Clause {
         self.parameters.iter().rfind(|(key, _)| key == name).map(|(_, value)| value.as_str())
     }
 
-    /// Whether kube-apiserver sorts this clause before `other`. This is not a strict order: a concrete type comes
-    /// before a wildcard, whatever their qualities.
+    /// Whether kube-apiserver sorts this clause before `other`. This is not a strict order: a concrete type
+    /// comes before a wildcard, whatever their qualities.
     fn comes_before(&self, other: &Clause) -> bool {
         let is_wild = |clause: &Clause, at: usize| clause.media_type.split('/').nth(at) == Some("*");
         self.quality > other.quality
@@ -45,7 +45,8 @@ pub(super) fn accept_header(headers: &HeaderMap) -> &str {
 
 fn clauses(accept: &str) -> Vec<Clause> {
     let mut found: Vec<Clause> = accept.split(',').filter_map(clause).take(CLAUSES_MAX).collect();
-    // Insertion sort, as Go's `sort` for short slices: without a strict order, the algorithm decides the result.
+    // Insertion sort, as Go's `sort` for short slices: without a strict order, the algorithm decides the
+    // result.
     for end in 1..found.len() {
         let mut at = end;
         while at > 0 && found[at].comes_before(&found[at - 1]) {
@@ -64,12 +65,12 @@ fn clause(text: &str) -> Option<Clause> {
         [ty, subtype] if !subtype.is_empty() => format!("{ty}/{subtype}"),
         _ => return None,
     };
-    let (mut quality, mut parameters) = (1.0, Vec::new());
+
+    let mut quality = 1.0;
+    let mut parameters = Vec::new();
     for part in parts {
-        let Some((key, value)) = part.split_once('=').filter(|(_, value)| !value.is_empty()) else {
-            continue;
-        };
-        if value.contains('=') {
+        let Some((key, value)) = part.split_once('=') else { continue };
+        if value.is_empty() || value.contains('=') {
             continue;
         }
         match key.trim() {

@@ -43,7 +43,8 @@ pub(crate) fn status(head: &http::request::Parts, status: Status) -> Response {
     response
 }
 
-/// Response with a Status in the negotiated format. The response has it as an extension, too, for audit events.
+/// Response with a Status in the negotiated format. The response has it as an extension, too, for audit
+/// events.
 pub(crate) fn status_document(code: u16, negotiated: &Negotiated, status: Status) -> Response {
     let mut response = document(code, negotiated, &status.to_value());
     response.extensions_mut().insert(status);

@@ -1,5 +1,5 @@
-//! Gzip compression of large responses. A body is compressed in pieces while it is sent, which limits memory and does
-//! not block other requests.
+//! Gzip compression of large responses. A body is compressed in pieces while it is sent, which limits memory
+//! and does not block other requests.
 
 use bytes::{Buf, Bytes};
 use flate2::Compression;
@@ -19,11 +19,14 @@ const PIECE: usize = 64 * 1024;
 
 /// Compresses the response if it is known to be large and `request_headers` accept gzip.
 pub(crate) fn compressed(request_headers: &HeaderMap, mut response: Response) -> Response {
-    let ours = response.extensions().get::<ProxiedResponse>().is_none();
-    let large = ours && response.body().size_hint().lower() > LARGE;
-    if !large || !accepts_gzip(request_headers) || response.headers().contains_key(header::CONTENT_ENCODING) {
+    let is_proxied = response.extensions().get::<ProxiedResponse>().is_some();
+    if is_proxied || response.body().size_hint().lower() <= LARGE {
         return response;
     }
+    if !accepts_gzip(request_headers) || response.headers().contains_key(header::CONTENT_ENCODING) {
+        return response;
+    }
+
     let headers = response.headers_mut();
     headers.remove(header::CONTENT_LENGTH);
     headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
@@ -31,7 +34,8 @@ pub(crate) fn compressed(request_headers: &HeaderMap, mut response: Response) ->
     response.map(|body| Gzip::new(body).boxed_unsync())
 }
 
-/// Whether the first `Accept-Encoding` header has a plain `gzip`. Weights are not supported, as in kube-apiserver.
+/// Whether the first `Accept-Encoding` header has a plain `gzip`. Weights are not supported, as in
+/// kube-apiserver.
 fn accepts_gzip(request_headers: &HeaderMap) -> bool {
     let accepted = request_headers.get(header::ACCEPT_ENCODING).and_then(|value| value.to_str().ok());
     accepted.is_some_and(|accepted| accepted.split(',').any(|coding| coding.trim() == "gzip"))

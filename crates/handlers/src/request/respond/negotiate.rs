@@ -1,7 +1,7 @@
 //! Content negotiation by the `Accept` header, as in kube-apiserver.
 //!
-//! Two checks with different error messages: first the media types of the route (an exact match or `*/*`), then those
-//! of the serializer (with `as=`, `g=`, `v=` for tables and partial metadata).
+//! Two checks with different error messages: first the media types of the route (an exact match or `*/*`),
+//! then those of the serializer (with `as=`, `g=`, `v=` for tables and partial metadata).
 
 use super::accept::{Clause, accept_clauses, accept_header};
 use http::header::HeaderName;
@@ -106,6 +106,7 @@ impl Route<'_> {
             let message = "415: Unsupported Media Type".to_owned();
             return Err(route_error(415, Reason::UnsupportedMediaType, message));
         }
+
         let accept = accept_header(&head.headers);
         if contains_any(accept, &["*/*"]) || contains_any(accept, self.produces) {
             return Ok(());
@@ -124,10 +125,9 @@ fn header_text(head: &Parts, name: HeaderName) -> &str {
     head.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
 }
 
-/// Whether a list of media types has one of `known`. Parameters are ignored; `application/*` matches nothing.
-fn contains_any(list: &str, known: &[&str]) -> bool {
-    let bare = |text: &str| text.split(';').next().unwrap_or_default().trim_matches(' ').to_owned();
-    list.split(',').map(bare).any(|sent| known.contains(&sent.as_str()))
+/// Whether a list of media types has one of `types`. Parameters are ignored; `application/*` matches nothing.
+fn contains_any(list: &str, types: &[&str]) -> bool {
+    list.split(',').any(|sent| types.contains(&sent.split(';').next().unwrap_or_default().trim_matches(' ')))
 }
 
 /// Negotiates the response for a resource.
@@ -162,7 +162,8 @@ pub(crate) fn negotiate_plain(head: &Parts) -> Result<Negotiated, Status> {
     negotiate_error(head).ok_or_else(|| Status::not_acceptable(&MEDIA_TYPES))
 }
 
-/// Negotiates the response for a document that clients must request by its kind; `None` if `Accept` does not name it.
+/// Negotiates the response for a document that clients must request by its kind; `None` if `Accept` does not
+/// name it.
 pub(crate) fn negotiate_kind(head: &Parts, kind: &GroupVersionKind) -> Option<Negotiated> {
     let is_requested = |clause: &Clause| {
         [("g", &kind.group), ("v", &kind.version), ("as", &kind.kind)]
@@ -170,11 +171,12 @@ pub(crate) fn negotiate_kind(head: &Parts, kind: &GroupVersionKind) -> Option<Ne
             .all(|(name, wanted)| clause.parameter(name) == Some(wanted.as_str()))
     };
     first_match(head, |clause, format| {
-        (fits(clause, format, false) && is_requested(clause)).then_some(As::Object)
+        if fits(clause, format, false) && is_requested(clause) { Some(As::Object) } else { None }
     })
 }
 
-/// Negotiates the response for a Status or another document without a table; `None` if the client accepts no format.
+/// Negotiates the response for a Status or another document without a table; `None` if the client accepts no
+/// format.
 pub(crate) fn negotiate_error(head: &Parts) -> Option<Negotiated> {
     negotiate_shape(head, Shapes::Whole)
 }
@@ -219,7 +221,8 @@ fn first_match(head: &Parts, choose: impl Fn(&Clause, Format) -> Option<As>) -> 
     })
 }
 
-/// Whether a clause accepts the format and requests no unsupported stream (`stream=`) or server version (`sv=`).
+/// Whether a clause accepts the format and requests no unsupported stream (`stream=`) or server version
+/// (`sv=`).
 fn fits(clause: &Clause, format: Format, has_server_version: bool) -> bool {
     let streams = match clause.parameter("stream") {
         None | Some("") => true,
@@ -256,8 +259,7 @@ fn is_pretty(head: &Parts) -> bool {
     if let Some(pretty) = query.first("pretty").filter(|text| !text.is_empty()) {
         return matches!(pretty, "1" | "t" | "T" | "true" | "TRUE" | "True");
     }
-    let agent =
-        head.headers.get(http::header::USER_AGENT).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let agent = header_text(head, http::header::USER_AGENT);
     ["curl", "Wget", "Mozilla/5.0"].iter().any(|name| agent.starts_with(name))
 }
 

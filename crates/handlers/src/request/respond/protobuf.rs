@@ -17,7 +17,10 @@ pub(crate) fn enveloped(document: &Value) -> Result<Bytes, Status> {
 
 /// Type of a document with a protobuf encoding.
 fn type_of(document: &Value) -> Option<Arc<Struct>> {
-    document_type(document.api_version(), document.kind()).filter(|_| document.kind() != "Table")
+    if document.kind() == "Table" {
+        return None;
+    }
+    document_type(document.api_version(), document.kind())
 }
 
 fn no_protobuf(kind: &str) -> Status {

@@ -1,4 +1,5 @@
-//! Server-side apply: merges the configuration that a field manager applies into the object, or creates the object.
+//! Server-side apply: merges the configuration that a field manager applies into the object, or creates the
+//! object.
 
 use super::attempt::UpdatedObjectInfo;
 use super::decode::defaulted;
@@ -20,23 +21,26 @@ pub(super) struct ApplyConfiguration {
 
 impl ApplyConfiguration {
     pub(super) fn read(body: &[u8], query: &Query) -> ApplyConfiguration {
-        let parsed = yaml::parse(body).map_err(|error| format!("error converting YAML to JSON: {error}"));
-        let document = parsed.and_then(|parsed| {
-            match &parsed.value {
-                Value::Map(_) | Value::Null => Ok(parsed),
-                other => Err(format!(
-                    "error unmarshaling JSON: while decoding JSON: json: cannot unmarshal {} into Go value of type map[string]interface {{}}",
-                    other.json_kind()
-                )),
-            }
-        });
-        ApplyConfiguration { document, force: query.flag("force") }
+        ApplyConfiguration { document: parse(body), force: query.flag("force") }
     }
 
     fn document(&self) -> Result<&yaml::Parsed, Status> {
         let document = self.document.as_ref();
         document.map_err(|error| Status::bad_request(format!("error decoding YAML: {error}")))
     }
+}
+
+/// Parses a body that has a YAML mapping, or nothing.
+fn parse(body: &[u8]) -> Result<yaml::Parsed, String> {
+    let parsed = yaml::parse(body).map_err(|error| format!("error converting YAML to JSON: {error}"))?;
+    if !matches!(parsed.value, Value::Map(_) | Value::Null) {
+        return Err(format!(
+            "error unmarshaling JSON: while decoding JSON: json: cannot unmarshal {} into Go value of type \
+             map[string]interface {{}}",
+            parsed.value.json_kind()
+        ));
+    }
+    Ok(parsed)
 }
 
 impl UpdatedObjectInfo for ApplyConfiguration {
@@ -61,6 +65,7 @@ impl UpdatedObjectInfo for ApplyConfiguration {
             );
             return Err(Status::conflict(&ctx.group_resource(), &ctx.name, &why));
         }
+
         object_meta::wipe_system(&mut object);
         metadata::set_namespace(ctx, &mut object)?;
         metadata::check_name_in_url(ctx, &object)?;
@@ -85,10 +90,12 @@ fn applied(
     if kind != *ctx.endpoint.document_kind() {
         return Err(Status::bad_request(format!("invalid object type: {kind}")));
     }
+
     let applied =
         managed_fields::apply(&FieldManager::new(ctx).write(), &before, &parsed.value, configuration.force);
     let applied = applied.map_err(|error| apply_status(&error))?;
     report_duplicates(ctx, &parsed.duplicates, options)?;
+
     let Some(applied) = applied else { return Ok(before) };
     let mut document = match applied.document {
         Some(merged) => decode_merged(ctx, merged, &parsed.value)?,
@@ -101,10 +108,12 @@ fn applied(
 /// Decodes a merged document and sets its defaults.
 fn decode_merged(ctx: &WriteContext, merged: Value, config: &Value) -> Result<Value, Status> {
     let decoded = decode::unstructured(merged, ctx.endpoint.document_schema()).map_err(|error| {
-        let (namespace, name) = (config.namespace(), config.name());
         let kind = ctx.endpoint.document_kind();
         Status::unclassified(format!(
-            "failed to convert new object ({namespace}/{name}; {kind}) to proper version: unable to convert unstructured object to {kind}: {error}"
+            "failed to convert new object ({}/{}; {kind}) to proper version: unable to convert unstructured \
+             object to {kind}: {error}",
+            config.namespace(),
+            config.name()
         ))
     })?;
     Ok(defaulted(&ctx.endpoint, decoded.value))
@@ -118,24 +127,25 @@ fn apply_status(error: &ApplyError) -> Status {
     }
 }
 
-/// Reports duplicate keys: each as a warning, or all in one error. This comes after the merge, whose conflicts are
-/// reported first.
+/// Reports duplicate keys: each as a warning, or all in one error. This comes after the merge, whose
+/// conflicts are reported first.
 fn report_duplicates(
     ctx: &WriteContext,
     duplicates: &[String],
     options: &WriteOptions,
 ) -> Result<(), Status> {
-    match options.field_validation {
-        FieldValidation::Strict if !duplicates.is_empty() => Err(Status::bad_request(format!(
+    if options.field_validation == FieldValidation::Strict && !duplicates.is_empty() {
+        return Err(Status::bad_request(format!(
             "error strict decoding YAML: error converting YAML to JSON: yaml: unmarshal errors:\n  {}",
             duplicates.join("\n  ")
-        ))),
-        FieldValidation::Warn => {
-            duplicates.iter().for_each(|line| ctx.warnings.add(line.clone()));
-            Ok(())
-        }
-        FieldValidation::Strict | FieldValidation::Ignore => Ok(()),
+        )));
     }
+    if options.field_validation == FieldValidation::Warn {
+        for duplicate in duplicates {
+            ctx.warnings.add(duplicate);
+        }
+    }
+    Ok(())
 }
 
 /// 409 that names every field in conflict and its manager.

@@ -53,7 +53,8 @@ impl ControllerClient<'_> {
     /// # Errors
     /// Those that a client would get.
     pub async fn create(&self, endpoint: &ResourceEndpoint, object: Value) -> Result<Value, Status> {
-        self.write(Box::pin(loopback::create_in(&self.context(endpoint, &object)?, object))).await
+        let ctx = self.context(endpoint, &object)?;
+        self.write(Box::pin(loopback::create_in(&ctx, object))).await
     }
 
     /// Replaces an object, or the part of it that the subresource covers, if all conditions hold in storage.
@@ -83,11 +84,13 @@ impl ControllerClient<'_> {
         let ctx = self.context(endpoint, object)?;
         let stored = live::get_stored(&ctx, &ctx.name).await?.map(|live| live.object);
         let Some(stored) = stored.filter(|stored| stored.uid() == object.uid()) else { return Ok(()) };
+
         let mut changed = stored.clone();
         change(&mut changed);
         if changed == stored {
             return Ok(());
         }
+
         match self.write(Box::pin(loopback::update_in(&ctx, changed))).await {
             Err(status) if status.code != 404 => Err(status),
             Ok(_) | Err(_) => Ok(()),
@@ -112,8 +115,8 @@ impl ControllerClient<'_> {
         self.change(endpoint, object, remove).await
     }
 
-    /// Deletes the object with the name of `object`. Its UID and resourceVersion, if it has them, are preconditions.
-    /// Returns the object if it still waits for its grace period or for finalizers.
+    /// Deletes the object with the name of `object`. Its UID and resourceVersion, if it has them, are
+    /// preconditions. Returns the object if it still waits for its grace period or for finalizers.
     ///
     /// # Errors
     /// Those that a client would get, except 404.
@@ -125,11 +128,13 @@ impl ControllerClient<'_> {
     ) -> Result<Option<Value>, Status> {
         let preconditions =
             Value::from(["uid", "resourceVersion"].map(|key| (key, object["metadata"][key].clone())));
-        let (options, problem) = DeleteOptions::of(&Value::from([
-            ("preconditions", preconditions),
-            ("propagationPolicy", propagation.into()),
-        ]));
-        problem.map_or(Ok(()), Err)?;
+        let document =
+            Value::from([("preconditions", preconditions), ("propagationPolicy", propagation.into())]);
+        let (options, invalid) = DeleteOptions::of(&document);
+        if let Some(status) = invalid {
+            return Err(status);
+        }
+
         let ctx = self.context(endpoint, object)?;
         match self.write(Box::pin(delete_object(&ctx, object.name(), &options))).await {
             Ok(Deleted::Pending(object)) => Ok(Some(object)),
@@ -150,9 +155,8 @@ impl ControllerClient<'_> {
 
     fn context(&self, endpoint: &ResourceEndpoint, object: &Value) -> Result<WriteContext, Status> {
         let mut ctx = WriteContext::loopback(self.server, endpoint, object)?;
-        Arc::make_mut(&mut ctx.head)
-            .headers
-            .insert(http::header::USER_AGENT, HeaderValue::from_static(MANAGER));
+        let head = Arc::make_mut(&mut ctx.head);
+        head.headers.insert(http::header::USER_AGENT, HeaderValue::from_static(MANAGER));
         Ok(WriteContext { user: service_account::controller(self.name), origin: Origin::Controller, ..ctx })
     }
 }
@@ -198,7 +202,7 @@ pub(super) fn is_allowed_on_extension(server: &Server, attributes: &Attributes<'
 
 /// Whether the user is this controller, and its default ClusterRole allows the action.
 fn has_default_right(controller: &str, attributes: &Attributes<'_>) -> bool {
-    // A policy may ask about another user.
+    // A policy may check the rights of another user.
     if attributes.user.name != service_account::controller(controller).name {
         return false;
     }

@@ -13,11 +13,14 @@ pub(super) async fn create(ctx: WriteContext, body: Incoming) -> Result<Response
     let options = WriteOptions::read(&ctx.query, OptionsKind::Create)?;
     let mut object = decode::object(&ctx.endpoint, format, &body, options.field_validation, &ctx.warnings)?;
     ctx.record(|audit| audit.record_object(&object));
+
     object_meta::wipe_system(&mut object);
     metadata::set_namespace(&ctx, &mut object)?;
     metadata::dedup_owner_references(&ctx, &mut object, "");
     field_manager::track_create(&ctx, &mut object);
+
     let mutated = mutating_admission::create(&ctx, object, options.dry_run).await?;
     let commit_options = CommitOptions { dry_run: options.dry_run, may_drop_managed_fields: true };
-    ctx.respond(201, attempt::create(&ctx, mutated, commit_options).await?)
+    let created = attempt::create(&ctx, mutated, commit_options).await?;
+    ctx.respond(201, created)
 }

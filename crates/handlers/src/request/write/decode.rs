@@ -104,19 +104,25 @@ pub(super) fn document(
         }
     };
     let Decoded { value, strict: found } = check_kind(expected, format, body, decoded)?;
+
     if format == BodyFormat::Yaml && !strict.is_empty() && validation == FieldValidation::Strict {
         strict = vec![format!("yaml: unmarshal errors:\n  {}", strict.join("\n  "))];
     }
     strict.extend(found);
     match validation {
         FieldValidation::Ignore => {}
-        FieldValidation::Warn => strict.into_iter().for_each(|text| warnings.add(text)),
+        FieldValidation::Warn => {
+            for text in strict {
+                warnings.add(text);
+            }
+        }
         FieldValidation::Strict if strict.is_empty() => {}
         FieldValidation::Strict => {
             let text = format!("strict decoding error: {}", strict.join(", "));
             return Err(cannot_handle(&kind_of(&value, expected), expected, &text));
         }
     }
+
     // A custom object keeps its kind, which validation compares.
     Ok(if expected.schema.is_open() { value } else { with_expected_type(value, expected) })
 }
@@ -124,18 +130,30 @@ pub(super) fn document(
 /// Reads a protobuf body of the expected kind.
 fn message(expected: &Expected<'_>, body: &[u8]) -> Result<Value, Status> {
     let envelope = Envelope::read(body).map_err(|error| unrecognized(expected, &error.to_string(), body))?;
-    let kind = if envelope.kind.is_empty() { expected.kind.kind.clone() } else { envelope.kind.clone() };
-    let group_version = match envelope.api_version.as_str() {
+    let found = check_type(expected, body, &envelope.api_version, &envelope.kind)?;
+    let document = envelope.document(expected.schema);
+    let document = document.map_err(|error| cannot_handle(&found, expected, &error.to_string()))?;
+    Ok(with_expected_type(document, expected))
+}
+
+/// Checks the `apiVersion` and `kind` of a built-in object. The expected ones are the default for "".
+fn check_type(
+    expected: &Expected<'_>,
+    body: &[u8],
+    api_version: &str,
+    kind: &str,
+) -> Result<GroupVersionKind, Status> {
+    let group_version = match api_version {
         "" => expected.kind.group_version(),
         text => GroupVersion::parse(text).map_err(|error| unrecognized(expected, &error, body))?,
     };
+    let kind = if kind.is_empty() { expected.kind.kind.clone() } else { kind.into() };
+
     let found = group_version.with_kind(kind);
     if !expected.is(&found) {
         return Err(wrong_kind(&found, expected));
     }
-    let document = envelope.document(expected.schema);
-    let document = document.map_err(|error| cannot_handle(&found, expected, &error.to_string()))?;
-    Ok(with_expected_type(document, expected))
+    Ok(found)
 }
 
 /// Checks that the document has the endpoint's kind and version. They are the default for missing ones.
@@ -149,6 +167,7 @@ fn check_kind(
         Ok(decoded) if has_expected_type(&decoded.value, expected) => return Ok(decoded),
         decoded => decoded,
     };
+
     let type_meta = match format {
         // For protobuf, `message` checks the kind in the envelope.
         BodyFormat::Json | BodyFormat::Protobuf => decode::type_meta(body),
@@ -160,18 +179,11 @@ fn check_kind(
         let text = format!("couldn't get version/kind; json parse error: {error}");
         unrecognized(expected, &text, body)
     })?;
+
     if expected.schema.is_open() {
         return check_custom(expected, body, type_meta, decoded);
     }
-    let kind = if type_meta.kind.is_empty() { expected.kind.kind.clone() } else { type_meta.kind };
-    let group_version = match type_meta.api_version.as_str() {
-        "" => expected.kind.group_version(),
-        text => GroupVersion::parse(text).map_err(|error| unrecognized(expected, &error, body))?,
-    };
-    let found = group_version.with_kind(kind);
-    if !expected.is(&found) {
-        return Err(wrong_kind(&found, expected));
-    }
+    let found = check_type(expected, body, &type_meta.api_version, &type_meta.kind)?;
     decoded.map_err(|error| cannot_handle(&found, expected, &error.to_string()))
 }
 
@@ -186,6 +198,7 @@ fn check_custom(
         let text = format!("Object 'Kind' is missing in '{}'", String::from_utf8_lossy(body));
         return Err(unrecognized(expected, &text, body));
     }
+
     let group_version =
         GroupVersion::parse(&type_meta.api_version).map_err(|error| unrecognized(expected, &error, body))?;
     let found = group_version.with_kind(type_meta.kind);
@@ -224,10 +237,14 @@ fn wrong_kind(found: &GroupVersionKind, expected: &Expected<'_>) -> Status {
 /// Error message for a failed conversion from the kind `found` to `wanted` in the Go package `package`.
 pub(super) fn no_conversion(found: &GroupVersionKind, wanted: &GroupVersionKind, package: &str) -> String {
     if pintle_catalog::catalog().understands(found) {
-        let (from, version, to) = (&found.kind, &found.version, &wanted.kind);
-        return format!("converting ({version}.{from}) to ({package}.{to}): unknown conversion");
+        return format!(
+            "converting ({}.{}) to ({package}.{}): unknown conversion",
+            found.version, found.kind, wanted.kind
+        );
     }
-    let (kind, group_version) = (&found.kind, found.group_version());
+
+    let kind = &found.kind;
+    let group_version = found.group_version();
     let scheme = "pkg/api/legacyscheme/scheme.go:30";
     format!("no kind \"{kind}\" is registered for version \"{group_version}\" in scheme \"{scheme}\"")
 }
@@ -237,8 +254,10 @@ fn first_label(group: &str) -> &str {
 }
 
 fn cannot_handle(found: &GroupVersionKind, expected: &Expected<'_>, text: &str) -> Status {
-    let (kind, version, want) = (&found.kind, &found.version, &expected.kind.kind);
-    Status::bad_request(format!("{kind} in version \"{version}\" cannot be handled as a {want}: {text}"))
+    Status::bad_request(format!(
+        "{} in version \"{}\" cannot be handled as a {}: {text}",
+        found.kind, found.version, expected.kind.kind
+    ))
 }
 
 fn unrecognized(expected: &Expected<'_>, text: &str, body: &[u8]) -> Status {

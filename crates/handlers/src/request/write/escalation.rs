@@ -1,5 +1,5 @@
-//! Guards roles and bindings: a user can only grant rights that the user has, or with the verbs `escalate` and `bind`. Runs
-//! after mutating admission, on the object that would be stored.
+//! Guards roles and bindings: a user can only grant rights that the user has, or with the verbs `escalate`
+//! and `bind`. Runs after mutating admission, on the object that would be stored.
 //!
 //! Upstream: rbac/policybased
 
@@ -29,6 +29,7 @@ pub(super) async fn check(
     if resource.group != rbac::GROUP || ctx.is_loopback() || ctx.user.is_in(MASTERS) {
         return Ok(());
     }
+
     let is_role = matches!(resource.resource.as_str(), "roles" | "clusterroles");
     // A right that was just taken away must not be granted any more.
     let index = ctx.server.rbac.latest().await?;
@@ -40,26 +41,28 @@ pub(super) async fn check(
     if is_role && is_allowed(ctx, &escalates).await {
         return Ok(());
     }
+
     let old = live.map(|live| scale::live_document(ctx, live));
     if old.as_ref().is_some_and(|old| changes_only_garbage_collection(object, old)) {
         return Ok(());
     }
     if !is_role {
-        return binding(ctx, &index, &resource, object).await;
+        return check_binding(ctx, &index, &resource, object).await;
     }
-    grants(ctx, &index, &PolicyRule::of_role(object))
+
+    check_rules(ctx, &index, &PolicyRule::of_role(object))
         .map_err(|why| Status::forbidden(&resource, object.name(), &why))?;
+
     // The controller gives an aggregated role the rules of others, whatever these are.
-    if (has_aggregation_rule(object) || old.as_ref().is_some_and(has_aggregation_rule))
-        && grants(ctx, &index, &everything()).is_err()
-    {
+    let is_aggregated = has_aggregation_rule(object) || old.as_ref().is_some_and(has_aggregation_rule);
+    if is_aggregated && check_rules(ctx, &index, &everything()).is_err() {
         let why = "must have cluster-admin privileges to use the aggregationRule";
         return Err(Status::forbidden(&resource, object.name(), why));
     }
     Ok(())
 }
 
-async fn binding(
+async fn check_binding(
     ctx: &WriteContext,
     index: &Index,
     resource: &GroupResource,
@@ -73,6 +76,7 @@ async fn binding(
             return Err(Status::unclassified(format!("unsupported role reference kind: {}", go_quote(kind))));
         }
     };
+
     let binds = Attributes {
         namespace: &ctx.namespace,
         name: role("name"),
@@ -93,7 +97,7 @@ async fn binding(
     let found = index.role(&ctx.namespace, role("kind"), role("name"));
     let found = found.ok_or_else(|| Status::not_found(resource, role("name")))?;
 
-    grants(ctx, index, found.rules()).map_err(|why| Status::forbidden(resource, object.name(), &why))
+    check_rules(ctx, index, found.rules()).map_err(|why| Status::forbidden(resource, object.name(), &why))
 }
 
 /// Whether the user is authorized for an action that replaces the comparison of rights.
@@ -102,7 +106,8 @@ async fn binding(
 async fn is_allowed(ctx: &WriteContext, attributes: &Attributes<'_>) -> bool {
     let evaluation = ctx.server.authorization.evaluate(attributes).await;
     if let Some(error) = &evaluation.error {
-        tracing::warn!(%error, verb = attributes.verb, "authorization failed; comparing the rights of the user");
+        let verb = attributes.verb;
+        tracing::warn!(%error, verb, "authorization failed; comparing the rights of the user");
     }
     evaluation.decision == Decision::Allow
 }
@@ -110,7 +115,7 @@ async fn is_allowed(ctx: &WriteContext, attributes: &Attributes<'_>) -> bool {
 /// Checks that the user has all rights in `rules`.
 ///
 /// Upstream: validation.ConfirmNoEscalation
-fn grants(ctx: &WriteContext, index: &Index, rules: &[PolicyRule]) -> Result<(), String> {
+fn check_rules(ctx: &WriteContext, index: &Index, rules: &[PolicyRule]) -> Result<(), String> {
     let held = index.grants(&ctx.user, &ctx.namespace);
     let missing = rbac::missing_bounded(&held.rules(), rules);
     if missing.is_none() {

@@ -1,5 +1,5 @@
-//! Field managers: records in `metadata.managedFields` which client manages which fields. After defaulting, so that
-//! defaults belong to the client; before mutating admission, whose additions have no manager.
+//! Field managers: records in `metadata.managedFields` which client manages which fields. After defaulting,
+//! so that defaults belong to the client; before mutating admission, whose additions have no manager.
 
 use super::WriteContext;
 use pintle_meta::field::is_printable;
@@ -34,9 +34,11 @@ fn manager_name(ctx: &WriteContext) -> String {
     if let Some(given) = ctx.query.first("fieldManager").filter(|given| !given.is_empty()) {
         return given.to_owned();
     }
+
     let agent = ctx.head.headers.get(http::header::USER_AGENT).map(|value| value.as_bytes());
     let agent = String::from_utf8_lossy(agent.unwrap_or_default());
     let name = agent.split('/').next().unwrap_or_default();
+
     let mut manager = String::new();
     for letter in name.chars().filter(|letter| is_printable(*letter)) {
         if manager.len() + letter.len_utf8() > FIELD_MANAGER_MAX {
@@ -66,14 +68,19 @@ impl<'a> FieldManager<'a> {
         let endpoint = &ctx.endpoint;
         let api_version = endpoint.document_kind().group_version().to_string();
         let schema = endpoint.document_schema();
+        let view = if *endpoint.view() == View::Whole {
+            None
+        } else {
+            Some(OneVersion { api_version: api_version.as_str().into(), schema: schema.clone() })
+        };
+
         FieldManager {
             resource: &endpoint.resource,
-            view: (*endpoint.view() != View::Whole)
-                .then(|| OneVersion { api_version: api_version.as_str().into(), schema: schema.clone() }),
+            view,
             schema,
             api_version,
             manager: manager_name(ctx),
-            subresource: endpoint.subresource().map(|sub| sub.name.as_str()).unwrap_or_default(),
+            subresource: ctx.subresource(),
             ignored: ignored_fields(ctx),
             now: ctx.now(),
         }

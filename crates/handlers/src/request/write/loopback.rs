@@ -1,5 +1,6 @@
-//! Loopback: writes and reads that the server makes itself, through the same stages as those of clients. Bootstrap
-//! objects and background loops use it. Policies and webhooks see them, except in [`without_webhooks`].
+//! Loopback: writes and reads that the server makes itself, through the same stages as those of clients.
+//! Bootstrap objects and background loops use it. Policies and webhooks see them, except in
+//! [`without_webhooks`].
 //!
 //! Upstream: the loopback client (genericapiserver.Config.LoopbackClientConfig)
 
@@ -13,7 +14,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use http::HeaderValue;
 use pintle_config::{AUTHENTICATED, MASTERS, Sources, User};
-use pintle_meta::{Object, Status, Str, Value};
+use pintle_meta::{Object, ObjectMut, Status, Str, Value};
 use pintle_resources::{Query, RequestInfo, ResourceEndpoint, Warnings};
 use pintle_schema::decode;
 use pintle_schema::{form, object_meta};
@@ -110,6 +111,7 @@ pub(super) async fn create_in(ctx: &WriteContext, object: Value) -> Result<Value
     object_meta::wipe_system(&mut object);
     metadata::set_namespace(ctx, &mut object)?;
     field_manager::track_create(ctx, &mut object);
+
     let mutated = mutating_admission::create(ctx, object, false).await?;
     attempt::create(ctx, mutated, CommitOptions::default()).await
 }
@@ -183,7 +185,8 @@ pub async fn update(
 
 pub(super) async fn update_in(ctx: &WriteContext, object: Value) -> Result<Value, Status> {
     let object = normalize(ctx, object)?;
-    Ok(attempt::update(ctx, &Replacement(object), &WriteOptions::default()).await?.object)
+    let updated = attempt::update(ctx, &Replacement(object), &WriteOptions::default()).await?;
+    Ok(updated.object)
 }
 
 impl WriteContext {
@@ -198,6 +201,7 @@ impl WriteContext {
         head.headers.insert(http::header::USER_AGENT, HeaderValue::from_static(MANAGER));
         let namespace = if endpoint.is_namespaced() { Str::from(object.namespace()) } else { Str::new() };
         let skips_webhooks = SKIPS_WEBHOOKS.try_with(|()| ()).is_ok();
+
         Ok(WriteContext {
             view: Some(server.cache.resource(&prefix)),
             query: Query::default(),
@@ -233,6 +237,6 @@ fn normalize(ctx: &WriteContext, object: Value) -> Result<Value, Status> {
         decode::value(object, &version.schema).map_err(|error| Status::bad_request(error.to_string()))?;
     let mut object = decoded.value;
     form::default(&ctx.endpoint.resource, version, &mut object);
-    pintle_meta::ObjectMut::set_group_version_kind(&mut object, &version.kind);
+    object.set_group_version_kind(&version.kind);
     Ok(object)
 }

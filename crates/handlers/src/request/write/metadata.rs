@@ -1,4 +1,5 @@
-//! Metadata of requested objects: names, namespaces, owner references, and preconditions on UID and resourceVersion.
+//! Metadata of requested objects: names, namespaces, owner references, and preconditions on UID and
+//! resourceVersion.
 
 use super::WriteContext;
 use super::live::LiveObject;
@@ -24,10 +25,12 @@ pub(super) fn set_namespace(ctx: &WriteContext, object: &mut Value) -> Result<()
         object.remove_meta("namespace");
         return Ok(());
     }
+
     if object.namespace().is_empty() {
         let schema = &ctx.endpoint.version().schema;
         object_meta::set_meta(schema, object, "namespace", ctx.namespace.clone());
     }
+
     if object.namespace() == ctx.namespace.as_str() {
         return Ok(());
     }
@@ -40,7 +43,9 @@ pub(super) fn dedup_owner_references(ctx: &WriteContext, object: &mut Value, whe
     let removed = object_meta::dedup_owner_references(object);
     if !removed.is_empty() {
         ctx.warnings.add(format!(
-            ".metadata.ownerReferences contains duplicate entries{when}; API server dedups owner references in 1.20+, and may reject such requests as early as 1.24; please fix your requests; duplicate UID(s) observed: {}",
+            ".metadata.ownerReferences contains duplicate entries{when}; API server dedups owner references \
+             in 1.20+, and may reject such requests as early as 1.24; please fix your requests; duplicate \
+             UID(s) observed: {}",
             removed.join(", ")
         ));
     }
@@ -72,12 +77,13 @@ pub(super) fn name_taken(ctx: &WriteContext, name: &str, has_base: bool, is_term
 /// # Errors
 /// 400.
 pub(super) fn check_name_in_url(ctx: &WriteContext, object: &Value) -> Result<(), Status> {
-    let (have, want) = (object.name(), &ctx.name);
-    if have.is_empty() {
+    let name = object.name();
+    if name.is_empty() {
         return Err(name_undeterminable(ctx));
     }
-    if have != want.as_str() {
-        let text = format!("the name of the object ({have}) does not match the name on the URL ({want})");
+    if name != ctx.name.as_str() {
+        let text =
+            format!("the name of the object ({name}) does not match the name on the URL ({})", ctx.name);
         return Err(Status::bad_request(text));
     }
     Ok(())
@@ -104,6 +110,7 @@ pub(super) fn check_precondition(
     if requested.is_empty() || requested == have {
         return Ok(());
     }
+
     let key = String::from_utf8_lossy(&ctx.key(&ctx.name)).into_owned();
     let why = format!(
         "StorageError: invalid object, Code: 4, Key: {key}, ResourceVersion: 0, AdditionalErrorMsg: {}",
@@ -112,8 +119,8 @@ pub(super) fn check_precondition(
     Err(Status::conflict(&ctx.group_resource(), &ctx.name, &why))
 }
 
-/// Checks the resourceVersion of an updated object against the live one (optimistic locking). Without one the live one
-/// is set, if the resource allows unconditional updates.
+/// Checks the resourceVersion of an updated object against the live one (optimistic locking). Without one the
+/// live one is set, if the resource allows unconditional updates.
 ///
 /// # Errors
 /// 409 for another resourceVersion, 422 for a missing one.
@@ -161,15 +168,19 @@ pub(super) fn check_preconditions(
     object: &Value,
     preconditions: &Preconditions,
 ) -> Result<(), Status> {
-    let uid = preconditions.uid.as_deref().filter(|uid| *uid != object.uid());
-    if let Some(uid) = uid {
-        let likely = "The object might have been deleted and then recreated";
-        return Err(failed_precondition(ctx, object, "UID", uid, object.uid(), likely));
+    if let Some(uid) = &preconditions.uid
+        && uid != object.uid()
+    {
+        let hint = "The object might have been deleted and then recreated";
+        return Err(failed_precondition(ctx, object, "UID", uid, object.uid(), hint));
     }
-    let version = preconditions.resource_version.as_deref();
-    if let Some(version) = version.filter(|version| *version != object.resource_version()) {
-        let (have, likely) = (object.resource_version(), "The object might have been modified");
-        return Err(failed_precondition(ctx, object, "ResourceVersion", version, have, likely));
+
+    let current = object.resource_version();
+    if let Some(version) = &preconditions.resource_version
+        && version != current
+    {
+        let hint = "The object might have been modified";
+        return Err(failed_precondition(ctx, object, "ResourceVersion", version, current, hint));
     }
     Ok(())
 }
@@ -180,19 +191,17 @@ fn failed_precondition(
     what: &str,
     requested: &str,
     have: &str,
-    likely: &str,
+    hint: &str,
 ) -> Status {
     if ctx.endpoint.resource.strategy.has_custom_delete() {
-        return Status::conflict(
-            &ctx.group_resource(),
-            object.name(),
-            &precondition_failed(what, requested, have),
-        );
+        let why = precondition_failed(what, requested, have);
+        return Status::conflict(&ctx.group_resource(), object.name(), &why);
     }
+
     let kind = ctx.endpoint.storage_kind();
     let named = GroupResource::new(kind.group.clone(), kind.kind.clone());
     let why = format!(
-        "the {what} in the precondition ({requested}) does not match the {what} in record ({have}). {likely}"
+        "the {what} in the precondition ({requested}) does not match the {what} in record ({have}). {hint}"
     );
     Status::conflict(&named, object.name(), &why)
 }

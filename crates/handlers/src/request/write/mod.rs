@@ -1,10 +1,11 @@
-//! Writes: create, update, patch, apply, delete, and actions on pods. Each stage takes what the one before it made, so
-//! that none can be left out; [`attempt`] has their order.
+//! Writes: create, update, patch, apply, delete, and actions on pods. Each stage takes what the one before it
+//! made, so that none can be left out; [`attempt`] has their order.
 //!
 //! ```text
 //! handlers   create update patch apply delete/ actions/ reviews/
 //! attempt    repeats the stages after a conflict
-//! stages     decode metadata field_manager mutating_admission escalation allocator/ prepare validate validating_admission commit
+//! stages     decode metadata field_manager mutating_admission escalation allocator/ prepare validate
+//!            validating_admission commit
 //! ```
 
 mod actions;
@@ -110,6 +111,7 @@ pub(crate) async fn write(
 ) -> Result<Response, Status> {
     let (ctx, body) = begin(server, request, endpoint, warnings)?;
     let workload = ctx.workload.clone();
+
     // Boxed, so that other requests don't reserve memory for these large futures.
     match verb {
         Verb::Create => workload.run(Box::pin(create::create(ctx, body))).await,
@@ -129,6 +131,7 @@ fn begin(
 ) -> Result<(WriteContext, Incoming), Status> {
     let received = request.received;
     let negotiated = respond::negotiate(&received.head, false, endpoint.encodings())?;
+
     let ctx = WriteContext {
         view: endpoint.storage_prefix().map(|prefix| server.cache.resource(prefix)),
         namespace: if endpoint.is_namespaced() { received.info.namespace.clone() } else { Str::new() },
@@ -180,16 +183,29 @@ impl WriteContext {
         self.view.as_ref().expect("only reviews have resources that are not stored")
     }
 
+    /// The namespace of the request; `None` if it has none.
+    fn namespace(&self) -> Option<&str> {
+        if self.namespace.is_empty() { None } else { Some(&self.namespace) }
+    }
+
+    /// Name of the subresource; "" for the resource itself.
+    fn subresource(&self) -> &str {
+        self.endpoint.subresource().map_or("", |subresource| subresource.name.as_str())
+    }
+
     /// The storage key of an object of this resource.
     fn key(&self, name: &str) -> Bytes {
-        let namespace = Some(self.namespace.as_str()).filter(|namespace| !namespace.is_empty());
-        Bytes::from(self.view().key(namespace, name))
+        Bytes::from(self.view().key(self.namespace(), name))
+    }
+
+    /// Encoder for the negotiated format.
+    fn encoder(&self) -> Result<ResponseEncoder, Status> {
+        ResponseEncoder::new(&self.server, &self.endpoint, self.negotiated.clone(), &self.query)
     }
 
     /// Response with the object in the negotiated format.
     fn respond(&self, code: u16, object: Value) -> Result<Response, Status> {
-        ResponseEncoder::new(&self.server, &self.endpoint, self.negotiated.clone(), &self.query)?
-            .object(code, self.endpoint.document_of(object))
+        self.encoder()?.object(code, self.endpoint.document_of(object))
     }
 
     fn not_found(&self) -> Status {
@@ -207,7 +223,7 @@ impl WriteContext {
             operation,
             version: &self.endpoint.version().name,
             resource: self.group_resource(),
-            subresource: self.endpoint.subresource().map(|sub| sub.name.as_str()).unwrap_or_default(),
+            subresource: self.subresource(),
             schema: self.endpoint.document_schema(),
             namespace: &self.namespace,
             name: match operation {
@@ -234,7 +250,7 @@ impl WriteContext {
     /// Context of this write for strategies and validation.
     fn validation_context(&self) -> ValidationContext<'_> {
         ValidationContext {
-            subresource: self.endpoint.subresource().map(|sub| sub.name.as_str()).unwrap_or_default(),
+            subresource: self.subresource(),
             now_unix_seconds: self.server.sources.unix_seconds(),
             user: UserInfo {
                 name: &self.user.name,

@@ -1,5 +1,5 @@
-//! Mutating admission: plugins, policies and webhooks change the object. After field management, so that what they add belongs to no manager;
-//! before preparation, which sets defaults again.
+//! Mutating admission: plugins, policies and webhooks change the object. After field management, so that what
+//! they add belongs to no manager; before preparation, which sets defaults again.
 
 use super::live::LiveObject;
 use super::{WriteContext, metadata, scale};
@@ -29,12 +29,13 @@ pub(super) async fn create(ctx: &WriteContext, document: Value, is_dry_run: bool
 
 /// The plugin NamespaceAutoProvision: creates the namespace of the request if it does not exist.
 async fn provision_namespace(ctx: &WriteContext, document: &Value) -> Result<(), Status> {
-    let (server, namespaces) =
-        (&ctx.server, ctx.server.served().preferred("", "namespaces").ok_or_else(Status::no_such_path)?);
+    let server = &ctx.server;
+    let namespaces = server.served().preferred("", "namespaces").ok_or_else(Status::no_such_path)?;
     let namespace = Value::from([("metadata", Value::from([("name", ctx.namespace.clone().into())]))]);
     if server.loopback.get(server, &namespaces, &namespace).await?.is_some() {
         return Ok(());
     }
+
     match server.loopback.create(server, &namespaces, namespace).await {
         Err(status) if status.code != 409 => {
             Err(Status::forbidden(&ctx.group_resource(), document.name(), &status.message))
@@ -65,6 +66,7 @@ async fn mutate(
 ) -> Result<Mutated, Status> {
     let request = ctx.admission_request(operation, is_dry_run);
     ctx.stages.run("mutating admission", ctx.server.admission.mutate(&request, &mut document)).await?;
+
     // The user is only authorized for the namespace of the URL, and a webhook may have set another.
     metadata::set_namespace(ctx, &mut document)?;
     metadata::dedup_owner_references(ctx, &mut document, " after mutating admission happens");

@@ -1,4 +1,5 @@
-//! Options of create, update and patch requests, decoded from the query and validated in kube-apiserver's order.
+//! Options of create, update and patch requests, decoded from the query and validated in kube-apiserver's
+//! order.
 
 use pintle_admission::{Attributes, OperationOptions};
 use pintle_meta::{FieldError, List, Status, Value};
@@ -47,6 +48,7 @@ impl WriteOptions {
     pub(super) fn read(query: &Query, kind: OptionsKind) -> Result<WriteOptions, Status> {
         let dry_run: Vec<&str> = query.all("dryRun").collect();
         let manager = query.first("fieldManager").unwrap_or_default();
+
         let mut errors = Vec::new();
         if kind == OptionsKind::Patch && query.flag_if_given("force").is_some() {
             errors.push(FieldError::forbidden("force", "may not be specified for non-apply patch"));
@@ -56,6 +58,7 @@ impl WriteOptions {
         }
         errors.extend(field_manager_errors(manager, "fieldManager"));
         errors.extend(dry_run_error(&dry_run));
+
         let validation = query.first("fieldValidation").unwrap_or_default();
         let field_validation = match validation {
             "" | "Warn" => FieldValidation::Warn,
@@ -67,6 +70,7 @@ impl WriteOptions {
                 FieldValidation::Warn
             }
         };
+
         if !errors.is_empty() {
             return Err(Status::invalid("meta.k8s.io", kind.name(), "", &errors));
         }
@@ -88,14 +92,13 @@ impl OperationOptions for super::WriteContext {
 /// Options of this kind with those of `members` that have a value.
 pub(super) fn document<const N: usize>(kind: &str, members: [(&str, Option<Value>); N]) -> Value {
     let head = [("kind", Some(kind.into())), ("apiVersion", Some("meta.k8s.io/v1".into()))];
-    Value::Map(
-        head.into_iter().chain(members).filter_map(|(name, value)| Some((name.into(), value?))).collect(),
-    )
+    let members = head.into_iter().chain(members);
+    Value::Map(members.filter_map(|(name, value)| Some((name.into(), value?))).collect())
 }
 
 /// The member `dryRun` of all options.
 pub(super) fn dry_run_member(attributes: &Attributes<'_>) -> (&'static str, Option<Value>) {
-    ("dryRun", attributes.is_dry_run.then(|| Value::from_iter(["All".into()])))
+    ("dryRun", if attributes.is_dry_run { Some(Value::from_iter(["All".into()])) } else { None })
 }
 
 impl OptionsKind {

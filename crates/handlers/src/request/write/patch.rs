@@ -21,7 +21,7 @@ const CUSTOM_TYPES: [&str; 3] =
 /// Parsed patch of an object, and what strict decoding finds in it.
 struct ParsedPatch {
     patch: Patch,
-    strict: Vec<String>,
+    strict_errors: Vec<String>,
 }
 
 enum Patch {
@@ -31,18 +31,21 @@ enum Patch {
 }
 
 pub(super) async fn patch(ctx: WriteContext, body: Incoming) -> Result<Response, Status> {
-    let kind = patch_kind(&ctx)?;
+    let kind = patch_type(&ctx)?;
     let body = ctx.read_body(body).await?;
-    let is_apply = matches!(kind, Kind::Apply);
-    let options_kind = if is_apply { OptionsKind::Apply } else { OptionsKind::Patch };
+    let options_kind = if kind == PatchType::Apply { OptionsKind::Apply } else { OptionsKind::Patch };
     let options = WriteOptions::read(&ctx.query, options_kind)?;
     ctx.record(|audit| audit.record_patch(&body));
-    let updated = match kind {
-        Kind::Apply => attempt::update(&ctx, &ApplyConfiguration::read(&body, &ctx.query), &options).await?,
-        kind => match ParsedPatch::read(kind, &body, options.field_validation) {
-            Ok(patch) => attempt::update(&ctx, &patch, &options).await?,
-            Err(error) => return Err(unreadable(&ctx, error).await?),
-        },
+
+    let updated = if kind == PatchType::Apply {
+        let configuration = ApplyConfiguration::read(&body, &ctx.query);
+        attempt::update(&ctx, &configuration, &options).await?
+    } else {
+        let patch = match ParsedPatch::read(kind, &body, options.field_validation) {
+            Ok(patch) => patch,
+            Err(error) => return Err(parse_failure(&ctx, error).await?),
+        };
+        attempt::update(&ctx, &patch, &options).await?
     };
     ctx.respond(updated.code(), updated.object)
 }
@@ -63,8 +66,9 @@ impl UpdatedObjectInfo for ParsedPatch {
     }
 }
 
-#[derive(Clone, Copy)]
-enum Kind {
+/// Upstream: types.PatchType
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum PatchType {
     Json,
     Merge,
     Strategic,
@@ -72,24 +76,25 @@ enum Kind {
 }
 
 impl ParsedPatch {
-    fn read(kind: Kind, body: &[u8], validation: FieldValidation) -> Result<ParsedPatch, PatchError> {
+    fn read(kind: PatchType, body: &[u8], validation: FieldValidation) -> Result<ParsedPatch, PatchError> {
         let patch = match kind {
-            Kind::Json => Patch::Json(patch::json::JsonPatch::parse(body)?),
-            Kind::Merge => Patch::Merge(patch::merge::parse(body)?),
-            Kind::Strategic => Patch::Strategic(patch::strategic::parse(body)?),
-            Kind::Apply => unreachable!("an apply is read by ApplyConfiguration"),
+            PatchType::Json => Patch::Json(patch::json::JsonPatch::parse(body)?),
+            PatchType::Merge => Patch::Merge(patch::merge::parse(body)?),
+            PatchType::Strategic => Patch::Strategic(patch::strategic::parse(body)?),
+            PatchType::Apply => unreachable!("an apply is read by ApplyConfiguration"),
         };
-        let shape = if matches!(kind, Kind::Json) { Shape::Operations } else { Shape::Members };
-        let strict = match validation {
+
+        let shape = if kind == PatchType::Json { Shape::Operations } else { Shape::Members };
+        let strict_errors = match validation {
             FieldValidation::Ignore => Vec::new(),
-            _ => patch::strict::findings(body, shape),
+            FieldValidation::Warn | FieldValidation::Strict => patch::strict::findings(body, shape),
         };
-        Ok(ParsedPatch { patch, strict })
+        Ok(ParsedPatch { patch, strict_errors })
     }
 }
 
 /// Error for a patch that can't be parsed: 404 comes first if the object does not exist.
-async fn unreadable(ctx: &WriteContext, error: PatchError) -> Result<Status, Status> {
+async fn parse_failure(ctx: &WriteContext, error: PatchError) -> Result<Status, Status> {
     check_object_name(&ctx.name)?;
     Ok(match live::get_stored(ctx, &ctx.name).await? {
         Some(_) => error.into_status(),
@@ -97,16 +102,18 @@ async fn unreadable(ctx: &WriteContext, error: PatchError) -> Result<Status, Sta
     })
 }
 
-fn patch_kind(ctx: &WriteContext) -> Result<Kind, Status> {
-    let value = ctx.head.headers.get(http::header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
+fn patch_type(ctx: &WriteContext) -> Result<PatchType, Status> {
     // Unlike for a create, this is case-sensitive, and parameters are ignored.
-    match value.unwrap_or_default().split(';').next().unwrap_or_default().trim() {
-        "application/json-patch+json" => Ok(Kind::Json),
-        "application/merge-patch+json" => Ok(Kind::Merge),
-        "application/apply-patch+yaml" => Ok(Kind::Apply),
+    let header = ctx.head.headers.get(http::header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
+    let media_type = header.unwrap_or_default().split(';').next().unwrap_or_default().trim();
+
+    match media_type {
+        "application/json-patch+json" => Ok(PatchType::Json),
+        "application/merge-patch+json" => Ok(PatchType::Merge),
+        "application/apply-patch+yaml" => Ok(PatchType::Apply),
         // Custom resources have no types that a strategic merge patch needs.
         _ if ctx.endpoint.resource.is_custom() => Err(Status::unsupported_media_type(&CUSTOM_TYPES)),
-        "application/strategic-merge-patch+json" => Ok(Kind::Strategic),
+        "application/strategic-merge-patch+json" => Ok(PatchType::Strategic),
         // The error is that of kube-apiserver's router, which accepts only the types above.
         _ => {
             let status = Status::failure(415, Reason::UnsupportedMediaType, "415: Unsupported Media Type");
@@ -130,25 +137,34 @@ fn patched(
         Patch::Strategic(patch) => patch::strategic::apply(before, patch, schema),
     };
     let patched = patched.map_err(PatchError::into_status)?;
-    let shown = patched.clone();
-    let decoded = match patch {
-        Patch::Strategic(_) => decode::unstructured(patched, schema),
-        _ => check_kind(ctx, &patched, patch).map(|()| decode::value(patched, schema))?,
-    };
-    let Decoded { mut value, strict } =
-        decoded.map_err(|error| invalid_patch(patch, &shown, &error.to_string()))?;
-    if let Some(why) = conversion_error(&ctx.endpoint, &value) {
-        return Err(match patch {
-            Patch::Strategic(_) => Status::unclassified(why),
-            _ => invalid_patch(patch, &shown, &why),
-        });
-    }
-    let strict = [&parsed.strict[..], &strict].concat();
-    report(ctx, patch, &shown, strict, options)?;
+
+    let Decoded { mut value, strict } = decode_patched(ctx, patch, &patched)?;
+    let strict_errors = [&parsed.strict_errors[..], &strict].concat();
+    report_strict_errors(ctx, patch, &patched, strict_errors, options)?;
+
     if !schema.is_open() {
         value.set_group_version_kind(ctx.endpoint.document_kind());
     }
     Ok(defaulted(&ctx.endpoint, value))
+}
+
+/// Decodes the result of a patch as a document of the endpoint.
+fn decode_patched(ctx: &WriteContext, patch: &Patch, patched: &Value) -> Result<Decoded, Status> {
+    let schema = ctx.endpoint.document_schema();
+    let is_strategic = matches!(patch, Patch::Strategic(_));
+    let decoded = if is_strategic {
+        decode::unstructured(patched.clone(), schema)
+    } else {
+        check_kind(ctx, patched, patch)?;
+        decode::value(patched.clone(), schema)
+    };
+    let decoded = decoded.map_err(|error| invalid_patch(patch, patched, &error.to_string()))?;
+
+    match conversion_error(&ctx.endpoint, &decoded.value) {
+        None => Ok(decoded),
+        Some(why) if is_strategic => Err(Status::unclassified(why)),
+        Some(why) => Err(invalid_patch(patch, patched, &why)),
+    }
 }
 
 /// Checks that the patch does not change the kind.
@@ -163,8 +179,9 @@ fn check_kind(ctx: &WriteContext, patched: &Value, patch: &Patch) -> Result<(), 
         "" => return Err(metadata::name_undeterminable(ctx)),
         text => GroupVersion::parse(text).map_err(|error| invalid_patch(patch, patched, &error))?,
     };
-    let found =
-        group_version.with_kind(if type_meta.kind.is_empty() { wanted.kind.clone() } else { type_meta.kind });
+    let kind = if type_meta.kind.is_empty() { wanted.kind.clone() } else { type_meta.kind };
+    let found = group_version.with_kind(kind);
+
     // Validation reports another kind of a custom object.
     let is_open = ctx.endpoint.document_schema().is_open();
     if found == *wanted || (is_open && found.group_version() == wanted.group_version()) {
@@ -173,30 +190,30 @@ fn check_kind(ctx: &WriteContext, patched: &Value, patch: &Patch) -> Result<(), 
     Err(invalid_patch(patch, patched, &no_conversion(&found, wanted, &wanted.version)))
 }
 
-fn report(
+/// Reports unknown and duplicate fields: each as a warning, or all in one error.
+fn report_strict_errors(
     ctx: &WriteContext,
     patch: &Patch,
-    shown: &Value,
-    strict: Vec<String>,
+    patched: &Value,
+    errors: Vec<String>,
     options: &WriteOptions,
 ) -> Result<(), Status> {
-    match options.field_validation {
-        FieldValidation::Strict if !strict.is_empty() => {
-            Err(invalid_patch(patch, shown, &format!("strict decoding error: {}", strict.join(", "))))
-        }
-        FieldValidation::Warn => {
-            strict.into_iter().for_each(|text| ctx.warnings.add(text));
-            Ok(())
-        }
-        _ => Ok(()),
+    if options.field_validation == FieldValidation::Strict && !errors.is_empty() {
+        return Err(invalid_patch(patch, patched, &format!("strict decoding error: {}", errors.join(", "))));
     }
+    if options.field_validation == FieldValidation::Warn {
+        for error in errors {
+            ctx.warnings.add(error);
+        }
+    }
+    Ok(())
 }
 
 /// 422 about the field `patch`: the patched document (for a strategic patch, the patch) is not of its type.
-fn invalid_patch(patch: &Patch, shown: &Value, why: &str) -> Status {
+fn invalid_patch(patch: &Patch, patched: &Value, why: &str) -> Status {
     let shown = match patch {
         Patch::Strategic(patch) => Value::from(patch::strategic::go_map_text(patch)),
-        _ => Value::from(String::from_utf8_lossy(&to_json(shown)).into_owned()),
+        _ => Value::from(String::from_utf8_lossy(&to_json(patched)).into_owned()),
     };
     Status::invalid("", "", "", &[FieldError::invalid("patch", &shown, why)])
 }

@@ -1,5 +1,5 @@
-//! Preparation for validation: sets system fields, restores the fields that the request can't change, and runs the
-//! strategy of the kind.
+//! Preparation for validation: sets system fields, restores the fields that the request can't change, and
+//! runs the strategy of the kind.
 
 use super::WriteContext;
 use super::live::LiveObject;
@@ -19,87 +19,92 @@ pub(super) struct Prepared {
 }
 
 /// Prepares a new object, whose name is set.
-pub(super) fn create(ctx: &WriteContext, Mutated { document: mut object, .. }: Mutated) -> Prepared {
-    let (resource, version) = (&ctx.endpoint.resource, ctx.endpoint.version());
-    let (uid, now) = (ctx.server.sources.uuid(), ctx.now());
-    object_meta::begin_create(&version.schema, &resource.flags, &mut object, uid, &now);
-    let resets_status = resource.flags.resets.iter().any(|member| member == "status");
+pub(super) fn create(ctx: &WriteContext, mutated: Mutated) -> Prepared {
+    let resource = &ctx.endpoint.resource;
+    let schema = &ctx.endpoint.version().schema;
+    let mut object = mutated.document;
+    object_meta::begin_create(schema, &resource.flags, &mut object, ctx.server.sources.uuid(), &ctx.now());
+
+    let resets_status = resource.flags.resets.iter().any(|field| field == "status");
     if resets_status && !resource.strategy.keeps_status_on_create() {
-        clear_status(ctx, &mut object);
+        restore_top_level(ctx, &mut object, &decode::zero(schema), "status");
     }
-    resource.strategy.warnings_before_prepare(&object).into_iter().for_each(|text| ctx.warnings.add(text));
+
+    for warning in resource.strategy.warnings_before_prepare(&object) {
+        ctx.warnings.add(warning);
+    }
     resource.strategy.prepare_for_create(&mut object, &ctx.validation_context());
     Prepared { object: canonical(ctx, object), _proof: () }
 }
 
 /// Prepares an update of `live`.
-pub(super) fn update(
-    ctx: &WriteContext,
-    Mutated { document: mut object, .. }: Mutated,
-    live: &LiveObject,
-) -> Prepared {
-    let (resource, version) = (&ctx.endpoint.resource, ctx.endpoint.version());
+pub(super) fn update(ctx: &WriteContext, mutated: Mutated, live: &LiveObject) -> Prepared {
+    let resource = &ctx.endpoint.resource;
+    let schema = &ctx.endpoint.version().schema;
     let old = &live.object;
-    object_meta::begin_update(&version.schema, &mut object, old);
-    match ctx.endpoint.subresource().filter(|sub| sub.view == View::Whole) {
-        Some(sub) => {
-            keep_all_but(ctx, &sub.name, &sub.resets, &mut object, old);
-            resource.strategy.prepare_for_subresource_update(&mut object, old, &ctx.validation_context());
+    let mut object = mutated.document;
+    object_meta::begin_update(schema, &mut object, old);
+
+    if let Some(subresource) = ctx.endpoint.subresource()
+        && subresource.view == View::Whole
+    {
+        restore_for_subresource(ctx, &subresource.resets, &mut object, old);
+        resource.strategy.prepare_for_subresource_update(&mut object, old, &ctx.validation_context());
+    } else {
+        for field in &resource.flags.resets {
+            restore(ctx, &mut object, old, field);
         }
-        None => {
-            resource.flags.resets.iter().for_each(|member| keep(ctx, &mut object, old, member));
-            resource.strategy.prepare_for_update(&mut object, old, &ctx.validation_context());
-        }
+        resource.strategy.prepare_for_update(&mut object, old, &ctx.validation_context());
     }
+
     // An update of `status` never increments the generation, although it may change annotations.
-    if ctx.validation_context().subresource != "status" {
-        object_meta::bump_generation(&version.schema, &resource.flags, &mut object, old);
+    if ctx.subresource() != "status" {
+        object_meta::bump_generation(schema, &resource.flags, &mut object, old);
     }
+
     let mut object = canonical(ctx, object);
-    if only_times_differ(&version.schema, &object, old) {
-        keep_managed_fields(ctx, &mut object, old);
+    if only_times_differ(schema, &object, old) {
+        let managed_fields = old.metadata().and_then(|meta| meta.get("managedFields")).cloned();
+        object_meta::set_meta(schema, &mut object, "managedFields", managed_fields.unwrap_or_default());
     }
     Prepared { object, _proof: () }
 }
 
-fn clear_status(ctx: &WriteContext, object: &mut Value) {
-    let schema = &ctx.endpoint.version().schema;
-    let zero = decode::zero(schema);
-    let Some(map) = object.as_map_mut() else { return };
-    match zero.get("status") {
-        Some(status) => decode::set_field(schema, map, "status", status.clone()),
-        None => drop(map.remove("status")),
-    }
-}
-
 /// Restores the fields that an update of this subresource can't change. For `status` these are all but the
 /// status, and the metadata that the kind allows.
-fn keep_all_but(ctx: &WriteContext, subresource: &str, resets: &[Str], object: &mut Value, old: &Value) {
+fn restore_for_subresource(ctx: &WriteContext, resets: &[Str], object: &mut Value, old: &Value) {
+    let subresource = ctx.subresource();
     if subresource == "status" {
-        let own = |name: &str| !matches!(name, "kind" | "apiVersion" | "metadata" | "status");
+        let is_read_only = |name: &str| !matches!(name, "kind" | "apiVersion" | "metadata" | "status");
         let names = [&*object, old].into_iter().filter_map(Value::as_map).flat_map(Map::keys);
-        let members: BTreeSet<Str> = names.filter(|name| own(name)).cloned().collect();
-        members.iter().for_each(|member| keep(ctx, object, old, member));
+        let read_only: BTreeSet<Str> = names.filter(|name| is_read_only(name)).cloned().collect();
+        for field in &read_only {
+            restore(ctx, object, old, field);
+        }
     }
-    let strategy = &ctx.endpoint.resource.strategy;
-    let reset = resets.iter().filter(|member| strategy.resets_field(subresource, member));
-    reset.for_each(|member| keep(ctx, object, old, member));
+
+    for field in resets {
+        if ctx.endpoint.resource.strategy.resets_field(subresource, field) {
+            restore(ctx, object, old, field);
+        }
+    }
 }
 
-/// Restores a field from `old`. `metadata` as a whole is restored without `resourceVersion` and `managedFields`.
-fn keep(ctx: &WriteContext, object: &mut Value, old: &Value, member: &str) {
+/// Restores a field, such as `spec` or `metadata.labels`, from `old`. `metadata` as a whole is restored
+/// without `resourceVersion` and `managedFields`.
+fn restore(ctx: &WriteContext, object: &mut Value, old: &Value, field: &str) {
     let schema = &ctx.endpoint.version().schema;
-    match member.split_once('.') {
-        None if member == "metadata" => {
+    match field.split_once('.') {
+        None if field == "metadata" => {
             let version = object.resource_version().to_owned();
             let managed = object.metadata().and_then(|meta| meta.get("managedFields")).cloned();
-            keep_member(ctx, object, old, member);
+            restore_top_level(ctx, object, old, field);
             object_meta::set_meta(schema, object, "resourceVersion", version);
             if let Some(managed) = managed {
                 object_meta::set_meta(schema, object, "managedFields", managed);
             }
         }
-        None => keep_member(ctx, object, old, member),
+        None => restore_top_level(ctx, object, old, field),
         Some(("metadata", key)) => match old.metadata().and_then(|meta| meta.get(key)) {
             Some(value) => object_meta::set_meta(schema, object, key, value.clone()),
             None => drop(object.remove_meta(key)),
@@ -113,25 +118,22 @@ fn keep(ctx: &WriteContext, object: &mut Value, old: &Value, member: &str) {
     }
 }
 
-fn keep_member(ctx: &WriteContext, object: &mut Value, old: &Value, member: &str) {
+/// Copies a top-level field from `source`, or removes it if `source` does not have it.
+fn restore_top_level(ctx: &WriteContext, object: &mut Value, source: &Value, field: &str) {
     let Some(map) = object.as_map_mut() else { return };
-    match old.get(member) {
-        Some(value) => decode::set_field(&ctx.endpoint.version().schema, map, member, value.clone()),
-        None => drop(map.remove(member)),
+    match source.get(field) {
+        Some(value) => decode::set_field(&ctx.endpoint.version().schema, map, field, value.clone()),
+        None => drop(map.remove(field)),
     }
-}
-
-fn keep_managed_fields(ctx: &WriteContext, object: &mut Value, old: &Value) {
-    let empty = Map::new();
-    let fields = old.metadata().unwrap_or(&empty).get("managedFields").cloned().unwrap_or_default();
-    object_meta::set_meta(&ctx.endpoint.version().schema, object, "managedFields", fields);
 }
 
 /// Restores the canonical form and the defaults of an object that the server has changed.
 pub(super) fn canonical(ctx: &WriteContext, object: Value) -> Value {
-    let (resource, version) = (&ctx.endpoint.resource, ctx.endpoint.version());
-    let kept = object.clone();
-    let mut object = decode::changed(object, &version.schema).map_or(kept, |decoded| decoded.value);
-    form::default(resource, version, &mut object);
+    let version = ctx.endpoint.version();
+    let mut object = match decode::changed(object.clone(), &version.schema) {
+        Ok(decoded) => decoded.value,
+        Err(_) => object,
+    };
+    form::default(&ctx.endpoint.resource, version, &mut object);
     object
 }

@@ -1,5 +1,5 @@
-//! The Scale subresource: clients send and get a Scale, the later stages work on the whole object. For other resources
-//! the document is the object.
+//! The Scale subresource: clients send and get a Scale, the later stages work on the whole object. For other
+//! resources the document is the object.
 
 use super::live::LiveObject;
 use super::mutating_admission::Mutated;
@@ -13,8 +13,8 @@ use pintle_schema::scale::{self, Replicas};
 pub(super) fn live_document(ctx: &WriteContext, live: &LiveObject) -> Value {
     let View::Scale(paths) = ctx.endpoint.view() else { return live.object.clone() };
     let mut document = ctx.endpoint.document_of(live.object.clone());
-    let owners = scale::owners_shown(&replicas(ctx, paths), ManagedFields::of(&live.object));
-    owners.write_to(ctx.endpoint.document_schema(), &mut document);
+    let managers = scale::owners_shown(&replicas(ctx, paths), ManagedFields::of(&live.object));
+    managers.write_to(ctx.endpoint.document_schema(), &mut document);
     document
 }
 
@@ -29,26 +29,30 @@ pub(super) fn to_object(
 ) -> Result<Mutated, Status> {
     let View::Scale(paths) = ctx.endpoint.view() else { return Ok(mutated) };
     let document = &mutated.document;
+
     // Custom resources validate the replicas in the whole object.
     let errors = if ctx.endpoint.version().schema.is_open() { Vec::new() } else { scale::validate(document) };
     if !errors.is_empty() {
         let kind = ctx.endpoint.document_kind();
         return Err(Status::invalid(&kind.group, &kind.kind, &ctx.name, &errors));
     }
-    let (uid, have) = (document.uid(), live.object.uid());
-    if !uid.is_empty() && uid != have {
+
+    let uid = document.uid();
+    if !uid.is_empty() && uid != live.object.uid() {
         let mut scales = ctx.group_resource();
         scales.resource = format!("{}/scale", scales.resource).into();
-        return Err(Status::conflict(&scales, &ctx.name, &metadata::precondition_failed("UID", uid, have)));
+        let why = metadata::precondition_failed("UID", uid, live.object.uid());
+        return Err(Status::conflict(&scales, &ctx.name, &why));
     }
+
     let schema = &ctx.endpoint.version().schema;
     let mut object = scale::apply(paths, schema, document, &live.object);
-    let owners = scale::owners_of_object(
+    let managers = scale::owners_of_object(
         &replicas(ctx, paths),
         ManagedFields::of(&live.object),
         ManagedFields::of(document),
     );
-    owners.write_to(schema, &mut object);
+    managers.write_to(schema, &mut object);
     mutated.document = object;
     Ok(mutated)
 }

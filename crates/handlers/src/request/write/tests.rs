@@ -20,7 +20,8 @@ struct Cluster {
 }
 
 impl Cluster {
-    /// Starts a server with the node `m` in the zone `z`, and the namespace `n` with a service account for pods.
+    /// Starts a server with the node `m` in the zone `z`, and the namespace `n` with a service account for
+    /// pods.
     async fn start() -> Cluster {
         let halt = CancellationToken::new();
         let server = test_server(Arc::new(Memory::new()), &TaskTracker::new(), halt.clone());

@@ -16,9 +16,11 @@ pub(super) async fn update(ctx: WriteContext, body: Incoming) -> Result<Response
     let format = decode::body_format(&ctx.head.headers)?;
     let mut object = decode::object(&ctx.endpoint, format, &body, options.field_validation, &ctx.warnings)?;
     ctx.record(|audit| audit.record_object(&object));
+
     metadata::set_namespace(&ctx, &mut object)?;
     metadata::check_name_in_url(&ctx, &object)?;
     metadata::dedup_owner_references(&ctx, &mut object, "");
+
     let updated = attempt::update(&ctx, &Replacement(object), &options).await?;
     ctx.respond(updated.code(), updated.object)
 }
@@ -28,6 +30,7 @@ impl UpdatedObjectInfo for Replacement {
         let Replacement(document) = self;
         let before = scale::live_document(ctx, live);
         metadata::check_precondition(ctx, "UID", document.uid(), live.object.uid())?;
+
         let mut document = document.clone();
         field_manager::track_update(ctx, &mut document, &before);
         Ok(document)
@@ -38,6 +41,7 @@ impl UpdatedObjectInfo for Replacement {
         if !ctx.endpoint.resource.flags.create_on_update {
             return Err(ctx.not_found());
         }
+
         // A UID means an existing object.
         metadata::check_precondition(ctx, "UID", object.uid(), "")?;
         let mut object = object.clone();

@@ -1,5 +1,5 @@
-//! Validating admission: the last check before a commit. A delete passes both phases of admission here, one object at a
-//! time.
+//! Validating admission: the last check before a commit. A delete passes both phases of admission here, one
+//! object at a time.
 
 use super::live::LiveObject;
 use super::validate::Valid;

@@ -1,8 +1,9 @@
 //! Runs large writes as blocking work, so that they don't delay other requests.
 //!
-//! The runtime has one thread per core, which all requests share, `/livez` included. Once a write turns out to be
-//! large, each of its polls runs in [`block_in_place`]: tokio moves the other tasks of the thread to another thread. A
-//! limit on concurrent polls of this kind leaves a core for other requests. Small writes stay on their thread.
+//! The runtime has one thread per core, which all requests share, `/livez` included. Once a write turns out
+//! to be large, each of its polls runs in [`block_in_place`]: tokio moves the other tasks of the thread to
+//! another thread. A limit on concurrent polls of this kind leaves a core for other requests. Small writes
+//! stay on their thread.
 
 use std::future::{Future, poll_fn};
 use std::num::NonZero;
@@ -15,8 +16,8 @@ use tokio::sync::Semaphore;
 use tokio::task::{block_in_place, yield_now};
 use tokio_util::sync::PollSemaphore;
 
-/// Size from which a body or an object makes a write large, in bytes: some milliseconds of work, so that the cost of
-/// changing threads does not matter.
+/// Size from which a body or an object makes a write large, in bytes: some milliseconds of work, so that the
+/// cost of changing threads does not matter.
 const LARGE: usize = 64 * 1024;
 
 /// Limit of concurrent polls of large writes: one less than there are cores, but at least one.
@@ -32,8 +33,8 @@ pub(super) struct Workload {
 }
 
 impl Workload {
-    /// Announces that the write will process `bytes` bytes. Returns when it may block the thread for as long as that
-    /// takes.
+    /// Announces that the write will process `bytes` bytes. Returns when it may block the thread for as long
+    /// as that takes.
     pub(super) async fn expect(&self, bytes: usize) {
         if bytes >= LARGE && !self.is_large.swap(true, Ordering::Relaxed) {
             // The current poll still blocks other tasks of the thread; the next one does not.
@@ -43,7 +44,8 @@ impl Workload {
 
     /// Runs `work`, the write that has this workload.
     pub(super) async fn run<T>(&self, work: impl Future<Output = T>) -> T {
-        let (mut work, mut permits) = (pin!(work), None);
+        let mut work = pin!(work);
+        let mut permits = None;
         poll_fn(|context| {
             if !self.is_large.load(Ordering::Relaxed) || !supports_blocking() {
                 return work.as_mut().poll(context);
@@ -68,8 +70,8 @@ mod tests {
     use std::time::Duration;
     use tokio::task::JoinSet;
 
-    /// Whether another task runs while a write of this size blocks the only thread of the runtime, for at most
-    /// `time_limit`.
+    /// Whether another task runs while a write of this size blocks the only thread of the runtime, for at
+    /// most `time_limit`.
     fn other_task_runs_during_write(bytes: usize, time_limit: Duration) -> bool {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).build().unwrap();
         let write = runtime.spawn(async move {

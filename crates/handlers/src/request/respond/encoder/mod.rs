@@ -1,8 +1,8 @@
-//! Encoding of responses: objects, lists and watch events, in JSON, YAML or protobuf, as whole objects, partial
-//! metadata or table rows.
+//! Encoding of responses: objects, lists and watch events, in JSON, YAML or protobuf, as whole objects,
+//! partial metadata or table rows.
 //!
-//! Whole objects in compact JSON and in protobuf come from the shared cache of encodings, and are copied into lists
-//! without decoding. Everything else is encoded on demand. All lists are encoded while they are sent.
+//! Whole objects in compact JSON and in protobuf come from the shared cache of encodings, and are copied into
+//! lists without decoding. Everything else is encoded on demand. All lists are encoded while they are sent.
 
 mod json;
 mod objects;
@@ -26,7 +26,7 @@ use pintle_schema::{form, partial};
 use pintle_storage::Revision;
 use pintle_transport::{Response, response};
 use pintle_watchcache::{Entry, EventKind, ListReader};
-use shared::{SharedForm, word};
+use shared::{SharedForm, event_type};
 use std::sync::Arc;
 
 /// Encodes the objects of one resource as negotiated with the client.
@@ -93,12 +93,15 @@ impl ResponseEncoder {
     /// # Errors
     /// 500 if the stored bytes can't be decoded, 406 for a representation that only lists have.
     pub(crate) fn entry(&self, code: u16, entry: &Entry) -> Result<Response, Status> {
-        let form = self.shared_form().filter(|_| *self.endpoint.view() == View::Whole);
-        let Some(form) = form else {
-            let object = self.value(entry, entry.mod_revision())?;
-            self.endpoint.check_document(&object)?;
-            return self.object(code, self.endpoint.document_of(object));
+        let form = match self.shared_form() {
+            Some(form) if *self.endpoint.view() == View::Whole => form,
+            _ => {
+                let object = self.value(entry, entry.mod_revision())?;
+                self.endpoint.check_document(&object)?;
+                return self.object(code, self.endpoint.document_of(object));
+            }
         };
+
         let encoded = self.encoded(form, entry, entry.mod_revision())?;
         let body = match form {
             SharedForm::Json => json::with_line_end(&encoded),
@@ -107,7 +110,8 @@ impl ResponseEncoder {
         Ok(response::bytes(code, self.negotiated.format.content_type(), body))
     }
 
-    /// Whether a webhook has to convert objects before they are encoded. Metadata is the same in all versions.
+    /// Whether a webhook has to convert objects before they are encoded. Metadata is the same in all
+    /// versions.
     pub(crate) fn has_webhook(&self) -> bool {
         let is_whole = !matches!(self.negotiated.shape, As::Partial(_) | As::PartialList(_));
         is_whole && self.endpoint.resource.strategy.conversion_webhook().is_some()
@@ -215,7 +219,7 @@ impl ResponseEncoder {
             return self.encoded_event(form, kind, entry, revision);
         }
         let value = self.value(entry, revision)?;
-        Ok(form.event(word(kind), &form.encode(&self.event_document(&value, first))?))
+        Ok(form.event(event_type(kind), &form.encode(&self.event_document(&value, first))?))
     }
 
     /// Encodes a bookmark event.
@@ -235,6 +239,7 @@ impl ResponseEncoder {
             let annotations = Value::from([("k8s.io/initial-events-end", "true".into())]);
             pintle_schema::object_meta::set_meta(&version.schema, &mut object, "annotations", annotations);
         }
+
         let form = self.event_form();
         Ok(form.event("BOOKMARK", &form.encode(&self.event_document(&object, first))?))
     }
@@ -251,7 +256,7 @@ impl ResponseEncoder {
             As::Partial(version) | As::PartialList(version) => self.partial(object, version),
             As::Table(version) => {
                 let meta = Value::from([("resourceVersion", object.resource_version().into())]);
-                let columns = first.then_some(self.endpoint.version().columns.as_slice());
+                let columns = if first { Some(self.endpoint.version().columns.as_slice()) } else { None };
                 table::table(version, columns, meta, vec![self.row(object)])
             }
         }
@@ -274,9 +279,9 @@ impl ResponseEncoder {
 
     fn value(&self, entry: &Entry, revision: Revision) -> Result<Value, Status> {
         let bytes = entry.value().map_err(Status::internal)?;
-        let (resource, version) = (&self.endpoint.resource, self.endpoint.version());
+        let resource = &self.endpoint.resource;
         let storage = resource.storage.as_ref().ok_or_else(Status::method_not_allowed)?;
-        form::from_stored(resource, storage, version, bytes, revision.get())
+        form::from_stored(resource, storage, self.endpoint.version(), bytes, revision.get())
             .map_err(|error| undecodable_status(entry.key(), &error))
     }
 

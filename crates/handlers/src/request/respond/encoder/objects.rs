@@ -9,9 +9,10 @@ use std::sync::Arc;
 use std::vec;
 
 /// Number of objects that a webhook gets at once.
-const AT_ONCE: usize = 500;
-/// Bytes of the objects that a webhook gets at once. The last object may exceed this. The response has a limit of 3 MiB.
-const BYTES_AT_ONCE: usize = 1024 * 1024;
+const BATCH_OBJECTS: usize = 500;
+/// Bytes of the objects that a webhook gets at once. The last object may exceed this. The response has a
+/// limit of 3 MiB.
+const BATCH_BYTES: usize = 1024 * 1024;
 
 /// Iterator over the objects of a list. A clone continues at the same position.
 #[derive(Clone, Debug)]
@@ -67,8 +68,10 @@ impl ConvertedObjects {
         if let Some(entry) = self.ready.next() {
             return Ok(Some(Object::Stored(entry)));
         }
-        let (mut entries, mut size) = (Vec::new(), 0);
-        while entries.len() < AT_ONCE && size < BYTES_AT_ONCE {
+
+        let mut entries = Vec::new();
+        let mut size = 0;
+        while entries.len() < BATCH_OBJECTS && size < BATCH_BYTES {
             match self.source.next().await? {
                 Some(Object::Stored(entry)) => {
                     size += entry.size();
@@ -78,6 +81,7 @@ impl ConvertedObjects {
                 None => break,
             }
         }
+
         let ResponseEncoder { server, endpoint, .. } = &self.encoder;
         let converted = server.conversions.entries(&endpoint.resource, endpoint.version(), entries).await?;
         self.ready = converted.into_iter();
@@ -91,15 +95,18 @@ impl ResponseEncoder {
         if !matches!(self.negotiated.shape, As::Table(_)) {
             return Ok(objects);
         }
-        let (mut ahead, mut sorted) = (objects.clone(), Vec::new());
+
+        let mut ahead = objects.clone();
+        let mut sorted = Vec::new();
         while let Some(object) = ahead.next().await? {
             let order = self.endpoint.resource.strategy.row_order(&self.object_value(object.clone())?);
             match object {
-                // 0 means that the kind has no order of its own.
+                // 0 means that the kind does not sort its rows.
                 Object::Stored(entry) if order != 0 => sorted.push((order, entry)),
                 _ => return Ok(objects),
             }
         }
+
         sorted.sort_by_key(|(order, _)| *order);
         let entries: Vec<_> = sorted.into_iter().map(|(_, entry)| entry).collect();
         Ok(Objects::Sorted(entries.into_iter()))

@@ -16,12 +16,13 @@ const TYPE: u32 = 1;
 const OBJECT: u32 = 2;
 const RAW: u32 = 1;
 
-/// Bytes of encoded items that are kept while the length of a list is computed. Further items are encoded twice.
+/// Bytes of encoded items that are kept while the length of a list is computed. Further items are encoded
+/// twice.
 const KEPT_MAX: usize = 1 << 20;
 
 impl ResponseEncoder {
-    /// Response with a list. `empty` is the list without its items. The length comes before the items, so all of them
-    /// are encoded once before the response starts.
+    /// Response with a list. `empty` is the list without its items. The length comes before the items, so all
+    /// of them are encoded once before the response starts.
     pub(super) async fn list_in_protobuf(
         self,
         mut objects: Objects,
@@ -32,10 +33,15 @@ impl ResponseEncoder {
             return Ok(respond::document(200, &self.negotiated, empty));
         };
         let empty_list = Envelope::read(&empty_list).map_err(internal)?;
-        // A list has metadata in field 1 and items in field 2. PartialObjectMetadataList v1beta1 has them reversed.
+        // A list has metadata in field 1 and items in field 2. PartialObjectMetadataList v1beta1 has them
+        // reversed.
         let has_items_first = empty_list.raw.first().is_some_and(|tag| tag >> 3 == 2);
         let field = if has_items_first { 1 } else { 2 };
-        let (mut kept, mut kept_bytes, mut length, mut rest) = (VecDeque::new(), 0, 0, None);
+
+        let mut kept = VecDeque::new();
+        let mut kept_bytes = 0;
+        let mut length = 0;
+        let mut rest = None;
         loop {
             if kept_bytes >= KEPT_MAX && rest.is_none() {
                 rest = Some(objects.clone());
@@ -48,6 +54,7 @@ impl ResponseEncoder {
                 kept.push_back(message);
             }
         }
+
         let (before, after) =
             if has_items_first { (&[][..], empty_list.raw) } else { (empty_list.raw, &[][..]) };
         let mut head = ReverseWriter::with_capacity(256);
@@ -55,6 +62,7 @@ impl ResponseEncoder {
         protobuf::begin(&empty_list.api_version, &empty_list.kind, length + after.len(), &mut head);
         let head = head.finish().map_err(internal)?.to_vec();
         let tail = [after, protobuf::END].concat();
+
         let items = ProtobufItems { encoder: self, kept, rest, field, length, tail };
         streamed_list::respond(Format::Protobuf.content_type(), head, items).await
     }
@@ -101,20 +109,25 @@ impl ProtobufItems {
 
 impl Items for ProtobufItems {
     async fn add_next(&mut self, out: &mut Vec<u8>) -> Result<bool, Status> {
-        let message = self.next().await?;
-        let length = message.as_ref().map_or(0, |message| text_len(self.field, message.len()));
         // All objects are read at one revision, so an item that is encoded twice has the same length.
-        let left = self.length.checked_sub(length).filter(|left| message.is_some() || *left == 0);
-        self.length = left.ok_or_else(|| Status::internal("length of list items changed during encoding"))?;
-        match &message {
-            Some(message) => put_text(self.field, message, out),
-            None => out.extend_from_slice(&self.tail),
-        }
-        Ok(message.is_some())
+        let length_changed = || Status::internal("length of list items changed during encoding");
+        let Some(message) = self.next().await? else {
+            if self.length != 0 {
+                return Err(length_changed());
+            }
+            out.extend_from_slice(&self.tail);
+            return Ok(false);
+        };
+
+        self.length =
+            self.length.checked_sub(text_len(self.field, message.len())).ok_or_else(length_changed)?;
+        put_text(self.field, &message, out);
+        Ok(true)
     }
 }
 
-/// Encodes a watch event for an object in its envelope: four bytes of length, then the event, which has no envelope.
+/// Encodes a watch event for an object in its envelope: four bytes of length, then the event, which has no
+/// envelope.
 pub(super) fn event(kind: &str, object: &[u8]) -> Bytes {
     let mut out = ReverseWriter::with_capacity(object.len() + 40);
     out.message(OBJECT, |out| out.text(RAW, object));

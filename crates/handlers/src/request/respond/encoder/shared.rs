@@ -46,7 +46,7 @@ impl SharedForm {
 }
 
 /// Type of a watch event in the API.
-pub(super) fn word(kind: EventKind) -> &'static str {
+pub(super) fn event_type(kind: EventKind) -> &'static str {
     match kind {
         EventKind::Added => "ADDED",
         EventKind::Modified => "MODIFIED",
@@ -87,7 +87,8 @@ impl ResponseEncoder {
 
     /// Copies the encoding from the stored bytes, if the object is stored as it is served.
     fn as_stored(&self, form: SharedForm, entry: &Entry, revision: Revision) -> Option<Bytes> {
-        let (resource, version) = (&self.endpoint.resource, self.endpoint.version());
+        let resource = &self.endpoint.resource;
+        let version = self.endpoint.version();
         let stored = entry.value().ok()?;
         match form {
             SharedForm::Json => serve::json(resource, version, stored, revision.get()).map(Bytes::from),
@@ -103,7 +104,7 @@ impl ResponseEncoder {
         entry: &Entry,
         revision: Revision,
     ) -> Result<Bytes, Status> {
-        let make = || Ok(form.event(word(kind), &self.encoded(form, entry, revision)?));
+        let make = || Ok(form.event(event_type(kind), &self.encoded(form, entry, revision)?));
         self.get_or_encode(form.event_number(kind), entry, revision, make)
     }
 
@@ -118,10 +119,12 @@ impl ResponseEncoder {
         let generation = self.endpoint.resource.generation;
         let key = EncodingKey::current(entry, generation, self.group_version.clone(), form);
         let key = key.map(|key| if revision == entry.mod_revision() { key } else { key.shown_at(revision) });
+
         let encodings = self.server.cache.encodings();
         if let Some(found) = key.as_ref().and_then(|key| encodings.get(key)) {
             return Ok(found);
         }
+
         let made = make()?;
         if let Some(key) = key {
             encodings.put(key, made.clone());

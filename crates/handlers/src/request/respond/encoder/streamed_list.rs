@@ -1,5 +1,5 @@
-//! Streaming of long lists: items are encoded while the response is sent, so that no list is in memory as a whole,
-//! whatever its format.
+//! Streaming of long lists: items are encoded while the response is sent, so that no list is in memory as a
+//! whole, whatever its format.
 
 use bytes::Bytes;
 use futures_util::StreamExt;
@@ -12,7 +12,8 @@ use pintle_transport::{Body, BodyError, Response};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
-/// Size up to which a list is sent as a whole, in bytes. Longer ones are compressed for clients that accept it.
+/// Size up to which a list is sent as a whole, in bytes. Longer ones are compressed for clients that accept
+/// it.
 const WHOLE_MAX: usize = 128 * 1024;
 /// Bytes that are encoded at a time. The last item may exceed this.
 const PIECE: usize = 64 * 1024;
@@ -37,13 +38,16 @@ pub(super) async fn respond<I: Items>(
     head: Vec<u8>,
     mut items: I,
 ) -> Result<Response, Status> {
-    let (mut first, mut more) = (head, true);
+    let mut first = head;
+    let mut more = true;
     while more && first.len() <= WHOLE_MAX {
         more = items.add_next(&mut first).await?;
     }
-    let body: Body = match more {
-        true => StreamedBody::new(first, items).boxed_unsync(),
-        false => pintle_transport::response::whole(first),
+
+    let body: Body = if more {
+        StreamedBody::new(first, items).boxed_unsync()
+    } else {
+        pintle_transport::response::whole(first)
     };
     let mut response = http::Response::new(body);
     response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(content_type));
@@ -74,7 +78,8 @@ async fn next_piece<I: Items>(items: Option<I>) -> Option<(Result<(Bytes, bool),
     loop {
         match items.add_next(&mut piece).await {
             Ok(true) if piece.len() < PIECE => {}
-            Ok(more) => return Some((Ok((Bytes::from(piece), more)), more.then_some(items))),
+            Ok(true) => return Some((Ok((Bytes::from(piece), true)), Some(items))),
+            Ok(false) => return Some((Ok((Bytes::from(piece), false)), None)),
             Err(status) => return Some((Err(status), None)),
         }
     }
@@ -93,7 +98,10 @@ impl http_body::Body for StreamedBody {
                 return Poll::Ready(None);
             }
             match ready!(self.rest.poll_next_unpin(cx)) {
-                Some(Ok((piece, more))) => (self.piece, self.more) = (piece, more),
+                Some(Ok((piece, more))) => {
+                    self.piece = piece;
+                    self.more = more;
+                }
                 Some(Err(status)) => {
                     self.more = false;
                     tracing::warn!(reason = %status.message, "list response aborted: an object could not be read");

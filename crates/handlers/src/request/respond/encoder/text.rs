@@ -22,10 +22,11 @@ impl ResponseEncoder {
         };
         let (head, frame) = Frame::new(text, empty);
         let content_type = self.negotiated.format.content_type();
-        let typed = match self.endpoint.version().schema.is_open() {
+        let typed = if self.endpoint.version().schema.is_open() {
             // Items of these lists are whole objects.
-            true => 1,
-            false => typed_prefix_len(&self.endpoint.version().kind.kind, &self.group_version),
+            1
+        } else {
+            typed_prefix_len(&self.endpoint.version().kind.kind, &self.group_version)
         };
         streamed_list::respond(content_type, head, TextItems { encoder: self, objects, frame, typed }).await
     }
@@ -91,6 +92,7 @@ impl Frame {
         let at = before.iter().position(|(name, _)| matches!(name.as_str(), "items" | "rows"));
         let mut after = before.split_off(at.expect("a list has items"));
         let (name, none) = after.remove(0);
+
         let (head, tail) = match text {
             Text::Compact => {
                 let mut head = b"{".to_vec();
@@ -114,9 +116,10 @@ impl Frame {
                 // The closing brace comes after the items.
                 head.truncate(head.len() - "\n}".len());
                 head.extend_from_slice(format!(",\n  \"{name}\": ").as_bytes());
-                let tail = match after.is_empty() {
-                    true => b"\n}".to_vec(),
-                    false => [b",", &lines(after)["{".len()..]].concat(),
+                let tail = if after.is_empty() {
+                    b"\n}".to_vec()
+                } else {
+                    [b",", &lines(after)["{".len()..]].concat()
                 };
                 (head, tail)
             }
@@ -124,15 +127,18 @@ impl Frame {
                 // Keys are sorted, so some members come after the items.
                 let others = before.into_iter().chain(after);
                 let (before, after): (Vec<_>, Vec<_>) = others.partition(|(other, _)| *other < name);
-                let yaml_of = |members: Vec<_>| match members.is_empty() {
-                    true => Vec::new(),
-                    false => yaml::emit(&Value::Map(members.into_iter().map(owned).collect())),
+                let yaml_of = |members: Vec<_>| {
+                    if members.is_empty() {
+                        return Vec::new();
+                    }
+                    yaml::emit(&Value::Map(members.into_iter().map(owned).collect()))
                 };
                 let mut head = yaml_of(before);
                 head.extend_from_slice(format!("{name}:").as_bytes());
                 (head, yaml_of(after))
             }
         };
+
         let mut none_text = Vec::new();
         write_json(none, &mut none_text);
         (head, Frame { text, none: none_text, tail, is_empty: true })

@@ -1,4 +1,5 @@
-//! Binding: assigns a pod to a node. Schedulers do this once for every pod, so it reads no more than it needs.
+//! Binding: assigns a pod to a node. Schedulers do this once for every pod, so it reads no more than it
+//! needs.
 
 use super::{condition, with_subresource};
 use crate::request::write::allocator::Allocation;
@@ -36,8 +37,11 @@ pub(super) async fn bind(
     if ctx.name.is_empty() {
         return Err(Status::bad_request("Name parameter required."));
     }
-    let (pods, binding) = (&with_subresource(ctx, None)?, &Binding::read(document, permit));
+
+    let pods = &with_subresource(ctx, None)?;
+    let binding = &Binding::read(document, permit);
     check_object_name(&pods.name)?;
+
     let commit_options = CommitOptions { dry_run: options.dry_run, may_drop_managed_fields: true };
     let bound = retry(pods, &pods.name, |live| async move {
         let live = live.ok_or_else(|| pods.not_found())?;
@@ -74,7 +78,8 @@ fn bound(ctx: &WriteContext, binding: &Binding, pod: &Value) -> Result<Value, St
 }
 
 fn not_bindable(pod: &Value) -> Option<String> {
-    let (name, node) = (pod.name(), pod.text_at(&["spec", "nodeName"]));
+    let name = pod.name();
+    let node = pod.text_at(&["spec", "nodeName"]);
     let gates = pod.at(&["spec", "schedulingGates"]);
     if pod.deletion_timestamp().is_some() {
         Some(format!("pod {name} is being deleted, cannot be assigned to a host"))
@@ -104,10 +109,12 @@ impl Binding {
         if let Some(slot) = pod.entry_at(&["spec", "nodeName"]) {
             *slot = self.node.as_str().into();
         }
+
         // The scheduler's nomination has no use any more.
         pod.take_at(&["status", "nominatedNodeName"]);
         merge(&mut pod, "annotations", &self.annotations);
         merge(&mut pod, "labels", &self.labels);
+
         let scheduled =
             [("type", "PodScheduled".into()), ("status", "True".into()), ("lastProbeTime", Value::Null)];
         condition::replace(&mut pod, Value::from(scheduled), now);

@@ -19,7 +19,8 @@ pub(super) fn selects(budget: &Value, pod: &Value) -> bool {
 
 /// Whether an unhealthy pod may be evicted without a disruption being counted.
 pub(super) fn allows_unhealthy(budget: &Value) -> bool {
-    let (healthy, wanted) = (count(budget, "currentHealthy"), count(budget, "desiredHealthy"));
+    let healthy = count(budget, "currentHealthy");
+    let wanted = count(budget, "desiredHealthy");
     budget.text_at(&["spec", "unhealthyPodEvictionPolicy"]) == "AlwaysAllow"
         || (healthy >= wanted && wanted > 0)
 }
@@ -33,6 +34,7 @@ pub(super) fn decrement(budget: &Value, pod: &str, now: &str) -> Result<Value, S
     if count(budget, "observedGeneration") < budget.generation() {
         return Err(busy(name));
     }
+
     let allowed = count(budget, "disruptionsAllowed");
     if allowed < 0 {
         let why = "pdb disruptions allowed is negative";
@@ -46,6 +48,7 @@ pub(super) fn decrement(budget: &Value, pod: &str, now: &str) -> Result<Value, S
     if allowed == 0 {
         return Err(because(too_many(0), exhausted(budget)));
     }
+
     let mut budget = budget.clone();
     if let Some(slot) = budget.entry_at(&["status", "disruptionsAllowed"]) {
         *slot = Value::Int(allowed - 1);
@@ -71,16 +74,18 @@ pub(super) fn busy(name: &str) -> Status {
 /// Reason why the budget allows no disruption.
 fn exhausted(budget: &Value) -> String {
     let name = budget.name();
-    let conditions = budget.at(&["status", "conditions"]).and_then(Value::as_list);
-    let mut rejections = conditions.into_iter().flatten().filter(|condition| {
+    let rejection = budget.items_at(&["status", "conditions"]).iter().find(|condition| {
         condition.text_at(&["type"]) == "DisruptionAllowed" && condition.text_at(&["status"]) == "False"
     });
-    let rejection = rejections.next().map(|found| (found.text_at(&["reason"]), found.text_at(&["message"])));
-    let (healthy, wanted) = (count(budget, "currentHealthy"), count(budget, "desiredHealthy"));
+    let rejection = rejection.map(|found| (found.text_at(&["reason"]), found.text_at(&["message"])));
+    let healthy = count(budget, "currentHealthy");
+    let wanted = count(budget, "desiredHealthy");
+
     match rejection.filter(|(_, message)| !message.is_empty()) {
         // After a failed sync the numbers are not reliable.
         Some(("SyncFailed", message)) => format!(
-            "The disruption budget {name} does not allow evicting pods currently because it failed sync: {message}"
+            "The disruption budget {name} does not allow evicting pods currently because it failed sync: \
+             {message}"
         ),
         _ if healthy <= wanted => {
             format!("The disruption budget {name} needs {wanted} healthy pods and has {healthy} currently")

@@ -9,6 +9,7 @@ pub(super) fn replace(object: &mut Value, mut condition: Value, now: &str) {
         *slot = Value::List(List::new());
     }
     let Some(conditions) = slot.as_list_mut() else { return };
+
     let is_same = |old: &Value| old.text_at(&["type"]) == condition.text_at(&["type"]);
     let before = conditions.iter().position(is_same);
     let kept = before
@@ -18,6 +19,7 @@ pub(super) fn replace(object: &mut Value, mut condition: Value, now: &str) {
     if let Some(time) = condition.entry_at(&["lastTransitionTime"]) {
         *time = kept.unwrap_or_else(|| now.into());
     }
+
     match before.and_then(|at| conditions.get_mut(at)) {
         Some(old) => *old = condition,
         None => conditions.push(condition),

@@ -74,6 +74,7 @@ pub(super) async fn evict(ctx: &WriteContext, document: &Value) -> Result<(), St
     check_unsafe_options(document)?;
     let eviction = read_options(ctx, document)?;
     let pods = with_subresource(ctx, None)?;
+
     let pod = loop {
         let live = live::get_stored(&pods, &ctx.name).await?.ok_or_else(|| ctx.not_found())?;
         let pod = live.object;
@@ -81,12 +82,14 @@ pub(super) async fn evict(ctx: &WriteContext, document: &Value) -> Result<(), St
             break pod;
         }
         // A pending pod may become ready, and count for its budget, before it is deleted.
-        let pinned = pod.text_at(&["status", "phase"]) == "Pending" && pod.deletion_timestamp().is_none();
-        match delete_pod(&pods, &eviction, Some(&pod).filter(|_| pinned)).await {
+        let is_pending = pod.text_at(&["status", "phase"]) == "Pending" && pod.deletion_timestamp().is_none();
+        let pinned = if is_pending { Some(&pod) } else { None };
+        match delete_pod(&pods, &eviction, pinned).await {
             Err(status) if status.reason == Reason::Conflict && eviction.may_match(&pod) => {}
             outcome => return outcome,
         }
     };
+
     let Some(budget) = budget_of(ctx, &pod).await? else { return delete_pod(&pods, &eviction, None).await };
     if !is_ready(&pod) && budget::allows_unhealthy(&budget) {
         return match delete_pod(&pods, &eviction, Some(&pod)).await {
@@ -111,7 +114,8 @@ async fn budget_of(ctx: &WriteContext, pod: &Value) -> Result<Option<Value>, Sta
     let mut found = None;
     for budget in budgets {
         if budget::selects(&budget, pod) && found.replace(budget).is_some() {
-            let why = "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.";
+            let why = "This pod has more than one PodDisruptionBudget, which the eviction subresource does \
+                       not support.";
             return Err(Status::unclassified(why));
         }
     }
@@ -152,15 +156,20 @@ async fn delete_pod(
         return Err(problem.clone());
     }
     let mut options = eviction.options.clone();
-    if let (Some(pod), None) = (pinned, &options.preconditions.resource_version) {
+    if let Some(pod) = pinned
+        && options.preconditions.resource_version.is_none()
+    {
         options.preconditions.resource_version = Some(pod.resource_version().to_owned());
     }
+
     if !options.dry_run {
-        let (status, mark) = (with_subresource(ctx, Some("status"))?, MarkForEviction(options.clone()));
+        let status = with_subresource(ctx, Some("status"))?;
+        let mark = MarkForEviction(options.clone());
         let pod = attempt::update(&status, &mark, &WriteOptions::default()).await?.object;
         // The mark changed it.
-        options.preconditions.resource_version =
-            options.preconditions.resource_version.map(|_| pod.resource_version().to_owned());
+        if let Some(resource_version) = &mut options.preconditions.resource_version {
+            *resource_version = pod.resource_version().to_owned();
+        }
     }
     delete::delete_object(ctx, &ctx.name, &options).await.map(drop)
 }
@@ -168,10 +177,12 @@ async fn delete_pod(
 /// Reads the delete options of the Eviction. `dryRun` may be in them, in the URL, or the same in both.
 fn read_options(ctx: &WriteContext, document: &Value) -> Result<EvictionRequest, Status> {
     let in_query: Vec<&str> = ctx.query.all("dryRun").collect();
-    let mut delete = document.get("deleteOptions").cloned().filter(|options| !options.is_null());
-    let delete = delete.get_or_insert_with(Value::map);
-    let in_body = delete.get("dryRun").and_then(Value::as_list);
-    let in_body: Vec<&str> = in_body.into_iter().flatten().filter_map(Value::as_str).collect();
+    let mut delete = match &document["deleteOptions"] {
+        Value::Null => Value::map(),
+        options => options.clone(),
+    };
+    let in_body: Vec<&str> = delete.texts_at(&["dryRun"]).collect();
+
     if in_body.is_empty() {
         let dry_run = in_query.iter().map(|word| Value::from(*word)).collect::<Value>();
         if let Some(slot) = delete.entry_at(&["dryRun"]) {
@@ -184,7 +195,7 @@ fn read_options(ctx: &WriteContext, document: &Value) -> Result<EvictionRequest,
             in_body.join(" ")
         )));
     }
-    let (options, problem) = DeleteOptions::of(delete);
+    let (options, problem) = DeleteOptions::of(&delete);
     Ok(EvictionRequest { options, problem })
 }
 
@@ -216,10 +227,9 @@ fn needs_no_budget(pod: &Value) -> bool {
 }
 
 fn is_ready(pod: &Value) -> bool {
-    let conditions = pod.at(&["status", "conditions"]).and_then(Value::as_list);
-    let mut ready =
-        conditions.into_iter().flatten().filter(|condition| condition.text_at(&["type"]) == "Ready");
-    ready.next().is_some_and(|condition| condition.text_at(&["status"]) == "True")
+    let conditions = pod.items_at(&["status", "conditions"]);
+    let ready = conditions.iter().find(|condition| condition.text_at(&["type"]) == "Ready");
+    ready.is_some_and(|condition| condition.text_at(&["status"]) == "True")
 }
 
 /// The pod with the condition `DisruptionTarget`.

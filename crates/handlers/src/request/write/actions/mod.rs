@@ -1,5 +1,5 @@
-//! Actions: binding and eviction of pods, tokens of service accounts. Apart from requests to kubelets, only this module
-//! names kinds.
+//! Actions: binding and eviction of pods, tokens of service accounts. Apart from requests to kubelets, only
+//! this module names kinds.
 
 mod binding;
 mod budget;
@@ -44,7 +44,10 @@ impl Action {
 
     /// An older version of the document that is accepted, too.
     fn also_reads(self) -> Option<GroupVersionKind> {
-        (self == Action::Evict).then(|| GroupVersionKind::new("policy", "v1beta1", "Eviction"))
+        match self {
+            Action::Evict => Some(GroupVersionKind::new("policy", "v1beta1", "Eviction")),
+            Action::Bind | Action::IssueToken => None,
+        }
     }
 }
 
@@ -62,8 +65,9 @@ pub(crate) async fn act(
     if action == Action::IssueToken {
         return token_request::respond(server, request, endpoint, warnings).await;
     }
+
     let posted_to = endpoint.clone();
-    // `bindings` is also a resource of its own, which stores nothing.
+    // `bindings` is also a top-level resource, which stores nothing.
     let endpoint = if posted_to.subresource().is_none() { pod_binding(&server)? } else { endpoint };
     let (ctx, body) = begin(server, request, endpoint, warnings)?;
     Box::pin(respond(ctx, action, body, posted_to)).await
@@ -90,6 +94,7 @@ async fn respond(
     };
     let document = decode::document(&expected, format, &body, options.field_validation, &ctx.warnings)?;
     ctx.record(|audit| audit.record_object(&document));
+
     let negotiated = ctx.negotiated.clone();
     carry_out(ctx, action, document, posted_to, &options).await?;
     Ok(respond::status_document(201, &negotiated, Status::created()))
@@ -109,6 +114,7 @@ pub(super) async fn carry_out(
         object_meta::wipe_system(&mut document);
     }
     metadata::set_namespace(&ctx, &mut document)?;
+
     // Plugins for pods ignore the `bindings` resource.
     let posted = WriteContext { endpoint: posted_to, ..ctx.clone() };
     let (document, permit) = validating_admission::action(&posted, document, options.dry_run).await?;

@@ -40,6 +40,7 @@ pub(super) async fn respond(
     let (ctx, body) = begin(server, request, endpoint, warnings)?;
     // Without a signing key, kube-apiserver does not have this subresource.
     let issuer = ctx.server.authentication.token_issuer.as_ref().ok_or_else(Status::no_such_path)?;
+
     let (document, options) = read(&ctx, body).await?;
     let document = mutating_admission::create(&ctx, document, options.dry_run).await?.document;
     let (document, id) = issue(&ctx, issuer, document, &options).await?;
@@ -57,6 +58,7 @@ async fn read(ctx: &WriteContext, body: Incoming) -> Result<(Value, WriteOptions
     let mut document = decode::document(&expected, format, &body, options.field_validation, &ctx.warnings)?;
     defaults::apply(kind_schema, &mut document);
     ctx.record(|audit| audit.record_object(&document));
+
     metadata::set_namespace(ctx, &mut document)?;
     field_manager::track_update(ctx, &mut document, &schema::zero(kind_schema));
     Ok((document, options))
@@ -80,6 +82,7 @@ async fn issue(
     if document.namespace() != ctx.namespace.as_str() {
         return Err(mismatch("metadata.namespace", document.namespace(), "namespace"));
     }
+
     let account = stored(ctx, "serviceaccounts", name).await?;
     if !document.uid().is_empty() && document.uid() != account.uid() {
         let why = format!(
@@ -89,20 +92,18 @@ async fn issue(
         );
         return Err(Status::conflict(&GroupResource::new(GROUP, KIND), name, &why));
     }
+
     let now = ctx.server.sources.unix_seconds();
     complete(ctx, issuer, &account, now, &mut document);
     let errors = validate_token_request(&document);
     if !errors.is_empty() {
         return Err(Status::invalid(GROUP, KIND, "", &errors));
     }
-    ctx.server
-        .admission
-        .validate(&ctx.admission_request(Operation::Create, options.dry_run), &document)
-        .await?;
+    let request = ctx.admission_request(Operation::Create, options.dry_run);
+    ctx.server.admission.validate(&request, &document).await?;
+
     let bound = bound_object(ctx, &document).await?;
-    let audiences = document.at(&["spec", "audiences"]).and_then(Value::as_list);
-    let audiences: Vec<String> =
-        audiences.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect();
+    let audiences: Vec<String> = document.texts_at(&["spec", "audiences"]).map(str::to_owned).collect();
     let requested = document.at(&["spec", "expirationSeconds"]).and_then(Value::as_int).unwrap_or_default();
     let lifetime = issuer.lifetime(requested, &audiences, &bound.borrowed());
     if lifetime.reported != requested {
@@ -113,6 +114,7 @@ async fn issue(
             *slot = reported.into();
         }
     }
+
     let id = ctx.server.sources.uuid();
     let token = issuer.sign(&NewToken {
         service_account: &account,
@@ -123,13 +125,10 @@ async fn issue(
         now,
     });
     let token = token.map_err(|_| Status::internal("failed to generate token: the key can't sign"))?;
+
     let expires = Time::from_unix(now.saturating_add(lifetime.reported)).to_value();
-    set(
-        ctx,
-        &mut document,
-        "status",
-        Value::from([("token", token.into()), ("expirationTimestamp", expires)]),
-    );
+    let status = Value::from([("token", token.into()), ("expirationTimestamp", expires)]);
+    set(ctx, &mut document, "status", status);
     Ok((document, id))
 }
 
@@ -158,17 +157,20 @@ async fn bound_object(ctx: &WriteContext, document: &Value) -> Result<Bound, Sta
     let Some(reference) = document.at(&["spec", "boundObjectRef"]).filter(|found| !found.is_null()) else {
         return Ok(Bound::None);
     };
-    let (name, kind) = (reference.text_at(&["name"]), reference.text_at(&["kind"]));
+    let name = reference.text_at(&["name"]);
+    let kind = reference.text_at(&["kind"]);
     let version = GroupVersion::parse(reference.text_at(&["apiVersion"]));
     let kind =
         version.map_or_else(|_| GroupVersionKind::new("", "", kind), |version| version.with_kind(kind));
+
     let bound = match (kind.group.as_str(), kind.kind.as_str()) {
         ("", "Pod") => {
             let pod = stored(ctx, "pods", name).await?;
             if pod.text_at(&["spec", "serviceAccountName"]) != ctx.name.as_str() {
                 let account = pintle_meta::field::go_quote(&ctx.name);
                 return Err(Status::bad_request(format!(
-                    "cannot bind token for serviceaccount {account} to pod running with different serviceaccount name."
+                    "cannot bind token for serviceaccount {account} to pod running with different \
+                     serviceaccount name."
                 )));
             }
             let node = node_of(ctx, &pod).await?;
@@ -178,11 +180,12 @@ async fn bound_object(ctx: &WriteContext, document: &Value) -> Result<Bound, Sta
         ("", "Secret") => Bound::Secret(stored(ctx, "secrets", name).await?),
         _ => return Err(Status::bad_request(format!("cannot bind token to object of type {kind}"))),
     };
+
     let uid = reference.text_at(&["uid"]);
     if !uid.is_empty() && bound.uid() != uid {
         let why = format!(
-            "the UID in the bound object reference ({uid}) does not match the UID in record. The object might have been \
-             deleted and then recreated"
+            "the UID in the bound object reference ({uid}) does not match the UID in record. The object \
+             might have been deleted and then recreated"
         );
         return Err(Status::conflict(&GroupResource::new(kind.group, kind.kind), name, &why));
     }
@@ -210,8 +213,7 @@ async fn stored(ctx: &WriteContext, plural: &str, name: &str) -> Result<Value, S
     }
     check_object_name(name)?;
     let endpoint = ctx.server.served().preferred("", plural).ok_or_else(Status::no_such_path)?;
-    let metadata = Value::from([("name", name.into()), ("namespace", ctx.namespace.clone().into())]);
-    let found = loopback::get_stored(&ctx.server, &endpoint, &Value::from([("metadata", metadata)])).await?;
+    let found = loopback::get_stored(&ctx.server, &endpoint, &loopback::named(&ctx.namespace, name)).await?;
     found.ok_or_else(|| Status::not_found(&endpoint.group_resource(), name))
 }
 

@@ -8,15 +8,16 @@ use crate::request::write::WriteContext;
 use crate::server::Server;
 use pintle_catalog::strategy::service_allocation::{ClusterIpRequest, IpFamily};
 use pintle_meta::field::go_quote;
-use pintle_meta::{FieldError, Object, Status, Value};
+use pintle_meta::{FieldError, Status, Value};
 use pintle_resources::ResourceEndpoint;
 use pintle_watchcache::{Freshness, ListRequest};
 use std::net::IpAddr;
 use std::sync::Arc;
 
 /// Label of IPAddresses that an API server manages: kube-apiserver's, because both may run in one cluster.
-const MANAGED_BY: (&str, &str) = ("ipaddress.kubernetes.io/managed-by", "ipallocator.k8s.io");
-const FAMILY: &str = "ipaddress.kubernetes.io/ip-family";
+const MANAGED_BY_LABEL: &str = "ipaddress.kubernetes.io/managed-by";
+const MANAGER: &str = "ipallocator.k8s.io";
+const FAMILY_LABEL: &str = "ipaddress.kubernetes.io/ip-family";
 
 /// Allocator of the addresses of one Service.
 pub(super) struct AddressAllocator<'a> {
@@ -74,8 +75,10 @@ impl Failure {
 impl AddressAllocator<'_> {
     /// Allocates the requested address, or any of its family.
     pub(super) async fn allocate(&self, wanted: &ClusterIpRequest) -> Result<Allocated, Failure> {
+        if self.dry_run {
+            return self.dry_run(wanted).await;
+        }
         match wanted.address {
-            _ if self.dry_run => self.dry_run(wanted).await,
             Some(address) => self.allocate_requested(address).await,
             None => self.allocate_next(wanted.family).await,
         }
@@ -84,12 +87,8 @@ impl AddressAllocator<'_> {
     async fn allocate_requested(&self, address: IpAddr) -> Result<Allocated, Failure> {
         // The cache may not have a new ServiceCIDR yet.
         for freshness in [Freshness::Any, Freshness::Latest] {
-            if self
-                .ranges(IpFamily::of(address), freshness)
-                .await?
-                .iter()
-                .any(|range| range.contains(address))
-            {
+            let ranges = self.ranges(IpFamily::of(address), freshness).await?;
+            if ranges.iter().any(|range| range.contains(address)) {
                 return self.create(address).await;
             }
         }
@@ -110,16 +109,14 @@ impl AddressAllocator<'_> {
 
     async fn allocate_from(&self, range: &Range, freshness: Freshness) -> Result<Allocated, Failure> {
         let server = &self.ctx.server;
-        let view =
-            server.cache.resource(ip_address_endpoint(server)?.storage_prefix().ok_or(Failure::NoRange)?);
-        let request = ListRequest::new(view.range(None), freshness);
-        let used = view
-            .list(request)
-            .await
-            .map_err(|error| Failure::Rejected(pintle_config::cache_status(error)))?;
+        let endpoint = ip_address_endpoint(server)?;
+        let view = server.cache.resource(endpoint.storage_prefix().ok_or(Failure::NoRange)?);
+        let used = view.list(ListRequest::new(view.range(None), freshness)).await;
+        let used = used.map_err(|error| Failure::Rejected(pintle_config::cache_status(error)))?;
+
+        let is_free = |address: &IpAddr| used.get(&view.key(None, &address.to_string())).is_none();
         let candidates = range.candidates(&mut |below| server.sources.below(below));
-        for address in candidates.filter(|address| used.get(&view.key(None, &address.to_string())).is_none())
-        {
+        for address in candidates.filter(is_free) {
             match self.create(address).await {
                 // Another API server was faster.
                 Err(Failure::Taken) => {}
@@ -142,11 +139,8 @@ impl AddressAllocator<'_> {
 
     async fn create(&self, address: IpAddr) -> Result<Allocated, Failure> {
         let server = &self.ctx.server;
-        match server
-            .loopback
-            .create(server, &ip_address_endpoint(server)?, ip_address(self.owner, address))
-            .await
-        {
+        let endpoint = ip_address_endpoint(server)?;
+        match server.loopback.create(server, &endpoint, ip_address(self.owner, address)).await {
             Ok(_) => Ok(Allocated { address, is_new: true }),
             Err(status) if status.code == 409 && self.was_allocated(address).await? => {
                 Ok(Allocated { address, is_new: false })
@@ -156,18 +150,17 @@ impl AddressAllocator<'_> {
         }
     }
 
-    /// Whether an earlier start of a server allocated this address to its own Service, but ended before it created the
-    /// Service.
+    /// Whether an earlier start of a server allocated this address to its own Service, but ended before it
+    /// created the Service.
     async fn was_allocated(&self, address: IpAddr) -> Result<bool, Failure> {
         if !self.ctx.is_loopback() {
             return Ok(false);
         }
         let server = &self.ctx.server;
-        let found = server
-            .loopback
-            .get(server, &ip_address_endpoint(server)?, &ip_address(self.owner, address))
-            .await;
-        Ok(found.map_err(Failure::Rejected)?.and_then(|found| parent(&found)).as_ref() == Some(self.owner))
+        let endpoint = ip_address_endpoint(server)?;
+        let named = ip_address(self.owner, address);
+        let found = server.loopback.get(server, &endpoint, &named).await.map_err(Failure::Rejected)?;
+        Ok(found.as_ref().and_then(parent).as_ref() == Some(self.owner))
     }
 
     async fn ranges(&self, family: IpFamily, freshness: Freshness) -> Result<Vec<Range>, Failure> {
@@ -192,21 +185,23 @@ pub(super) async fn release(server: &Arc<Server>, owner: &Owner, address: IpAddr
 /// The Service that an IPAddress belongs to; `None` if its parent is something else.
 pub fn parent(address: &Value) -> Option<Owner> {
     let parent = address.at(&["spec", "parentRef"])?;
-    let is_service = parent.text_at(&["group"]).is_empty() && parent.text_at(&["resource"]) == "services";
-    let text = |member| parent.text_at(&[member]).into();
-    is_service.then(|| Owner { namespace: text("namespace"), name: text("name") })
+    if !parent.text_at(&["group"]).is_empty() || parent.text_at(&["resource"]) != "services" {
+        return None;
+    }
+    Some(Owner { namespace: parent.text_at(&["namespace"]).into(), name: parent.text_at(&["name"]).into() })
 }
 
 /// Whether an API server manages this IPAddress, as its label says.
 pub fn is_managed(address: &Value) -> bool {
-    let label = |name| address.labels().and_then(|labels| labels.get(name)).and_then(Value::as_str);
-    label(MANAGED_BY.0) == Some(MANAGED_BY.1)
+    address.text_at(&["metadata", "labels", MANAGED_BY_LABEL]) == MANAGER
 }
 
 /// IPAddress object of a Service's address.
 pub fn ip_address(owner: &Owner, address: IpAddr) -> Value {
-    let labels =
-        Value::from([(FAMILY, IpFamily::of(address).as_str().into()), (MANAGED_BY.0, MANAGED_BY.1.into())]);
+    let labels = Value::from([
+        (FAMILY_LABEL, IpFamily::of(address).as_str().into()),
+        (MANAGED_BY_LABEL, MANAGER.into()),
+    ]);
     let metadata = Value::from([("name", address.to_string().into()), ("labels", labels)]);
     let parent = Value::from([
         ("resource", "services".into()),

@@ -1,8 +1,8 @@
-//! Allocator: ClusterIPs and node ports of Services. They are allocated before the object is prepared, and held by an
-//! [`Allocation`] until the write ends: kept if the object is stored, released if it is not.
+//! Allocator: ClusterIPs and node ports of Services. They are allocated before the object is prepared, and
+//! held by an [`Allocation`] until the write ends: kept if the object is stored, released if it is not.
 //!
 //! Each allocation is a write of its own, so that all API servers agree on it. If a server stops in between,
-//! A background loop finds and releases what has leaked.
+//! a background loop finds and releases what has leaked.
 
 mod addresses_and_ports;
 mod ip_addresses;
@@ -86,7 +86,8 @@ pub(super) async fn release_deleted(ctx: &WriteContext, gone: &Value) {
     }
 }
 
-/// Addresses and ports of an object whose write has not ended. Settling or dropping it releases what is not used.
+/// Addresses and ports of an object whose write has not ended. Settling or dropping it releases what is not
+/// used.
 #[derive(Debug, Default)]
 pub(super) struct Allocation {
     /// `None` if nothing is allocated.
@@ -151,8 +152,8 @@ impl Allocation {
     }
 }
 
-/// Releases addresses and ports in a task that outlives the request. After its timeout the repair does it; nothing may
-/// be released later than that, because another Service may use it by then.
+/// Releases addresses and ports in a task that outlives the request. After its timeout the repair does it;
+/// nothing may be released later than that, because another Service may use it by then.
 fn spawn_release(server: &Arc<Server>, work: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
     let server_for_repair = Arc::clone(server);
     server.releases.spawn(async move {

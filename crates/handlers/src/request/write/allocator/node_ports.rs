@@ -1,5 +1,5 @@
-//! Node port allocation: one bitmap of all allocated ports, changed by compare-and-swap. It has kube-apiserver's key
-//! and format (RangeAllocation), and is not a resource.
+//! Node port allocation: one bitmap of all allocated ports, changed by compare-and-swap. It has
+//! kube-apiserver's key and format (RangeAllocation), and is not a resource.
 //!
 //! Upstream: portallocator.PortAllocator, allocator/storage.Etcd
 
@@ -31,8 +31,8 @@ struct StoredPorts {
     cached: bool,
 }
 
-/// Allocates ports. `work` runs again when another API server was faster; its errors are final once they are computed
-/// from storage.
+/// Allocates ports. `work` runs again when another API server was faster; its errors are final once they are
+/// computed from storage.
 ///
 /// # Errors
 /// Those of `work`, and of storage.
@@ -58,13 +58,16 @@ pub(super) async fn dry_run<T>(
 pub(super) async fn release(server: &Server, ports: &[i64]) -> Result<(), Status> {
     // The cache may not have their allocation yet.
     change_from(server, stored(server).await?, |set| {
-        ports.iter().for_each(|port| set.release(*port));
+        for port in ports {
+            set.release(*port);
+        }
         Ok(())
     })
     .await
 }
 
-/// Compares the bitmap with all Services: `work` corrects it, and runs again when another API server was faster.
+/// Compares the bitmap with all Services: `work` corrects it, and runs again when another API server was
+/// faster.
 ///
 /// # Errors
 /// Those of storage.
@@ -73,7 +76,8 @@ pub async fn repair<T>(
     mut work: impl FnMut(&mut NodePortRange, &[Value]) -> T,
 ) -> Result<T, Status> {
     loop {
-        // The bitmap first: ports that are allocated later belong to Services that may be missing in the list.
+        // The bitmap first: ports that are allocated later belong to Services that may be missing in the
+        // list.
         let found = stored(server).await?;
         let mut ports = ports_of(server, &found).await?;
         let done = work(&mut ports, &services(server).await?);
@@ -98,6 +102,7 @@ async fn change_from<T>(
             }
             Err(status) => return Err(status),
         };
+
         if found.equals(&ports) {
             return Ok(done);
         }
@@ -115,15 +120,15 @@ async fn ports_of(server: &Server, found: &StoredPorts) -> Result<NodePortRange,
     if ports.range() == found.range.as_str() {
         return Ok(ports.with_allocated(&found.data));
     }
+
     // Ports of Services that are being created are only in the old bitmap.
     let before =
         found.range.split_once('-').and_then(|(first, last)| Some((first.parse().ok()?, last.parse().ok()?)));
     let before = before.filter(|(first, last)| first <= last);
     let before = before.map(|(first, last)| NodePortRange::new(first, last).with_allocated(&found.data));
-    let of_services = services(server).await?;
-    for port in
-        before.iter().flat_map(NodePortRange::iter).chain(of_services.iter().flat_map(allocated_node_ports))
-    {
+    let services = services(server).await?;
+    let of_services = services.iter().flat_map(allocated_node_ports);
+    for port in before.iter().flat_map(NodePortRange::iter).chain(of_services) {
         // The repair reports ports that are out of range or used twice.
         let _ = ports.allocate(port);
     }
@@ -152,6 +157,7 @@ async fn put(
         .when(unchanged)
         .then(Op::put(key.clone(), to_stored(server, ports)?))
         .otherwise(Op::get(key));
+
     let response = server.storage.txn(txn).await.map_err(|error| storage_status(&error))?;
     if response.succeeded {
         return Ok(None);
@@ -200,6 +206,7 @@ impl StoredPorts {
         } else {
             decode::json(bytes, schema).map_err(|error| unreadable(error.to_string()))?.value
         };
+
         let data = base64::decode(record.text_at(&["data"]).as_bytes());
         let data = data.map_err(|error| unreadable(error.to_string()))?;
         Ok(StoredPorts { revision: Some(revision), range: record.text_at(&["range"]).into(), data, cached })

@@ -22,14 +22,15 @@ pub(super) async fn allocate(
         service_allocation::complete(&mut old, cluster.first().copied());
         old
     });
+
     service_allocation::default_allocated(service, old.as_ref(), &cluster)
         .map_err(|errors| to_status(service.name(), AllocationError::Invalid(errors)))?;
     allocate_addresses(ctx, service, old.as_ref(), dry_run, allocation).await?;
     allocate_ports(&ctx.server, service, old.as_ref(), dry_run, allocation).await
 }
 
-/// Releases what a deleted Service had, in a task that outlives the request. Its Endpoints are deleted first: a new
-/// Service with its name must not get them.
+/// Releases what a deleted Service had, in a task that outlives the request. Its Endpoints are deleted first:
+/// a new Service with its name must not get them.
 pub(super) fn release_deleted(server: &Arc<Server>, gone: Value) -> JoinHandle<()> {
     let server = Arc::clone(server);
     spawn_release(&Arc::clone(&server), async move {
@@ -68,6 +69,7 @@ async fn allocate_addresses(
     let owner = Owner::of(service);
     let allocator = ip_addresses::AddressAllocator { ctx, owner: &owner, dry_run };
     let shown = requested_addresses(service);
+
     for wanted in &needed.wanted {
         let allocated =
             allocator.allocate(wanted).await.map_err(|why| why.into_status(&owner, &shown, wanted))?;
@@ -102,16 +104,19 @@ async fn allocate_ports(
     if !service_allocation::has_node_ports(service) && !old.is_some_and(service_allocation::has_node_ports) {
         return Ok(());
     }
+
     let mut chance = |below| server.sources.below(below);
     let before = service.clone();
     let choose = |ports: &mut service_allocation::NodePortRange| {
-        let (mut chosen, free) = (before.clone(), ports.clone());
+        let mut chosen = before.clone();
+        let free = ports.clone();
         let mut choice = NodePortAllocation { ports, chance: &mut chance, dry_run };
         let left = service_allocation::allocate_node_ports(&mut chosen, old, &mut choice)
             .map_err(|error| to_status(before.name(), error))?;
         let taken: Vec<i64> = ports.iter().filter(|port| !free.has(*port)).collect();
         Ok((chosen, taken, left))
     };
+
     let (chosen, taken, left) = if dry_run {
         node_ports::dry_run(server, choose).await?
     } else {
@@ -119,7 +124,8 @@ async fn allocate_ports(
     };
     *service = chosen;
     if !dry_run {
-        (allocation.allocated.ports, allocation.unused.ports) = (taken, left);
+        allocation.allocated.ports = taken;
+        allocation.unused.ports = left;
     }
     Ok(())
 }

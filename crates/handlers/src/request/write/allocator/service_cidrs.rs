@@ -11,8 +11,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 /// ServiceCIDR with the ranges of `--service-cluster-ip-range`.
 const DEFAULT: &str = "kubernetes";
 
-/// Limits for the number of addresses at the start of a range that are allocated last, so that they stay free for
-/// Services that request them.
+/// Limits for the number of addresses at the start of a range that are allocated last, so that they stay free
+/// for Services that request them.
 ///
 /// Upstream: ipallocator.calculateRangeOffset
 const RESERVED_MIN: u128 = 16;
@@ -49,9 +49,8 @@ pub(super) async fn ranges(server: &Server, freshness: Freshness) -> Result<Vec<
 
 /// A ServiceCIDR without the condition `Ready` is ready.
 fn is_ready(range: &Value) -> bool {
-    let conditions = range.at(&["status", "conditions"]).and_then(Value::as_list);
-    let ready =
-        conditions.and_then(|all| all.iter().find(|condition| condition.text_at(&["type"]) == "Ready"));
+    let conditions = range.items_at(&["status", "conditions"]);
+    let ready = conditions.iter().find(|condition| condition.text_at(&["type"]) == "Ready");
     range.deletion_timestamp().is_none() && ready.is_none_or(|ready| ready.text_at(&["status"]) == "True")
 }
 
@@ -91,8 +90,8 @@ impl Range {
         IpFamily::of(address) == self.family() && number.wrapping_sub(self.first) < self.count
     }
 
-    /// All addresses in the order of allocation. They start at a random position: `random` returns a number below its
-    /// argument.
+    /// All addresses in the order of allocation. They start at a random position: `random` returns a number
+    /// below its argument.
     pub(super) fn candidates(
         &self,
         random: &mut dyn FnMut(u64) -> u64,

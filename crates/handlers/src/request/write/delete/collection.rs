@@ -2,7 +2,7 @@
 
 use super::options::DeleteOptions;
 use crate::request::read::{ListOptions, ListQuery};
-use crate::request::respond::{ListPage, ResponseEncoder};
+use crate::request::respond::ListPage;
 use crate::request::write::{WriteContext, delete};
 use pintle_config::cache_status;
 use pintle_meta::Status;
@@ -11,44 +11,47 @@ use pintle_transport::{Incoming, Response};
 /// Page size if the client sets no limit, in objects. Only the metadata of the response depends on it.
 ///
 /// Upstream: deleteCollectionPageSize
-const PAGE: i64 = 10_000;
+const PAGE_SIZE: i64 = 10_000;
 
 pub(in crate::request::write) async fn delete_collection(
     ctx: WriteContext,
     body: Incoming,
 ) -> Result<Response, Status> {
-    let listing = ListOptions::read(&ctx.query, &ctx.endpoint, false)?;
+    let list_options = ListOptions::read(&ctx.query, &ctx.endpoint, false)?;
     let body = ctx.read_body(body).await?;
     let options = DeleteOptions::read(&ctx, &body)?;
     delete::warn_of_dependents(&ctx, &options);
-    let encoder = ResponseEncoder::new(&ctx.server, &ctx.endpoint, ctx.negotiated.clone(), &ctx.query)?;
-    let deleted = delete_listed(&ctx, listing, &options).await?;
+
+    let encoder = ctx.encoder()?;
+    let deleted = delete_listed(&ctx, list_options, &options).await?;
     encoder.list(deleted).await
 }
 
-/// Deletes the listed objects: one page if the client sets a limit, else all. The first object that can't be deleted
-/// ends it. Returns the deleted objects with the metadata of the first page. They are read from the same revision
-/// again, so that they are not kept in memory.
+/// Deletes the listed objects: one page if the client sets a limit, else all. The first object that can't be
+/// deleted ends it. Returns the deleted objects with the metadata of the first page. They are read from the
+/// same revision again, so that they are not kept in memory.
 async fn delete_listed(
     ctx: &WriteContext,
-    mut listing: ListOptions,
+    mut list_options: ListOptions,
     options: &DeleteOptions,
 ) -> Result<ListPage, Status> {
-    let is_one_page = listing.limit > 0;
-    if listing.limit == 0 {
-        listing.limit = PAGE;
+    let is_one_page = list_options.limit > 0;
+    if list_options.limit == 0 {
+        list_options.limit = PAGE_SIZE;
     }
-    let namespace = Some(ctx.namespace.as_str()).filter(|namespace| !namespace.is_empty());
-    let listing = ListQuery::new(ctx.view(), &ctx.endpoint, namespace, &listing)?;
-    let all = listing.read().await?;
-    let page = listing.page(all.clone()).await?;
+
+    let query = ListQuery::new(ctx.view(), &ctx.endpoint, ctx.namespace(), &list_options)?;
+    let all = query.read().await?;
+    let page = query.page(all.clone()).await?;
     let listed = if is_one_page { page } else { ListPage { objects: all, ..page } };
+
     let mut objects = listed.objects.clone();
     while let Some(entry) = objects.next().await.map_err(cache_status)? {
-        let one = WriteContext { namespace: entry.namespace().into(), ..ctx.clone() };
-        match delete::delete_object(&one, entry.name(), options).await {
-            Err(status) if status.code != 404 => return Err(status),
-            Ok(_) | Err(_) => {}
+        let object_ctx = WriteContext { namespace: entry.namespace().into(), ..ctx.clone() };
+        if let Err(status) = delete::delete_object(&object_ctx, entry.name(), options).await
+            && status.code != 404
+        {
+            return Err(status);
         }
     }
     Ok(listed)

@@ -30,13 +30,17 @@ pub(in crate::request::write) enum Propagation {
 
 impl OperationOptions for DeleteOptions {
     fn document(&self, attributes: &Attributes<'_>) -> Value {
-        let Preconditions { uid, resource_version } = &self.preconditions;
-        let preconditions = [("uid", uid), ("resourceVersion", resource_version)].into_iter();
-        let preconditions: Map =
-            preconditions.filter_map(|(name, value)| Some((name.into(), value.as_deref()?.into()))).collect();
+        let mut preconditions = Map::new();
+        if let Some(uid) = &self.preconditions.uid {
+            preconditions.insert("uid", uid.as_str());
+        }
+        if let Some(resource_version) = &self.preconditions.resource_version {
+            preconditions.insert("resourceVersion", resource_version.as_str());
+        }
+
         let members = [
             ("gracePeriodSeconds", self.grace_period_seconds.map(Value::from)),
-            ("preconditions", (!preconditions.is_empty()).then(|| preconditions.into())),
+            ("preconditions", if preconditions.is_empty() { None } else { Some(preconditions.into()) }),
             ("orphanDependents", self.orphan_dependents.map(Value::from)),
             ("propagationPolicy", self.propagation.map(|policy| format!("{policy:?}").into())),
             dry_run_member(attributes),
@@ -46,8 +50,7 @@ impl OperationOptions for DeleteOptions {
 }
 
 fn options_from_query(ctx: &WriteContext) -> Result<Value, Status> {
-    let mut document = Value::map();
-    let Some(map) = document.as_map_mut() else { return Ok(document) };
+    let mut map = Map::new();
     if let Some(seconds) = ctx.query.integer("gracePeriodSeconds").map_err(Status::bad_request)? {
         map.insert("gracePeriodSeconds", seconds);
     }
@@ -57,6 +60,7 @@ fn options_from_query(ctx: &WriteContext) -> Result<Value, Status> {
     if let Some(policy) = ctx.query.first("propagationPolicy") {
         map.insert("propagationPolicy", policy);
     }
+
     let mut preconditions = Map::new();
     for key in ["uid", "resourceVersion"] {
         if let Some(wanted) = ctx.query.first(key).filter(|wanted| !wanted.is_empty()) {
@@ -64,8 +68,9 @@ fn options_from_query(ctx: &WriteContext) -> Result<Value, Status> {
         }
     }
     map.insert("preconditions", preconditions);
+
     map.insert("dryRun", ctx.query.all("dryRun").map(Value::from).collect::<Value>());
-    Ok(document)
+    Ok(Value::Map(map))
 }
 
 fn options_from_body(ctx: &WriteContext, body: &[u8]) -> Result<Value, Status> {
@@ -73,47 +78,47 @@ fn options_from_body(ctx: &WriteContext, body: &[u8]) -> Result<Value, Status> {
     let schema = pintle_catalog::catalog()
         .definition("io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions")
         .ok_or_else(|| Status::internal("the catalog lacks DeleteOptions"))?;
-    let parsed = match body_format(&ctx.head.headers)? {
+    let (document, TypeMeta { api_version, kind }) = match body_format(&ctx.head.headers)? {
         BodyFormat::Protobuf => {
-            let envelope = Envelope::read(body).map_err(|error| Status::bad_request(error.to_string()))?;
+            let envelope = Envelope::read(body).map_err(bad_request)?;
             let type_meta =
                 TypeMeta { api_version: envelope.api_version.clone(), kind: envelope.kind.clone() };
-            let document =
-                envelope.document(schema).map_err(|error| Status::bad_request(error.to_string()))?;
-            (document, type_meta)
+            (envelope.document(schema).map_err(bad_request)?, type_meta)
         }
         BodyFormat::Json => {
             let type_meta = decode::type_meta(body).map_err(|error| {
                 Status::bad_request(format!("couldn't get version/kind; json parse error: {error}"))
             })?;
-            let document =
-                pintle_meta::value::parse(body).map_err(|error| Status::bad_request(error.to_string()))?;
-            (document, type_meta)
+            (pintle_meta::value::parse(body).map_err(bad_request)?, type_meta)
         }
         BodyFormat::Yaml => {
-            let parsed = yaml::parse(body).map_err(|error| Status::bad_request(error.to_string()))?;
-            let type_meta = decode::type_meta_of(&parsed.value)
-                .map_err(|error| Status::bad_request(error.to_string()))?;
+            let parsed = yaml::parse(body).map_err(bad_request)?;
+            let type_meta = decode::type_meta_of(&parsed.value).map_err(bad_request)?;
             (parsed.value, type_meta)
         }
     };
-    let (document, TypeMeta { api_version, kind }) = parsed;
+
     let version = GroupVersion::parse(&api_version).map_err(Status::bad_request)?;
     if !kind.is_empty() && kind != "DeleteOptions" {
         let text =
             format!("no kind \"{kind}\" is registered for version \"{version}\" in scheme \"{SCHEME}\"");
         return Err(Status::bad_request(text));
     }
-    let decoded = decode::value(document, schema).map_err(|error| Status::bad_request(error.to_string()))?;
+
+    let decoded = decode::value(document, schema).map_err(bad_request)?;
     ctx.record(|audit| audit.record_document(&with_internal_version(&decoded.value)));
     Ok(decoded.value)
 }
 
+fn bad_request(error: impl ToString) -> Status {
+    Status::bad_request(error.to_string())
+}
+
 /// The options as kube-apiserver's audit events contain them.
 fn with_internal_version(options: &Value) -> Value {
+    let kind = GroupVersion::new("meta.k8s.io", "__internal").with_kind("DeleteOptions");
     let mut options = options.clone();
-    options
-        .set_group_version_kind(&GroupVersion::new("meta.k8s.io", "__internal").with_kind("DeleteOptions"));
+    options.set_group_version_kind(&kind);
     options
 }
 
@@ -124,23 +129,22 @@ impl DeleteOptions {
     /// 400 for options that can't be decoded, 422 for invalid ones.
     pub(super) fn read(ctx: &WriteContext, body: &[u8]) -> Result<DeleteOptions, Status> {
         let document = if body.is_empty() { options_from_query(ctx)? } else { options_from_body(ctx, body)? };
-        let (options, problem) = DeleteOptions::of(&document);
-        problem.map_or(Ok(options), Err)
+        match DeleteOptions::of(&document) {
+            (options, None) => Ok(options),
+            (_, Some(invalid)) => Err(invalid),
+        }
     }
 
     /// Options in a document, and the error if they are invalid.
     pub(in crate::request::write) fn of(document: &Value) -> (DeleteOptions, Option<Status>) {
         let policy = document.get("propagationPolicy").and_then(Value::as_str);
         let orphan = document.get("orphanDependents").and_then(Value::as_bool);
-        let dry_run: Vec<&str> = document
-            .get("dryRun")
-            .and_then(Value::as_list)
-            .into_iter()
-            .flatten()
-            .filter_map(Value::as_str)
-            .collect();
+        let dry_run: Vec<&str> = document.items_at(&["dryRun"]).iter().filter_map(Value::as_str).collect();
+
         let mut errors = Vec::new();
-        if let (Some(policy), Some(_)) = (policy, orphan) {
+        if let Some(policy) = policy
+            && orphan.is_some()
+        {
             let detail = "orphanDependents and deletionPropagation cannot be both set";
             errors.push(FieldError::invalid("propagationPolicy", &Value::from(policy), detail));
         }
@@ -156,8 +160,7 @@ impl DeleteOptions {
             }
         };
         errors.extend(dry_run_error(&dry_run));
-        let problem =
-            (!errors.is_empty()).then(|| Status::invalid("meta.k8s.io", "DeleteOptions", "", &errors));
+
         let precondition =
             |key: &str| document.at(&["preconditions", key]).and_then(Value::as_str).map(str::to_owned);
         let options = DeleteOptions {
@@ -170,6 +173,9 @@ impl DeleteOptions {
             orphan_dependents: orphan,
             propagation,
         };
-        (options, problem)
+        if errors.is_empty() {
+            return (options, None);
+        }
+        (options, Some(Status::invalid("meta.k8s.io", "DeleteOptions", "", &errors)))
     }
 }

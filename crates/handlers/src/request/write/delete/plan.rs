@@ -29,47 +29,60 @@ pub(super) fn plan(ctx: &WriteContext, object: &Value, options: &DeleteOptions) 
     if object.deletion_timestamp().is_some() && !ctx.endpoint.resource.strategy.may_finish_deletion(object) {
         return Plan::Wait;
     }
+
     let mut marked = object.clone();
     set_propagation(ctx, &mut marked, options);
-    let graceful = match grace(ctx, &mut marked, object, options) {
+    let grace = set_grace_period(ctx, &mut marked, object, options);
+    let has_finalizers = marked.finalizers().next().is_some();
+
+    match grace {
         // The first delete has decided the propagation policy.
-        Grace::Pending => return Plan::Wait,
-        Grace::Started => true,
-        Grace::None => false,
-    };
-    let finalizers = marked.finalizers().next().is_some();
-    if graceful {
-        let over = marked.deletion_grace_period_seconds() == Some(0) && !finalizers;
-        return if over { Plan::MarkAndRemove(marked) } else { Plan::Mark(marked) };
+        Grace::Pending => Plan::Wait,
+        Grace::Started => {
+            let is_over = marked.deletion_grace_period_seconds() == Some(0);
+            if is_over && !has_finalizers { Plan::MarkAndRemove(marked) } else { Plan::Mark(marked) }
+        }
+        Grace::None => {
+            if !has_finalizers && ctx.endpoint.resource.strategy.may_finish_deletion(&marked) {
+                return Plan::Remove;
+            }
+            let marked = mark_deleted(ctx, marked);
+            if marked == *object { Plan::Wait } else { Plan::Mark(marked) }
+        }
     }
-    if !finalizers && ctx.endpoint.resource.strategy.may_finish_deletion(&marked) {
-        return Plan::Remove;
-    }
-    let marked = mark_deleted(ctx, marked);
-    if marked == *object { Plan::Wait } else { Plan::Mark(marked) }
 }
 
 /// Starts or shortens the grace period of a resource that has one.
-fn grace(ctx: &WriteContext, marked: &mut Value, object: &Value, options: &DeleteOptions) -> Grace {
+fn set_grace_period(
+    ctx: &WriteContext,
+    marked: &mut Value,
+    object: &Value,
+    options: &DeleteOptions,
+) -> Grace {
     let resource = &ctx.endpoint.resource;
     if !resource.flags.graceful_deletion {
         return Grace::None;
     }
     let requested = options.grace_period_seconds.map(|seconds| if seconds < 0 { 1 } else { seconds });
     let now = ctx.server.sources.unix_seconds();
-    if let Some(stamp) = object.deletion_timestamp() {
-        let have = object.deletion_grace_period_seconds().unwrap_or_default();
-        if have == 0 {
+
+    if let Some(timestamp) = object.deletion_timestamp() {
+        let current = object.deletion_grace_period_seconds().unwrap_or_default();
+        if current == 0 {
             return Grace::None;
         }
-        let Some(requested) = requested.filter(|requested| *requested < have) else { return Grace::Pending };
-        let started = Time::parse(stamp).map_or(now, |time| time.unix()) - period(have);
-        let wanted = started + period(requested);
-        let (until, seconds) =
-            if wanted < now && requested != 0 { (now, 1) } else { (wanted.max(now), requested) };
-        set_deletion(ctx, marked, until, seconds);
+        let Some(shorter) = requested.filter(|requested| *requested < current) else { return Grace::Pending };
+
+        let start = Time::parse(timestamp).map_or(now, |time| time.unix()) - period(current);
+        let end = start + period(shorter);
+        if end < now && shorter != 0 {
+            set_deletion(ctx, marked, now, 1);
+        } else {
+            set_deletion(ctx, marked, end.max(now), shorter);
+        }
         return Grace::Started;
     }
+
     let Some(seconds) = resource.strategy.grace_period(object, requested) else { return Grace::None };
     set_deletion(ctx, marked, now + period(seconds), seconds);
     if object.generation() > 0 {
@@ -84,18 +97,21 @@ fn mark_deleted(ctx: &WriteContext, mut object: Value) -> Value {
     let schema = &ctx.endpoint.version().schema;
     let now = ctx.server.sources.unix_seconds();
     let strategy = &ctx.endpoint.resource.strategy;
+
     if strategy.has_custom_delete() && object.deletion_timestamp().is_none() {
         let stamp = Time::from_unix(now).to_string();
         object_meta::set_meta(schema, &mut object, "deletionTimestamp", stamp);
         strategy.mark_terminating(&mut object);
         return object;
     }
+
     if object.deletion_timestamp().is_none() && object.generation() > 0 {
         let next = object.generation() + 1;
         object_meta::set_meta(schema, &mut object, "generation", next);
     }
-    let stamp = object.deletion_timestamp().and_then(|text| Time::parse(text).ok());
-    let until = stamp.map(|time| time.unix()).filter(|until| *until <= now).unwrap_or(now);
+
+    let timestamp = object.deletion_timestamp().and_then(|text| Time::parse(text).ok());
+    let until = timestamp.map_or(now, |time| time.unix().min(now));
     set_deletion(ctx, &mut object, until, 0);
     object
 }
@@ -108,36 +124,22 @@ fn set_deletion(ctx: &WriteContext, object: &mut Value, until: i64, seconds: i64
 
 /// Sets the finalizers that tell the garbage collector what to do with dependents.
 fn set_propagation(ctx: &WriteContext, object: &mut Value, options: &DeleteOptions) {
-    let default = ctx.endpoint.resource.flags.propagation;
-    if default == DefaultPropagation::Unsupported {
-        return replace_finalizers(ctx, object, false, false);
-    }
-    let has = |name: &str| object.finalizers().any(|finalizer| finalizer == name);
-    let is_custom =
-        ctx.endpoint.resource.strategy.has_custom_delete() && object.deletion_timestamp().is_none();
-    let (orphan, foreground) = match (options.orphan_dependents, options.propagation) {
-        // A custom delete treats `orphanDependents: false` as foreground deletion.
-        (Some(orphan), _) => (orphan, !orphan && is_custom),
-        (None, Some(policy)) => (policy == Propagation::Orphan, policy == Propagation::Foreground),
-        (None, None) if has(ORPHAN) => (true, false),
-        (None, None) if has(FOREGROUND) => (false, true),
-        (None, None) => (default == DefaultPropagation::Orphan, false),
-    };
-    replace_finalizers(ctx, object, orphan, foreground);
-}
-
-fn replace_finalizers(ctx: &WriteContext, object: &mut Value, orphan: bool, foreground: bool) {
-    let had = |name: &str| object.finalizers().any(|finalizer| finalizer == name);
-    if had(ORPHAN) == orphan && had(FOREGROUND) == foreground {
+    let policy = propagation(ctx, object, options);
+    let orphan = policy == Propagation::Orphan;
+    let foreground = policy == Propagation::Foreground;
+    if has_finalizer(object, ORPHAN) == orphan && has_finalizer(object, FOREGROUND) == foreground {
         return;
     }
-    let mut names: Vec<String> = object
-        .finalizers()
-        .filter(|name| *name != ORPHAN && *name != FOREGROUND)
-        .map(str::to_owned)
-        .collect();
-    names.extend(orphan.then(|| ORPHAN.to_owned()));
-    names.extend(foreground.then(|| FOREGROUND.to_owned()));
+
+    let others = object.finalizers().filter(|name| *name != ORPHAN && *name != FOREGROUND);
+    let mut names: Vec<String> = others.map(str::to_owned).collect();
+    if orphan {
+        names.push(ORPHAN.to_owned());
+    }
+    if foreground {
+        names.push(FOREGROUND.to_owned());
+    }
+
     if names.is_empty() {
         object.remove_meta("finalizers");
     } else {
@@ -146,8 +148,34 @@ fn replace_finalizers(ctx: &WriteContext, object: &mut Value, orphan: bool, fore
     }
 }
 
-/// Seconds that kube-apiserver adds to a time for a period of `seconds`: it counts nanoseconds, whose overflow limits
-/// every period to 292 years.
+/// The policy of a delete: from its options, else from the object's finalizers, else the resource's default.
+fn propagation(ctx: &WriteContext, object: &Value, options: &DeleteOptions) -> Propagation {
+    let resource = &ctx.endpoint.resource;
+    let default = resource.flags.propagation;
+    if default == DefaultPropagation::Unsupported {
+        return Propagation::Background;
+    }
+
+    let is_custom = resource.strategy.has_custom_delete() && object.deletion_timestamp().is_none();
+    match (options.orphan_dependents, options.propagation) {
+        (Some(true), _) => Propagation::Orphan,
+        // A custom delete treats `orphanDependents: false` as foreground deletion.
+        (Some(false), _) if is_custom => Propagation::Foreground,
+        (Some(false), _) => Propagation::Background,
+        (None, Some(policy)) => policy,
+        (None, None) if has_finalizer(object, ORPHAN) => Propagation::Orphan,
+        (None, None) if has_finalizer(object, FOREGROUND) => Propagation::Foreground,
+        (None, None) if default == DefaultPropagation::Orphan => Propagation::Orphan,
+        (None, None) => Propagation::Background,
+    }
+}
+
+fn has_finalizer(object: &Value, name: &str) -> bool {
+    object.finalizers().any(|finalizer| finalizer == name)
+}
+
+/// Seconds that kube-apiserver adds to a time for a period of `seconds`: it counts nanoseconds, whose
+/// overflow limits every period to 292 years.
 fn period(seconds: i64) -> i64 {
     const NANOS: i64 = 1_000_000_000;
     seconds.wrapping_mul(NANOS).div_euclid(NANOS)

@@ -14,9 +14,7 @@ use pintle_meta::{Map, Str, Value};
 /// Whether the user in the document may do something.
 pub(super) async fn subject(ctx: &WriteContext, document: Value) -> Value {
     let spec = document.get("spec").cloned().unwrap_or_default();
-    let texts = |value: &Value| -> Vec<String> {
-        value.as_list().into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect()
-    };
+    let texts = |value: &Value| -> Vec<String> { value.texts_at(&[]).map(str::to_owned).collect() };
     let extra = spec.get("extra").and_then(Value::as_map);
     let user = User {
         name: spec.text_at(&["user"]).to_owned(),
@@ -71,6 +69,7 @@ fn attributes<'a>(user: &'a User, spec: &'a Value) -> (Attributes<'a>, Vec<Strin
         let plain = Attributes::of_resource(user, path("verb"), "", "");
         return (Attributes { is_resource: false, path: path("path"), version: "", ..plain }, Vec::new());
     };
+
     let text = |field| resource.text_at(&[field]);
     let (field_selector, field_error) =
         selector(resource.get("fieldSelector"), "fieldSelector", raw_fields, field);
@@ -88,7 +87,8 @@ fn attributes<'a>(user: &'a User, spec: &'a Value) -> (Attributes<'a>, Vec<Strin
     (attributes, field_error.into_iter().chain(label_error).collect())
 }
 
-/// Requirements of a selector, without those that are invalid: the rest selects more, and is authorized as such.
+/// Requirements of a selector, without those that are invalid: the rest selects more, and is authorized as
+/// such.
 ///
 /// Upstream: util.ResourceAttributesFrom, util.BuildEvaluationError
 fn selector<T>(
@@ -108,10 +108,12 @@ fn selector<T>(
         (None, "") => (Vec::new(), true),
         (None, raw) => parse(raw).map_or((Vec::new(), false), |found| (found, true)),
     };
+    if is_complete {
+        return (found, None);
+    }
+
     let partially = if found.is_empty() { "" } else { "partially " };
-    let error = (!is_complete)
-        .then(|| format!("spec.resourceAttributes.{name} {partially}ignored due to parse error"));
-    (found, error)
+    (found, Some(format!("spec.resourceAttributes.{name} {partially}ignored due to parse error")))
 }
 
 fn raw_fields(text: &str) -> Result<Vec<FieldRequirement>, String> {
@@ -147,8 +149,7 @@ fn label(requirement: &Value) -> Option<LabelRequirement> {
         "DoesNotExist" => LabelOperator::DoesNotExist,
         _ => return None,
     };
-    let values = requirement.get("values").and_then(Value::as_list).into_iter().flatten();
-    let values: Vec<Str> = values.filter_map(Value::as_str).map(Str::from).collect();
+    let values: Vec<Str> = requirement.texts_at(&["values"]).map(Str::from).collect();
     LabelRequirement::new(requirement.text_at(&["key"]), operator, values).ok()
 }
 

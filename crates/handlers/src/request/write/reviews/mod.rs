@@ -72,11 +72,13 @@ async fn respond(ctx: WriteContext, review: Review, body: Incoming) -> Result<Re
     let options = WriteOptions::read(&ctx.query, OptionsKind::Create)?;
     let mut document = decode::object(&ctx.endpoint, format, &body, options.field_validation, &ctx.warnings)?;
     ctx.record(|audit| audit.record_object(&document));
+
     object_meta::wipe_system(&mut document);
     metadata::set_namespace(&ctx, &mut document)?;
     field_manager::track_create(&ctx, &mut document);
     let document =
         validating_admission::review(&ctx, document, review.is_validated(), options.dry_run).await?;
+
     let reviewed = match review {
         Review::SubjectAccess => access::subject(&ctx, document).await,
         Review::SelfSubjectAccess => access::self_subject(&ctx, document).await,

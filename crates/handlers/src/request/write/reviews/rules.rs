@@ -21,6 +21,7 @@ pub(super) async fn review(ctx: &WriteContext, document: &Value) -> Result<Value
     let (resources, paths): (Vec<PolicyRule>, Vec<PolicyRule>) =
         rules.into_iter().partition(|rule| rule.non_resource_urls.is_empty());
     let list = |rules: &[PolicyRule]| rules.iter().map(PolicyRule::to_value).collect::<Value>();
+
     let mut status = Map::new();
     status.insert("resourceRules", list(&resources));
     status.insert("nonResourceRules", list(&paths));
@@ -28,6 +29,7 @@ pub(super) async fn review(ctx: &WriteContext, document: &Value) -> Result<Value
     if !errors.is_empty() {
         status.insert("evaluationError", pintle_meta::field::aggregate(errors));
     }
+
     let kind = ctx.endpoint.document_kind();
     Ok(Value::from([
         ("kind", Value::from(kind.kind.clone())),

@@ -96,8 +96,8 @@ pub(super) async fn create(ctx: &WriteContext, prepared: Prepared) -> Result<Val
     let mut errors = ErrorList::new();
     errors.extend(denied.always);
     {
-        let hub = hub_form(ctx, storage, &object);
-        let root = FieldValue::root(&hub, form::validated_schema(storage, ctx.endpoint.version()));
+        let converted = to_validated_version(ctx, storage, &object);
+        let root = FieldValue::root(&converted, form::validated_schema(storage, ctx.endpoint.version()));
         ctx.endpoint.resource.validation.validate(&root, &ctx.validation_context(), &mut errors);
         if errors.is_empty() {
             errors.extend(denied.if_valid);
@@ -129,9 +129,12 @@ pub(super) async fn update(
     let metadata_errors = errors.len();
     errors.extend(denied.always);
     {
-        let (hub, old_hub) = (hub_form(ctx, storage, &object), hub_form(ctx, storage, old));
+        let converted = to_validated_version(ctx, storage, &object);
+        let old_converted = to_validated_version(ctx, storage, old);
         let schema = form::validated_schema(storage, ctx.endpoint.version());
-        let (root, old) = (FieldValue::root(&hub, schema), FieldValue::root(&old_hub, schema));
+        let root = FieldValue::root(&converted, schema);
+        let old = FieldValue::root(&old_converted, schema);
+
         ctx.endpoint.resource.validation.validate_update(&root, &old, &ctx.validation_context(), &mut errors);
         if errors.len() == metadata_errors {
             errors.extend(denied.if_valid);
@@ -156,7 +159,7 @@ pub(super) fn review(ctx: &WriteContext, document: &Value) -> Result<(), Status>
 }
 
 /// Converts the object to the version that its validation uses, whatever version the request has.
-fn hub_form<'a>(ctx: &WriteContext, storage: &Storage, object: &'a Value) -> Cow<'a, Value> {
+fn to_validated_version<'a>(ctx: &WriteContext, storage: &Storage, object: &'a Value) -> Cow<'a, Value> {
     form::to_validated_version(&ctx.endpoint.resource, storage, ctx.endpoint.version(), object)
 }
 
@@ -167,14 +170,19 @@ fn warn(ctx: &WriteContext, object: &FieldValue<'_>, old: Option<&FieldValue<'_>
         (Some(sub), Some(old)) => validation.subresource_warnings(object, old, &sub.name),
         _ => validation.warnings(object, old),
     };
-    warnings.into_iter().for_each(|text| ctx.warnings.add(text));
+    for warning in warnings {
+        ctx.warnings.add(warning);
+    }
 }
 
 fn accept(ctx: &WriteContext, object: Value, errors: &ErrorList) -> Result<Valid, Status> {
-    errors.warnings().iter().for_each(|text| ctx.warnings.add(text.clone()));
+    for warning in errors.warnings() {
+        ctx.warnings.add(warning);
+    }
     if errors.is_empty() {
         return Ok(Valid { object, _proof: () });
     }
+
     let kind = ctx.endpoint.storage_kind();
     // A custom object may have another kind than its resource, which is one of the errors.
     let shown = if ctx.endpoint.resource.is_custom() { object.kind() } else { &kind.kind };

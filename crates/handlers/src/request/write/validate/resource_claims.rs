@@ -157,7 +157,8 @@ async fn check_drivers(
     for driver in drivers {
         let Some(denial) = driver_denial(ctx, driver, &verbs).await? else { continue };
         let detail = format!(
-            "changing status.devices requires resource=\"resourceclaims/driver\", verb=\"[{}]\" permission: {}",
+            "changing status.devices requires resource=\"resourceclaims/driver\", verb=\"[{}]\" \
+             permission: {}",
             verbs.join(" "),
             denial.message
         );
