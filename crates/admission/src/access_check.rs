@@ -1,5 +1,5 @@
-//! Authorization checks of admission plugins. Plugins are synchronous, so a check without a result interrupts them: it is
-//! evaluated, and the plugins run again.
+//! Authorization checks of admission plugins. Plugins are synchronous, so a check without a result interrupts
+//! them: it is evaluated, and the plugins run again.
 
 use super::Rejection;
 use pintle_auth::{Attributes, Authorization, Decision, Evaluation};
@@ -51,7 +51,8 @@ impl<'a> AccessChecks<'a> {
         Err(Status::internal("an authorization check has no result yet").into())
     }
 
-    /// Evaluates the checks that interrupted the plugins, until one is not allowed. Returns whether there were any.
+    /// Evaluates the checks that interrupted the plugins, until one is not allowed. Returns whether there
+    /// were any.
     pub(super) async fn evaluate_pending(&mut self) -> bool {
         let pending = std::mem::take(self.pending.get_mut());
         if pending.is_empty() {

@@ -77,6 +77,11 @@ impl Attributes<'_> {
         matches!(self.operation, Operation::Create)
     }
 
+    /// Whether the request creates the object itself, and does not post to a subresource.
+    pub(crate) fn creates_object(&self) -> bool {
+        self.subresource.is_empty() && self.is_create()
+    }
+
     /// Whether the request creates or updates the object itself, and not a subresource.
     pub fn writes_object(&self) -> bool {
         self.subresource.is_empty() && matches!(self.operation, Operation::Create | Operation::Update { .. })

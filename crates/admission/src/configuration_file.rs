@@ -1,4 +1,5 @@
-//! The file of `--admission-control-config-file`, which has the settings of single plugins or names their files.
+//! The file of `--admission-control-config-file`, which has the settings of single plugins or names their
+//! files.
 //!
 //! Upstream: admission.ReadAdmissionConfiguration
 
@@ -86,11 +87,11 @@ impl<'a> ConfigurationFile<'a> {
         plugin: &'static str,
         start: impl FnOnce(&PluginSettings<'_>) -> Result<T, String>,
     ) -> Result<Option<T>, AdmissionConfigError> {
-        let started = || start(&self.settings_of(plugin)?);
-        self.is_enabled(plugin)
-            .then(started)
-            .transpose()
-            .map_err(|reason| AdmissionConfigError::Plugin { plugin, reason })
+        if !self.is_enabled(plugin) {
+            return Ok(None);
+        }
+        let started = self.settings_of(plugin).and_then(|settings| start(&settings));
+        started.map(Some).map_err(|reason| AdmissionConfigError::Plugin { plugin, reason })
     }
 
     fn settings_of(&self, plugin: &str) -> Result<PluginSettings<'a>, String> {
@@ -164,7 +165,8 @@ impl<'a> ConfigurationFile<'a> {
 }
 
 impl PluginSettings<'_> {
-    /// The configuration, which must have one of `kinds`; null if there is none. `type_name` is its type in the catalog.
+    /// The configuration, which must have one of `kinds`; null if there is none. `type_name` is its type in
+    /// the catalog.
     pub(super) fn decode(&self, kinds: &[ConfigurationKind], type_name: &str) -> Result<Value, String> {
         let Some(text) = &self.text else { return Ok(Value::Null) };
         check_single_document(&self.path, text)?;
@@ -212,7 +214,8 @@ impl PluginSettings<'_> {
         Ok(members)
     }
 
-    /// Adds the members of the object `key`, whose name may have any case, as for Go's decoder. Warns of all else.
+    /// Adds the members of the object `key`, whose name may have any case, as for Go's decoder. Warns of all
+    /// else.
     fn merge_unversioned(&self, key: &str, document: &Parsed, members: &mut Map) {
         for duplicate in &document.duplicates {
             self.warn(duplicate);

@@ -1,4 +1,4 @@
-//! What admission plugins can ask for besides the request, and how they report what is not a rejection.
+//! What admission plugins can look up besides the request, and how they report what is not a rejection.
 
 use super::{AccessCheck, Rejection, WatchedResource};
 use futures_util::future::BoxFuture;
@@ -12,7 +12,8 @@ use std::sync::Arc;
 /// Call of another server, and its result.
 pub type Call = BoxFuture<'static, Result<Value, String>>;
 
-/// Result of a plugin besides its decision. Plugins may run several times; only the findings of the last run count.
+/// Result of a plugin besides its decision. Plugins may run several times; only the findings of the last run
+/// count.
 #[derive(Debug)]
 pub enum Finding {
     /// Warning for the client.
@@ -23,8 +24,8 @@ pub enum Finding {
     Count(Counter),
 }
 
-/// Lister of objects that admission plugins depend on, in their storage version with defaults. For namespaced resources
-/// it has only the request's namespace, or the Namespace that the request is about.
+/// Lister of objects that admission plugins depend on, in their storage version with defaults. For namespaced
+/// resources it has only the request's namespace, or the Namespace that the request is about.
 pub trait Lister {
     /// Object with this name.
     ///
@@ -55,11 +56,11 @@ pub trait Lister {
     /// A rejection that the plugin must return. The action is then evaluated, and the plugins run again.
     fn evaluate(&self, check: &AccessCheck) -> Result<Evaluation, Rejection>;
 
-    /// Result of the call that `start` makes, which happens once for equal `question`s.
+    /// Result of the call that `start` makes, which happens once for equal `request`s.
     ///
     /// # Errors
     /// A rejection that the plugin must return. The call is then awaited, and the plugins run again.
-    fn call(&self, question: &Value, start: &dyn Fn() -> Call) -> Result<Result<Value, String>, Rejection>;
+    fn call(&self, request: &Value, start: &dyn Fn() -> Call) -> Result<Result<Value, String>, Rejection>;
 
     /// Reports a finding.
     fn report(&self, finding: Finding);

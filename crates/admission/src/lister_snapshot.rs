@@ -1,7 +1,7 @@
-//! Lister for the admission of one request. It first reads the watch cache without waiting. If a plugin rejects the
-//! request, all resources that were read are listed again consistently, and the plugins run again. So no request is
-//! rejected because of stale objects, and accepted requests don't pay for consistent reads. The plugins also run again
-//! after an authorization check or a call that one of them asked for.
+//! Lister for the admission of one request. It first reads the watch cache without waiting. If a plugin
+//! rejects the request, all resources that were read are listed again consistently, and the plugins run
+//! again. So no request is rejected because of stale objects, and accepted requests don't pay for consistent
+//! reads. The plugins also run again after an authorization check or a call that one of them needs.
 
 use super::access_check::AccessChecks;
 use super::watched_resources::WatchedResources;
@@ -16,8 +16,9 @@ use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Number of retries, and the wait before each, for an object that a controller is about to create.
-const RETRIES: (u32, Duration) = (9, Duration::from_millis(150));
+/// Number of retries for an object that a controller is about to create.
+const RETRIES_MAX: u32 = 9;
+const RETRY_INTERVAL: Duration = Duration::from_millis(150);
 
 /// Lister for one request.
 pub(super) struct ListerSnapshot<'a> {
@@ -29,7 +30,7 @@ pub(super) struct ListerSnapshot<'a> {
     /// Consistent lists, read after a rejection.
     refreshed: Vec<(WatchedResource, Snapshot)>,
     access: AccessChecks<'a>,
-    /// The call that interrupted the plugins, with its question.
+    /// The call that interrupted the plugins, with its request.
     pending: RefCell<Option<(Value, Call)>>,
     results: Vec<(Value, Result<Value, String>)>,
     findings: RefCell<Vec<Finding>>,
@@ -70,23 +71,25 @@ impl<'a> ListerSnapshot<'a> {
         if self.access.evaluate_pending().await {
             return Ok(());
         }
-        if let Some((question, call)) = self.pending.get_mut().take() {
-            self.results.push((question, call.await));
+        if let Some((request, call)) = self.pending.get_mut().take() {
+            self.results.push((request, call.await));
             return Ok(());
         }
+
         let mut watched = std::mem::take(self.from_cache.get_mut());
         if watched.is_empty() || rejection.retry == Retry::Never {
-            if rejection.retry != Retry::AfterWaiting || self.waits == RETRIES.0 {
+            if rejection.retry != Retry::AfterWaiting || self.waits == RETRIES_MAX {
                 publish(self.request, findings);
                 return Err(rejection.status);
             }
             self.waits += 1;
-            tokio::time::sleep(RETRIES.1).await;
+            tokio::time::sleep(RETRY_INTERVAL).await;
             watched.extend(self.refreshed.drain(..).map(|(kind, _)| kind));
         }
+
         for kind in watched {
-            self.refreshed
-                .push((kind, self.watched.resource(kind).list(self.namespace, Freshness::Latest).await?));
+            let snapshot = self.watched.resource(kind).list(self.namespace, Freshness::Latest).await?;
+            self.refreshed.push((kind, snapshot));
         }
         Ok(())
     }
@@ -100,7 +103,8 @@ impl<'a> ListerSnapshot<'a> {
         self.refreshed.iter().find(|(read, _)| *read == kind).map(|(_, snapshot)| snapshot)
     }
 
-    /// Result that the cache has without waiting. While the cache loads this is an error, and the plugins run again.
+    /// Result that the cache has without waiting. While the cache loads this is an error, and the plugins run
+    /// again.
     fn cached<T>(
         &self,
         kind: WatchedResource,
@@ -146,21 +150,19 @@ impl Lister for ListerSnapshot<'_> {
         if let Some(snapshot) = self.refreshed(kind) {
             return read(snapshot);
         }
-        read(
-            &self
-                .cached(kind, resource.view().list(resource.list_request(self.namespace, Freshness::Any)))?,
-        )
+        let request = resource.list_request(self.namespace, Freshness::Any);
+        read(&self.cached(kind, resource.view().list(request))?)
     }
 
     fn resource_of(&self, kind: &GroupVersionKind) -> Option<ResourceEndpoint> {
         self.request.served.of_kind(kind)
     }
 
-    fn call(&self, question: &Value, start: &dyn Fn() -> Call) -> Result<Result<Value, String>, Rejection> {
-        if let Some((_, result)) = self.results.iter().find(|(asked, _)| asked == question) {
+    fn call(&self, request: &Value, start: &dyn Fn() -> Call) -> Result<Result<Value, String>, Rejection> {
+        if let Some((_, result)) = self.results.iter().find(|(sent, _)| sent == request) {
             return Ok(result.clone());
         }
-        *self.pending.borrow_mut() = Some((question.clone(), start()));
+        *self.pending.borrow_mut() = Some((request.clone(), start()));
         Err(Status::internal("a call has no result yet").into())
     }
 

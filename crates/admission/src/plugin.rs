@@ -5,7 +5,8 @@ use pintle_meta::{Status, Value};
 use std::fmt::Debug;
 use std::sync::Arc;
 
-/// Mutating admission plugin. Runs before the object is prepared and validated. Upstream: admission.MutationInterface
+/// Mutating admission plugin. Runs before the object is prepared and validated. Upstream:
+/// admission.MutationInterface
 pub trait Mutates: Debug + Send + Sync {
     /// Changes `object`, which is in canonical form and must stay in it; null for a delete.
     ///
@@ -19,7 +20,8 @@ pub trait Mutates: Debug + Send + Sync {
     ) -> Result<(), Rejection>;
 }
 
-/// Validating admission plugin. Runs on valid objects, before they are stored. Upstream: admission.ValidationInterface
+/// Validating admission plugin. Runs on valid objects, before they are stored. Upstream:
+/// admission.ValidationInterface
 pub trait Validates: Debug + Send + Sync {
     /// Checks `object`; null for a delete.
     ///

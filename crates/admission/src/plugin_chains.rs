@@ -40,19 +40,24 @@ impl PluginChains {
     ) -> Result<PluginChains, AdmissionConfigError> {
         let mut started: Vec<(&PluginEntry, PluginPhases)> = Vec::new();
         for entry in &PLUGINS {
-            started.extend(entry.start(file)?.map(|phases| (entry, phases)));
+            if let Some(phases) = entry.start(file)? {
+                started.push((entry, phases));
+            }
         }
+
         let chain = |audience: Audience<'_>| {
             let mut chain = Chain::default();
             for (entry, phases) in started.iter().filter(|(entry, _)| entry.is_for(audience)) {
-                let PluginPhases { mutating, validating } = phases.clone();
-                chain.mutating.extend(mutating.map(|plugin| MeasuredPlugin::new(entry.name, Admit, plugin)));
-                chain
-                    .validating
-                    .extend(validating.map(|plugin| MeasuredPlugin::new(entry.name, Validate, plugin)));
+                if let Some(plugin) = &phases.mutating {
+                    chain.mutating.push(MeasuredPlugin::new(entry.name, Admit, Arc::clone(plugin)));
+                }
+                if let Some(plugin) = &phases.validating {
+                    chain.validating.push(MeasuredPlugin::new(entry.name, Validate, Arc::clone(plugin)));
+                }
             }
             chain
         };
+
         let named = started.iter().flat_map(|(entry, _)| entry.named());
         Ok(PluginChains {
             named: named.map(|resource| (resource.clone(), chain(Audience::Named(&resource)))).collect(),

@@ -1,5 +1,6 @@
-//! Registry of admission plugins: all that kube-apiserver has, in the order in which they run, with their default (on
-//! or off), their resources, and their implementation, if there is one. Register a new plugin here.
+//! Registry of admission plugins: all that kube-apiserver has, in the order in which they run, with their
+//! default (on or off), their resources, and their implementation, if there is one. Register a new plugin
+//! here.
 
 use super::PluginPhases;
 use super::configuration_file::{AdmissionConfigError, ConfigurationFile, PluginSettings};
@@ -132,7 +133,8 @@ pub static PLUGINS: [PluginEntry; 41] = [
         ]),
         |_| Ok(PluginPhases::mutating(StorageObjectInUseProtection)),
     ),
-    // This one, PodGroupWorkloadExists and JobValidation only act with the feature gate GenericWorkload, which is off.
+    // This one, PodGroupWorkloadExists and JobValidation only act with the feature gate GenericWorkload,
+    // which is off.
     on("PodGroupProtection"),
     off("OwnerReferencesPermissionEnforcement")
         .is(PluginScope::All, |_| Ok(PluginPhases::validating(OwnerReferencesPermissionEnforcement))),

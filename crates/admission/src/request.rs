@@ -24,7 +24,7 @@ pub struct AdmissionRequest<'a> {
     pub audits_objects: bool,
     /// Resources that are served.
     pub served: Arc<ServedResources>,
-    /// Converts objects to the version that a policy or webhook asks for.
+    /// Converts objects to the version of a policy's or webhook's rule.
     pub conversions: &'a Conversions,
 }
 

@@ -190,7 +190,8 @@ impl TestRequest {
         }
     }
 
-    /// Object after the plugin ran, or the message of its rejection. Panics if the object is not in canonical form.
+    /// Object after the plugin ran, or the message of its rejection. Panics if the object is not in canonical
+    /// form.
     pub(super) fn mutated(&self, plugin: &dyn Mutates, lister: &FakeLister) -> Result<Value, String> {
         let mut object = self.object.clone();
         let outcome = plugin.mutate(&self.attributes(), &mut object, lister);

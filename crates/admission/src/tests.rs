@@ -1,5 +1,5 @@
-//! Admission with a stale watch cache. The clock is paused and all tasks run on one thread, so the cache gets a write
-//! only when a test awaits something.
+//! Admission with a stale watch cache. The clock is paused and all tasks run on one thread, so the cache gets
+//! a write only when a test awaits something.
 
 use super::*;
 use pintle_catalog::catalog;

@@ -1,5 +1,5 @@
-//! The variable `authorizer` of expressions. Expressions can't wait, so a check that has no decision yet gets a preliminary
-//! one; then the authorizers are asked, and the evaluation is repeated.
+//! The variable `authorizer` of expressions. Expressions can't wait, so a check that has no decision yet gets
+//! a preliminary one; then the authorizers decide, and the evaluation is repeated.
 
 use super::context::AdmissionContext;
 use parking_lot::Mutex;
@@ -16,7 +16,8 @@ pub(super) struct AuthorizerChecks(OnceLock<Arc<Mutex<Checks>>>);
 #[derive(Debug, Default)]
 struct Checks {
     decided: Vec<(Check, cel::Decision)>,
-    /// The first check without a decision. Later ones may only have been reached because of its preliminary decision.
+    /// The first check without a decision. Later ones may only have been reached because of its preliminary
+    /// decision.
     pending: Option<Check>,
 }
 
@@ -25,8 +26,13 @@ struct Check {
     /// Namespace and name, if the check is not about the user of the request.
     service_account: Option<(String, String)>,
     verb: String,
-    /// A resource, or else a path.
-    target: Result<ResourceAttributes, String>,
+    target: CheckTarget,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+enum CheckTarget {
+    Resource(ResourceAttributes),
+    Path(String),
 }
 
 impl AuthorizerChecks {
@@ -34,28 +40,26 @@ impl AuthorizerChecks {
         let checks = Arc::clone(self.0.get_or_init(Arc::default));
         let authorize = move |authorizer: &Authorizer, attributes: &cel::Attributes<'_>| {
             let (target, verb) = match *attributes {
-                cel::Attributes::Resource(resource, verb) => (Ok(resource.clone()), verb),
-                cel::Attributes::Path(path, verb) => (Err(path.to_owned()), verb),
+                cel::Attributes::Resource(resource, verb) => (CheckTarget::Resource(resource.clone()), verb),
+                cel::Attributes::Path(path, verb) => (CheckTarget::Path(path.to_owned()), verb),
             };
             let check =
                 Check { service_account: authorizer.service_account.clone(), verb: verb.to_owned(), target };
+
             let mut checks = checks.lock();
-            let decided = checks
-                .decided
-                .iter()
-                .find(|(known, _)| *known == check)
-                .map(|(_, decision)| decision.clone());
-            decided.unwrap_or_else(|| {
-                checks.pending.get_or_insert(check);
-                cel::Decision::default()
-            })
+            if let Some((_, decision)) = checks.decided.iter().find(|(decided, _)| *decided == check) {
+                return decision.clone();
+            }
+            checks.pending.get_or_insert(check);
+            cel::Decision::default()
         };
         Authorizer { service_account: None, authorize: Arc::new(authorize) }
     }
 }
 
 impl AdmissionContext<'_> {
-    /// Repeats `evaluate` until it has used no preliminary decision. The cost limits bound the number of checks.
+    /// Repeats `evaluate` until it has used no preliminary decision. The cost limits bound the number of
+    /// checks.
     pub(super) async fn with_decisions<T>(&self, evaluate: impl Fn() -> T) -> T {
         loop {
             let outcome = evaluate();
@@ -74,13 +78,13 @@ impl AdmissionContext<'_> {
         });
         let user = account.as_ref().unwrap_or(self.request.attributes.user);
         let attributes = match &check.target {
-            Err(path) => Attributes {
+            CheckTarget::Path(path) => Attributes {
                 is_resource: false,
                 path,
                 version: "",
                 ..Attributes::of_resource(user, &check.verb, "", "")
             },
-            Ok(resource) => Attributes {
+            CheckTarget::Resource(resource) => Attributes {
                 version: "*",
                 subresource: &resource.subresource,
                 namespace: &resource.namespace,
@@ -93,6 +97,7 @@ impl AdmissionContext<'_> {
                 ..Attributes::of_resource(user, &check.verb, &resource.group, &resource.resource)
             },
         };
+
         let evaluation = self.cluster.authorization.evaluate(&attributes).await;
         cel::Decision {
             allowed: evaluation.decision == Decision::Allow,

@@ -1,10 +1,11 @@
-//! All policies and webhooks of one phase, and which of them the requests of a resource and operation have to consider.
+//! All policies and webhooks of one phase, and which of them the requests of a resource and operation have to
+//! consider.
 
 use super::matching::Matcher;
 use super::policy::{Binding, Policy};
 use super::webhook::Webhook;
 use super::{GROUP, MUTATING, VALIDATING};
-use crate::{AdmissionRequest, Operation};
+use crate::{AdmissionRequest, Attributes, Operation};
 use parking_lot::RwLock;
 use pintle_config::AdmissionPhase;
 use pintle_meta::{GroupResource, Str};
@@ -81,6 +82,7 @@ impl Configurations {
         if self.policies.is_empty() && self.webhooks.is_empty() {
             return None;
         }
+
         let attributes = &request.attributes;
         let kind = RequestKind {
             resource: attributes.resource.clone(),
@@ -89,11 +91,14 @@ impl Configurations {
             subresource: attributes.subresource.into(),
             operation: attributes.operation.position(),
         };
-        if let Some(known) = self.index.read().get(&kind) {
-            return known.clone();
+        if let Some(indexed) = self.index.read().get(&kind) {
+            return indexed.clone();
         }
+
         let found = Candidates { policies: self.policies_for(request), webhooks: self.webhooks_for(request) };
-        let found = (!found.policies.is_empty() || !found.webhooks.is_empty()).then(|| Arc::new(found));
+        let is_empty = found.policies.is_empty() && found.webhooks.is_empty();
+        let found = if is_empty { None } else { Some(Arc::new(found)) };
+
         let mut index = self.index.write();
         if index.len() >= INDEX_MAX {
             index.clear();
@@ -103,13 +108,14 @@ impl Configurations {
     }
 
     fn policies_for(&self, request: &AdmissionRequest<'_>) -> Vec<PolicyCandidate> {
-        let (resource, operation) = (&request.attributes.resource, request.attributes.operation);
+        let Attributes { resource, operation, .. } = &request.attributes;
         // Upstream: exclusion.Excluded
         let is_review = matches!(resource.group.as_str(), "authentication.k8s.io" | "authorization.k8s.io")
             && request.endpoint.storage_prefix().is_none();
         if is_review || (self.is_mutating && matches!(operation, Operation::Delete { .. })) {
             return Vec::new();
         }
+
         let candidate = |BoundPolicy { policy, bindings }: &BoundPolicy| {
             let matcher = policy.constraints.matcher(request)?;
             let matching = bindings
@@ -125,6 +131,7 @@ impl Configurations {
         if request.attributes.resource.group == GROUP && !request.endpoint.resource.is_custom() {
             return Vec::new();
         }
+
         let candidate = |(position, webhook): (usize, &Arc<Webhook>)| {
             Some(WebhookCandidate {
                 matcher: webhook.resources.matcher(request)?,

@@ -1,4 +1,5 @@
-//! The request that policies and webhooks decide about: its objects in the versions that they ask for, and its namespace.
+//! The request that policies and webhooks decide about: its objects in the versions of their rules, and its
+//! namespace.
 
 use super::Cluster;
 use super::authorizer::AuthorizerChecks;
@@ -52,12 +53,13 @@ impl<'a> AdmissionContext<'a> {
         let name = Str::from(if attributes.name.is_empty() { object.name() } else { attributes.name });
         let is_namespace = attributes.is_about("", "namespaces");
         let namespace = if is_namespace { name.clone() } else { attributes.namespace.into() };
-        let stored_namespace = match namespace.is_empty() || (is_namespace && attributes.writes_object()) {
-            true => Ok(None),
-            false => read_namespace(cluster, &namespace).await.map(Some),
+        let stored_namespace = if namespace.is_empty() || (is_namespace && attributes.writes_object()) {
+            Ok(None)
+        } else {
+            read_namespace(cluster, &namespace).await.map(Some)
         };
-        let own =
-            VersionedAttributes::new(request.endpoint, object, attributes.old().cloned().unwrap_or_default());
+
+        let old = attributes.old().cloned().unwrap_or_default();
         AdmissionContext {
             request,
             cluster,
@@ -67,7 +69,7 @@ impl<'a> AdmissionContext<'a> {
             is_out_of_steps: AtomicBool::new(false),
             stored_namespace,
             reduced_namespace: OnceLock::new(),
-            versions: vec![own],
+            versions: vec![VersionedAttributes::new(request.endpoint, object, old)],
         }
     }
 
@@ -84,10 +86,10 @@ impl<'a> AdmissionContext<'a> {
 
     /// The Namespace that the object is in; `None` for cluster-scoped objects.
     pub(super) fn namespace_object(&self) -> Result<Option<&Value>, &Status> {
-        match &self.stored_namespace {
-            _ if self.request.attributes.namespace.is_empty() => Ok(None),
-            stored => stored.as_ref().map(Option::as_deref),
+        if self.request.attributes.namespace.is_empty() {
+            return Ok(None);
         }
+        self.stored_namespace.as_ref().map(Option::as_deref)
     }
 
     /// The Namespace with the fields that validations see; null if there is none.
@@ -119,12 +121,12 @@ impl<'a> AdmissionContext<'a> {
 
     /// Whether an object selector matches the new or the old object. Upstream: object.Matcher
     pub(super) fn has_labels_of(&self, selector: &LabelSelector) -> bool {
-        let own = &self.versions[0];
-        let has_labels = !matches!(self.request.attributes.operation, Operation::Connect);
-        has_labels
-            && [&own.object, &own.old]
-                .into_iter()
-                .any(|object| !object.is_null() && selector.matches_object(object))
+        if matches!(self.request.attributes.operation, Operation::Connect) {
+            return false;
+        }
+        let requested = &self.versions[0];
+        let is_selected = |object: &Value| !object.is_null() && selector.matches_object(object);
+        is_selected(&requested.object) || is_selected(&requested.old)
     }
 
     /// The objects in the version of `endpoint`.
@@ -135,16 +137,18 @@ impl<'a> AdmissionContext<'a> {
         &mut self,
         endpoint: &ResourceEndpoint,
     ) -> Result<Arc<VersionedAttributes>, Status> {
-        if let Some(known) =
-            self.versions.iter().find(|known| known.endpoint.version().kind == endpoint.version().kind)
-        {
-            return Ok(Arc::clone(known));
+        let kind = &endpoint.version().kind;
+        if let Some(converted) = self.versions.iter().find(|other| other.endpoint.version().kind == *kind) {
+            return Ok(Arc::clone(converted));
         }
-        let own = &self.versions[0];
+
+        let requested = &self.versions[0];
         let convert =
-            |object: &Value| Box::pin(convert(self.request, &own.endpoint, endpoint, object.clone()));
-        let converted =
-            VersionedAttributes::new(endpoint, convert(&own.object).await?, convert(&own.old).await?);
+            |object: &Value| Box::pin(convert(self.request, &requested.endpoint, endpoint, object.clone()));
+        let object = convert(&requested.object).await?;
+        let old = convert(&requested.old).await?;
+
+        let converted = VersionedAttributes::new(endpoint, object, old);
         self.versions.push(Arc::clone(&converted));
         Ok(converted)
     }
@@ -158,11 +162,12 @@ impl<'a> AdmissionContext<'a> {
         before: &VersionedAttributes,
         object: Value,
     ) -> Result<(), Status> {
-        let own = Arc::clone(&self.versions[0]);
+        let requested = Arc::clone(&self.versions[0]);
         let converted =
-            Box::pin(convert(self.request, &before.endpoint, &own.endpoint, object.clone())).await?;
-        self.versions = vec![VersionedAttributes::new(&own.endpoint, converted, own.old.clone())];
-        if before.endpoint.version().kind != own.endpoint.version().kind {
+            Box::pin(convert(self.request, &before.endpoint, &requested.endpoint, object.clone())).await?;
+
+        self.versions = vec![VersionedAttributes::new(&requested.endpoint, converted, requested.old.clone())];
+        if before.endpoint.version().kind != requested.endpoint.version().kind {
             self.versions.push(VersionedAttributes::new(&before.endpoint, object, before.old.clone()));
         }
         Ok(())
@@ -176,28 +181,16 @@ impl<'a> AdmissionContext<'a> {
             let attributes = &self.request.attributes;
             let mut request = Map::new();
             request.insert("uid", "");
-            for (names, endpoint) in [
-                (["kind", "resource", "subResource"], &versioned.endpoint),
-                (["requestKind", "requestResource", "requestSubResource"], self.request.endpoint),
-            ] {
-                let (kind, resource) = (endpoint.document_kind(), &endpoint.resource);
-                let named = |group: &Str, version: &Str, key: &str, name: &Str| {
-                    Value::from([
-                        ("group", group.clone().into()),
-                        ("version", version.clone().into()),
-                        (key, name.clone().into()),
-                    ])
-                };
-                request.insert(names[0], named(&kind.group, &kind.version, "kind", &kind.kind));
-                request.insert(
-                    names[1],
-                    named(&resource.group, &endpoint.version().name, "resource", &resource.names.plural),
-                );
-                request.insert(names[2], attributes.subresource);
-            }
+            request.insert("kind", group_version_kind(&versioned.endpoint));
+            request.insert("resource", group_version_resource(&versioned.endpoint));
+            request.insert("subResource", attributes.subresource);
+            request.insert("requestKind", group_version_kind(self.request.endpoint));
+            request.insert("requestResource", group_version_resource(self.request.endpoint));
+            request.insert("requestSubResource", attributes.subresource);
             request.insert("name", self.name.clone());
             request.insert("namespace", self.namespace.clone());
             request.retain(|name, value| name == "uid" || value.as_str() != Some(""));
+
             request.insert("operation", attributes.operation.name());
             request.insert("userInfo", user_info(attributes.user));
             request.insert("object", Value::Null);
@@ -208,8 +201,8 @@ impl<'a> AdmissionContext<'a> {
         })
     }
 
-    /// [`description`](Self::description) for match conditions: its `resource` is that of the request, even if the objects
-    /// are converted.
+    /// [`description`](Self::description) for match conditions: its `resource` is that of the request, even
+    /// if the objects are converted.
     ///
     /// Upstream: matchconditions.matcher.Match
     pub(super) fn condition_description<'v>(&self, versioned: &'v VersionedAttributes) -> &'v Value {
@@ -235,7 +228,8 @@ impl VersionedAttributes {
         })
     }
 
-    /// Decodes what a patch has made of the object, and sets its defaults. Also returns the errors of a strict decoding.
+    /// Decodes what a patch has made of the object, and sets its defaults. Also returns the errors of a
+    /// strict decoding.
     ///
     /// # Errors
     /// If a value has a wrong type, or the kind has changed.
@@ -243,7 +237,8 @@ impl VersionedAttributes {
         let kind = self.endpoint.document_kind();
         let schema = pintle_catalog::catalog().kind(kind).unwrap_or(self.endpoint.document_schema());
 
-        // A built-in type implies them. Webhooks remove them if they compare with an object that a decoder has stripped.
+        // A built-in type implies them. Webhooks remove them if they compare with an object that a decoder
+        // has stripped.
         if !schema.is_open()
             && let Value::Map(members) = &mut patched
         {
@@ -264,6 +259,23 @@ impl VersionedAttributes {
         }
         Ok((object, strict))
     }
+}
+
+fn group_version_kind(endpoint: &ResourceEndpoint) -> Value {
+    let kind = endpoint.document_kind();
+    Value::from([
+        ("group", kind.group.clone().into()),
+        ("version", kind.version.clone().into()),
+        ("kind", kind.kind.clone().into()),
+    ])
+}
+
+fn group_version_resource(endpoint: &ResourceEndpoint) -> Value {
+    Value::from([
+        ("group", endpoint.resource.group.clone().into()),
+        ("version", endpoint.version().name.clone().into()),
+        ("resource", endpoint.resource.names.plural.clone().into()),
+    ])
 }
 
 async fn read_namespace(cluster: &Cluster, name: &str) -> Result<Arc<Value>, Status> {
@@ -290,9 +302,10 @@ async fn convert(
             let version = Str::from(object.resource_version());
             let stored = form::to_stored(&from.resource, from_storage, from.version(), object);
             let mut served = form::serve(&to.resource, to_storage, to.version(), stored, 0);
-            match version.is_empty() {
-                true => drop(served.remove_meta("resourceVersion")),
-                false => object_meta::set_meta(&to.version().schema, &mut served, "resourceVersion", version),
+            if version.is_empty() {
+                served.remove_meta("resourceVersion");
+            } else {
+                object_meta::set_meta(&to.version().schema, &mut served, "resourceVersion", version);
             }
             served.set_group_version_kind(to.document_kind());
             Ok(served)

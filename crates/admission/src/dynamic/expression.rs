@@ -1,4 +1,5 @@
-//! Evaluation of the expressions of policies and webhooks: their variables, their budget, and match conditions.
+//! Evaluation of the expressions of policies and webhooks: their variables, their budget, and match
+//! conditions.
 //!
 //! Upstream: cel.evaluationActivation, cel.compositionContext, matchconditions.Matcher
 
@@ -19,7 +20,8 @@ use tokio::time::Instant;
 pub(super) const BUDGET: u64 = 10_000_000;
 /// Upstream: celconfig.RuntimeCELCostBudgetMatchConditions
 const CONDITIONS_BUDGET: u64 = 2_500_000;
-/// Maximum length of a chain of variables of which each reads the one before. Their evaluations share the stack.
+/// Maximum length of a chain of variables of which each reads the one before. Their evaluations share the
+/// stack.
 const VARIABLE_DEPTH_MAX: usize = 32;
 /// Error when the budget is used up.
 pub(super) const OUT_OF_BUDGET: &str =
@@ -110,6 +112,7 @@ impl<'a> Inputs<'a> {
         if conditions.is_empty() {
             return Ok(true);
         }
+
         let begun = Instant::now();
         let evaluate = || {
             let inputs = Inputs { namespace: &Value::Null, is_condition: true, ..self };
@@ -174,14 +177,15 @@ impl<'a> Evaluation<'a> {
 
     /// Variables that the running expression can read: those before it.
     fn visible(&self) -> &'a [(Str, Expression)] {
-        &self.inputs.variables
-            [..self.computing.borrow().last().copied().unwrap_or(self.inputs.variables.len())]
+        let end = self.computing.borrow().last().copied().unwrap_or(self.inputs.variables.len());
+        &self.inputs.variables[..end]
     }
 
     fn variable(&self, at: usize) -> Result<Val<'a>, EvalError> {
-        if let Some((_, value)) = self.values.borrow().iter().find(|(known, _)| *known == at) {
+        if let Some((_, value)) = self.values.borrow().iter().find(|(position, _)| *position == at) {
             return value.clone();
         }
+
         let (name, expression) = &self.inputs.variables[at];
         let failed =
             |why: String| EvalError::Failed(format!("composited variable {name:?} fails to {why}").into());
@@ -191,6 +195,7 @@ impl<'a> Evaluation<'a> {
                 "evaluate: more than {VARIABLE_DEPTH_MAX} variables depend on each other"
             )));
         }
+
         self.computing.borrow_mut().push(at);
         let value = self.evaluate(program).map_err(|error| failed(format!("evaluate: {error}")));
         self.computing.borrow_mut().pop();
@@ -199,7 +204,8 @@ impl<'a> Evaluation<'a> {
     }
 
     fn request_resource(&self) -> ResourceAttributes {
-        let (context, attributes) = (self.inputs.context, &self.inputs.context.request.attributes);
+        let context = self.inputs.context;
+        let attributes = &context.request.attributes;
         ResourceAttributes {
             group: attributes.resource.group.to_string(),
             resource: attributes.resource.resource.to_string(),
@@ -235,11 +241,8 @@ impl<'a> Variables<'a> for Evaluation<'a> {
             }
             _ => {
                 let name = name.strip_prefix(VARIABLE_PREFIX)?;
-                return self
-                    .visible()
-                    .iter()
-                    .rposition(|(known, _)| known == name)
-                    .map(|at| self.variable(at));
+                let at = self.visible().iter().rposition(|(visible, _)| visible == name)?;
+                return Some(self.variable(at));
             }
         }))
     }

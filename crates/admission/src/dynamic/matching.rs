@@ -28,7 +28,7 @@ struct Selectors {
 /// What is left to check for requests of one resource and operation.
 #[derive(Debug)]
 pub(super) struct Matcher {
-    /// `resourceNames` of the matching rules in order, each with the version that the rule asks for.
+    /// `resourceNames` of the matching rules in order, each with the version of the rule.
     included: Vec<(Value, ResourceEndpoint)>,
     /// `resourceNames` of the matching exclusions.
     excluded: Vec<Value>,
@@ -63,18 +63,25 @@ impl MatchResources {
         let operation = request.attributes.operation.name();
         let matching = |rules: &[Value]| {
             // Any rule for the version of the request comes before all rules for other versions.
-            let own = rules.iter().map(|rule| (rule, request.endpoint));
+            let exact = rules.iter().map(|rule| (rule, request.endpoint));
             let converted = rules.iter().flat_map(|rule| others.iter().map(move |other| (rule, other)));
-            let matching = own.chain(converted).filter(|(rule, endpoint)| matches(rule, endpoint, operation));
+            let matching =
+                exact.chain(converted).filter(|(rule, endpoint)| matches(rule, endpoint, operation));
             matching
                 .map(|(rule, endpoint)| (rule["resourceNames"].clone(), endpoint.clone()))
                 .collect::<Vec<_>>()
         };
-        let included =
-            self.rules.as_deref().map_or_else(|| vec![(Value::Null, request.endpoint.clone())], matching);
+
+        let included = match &self.rules {
+            Some(rules) => matching(rules),
+            None => vec![(Value::Null, request.endpoint.clone())],
+        };
         let excluded: Vec<Value> = matching(&self.excluded).into_iter().map(|(names, _)| names).collect();
-        let may_match = !included.is_empty() && !excluded.iter().any(|names| names.items_at(&[]).is_empty());
-        may_match.then(|| Matcher { included, excluded, selectors: Arc::clone(&self.selectors) })
+        let excludes_all_names = excluded.iter().any(|names| names.items_at(&[]).is_empty());
+        if included.is_empty() || excludes_all_names {
+            return None;
+        }
+        Some(Matcher { included, excluded, selectors: Arc::clone(&self.selectors) })
     }
 }
 
@@ -90,23 +97,32 @@ impl Matcher {
         let has_name = |names: &Value| {
             names.items_at(&[]).is_empty() || names.texts_at(&[]).any(|name| name == context.name)
         };
-        let found = self.included.iter().find(|(names, _)| has_name(names));
-        let Some((_, endpoint)) = found.filter(|_| !self.excluded.iter().any(has_name)) else {
+        let Some((_, endpoint)) = self.included.iter().find(|(names, _)| has_name(names)) else {
             return Ok(None);
         };
-        let selects =
-            |selector: &Result<LabelSelector, String>,
-             test: &dyn Fn(&LabelSelector) -> Result<bool, Status>| match selector {
-                Ok(selector) if selector.is_everything() => Ok(true),
-                Ok(selector) => test(selector),
-                Err(error) => Err(Status::internal(error)),
-            };
-        let namespace = selects(&self.selectors.namespaces, &|selector| context.is_in_namespace_of(selector));
-        let object = selects(&self.selectors.objects, &|selector| Ok(context.has_labels_of(selector)));
+        if self.excluded.iter().any(has_name) {
+            return Ok(None);
+        }
+
+        let namespace = selects(&self.selectors.namespaces, |selector| context.is_in_namespace_of(selector));
+        let object = selects(&self.selectors.objects, |selector| Ok(context.has_labels_of(selector)));
         match (namespace, object) {
             (Ok(false), _) | (_, Ok(false)) => Ok(None),
-            (namespace, object) => namespace.and(object).map(|_| Some(endpoint)),
+            (Err(status), _) | (_, Err(status)) => Err(status),
+            (Ok(true), Ok(true)) => Ok(Some(endpoint)),
         }
+    }
+}
+
+/// Runs `test` with a selector, unless that is invalid or selects everything.
+fn selects(
+    selector: &Result<LabelSelector, String>,
+    test: impl FnOnce(&LabelSelector) -> Result<bool, Status>,
+) -> Result<bool, Status> {
+    match selector {
+        Ok(selector) if selector.is_everything() => Ok(true),
+        Ok(selector) => test(selector),
+        Err(error) => Err(Status::internal(error)),
     }
 }
 
@@ -120,6 +136,7 @@ fn matches(rule: &Value, endpoint: &ResourceEndpoint, operation: &str) -> bool {
         is(resources, &endpoint.resource.names.plural) && is(subresources, subresource)
     };
     let scope = if endpoint.is_namespaced() { "Namespaced" } else { "Cluster" };
+
     is(rule["scope"].as_str().unwrap_or("*"), scope)
         && has("operations", operation)
         && has("apiGroups", &endpoint.resource.group)
@@ -127,23 +144,25 @@ fn matches(rule: &Value, endpoint: &ResourceEndpoint, operation: &str) -> bool {
         && rule.texts_at(&["resources"]).any(is_resource)
 }
 
-/// The other endpoints that serve the objects of the request: other versions, and other groups with the same storage.
+/// The other endpoints that serve the objects of the request: other versions, and other groups with the same
+/// storage.
 fn equivalents(request: &AdmissionRequest<'_>) -> Vec<ResourceEndpoint> {
-    let own = request.endpoint;
+    let requested = request.endpoint;
     let shares_storage = |other: &&Arc<pintle_schema::Resource>| {
         let prefix = other.storage.as_ref().map(|storage| &storage.prefix);
-        other.group != own.resource.group && prefix.is_some() && prefix == own.storage_prefix()
+        other.group != requested.resource.group && prefix.is_some() && prefix == requested.storage_prefix()
     };
-    let resources = std::iter::once(&own.resource)
-        .chain(pintle_catalog::catalog().resources().iter().filter(shares_storage));
-    let all = resources.flat_map(|resource| {
+    let in_other_groups = pintle_catalog::catalog().resources().iter().filter(shares_storage);
+    let all = std::iter::once(&requested.resource).chain(in_other_groups).flat_map(|resource| {
         (0..resource.versions.len()).map(|at| ResourceEndpoint::new(Arc::clone(resource), at))
     });
+
     // Versions of a custom resource that are not served still exist for webhooks.
     let others = all.filter(|other| {
-        other.version().kind != own.version().kind && (other.version().served || other.resource.is_custom())
+        let exists = other.version().served || other.resource.is_custom();
+        exists && other.version().kind != requested.version().kind
     });
-    match own.subresource() {
+    match requested.subresource() {
         Some(subresource) => others.filter_map(|other| other.with_subresource(&subresource.name)).collect(),
         None => others.collect(),
     }

@@ -1,4 +1,5 @@
-//! Dynamic admission: the policies and webhooks that objects of the group admissionregistration.k8s.io configure.
+//! Dynamic admission: the policies and webhooks that objects of the group admissionregistration.k8s.io
+//! configure.
 //!
 //! ```text
 //! watch cache > Configurations (compiled once) > Candidates (by resource and operation) > AdmissionContext
@@ -97,6 +98,7 @@ impl DynamicAdmission {
         services: &Arc<ClusterServices>,
     ) -> Result<DynamicAdmission, AdmissionConfigError> {
         let names = if phase == AdmissionPhase::Admit { &MUTATING } else { &VALIDATING };
+
         let kind = ConfigurationKind {
             group: "apiserver.config.k8s.io",
             versions: &["v1"],
@@ -107,6 +109,7 @@ impl DynamicAdmission {
         })?;
         let clients =
             file.start(names.webhook_plugin, |settings| webhook::Clients::new(settings, services))?;
+
         Ok(DynamicAdmission {
             source: Source::new(phase, names.resources, cache, policies.is_some(), clients),
             cluster: Cluster {
@@ -147,20 +150,12 @@ impl DynamicAdmission {
     ) -> Result<(), Status> {
         let mut context = AdmissionContext::new(&self.cluster, request, object.clone()).await;
         if !candidates.policies.is_empty() {
-            measure(
-                &self.policy_durations,
-                request,
-                policy::mutate(&candidates.policies, &mut context, rounds),
-            )
-            .await?;
+            let policies = policy::mutate(&candidates.policies, &mut context, rounds);
+            measure(&self.policy_durations, request, policies).await?;
         }
         if !candidates.webhooks.is_empty() {
-            measure(
-                &self.webhook_durations,
-                request,
-                webhook::mutate(&candidates.webhooks, &mut context, rounds),
-            )
-            .await?;
+            let webhooks = webhook::mutate(&candidates.webhooks, &mut context, rounds);
+            measure(&self.webhook_durations, request, webhooks).await?;
         }
         *object = context.object().clone();
         Ok(())
@@ -175,12 +170,12 @@ impl DynamicAdmission {
     ) -> Result<(), Status> {
         let mut context = AdmissionContext::new(&self.cluster, request, object.clone()).await;
         if !candidates.policies.is_empty() {
-            measure(&self.policy_durations, request, policy::validate(&candidates.policies, &mut context))
-                .await?;
+            let policies = policy::validate(&candidates.policies, &mut context);
+            measure(&self.policy_durations, request, policies).await?;
         }
         if !candidates.webhooks.is_empty() {
-            measure(&self.webhook_durations, request, webhook::validate(&candidates.webhooks, &mut context))
-                .await?;
+            let webhooks = webhook::validate(&candidates.webhooks, &mut context);
+            measure(&self.webhook_durations, request, webhooks).await?;
         }
         Ok(())
     }
@@ -196,13 +191,15 @@ impl DynamicAdmission {
     }
 }
 
-/// Rejects the settings of a plugin if they name a directory of policies or webhooks, which would not be enforced.
+/// Rejects the settings of a plugin if they name a directory of policies or webhooks, which would not be
+/// enforced.
 fn reject_static_manifests(settings: &Value) -> Result<(), String> {
     if settings.text_at(&["staticManifestsDir"]).is_empty() {
         return Ok(());
     }
-    Err("staticManifestsDir is not supported, so its manifests would not be enforced; create them through the API instead"
-        .to_owned())
+    let why = "staticManifestsDir is not supported, so its manifests would not be enforced; create them \
+               through the API instead";
+    Err(why.to_owned())
 }
 
 async fn measure(

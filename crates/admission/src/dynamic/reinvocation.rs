@@ -7,7 +7,8 @@ use pintle_meta::{Object, ObjectMut, Str, Value};
 use pintle_schema::managed_fields::{ManagedFields, RequestedFields};
 use pintle_schema::object_meta;
 
-/// The rounds of mutating admission. There is a second one if a policy or webhook has changed the object in the first.
+/// The rounds of mutating admission. There is a second one if a policy or webhook has changed the object in
+/// the first.
 #[derive(Debug)]
 pub(crate) struct Reinvocation {
     /// Names of a policy, its binding, and the namespace and name of its parameters.
@@ -18,7 +19,8 @@ pub(crate) struct Reinvocation {
     managed_fields: Option<Value>,
 }
 
-/// Which policies, or which webhooks, run again: those with the reinvocation policy IfNeeded after which the object changed.
+/// Which policies, or which webhooks, run again: those with the reinvocation policy IfNeeded after which the
+/// object changed.
 #[derive(Debug, Default)]
 pub(super) struct Invocations<K> {
     is_second_round: bool,
@@ -38,11 +40,13 @@ impl Reinvocation {
 
     /// Returns whether there is a second round.
     pub(crate) fn begin_second_round(&mut self) -> bool {
-        (self.policies.is_second_round, self.webhooks.is_second_round) = (true, true);
+        self.policies.is_second_round = true;
+        self.webhooks.is_second_round = true;
         self.policies.has_changed || self.webhooks.has_changed
     }
 
-    /// Puts the managed fields back if a webhook has broken them, as those do that were built with older types.
+    /// Puts the managed fields back if a webhook has broken them, as those do that were built with older
+    /// types.
     ///
     /// Upstream: fieldmanager.managedFieldsValidatingAdmissionController
     pub(crate) fn restore_invalid_managed_fields(&self, request: &AdmissionRequest<'_>, object: &mut Value) {
@@ -51,6 +55,7 @@ impl Reinvocation {
         {
             return;
         }
+
         match &self.managed_fields {
             Some(before) => {
                 object_meta::set_meta(request.attributes.schema, object, "managedFields", before.clone())
@@ -58,8 +63,8 @@ impl Reinvocation {
             None => drop(object.remove_meta("managedFields")),
         }
         request.warnings.add(
-            ".metadata.managedFields was in an invalid state after admission; this could be caused by an outdated mutating \
-             admission controller; please fix your requests: an entry can't be decoded",
+            ".metadata.managedFields was in an invalid state after admission; this could be caused by an \
+             outdated mutating admission controller; please fix your requests: an entry can't be decoded",
         );
     }
 }

@@ -17,13 +17,13 @@ impl Amounts {
         Amounts { requests: quantities(&resources["requests"]), limits: quantities(&resources["limits"]) }
     }
 
-    /// Requests and limits of a pod: the total of its containers, replaced by the pod-level values for `cpu` and
-    /// `memory`.
+    /// Requests and limits of a pod: the total of its containers, replaced by the pod-level values for `cpu`
+    /// and `memory`.
     pub(super) fn of_pod(pod: &Value) -> Amounts {
         let whole = Amounts::of(&pod["spec"]["resources"]);
-        let total = |list: &str, own: BTreeMap<Str, Quantity>| {
+        let total = |list: &str, pod_level: BTreeMap<Str, Quantity>| {
             let mut total = effective(&pod["spec"], list);
-            total.extend(own.into_iter().filter(|(name, _)| matches!(name.as_str(), "cpu" | "memory")));
+            total.extend(pod_level.into_iter().filter(|(name, _)| matches!(name.as_str(), "cpu" | "memory")));
             total
         };
         Amounts { requests: total("requests", whole.requests), limits: total("limits", whole.limits) }

@@ -1,5 +1,5 @@
-//! DefaultStorageClass and DefaultIngressClass: set the default class on new objects that have none. If several classes
-//! are marked as default, the newest is used.
+//! DefaultStorageClass and DefaultIngressClass: set the default class on new objects that have none. If
+//! several classes are marked as default, the newest is used.
 
 use crate::{Attributes, Lister, Mutates, Rejection, WatchedResource};
 use pintle_catalog::fields::set_at;
@@ -71,8 +71,7 @@ impl ClassField {
         object: &mut Value,
         lister: &dyn Lister,
     ) -> Result<(), Rejection> {
-        let is_new = attributes.is_create() && attributes.subresource.is_empty();
-        if is_new
+        if attributes.creates_object()
             && !self.has_class(object)
             && let Some(class) = self.default_class(&lister.all(self.classes)?)
         {

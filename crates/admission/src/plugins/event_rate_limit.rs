@@ -61,10 +61,12 @@ impl Limit {
                 .filter(|number| *number >= least);
             number.ok_or_else(|| Box::new(FieldError::invalid(path(field), &limit[field], why)))
         };
+
         let ty = limit.text_at(&["type"]);
         if !TYPES.contains(&ty) {
             return Err(Box::new(FieldError::not_supported(path("type"), &limit["type"], &TYPES)));
         }
+
         let size =
             NonZero::new(number("cacheSize", 0, "must not be negative")? as usize).unwrap_or(CACHE_SIZE);
         let mut buckets = LruCache::unbounded();
@@ -97,9 +99,12 @@ impl Limit {
         *tokens =
             self.burst.min(*tokens + now.saturating_duration_since(*at).as_secs_f64() * self.per_second);
         *at = now.max(*at);
-        let has_token = *tokens >= 1.0;
-        *tokens -= f64::from(u8::from(has_token));
-        has_token
+
+        if *tokens < 1.0 {
+            return false;
+        }
+        *tokens -= 1.0;
+        true
     }
 }
 
@@ -108,20 +113,22 @@ impl Validates for EventRateLimit {
         if !attributes.writes_object() || attributes.is_dry_run {
             return Ok(());
         }
-        let now = Instant::now();
+
         // Each limit counts the event, also if another one rejects it.
-        let keyed = self.limits.iter().map(|limit| (limit, limit.key(attributes, event)));
-        let reached = keyed.filter(|(limit, key)| !limit.take(self.hasher.hash_one(key), now));
-        let errors: Vec<String> =
-            reached.map(|(limit, key)| format!("limit reached on type {} for key {key}", limit.ty)).collect();
+        let now = Instant::now();
+        let mut errors = Vec::new();
+        for limit in &self.limits {
+            let key = limit.key(attributes, event);
+            if !limit.take(self.hasher.hash_one(&key), now) {
+                errors.push(format!("limit reached on type {} for key {key}", limit.ty));
+            }
+        }
         if errors.is_empty() {
             return Ok(());
         }
-        let status = Status::failure(
-            429,
-            Reason::TooManyRequests,
-            format!("Too many requests: {}", aggregate(errors)),
-        );
+
+        let message = format!("Too many requests: {}", aggregate(errors));
+        let status = Status::failure(429, Reason::TooManyRequests, message);
         Err(Rejection { status, retry: Retry::Never })
     }
 }

@@ -1,4 +1,5 @@
-//! DenyServiceExternalIPs: rejects new `externalIPs`, with which a Service can intercept traffic (CVE-2020-8554).
+//! DenyServiceExternalIPs: rejects new `externalIPs`, with which a Service can intercept traffic
+//! (CVE-2020-8554).
 
 use crate::{Attributes, Lister, Rejection, Validates};
 use pintle_meta::Value;

@@ -1,5 +1,6 @@
-//! NamespaceLifecycle: rejects writes to missing namespaces, creates in terminating namespaces, and deletes of the
-//! three immortal namespaces. NamespaceExists, an older plugin, only rejects writes to missing namespaces.
+//! NamespaceLifecycle: rejects writes to missing namespaces, creates in terminating namespaces, and deletes
+//! of the three immortal namespaces. NamespaceExists, an older plugin, only rejects writes to missing
+//! namespaces.
 
 use crate::{Attributes, Lister, Mutates, Operation, Rejection, Validates, WatchedResource};
 use pintle_meta::status::Cause;
@@ -28,6 +29,7 @@ impl Mutates for NamespaceLifecycle {
             Operation::Delete { .. } | Operation::Connect => return Ok(()),
             Operation::Create | Operation::Update { .. } => {}
         }
+
         if is_namespace || attributes.namespace.is_empty() || is_access_review(attributes) {
             return Ok(());
         }

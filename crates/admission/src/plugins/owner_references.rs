@@ -1,5 +1,5 @@
-//! OwnerReferencesPermissionEnforcement: a user who changes the owners of an object must be allowed to delete it, and
-//! a user who blocks the deletion of an owner must be allowed to update its finalizers.
+//! OwnerReferencesPermissionEnforcement: a user who changes the owners of an object must be allowed to delete
+//! it, and a user who blocks the deletion of an owner must be allowed to update its finalizers.
 
 use crate::{AccessCheck, Attributes, Lister, Operation, Rejection, Validates};
 use pintle_auth::{Decision, Evaluation};
@@ -17,13 +17,14 @@ impl Validates for OwnerReferencesPermissionEnforcement {
         object: &Value,
         lister: &dyn Lister,
     ) -> Result<(), Rejection> {
-        let (owners, before) =
-            (object.owner_references(), attributes.old().map_or(&[][..], Object::owner_references));
+        let owners = object.owner_references();
+        let before = attributes.old().map_or(&[][..], Object::owner_references);
         // The status of a pod can't change its owners.
         let is_pod_status = attributes.is_about("", "pods") && attributes.subresource == "status";
         if matches!(attributes.operation, Operation::Delete { .. }) || is_pod_status || owners == before {
             return Ok(());
         }
+
         let require = |evaluation: Evaluation, what: &str| {
             if evaluation.decision == Decision::Allow {
                 return Ok(());
@@ -34,6 +35,7 @@ impl Validates for OwnerReferencesPermissionEnforcement {
         if !attributes.is_create() {
             require(lister.evaluate(&deletion(attributes))?, "an ownerRef on a resource you can't delete")?;
         }
+
         let is_blocking = |owner: &&Value| owner["blockOwnerDeletion"].as_bool() == Some(true);
         let blocked: HashSet<&str> =
             before.iter().filter(is_blocking).map(|owner| owner.text_at(&["uid"])).collect();
@@ -44,7 +46,7 @@ impl Validates for OwnerReferencesPermissionEnforcement {
             .peekable();
         // A user who may finalize anything may also name kinds that are not served yet.
         if added.peek().is_none()
-            || lister.evaluate(&finalizing(["*"; 3], "", "*"))?.decision == Decision::Allow
+            || lister.evaluate(&finalizing("*", "*", "*", "", "*"))?.decision == Decision::Allow
         {
             return Ok(());
         }
@@ -52,18 +54,22 @@ impl Validates for OwnerReferencesPermissionEnforcement {
         // All checks are requested in one run of the plugins, because each run takes linear time.
         let mut interruption = None;
         for owner in added {
-            let (api_version, kind) = (owner.api_version(), owner.kind());
+            let api_version = owner.api_version();
+            let kind = owner.kind();
             let Some(endpoint) = owner.group_version_kind().and_then(|kind| lister.resource_of(&kind)) else {
                 let why = format!(
-                    "cannot set blockOwnerDeletion in this case because cannot find RESTMapping for APIVersion {api_version} \
-                     Kind {kind}: no matches for kind {kind:?} in version {api_version:?}"
+                    "cannot set blockOwnerDeletion in this case because cannot find RESTMapping for \
+                     APIVersion {api_version} Kind {kind}: no matches for kind {kind:?} in version \
+                     {api_version:?}"
                 );
                 return Err(interruption.unwrap_or_else(|| attributes.forbid(object, why)));
             };
-            let resource =
-                [&endpoint.resource.group, &endpoint.version().name, &endpoint.resource.names.plural];
+
+            let resource = &endpoint.resource;
+            let version = &endpoint.version().name;
             let namespace = if endpoint.is_namespaced() { attributes.namespace } else { "" };
-            let check = finalizing(resource.map(|name| name.as_str()), namespace, owner.text_at(&["name"]));
+            let name = owner.text_at(&["name"]);
+            let check = finalizing(&resource.group, version, &resource.names.plural, namespace, name);
             let what =
                 "blockOwnerDeletion if an ownerReference refers to a resource you can't set finalizers on";
             match lister.evaluate(&check) {
@@ -87,7 +93,7 @@ fn deletion(attributes: &Attributes<'_>) -> AccessCheck {
     }
 }
 
-fn finalizing([group, version, resource]: [&str; 3], namespace: &str, name: &str) -> AccessCheck {
+fn finalizing(group: &str, version: &str, resource: &str, namespace: &str, name: &str) -> AccessCheck {
     AccessCheck {
         verb: "update",
         group: group.into(),

@@ -26,12 +26,12 @@ impl TaintNodesByCondition {
 
 impl Mutates for TaintNodesByCondition {
     fn mutate(&self, attributes: &Attributes<'_>, node: &mut Value, _: &dyn Lister) -> Result<(), Rejection> {
-        if !attributes.is_create() || !attributes.subresource.is_empty() {
+        if !attributes.creates_object() {
             return Ok(());
         }
-        let is_it =
+        let is_not_ready =
             |taint: &Value| taint.text_at(&["key"]) == NOT_READY && taint.text_at(&["effect"]) == NO_SCHEDULE;
-        if !node.items_at(&TAINTS).iter().any(is_it) {
+        if !node.items_at(&TAINTS).iter().any(is_not_ready) {
             let taints = with_item(node, &TAINTS, self.taint.clone());
             set_at(attributes.schema, node, &TAINTS, taints);
         }

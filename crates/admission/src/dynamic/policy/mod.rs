@@ -1,5 +1,5 @@
-//! ValidatingAdmissionPolicy and MutatingAdmissionPolicy: policies and bindings in compiled form, and which of them apply to
-//! a request with which parameters.
+//! ValidatingAdmissionPolicy and MutatingAdmissionPolicy: policies and bindings in compiled form, and which
+//! of them apply to a request with which parameters.
 
 mod mutating;
 mod params;
@@ -57,7 +57,7 @@ pub(super) struct Binding {
 struct Invocation<'a> {
     policy: &'a Policy,
     binding: &'a Binding,
-    /// The version that its rules ask for.
+    /// The version that its rules match.
     endpoint: &'a ResourceEndpoint,
     params: Option<Arc<Value>>,
 }
@@ -79,6 +79,7 @@ impl Policy {
             (name.into(), Expression(compiler.add_variable(name, variable.text_at(&["expression"]))))
         };
         let variables = spec.items_at(&["variables"]).iter().map(variable).collect();
+
         let annotation = |annotation: &Value| {
             let value =
                 Expression::new(&compiler, annotation.text_at(&["valueExpression"]), Purpose::AuditValue);
@@ -91,6 +92,7 @@ impl Policy {
             };
             (purpose, Expression::new(&compiler, mutation.text_at(&[field, "expression"]), purpose))
         };
+
         Policy {
             name: policy.name().into(),
             constraints: MatchResources::new(&spec["matchConstraints"]),
@@ -147,11 +149,8 @@ impl Invocation<'_> {
 
 impl ConfigurationError<'_> {
     fn message(&self) -> String {
-        format!(
-            "failed to configure {}: {}",
-            if self.binding.is_some() { "binding" } else { "policy" },
-            self.why
-        )
+        let what = if self.binding.is_some() { "binding" } else { "policy" };
+        format!("failed to configure {what}: {}", self.why)
     }
 }
 
@@ -173,6 +172,7 @@ async fn invocations<'a>(
                 continue;
             }
         };
+
         let params = match &policy.param_kind {
             None => None,
             Some(kind) => match kind.endpoint(context) {
@@ -183,6 +183,7 @@ async fn invocations<'a>(
                 }
             },
         };
+
         for (binding, matcher) in bindings {
             let invocation = |params| Ok(Invocation { policy, binding, endpoint, params });
             match (matcher.matches(context), params.as_ref().zip(binding.param_ref.as_ref())) {

@@ -23,11 +23,13 @@ pub(in crate::dynamic) async fn mutate(
     context: &mut AdmissionContext<'_>,
     rounds: &mut Reinvocation,
 ) -> Result<(), Status> {
-    let (rounds, mut errors) = (&mut rounds.policies, Errors::default());
+    let rounds = &mut rounds.policies;
+    let mut errors = Errors::default();
     let invocations = invocations(candidates, context).await;
     for error in invocations.iter().filter_map(|invocation| invocation.as_ref().err()) {
         errors.add(error.policy, error.binding, Reason::Forbidden, &error.message());
     }
+
     rounds.begin(context.object());
     let input = context.object().clone();
     for invocation in invocations.iter().flatten() {
@@ -44,6 +46,7 @@ pub(in crate::dynamic) async fn mutate(
             rounds.invoked(key);
         }
     }
+
     // Unlike a webhook, a policy also runs again after its own change.
     if input != *context.object() {
         rounds.changed();
@@ -58,7 +61,7 @@ async fn run(
     context: &mut AdmissionContext<'_>,
     errors: &mut Errors,
 ) -> Result<bool, Status> {
-    let (policy, binding) = (invocation.policy, invocation.binding);
+    let Invocation { policy, binding, .. } = *invocation;
     let versioned = match context.in_version(invocation.endpoint).await {
         Ok(versioned) => versioned,
         Err(status) => {
@@ -66,23 +69,31 @@ async fn run(
             return Ok(false);
         }
     };
-    let is_met =
-        invocation.inputs(context, &versioned)?.meets(&policy.conditions, &policy.condition_metrics).await;
-    if !is_met.inspect_err(|why| errors.add_of_expression(invocation, context, why)).unwrap_or(false) {
-        return Ok(false);
+
+    let inputs = invocation.inputs(context, &versioned)?;
+    match inputs.meets(&policy.conditions, &policy.condition_metrics).await {
+        Ok(true) => {}
+        Ok(false) => return Ok(false),
+        Err(why) => {
+            errors.add_of_expression(invocation, context, &why);
+            return Ok(false);
+        }
     }
+
     for (purpose, expression) in &policy.mutations {
-        let (versioned, begun) = (context.in_version(invocation.endpoint).await?, Instant::now());
+        let versioned = context.in_version(invocation.endpoint).await?;
+        let begun = Instant::now();
         let inputs = invocation.inputs(context, &versioned)?;
         let evaluate = || {
             let evaluation = inputs.evaluation(BUDGET);
             (patched(&evaluation, *purpose, expression, &versioned), evaluation.spent())
         };
         let (outcome, cost) = context.with_decisions(evaluate).await;
-        let error = outcome
-            .as_ref()
-            .err()
-            .map(|(PatchFailure::Policy(why) | PatchFailure::Object(why))| why.as_str());
+
+        let error = match &outcome {
+            Ok(_) => None,
+            Err(PatchFailure::Policy(why) | PatchFailure::Object(why)) => Some(why.as_str()),
+        };
         mutating_policy_checked(&policy.name, &binding.name, error, begun.elapsed());
         match outcome {
             Ok(object) if object == versioned.object => {}

@@ -32,12 +32,29 @@ pub(super) struct ParamRef {
 
 impl ParamRef {
     pub(super) fn new(reference: &Value) -> Option<ParamRef> {
-        reference.as_map().map(|_| ParamRef {
+        reference.as_map()?;
+        Some(ParamRef {
             name: reference.text_at(&["name"]).into(),
             namespace: reference.text_at(&["namespace"]).into(),
             selector: LabelSelector::from_document(&reference["selector"]),
             is_required: reference.text_at(&["parameterNotFoundAction"]) == "Deny",
         })
+    }
+
+    /// Namespace in which the parameters are looked up; `None` for a cluster-scoped kind.
+    fn namespace<'a>(
+        &'a self,
+        endpoint: &ResourceEndpoint,
+        request_namespace: &'a str,
+    ) -> Result<Option<&'a str>, &'static str> {
+        match (endpoint.is_namespaced(), self.namespace.as_str(), request_namespace) {
+            (false, "", _) => Ok(None),
+            (false, _, _) => Err("paramRef.namespace must not be provided for a cluster-scoped `paramKind`"),
+            (true, "", "") => {
+                Err("cannot use namespaced paramRef in policy binding that matches cluster-scoped resources")
+            }
+            (true, "", namespace) | (true, namespace, _) => Ok(Some(namespace)),
+        }
     }
 }
 
@@ -67,25 +84,11 @@ impl ParamKind {
         reference: &ParamRef,
         context: &AdmissionContext<'_>,
     ) -> Result<Vec<Arc<Value>>, String> {
-        let namespace =
-            match (endpoint.is_namespaced(), reference.namespace.as_str(), context.namespace.as_str()) {
-                (false, "", _) => None,
-                (false, _, _) => {
-                    return Err(
-                        "paramRef.namespace must not be provided for a cluster-scoped `paramKind`".to_owned()
-                    );
-                }
-                (true, "", "") => {
-                    return Err(
-                    "cannot use namespaced paramRef in policy binding that matches cluster-scoped resources"
-                        .to_owned(),
-                );
-                }
-                (true, "", namespace) | (true, namespace, _) => Some(namespace),
-            };
+        let namespace = reference.namespace(endpoint, &context.namespace)?;
         let storage = endpoint.resource.storage.as_ref();
         let storage =
             storage.ok_or_else(|| format!("objects of the paramKind '{}' are not stored", self.kind))?;
+
         let read = |freshness| entries(storage, namespace, reference, context, freshness);
         let mut found = read(Freshness::Any).await?;
         if found.is_empty() && reference.is_required {
@@ -96,6 +99,7 @@ impl ParamKind {
                 );
             }
         }
+
         let mut objects = Vec::with_capacity(found.len());
         for entry in found {
             objects.push(self.object(endpoint, entry, context).await.map_err(|status| status.message)?);
@@ -109,13 +113,14 @@ impl ParamKind {
         entry: Arc<Entry>,
         context: &AdmissionContext<'_>,
     ) -> Result<Arc<Value>, Status> {
-        let (id, size) = (entry.id(), entry.size());
+        let id = entry.id();
+        let size = entry.size();
         if let Some(object) = id.and_then(|id| self.decoded.get(id)) {
             return Ok(object);
         }
-        let (resource, version) = (&endpoint.resource, endpoint.version());
-        let entry = context.request.conversions.entry(resource, version, entry).await?;
-        let object = Arc::new(decode_entry(resource, version, &entry)?);
+
+        let entry = context.request.conversions.entry(&endpoint.resource, endpoint.version(), entry).await?;
+        let object = Arc::new(decode_entry(&endpoint.resource, endpoint.version(), &entry)?);
         if let Some(id) = id {
             self.decoded.keep(id, size, Arc::clone(&object));
         }
@@ -136,6 +141,7 @@ async fn entries(
         let found = view.get(&view.key(namespace, &reference.name), freshness).await.map_err(failed)?;
         return Ok(Vec::from_iter(found.entry));
     }
+
     let selector = reference.selector.as_ref()?;
     let listed = view.list(ListRequest::new(view.range(namespace), freshness)).await.map_err(failed)?;
     let is_selected = |entry: &&Arc<Entry>| {

@@ -11,7 +11,8 @@ use pintle_schema::managed_fields::merge_configuration;
 use pintle_schema::patch::PatchError;
 use pintle_schema::patch::json::JsonPatch;
 
-/// Maximum size of a patch, about in bytes of JSON: that of a request. An expression can repeat a long text at little cost.
+/// Maximum size of a patch, about in bytes of JSON: that of a request. An expression can repeat a long text
+/// at little cost.
 const PATCH_MAX: usize = 3 * 1024 * 1024;
 
 /// Why a mutation has no result.
@@ -41,6 +42,7 @@ pub(super) fn patched<'a>(
     if !fits(&patch, &mut PATCH_MAX.clone()) {
         return Err(format!("the patch is larger than {PATCH_MAX} bytes").into());
     }
+
     if purpose == Purpose::JsonPatch {
         return apply_json_patch(&value, &patch, versioned);
     }
@@ -48,8 +50,10 @@ pub(super) fn patched<'a>(
     if let Value::Map(members) = &mut patch {
         members.extend(["apiVersion", "kind"].map(|name| (name.into(), versioned.object[name].clone())));
     }
-    let merged = merge_configuration(versioned.endpoint.document_schema(), &versioned.object, &patch);
-    Ok(versioned.decode(merged.map_err(|why| format!("error applying patch: {why}"))?)?.0)
+    let merged = merge_configuration(versioned.endpoint.document_schema(), &versioned.object, &patch)
+        .map_err(|why| format!("error applying patch: {why}"))?;
+    let (object, _unknown_fields) = versioned.decode(merged)?;
+    Ok(object)
 }
 
 fn apply_json_patch(
@@ -67,12 +71,14 @@ fn apply_json_patch(
             check_type_names(&value)?;
         }
     }
+
     let patched = match JsonPatch::from_document(patch).and_then(|patch| patch.apply(&versioned.object)) {
         Ok(patched) => patched,
         // This is how a patch makes itself depend on the object.
         Err(PatchError::TestFailed(_)) => return Ok(versioned.object.clone()),
         Err(error) => return Err(format!("JSON Patch: {error}").into()),
     };
+
     let (object, unknown) = versioned.decode(patched).map_err(PatchFailure::Object)?;
     // Unknown fields of custom objects are pruned.
     if unknown.is_empty() || versioned.endpoint.resource.is_custom() {

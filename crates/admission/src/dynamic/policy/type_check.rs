@@ -1,4 +1,5 @@
-//! Type checking of a ValidatingAdmissionPolicy against the kinds that it matches. It only finds warnings for the status.
+//! Type checking of a ValidatingAdmissionPolicy against the kinds that it matches. It only finds warnings for
+//! the status.
 //!
 //! Upstream: validating.TypeChecker
 
@@ -20,6 +21,7 @@ pub fn type_warnings(policy: &Value, served: &ServedResources) -> Vec<Value> {
         |endpoint: &ResourceEndpoint| type_of_kind(&endpoint.version().kind.kind, &endpoint.version().schema);
     let params = ParamKind::read(&spec["paramKind"])
         .map(|kind| served.of_kind(&kind).as_ref().map_or(Type::Dyn, type_of));
+
     let compiler = |endpoint: &ResourceEndpoint| {
         let mut compiler = Compiler::typed(type_of(endpoint), params.clone()).with_variables();
         for variable in spec.items_at(&["variables"]) {
@@ -29,6 +31,7 @@ pub fn type_warnings(policy: &Value, served: &ServedResources) -> Vec<Value> {
         (endpoint.version().kind.clone(), compiler)
     };
     let compilers: Vec<_> = matched(spec, served).values().map(compiler).collect();
+
     let mut warnings = Vec::new();
     for (at, validation) in spec.items_at(&["validations"]).iter().enumerate() {
         for field in ["expression", "messageExpression"] {
@@ -55,18 +58,16 @@ fn matched<'a>(spec: &'a Value, served: &'a ServedResources) -> BTreeMap<[&'a st
         let mut of_rule = BTreeMap::new();
         for group in served.groups().filter(|group| names("apiGroups", &group.name)) {
             for version in group.versions.iter().filter(|version| names("apiVersions", &version.version)) {
-                let named = version
-                    .resources
-                    .iter()
-                    .filter(|(resource, _)| names("resources", &resource.names.plural));
-                of_rule.extend(named.map(|(resource, at)| {
-                    (
-                        [&group.name, &version.version, &resource.names.kind].map(|name| name.as_str()),
-                        ResourceEndpoint::new(Arc::clone(resource), *at),
-                    )
-                }));
+                for (resource, at) in &version.resources {
+                    if names("resources", &resource.names.plural) {
+                        let key =
+                            [group.name.as_str(), version.version.as_str(), resource.names.kind.as_str()];
+                        of_rule.insert(key, ResourceEndpoint::new(Arc::clone(resource), *at));
+                    }
+                }
             }
         }
+
         let is_last = of_rule.len() >= KINDS_MAX;
         found.extend(of_rule.into_iter().take(KINDS_MAX));
         if is_last {

@@ -1,4 +1,5 @@
-//! ValidatingAdmissionPolicy: evaluates validations and audit annotations, and takes the actions of the bindings.
+//! ValidatingAdmissionPolicy: evaluates validations and audit annotations, and takes the actions of the
+//! bindings.
 //!
 //! Upstream: validating.dispatcher, validating.validator
 
@@ -59,30 +60,32 @@ struct Verdict<'a> {
 
 impl Validation {
     pub(super) fn new(compiler: &Compiler, validation: &Value) -> Validation {
-        let (text, computed) =
-            (validation.text_at(&["expression"]), validation.text_at(&["messageExpression"]));
+        let text = validation.text_at(&["expression"]);
+        let expression = Expression::new(compiler, text, Purpose::Condition);
+        let message_expression = match validation.text_at(&["messageExpression"]) {
+            "" => None,
+            text => Some(Expression::new(compiler, text, Purpose::Message)),
+        };
+        let message = match validation.text_at(&["message"]).trim() {
+            "" => format!("failed expression: {}", text.trim()),
+            message => message.to_owned(),
+        };
+
         let reasons = [Reason::Forbidden, Reason::Unauthorized, Reason::RequestEntityTooLarge];
-        Validation {
-            expression: Expression::new(compiler, text, Purpose::Condition),
-            message_expression: (!computed.is_empty())
-                .then(|| Expression::new(compiler, computed, Purpose::Message)),
-            message: match validation.text_at(&["message"]).trim() {
-                "" => format!("failed expression: {}", text.trim()),
-                message => message.to_owned(),
-            },
-            reason: reasons
-                .into_iter()
-                .find(|reason| reason.as_str() == validation.text_at(&["reason"]))
-                .unwrap_or(Reason::Invalid),
-        }
+        let reason = reasons.into_iter().find(|reason| reason.as_str() == validation.text_at(&["reason"]));
+        Validation { expression, message_expression, message, reason: reason.unwrap_or(Reason::Invalid) }
     }
 
     fn message<'a>(&'a self, evaluation: &Evaluation<'a>) -> Result<String, OutOfBudget> {
-        let computed =
-            self.message_expression.as_ref().map(|expression| evaluation.run(expression)).transpose()?;
-        let text = computed.as_ref().and_then(|value| value.as_ref().ok()?.as_str()).map(str::trim);
-        let usable = text.filter(|text| (1..=MESSAGE_MAX).contains(&text.len()) && !text.contains('\n'));
-        Ok(usable.unwrap_or(&self.message).to_owned())
+        if let Some(expression) = &self.message_expression
+            && let Ok(value) = evaluation.run(expression)?
+        {
+            let text = value.as_str().unwrap_or_default().trim();
+            if (1..=MESSAGE_MAX).contains(&text.len()) && !text.contains('\n') {
+                return Ok(text.to_owned());
+            }
+        }
+        Ok(self.message.clone())
     }
 }
 
@@ -109,19 +112,17 @@ pub(in crate::dynamic) async fn validate(
                 continue;
             }
         };
-        let (policy, inputs, begun) =
-            (invocation.policy, invocation.inputs(context, &versioned)?, Instant::now());
+
+        let policy = invocation.policy;
+        let inputs = invocation.inputs(context, &versioned)?;
+        let begun = Instant::now();
+        let run = || evaluate(policy, inputs).unwrap_or_else(|OutOfBudget| Outcome::out_of_budget());
         let outcome = match inputs.meets(&policy.conditions, &policy.condition_metrics).await {
             Ok(false) => continue,
-            Ok(true) => {
-                context
-                    .with_decisions(|| {
-                        evaluate(policy, inputs).unwrap_or_else(|OutOfBudget| Outcome::out_of_budget())
-                    })
-                    .await
-            }
+            Ok(true) => context.with_decisions(run).await,
             Err(error) => Outcome::failed(error),
         };
+
         yield_after(outcome.cost).await;
         if !outcome.failures.is_empty() || !outcome.annotations.is_empty() {
             verdict.add(invocation, outcome, context, begun.elapsed());
@@ -144,6 +145,7 @@ fn evaluate<'a>(policy: &'a Policy, inputs: Inputs<'a>) -> Result<Outcome, OutOf
         }
     }
     outcome.cost = evaluation.spent();
+
     // Messages and annotations must not show what an authorizer says.
     let inputs = Inputs { has_authorizer: false, ..inputs };
     let evaluation = inputs.evaluation(BUDGET - evaluation.cost());
@@ -156,6 +158,7 @@ fn evaluate<'a>(policy: &'a Policy, inputs: Inputs<'a>) -> Result<Outcome, OutOf
         });
     }
     outcome.failures.sort_by_key(|failure| failure.position);
+
     let annotating = Inputs { namespace: whole_namespace, ..inputs }.evaluation(BUDGET);
     for (position, (_, expression)) in policy.annotations.iter().enumerate() {
         let value = annotating.run(expression)?.map(|value| {
@@ -194,10 +197,11 @@ impl<'a> Verdict<'a> {
         context: &AdmissionContext<'_>,
         duration: Duration,
     ) {
-        let (policy, binding) = (invocation.policy, invocation.binding);
+        let Invocation { policy, binding, .. } = *invocation;
         let count = |action, message: &str| {
             validating_policy_checked(&policy.name, &binding.name, action, message, duration)
         };
+
         for failure in outcome.failures {
             let message = &failure.message;
             if failure.is_error && policy.ignores_failures && context.may_ignore_errors() {
@@ -207,9 +211,10 @@ impl<'a> Verdict<'a> {
             for action in binding.actions.texts_at(&[]) {
                 match action {
                     "Warn" => {
-                        let (policy, binding) = (&policy.name, &binding.name);
                         context.request.warnings.add(format!(
-                            "Validation failed for ValidatingAdmissionPolicy '{policy}' with binding '{binding}': {message}"
+                            "Validation failed for ValidatingAdmissionPolicy '{}' with binding '{}': \
+                             {message}",
+                            policy.name, binding.name
                         ));
                         count("warn", message);
                     }
@@ -225,11 +230,14 @@ impl<'a> Verdict<'a> {
                 }
             }
         }
+
         for (position, value) in outcome.annotations {
             match value {
                 Ok(value) => {
                     let values = self.annotations.entry(&policy.annotations[position].0).or_default();
-                    values.extend((!values.contains(&value)).then_some(value));
+                    if !values.contains(&value) {
+                        values.push(value);
+                    }
                 }
                 Err(_) if policy.ignores_failures => {}
                 Err(message) => {
@@ -248,20 +256,20 @@ impl<'a> Verdict<'a> {
     }
 
     fn deny(&mut self, policy: &Policy, binding: Option<&Binding>, reason: Reason, message: &str) {
-        self.denial.get_or_insert_with(|| {
-            let binding =
-                binding.map(|binding| format!(" with binding '{}'", binding.name)).unwrap_or_default();
-            (
-                reason,
-                format!("ValidatingAdmissionPolicy '{}'{binding} denied request: {message}", policy.name),
-            )
-        });
+        if self.denial.is_some() {
+            return;
+        }
+        let binding = binding.map(|binding| format!(" with binding '{}'", binding.name)).unwrap_or_default();
+        let message =
+            format!("ValidatingAdmissionPolicy '{}'{binding} denied request: {message}", policy.name);
+        self.denial = Some((reason, message));
     }
 
     fn conclude(self, context: &AdmissionContext<'_>) -> Result<(), Status> {
         for (key, values) in self.annotations {
             context.request.annotate(key, || values.join(", "));
         }
+
         let Some((reason, message)) = self.denial else { return Ok(()) };
         let mut status = context.request.attributes.forbid(context.object(), &message).status;
         status.details.get_or_insert_default().causes.push(Cause {

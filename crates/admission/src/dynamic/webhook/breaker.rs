@@ -1,5 +1,6 @@
-//! Circuit breaker of a webhook's server. It changes when the result of a call comes, never what it is, so only probes open
-//! it: new connections, which no client can influence. A call without a response merely starts them.
+//! Circuit breaker of a webhook's server. It changes when the result of a call comes, never what it is, so
+//! only probes open it: new connections, which no client can influence. A call without a response merely
+//! starts them.
 //!
 //! ```text
 //!        call without a response           two failed probes in a row
@@ -15,9 +16,11 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
-/// Time between the starts of two probes. They overlap, so that a recovery does not wait for the timeout of one.
+/// Time between the starts of two probes. They overlap, so that a recovery does not wait for the timeout of
+/// one.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
-/// Time from which a failed probe counts. Calls that fail sooner, as after a refused connection, have nothing to save.
+/// Time from which a failed probe counts. Calls that fail sooner, as after a refused connection, have nothing
+/// to save.
 const SLOW_FAILURE: Duration = Duration::from_secs(1);
 
 /// Server that a breaker guards.

@@ -54,7 +54,7 @@ impl From<CallError> for Failure {
 }
 
 impl Webhook {
-    /// Asks the webhook. Returns its patch, if it has one. `call` names the call in audit annotations.
+    /// Calls the webhook. Returns its patch, if it has one. `call` names the call in audit annotations.
     ///
     /// # Errors
     /// Its denial, or 500 if it fails and its failure policy is Fail.
@@ -64,23 +64,24 @@ impl Webhook {
         versioned: &VersionedAttributes,
         call: &str,
     ) -> Result<Option<Patch>, Status> {
-        let (request, name, begun) = (context.request, &self.name, Instant::now());
+        let request = context.request;
+        let name = &self.name;
+        let begun = Instant::now();
         let operation = request.attributes.operation.name();
         if request.attributes.is_dry_run && !self.supports_dry_run {
             self.metrics.failed_internally(operation);
             return Err(Status::bad_request(format!("admission webhook {name:?} does not support dry run")));
         }
-        let failure = match self.ask(context, versioned).await {
+
+        let failure = match self.send_review(context, versioned).await {
             Ok(response) => {
-                self.metrics.responded(
-                    operation,
-                    response.denial.as_ref().map(|denial| denial.code),
-                    begun.elapsed(),
-                );
+                let denial_code = response.denial.as_ref().map(|denial| denial.code);
+                self.metrics.responded(operation, denial_code, begun.elapsed());
                 return response.conclude(name, request);
             }
             Err(failure) => failure,
         };
+
         let is_ignored = self.ignores_failures && failure.cause != Cause::UnsupportedResponse;
         self.metrics.failed(operation, failure.code, is_ignored, begun.elapsed());
         if request.deadline.is_some_and(|deadline| Instant::now() >= deadline) {
@@ -89,10 +90,10 @@ impl Webhook {
         if !is_ignored {
             return Err(Status::internal(format!("failed calling webhook {name:?}: {}", failure.why)));
         }
+
         let phase = if self.is_mutating { "mutation" } else { "validating" };
-        request
-            .annotations
-            .add(&format!("failed-open.{phase}.webhook.admission.k8s.io/{call}"), || name.as_str());
+        let key = format!("failed-open.{phase}.webhook.admission.k8s.io/{call}");
+        request.annotations.add(&key, || name.as_str());
         if failure.cause == Cause::BreakerOpen {
             request.warnings.add(format!("admission webhook {name:?} was skipped: circuit breaker open"));
         } else {
@@ -101,12 +102,13 @@ impl Webhook {
         Ok(None)
     }
 
-    async fn ask(
+    async fn send_review(
         &self,
         context: &AdmissionContext<'_>,
         versioned: &VersionedAttributes,
     ) -> Result<Response, Failure> {
-        let unknown = "could not create admission objects: webhook does not accept known AdmissionReview versions (v1, v1beta1)";
+        let unknown = "could not create admission objects: webhook does not accept known AdmissionReview \
+                       versions (v1, v1beta1)";
         let version = self.review_version.ok_or_else(|| Failure::new(400, unknown.to_owned()))?;
         let server = self
             .server

@@ -1,5 +1,5 @@
-//! Servers of webhooks. Webhooks with the same `clientConfig` share connections and a circuit breaker, which last as long as
-//! one of them exists.
+//! Servers of webhooks. Webhooks with the same `clientConfig` share connections and a circuit breaker, which
+//! last as long as one of them exists.
 
 use super::breaker::{Breaker, Outage, Probed};
 use crate::configuration_file::PluginSettings;

@@ -83,7 +83,7 @@ impl Webhook {
                 is_reinvocable: webhook.text_at(&["reinvocationPolicy"]) == "IfNeeded",
                 timeout,
                 review_version: versions
-                    .find_map(|version| review::VERSIONS.into_iter().find(|known| *known == version)),
+                    .find_map(|version| review::VERSIONS.into_iter().find(|supported| *supported == version)),
                 server: clients.server(&webhook["clientConfig"], timeout),
                 metrics: WebhookMetrics::new(name, phase),
                 condition_metrics: ConditionMetrics::of_webhook(name, phase),
@@ -118,28 +118,21 @@ pub(super) async fn mutate(
     context: &mut AdmissionContext<'_>,
     rounds: &mut Reinvocation,
 ) -> Result<(), Status> {
-    let (request, rounds) = (context.request, &mut rounds.webhooks);
+    let request = context.request;
+    let rounds = &mut rounds.webhooks;
     rounds.begin(context.object());
     for candidate in candidates {
         if !rounds.is_due(&candidate.position) {
             continue;
         }
         let Some(versioned) = matched(candidate, context).await? else { continue };
-        let (webhook, call) =
-            (&candidate.webhook, format!("round_{}_index_{}", rounds.round(), candidate.position));
-        let changed = webhook.call(context, &versioned, &call).await.and_then(|patch| {
-            let Some(patch) = patch else { return Ok(None) };
-            let object = apply(webhook, &patch, &versioned)
-                .inspect_err(|_| webhook.metrics.failed_internally(request.attributes.operation.name()))?;
-            if request.audits_objects {
-                let annotation =
-                    || webhook.annotation([("patch", patch.sorted()), ("patchType", "JSONPatch".into())]);
-                request.annotations.add(&format!("patch.webhook.admission.k8s.io/{call}"), annotation);
-            }
-            Ok(Some(object).filter(|object| *object != versioned.object))
-        });
+
+        let webhook = &candidate.webhook;
+        let call = format!("round_{}_index_{}", rounds.round(), candidate.position);
+        let changed = call_mutating(webhook, context, &versioned, &call).await;
         let annotation = || webhook.annotation([("mutated", matches!(changed, Ok(Some(_))).into())]);
         request.annotations.add(&format!("mutation.webhook.admission.k8s.io/{call}"), annotation);
+
         if let Some(object) = changed? {
             context.replace(&versioned, object).await.map_err(|status| Status::internal(status.message))?;
             rounds.changed();
@@ -150,6 +143,26 @@ pub(super) async fn mutate(
     }
     rounds.end(context.object());
     Ok(())
+}
+
+/// Calls a mutating webhook. Returns the patched object; `None` if it is unchanged.
+async fn call_mutating(
+    webhook: &Webhook,
+    context: &AdmissionContext<'_>,
+    versioned: &VersionedAttributes,
+    call: &str,
+) -> Result<Option<Value>, Status> {
+    let request = context.request;
+    let Some(patch) = webhook.call(context, versioned, call).await? else { return Ok(None) };
+    let object = apply(webhook, &patch, versioned)
+        .inspect_err(|_| webhook.metrics.failed_internally(request.attributes.operation.name()))?;
+
+    if request.audits_objects {
+        let annotation =
+            || webhook.annotation([("patch", patch.sorted()), ("patchType", "JSONPatch".into())]);
+        request.annotations.add(&format!("patch.webhook.admission.k8s.io/{call}"), annotation);
+    }
+    Ok(if object == versioned.object { None } else { Some(object) })
 }
 
 /// Calls the validating webhooks. Returns the error of the first one in their order, whichever responds
@@ -164,6 +177,7 @@ pub(super) async fn validate(
             matching.push((&candidate.webhook, versioned, format!("round_0_index_{}", matching.len())));
         }
     }
+
     let calls = matching.iter().map(|(webhook, versioned, call)| webhook.call(context, versioned, call));
     join_all(calls).await.into_iter().try_for_each(|outcome| outcome.map(drop))
 }
@@ -177,7 +191,8 @@ async fn matched(
     let Some(endpoint) = candidate.matcher.matches(context)? else { return Ok(None) };
     let versioned = context.in_version(endpoint).await.map_err(|status| Status::internal(status.message))?;
     match Inputs::new(context, &versioned).meets(&webhook.conditions, &webhook.condition_metrics).await {
-        Ok(is_met) => Ok(is_met.then_some(versioned)),
+        Ok(true) => Ok(Some(versioned)),
+        Ok(false) => Ok(None),
         Err(_) if webhook.ignores_failures && context.may_ignore_errors() => Ok(None),
         Err(why) => Err(Status::forbidden(&context.request.attributes.resource, &context.name, &why)),
     }
@@ -188,13 +203,13 @@ fn apply(webhook: &Webhook, patch: &Patch, versioned: &VersionedAttributes) -> R
     if versioned.object.is_null() {
         let name = &webhook.name;
         let why = format!(
-            "admission webhook {name:?} attempted to modify the object, which is not supported for this operation"
+            "admission webhook {name:?} attempted to modify the object, which is not supported for this \
+             operation"
         );
         return Err(Status::internal(why));
     }
-    patch
-        .apply(&versioned.object)
-        .and_then(|patched| versioned.decode(patched))
-        .map(|(object, _unknown_fields)| object)
-        .map_err(Status::internal)
+
+    let patched = patch.apply(&versioned.object).map_err(Status::internal)?;
+    let (object, _unknown_fields) = versioned.decode(patched).map_err(Status::internal)?;
+    Ok(object)
 }

@@ -16,7 +16,8 @@ use pintle_schema::{decode, yaml};
 pub(super) const VERSIONS: [&str; 2] = ["v1", "v1beta1"];
 const GROUP: &str = "admission.k8s.io";
 const KIND: &str = "AdmissionReview";
-/// Number of operations that are applied at once: the limit of a client's patch, which does not hold for a webhook's.
+/// Number of operations that are applied at once: the limit of a client's patch, which does not hold for a
+/// webhook's.
 const OPERATIONS_PER_STEP: usize = 10_000;
 
 /// Valid response of a webhook.
@@ -60,25 +61,23 @@ impl Response {
         let review = decoded(body).map_err(|why| format!("failed to call webhook: {why}"))?;
         verify(&review, version, uid, webhook.is_mutating)
             .map_err(|why| format!("received invalid webhook response: {why}"))?;
+
         let document = review["response"].clone();
         if document["allowed"] != Value::Bool(true) {
-            return Ok(Response {
-                denial: Some(denial(&webhook.name, &document["status"])),
-                document,
-                patch: None,
-            });
+            let denial = denial(&webhook.name, &document["status"]);
+            return Ok(Response { denial: Some(denial), document, patch: None });
         }
+
         let patch = match document.text_at(&["patch"]) {
             encoded if encoded.is_empty() || !webhook.is_mutating => None,
             encoded => Patch::read(encoded)
                 .map_err(|why| format!("received undecodable patch in webhook response: {why}"))?,
         };
-        match document.text_at(&["patchType"]) {
-            ty if patch.is_some() && version == "v1" && ty != "JSONPatch" => {
-                Err(format!("unsupported patch type {}", go_quote(ty)))
-            }
-            _ => Ok(Response { document, denial: None, patch }),
+        let patch_type = document.text_at(&["patchType"]);
+        if patch.is_some() && version == "v1" && patch_type != "JSONPatch" {
+            return Err(format!("unsupported patch type {}", go_quote(patch_type)));
         }
+        Ok(Response { document, denial: None, patch })
     }
 
     /// Passes on warnings and audit annotations, which a denial may have too. Returns the patch.
@@ -90,13 +89,20 @@ impl Response {
         for (key, value) in self.document["auditAnnotations"].as_map().into_iter().flat_map(Map::iter) {
             request.annotate(&format!("{webhook}/{key}"), || value.as_str().unwrap_or_default().to_owned());
         }
-        self.document.texts_at(&["warnings"]).for_each(|text| request.warnings.add(text));
-        self.denial.map_or(Ok(self.patch), Err)
+        for warning in self.document.texts_at(&["warnings"]) {
+            request.warnings.add(warning);
+        }
+
+        match self.denial {
+            Some(denial) => Err(denial),
+            None => Ok(self.patch),
+        }
     }
 }
 
 impl Patch {
-    /// Only checks that the patch is a list of objects. Invalid operations fail the request when they are applied.
+    /// Only checks that the patch is a list of objects. Invalid operations fail the request when they are
+    /// applied.
     ///
     /// Upstream: jsonpatch.DecodePatch
     fn read(encoded: &str) -> Result<Option<Patch>, String> {
@@ -135,7 +141,9 @@ impl Patch {
     /// The patch as audit annotations show it: the members of each operation are sorted.
     pub(super) fn sorted(&self) -> Value {
         let sorted = |mut operation: Value| {
-            operation.as_map_mut().into_iter().for_each(Map::sort);
+            if let Some(members) = operation.as_map_mut() {
+                members.sort();
+            }
             operation
         };
         self.document.items_at(&[]).iter().cloned().map(sorted).collect()
@@ -170,33 +178,35 @@ fn verify(review: &Value, version: &str, uid: &str, is_mutating: bool) -> Result
     if version != "v1" {
         return Ok(());
     }
+
     if response.text_at(&["uid"]) != uid {
         return Err(format!("expected response.uid={uid:?}, got {}", go_quote(response.text_at(&["uid"]))));
     }
+
     let expected = GroupVersionKind::new(GROUP, version, KIND);
     let found = review.group_version_kind().unwrap_or_else(|| GroupVersionKind::new("", "", ""));
     if found != expected {
         return Err(format!("expected webhook response of {expected}, got {found}"));
     }
-    Err(match (is_mutating, !response.text_at(&["patch"]).is_empty(), response["patchType"].as_str()) {
+
+    let has_patch = !response.text_at(&["patch"]).is_empty();
+    let why = match (is_mutating, has_patch, response["patchType"].as_str()) {
         (true, true, None) => "webhook returned response.patch but not response.patchType",
         (true, false, Some(_)) => "webhook returned response.patchType but not response.patch",
         (true, true, Some("")) => "webhook returned invalid response.patchType of \"\"",
         (false, true, _) => "validating webhook may not return response.patch",
         (false, false, Some(_)) => "validating webhook may not return response.patchType",
         _ => return Ok(()),
-    }
-    .to_owned())
+    };
+    Err(why.to_owned())
 }
 
 /// Upstream: errors.ToStatusErr
 fn denial(webhook: &str, result: &Value) -> Status {
     let status = Status::from_document(result);
     let denied = format!("admission webhook {webhook:?} denied the request");
+    let why: &str = if status.message.is_empty() { &status.foreign_reason } else { &status.message };
     let message =
-        match [status.message.as_str(), &status.foreign_reason].into_iter().find(|text| !text.is_empty()) {
-            Some(why) => format!("{denied}: {why}"),
-            None => format!("{denied} without explanation"),
-        };
+        if why.is_empty() { format!("{denied} without explanation") } else { format!("{denied}: {why}") };
     Status { code: status.code.max(400), message, ..status }
 }

@@ -1,6 +1,6 @@
 //! CertificateApproval: approving or denying a certificate request needs the verb `approve` for its signer.
 
-use super::authorize;
+use super::{SignerRight, authorize};
 use crate::{Attributes, Lister, Operation, Rejection, Validates};
 use pintle_meta::Value;
 
@@ -19,7 +19,13 @@ impl Validates for CertificateApproval {
             return Ok(());
         };
         let signer = old.text_at(&["spec", "signerName"]);
-        authorize(attributes, object, lister, ("approve", "approve requests with"), signer)
+        authorize(
+            attributes,
+            object,
+            lister,
+            SignerRight { verb: "approve", action: "approve requests with" },
+            signer,
+        )
     }
 }
 

@@ -1,5 +1,6 @@
-//! Plugins that guard signers: who may approve and sign a certificate request, and who may publish the trust anchors of a
-//! signer. The rights are rules for the resource `signers`, with the signer's name, or `DOMAIN/*`, as the resource name.
+//! Plugins that guard signers: who may approve and sign a certificate request, and who may publish the trust
+//! anchors of a signer. The rights are rules for the resource `signers`, with the signer's name, or
+//! `DOMAIN/*`, as the resource name.
 
 mod approval;
 mod signing;
@@ -38,19 +39,26 @@ fn is_authorized(lister: &dyn Lister, verb: &'static str, signer: &str) -> Resul
     Ok(is_allowed(signer.to_owned())? || is_allowed(format!("{domain}/*"))?)
 }
 
-/// Rejects a request whose user may not `verb` for a signer. `action` is that right in the words of the message.
+/// Right for a signer.
+struct SignerRight {
+    verb: &'static str,
+    /// The right in the words of the message.
+    action: &'static str,
+}
+
+/// Rejects a request whose user does not have a right for a signer.
 fn authorize(
     attributes: &Attributes<'_>,
     object: &Value,
     lister: &dyn Lister,
-    (verb, action): (&'static str, &str),
+    right: SignerRight,
     signer: &str,
 ) -> Result<(), Rejection> {
-    if is_authorized(lister, verb, signer)? {
+    if is_authorized(lister, right.verb, signer)? {
         return Ok(());
     }
-    let signer = go_quote(signer);
-    Err(attributes.forbid(object, format!("user not permitted to {action} signerName {signer}")))
+    let why = format!("user not permitted to {} signerName {}", right.action, go_quote(signer));
+    Err(attributes.forbid(object, why))
 }
 
 /// Subject in the request of a CertificateSigningRequest.

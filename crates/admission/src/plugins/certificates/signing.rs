@@ -1,6 +1,7 @@
-//! CertificateSigning: storing a certificate, or a condition such as Failed, needs the verb `sign` for the signer.
+//! CertificateSigning: storing a certificate, or a condition such as Failed, needs the verb `sign` for the
+//! signer.
 
-use super::authorize;
+use super::{SignerRight, authorize};
 use crate::{Attributes, Lister, Operation, Rejection, Validates};
 use pintle_meta::Value;
 
@@ -27,7 +28,13 @@ impl Validates for CertificateSigning {
             return Ok(());
         }
         let signer = old.text_at(&["spec", "signerName"]);
-        authorize(attributes, object, lister, ("sign", "sign requests with"), signer)
+        authorize(
+            attributes,
+            object,
+            lister,
+            SignerRight { verb: "sign", action: "sign requests with" },
+            signer,
+        )
     }
 }
 

@@ -1,5 +1,5 @@
-//! CertificateSubjectRestriction: no certificate for clients of the API server can name the group `system:masters`, which
-//! passes every authorization check.
+//! CertificateSubjectRestriction: no certificate for clients of the API server can name the group
+//! `system:masters`, which passes every authorization check.
 
 use super::request_subject;
 use crate::{Attributes, Lister, Rejection, Validates};
@@ -16,7 +16,7 @@ pub(crate) struct CertificateSubjectRestriction;
 impl Validates for CertificateSubjectRestriction {
     fn validate(&self, attributes: &Attributes<'_>, object: &Value, _: &dyn Lister) -> Result<(), Rejection> {
         let is_client = object.text_at(&["spec", "signerName"]) == CLIENT_SIGNER;
-        if !attributes.is_create() || !attributes.subresource.is_empty() || !is_client {
+        if !attributes.creates_object() || !is_client {
             return Ok(());
         }
         let subject = request_subject(object)

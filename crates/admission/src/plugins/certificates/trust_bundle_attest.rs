@@ -1,6 +1,6 @@
 //! ClusterTrustBundleAttest: publishing the trust anchors of a signer needs the verb `attest` for it.
 
-use super::authorize;
+use super::{SignerRight, authorize};
 use crate::{Attributes, Lister, Operation, Rejection, Validates};
 use pintle_meta::Value;
 use pintle_schema::object_meta::changes_only_garbage_collection;
@@ -25,7 +25,7 @@ impl Validates for ClusterTrustBundleAttest {
         if !is_write || signer.is_empty() {
             return Ok(());
         }
-        authorize(attributes, object, lister, ("attest", "attest for"), signer)
+        authorize(attributes, object, lister, SignerRight { verb: "attest", action: "attest for" }, signer)
     }
 }
 

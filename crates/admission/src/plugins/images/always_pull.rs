@@ -1,5 +1,5 @@
-//! AlwaysPullImages: makes kubelets pull each image with the credentials of its pod, so that no pod can use a private image
-//! that another one has left on the node.
+//! AlwaysPullImages: makes kubelets pull each image with the credentials of its pod, so that no pod can use a
+//! private image that another one has left on the node.
 
 use crate::{Attributes, Lister, Mutates, Rejection, Validates};
 use pintle_catalog::fields::{definition, items_mut, set_at};
@@ -7,12 +7,35 @@ use pintle_meta::field::aggregate;
 use pintle_meta::{FieldError, Status, Value};
 use std::collections::HashSet;
 
-/// Lists of a pod's spec whose items have images: name, type of the items, path of the image, and that of the pull policy.
-const LISTS: [(&str, &str, &[&str], &[&str]); 4] = [
-    ("initContainers", "io.k8s.api.core.v1.Container", &["image"], &["imagePullPolicy"]),
-    ("containers", "io.k8s.api.core.v1.Container", &["image"], &["imagePullPolicy"]),
-    ("ephemeralContainers", "io.k8s.api.core.v1.EphemeralContainer", &["image"], &["imagePullPolicy"]),
-    ("volumes", "io.k8s.api.core.v1.Volume", &["image", "reference"], &["image", "pullPolicy"]),
+/// List in a pod's spec whose items have images.
+struct ImageList {
+    name: &'static str,
+    item_type: &'static str,
+    /// Paths in an item.
+    image: &'static [&'static str],
+    policy: &'static [&'static str],
+}
+
+const CONTAINERS: ImageList = ImageList {
+    name: "containers",
+    item_type: "io.k8s.api.core.v1.Container",
+    image: &["image"],
+    policy: &["imagePullPolicy"],
+};
+const LISTS: [ImageList; 4] = [
+    ImageList { name: "initContainers", ..CONTAINERS },
+    CONTAINERS,
+    ImageList {
+        name: "ephemeralContainers",
+        item_type: "io.k8s.api.core.v1.EphemeralContainer",
+        ..CONTAINERS
+    },
+    ImageList {
+        name: "volumes",
+        item_type: "io.k8s.api.core.v1.Volume",
+        image: &["image", "reference"],
+        policy: &["image", "pullPolicy"],
+    },
 ];
 
 /// AlwaysPullImages plugin.
@@ -24,9 +47,11 @@ impl Mutates for AlwaysPullImages {
         if !has_new_images(attributes, pod) {
             return Ok(());
         }
-        for (list, ty, _, policy) in LISTS {
-            for item in items_mut(pod, &["spec", list]).iter_mut().filter(|item| item.at(policy).is_some()) {
-                set_at(definition(ty), item, policy, "Always");
+        for list in LISTS {
+            for item in items_mut(pod, &["spec", list.name]) {
+                if item.at(list.policy).is_some() {
+                    set_at(definition(list.item_type), item, list.policy, "Always");
+                }
             }
         }
         Ok(())
@@ -38,15 +63,14 @@ impl Validates for AlwaysPullImages {
         if !has_new_images(attributes, pod) {
             return Ok(());
         }
+
         let mut errors = Vec::new();
-        for (list, _, _, path) in LISTS {
-            for (at, item) in pod.items_at(&["spec", list]).iter().enumerate() {
-                if let Some(policy) = item.at(path).filter(|policy| policy.as_str() != Some("Always")) {
-                    let error = FieldError::not_supported(
-                        format!("spec.{list}[{at}].{}", path.join(".")),
-                        policy,
-                        &["Always"],
-                    );
+        for list in LISTS {
+            for (at, item) in pod.items_at(&["spec", list.name]).iter().enumerate() {
+                if let Some(policy) = item.at(list.policy).filter(|policy| policy.as_str() != Some("Always"))
+                {
+                    let path = format!("spec.{}[{at}].{}", list.name, list.policy.join("."));
+                    let error = FieldError::not_supported(path, policy, &["Always"]);
                     errors.push(attributes.forbid(pod, error.to_string()).status);
                 }
             }
@@ -62,10 +86,11 @@ fn has_new_images(attributes: &Attributes<'_>, pod: &Value) -> bool {
 }
 
 fn images(pod: &Value) -> HashSet<&str> {
-    let lists = LISTS.into_iter();
-    lists
-        .flat_map(|(list, _, image, _)| pod.items_at(&["spec", list]).iter().map(|item| item.text_at(image)))
-        .collect()
+    let mut images = HashSet::new();
+    for list in LISTS {
+        images.extend(pod.items_at(&["spec", list.name]).iter().map(|item| item.text_at(list.image)));
+    }
+    images
 }
 
 #[cfg(test)]

@@ -8,9 +8,6 @@ use std::collections::BTreeMap;
 /// Largest value that is compared in milli-units.
 const MILLI_MAX: i64 = i64::MAX / 1000;
 
-/// Request and limit of one resource, where set.
-type RequestAndLimit<'a> = (Option<&'a Quantity>, Option<&'a Quantity>);
-
 /// Item of a LimitRange.
 #[derive(Debug)]
 pub(super) struct Constraint<'a> {
@@ -33,30 +30,49 @@ impl<'a> Constraint<'a> {
 
     /// Adds a message to `problems` for each request or limit that violates the item.
     pub(super) fn check(&self, amounts: &Amounts, problems: &mut Vec<String>) {
-        let of = |name: &Str| (amounts.requests.get(name), amounts.limits.get(name));
-        problems.extend(self.min.iter().filter_map(|(name, min)| self.below(name, min, of(name))));
-        problems.extend(self.max.iter().filter_map(|(name, max)| self.above(name, max, of(name))));
-        problems.extend(self.ratio.iter().filter_map(|(name, max)| self.ratio_above(name, max, of(name))));
+        let Amounts { requests, limits } = amounts;
+        for (name, min) in &self.min {
+            problems.extend(self.below(name, min, requests.get(name), limits.get(name)));
+        }
+        for (name, max) in &self.max {
+            problems.extend(self.above(name, max, requests.get(name), limits.get(name)));
+        }
+        for (name, max) in &self.ratio {
+            problems.extend(self.ratio_above(name, max, requests.get(name), limits.get(name)));
+        }
     }
 
-    /// As [`Constraint::check`], for PersistentVolumeClaims: they have no limits, so `max` applies to requests.
+    /// As [`Constraint::check`], for PersistentVolumeClaims: they have no limits, so `max` applies to
+    /// requests.
     pub(super) fn check_requests(&self, amounts: &Amounts, problems: &mut Vec<String>) {
-        let of = |name: &Str| amounts.requests.get(name);
-        problems.extend(self.min.iter().filter_map(|(name, min)| self.below(name, min, (of(name), None))));
-        let above = |(name, max): (&Str, &Quantity)| {
+        for (name, min) in &self.min {
+            problems.extend(self.below(name, min, amounts.requests.get(name), None));
+        }
+
+        for (name, max) in &self.max {
             let bound = self.bound("maximum", name, max);
-            let Some(request) = of(name) else { return Some(format!("{bound}.  No request is specified")) };
+            let Some(request) = amounts.requests.get(name) else {
+                problems.push(format!("{bound}.  No request is specified"));
+                continue;
+            };
             let [requested, most] = comparable([request, max]);
-            (requested > most).then(|| format!("{bound}, but request is {request}"))
-        };
-        problems.extend(self.max.iter().filter_map(above));
+            if requested > most {
+                problems.push(format!("{bound}, but request is {request}"));
+            }
+        }
     }
 
     fn bound(&self, which: &str, name: &str, bound: &Quantity) -> String {
         format!("{which} {name} usage per {} is {bound}", self.of)
     }
 
-    fn below(&self, name: &str, min: &Quantity, (request, limit): RequestAndLimit<'_>) -> Option<String> {
+    fn below(
+        &self,
+        name: &str,
+        min: &Quantity,
+        request: Option<&Quantity>,
+        limit: Option<&Quantity>,
+    ) -> Option<String> {
         let bound = || self.bound("minimum", name, min);
         let Some(request) = request else { return Some(format!("{}.  No request is specified", bound())) };
         let zero = Quantity::default();
@@ -68,7 +84,13 @@ impl<'a> Constraint<'a> {
         }
     }
 
-    fn above(&self, name: &str, max: &Quantity, (request, limit): RequestAndLimit<'_>) -> Option<String> {
+    fn above(
+        &self,
+        name: &str,
+        max: &Quantity,
+        request: Option<&Quantity>,
+        limit: Option<&Quantity>,
+    ) -> Option<String> {
         let bound = || self.bound("maximum", name, max);
         let Some(limit) = limit else { return Some(format!("{}.  No limit is specified", bound())) };
         let zero = Quantity::default();
@@ -84,7 +106,8 @@ impl<'a> Constraint<'a> {
         &self,
         name: &str,
         max: &Quantity,
-        (request, limit): RequestAndLimit<'_>,
+        request: Option<&Quantity>,
+        limit: Option<&Quantity>,
     ) -> Option<String> {
         let zero = Quantity::default();
         let [requested, limited, _] = comparable([request.unwrap_or(&zero), limit.unwrap_or(&zero), max]);
@@ -94,7 +117,8 @@ impl<'a> Constraint<'a> {
             "no limit is specified or limit is 0".to_owned()
         } else {
             let ratio = limited as f64 / requested as f64;
-            // In milli-units, as in kube-apiserver: its rounding decides when the ratio is close to the maximum.
+            // In milli-units, as in kube-apiserver: its rounding decides when the ratio is close to the
+            // maximum.
             let exceeds = match max.value() {
                 whole if whole > MILLI_MAX => ratio > whole as f64,
                 _ => ratio * 1000.0 > max.milli_value() as f64,

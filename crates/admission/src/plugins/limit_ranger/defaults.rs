@@ -17,6 +17,7 @@ const DEFAULTS: [(&str, &str, &str); 2] =
 pub(super) fn complete(schema: &Struct, pod: &mut Value, range: &Value) {
     let given = DEFAULTS.map(|(from, member, word)| (container_defaults(range, from), member, word));
     let mut messages = Vec::new();
+
     for (list, kind) in CONTAINERS {
         let lacks_any = |container: &Value| {
             given.iter().any(|(amounts, member, _)| missing(container, member, amounts).next().is_some())
@@ -34,6 +35,7 @@ pub(super) fn complete(schema: &Struct, pod: &mut Value, range: &Value) {
             }
         }
     }
+
     if !messages.is_empty() {
         let text = format!("LimitRanger plugin set: {}", messages.join("; "));
         set_at(schema, pod, &["metadata", "annotations", ANNOTATION], text);

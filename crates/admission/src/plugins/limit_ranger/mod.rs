@@ -1,5 +1,6 @@
-//! LimitRanger: applies the LimitRanges of a namespace. Sets default requests and limits on containers, and rejects
-//! pods and PersistentVolumeClaims outside of the minimum, the maximum, or the maximum ratio of limit to request.
+//! LimitRanger: applies the LimitRanges of a namespace. Sets default requests and limits on containers, and
+//! rejects pods and PersistentVolumeClaims outside of the minimum, the maximum, or the maximum ratio of limit
+//! to request.
 
 mod constraint;
 mod defaults;
@@ -7,8 +8,8 @@ mod defaults;
 use super::amounts::Amounts;
 use crate::{Attributes, Lister, Mutates, Operation, Rejection, Validates, WatchedResource};
 use constraint::Constraint;
+use pintle_meta::field::aggregate;
 use pintle_meta::{Object, Value};
-use std::collections::HashSet;
 use std::sync::Arc;
 
 /// Container lists of a pod, and the word for one container in errors and annotations.
@@ -47,15 +48,15 @@ impl Validates for LimitRanger {
                 check(attributes, object, limit, &mut problems);
             }
             if !problems.is_empty() {
-                return Err(attributes.forbid(object, joined(&problems)));
+                return Err(attributes.forbid(object, aggregate(problems)));
             }
         }
         Ok(())
     }
 }
 
-/// LimitRanges that apply: for creates of pods and claims, resizes of pods, and updates of claims. None if the object
-/// is being deleted.
+/// LimitRanges that apply: for creates of pods and claims, resizes of pods, and updates of claims. None if
+/// the object is being deleted.
 fn ranges(attributes: &Attributes<'_>, lister: &dyn Lister) -> Result<Vec<Arc<Value>>, Rejection> {
     let applies = match (attributes.operation, attributes.subresource) {
         (Operation::Create, "") => true,
@@ -81,14 +82,6 @@ fn check(attributes: &Attributes<'_>, object: &Value, limit: &Value, problems: &
         }
         _ => {}
     }
-}
-
-/// Joins the distinct messages as Go prints a list of errors.
-fn joined(problems: &[String]) -> String {
-    let mut seen = HashSet::new();
-    let each: Vec<&str> =
-        problems.iter().map(String::as_str).filter(|problem| seen.insert(*problem)).collect();
-    if each.len() == 1 { each.concat() } else { format!("[{}]", each.join(", ")) }
 }
 
 #[cfg(test)]

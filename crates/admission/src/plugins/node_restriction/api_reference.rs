@@ -1,5 +1,5 @@
-//! References of a pod to other objects of the API. A mirror pod must have none, because a kubelet could create one to read
-//! any object.
+//! References of a pod to other objects of the API. A mirror pod must have none, because a kubelet could
+//! create one to read any object.
 
 use pintle_catalog::references::{pod_config_maps, pod_secrets};
 use pintle_meta::Value;
@@ -70,6 +70,7 @@ pub(super) fn find(pod: &Value) -> Result<Option<&'static str>, String> {
     if !pod.items_at(&["spec", "resourceClaims"]).is_empty() {
         return Ok(Some("resourceclaims"));
     }
+
     for volume in pod.items_at(&["spec", "volumes"]) {
         if let Some(resource) = volume_reference(volume)? {
             return Ok(Some(resource));
@@ -85,6 +86,7 @@ fn volume_reference(volume: &Value) -> Result<Option<&'static str>, String> {
     if let Some((_, resource)) = VOLUMES.iter().find(|(source, _)| has(volume, source)) {
         return Ok(Some(resource));
     }
+
     let name = go_quote(volume.text_at(&["name"]));
     if !has(volume, "projected") {
         return Err(format!("unknown volume type for volume  {name}"));

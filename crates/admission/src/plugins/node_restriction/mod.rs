@@ -1,5 +1,5 @@
-//! NodeRestriction: limits kubelets to the objects of their node. It checks what the Node authorizer can't see in a URL: the
-//! content of objects, and the names of new ones.
+//! NodeRestriction: limits kubelets to the objects of their node. It checks what the Node authorizer can't
+//! see in a URL: the content of objects, and the names of new ones.
 //!
 //! Upstream: noderestriction.Plugin.Admit
 
@@ -13,12 +13,13 @@ mod token;
 use crate::plugins::certificates::request_subject;
 use crate::{Attributes, Lister, Mutates, Operation, Rejection};
 use pintle_meta::field::go_quote;
-use pintle_meta::{Object, Value};
+use pintle_meta::{Map, Object, Value};
 
 /// Namespace of the leases of nodes.
 const NODE_LEASES: &str = "kube-node-lease";
 
-/// Fields of a PersistentVolumeClaim that a kubelet may update, and those that differ between any two updates.
+/// Fields of a PersistentVolumeClaim that a kubelet may update, and those that differ between any two
+/// updates.
 const CLAIM_FIELDS: [[&str; 2]; 6] = [
     ["metadata", "resourceVersion"],
     ["metadata", "managedFields"],
@@ -67,7 +68,7 @@ impl NodeRequest<'_> {
         let resource = &self.attributes.resource;
         match (resource.group.as_str(), resource.resource.as_str()) {
             ("", "pods") => self.pod(),
-            ("", "nodes") => self.own_node(),
+            ("", "nodes") => self.node_object(),
             ("", "persistentvolumeclaims") if self.attributes.subresource == "status" => self.claim_status(),
             ("", "persistentvolumeclaims") => self.forbid("may only update PVC status"),
             ("", "serviceaccounts") if self.is_create_through("token") => self.token(),
@@ -103,13 +104,7 @@ impl NodeRequest<'_> {
 
     /// Rejects an operation that the authorizer should not have allowed.
     fn unexpected_operation(&self, also: &str) -> Result<(), Rejection> {
-        let name = match self.attributes.operation {
-            Operation::Create => "CREATE",
-            Operation::Update { .. } => "UPDATE",
-            Operation::Delete { .. } => "DELETE",
-            Operation::Connect => "CONNECT",
-        };
-        self.forbid(format!("unexpected operation \"{name}\"{also}"))
+        self.forbid(format!("unexpected operation \"{}\"{also}", self.attributes.operation.name()))
     }
 
     /// Upstream: noderestriction.Plugin.admitPVCStatus
@@ -119,7 +114,9 @@ impl NodeRequest<'_> {
         };
         let comparable = |claim: &Value| {
             let mut claim = claim.clone();
-            CLAIM_FIELDS.iter().for_each(|path| drop(claim.take_at(path)));
+            for path in &CLAIM_FIELDS {
+                claim.take_at(path);
+            }
             claim
         };
         let changed = changed_fields(&comparable(old), &comparable(self.object));
@@ -176,15 +173,13 @@ impl NodeRequest<'_> {
 
 /// Paths of two members that differ between two objects: `metadata.labels`.
 fn changed_fields(old: &Value, new: &Value) -> Vec<String> {
-    let members = |object: &Value| -> Vec<String> {
-        let sections = object.as_map().into_iter().flat_map(|sections| sections.iter());
-        let member = |(section, value): (&pintle_meta::Str, &Value)| {
-            let members = value.as_map().into_iter().flat_map(|members| members.keys());
-            members.map(|member| format!("{section}.{member}")).collect::<Vec<_>>()
-        };
-        sections.flat_map(member).collect()
-    };
-    let mut paths = [members(old), members(new)].concat();
+    let mut paths = Vec::new();
+    for (section, members) in [old, new].into_iter().filter_map(Value::as_map).flat_map(Map::iter) {
+        for member in members.as_map().into_iter().flat_map(Map::keys) {
+            paths.push(format!("{section}.{member}"));
+        }
+    }
+
     paths.sort_unstable();
     paths.dedup();
     paths.retain(|path| {

@@ -25,7 +25,7 @@ const KUBELET_LABELS: [&str; 11] = [
 
 impl NodeRequest<'_> {
     /// Upstream: noderestriction.Plugin.admitNode
-    pub(super) fn own_node(&self) -> Result<(), Rejection> {
+    pub(super) fn node_object(&self) -> Result<(), Rejection> {
         if self.name() != self.node {
             let name = go_quote(self.name());
             return self.forbid_node(&format!("is not allowed to modify node {name}"));
@@ -61,6 +61,7 @@ impl NodeRequest<'_> {
         if changes(&["metadata", "ownerReferences"]) {
             return self.forbid_node("is not allowed to modify ownerReferences");
         }
+
         let labels = forbidden_labels(self.object, old);
         if !labels.is_empty() {
             return self.forbid(format!("is not allowed to modify labels: {labels}"));

@@ -1,4 +1,5 @@
-//! Pods: a kubelet creates mirror pods of its static pods, and updates, evicts and deletes the pods of its node.
+//! Pods: a kubelet creates mirror pods of its static pods, and updates, evicts and deletes the pods of its
+//! node.
 
 use super::{NodeRequest, api_reference, is_equal};
 use crate::{Operation, Rejection, WatchedResource};
@@ -59,6 +60,7 @@ impl NodeRequest<'_> {
         if !self.runs(pod) {
             return self.forbid_node("can only create pods with spec.nodeName set to itself");
         }
+
         let owner = match pod.owner_references() {
             [] => return self.forbid_node("can only create pods with an owner reference set to itself"),
             [owner] => owner,
@@ -85,11 +87,16 @@ impl NodeRequest<'_> {
         if is_true("blockOwnerDeletion") {
             return self.forbid_node("must not set blockOwnerDeletion on an owner reference");
         }
+
         let node = self.lister.get(WatchedResource::Nodes, self.node)?;
         let node = node.ok_or_else(|| Status::not_found(&GroupResource::new("", "node"), self.node))?;
         if text("uid") != node.uid() {
-            let (name, given, known) = (self.node, text("uid"), node.uid());
-            return self.forbid(format!("node {name} UID mismatch: expected {given} got {known}"));
+            return self.forbid(format!(
+                "node {} UID mismatch: expected {} got {}",
+                self.node,
+                text("uid"),
+                node.uid()
+            ));
         }
         Ok(())
     }

@@ -1,4 +1,5 @@
-//! Tokens of service accounts: a kubelet gets them for the pods of its node, and for the audiences that these pods use.
+//! Tokens of service accounts: a kubelet gets them for the pods of its node, and for the audiences that these
+//! pods use.
 
 use super::NodeRequest;
 use crate::{AccessCheck, Rejection, WatchedResource};
@@ -31,16 +32,18 @@ impl NodeRequest<'_> {
         if uid.is_empty() {
             return self.forbid("node requested token with a pod binding without a uid");
         }
+
         let pod = self.existing_pod(name)?;
         if uid != pod.uid() {
             return self.forbid(format!(
-                "the UID in the bound object reference ({uid}) does not match the UID in record. The object might have been \
-                 deleted and then recreated"
+                "the UID in the bound object reference ({uid}) does not match the UID in record. The object \
+                 might have been deleted and then recreated"
             ));
         }
         if pod.text_at(&["spec", "nodeName"]) != self.node {
             return self.forbid("node requested token bound to a pod scheduled on a different node");
         }
+
         let audience = match self.object.items_at(&["spec", "audiences"]) {
             [] => "",
             [audience] => audience.as_str().unwrap_or_default(),
@@ -54,6 +57,7 @@ impl NodeRequest<'_> {
     /// Upstream: noderestriction.Plugin.validateNodeServiceAccountAudience
     fn audience(&self, pod: &Value, audience: &str) -> Result<(), Rejection> {
         let quoted = go_quote(audience);
+
         let mut errors: Vec<String> = Vec::new();
         for volume in pod.items_at(&["spec", "volumes"]) {
             match self.volume_uses(pod, volume, audience)? {
@@ -65,6 +69,7 @@ impl NodeRequest<'_> {
         if !errors.is_empty() {
             return self.forbid(format!("error validating audience {quoted}: {}", aggregate(errors)));
         }
+
         let evaluation = self.lister.evaluate(&AccessCheck {
             verb: "request-serviceaccounts-token-audience",
             group: "".into(),
@@ -74,10 +79,13 @@ impl NodeRequest<'_> {
             namespace: self.attributes.namespace.to_owned(),
             name: self.name().to_owned(),
         })?;
-        let (user, missing) =
-            (&self.attributes.user.name, format!("audience {quoted} not found in pod spec volume"));
+        if evaluation.decision == Decision::Allow {
+            return Ok(());
+        }
+
+        let user = &self.attributes.user.name;
+        let missing = format!("audience {quoted} not found in pod spec volume");
         match evaluation.error {
-            _ if evaluation.decision == Decision::Allow => Ok(()),
             Some(error) => self.forbid(format!(
                 "{missing}, error authorizing {user} to request tokens for this audience: {error}"
             )),
@@ -86,8 +94,8 @@ impl NodeRequest<'_> {
         }
     }
 
-    /// Whether a volume of the pod uses tokens for the audience: it projects one, or its CSI driver gets one. The inner error
-    /// is that of a missing object.
+    /// Whether a volume of the pod uses tokens for the audience: it projects one, or its CSI driver gets one.
+    /// The inner error is that of a missing object.
     ///
     /// Upstream: noderestriction.Plugin.podReferencesAudience
     fn volume_uses(
@@ -103,6 +111,7 @@ impl NodeRequest<'_> {
         if volume.items_at(&["projected", "sources"]).iter().any(is_token) {
             return Ok(Ok(true));
         }
+
         let has = |path: &[&str]| volume.at(path).is_some_and(|value| !value.is_null());
         let driver = if has(&["ephemeral", "volumeClaimTemplate"]) {
             self.driver_of_claim(&format!("{}-{}", pod.name(), volume.text_at(&["name"])))?
@@ -111,6 +120,7 @@ impl NodeRequest<'_> {
         } else {
             Ok(driver(volume))
         };
+
         let name = match driver {
             Ok(name) if name.is_empty() => return Ok(Ok(false)),
             Ok(name) => name,

@@ -25,8 +25,11 @@ impl PodSecurity {
             let version = default(&configuration, &format!("{}-version", mode.as_str()), Version::parse)?;
             defaults.set(mode, Standard { level, version });
         }
-        let not_empty =
-            |name: &str| Vec::from_iter(name.is_empty().then(|| "username must not be empty".to_owned()));
+
+        let not_empty = |name: &str| match name {
+            "" => vec!["username must not be empty".to_owned()],
+            _ => Vec::new(),
+        };
         Ok(PodSecurity {
             defaults,
             exempt_users: exemptions(&configuration, "usernames", not_empty)?,
@@ -57,13 +60,14 @@ fn exemptions(
     field: &str,
     check: fn(&str) -> Vec<String>,
 ) -> Result<Vec<String>, String> {
-    let checked = configuration.texts_at(&["exemptions", field]).enumerate().map(|(at, name)| {
-        match check(name).first() {
-            Some(why) => {
-                Err(FieldError::invalid(format!("exemptions.{field}[{at}]"), &name.into(), why).to_string())
-            }
-            None => Ok(name.to_owned()),
+    let mut names = Vec::new();
+    for (at, name) in configuration.texts_at(&["exemptions", field]).enumerate() {
+        if let Some(why) = check(name).first() {
+            return Err(
+                FieldError::invalid(format!("exemptions.{field}[{at}]"), &name.into(), why).to_string()
+            );
         }
-    });
-    checked.collect()
+        names.push(name.to_owned());
+    }
+    Ok(names)
 }

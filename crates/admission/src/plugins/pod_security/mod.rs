@@ -1,5 +1,5 @@
-//! PodSecurity: applies the Pod Security Standards that the labels of a namespace choose. Pods are rejected; workloads
-//! whose pods would be only get warnings and audit annotations.
+//! PodSecurity: applies the Pod Security Standards that the labels of a namespace choose. Pods are rejected;
+//! workloads whose pods would be only get warnings and audit annotations.
 //!
 //! Upstream: k8s.io/pod-security-admission/admission
 
@@ -53,6 +53,7 @@ impl Validates for PodSecurity {
         if !is_checked {
             return Ok(());
         }
+
         if attributes.is_about("", "namespaces") {
             return self.validate_namespace(attributes, object, lister);
         }
@@ -74,6 +75,7 @@ impl PodSecurity {
         if has(&self.exempt_users, &attributes.user.name) {
             return check.exempt("user");
         }
+
         let (policy, errors) = self.defaults.of_namespace(&*namespace_of(attributes, check.lister)?);
         if errors.is_empty() && policy.is_privileged() {
             if check.is_pod {
@@ -82,6 +84,7 @@ impl PodSecurity {
             }
             return Ok(());
         }
+
         let pod = if check.is_pod { object } else { template(object) };
         // Existing pods can still get labels, finalizers and a deadline.
         if pod.is_null() || (check.is_pod && attributes.old().is_some_and(|old| images(old).eq(images(pod))))
@@ -105,14 +108,20 @@ impl PodCheck<'_> {
             );
             self.lister.report(Finding::Count(self.recorder.error()));
         }
+
         let violated = |mode: Mode| {
             let standard = policy.get(mode);
             let found = violations(standard, pod);
             if mode == Mode::Enforce || !found.is_empty() {
                 self.count(mode, standard, found.is_empty());
             }
-            (!found.is_empty()).then(|| format!("PodSecurity \"{standard}\": {}", describe(&found)))
+            if found.is_empty() {
+                None
+            } else {
+                Some(format!("PodSecurity \"{standard}\": {}", describe(&found)))
+            }
         };
+
         if let Some(text) = violated(Mode::Audit) {
             self.annotate("pod-security.kubernetes.io/audit-violations", format!("would violate {text}"));
         }
@@ -145,12 +154,12 @@ impl PodCheck<'_> {
 
 /// Pod template of a workload, or of a PodTemplate.
 fn template(object: &Value) -> &Value {
-    let places = [
+    let templates = [
         &object["spec"]["template"],
         &object["spec"]["jobTemplate"]["spec"]["template"],
         &object["template"],
     ];
-    places.into_iter().find(|template| !template.is_null()).unwrap_or(&Value::Null)
+    templates.into_iter().find(|template| !template.is_null()).unwrap_or(&Value::Null)
 }
 
 /// Names and images of all containers.

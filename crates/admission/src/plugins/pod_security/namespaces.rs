@@ -1,4 +1,5 @@
-//! Checks of a Namespace: its labels must be valid, and a user who makes them stricter learns which pods violate them.
+//! Checks of a Namespace: its labels must be valid, and a user who makes them stricter learns which pods
+//! violate them.
 
 use super::{PodSecurity, has};
 use crate::{Attributes, Finding, Lister, Rejection, WatchedResource};
@@ -22,6 +23,7 @@ impl PodSecurity {
         if !errors.is_empty() && old.as_ref().is_none_or(|(_, before)| *before != errors) {
             return Err(Status::invalid("", "Namespace", namespace.name(), &errors).into());
         }
+
         let enforced = policy.get(Mode::Enforce);
         let is_stricter = |before: Standard| {
             enforced.level != Level::Privileged
@@ -35,7 +37,9 @@ impl PodSecurity {
             Some(_) => self.violating_pods(namespace.name(), enforced, lister)?,
             None => Vec::new(),
         };
-        warnings.into_iter().for_each(|text| lister.report(Finding::Warning(text)));
+        for warning in warnings {
+            lister.report(Finding::Warning(warning));
+        }
         Ok(())
     }
 
@@ -52,9 +56,10 @@ impl PodSecurity {
             .filter(is_chosen)
             .map(|mode| format!("{}={}", mode.as_str(), policy.get(mode)))
             .collect();
-        let (name, chosen) = (namespace.name(), chosen.join(", "));
         Some(format!(
-            "namespace {name:?} is exempt from Pod Security, and the policy ({chosen}) will be ignored"
+            "namespace {:?} is exempt from Pod Security, and the policy ({}) will be ignored",
+            namespace.name(),
+            chosen.join(", ")
         ))
     }
 
@@ -68,10 +73,10 @@ impl PodSecurity {
         let (pods, total) = lister.first(WatchedResource::Pods, PODS_MAX)?;
         // The first pod with each list of reasons, and the number of the others.
         let mut groups: HashMap<String, (&str, usize)> = HashMap::new();
-        for pod in pods
-            .iter()
-            .filter(|pod| !has(&self.exempt_runtime_classes, pod.text_at(&["spec", "runtimeClassName"])))
-        {
+        for pod in &pods {
+            if has(&self.exempt_runtime_classes, pod.text_at(&["spec", "runtimeClassName"])) {
+                continue;
+            }
             let reasons: Vec<&str> =
                 violations(standard, pod).iter().map(|violation| violation.reason).collect();
             if !reasons.is_empty() {
@@ -81,6 +86,7 @@ impl PodSecurity {
                     .or_insert((pod.name(), 0));
             }
         }
+
         let describe = |(reasons, (name, others)): (String, (&str, usize))| match others {
             0 => format!("{name}: {reasons}"),
             1 => format!("{name} (and 1 other pod): {reasons}"),
@@ -88,11 +94,20 @@ impl PodSecurity {
         };
         let mut warnings: Vec<String> = groups.into_iter().map(describe).collect();
         warnings.sort();
+
         if !warnings.is_empty() {
-            warnings.insert(0, format!("existing pods in namespace {namespace:?} violate the new PodSecurity enforce level \"{standard}\""));
+            let heading = format!(
+                "existing pods in namespace {namespace:?} violate the new PodSecurity enforce level \
+                 \"{standard}\""
+            );
+            warnings.insert(0, heading);
         }
         if total > pods.len() {
-            warnings.insert(0, format!("new PodSecurity enforce level only checked against the first {PODS_MAX} of {total} existing pods"));
+            let heading = format!(
+                "new PodSecurity enforce level only checked against the first {PODS_MAX} of {total} existing \
+                 pods"
+            );
+            warnings.insert(0, heading);
         }
         Ok(warnings)
     }

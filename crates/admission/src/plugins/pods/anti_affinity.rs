@@ -13,12 +13,15 @@ pub(crate) struct LimitPodHardAntiAffinityTopology;
 
 impl Validates for LimitPodHardAntiAffinityTopology {
     fn validate(&self, attributes: &Attributes<'_>, pod: &Value, _: &dyn Lister) -> Result<(), Rejection> {
-        let mut keys = pod.items_at(&TERMS).iter().map(|term| term.text_at(&["topologyKey"]));
-        let Some(key) = keys.find(|key| *key != HOSTNAME).filter(|_| attributes.writes_object()) else {
+        if !attributes.writes_object() {
             return Ok(());
-        };
+        }
+
+        let mut keys = pod.items_at(&TERMS).iter().map(|term| term.text_at(&["topologyKey"]));
+        let Some(key) = keys.find(|key| *key != HOSTNAME) else { return Ok(()) };
         let why = format!(
-            "affinity.PodAntiAffinity.RequiredDuringScheduling has TopologyKey {key} but only key {HOSTNAME} is allowed"
+            "affinity.PodAntiAffinity.RequiredDuringScheduling has TopologyKey {key} but only key {HOSTNAME} \
+             is allowed"
         );
         Err(attributes.forbid(pod, why))
     }

@@ -1,4 +1,5 @@
-//! NodeDeclaredFeatureValidator: rejects changes of a pod that the kubelet of its node does not declare support for.
+//! NodeDeclaredFeatureValidator: rejects changes of a pod that the kubelet of its node does not declare
+//! support for.
 //!
 //! Upstream: nodedeclaredfeatures.Plugin, nodedeclaredfeatures.Framework.InferForPodUpdate
 
@@ -29,6 +30,7 @@ impl Validates for NodeDeclaredFeatureValidator {
         if needed.is_empty() {
             return Ok(());
         }
+
         let node = lister.get(WatchedResource::Nodes, name)?;
         let node = node.ok_or_else(|| attributes.forbid(pod, format!("node {name:?} not found")))?;
         needed.retain(|feature| {
@@ -37,6 +39,7 @@ impl Validates for NodeDeclaredFeatureValidator {
         if needed.is_empty() {
             return Ok(());
         }
+
         let features = needed.join(", ");
         Err(attributes.forbid(
             pod,
@@ -54,11 +57,15 @@ fn needed_features(spec: &Value, old: &Value) -> Vec<&'static str> {
     let mut init = spec.items_at(&["initContainers"]).iter().zip(old.items_at(&["initContainers"]));
     let resizes_init =
         init.any(|(now, before)| before.text_at(&["restartPolicy"]) != "Always" && is_resized(now, before));
-    let features = [
-        ("InPlacePodLevelResourcesVerticalScaling", is_resized(spec, old)),
-        ("InPlacePodVerticalScalingInitContainers", resizes_init),
-    ];
-    features.into_iter().filter_map(|(name, is_needed)| is_needed.then_some(name)).collect()
+
+    let mut features = Vec::new();
+    if is_resized(spec, old) {
+        features.push("InPlacePodLevelResourcesVerticalScaling");
+    }
+    if resizes_init {
+        features.push("InPlacePodVerticalScalingInitContainers");
+    }
+    features
 }
 
 #[cfg(test)]

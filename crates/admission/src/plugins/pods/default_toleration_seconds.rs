@@ -1,8 +1,8 @@
-//! DefaultTolerationSeconds: lets pods tolerate the taints `not-ready` and `unreachable` for a limited time, so that
-//! they are not evicted at once.
+//! DefaultTolerationSeconds: lets pods tolerate the taints `not-ready` and `unreachable` for a limited time,
+//! so that they are not evicted at once.
 
 use super::TOLERATIONS;
-use crate::{Attributes, Lister, Mutates, Operation, Rejection};
+use crate::{Attributes, Lister, Mutates, Rejection};
 use pintle_catalog::fields::set_at;
 use pintle_config::AdmissionConfig;
 use pintle_meta::Value;
@@ -38,10 +38,10 @@ impl DefaultTolerationSeconds {
 
 impl Mutates for DefaultTolerationSeconds {
     fn mutate(&self, attributes: &Attributes<'_>, pod: &mut Value, _: &dyn Lister) -> Result<(), Rejection> {
-        let is_written = matches!(attributes.operation, Operation::Create | Operation::Update { .. });
-        if !is_written || !attributes.subresource.is_empty() {
+        if !attributes.writes_object() {
             return Ok(());
         }
+
         let have = pod.items_at(&TOLERATIONS);
         let lacks = |(key, _): &&(&str, Value)| !have.iter().any(|toleration| covers(toleration, key));
         let missing: Vec<Value> =

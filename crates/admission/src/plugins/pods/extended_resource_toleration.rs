@@ -1,4 +1,5 @@
-//! ExtendedResourceToleration: a pod that requests an extended resource, such as a GPU, tolerates the taint of its name.
+//! ExtendedResourceToleration: a pod that requests an extended resource, such as a GPU, tolerates the taint
+//! of its name.
 
 use super::{TOLERATIONS, tolerations};
 use crate::{Attributes, Lister, Mutates, Rejection};
@@ -15,6 +16,7 @@ impl Mutates for ExtendedResourceToleration {
         if !attributes.writes_object() {
             return Ok(());
         }
+
         let containers =
             ["containers", "initContainers"].into_iter().flat_map(|list| pod.items_at(&["spec", list]));
         let requested = containers
@@ -22,6 +24,7 @@ impl Mutates for ExtendedResourceToleration {
             .flat_map(Map::keys);
         let extended: BTreeSet<_> =
             requested.filter(|name| name.contains('/') && !name.contains("kubernetes.io/")).collect();
+
         let present = pod.items_at(&TOLERATIONS);
         let added: Vec<Value> = extended
             .into_iter()

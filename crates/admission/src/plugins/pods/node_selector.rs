@@ -54,10 +54,11 @@ impl PodNodeSelector {
                 Some(text) => labels(text.as_str().unwrap_or_default()).map_err(Status::unclassified)?,
                 None => self.configured.get(CLUSTER_DEFAULT).cloned().unwrap_or_default(),
             };
+
         let mut selector = pod["spec"]["nodeSelector"].as_map().cloned().unwrap_or_default();
         for (key, value) in of_namespace.iter() {
             match selector.get(key) {
-                Some(own) if own != value => {
+                Some(of_pod) if of_pod != value => {
                     return Err(forbid(
                         "pod node label selector conflicts with its namespace node label selector",
                     ));
@@ -66,6 +67,7 @@ impl PodNodeSelector {
                 _ => {}
             }
         }
+
         let allowed = self.configured.get(attributes.namespace).filter(|allowed| !allowed.is_empty());
         if allowed.is_some_and(|allowed| selector.iter().any(|(key, value)| allowed.get(key) != Some(value)))
         {
@@ -83,7 +85,7 @@ impl Mutates for PodNodeSelector {
         pod: &mut Value,
         lister: &dyn Lister,
     ) -> Result<(), Rejection> {
-        if attributes.is_create() && attributes.writes_object() {
+        if attributes.creates_object() {
             let selector = self.checked(attributes, pod, lister, true)?;
             set_at(attributes.schema, pod, &["spec", "nodeSelector"], selector);
         }
@@ -98,7 +100,7 @@ impl Validates for PodNodeSelector {
         pod: &Value,
         lister: &dyn Lister,
     ) -> Result<(), Rejection> {
-        if attributes.is_create() && attributes.writes_object() {
+        if attributes.creates_object() {
             self.checked(attributes, pod, lister, false)?;
         }
         Ok(())
@@ -108,10 +110,15 @@ impl Validates for PodNodeSelector {
 /// Parses `a=b,c=d`. Upstream: labels.ConvertSelectorToLabelsMap
 fn labels(text: &str) -> Result<Map, String> {
     let mut labels = Map::new();
-    for label in text.split(',').filter(|_| !text.is_empty()) {
+    if text.is_empty() {
+        return Ok(labels);
+    }
+
+    for label in text.split(',') {
         let parts: Vec<&str> = label.split('=').collect();
         let [key, value] = parts[..] else { return Err(format!("invalid selector: [{}]", parts.join(" "))) };
-        let (key, value) = (key.trim(), value.trim());
+        let key = key.trim();
+        let value = value.trim();
         if let Some(why) = names::qualified_name(key).into_iter().chain(names::label_value(value)).next() {
             return Err(format!("invalid selector {label:?}: {why}"));
         }

@@ -1,4 +1,5 @@
-//! Priority: sets a pod's priority and preemption policy from its PriorityClass, and rejects a second default class.
+//! Priority: sets a pod's priority and preemption policy from its PriorityClass, and rejects a second default
+//! class.
 
 use crate::{Attributes, Lister, Mutates, Operation, Rejection, Validates, WatchedResource};
 use pintle_catalog::fields::set_at;
@@ -31,7 +32,8 @@ impl Mutates for Priority {
         match attributes.operation {
             Operation::Create => resolve(attributes, pod, lister),
             Operation::Update { old } => {
-                [PRIORITY, PREEMPTION].iter().for_each(|path| keep(attributes, pod, old, path));
+                keep(attributes, pod, old, &PRIORITY);
+                keep(attributes, pod, old, &PREEMPTION);
                 Ok(())
             }
             Operation::Delete { .. } | Operation::Connect => Ok(()),
@@ -39,8 +41,8 @@ impl Mutates for Priority {
     }
 }
 
-/// Keeps the old value of a field that an update leaves out: a client that replaces a pod by its own manifest does not
-/// have the fields that admission set.
+/// Keeps the old value of a field that an update leaves out: a client that replaces a pod by its own manifest
+/// does not have the fields that admission set.
 fn keep(attributes: &Attributes<'_>, pod: &mut Value, old: &Value, path: &[&str]) {
     let is_set = |value: &&Value| !value.is_null();
     if pod.at(path).filter(is_set).is_none()
@@ -62,24 +64,28 @@ fn resolve(attributes: &Attributes<'_>, pod: &mut Value, lister: &dyn Lister) ->
             found => found,
         },
     };
+
     let value = class.as_ref().map_or(NONE, |class| class["value"].as_int().unwrap_or_default());
     let policy = class.as_ref().map_or(PREEMPT, |class| class.text_at(&["preemptionPolicy"]));
     if let Some(given) = pod.at(&PRIORITY).and_then(Value::as_int).filter(|given| *given != value) {
         let why = format!(
-            "the integer value of priority ({given}) must not be provided in pod spec; priority admission controller \
-             computed {value} from the given PriorityClass name"
+            "the integer value of priority ({given}) must not be provided in pod spec; priority admission \
+             controller computed {value} from the given PriorityClass name"
         );
         return Err(attributes.forbid(pod, why));
     }
     let given = pod.text_at(&PREEMPTION);
     if !policy.is_empty() && !given.is_empty() && given != policy {
         let why = format!(
-            "the string value of PreemptionPolicy ({given}) must not be provided in pod spec; priority admission \
-             controller computed {policy} from the given PriorityClass name"
+            "the string value of PreemptionPolicy ({given}) must not be provided in pod spec; priority \
+             admission controller computed {policy} from the given PriorityClass name"
         );
         return Err(attributes.forbid(pod, why));
     }
-    if let Some(class) = class.as_ref().filter(|_| name.is_empty()) {
+
+    if name.is_empty()
+        && let Some(class) = &class
+    {
         set_at(attributes.schema, pod, &CLASS, class.name());
     }
     set_at(attributes.schema, pod, &PRIORITY, value);
@@ -89,7 +95,8 @@ fn resolve(attributes: &Attributes<'_>, pod: &mut Value, lister: &dyn Lister) ->
     Ok(())
 }
 
-/// Default class: that of pods without a class. If several are marked as default, the one with the lowest value.
+/// Default class: that of pods without a class. If several are marked as default, the one with the lowest
+/// value.
 fn default_class(lister: &dyn Lister) -> Result<Option<Arc<Value>>, Rejection> {
     let classes = lister.all(WatchedResource::PriorityClasses)?.into_iter();
     let defaults = classes.filter(|class| class["globalDefault"] == Value::Bool(true));

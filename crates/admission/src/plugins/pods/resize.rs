@@ -27,15 +27,20 @@ impl Validates for PodResizeValidator {
         if attributes.subresource != "resize" || name.is_empty() || old.generation() == pod.generation() {
             return Ok(());
         }
+
         let Some(node) = lister.get(WatchedResource::Nodes, name)? else {
             return Err(attributes.forbid(pod, format!("node {} not found", go_quote(name))));
         };
         let system = node.labels().and_then(|labels| labels.get(SYSTEM)?.as_str()).unwrap_or("linux");
         if system != "linux" {
-            let (name, system) = (go_quote(name), go_quote(system));
-            let why = format!("pod resize is only supported on linux nodes, node {name} is {system}");
+            let why = format!(
+                "pod resize is only supported on linux nodes, node {} is {}",
+                go_quote(name),
+                go_quote(system)
+            );
             return Err(because(attributes.forbid(pod, why), "UnsupportedPlatform"));
         }
+
         let lacking = lacking(pod, &node);
         if lacking.is_empty() {
             return Ok(());
@@ -47,16 +52,28 @@ impl Validates for PodResizeValidator {
 
 /// Messages for the resources of which the pod requests more than the node's allocatable amount.
 fn lacking(pod: &Value, node: &Value) -> Vec<String> {
-    let (requests, overhead) = (Amounts::of_pod(pod).requests, quantities(&pod["spec"]["overhead"]));
+    let requests = Amounts::of_pod(pod).requests;
+    let overhead = quantities(&pod["spec"]["overhead"]);
     let allocatable = quantities(&node["status"]["allocatable"]);
-    let lacks = |resource: &str, number: fn(&Quantity) -> i64| {
+
+    let mut messages = Vec::new();
+    let mut check = |resource: &str, number: fn(&Quantity) -> i64| {
         let mut requested = requests.get(resource).cloned().unwrap_or_default();
-        overhead.get(resource).into_iter().for_each(|more| requested.add(more));
+        if let Some(overhead) = overhead.get(resource) {
+            requested.add(overhead);
+        }
         let most = allocatable.get(resource).cloned().unwrap_or_default();
-        let (needed, have) = (number(&requested), number(&most));
-        (requested > most).then(|| format!("{resource}, requested: {needed}, allocatable: {have}"))
+        if requested > most {
+            messages.push(format!(
+                "{resource}, requested: {}, allocatable: {}",
+                number(&requested),
+                number(&most)
+            ));
+        }
     };
-    [lacks("cpu", Quantity::milli_value), lacks("memory", Quantity::value)].into_iter().flatten().collect()
+    check("cpu", Quantity::milli_value);
+    check("memory", Quantity::value);
+    messages
 }
 
 /// Adds a machine-readable cause to the rejection.

@@ -44,7 +44,7 @@ impl Validates for RuntimeClass {
         pod: &Value,
         lister: &dyn Lister,
     ) -> Result<(), Rejection> {
-        if !attributes.is_create() || !attributes.subresource.is_empty() {
+        if !attributes.creates_object() {
             return Ok(());
         }
         let class = class_of(attributes, pod, lister)?;
@@ -67,9 +67,10 @@ fn class_of(
     pod: &Value,
     lister: &dyn Lister,
 ) -> Result<Option<Arc<Value>>, Rejection> {
-    let name = pod.at(&["spec", "runtimeClassName"]).and_then(Value::as_str);
-    let is_new = attributes.is_create() && attributes.subresource.is_empty();
-    let Some(name) = name.filter(|_| is_new) else { return Ok(None) };
+    if !attributes.creates_object() {
+        return Ok(None);
+    }
+    let Some(name) = pod["spec"]["runtimeClassName"].as_str() else { return Ok(None) };
     match lister.get(WatchedResource::RuntimeClasses, name)? {
         None => Err(attributes.forbid(pod, format!("pod rejected: RuntimeClass {name:?} not found"))),
         found => Ok(found),
@@ -98,23 +99,28 @@ fn are_equal(one: &Value, other: &Value) -> bool {
 
 fn schedule(attributes: &Attributes<'_>, pod: &mut Value, scheduling: &Value) -> Result<(), Rejection> {
     if let Some(selector) = scheduling.get("nodeSelector").and_then(Value::as_map) {
-        let own = pod.at(&NODE_SELECTOR).and_then(Value::as_map);
-        let other =
-            |(key, value): &(&Str, &Value)| own.and_then(|own| own.get(key)).is_some_and(|own| own != *value);
-        if let Some((key, value)) = selector.iter().find(other) {
-            let (wanted, have) = (text(value), own.and_then(|own| own.get(key)).map_or("", text));
-            let why = format!(
-                "conflict: runtimeClass.scheduling.nodeSelector[{key}] = {wanted}; pod.spec.nodeSelector[{key}] = {have}"
-            );
-            return Err(attributes.forbid(pod, why));
+        let mut merged: Map = pod.at(&NODE_SELECTOR).and_then(Value::as_map).cloned().unwrap_or_default();
+        for (key, value) in selector.iter() {
+            if let Some(of_pod) = merged.get(key)
+                && of_pod != value
+            {
+                let why = format!(
+                    "conflict: runtimeClass.scheduling.nodeSelector[{key}] = {}; \
+                     pod.spec.nodeSelector[{key}] = {}",
+                    text(value),
+                    text(of_pod)
+                );
+                return Err(attributes.forbid(pod, why));
+            }
         }
-        let mut merged: Map = own.cloned().unwrap_or_default();
+
         merged.extend(selector.iter().map(|(key, value)| (key.clone(), value.clone())));
         merged.sort();
         if !merged.is_empty() {
             set_at(attributes.schema, pod, &NODE_SELECTOR, merged);
         }
     }
+
     let merged = tolerations::merged(pod.items_at(&TOLERATIONS), scheduling.items_at(&["tolerations"]));
     if !merged.is_empty() {
         set_at(attributes.schema, pod, &TOLERATIONS, merged);

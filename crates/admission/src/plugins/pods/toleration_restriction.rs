@@ -1,4 +1,5 @@
-//! PodTolerationRestriction: gives pods the default tolerations of their namespace, and limits which ones they may have.
+//! PodTolerationRestriction: gives pods the default tolerations of their namespace, and limits which ones
+//! they may have.
 
 use super::{TOLERATIONS, tolerations};
 use crate::configuration_file::PluginSettings;
@@ -48,6 +49,7 @@ impl Mutates for PodTolerationRestriction {
         if !attributes.writes_object() {
             return Ok(());
         }
+
         let mut added = Vec::new();
         if attributes.is_create() {
             added = of_namespace(attributes, lister, DEFAULTS)?.unwrap_or_else(|| self.defaults.clone());
@@ -55,6 +57,7 @@ impl Mutates for PodTolerationRestriction {
         if quality_of_service(pod) != "BestEffort" {
             added.push(tolerations::of_no_schedule("node.kubernetes.io/memory-pressure"));
         }
+
         if !added.is_empty() {
             let merged = tolerations::merged(pod.items_at(&TOLERATIONS), &added);
             set_at(attributes.schema, pod, &TOLERATIONS, merged);
@@ -74,14 +77,18 @@ impl Validates for PodTolerationRestriction {
         if !attributes.writes_object() || present.is_empty() {
             return Ok(());
         }
-        let own = of_namespace(attributes, lister, ALLOWED)?;
-        let (allowed, scope) = own.as_ref().map_or((&self.allowed, "cluster"), |own| (own, "namespace"));
+
+        let annotated = of_namespace(attributes, lister, ALLOWED)?;
+        let allowed = annotated.as_ref().unwrap_or(&self.allowed);
         let is_allowed = |toleration| allowed.iter().any(|wide| tolerations::includes(wide, toleration));
         if allowed.is_empty() || present.iter().all(is_allowed) {
             return Ok(());
         }
+
+        let scope = if annotated.is_some() { "namespace" } else { "cluster" };
         let why = format!(
-            "pod tolerations (possibly merged with namespace default tolerations) conflict with its {scope} whitelist"
+            "pod tolerations (possibly merged with namespace default tolerations) conflict with its {scope} \
+             whitelist"
         );
         Err(Status::unclassified(why).into())
     }

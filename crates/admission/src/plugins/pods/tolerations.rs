@@ -2,16 +2,18 @@
 
 use pintle_meta::Value;
 
-/// Maximum number of tolerations that are compared with each other, which takes quadratic time. No pod that can run has
-/// more.
+/// Maximum number of tolerations that are compared with each other, which takes quadratic time. No pod that
+/// can run has more.
 const COMPARED_MAX: usize = 1000;
 
-/// Concatenates both lists and removes each toleration that another one includes. Of equal ones, the first is kept.
+/// Concatenates both lists and removes each toleration that another one includes. Of equal ones, the first is
+/// kept.
 pub(super) fn merged(first: &[Value], second: &[Value]) -> Value {
     let all: Vec<&Value> = first.iter().chain(second).collect();
     if all.len() > COMPARED_MAX {
         return all.into_iter().cloned().collect();
     }
+
     let mut merged: Vec<&Value> = Vec::with_capacity(all.len());
     for (at, toleration) in all.iter().enumerate() {
         let is_later = |other: &&Value| other != toleration && includes(other, toleration);
@@ -34,6 +36,7 @@ pub(super) fn includes(wide: &Value, toleration: &Value) -> bool {
     if wide == toleration {
         return true;
     }
+
     let differ = |member: &str| text(wide, member) != text(toleration, member);
     let any_key = text(wide, "key").is_empty() && text(wide, "operator") == "Exists";
     if (differ("key") && !any_key) || (differ("effect") && !text(wide, "effect").is_empty()) {

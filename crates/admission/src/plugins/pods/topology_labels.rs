@@ -18,8 +18,11 @@ impl Mutates for PodTopologyLabels {
         object: &mut Value,
         lister: &dyn Lister,
     ) -> Result<(), Rejection> {
+        if !attributes.is_create() {
+            return Ok(());
+        }
+
         let node = match attributes.subresource {
-            _ if !attributes.is_create() => "",
             "" => object.text_at(&["spec", "nodeName"]),
             // The binding's labels are copied to the pod.
             "binding" if object.text_at(&["target", "kind"]) == "Node" => object.text_at(&["target", "name"]),

@@ -1,9 +1,11 @@
-//! ServiceAccount: gives every new pod an existing ServiceAccount, mounts its token, and sets its image pull secrets.
+//! ServiceAccount: gives every new pod an existing ServiceAccount, mounts its token, and sets its image pull
+//! secrets.
 //!
 //! ```text
 //! account   the pod's, or `default`; the pod is rejected if the account does not exist
-//! volume    token, CA bundle of the API and namespace, mounted in each container that has no other mount at that path
-//! secrets   if the account enforces mountable secrets, the pod may reference only those that the account lists
+//! volume    token, CA bundle of the API and namespace, mounted in each container that has no other mount at
+//!           that path
+//! secrets   if the account enforces mountable secrets, the pod may reference only those that it lists
 //! ```
 
 mod secrets;
@@ -44,22 +46,25 @@ impl Mutates for ServiceAccount {
         pod: &mut Value,
         lister: &dyn Lister,
     ) -> Result<(), Rejection> {
-        if !attributes.is_create() || !attributes.subresource.is_empty() {
+        if !attributes.creates_object() {
             return Ok(());
         }
         // The kubelet deletes a mirror pod that differs from what it sent.
         if is_mirror(pod) {
             return check_mirror(attributes, pod);
         }
+
         if pod.text_at(&NAME).is_empty() {
             for name in ["serviceAccountName", "serviceAccount"] {
                 set_at(attributes.schema, pod, &["spec", name], DEFAULT);
             }
         }
+
         let account = account_of(attributes, pod, lister)?;
         if mounts_token(pod, &account) {
             self.volume.mount(attributes.schema, pod);
         }
+
         let has_secrets = pod.at(&["spec", PULL_SECRETS]).is_some_and(|secrets| !secrets.is_empty());
         if let Some(secrets) = account.get(PULL_SECRETS).filter(|secrets| !has_secrets && !secrets.is_empty())
         {
@@ -114,7 +119,8 @@ fn account_of(
     pod: &Value,
     lister: &dyn Lister,
 ) -> Result<Arc<Value>, Rejection> {
-    let (namespace, name) = (attributes.namespace, pod.text_at(&NAME));
+    let namespace = attributes.namespace;
+    let name = pod.text_at(&NAME);
     if name.is_empty() {
         let why = format!("no service account specified for pod {namespace}/{}", pod.name());
         return Err(attributes.forbid(pod, why));
@@ -122,6 +128,7 @@ fn account_of(
     if let Some(account) = lister.get(WatchedResource::ServiceAccounts, name)? {
         return Ok(account);
     }
+
     let missing = Status::not_found(&GroupResource::new("", "serviceaccount"), name);
     let why = format!("error looking up service account {namespace}/{name}: {missing}");
     let rejection = attributes.forbid(pod, why);

@@ -17,6 +17,7 @@ pub(super) fn check(attributes: &Attributes<'_>, pod: &Value, account: &Value) -
     if !is_enforced(account) {
         return Ok(());
     }
+
     let volumes = pod.items_at(&["spec", "volumes"]).iter();
     let volumes =
         volumes.filter_map(|volume| volume.get("secret").filter(|secret| !secret.is_null())).map(|secret| {
@@ -51,16 +52,19 @@ fn is_enforced(account: &Value) -> bool {
 
 /// Secrets that a container's environment references, each with its location for errors.
 fn named_by<'a>(container: &'a Value, kind: &'a str) -> impl Iterator<Item = (&'a str, String)> {
-    let own = container.text_at(&["name"]);
+    let container_name = container.text_at(&["name"]);
     let variables = container.items_at(&["env"]).iter().filter_map(move |variable| {
         let secret = secret_at(variable, &["valueFrom", "secretKeyRef"])?;
         let name = variable.text_at(&["name"]);
-        let location = format!("{kind} {own} with envVar {name} referencing secret.secretName=\"{secret}\"");
+        let location =
+            format!("{kind} {container_name} with envVar {name} referencing secret.secretName=\"{secret}\"");
         Some((secret, location))
     });
     let whole = container.items_at(&["envFrom"]).iter().filter_map(move |from| {
         let secret = secret_at(from, &["secretRef"])?;
-        Some((secret, format!("{kind} {own} with envFrom referencing secret.secretName=\"{secret}\"")))
+        let location =
+            format!("{kind} {container_name} with envFrom referencing secret.secretName=\"{secret}\"");
+        Some((secret, location))
     });
     variables.chain(whole)
 }
@@ -84,8 +88,8 @@ fn unlisted_pull_secret(pod: &Value, account: &Value) -> Option<String> {
     let (at, name) = names.enumerate().find(|(_, name)| !referenced.contains(name))?;
     let account = account.name();
     Some(format!(
-        "imagePullSecrets[{at}].name=\"{name}\" is not allowed because service account {account} does not reference \
-         that imagePullSecret"
+        "imagePullSecrets[{at}].name=\"{name}\" is not allowed because service account {account} does not \
+         reference that imagePullSecret"
     ))
 }
 

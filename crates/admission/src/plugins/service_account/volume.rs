@@ -15,8 +15,8 @@ const PREFIX: &str = "kube-api-access-";
 const VOLUMES: [&str; 2] = ["spec", "volumes"];
 const MOUNTS: &str = "volumeMounts";
 
-/// Volume source. The token expires after an hour and 7 seconds. This value identifies tokens from this plugin, whose
-/// lifetime is extended for clients that don't reload them.
+/// Volume source. The token expires after an hour and 7 seconds. This value identifies tokens from this
+/// plugin, whose lifetime is extended for clients that don't reload them.
 const SOURCE: &str = r#"{
     "sources": [
         {"serviceAccountToken": {"expirationSeconds": 3607, "path": "token"}},
@@ -41,13 +41,14 @@ impl TokenVolume {
         TokenVolume { source, sources: Sources }
     }
 
-    /// Mounts the volume in every container that has no other mount at its path. Uses the pod's existing volume with
-    /// the name prefix, if there is one.
+    /// Mounts the volume in every container that has no other mount at its path. Uses the pod's existing
+    /// volume with the name prefix, if there is one.
     pub(super) fn mount(&self, schema: &Struct, pod: &mut Value) {
         let mut names = pod.items_at(&VOLUMES).iter().map(|volume| volume.text_at(&["name"]));
         let found = names.find(|name| name.starts_with(PREFIX)).map(str::to_owned);
         let is_new = found.is_none();
         let name = found.unwrap_or_else(|| format!("{PREFIX}{}", self.sources.name_suffix()));
+
         let mount = [("name", name.as_str().into()), ("readOnly", true.into()), ("mountPath", PATH.into())];
         let mount = Value::from(mount);
         let mut is_mounted = false;
@@ -64,6 +65,7 @@ impl TokenVolume {
                 is_mounted = true;
             }
         }
+
         if is_new && is_mounted {
             let volume = Value::from([("name", name.into()), ("projected", self.source.clone())]);
             let volumes = with_item(pod, &VOLUMES, volume);

@@ -1,5 +1,5 @@
-//! StorageObjectInUseProtection: adds a finalizer to new volumes, claims and VolumeAttributesClasses, so that they are
-//! deleted only after their controller finds them unused.
+//! StorageObjectInUseProtection: adds a finalizer to new volumes, claims and VolumeAttributesClasses, so that
+//! they are deleted only after their controller finds them unused.
 
 use crate::{Attributes, Lister, Mutates, Rejection};
 use pintle_catalog::fields::set_at;
@@ -23,11 +23,11 @@ impl Mutates for StorageObjectInUseProtection {
         object: &mut Value,
         _: &dyn Lister,
     ) -> Result<(), Rejection> {
-        if !attributes.is_create() || !attributes.subresource.is_empty() {
+        if !attributes.creates_object() {
             return Ok(());
         }
-        let own = FINALIZERS.iter().find(|(plural, _)| attributes.resource.resource == *plural);
-        if let Some((_, finalizer)) = own
+        let found = FINALIZERS.iter().find(|(plural, _)| attributes.resource.resource == *plural);
+        if let Some((_, finalizer)) = found
             && !object.finalizers().any(|have| have == *finalizer)
         {
             let all: Value = object.finalizers().chain([*finalizer]).map(Value::from).collect();

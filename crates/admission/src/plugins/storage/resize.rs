@@ -24,6 +24,7 @@ impl Validates for PersistentVolumeClaimResize {
         if old.text_at(&["status", "phase"]) != "Bound" {
             return Err(attributes.forbid(claim, "Only bound persistent volume claims can be expanded"));
         }
+
         let class = class(claim);
         let grows = !class.is_empty()
             && class == self::class(old)
@@ -33,8 +34,8 @@ impl Validates for PersistentVolumeClaimResize {
         if grows {
             return Ok(());
         }
-        let why = "only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc \
-                   must support resize";
+        let why = "only dynamically provisioned pvc can be resized and the storageclass that provisions the \
+                   pvc must support resize";
         Err(attributes.forbid(claim, why))
     }
 }
