@@ -79,22 +79,6 @@ impl<'a> Kubectl<'a> {
         self
     }
 
-    /// Uses another version, installed beside the real file of the default one as `kubectl.1.27`; `None` when it is
-    /// missing.
-    pub fn of_version(mut self, version: &str) -> Option<Kubectl<'a>> {
-        let usual = Path::new(&self.program);
-        let path = std::env::var_os("PATH").unwrap_or_default();
-        let mut files = std::env::split_paths(&path).map(|directory| directory.join(usual));
-        let default = files.find(|file| file.is_file()).expect("the default kubectl is installed");
-        let other = default.canonicalize().unwrap().with_file_name(format!("kubectl.{version}"));
-        if !other.is_file() {
-            crate::skip(format_args!("install kubectl {version} as {}", other.display()));
-            return None;
-        }
-        self.program = other.into();
-        Some(self)
-    }
-
     /// Runs a command line, which is split at white space.
     pub async fn run(&self, line: &str) -> Said {
         self.run_with(line, "").await

@@ -102,9 +102,13 @@ impl Cluster {
         Kubectl::with_config(&self.directory.write("kubeconfig", &config))
     }
 
-    /// All installed versions of kubectl: the default one, and 1.27, which supports only SPDY.
+    /// kubectl with its default protocol, and with SPDY, the only one of older versions.
     pub(crate) fn kubectls(&self) -> impl Iterator<Item = Kubectl<'_>> {
-        [Some(self.kubectl()), self.kubectl().of_version("1.27")].into_iter().flatten()
+        let spdy = self
+            .kubectl()
+            .with("KUBECTL_REMOTE_COMMAND_WEBSOCKETS", "false")
+            .with("KUBECTL_PORT_FORWARD_WEBSOCKETS", "false");
+        [self.kubectl(), spdy].into_iter()
     }
 }
 
