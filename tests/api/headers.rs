@@ -7,7 +7,7 @@ const V2_PROTOBUF: &str = "application/com.github.proto-openapi.spec.v2@v1.0+pro
 
 /// Starts a server, and opens a connection with each protocol.
 async fn each(who: Who) -> (Server, [Connection; 2]) {
-    let server = Server::start();
+    let server = Server::in_memory();
     let connections = [server.connect(who, Protocol::H1).await, server.connect(who, Protocol::H2).await];
     (server, connections)
 }
@@ -116,7 +116,7 @@ async fn too_large_resource_version_returns_retry_after() {
 /// A challenge could not tell the client how to get a token.
 #[tokio::test]
 async fn unauthenticated_requests_return_no_challenge() {
-    let server = Server::start();
+    let server = Server::in_memory();
     for protocol in Protocol::ALL {
         let mut connection = server.connect(Who::Nobody, protocol).await;
         let forged = connection.get("/api/v1/pods", &[("authorization", "Bearer forged")]).await;

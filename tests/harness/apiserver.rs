@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 
 /// Time limit for the start and for each condition that a test waits for.
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// Interval between two polls.
+/// Shortest interval between two polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Administrator's token as the value of an Authorization header, and the token file that defines it.
 pub const TOKEN: &str = "Bearer a-token-for-tests";
@@ -121,7 +121,8 @@ impl Apiserver {
                 reply.text(),
                 self.log()
             );
-            sleep(POLL_INTERVAL).await;
+            // Each poll costs a TLS handshake, which must not slow down a server that is already slow.
+            sleep(POLL_INTERVAL.max(begun.elapsed() / 8)).await;
         }
     }
 

@@ -39,7 +39,7 @@ macro_rules! kubectl_here {
         if !$crate::Kubectl::is_here().await {
             return;
         }
-        let $server = $crate::Server::start();
+        let $server = $crate::Server::in_memory();
         let $kubectl = $crate::Kubectl::of(&$server);
     };
 }

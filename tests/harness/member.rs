@@ -88,15 +88,18 @@ impl Plan {
 
     /// Waits until all members are healthy and have published their client URLs.
     pub async fn healthy(&self) {
-        let deadline = Instant::now() + HEALTHY_MAX;
+        let begun = Instant::now();
         loop {
-            let (health, members) = (self.ctl("endpoint health").await, self.ctl("member list").await);
-            let published = self.clients.iter().all(|url| members.stdout.contains(url));
-            if health.code == Some(0) && published {
-                return;
+            let mut ended = self.ctl("endpoint health").await;
+            if ended.code == Some(0) {
+                ended = self.ctl("member list").await;
+                if self.clients.iter().all(|url| ended.stdout.contains(url)) {
+                    return;
+                }
             }
-            assert!(Instant::now() < deadline, "{health:#?} {members:#?}");
-            sleep(Duration::from_millis(100)).await;
+            assert!(begun.elapsed() < HEALTHY_MAX, "{ended:#?}");
+            // Each poll starts a process.
+            sleep(Duration::from_millis(100).max(begun.elapsed() / 8)).await;
         }
     }
 

@@ -30,6 +30,12 @@ impl Server {
         Server::start_in(Arc::new(Directory::new()))
     }
 
+    /// Like `start`, with the storage in memory, for tests that are not about storage. The start takes a quarter of
+    /// the CPU time, because the bootstrap objects do not pass through Raft.
+    pub fn in_memory() -> Server {
+        Server::start_with(Arc::new(Directory::new()), &["--no-controllers", "--in-memory"])
+    }
+
     /// Like `start`, with a data directory that a previous server may have used.
     pub fn start_in(directory: Arc<Directory>) -> Server {
         Server::start_by(Command::new(binary::pintle()), directory, &["--no-controllers"])

@@ -22,7 +22,7 @@ struct Victim {
 
 impl Victim {
     async fn new() -> Victim {
-        let server = Server::start();
+        let server = Server::in_memory();
         // The first requests load data that the server loads once.
         let mut connection = server.connect(Who::Admin, Protocol::H2).await;
         assert_eq!(connection.get("/api/v1/namespaces", &[]).await.status, 200);

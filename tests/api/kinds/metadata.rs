@@ -14,7 +14,7 @@ async fn patch(connection: &mut Connection, path: &str, patch: &str) -> (u16, St
 
 #[tokio::test]
 async fn unqualified_finalizers_are_accepted_by_some_kinds_only() {
-    let server = Server::start();
+    let server = Server::in_memory();
     let mut connection = server.connect(Who::Admin, Protocol::H2).await;
     let metadata = r#""metadata":{"name":"plain","finalizers":["foo"]}"#;
     for (path, rest) in [
@@ -45,7 +45,7 @@ async fn unqualified_finalizers_are_accepted_by_some_kinds_only() {
 
 #[tokio::test]
 async fn update_validates_added_finalizers() {
-    let server = Server::start();
+    let server = Server::in_memory();
     let mut connection = server.connect(Who::Admin, Protocol::H2).await;
     for (path, status) in [
         (MAPS, 422),
@@ -62,7 +62,7 @@ async fn update_validates_added_finalizers() {
 
 #[tokio::test]
 async fn daemonset_template_generation_annotation_must_be_a_number() {
-    let server = Server::start();
+    let server = Server::in_memory();
     let mut connection = server.connect(Who::Admin, Protocol::H2).await;
     let body = r#"{"metadata":{"name":"d","annotations":{"deprecated.daemonset.template.generation":"many"}},
         "spec":{"selector":{"matchLabels":{"a":"b"}},"template":{"metadata":{"labels":{"a":"b"}},
@@ -90,7 +90,7 @@ async fn daemonset_template_generation_annotation_must_be_a_number() {
 
 #[tokio::test]
 async fn duplicate_owner_references_return_a_warning() {
-    let server = Server::start();
+    let server = Server::in_memory();
     let mut connection = server.connect(Who::Admin, Protocol::H2).await;
     let owner = |uid: &str| format!(r#"{{"apiVersion":"v1","kind":"ConfigMap","name":"o","uid":"{uid}"}}"#);
     let owners = [owner("u"), owner("v"), owner("u"), owner("u")].join(",");
@@ -108,7 +108,7 @@ async fn duplicate_owner_references_return_a_warning() {
 
 #[tokio::test]
 async fn update_with_invalid_owner_reference_returns_422() {
-    let server = Server::start();
+    let server = Server::in_memory();
     let mut connection = server.connect(Who::Admin, Protocol::H2).await;
     assert_eq!(connection.post(MAPS, r#"{"metadata":{"name":"a"}}"#).await.status, 201);
     let path = format!("{MAPS}/a");
@@ -126,7 +126,7 @@ async fn update_with_invalid_owner_reference_returns_422() {
 
 #[tokio::test]
 async fn create_with_resource_version_succeeds_only_as_dry_run() {
-    let server = Server::start();
+    let server = Server::in_memory();
     let mut connection = server.connect(Who::Admin, Protocol::H2).await;
     let body = r#"{"metadata":{"name":"dry","resourceVersion":"5"}}"#;
     let tried = connection.post(&format!("{MAPS}?dryRun=All"), body).await;

@@ -5,7 +5,7 @@ use pintle_tests::{Protocol, Server, Who, request};
 
 #[tokio::test]
 async fn paths_without_a_route_or_namespace_return_the_status_of_upstream() {
-    let server = Server::start();
+    let server = Server::in_memory();
     let mut connection = server.connect(Who::Admin, Protocol::H2).await;
     for (method, path, status) in [
         ("GET", "/api/v1/proxy/namespaces/default/pods/p", 404),
@@ -29,7 +29,7 @@ async fn paths_without_a_route_or_namespace_return_the_status_of_upstream() {
 const PODS: &str = "/api/v1/namespaces/default/pods";
 
 async fn server_with_pod() -> (Server, pintle_tests::Connection) {
-    let server = Server::start();
+    let server = Server::in_memory();
     let mut connection = server.connect(Who::Admin, Protocol::H2).await;
     let account = r#"{"metadata":{"name":"default"}}"#;
     let created = connection.post("/api/v1/namespaces/default/serviceaccounts", account).await;

@@ -1,7 +1,7 @@
 //! Memory for clients that read slowly: a chunk of their list, in every encoding.
 
-use super::{MAPS, create, started};
-use pintle_tests::{Protocol, Who, request};
+use super::{MAPS, create};
+use pintle_tests::{Protocol, Server, Who, request};
 
 const MAP_COUNT: usize = 120;
 /// Size of a ConfigMap's data and of its annotations, in bytes.
@@ -12,7 +12,8 @@ const CLIENTS: usize = 2;
 
 #[tokio::test]
 async fn slow_clients_hold_only_a_chunk_of_their_list() {
-    let (server, mut connection) = started().await;
+    let server = Server::in_memory();
+    let mut connection = server.connect(Who::Admin, Protocol::H2).await;
     if server.resident().is_none() {
         pintle_tests::skip("run on Linux, which reports the memory of a process");
         return;

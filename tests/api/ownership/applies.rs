@@ -55,7 +55,7 @@ fn managed_fields(object: &Value, manager: &str) -> String {
 
 #[tokio::test]
 async fn apply_in_another_version_removes_omitted_fields() {
-    let server = Server::start();
+    let server = Server::in_memory();
     let mut client = Client::of(&server).await;
     let config = |version: &str, spec: &str| {
         format!(
@@ -75,7 +75,7 @@ async fn apply_in_another_version_removes_omitted_fields() {
 
 #[tokio::test]
 async fn granular_struct_is_managed_by_field() {
-    let server = Server::start();
+    let server = Server::in_memory();
     let mut client = Client::of(&server).await;
     let config = r#"{"apiVersion":"v1","kind":"PersistentVolume","metadata":{"name":"pv"},"spec":{
         "capacity":{"storage":"1Gi"},"accessModes":["ReadWriteOnce"],"hostPath":{"path":"/x"},
@@ -96,7 +96,7 @@ async fn granular_struct_is_managed_by_field() {
 
 #[tokio::test]
 async fn list_map_items_may_omit_optional_keys() {
-    let server = Server::start();
+    let server = Server::in_memory();
     let mut client = Client::of(&server).await;
     let claims = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims";
     let claim = r#"{"metadata":{"name":"c"},"spec":{"devices":{"requests":[{"name":"r","exactly":{"deviceClassName":"c"}}]}}}"#;
@@ -115,7 +115,7 @@ async fn list_map_items_may_omit_optional_keys() {
 
 #[tokio::test]
 async fn empty_list_in_place_of_an_absent_one_changes_nothing() {
-    let server = Server::start();
+    let server = Server::in_memory();
     let mut client = Client::of(&server).await;
     let roles = "/apis/rbac.authorization.k8s.io/v1/namespaces/default/roles";
     let role =
@@ -135,7 +135,7 @@ async fn empty_list_in_place_of_an_absent_one_changes_nothing() {
 
 #[tokio::test]
 async fn last_managed_fields_entry_of_a_manager_wins() {
-    let server = Server::start();
+    let server = Server::in_memory();
     let mut client = Client::of(&server).await;
     let maps = "/api/v1/namespaces/default/configmaps";
     let map = r#"{"metadata":{"name":"m"},"data":{"a":"1","b":"2"}}"#;
@@ -153,7 +153,7 @@ async fn last_managed_fields_entry_of_a_manager_wins() {
 
 #[tokio::test]
 async fn apply_returns_a_warning_for_each_duplicate_key() {
-    let server = Server::start();
+    let server = Server::in_memory();
     let mut client = Client::of(&server).await;
     let path = "/api/v1/namespaces/default/configmaps/twice";
     let config =
@@ -172,7 +172,7 @@ async fn apply_returns_a_warning_for_each_duplicate_key() {
 
 #[tokio::test]
 async fn map_applied_empty_stays_after_losing_its_last_member() {
-    let server = Server::start();
+    let server = Server::in_memory();
     let mut client = Client::of(&server).await;
     let path = "/apis/apps/v1/namespaces/default/deployments/d";
     let config = |context: &str| {

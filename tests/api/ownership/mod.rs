@@ -17,7 +17,7 @@ use story::Story;
 #[tokio::test]
 async fn every_resource_tracks_managed_fields() {
     let Some(facts) = shared::facts() else { return };
-    let server = Server::start();
+    let server = Server::in_memory();
     let mut connection = server.connect(Who::Admin, Protocol::H2).await;
     let namespace = r#"{"metadata":{"name":"ns1"}}"#;
     assert_eq!(connection.post("/api/v1/namespaces", namespace).await.status, 201);

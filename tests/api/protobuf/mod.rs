@@ -17,7 +17,7 @@ use tokio::task::JoinSet;
 #[tokio::test]
 async fn every_resource_supports_all_verbs_in_protobuf() {
     let Some(facts) = shared::facts() else { return };
-    let server = Server::start();
+    let server = Server::in_memory();
     let mut client = Client::connect(&server).await;
     client.create_namespace("ns1").await;
     let mut watches = JoinSet::new();
@@ -38,7 +38,7 @@ async fn every_resource_supports_all_verbs_in_protobuf() {
 
 #[tokio::test]
 async fn errors_and_discovery_support_protobuf() {
-    let server = Server::start();
+    let server = Server::in_memory();
     let mut client = Client::connect(&server).await;
     let status = client.refused("GET", "/api/v1/namespaces/default/pods/nobody", b"", 404).await;
     assert_eq!(status.text_at(&["reason"]), "NotFound");

@@ -60,7 +60,7 @@ async fn python_client_lists_creates_watches_and_deletes() {
     }
     let mut python = Command::new(directory.join("bin/python"));
     python.arg(sources("python").join("walk.py"));
-    walk(python, Server::start()).await;
+    walk(python, Server::in_memory()).await;
 }
 
 #[tokio::test]
@@ -81,5 +81,5 @@ async fn node_client_lists_creates_watches_and_deletes() {
     }
     let mut node = Command::new("node");
     node.arg("walk.mjs").current_dir(&directory);
-    walk(node, Server::start()).await;
+    walk(node, Server::in_memory()).await;
 }
