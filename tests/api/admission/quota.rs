@@ -44,8 +44,8 @@ async fn only_creates_that_are_stored_are_charged() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn clients_of_three_servers_create_exactly_as_many_objects_as_the_limit_allows() {
     const CLIENTS: usize = 50;
-    const CREATES: usize = 10_000;
-    const LIMIT: usize = 1_000;
+    let limit = if pintle_skip::is_long_run() { 1_000 } else { 200 };
+    let creates = 10 * limit;
     let directory = Directory::new();
     let (storage, _member) = member::one(&directory).await;
     let flag = format!("--etcd-servers={}", storage.clients[0]);
@@ -53,11 +53,11 @@ async fn clients_of_three_servers_create_exactly_as_many_objects_as_the_limit_al
     for _ in 0..3 {
         clusters.push(Cluster::start_with(&[&flag]).await);
     }
-    limit_config_maps(&mut clusters[0], "q", LIMIT).await;
+    limit_config_maps(&mut clusters[0], "q", limit).await;
 
     let clients = clusters.iter().cycle().take(CLIENTS).enumerate().map(|(client, cluster)| async move {
         let (mut connection, mut created) = (cluster.server.connect(Protocol::H2).await, 0);
-        for number in 0..CREATES / CLIENTS {
+        for number in 0..creates / CLIENTS {
             let headers = [("authorization", TOKEN), ("content-type", "application/json")];
             let reply = connection
                 .send(request("POST", CONFIG_MAPS, &headers, named(&format!("c-{client}-{number}"))))
@@ -68,7 +68,7 @@ async fn clients_of_three_servers_create_exactly_as_many_objects_as_the_limit_al
         }
         created
     });
-    assert_eq!(join_all(clients).await.into_iter().sum::<usize>(), LIMIT);
-    assert_eq!(clusters[1].names(CONFIG_MAPS).await.len(), LIMIT);
-    assert_eq!(used(&mut clusters[2], "q").await, "1k");
+    assert_eq!(join_all(clients).await.into_iter().sum::<usize>(), limit);
+    assert_eq!(clusters[1].names(CONFIG_MAPS).await.len(), limit);
+    assert_eq!(used(&mut clusters[2], "q").await, limit.to_string().replace("000", "k"));
 }

@@ -10,7 +10,7 @@ use pintle_tests::{Apiserver, Directory};
 /// Key of the Endpoints object.
 pub(crate) const ENDPOINTS: &str = "/registry/services/endpoints/default/kubernetes";
 
-/// Storage of three members, for any number of API servers.
+/// Storage for any number of API servers: one member, or three in the long form.
 pub(crate) struct Cluster {
     plan: Plan,
     _members: Vec<Member>,
@@ -19,8 +19,10 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     pub(crate) async fn start(token: &str) -> Cluster {
-        let (directory, plan) = (Directory::new(), Plan::new(3, token));
-        let members = (0..3).map(|at| plan.start(at, &directory.path().join(Plan::name(at)))).collect();
+        let count = if pintle_skip::is_long_run() { 3 } else { 1 };
+        let directory = Directory::new();
+        let plan = Plan::new(count, token);
+        let members = (0..count).map(|at| plan.start(at, &directory.path().join(Plan::name(at)))).collect();
         plan.healthy().await;
         Cluster { plan, _members: members, directory }
     }

@@ -66,8 +66,10 @@ async fn pods_reach_the_api_while_api_servers_are_killed() {
         known: (1..=3).map(|host| format!("192.0.2.{host}")).collect(),
         responses: Default::default(),
     };
+    // Each kill waits for a lease of 15 seconds, which no flag shortens.
+    let kills = if pintle_skip::is_long_run() { 2 } else { 1 };
     let restarts = async {
-        for host in 1..=2 {
+        for host in 1..=kills {
             servers.remove(0).kill();
             let left = if host == 1 { ["192.0.2.2", "192.0.2.3"] } else { ["192.0.2.1", "192.0.2.3"] };
             has(&servers[0], &left).await;

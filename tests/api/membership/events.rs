@@ -3,6 +3,7 @@
 use super::cluster::items;
 use super::{LIMIT, until};
 use pintle_meta::value::parse;
+use pintle_skip::is_long_run;
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::{KeyRange, RangeRequest, Storage};
 use pintle_tests::{Apiserver, Directory, Protocol, TOKEN, request};
@@ -16,9 +17,7 @@ const CORE: &str = "/api/v1/namespaces/default/events";
 const EVENTS: &str = "/apis/events.k8s.io/v1/namespaces/default/events";
 const KEYS: &str = "/registry/events/";
 
-/// Events that are created, unless `PINTLE_EVENTS` sets another number.
-const MANY: usize = 20_000;
-/// Connections that create them.
+/// Connections that create Events.
 const CLIENTS: usize = 16;
 
 fn core(name: &str) -> String {
@@ -71,10 +70,12 @@ async fn events_of_both_groups_get_storage_leases() {
 
 #[tokio::test]
 async fn many_events_expire_under_load() {
-    let many = std::env::var("PINTLE_EVENTS").map_or(MANY, |text| text.parse().unwrap());
+    // More than one lease may hold.
+    let many = if is_long_run() { 20_000 } else { 1_500 };
+    let ttl = if is_long_run() { "--event-ttl=20s" } else { "--event-ttl=5s" };
     let directory = Directory::new();
-    let flags = [format!("--embedded-storage={}", directory.path().display()), "--event-ttl=20s".to_owned()];
-    let server = Arc::new(Apiserver::start(&[&flags[0], &flags[1]]));
+    let storage = format!("--embedded-storage={}", directory.path().display());
+    let server = Arc::new(Apiserver::start(&[&storage, ttl]));
     server.until("/readyz", 200).await;
     let (next, mut clients) = (Arc::new(AtomicUsize::new(0)), JoinSet::new());
     for _ in 0..CLIENTS {

@@ -68,6 +68,8 @@ impl PodClient {
             *self.responses.entry(address).or_default() += 1;
             self.known = addresses(reply.text());
             assert!(!self.known.is_empty(), "{}", reply.text());
+            // Each request costs a TLS handshake.
+            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
         }
     }
 

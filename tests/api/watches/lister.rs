@@ -13,8 +13,6 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-/// Delay between two lists.
-const PAUSE: Duration = Duration::from_millis(10);
 /// Maximum distance of a requested revision from the newest one.
 const BACK: u64 = 60;
 
@@ -27,6 +25,7 @@ pub(crate) async fn list(
 ) -> Vec<Listed> {
     let mut chance = StdRng::seed_from_u64(seed);
     let (mut client, mut listed, interests) = (Client::new(&world), Vec::new(), Interest::all());
+    let pause = Duration::from_millis(if pintle_skip::is_long_run() { 10 } else { 50 });
     while goal.borrow().is_none() {
         if chance.random_ratio(1, 10) {
             client.leave();
@@ -42,7 +41,7 @@ pub(crate) async fn list(
         };
         let page = (chance.random_bool(0.5) && pages.is_cancelled()).then(|| chance.random_range(1..6));
         listed.extend(whole(&mut client, interest, asked, page).await);
-        sleep(PAUSE).await;
+        sleep(pause).await;
     }
     listed
 }

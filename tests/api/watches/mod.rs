@@ -61,6 +61,7 @@ async fn watches_resume_or_return_410_after_api_servers_are_killed() {
 }
 
 fn course(losses: &'static [Loss]) -> Course {
-    let operations = std::env::var("PINTLE_WATCH_OPERATIONS").map_or(1_500, |text| text.parse().unwrap());
+    let default = if pintle_skip::is_long_run() { 1_500 } else { 400 };
+    let operations = std::env::var("PINTLE_WATCH_OPERATIONS").map_or(default, |text| text.parse().unwrap());
     Course { losses, compacts: false, operations, members: 1, upgrades_from: None }
 }
