@@ -8,8 +8,8 @@
 mod election;
 mod garbage;
 mod identity;
+mod maintenance;
 mod namespaces;
-mod upkeep;
 
 use pintle_meta::{Object, Value};
 use pintle_tests::Cluster;

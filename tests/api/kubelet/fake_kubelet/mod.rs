@@ -1,9 +1,9 @@
 //! Fake kubelet with the paths, protocols and errors that API servers use. Its containers are processes of this machine
 //! that run in a directory.
 
-mod asked;
 mod frames;
 mod ports;
+mod request;
 mod run;
 mod serve;
 mod spdy;

@@ -1,6 +1,6 @@
 //! Commands in a container: a process in the container's directory, or a command that the fake kubelet implements.
 
-use super::asked::Asked;
+use super::request::Asked;
 use std::path::Path;
 use std::process::Stdio;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};

@@ -1,6 +1,6 @@
 //! Server of the fake kubelet: TLS that requires a certificate of the cluster's CA, HTTP/1.1, and upgrades to streams.
 
-use super::asked::Asked;
+use super::request::Asked;
 use super::{ports, spdy, websocket};
 use bytes::Bytes;
 use futures_util::StreamExt;

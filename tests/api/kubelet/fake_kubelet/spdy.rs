@@ -1,7 +1,7 @@
 //! exec and attach over SPDY: one stream each for standard input, outputs, the exit status and terminal sizes.
 
-use super::asked::Asked;
 use super::frames::{Frame, Reader, Writer};
+use super::request::Asked;
 use super::run::{Heard, Said, run};
 use std::collections::HashMap;
 use std::path::PathBuf;

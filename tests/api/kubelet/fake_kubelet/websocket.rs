@@ -1,7 +1,7 @@
 //! exec, attach and port forwarding over WebSockets, for kubelets that support them: channels in messages, or SPDY
 //! inside.
 
-use super::asked::Asked;
+use super::request::Asked;
 use super::run::{Heard, Said, run};
 use bytes::Bytes;
 use futures_util::{SinkExt, StreamExt};
