@@ -1,5 +1,5 @@
-//! Deletion: collections with pagination and selectors, preconditions, and objects that are already being deleted. Also
-//! writes that are too large with their managed fields.
+//! Deletion: collections with pagination and selectors, preconditions, and objects that are already being
+//! deleted. Also writes that are too large with their managed fields.
 
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
@@ -194,7 +194,8 @@ async fn object_too_large_with_managed_fields_is_stored_without_them() {
     let pods = "/api/v1/namespaces/default/pods";
     let env: Vec<String> =
         (0..16_000).map(|at| format!(r#"{{"name":"E{at:05}","value":"{}"}}"#, "v".repeat(30))).collect();
-    // The fields of the account are those that admission would set, so that an update with the same manifest is valid.
+    // The fields of the account are those that admission would set, so that an update with the same manifest
+    // is valid.
     let account = r#""serviceAccountName":"default","automountServiceAccountToken":false"#;
     let pod = |name: &str, image: &str| {
         format!(

@@ -20,8 +20,8 @@ async fn audit_id_is_returned_or_generated() {
         assert_eq!(echoed.header("audit-id"), "my-own-id");
         let generated = connection.get("/api/v1/namespaces", &[]).await;
         assert_eq!(generated.header("audit-id").len(), 36, "a UUID: {generated:?}");
-        let refused = connection.get("/no/such/path", &[("audit-id", "refused-id")]).await;
-        assert_eq!((refused.status, refused.header("audit-id")), (404, "refused-id"));
+        let rejected = connection.get("/no/such/path", &[("audit-id", "rejected-id")]).await;
+        assert_eq!((rejected.status, rejected.header("audit-id")), (404, "rejected-id"));
     }
     server.stop().await;
 }
@@ -130,7 +130,7 @@ async fn unauthenticated_requests_return_no_challenge() {
 }
 
 #[tokio::test]
-async fn content_type_follows_the_accept_header() {
+async fn content_type_depends_on_the_accept_header() {
     let (server, connections) = each(Who::Admin).await;
     let table = "application/json;as=Table;v=v1;g=meta.k8s.io";
     for mut connection in connections {

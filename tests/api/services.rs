@@ -1,4 +1,5 @@
-//! Allocation of ClusterIPs and node ports, which are unique among all Services, whichever API server allocates them.
+//! Allocation of ClusterIPs and node ports, which are unique among all Services, whichever API server
+//! allocates them.
 
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
@@ -14,7 +15,7 @@ const PORT_RANGE: &str = "--service-node-port-range=30000-30039";
 /// Two API servers on the embedded storage of a third one.
 struct Cluster {
     storage: Apiserver,
-    frontends: [Apiserver; 2],
+    apiservers: [Apiserver; 2],
     _directory: Directory,
 }
 
@@ -24,24 +25,24 @@ impl Cluster {
         let flags = [&format!("--embedded-storage={}", directory.path().display()), PORT_RANGE];
         let storage = Apiserver::start(&flags);
         let servers = format!("--etcd-servers=unix://{}", directory.path().join("etcd.sock").display());
-        let frontends = [0, 1].map(|_| Apiserver::start(&[&servers, PORT_RANGE]));
-        for frontend in &frontends {
-            frontend.until("/readyz", 200).await;
+        let apiservers = [0, 1].map(|_| Apiserver::start(&[&servers, PORT_RANGE]));
+        for apiserver in &apiservers {
+            apiserver.until("/readyz", 200).await;
         }
-        Cluster { storage, frontends, _directory: directory }
+        Cluster { storage, apiservers, _directory: directory }
     }
 
     /// Six connections, half of them to each of the two API servers.
     async fn clients(&self) -> Vec<Connection> {
         let mut clients = Vec::new();
         for at in 0..6 {
-            clients.push(self.frontends[at % 2].connect(Protocol::H2).await);
+            clients.push(self.apiservers[at % 2].connect(Protocol::H2).await);
         }
         clients
     }
 
     async fn list(&self, path: &str) -> Vec<Value> {
-        let list = self.frontends[0].get(path).await;
+        let list = self.apiservers[0].get(path).await;
         parse(&list.body).unwrap()["items"].as_list().unwrap().to_vec()
     }
 }
@@ -52,8 +53,8 @@ async fn send(client: &mut Connection, method: &str, path: &str, body: String) -
     (reply.status, parse(&reply.body).unwrap())
 }
 
-/// Creates a service, and repeats the request until the service exists, no matter which request created it: requests that lose the race
-/// for a name hold the last ports for a moment.
+/// Creates a service, and repeats the request until the service exists, no matter which request created it:
+/// requests that lose the race for a name hold the last ports for a moment.
 async fn create(client: &mut Connection, name: &str) -> u16 {
     for _ in 0..1000 {
         let (status, _) = send(client, "POST", SERVICES, node_port(name)).await;
@@ -102,7 +103,7 @@ async fn api_servers_allocate_unique_addresses_and_ports_and_release_them() {
             services.iter().map(|service| service.text_at(&["spec", "clusterIP"])).collect();
         let addresses = cluster.list(ADDRESSES).await;
         assert_eq!(addresses.iter().map(|address| address.name()).collect::<BTreeSet<_>>(), held);
-        let mut client = cluster.frontends[1].connect(Protocol::H2).await;
+        let mut client = cluster.apiservers[1].connect(Protocol::H2).await;
         let (status, full) = send(&mut client, "POST", SERVICES, node_port("more")).await;
         assert_eq!(status, 500, "{full:?}");
         assert!(

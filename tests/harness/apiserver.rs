@@ -1,4 +1,5 @@
-//! Runs `pintle apiserver` with the flags of the test, on a free port, with its own certificate and one static token.
+//! Runs `pintle apiserver` with the flags of the test, on a free port, with its own certificate and one
+//! static token.
 
 use crate::binary;
 use crate::directory::Directory;
@@ -33,7 +34,8 @@ pub struct Apiserver {
 }
 
 impl Apiserver {
-    /// Starts a server with these flags besides the default ones, and waits until it listens. It may not be ready yet.
+    /// Starts a server with these flags besides the default ones, and waits until it listens. It may not be
+    /// ready yet.
     pub fn start(flags: &[&str]) -> Apiserver {
         Apiserver::start_program(binary::pintle(), flags)
     }

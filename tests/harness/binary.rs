@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 
-/// Arguments for cargo. With `--test`, cargo chooses the same dependency features as for the whole workspace and its
-/// tests, so that it reuses the built dependencies.
+/// Arguments for cargo. With `--test`, cargo chooses the same dependency features as for the whole workspace
+/// and its tests, so that it reuses the built dependencies.
 const BUILD: [&str; 6] = ["build", "--quiet", "--workspace", "--test", "command", "--bin"];
 
 /// Path of the `pintle` binary, which is built when it is missing or out of date.

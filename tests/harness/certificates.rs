@@ -11,7 +11,8 @@ use std::path::Path;
 use std::sync::Arc;
 use tokio_rustls::TlsAcceptor;
 
-/// Writes a new CA certificate (`ca.crt`) and, signed by it, a certificate with its key for each of these hosts.
+/// Writes a new CA certificate (`ca.crt`) and, signed by it, a certificate with its key for each of these
+/// hosts.
 pub fn issue(directory: &Path, hosts: &[&str]) {
     let authority = authority(directory);
     for host in hosts {
@@ -32,8 +33,8 @@ pub fn acceptor(directory: &Path, host: &str) -> TlsAcceptor {
     TlsAcceptor::from(Arc::new(config))
 }
 
-/// Writes a new CA certificate (`ca.crt`) and, signed by it, client certificates with their keys: file name, user and
-/// group.
+/// Writes a new CA certificate (`ca.crt`) and, signed by it, client certificates with their keys: file name,
+/// user and group.
 pub fn issue_clients(directory: &Path, clients: &[(&str, &str, &str)]) {
     let authority = authority(directory);
     for (name, user, group) in clients {

@@ -18,7 +18,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 /// Time limit for one response; a test that waits longer hangs.
-const ANSWER_MAX: Duration = Duration::from_secs(90);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// HTTP version.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -129,7 +129,7 @@ impl Connection {
             let body = body.collect().await?.to_bytes();
             Ok(Reply { status: head.status.as_u16(), headers: head.headers, body })
         };
-        timeout(ANSWER_MAX, exchange).await.expect("a response in time")
+        timeout(RESPONSE_TIMEOUT, exchange).await.expect("a response in time")
     }
 
     /// Sends a request and returns the response before its body is read.
@@ -181,7 +181,8 @@ pub fn request(
     builder.body(Full::new(body.into())).unwrap()
 }
 
-/// Whether the server rejected the request before processing it, or never received it. HTTP clients send it again then.
+/// Whether the server rejected the request before processing it, or never received it. HTTP clients send it
+/// again then.
 pub fn was_not_processed(error: &hyper::Error) -> bool {
     let mut source = std::error::Error::source(error);
     while let Some(cause) = source {

@@ -25,7 +25,7 @@ pub struct Kubectl<'a> {
 
 /// Result of one command.
 #[derive(Clone, Debug)]
-pub struct Said {
+pub struct KubectlOutput {
     /// Command line, for assertion messages.
     pub line: String,
     /// Exit status and output.
@@ -80,20 +80,20 @@ impl<'a> Kubectl<'a> {
     }
 
     /// Runs a command line, which is split at white space.
-    pub async fn run(&self, line: &str) -> Said {
+    pub async fn run(&self, line: &str) -> KubectlOutput {
         self.run_with(line, "").await
     }
 
     /// Like `run`, with this standard input.
-    pub async fn run_with(&self, line: &str, input: &str) -> Said {
+    pub async fn run_with(&self, line: &str, input: &str) -> KubectlOutput {
         let words: Vec<_> = line.split_whitespace().collect();
         self.words(&words, input).await
     }
 
     /// Runs a command with these arguments, which may contain white space.
-    pub async fn words(&self, words: &[&str], input: &str) -> Said {
+    pub async fn words(&self, words: &[&str], input: &str) -> KubectlOutput {
         let ended = program::run(self.command(words), input, COMMAND_MAX).await;
-        Said { line: format!("kubectl {}", words.join(" ")), ended }
+        KubectlOutput { line: format!("kubectl {}", words.join(" ")), ended }
     }
 
     /// Starts a command that runs until it is dropped.
@@ -112,7 +112,7 @@ impl<'a> Kubectl<'a> {
     }
 }
 
-impl Said {
+impl KubectlOutput {
     /// Asserts success without warnings, and returns standard output.
     #[track_caller]
     pub fn good(&self) -> &str {

@@ -11,7 +11,7 @@
 //! Connection  minimal HTTP/1.1 or HTTP/2 client, for headers and bad input
 //! Route       every route that a server has, from its discovery
 //! Kubectl     real kubectl, when installed
-//! WebhookServer  answers requests of an API server as the test plans
+//! WebhookServer  responds to an API server as the test plans
 //! program     any other program, with a time limit
 //! skip        reports that a test lacks a program; `shared` finds reference data
 //! ```
@@ -45,7 +45,7 @@ pub use crate::http::{Connection, Protocol, Reply, request, was_not_processed};
 pub use binary::{pintle, xtask};
 pub use certificates::{acceptor, issue, issue_clients};
 pub use directory::Directory;
-pub use kubectl::{Kubectl, Said};
+pub use kubectl::{Kubectl, KubectlOutput};
 pub use pintle_skip::{shared, skip};
 pub use released::released;
 pub use routes::Route;

@@ -43,14 +43,14 @@ impl Plan {
     }
 
     /// Name of the member at this index.
-    pub fn name(place: usize) -> String {
-        format!("member-{place}")
+    pub fn name(index: usize) -> String {
+        format!("member-{index}")
     }
 
     /// Value of `--initial-cluster`.
     pub fn initial_cluster(&self) -> String {
         let members = self.peers.iter().enumerate();
-        members.map(|(place, url)| format!("{}={url}", Plan::name(place))).collect::<Vec<_>>().join(",")
+        members.map(|(index, url)| format!("{}={url}", Plan::name(index))).collect::<Vec<_>>().join(",")
     }
 
     /// Value of `--initial-cluster-token`.
@@ -58,22 +58,22 @@ impl Plan {
         &self.token
     }
 
-    /// Starts the member at index `place` with `directory` as its data directory.
-    pub fn start(&self, place: usize, directory: &Path) -> Member {
-        self.start_with(place, directory, &["--initial-cluster", &self.initial_cluster()])
+    /// Starts the member at `index` with `directory` as its data directory.
+    pub fn start(&self, index: usize, directory: &Path) -> Member {
+        self.start_with(index, directory, &["--initial-cluster", &self.initial_cluster()])
     }
 
     /// Like `start`, with these flags instead of `--initial-cluster`.
-    pub fn start_with(&self, place: usize, directory: &Path, flags: &[&str]) -> Member {
-        self.start_program(pintle(), place, directory, flags)
+    pub fn start_with(&self, index: usize, directory: &Path, flags: &[&str]) -> Member {
+        self.start_program(pintle(), index, directory, flags)
     }
 
     /// Like `start_with`, with this program, which may be an earlier release.
-    pub fn start_program(&self, program: &Path, place: usize, directory: &Path, flags: &[&str]) -> Member {
+    pub fn start_program(&self, program: &Path, index: usize, directory: &Path, flags: &[&str]) -> Member {
         let log = directory.with_extension("log");
-        let (peer, client) = (&self.peers[place], &self.clients[place]);
+        let (peer, client) = (&self.peers[index], &self.clients[index]);
         let mut command = Command::new(program);
-        command.args(["storage", "--name", &Plan::name(place), "--data-dir"]).arg(directory);
+        command.args(["storage", "--name", &Plan::name(index), "--data-dir"]).arg(directory);
         command.args(["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer]);
         command.args(["--listen-client-urls", client, "--advertise-client-urls", client]);
         command.args(["--initial-cluster-token", &self.token, "--disk-reserve-bytes", "0"]).args(flags);

@@ -8,7 +8,8 @@ use std::process::{Command, Stdio};
 const DECOMPRESS: &str = "import lzma, shutil, sys
 with lzma.open(sys.argv[1]) as packed, open(sys.argv[2], 'wb') as program: shutil.copyfileobj(packed, program)";
 
-/// Unpacks the program of a release into `directory`. `None`, with a notice, if it is not there; the test is skipped then.
+/// Unpacks the program of a release into `directory`. `None`, with a notice, if it is not there; the test is
+/// skipped then.
 pub fn released(release: &str, directory: &Directory) -> Option<PathBuf> {
     let packed = crate::shared(&format!("released/{release}/pintle.xz"))?;
     let program = directory.path().join(format!("pintle-{release}"));

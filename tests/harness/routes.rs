@@ -1,5 +1,5 @@
-//! Every route of a server: all verbs of all resources and subresources that discovery lists, and the other paths. For
-//! tests of what must hold for each request.
+//! Every route of a server: all verbs of all resources and subresources that discovery lists, and the other
+//! paths. For tests of what must hold for each request.
 
 use crate::apiserver::Apiserver;
 use crate::http::request;

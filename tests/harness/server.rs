@@ -24,14 +24,14 @@ pub struct Server {
 }
 
 impl Server {
-    /// Starts a server with an empty data directory, and waits until it reports that it is ready. It runs no controllers, so
-    /// that a test sees only the effects of its own requests.
+    /// Starts a server with an empty data directory, and waits until it reports that it is ready. It runs no
+    /// controllers, so that a test sees only the effects of its own requests.
     pub fn start() -> Server {
         Server::start_in(Arc::new(Directory::new()))
     }
 
-    /// Like `start`, with the storage in memory, for tests that are not about storage. The start takes a quarter of
-    /// the CPU time, because the bootstrap objects do not pass through Raft.
+    /// Like `start`, with the storage in memory, for tests that are not about storage. The start takes a
+    /// quarter of the CPU time, because the bootstrap objects do not pass through Raft.
     pub fn in_memory() -> Server {
         Server::start_with(Arc::new(Directory::new()), &["--no-controllers", "--in-memory"])
     }

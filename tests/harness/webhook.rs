@@ -1,4 +1,4 @@
-//! HTTP server that stands for a webhook: it records what it gets, and answers as the test plans.
+//! HTTP server that stands for a webhook: it records what it gets, and responds as the test plans.
 
 use crate::certificates::{acceptor, issue};
 use bytes::Bytes;
@@ -20,14 +20,14 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
 
-/// Answer to one request.
+/// Response to one request.
 #[derive(Clone, Debug)]
 pub enum Planned {
     /// Status code and body.
     Body(u16, String),
     /// Body that is made of that of the request.
     Made(fn(&str) -> String),
-    /// No answer at all.
+    /// No response at all.
     Never,
 }
 
@@ -72,9 +72,9 @@ impl WebhookServer {
         self.address
     }
 
-    /// Answers the next requests like this. The last answer is repeated.
-    pub fn plan(&self, answers: &[Planned]) {
-        self.state.lock().planned = answers.iter().cloned().collect();
+    /// Responds to the next requests like this. The last response is repeated.
+    pub fn plan(&self, responses: &[Planned]) {
+        self.state.lock().planned = responses.iter().cloned().collect();
     }
 
     /// Bodies of the requests since the last call.
@@ -115,12 +115,12 @@ async fn accept(listener: TcpListener, tls: Option<TlsAcceptor>, state: Arc<Mute
 }
 
 async fn serve(stream: impl AsyncRead + AsyncWrite + Unpin, state: Arc<Mutex<State>>) {
-    let service = service_fn(move |request| answer(request, Arc::clone(&state)));
+    let service = service_fn(move |request| respond(request, Arc::clone(&state)));
     // The client may close the connection at any time.
     let _ = http1::Builder::new().serve_connection(TokioIo::new(stream), service).await;
 }
 
-async fn answer(
+async fn respond(
     request: Request<Incoming>,
     state: Arc<Mutex<State>>,
 ) -> Result<Response<Full<Bytes>>, Infallible> {

@@ -13,7 +13,7 @@ const ALLOW: &str = "authorizers: [{type: RBAC, name: rbac}, {type: AlwaysAllow,
 const RBAC: &str = "authorizers: [{type: RBAC, name: rbac}]";
 
 #[tokio::test]
-async fn authorizers_follow_the_file() {
+async fn authorizers_are_reloaded_from_the_file() {
     let directory = Directory::new();
     let tokens = format!("--token-auth-file={}", directory.write("tokens.csv", TOKENS).display());
     let write = |text: &str| directory.write("config.yaml", &format!("{HEAD}{text}"));

@@ -1,4 +1,5 @@
-//! `--authorization-mode=Webhook` and webhooks of an AuthorizationConfiguration: decisions, caches, and failures.
+//! `--authorization-mode=Webhook` and webhooks of an AuthorizationConfiguration: decisions, caches, and
+//! failures.
 
 use super::{MEMORY, ready};
 use pintle_tests::{Apiserver, Directory, Planned, Protocol, Reply, WebhookServer};
@@ -25,7 +26,7 @@ fn flag(name: &str, path: &Path) -> String {
 }
 
 #[tokio::test]
-async fn webhook_decides_and_its_answers_are_cached() {
+async fn webhook_decides_and_its_responses_are_cached() {
     let directory = Directory::new();
     let tokens = flag("token-auth-file", &directory.write("tokens.csv", TOKENS));
     for (version, groups) in [("v1", "groups"), ("v1beta1", "group")] {
@@ -39,7 +40,7 @@ async fn webhook_decides_and_its_answers_are_cached() {
             assert_eq!(get(&server, pods).await.status, 200);
         }
         let received = webhook.received();
-        assert_eq!(received.len(), 1, "the second answer is cached: {received:?}");
+        assert_eq!(received.len(), 1, "the second response is cached: {received:?}");
         for part in [
             format!(r#""apiVersion":"authorization.k8s.io/{version}""#),
             r#""resourceAttributes":{"namespace":"default","verb":"list","version":"v1","resource":"pods""#
@@ -55,9 +56,9 @@ async fn webhook_decides_and_its_answers_are_cached() {
 
         webhook.plan(&[review(version, r#""allowed":false,"reason":"not today""#)]);
         for _ in 0..2 {
-            let refused = get(&server, "/api/v1/secrets").await;
-            assert_eq!(refused.status, 403);
-            assert!(refused.text().contains("at the cluster scope: not today"), "{}", refused.text());
+            let rejected = get(&server, "/api/v1/secrets").await;
+            assert_eq!(rejected.status, 403);
+            assert!(rejected.text().contains("at the cluster scope: not today"), "{}", rejected.text());
         }
         assert_eq!(webhook.received().len(), 1);
         webhook.plan(&[review(version, r#""allowed":true,"denied":true"#)]);

@@ -34,7 +34,8 @@ async fn send(server: &Apiserver, method: &str, path: &str, headers: &[(&str, &s
     client.send(request(method, path, headers, body.to_owned())).await.unwrap()
 }
 
-/// kubernetes/kubernetes#78741: a WebSocket is opened by GET, so the verb `get` was sufficient to run commands.
+/// kubernetes/kubernetes#78741: a WebSocket is opened by GET, so the verb `get` was sufficient to run
+/// commands.
 #[tokio::test]
 async fn exec_needs_the_verb_create() {
     let files = Directory::new();
@@ -43,14 +44,15 @@ async fn exec_needs_the_verb_create() {
     let server = with_rights(&files, rules, &[]).await;
     for subresource in ["exec", "attach", "portforward"] {
         let path = format!("/api/v1/namespaces/default/pods/p/{subresource}?command=id&stdout=true&ports=1");
-        let refused = send(&server, "GET", &path, &[("authorization", JANE)], "").await;
-        assert_eq!(refused.status, 403, "{}", refused.text());
-        assert!(refused.text().contains(r#"pods \"p\" is forbidden: ","#), "{}", refused.text());
+        let rejected = send(&server, "GET", &path, &[("authorization", JANE)], "").await;
+        assert_eq!(rejected.status, 403, "{}", rejected.text());
+        assert!(rejected.text().contains(r#"pods \"p\" is forbidden: ","#), "{}", rejected.text());
     }
     server.stop().await;
 }
 
-/// CVE-2019-11247, CVE-2022-3162: rights in a namespace gave access to cluster-scoped objects and to other resources.
+/// CVE-2019-11247, CVE-2022-3162: rights in a namespace gave access to cluster-scoped objects and to other
+/// resources.
 #[tokio::test]
 async fn rights_in_a_namespace_do_not_reach_other_objects() {
     let files = Directory::new();
@@ -72,8 +74,8 @@ async fn rights_in_a_namespace_do_not_reach_other_objects() {
     server.stop().await;
 }
 
-/// CVE-2022-2385, projectcapsule/capsule-proxy#188: one of two headers was checked and the other one used; a `Connection`
-/// header removed those that name the user.
+/// CVE-2022-2385, projectcapsule/capsule-proxy#188: one of two headers was checked and the other one used; a
+/// `Connection` header removed those that name the user.
 #[tokio::test]
 async fn impersonation_headers_can_not_be_hidden() {
     let files = Directory::new();
@@ -98,8 +100,8 @@ async fn impersonation_headers_can_not_be_hidden() {
     server.stop().await;
 }
 
-/// kubernetes/kubernetes#91621: the finalizer of a role could only be removed by a user with all its rights, so that its
-/// owner could not be deleted.
+/// kubernetes/kubernetes#91621: the finalizer of a role could only be removed by a user with all its rights,
+/// so that its owner could not be deleted.
 #[tokio::test]
 async fn finalizers_of_powerful_roles_can_be_removed() {
     let files = Directory::new();
@@ -120,7 +122,7 @@ async fn finalizers_of_powerful_roles_can_be_removed() {
     server.stop().await;
 }
 
-/// kubernetes/kubernetes#121635: after a start, users were refused until all bindings were loaded.
+/// kubernetes/kubernetes#121635: after a start, users were denied until all bindings were loaded.
 #[tokio::test]
 async fn users_keep_their_rights_while_the_server_starts() {
     const COUNT: usize = 300;

@@ -31,14 +31,15 @@ async fn ready(flags: &[&str]) -> Apiserver {
     server
 }
 
-/// Name of the user that a token has; "" if the token is rejected, and `system:masters` for members of this group.
+/// Name of the user that a token has; "" if the token is rejected, and `system:masters` for members of this
+/// group.
 async fn user(server: &Apiserver, token: &str) -> String {
     let bearer = format!("Bearer {token}");
     let mut client = server.connect(Protocol::H1).await;
     user_in(&client.get("/api/v1/namespaces", &[("authorization", &bearer)]).await)
 }
 
-/// User to whom a list of namespaces was refused. Nobody has a role in these tests.
+/// User to whom a list of namespaces was forbidden. Nobody has a role in these tests.
 fn user_in(reply: &Reply) -> String {
     match reply.status {
         401 => String::new(),

@@ -108,10 +108,10 @@ async fn kubelet_has_no_access_to_other_nodes() {
     cluster.create(SECRETS, r#"{"metadata":{"name":"s"}}"#).await;
     cluster.create(PODS, &pod("p", "n2", "s")).await;
     cluster.expect("n2", &format!("GET {SECRETS}/s"), "", 200, "").await;
-    let refused = "no relationship found between node 'n1' and this object";
-    cluster.expect("n1", &format!("GET {SECRETS}/s"), "", 403, refused).await;
+    let rejected = "no relationship found between node 'n1' and this object";
+    cluster.expect("n1", &format!("GET {SECRETS}/s"), "", 403, rejected).await;
     cluster.expect("n1", &format!("GET {SECRETS}"), "", 403, "No Object name found").await;
-    cluster.expect("n1", &format!("GET {PODS}/p"), "", 403, refused).await;
+    cluster.expect("n1", &format!("GET {PODS}/p"), "", 403, rejected).await;
     let selector = "can only list/watch pods with spec.nodeName field selector";
     cluster.expect("n1", "GET /api/v1/pods", "", 403, selector).await;
     cluster.expect("n1", "GET /api/v1/pods?fieldSelector=spec.nodeName%3Dn2", "", 403, selector).await;
@@ -214,8 +214,8 @@ async fn certificates_are_approved_and_signed_with_rights_for_the_signer() {
     let failed =
         r#"{"status":{"conditions":[{"type":"Failed","status":"True","reason":"R","message":"M"}]}}"#;
     let (approve, sign) = (format!("PATCH {REQUESTS}/c/approval"), format!("PATCH {REQUESTS}/c/status"));
-    let refused = "user not permitted to approve requests with signerName";
-    cluster.expect("bob", &approve, approved, 403, refused).await;
+    let rejected = "user not permitted to approve requests with signerName";
+    cluster.expect("bob", &approve, approved, 403, rejected).await;
     cluster.expect("bob", &sign, failed, 403, "user not permitted to sign requests with signerName").await;
     let signer = r#"{"apiGroups":["certificates.k8s.io"],"resources":["signers"],"resourceNames":["example.com/*"],
         "verbs":["approve","sign"]}"#;

@@ -136,7 +136,7 @@ async fn until_logged(server: &Apiserver, text: &str) {
 }
 
 #[tokio::test]
-async fn authentication_configuration_is_reloaded_when_its_issuers_answer() {
+async fn authentication_configuration_is_reloaded_when_its_issuers_respond() {
     let (directory, key) = (Directory::new(), SigningKey::generate());
     let (first, second) = (Provider::start(Some(&[&key])).await, Provider::start(None).await);
     let anonymous = "anonymous: {enabled: true, conditions: [{path: /livez}, {path: /readyz}]}\n";
@@ -146,7 +146,7 @@ async fn authentication_configuration_is_reloaded_when_its_issuers_answer() {
     for (path, status) in [("/livez", 200), ("/version", 401), ("/livez/ping", 401)] {
         assert_eq!(server.connect(Protocol::H1).await.get(path, &[]).await.status, status, "{path}");
     }
-    // An invalid file, then one with other conditions, then an issuer that does not answer.
+    // An invalid file, then one with other conditions, then an issuer that does not respond.
     replace(&directory, "kind: Other");
     until_logged(&server, "Object 'apiVersion' is missing").await;
     write(&directory, &second, "");

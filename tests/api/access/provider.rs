@@ -22,8 +22,8 @@ use tokio_rustls::TlsAcceptor;
 /// Access token for the endpoint with the groups.
 const ACCESS_TOKEN: &str = "an-access-token";
 
-/// HTTPS server with a discovery document (`/.well-known/openid-configuration`), keys (`/keys`), and groups that are not in
-/// its tokens (`/groups`). Stops on drop.
+/// HTTPS server with a discovery document (`/.well-known/openid-configuration`), keys (`/keys`), and groups
+/// that are not in its tokens (`/groups`). Stops on drop.
 pub(crate) struct Provider {
     url: String,
     directory: Directory,

@@ -1,4 +1,4 @@
-//! Every route is refused to a user without rights, before anything is read or changed.
+//! Every route is forbidden for a user without rights, before anything is read or changed.
 
 use super::ready;
 use pintle_tests::{Directory, Protocol, TOKEN};
@@ -10,7 +10,7 @@ const FOR_ALL_USERS: [&str; 4] =
 const FOR_ADMINISTRATORS: [&str; 2] = ["/", "/metrics"];
 
 #[tokio::test]
-async fn user_without_rights_is_refused_on_every_route() {
+async fn user_without_rights_is_forbidden_on_every_route() {
     let directory = Directory::new();
     let tokens = directory.write("tokens.csv", "a-token-for-tests,admin,1,system:masters\nnobody,nobody,2\n");
     let server = ready(&[&format!("--token-auth-file={}", tokens.display())]).await;
@@ -23,9 +23,10 @@ async fn user_without_rights_is_refused_on_every_route() {
             "" => !FOR_ADMINISTRATORS.contains(&route.target.as_str()),
             resource => FOR_ALL_USERS.contains(&resource),
         };
-        // The object does not exist and the body is invalid: another status would mean that the server has looked.
-        let is_refused = reply.status == 403 && reply.text().contains("User \\\"nobody\\\" cannot ");
-        assert_eq!(is_refused, !is_open, "{route:?}: {} {}", reply.status, reply.text());
+        // The object does not exist and the body is invalid: another status would mean that the server has
+        // looked.
+        let is_forbidden = reply.status == 403 && reply.text().contains("User \\\"nobody\\\" cannot ");
+        assert_eq!(is_forbidden, !is_open, "{route:?}: {} {}", reply.status, reply.text());
         let allowed = client.send(route.request(&[("authorization", TOKEN)])).await.unwrap();
         let is_allowed = allowed.status != 501 && !allowed.text().contains("User \\\"admin\\\" cannot ");
         assert!(is_allowed, "{route:?}: {}", allowed.text());

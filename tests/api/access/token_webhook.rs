@@ -20,7 +20,7 @@ fn review(version: &str, status: &str) -> Planned {
 const JANE: &str = r#""authenticated":true,"user":{"username":"jane"}"#;
 
 #[tokio::test]
-async fn only_valid_answers_accept_a_token() {
+async fn only_valid_responses_accept_a_token() {
     let (directory, webhook) = (Directory::new(), WebhookServer::start(review("v1", JANE)).await);
     let flags = ["--authentication-token-webhook-version=v1", "--api-audiences=kubernetes"];
     let server = start(&directory, &webhook, &flags).await;
@@ -47,7 +47,7 @@ async fn only_valid_answers_accept_a_token() {
 }
 
 #[tokio::test]
-async fn answers_are_cached_but_errors_are_not() {
+async fn responses_are_cached_but_errors_are_not() {
     let (directory, webhook) = (Directory::new(), WebhookServer::start(review("v1beta1", "")).await);
     let server = start(&directory, &webhook, &[]).await;
     for _ in 0..2 {
@@ -65,7 +65,7 @@ async fn answers_are_cached_but_errors_are_not() {
 }
 
 #[tokio::test]
-async fn webhook_without_an_answer_delays_no_other_credentials() {
+async fn webhook_without_a_response_delays_no_other_credentials() {
     let (directory, webhook) = (Directory::new(), WebhookServer::start(Planned::Never).await);
     let server = start(&directory, &webhook, &[]).await;
     let others = async {
@@ -75,7 +75,7 @@ async fn webhook_without_an_answer_delays_no_other_credentials() {
         server.get("/api/v1/namespaces").await.status
     };
     tokio::select! {
-        found = user(&server, "slow") => panic!("there was no answer about {found:?}"),
+        found = user(&server, "slow") => panic!("there was no response about {found:?}"),
         status = others => assert_eq!(status, 200),
     }
     drop(webhook);

@@ -71,9 +71,9 @@ async fn websocket_subprotocol_can_carry_the_token() {
         ];
         let mut client = server.connect(Protocol::H1).await;
         let request = request("GET", "/api/v1/namespaces?watch=1", &headers, "");
-        let answer = client.open(request).await.unwrap();
-        assert_eq!(answer.status().as_u16(), status);
-        let chosen = answer.headers().get("sec-websocket-protocol").map(|chosen| chosen.to_str().unwrap());
+        let response = client.open(request).await.unwrap();
+        assert_eq!(response.status().as_u16(), status);
+        let chosen = response.headers().get("sec-websocket-protocol").map(|chosen| chosen.to_str().unwrap());
         assert_eq!(chosen, (status == 101).then_some("v1.watch"));
     }
     server.stop().await;

@@ -71,7 +71,7 @@ async fn webhook_that_refuses_connections_is_always_called() {
 }
 
 #[tokio::test]
-async fn webhook_that_answers_with_errors_is_always_called() {
+async fn webhook_that_returns_errors_is_always_called() {
     let (mut cluster, backend) =
         (start(&[]).await, Backend::start(Planned::Body(500, "broken".to_owned())).await);
     configure(&mut cluster, "validating", "a", backend.webhook("configmaps", &json!({}))).await;

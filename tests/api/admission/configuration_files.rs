@@ -1,4 +1,5 @@
-//! No part of a configuration file is dropped silently: it applies, stops the start, or is named in a warning.
+//! No part of a configuration file is dropped silently: it applies, stops the start, or is named in a
+//! warning.
 
 use super::{PODS, pod, start};
 use pintle_tests::{Apiserver, Directory, member};

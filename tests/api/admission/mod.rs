@@ -1,4 +1,5 @@
-//! Admission control: policies, webhooks and their circuit breakers, quotas, and the plugins that have settings.
+//! Admission control: policies, webhooks and their circuit breakers, quotas, and the plugins that have
+//! settings.
 #![allow(
     clippy::disallowed_types,
     clippy::disallowed_methods,
@@ -105,15 +106,15 @@ async fn configure(cluster: &mut Cluster, phase: &str, name: &str, webhook: Json
         .await;
 }
 
-/// Answers a review with what `decide` makes of its object.
-fn answer(review: &str, decide: impl Fn(&Json) -> Json) -> String {
+/// Responds to a review with what `decide` makes of its object.
+fn respond(review: &str, decide: impl Fn(&Json) -> Json) -> String {
     let request = &serde_json::from_str::<Json>(review).unwrap()["request"];
     let response = with(json!({"uid": request["uid"], "allowed": true}), &decide(&request["object"]));
     json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": response}).to_string()
 }
 
 fn allow(review: &str) -> String {
-    answer(review, |_| json!({}))
+    respond(review, |_| json!({}))
 }
 
 /// Members of a response with a JSON patch.

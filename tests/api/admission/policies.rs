@@ -109,16 +109,14 @@ async fn mutating_policy_adds_a_missing_label() {
 }
 
 #[tokio::test]
-async fn parameters_of_a_new_definition_work_at_once_and_after_the_binding_is_recreated() {
+async fn parameters_of_a_new_crd_work_at_once_and_after_the_binding_is_recreated() {
     let mut cluster = start(&[]).await;
     let schema = json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
-    let definition = json!({"metadata": {"name": "bans.example.com"}, "spec": {
+    let crd = json!({"metadata": {"name": "bans.example.com"}, "spec": {
         "group": "example.com", "scope": "Cluster", "names": {"plural": "bans", "kind": "Ban"},
         "versions": [{"name": "v1", "served": true, "storage": true, "schema": schema}],
     }});
-    cluster
-        .ok("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &definition.to_string())
-        .await;
+    cluster.ok("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &crd.to_string()).await;
     let ban =
         json!({"apiVersion": "example.com/v1", "kind": "Ban", "metadata": {"name": "ban"}, "word": "a"});
     cluster.ok("POST", "/apis/example.com/v1/bans", &ban.to_string()).await;

@@ -1,7 +1,7 @@
-//! URLs and responses of webhooks that kube-apiserver can use. If one counts as a failure, the failure policy Ignore admits
-//! what the webhook denies.
+//! URLs and responses of webhooks that kube-apiserver can use. If one counts as a failure, the failure policy
+//! Ignore admits what the webhook denies.
 
-use super::{CONFIG_MAPS, answer, configure, named, patch, start, webhook_at, with};
+use super::{CONFIG_MAPS, configure, named, patch, respond, start, webhook_at, with};
 use pintle_meta::base64;
 use pintle_tests::{Directory, acceptor, issue};
 use serde_json::{Value as Json, json};
@@ -73,7 +73,7 @@ pub(crate) fn response(status: &str, headers: &str, body: impl AsRef<[u8]>) -> V
 }
 
 pub(crate) fn deny(review: &str) -> String {
-    answer(review, |_| json!({"allowed": false, "status": {"code": 403}}))
+    respond(review, |_| json!({"allowed": false, "status": {"code": 403}}))
 }
 
 /// A gzip file with one block that is not compressed. RFC 1952
@@ -144,7 +144,7 @@ async fn patch_that_decodes_is_applied_or_fails_the_request() {
                 _ => json!([{"op": 1}]),
             })
         };
-        response("200 OK", "", answer(review, decide))
+        response("200 OK", "", respond(review, decide))
     });
     configure(&mut cluster, "mutating", "a", backend.webhook("", &json!({}))).await;
 

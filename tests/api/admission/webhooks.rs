@@ -1,8 +1,8 @@
-//! Mutating and validating webhooks that answer.
+//! Mutating and validating webhooks that respond.
 
 use super::{
-    Backend, CONFIG_MAPS, DEPLOYMENTS, PODS, allow, answer, configure, dead_webhook, deployment, named,
-    patch, pod, start,
+    Backend, CONFIG_MAPS, DEPLOYMENTS, PODS, allow, configure, dead_webhook, deployment, named, patch, pod,
+    respond, start,
 };
 use pintle_meta::Value;
 use pintle_tests::{Cluster, Directory, Planned, member};
@@ -13,7 +13,7 @@ fn containers(pod: &Value) -> Vec<&str> {
 }
 
 fn inject_sidecar(review: &str) -> String {
-    answer(review, |pod| {
+    respond(review, |pod| {
         match pod["spec"]["containers"].as_array().unwrap().iter().any(|it| it["name"] == "proxy") {
             true => json!({}),
             false => patch(
@@ -25,7 +25,7 @@ fn inject_sidecar(review: &str) -> String {
 
 /// Labels a pod with the number of its containers.
 fn count_containers(review: &str) -> String {
-    answer(review, |pod| {
+    respond(review, |pod| {
         let count = pod["spec"]["containers"].as_array().unwrap().len().to_string();
         patch(&json!([{"op": "add", "path": "/metadata/labels", "value": {"containers": count}}]))
     })
@@ -71,7 +71,7 @@ async fn only_a_webhook_that_asks_for_reinvocation_sees_a_later_sidecar() {
 #[tokio::test]
 async fn validating_webhook_requires_a_label_and_sees_the_stored_object_as_the_old_one() {
     let require_team = |review: &str| {
-        answer(review, |object| match &object["metadata"]["labels"]["team"] {
+        respond(review, |object| match &object["metadata"]["labels"]["team"] {
             Json::Null => json!({"allowed": false, "status": {"message": "label team is required"}}),
             _ => json!({}),
         })
@@ -103,7 +103,7 @@ async fn validating_webhook_requires_a_label_and_sees_the_stored_object_as_the_o
 #[tokio::test]
 async fn object_is_decoded_and_validated_after_a_patch() {
     let replicas = |review: &str| {
-        answer(review, |object| {
+        respond(review, |object| {
             let value = if object["metadata"]["name"] == "text" { json!("three") } else { json!(-3) };
             patch(&json!([{"op": "replace", "path": "/spec/replicas", "value": value}]))
         })
@@ -174,7 +174,7 @@ async fn dead_webhook_rejects_what_it_matches_and_nothing_else() {
 }
 
 #[tokio::test]
-async fn server_starts_with_a_dead_webhook_on_everything_and_follows_other_servers() {
+async fn server_starts_with_a_dead_webhook_on_everything_and_sees_changes_of_other_servers() {
     let directory = Directory::new();
     let (storage, _member) = member::one(&directory).await;
     let flag = format!("--etcd-servers={}", storage.clients[0]);

@@ -1,5 +1,5 @@
-//! Stand-in for an extension API server. It serves `metrics.k8s.io/v1beta1`, and `example.com/v1` with widgets that can be
-//! deleted and paths that misbehave.
+//! Stand-in for an extension API server. It serves `metrics.k8s.io/v1beta1`, and `example.com/v1` with
+//! widgets that can be deleted and paths that misbehave.
 
 use bytes::Bytes;
 use futures_util::stream::{self, StreamExt};
@@ -43,7 +43,7 @@ impl Extension {
                 let (tls, has_widget) = (tls.clone(), Arc::clone(&shared));
                 connections.spawn(async move {
                     let (Ok(stream), upgrade) = (tls.accept(stream).await, Mutex::new(None)) else { return };
-                    let service = service_fn(|request| answer(request, &has_widget, &upgrade));
+                    let service = service_fn(|request| respond(request, &has_widget, &upgrade));
                     // The API server may close the connection at any time.
                     let _ = http1::Builder::new()
                         .serve_connection(TokioIo::new(stream), service)
@@ -61,7 +61,7 @@ impl Extension {
     }
 }
 
-async fn answer(
+async fn respond(
     mut request: Request<Incoming>,
     has_widget: &Mutex<bool>,
     upgrade: &Mutex<Option<OnUpgrade>>,

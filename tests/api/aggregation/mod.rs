@@ -119,7 +119,7 @@ async fn watches_are_streamed_and_only_accepted_upgrades_become_tunnels() {
             "GET {EXAMPLE}/{path} HTTP/1.1\r\nHost: a\r\nAuthorization: {TOKEN}\r\nConnection: Upgrade\r\nUpgrade: echo\r\n\r\n"
         )
     };
-    // After a refusal, the next request on the connection is authenticated as any other.
+    // After a rejection, the next request on the connection is authenticated as any other.
     let anonymous = format!("GET {EXAMPLE}/echo HTTP/1.1\r\nHost: a\r\nX-Remote-User: root\r\n\r\n");
     for (path, status, next, expected) in
         [("upgrade", "101", "hello", "hello"), ("refused", "404", &*anonymous, "403 Forbidden")]
@@ -271,18 +271,18 @@ async fn reviews_of_an_extension_allow_the_controllers_without_rbac() {
         let review = json!({"spec": {"user": user, "extra": extra, "resourceAttributes": attributes}});
 
         let reviews = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
-        let answer = cluster.ok("POST", reviews, &review.to_string()).await;
-        assert_eq!(answer["status"]["allowed"].as_bool(), Some(is_allowed), "{review}");
+        let response = cluster.ok("POST", reviews, &review.to_string()).await;
+        assert_eq!(response["status"]["allowed"].as_bool(), Some(is_allowed), "{review}");
     }
 }
 
 #[tokio::test]
-async fn api_service_of_a_definition_is_restored_after_an_edit_or_a_delete() {
+async fn api_service_of_a_crd_is_restored_after_an_edit_or_a_delete() {
     let mut cluster = Cluster::start().await;
     let version = json!({"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": {"type": "object"}}});
     let spec = json!({"group": "example.com", "scope": "Cluster", "names": {"plural": "foos", "kind": "Foo"}, "versions": [version]});
-    let definition = json!({"metadata": {"name": "foos.example.com"}, "spec": spec}).to_string();
-    cluster.ok("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &definition).await;
+    let crd = json!({"metadata": {"name": "foos.example.com"}, "spec": spec}).to_string();
+    cluster.ok("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &crd).await;
     let path = format!("{API_SERVICES}/v1.example.com");
     for (method, body) in [("GET", ""), ("PATCH", r#"{"spec":{"versionPriority":7}}"#), ("DELETE", "")] {
         cluster.send(method, &path, body).await;

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 
 const MAPS: &str = "/api/v1/namespaces/default/configmaps";
 
-fn answer(code: u16) -> Planned {
+fn respond(code: u16) -> Planned {
     Planned::Body(code, "not JSON".to_owned())
 }
 
@@ -26,8 +26,8 @@ async fn start(hook: &WebhookServer, rules: &str, flags: &[&str]) -> Apiserver {
 
 #[tokio::test]
 async fn webhook_gets_event_lists_and_failed_ones_again() {
-    let hook = WebhookServer::start(answer(200)).await;
-    hook.plan(&[answer(500), answer(403), answer(200)]);
+    let hook = WebhookServer::start(respond(200)).await;
+    hook.plan(&[respond(500), respond(403), respond(200)]);
     let flags = ["--audit-webhook-initial-backoff=1ms"];
     let rules = "- {level: Metadata, resources: [{resources: [configmaps]}]}";
     let server = start(&hook, rules, &flags).await;
@@ -61,7 +61,7 @@ async fn silent_webhook_neither_stops_requests_nor_the_server() {
 #[tokio::test]
 async fn only_strict_mode_rejects_requests_that_can_not_be_audited() {
     for (mode, status) in [("blocking", 201), ("blocking-strict", 500)] {
-        let hook = WebhookServer::start(answer(500)).await;
+        let hook = WebhookServer::start(respond(500)).await;
         let mode = format!("--audit-webhook-mode={mode}");
         let rules = "- {level: Metadata, verbs: [create], resources: [{resources: [configmaps]}]}";
         let server = start(&hook, rules, &[&mode, "--audit-webhook-initial-backoff=1ms"]).await;

@@ -37,9 +37,9 @@ async fn upgraded_connection_is_complete_when_it_is_closed() {
     );
     let mut client = audited.server.tls("http/1.1").await;
     client.write_all(head.as_bytes()).await.unwrap();
-    let mut answer = vec![0; 12];
-    client.read_exact(&mut answer).await.unwrap();
-    assert_eq!(answer, b"HTTP/1.1 101");
+    let mut response = vec![0; 12];
+    client.read_exact(&mut response).await.unwrap();
+    assert_eq!(response, b"HTTP/1.1 101");
     let events = audited.events("socket");
     assert_eq!(stages(&events), ALL[..2]);
     assert_eq!(events[1].at(&["responseStatus", "code"]), Some(&Value::Int(101)));
@@ -58,9 +58,9 @@ async fn request_that_is_late_is_recorded_with_504() {
     );
     let mut client = audited.server.tls("http/1.1").await;
     client.write_all(head.as_bytes()).await.unwrap();
-    let mut answer = vec![0; 12];
-    client.read_exact(&mut answer).await.unwrap();
-    assert_eq!(answer, b"HTTP/1.1 504");
+    let mut response = vec![0; 12];
+    client.read_exact(&mut response).await.unwrap();
+    assert_eq!(response, b"HTTP/1.1 504");
     let events = audited.until("late", "ResponseComplete").await;
     assert_eq!(stages(&events), ["RequestReceived", "ResponseComplete"]);
     assert_eq!(events[1].at(&["responseStatus", "code"]), Some(&Value::Int(504)));

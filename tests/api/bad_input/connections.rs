@@ -50,8 +50,8 @@ async fn plain_http_request_returns_400_with_a_hint() {
     victim.stays_well().await;
 }
 
-/// The server announces its flow-control windows in the first frames. With a connection window of only a few stream
-/// windows, a few stalled uploads would block all other requests.
+/// The server announces its flow-control windows in the first frames. With a connection window of only a few
+/// stream windows, a few stalled uploads would block all other requests.
 #[tokio::test]
 async fn http2_connection_window_holds_100_stream_windows() {
     const INITIAL_WINDOW_SIZE: u16 = 4;
@@ -134,7 +134,8 @@ async fn create_with_incomplete_body_creates_nothing() {
     victim.stays_well().await;
 }
 
-/// Closing a socket with unread input resets the connection, which discards response data that is still in flight.
+/// Closing a socket with unread input resets the connection, which discards response data that is still in
+/// flight.
 #[tokio::test]
 async fn unread_request_body_does_not_truncate_the_response() {
     let victim = Victim::new().await;
@@ -143,13 +144,13 @@ async fn unread_request_body_does_not_truncate_the_response() {
         let head = "GET /openapi/v2 HTTP/1.1\r\nHost: a\r\nAccept: application/json\r\nConnection: close\r\n\
                     Content-Length: 2\r\n\r\n";
         stream.write_all(head.as_bytes()).await.unwrap();
-        let mut answer = vec![0; 1024];
-        stream.read_exact(&mut answer).await.unwrap();
+        let mut response = vec![0; 1024];
+        stream.read_exact(&mut response).await.unwrap();
         stream.write_all(b"{}").await.unwrap();
         // Lets the server finish the response, however much of it the client has read.
         tokio::time::sleep(Duration::from_millis(100)).await;
-        answer.extend(read_until_closed(stream).await);
-        let text = String::from_utf8_lossy(&answer);
+        response.extend(read_until_closed(stream).await);
+        let text = String::from_utf8_lossy(&response);
         let (head, body) = text.split_once("\r\n\r\n").expect("a head");
         let length = format!("content-length: {}\r\n", body.len());
         assert!(

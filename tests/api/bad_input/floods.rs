@@ -10,8 +10,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 /// `GET /` over https with an authority, in HPACK with the static table.
 const GET: &[u8] = &[0x82, 0x84, 0x87, 0x41, 0x01, b'a'];
 
-/// Sends frames until the server closes the connection, and reads at the same time so that neither side blocks the
-/// other.
+/// Sends frames until the server closes the connection, and reads at the same time so that neither side
+/// blocks the other.
 async fn flood(server: &Server, frames: impl Iterator<Item = Vec<u8>>) {
     let stream = server.tls(Who::Nobody, &["h2"]).await;
     let (mut reading, mut writing) = tokio::io::split(stream);

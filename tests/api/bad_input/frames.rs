@@ -62,7 +62,7 @@ pub(crate) struct Frame {
     pub(crate) payload: Vec<u8>,
 }
 
-/// Reads the next frame and answers a PING; `None` when the server has closed the connection.
+/// Reads the next frame and acknowledges a PING; `None` when the server has closed the connection.
 pub(crate) async fn next(stream: &mut (impl AsyncReadExt + AsyncWriteExt + Unpin)) -> Option<Frame> {
     let mut head = [0; 9];
     stream.read_exact(&mut head).await.ok()?;

@@ -8,9 +8,10 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 
 /// Time limit for a response, so that a missing one fails the test.
-const ANSWER_MAX: Duration = Duration::from_secs(90);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// Sends a GET that no client library would send. Returns the response body, with HTTP/1.1 also the head before it.
+/// Sends a GET that no client library would send. Returns the response body, with HTTP/1.1 also the head
+/// before it.
 async fn get(server: &Server, protocol: Protocol, target: &str, headers: &[(&str, &str)]) -> String {
     let exchange = async {
         match protocol {
@@ -22,9 +23,9 @@ async fn get(server: &Server, protocol: Protocol, target: &str, headers: &[(&str
                     format!("GET {target} HTTP/1.1\r\nhost: a\r\nconnection: close\r\n{headers}\r\n");
                 // The server may respond and close the connection before it has read the whole request.
                 let _ = stream.write_all(request.as_bytes()).await;
-                let mut answer = Vec::new();
-                let _ = stream.read_to_end(&mut answer).await;
-                answer
+                let mut response = Vec::new();
+                let _ = stream.read_to_end(&mut response).await;
+                response
             }
             Protocol::H2 => {
                 let mut stream = server.tls(Who::Admin, &["h2"]).await;
@@ -32,8 +33,8 @@ async fn get(server: &Server, protocol: Protocol, target: &str, headers: &[(&str
                 let head = frames::head(END_STREAM, 1, &[&line, headers].concat());
                 let request = [PREFACE, &frames::frame(SETTINGS, 0, 0, &[]), &head].concat();
                 stream.write_all(&request).await.unwrap();
-                let answer = frames::until_end(&mut stream, 1).await;
-                answer
+                let response = frames::until_end(&mut stream, 1).await;
+                response
                     .into_iter()
                     .filter(|frame| frame.kind == DATA)
                     .flat_map(|frame| frame.payload)
@@ -41,7 +42,7 @@ async fn get(server: &Server, protocol: Protocol, target: &str, headers: &[(&str
             }
         }
     };
-    String::from_utf8(timeout(ANSWER_MAX, exchange).await.expect("a response in time")).unwrap()
+    String::from_utf8(timeout(RESPONSE_TIMEOUT, exchange).await.expect("a response in time")).unwrap()
 }
 
 #[tokio::test]
@@ -52,9 +53,9 @@ async fn label_selector_with_5000_values_is_accepted() {
     let target = format!("/api/v1/namespaces?labelSelector={selector}");
     assert!(target.len() > 65_535, "longer than the http crate's limit for a URI");
     for protocol in Protocol::ALL {
-        let answer = get(&victim.server, protocol, &target, &[]).await;
-        assert!(answer.contains(r#""kind":"NamespaceList""#), "{protocol:?}: {answer}");
-        assert_eq!(answer.matches(r#""uid":"#).count(), 1, "{protocol:?}: {answer}");
+        let response = get(&victim.server, protocol, &target, &[]).await;
+        assert!(response.contains(r#""kind":"NamespaceList""#), "{protocol:?}: {response}");
+        assert_eq!(response.matches(r#""uid":"#).count(), 1, "{protocol:?}: {response}");
     }
     victim.stays_well().await;
 }
@@ -94,8 +95,8 @@ async fn unescaped_query_characters_are_accepted() {
             [("a<5", "NamespaceList"), ("a>5", "NamespaceList"), ("a<x", "Status"), ("\"", "Status")]
         {
             let target = format!("/api/v1/namespaces?labelSelector={selector}");
-            let answer = get(&victim.server, protocol, &target, &[]).await;
-            assert!(answer.contains(&format!(r#""kind":"{kind}""#)), "{protocol:?} {selector}: {answer}");
+            let response = get(&victim.server, protocol, &target, &[]).await;
+            assert!(response.contains(&format!(r#""kind":"{kind}""#)), "{protocol:?} {selector}: {response}");
         }
     }
     victim.stays_well().await;
@@ -111,8 +112,8 @@ async fn headers_below_1_mib_are_accepted() {
     let mut headers: Vec<(&str, &str)> = names.iter().map(|name| (name.as_str(), "1")).collect();
     headers.push(("accept", &accept));
     for protocol in Protocol::ALL {
-        let answer = get(&victim.server, protocol, "/api/v1/namespaces", &headers).await;
-        assert!(answer.contains(r#""kind":"NamespaceList""#), "{protocol:?}: {answer}");
+        let response = get(&victim.server, protocol, "/api/v1/namespaces", &headers).await;
+        assert!(response.contains(r#""kind":"NamespaceList""#), "{protocol:?}: {response}");
     }
     victim.stays_well().await;
 }
@@ -122,10 +123,10 @@ async fn url_or_headers_over_1_mib_are_rejected() {
     let victim = Victim::new().await;
     let large = "x".repeat(1_200_000);
     for (target, header) in [(format!("/api?{large}"), "1"), ("/api".to_owned(), large.as_str())] {
-        let answer = get(&victim.server, Protocol::H1, &target, &[("x", header)]).await;
-        assert!(answer.starts_with("HTTP/1.1 431 "), "{answer}");
-        let answer = get(&victim.server, Protocol::H2, &target, &[("x", header)]).await;
-        assert!(answer.contains("no larger than 1048576 bytes"), "{answer}");
+        let response = get(&victim.server, Protocol::H1, &target, &[("x", header)]).await;
+        assert!(response.starts_with("HTTP/1.1 431 "), "{response}");
+        let response = get(&victim.server, Protocol::H2, &target, &[("x", header)]).await;
+        assert!(response.contains("no larger than 1048576 bytes"), "{response}");
     }
     victim.stays_well().await;
 }

@@ -1,5 +1,5 @@
-//! Malformed and hostile requests. The server responds as kube-apiserver does or closes the connection; it keeps
-//! running, and its memory use stays bounded.
+//! Malformed and hostile requests. The server responds as kube-apiserver does or closes the connection; it
+//! keeps running, and its memory use stays bounded.
 
 mod bodies;
 mod certificates;
@@ -30,7 +30,8 @@ impl Victim {
         Victim { server, before }
     }
 
-    /// Asserts that the server is ready, has not panicked and uses little more memory than before; then stops it.
+    /// Asserts that the server is ready, has not panicked and uses little more memory than before; then stops
+    /// it.
     async fn stays_well(mut self) {
         assert!(self.server.is_running());
         for protocol in Protocol::ALL {

@@ -71,11 +71,11 @@ async fn small_body_is_read_before_an_error_response() {
         tokio::time::sleep(Duration::from_millis(200)).await;
         let body = frames::frame(DATA, END_STREAM, 1, &[b' '; 10_000]);
         stream.write_all(&[body, frames::frame(PING, 0, 0, &[0; 8])].concat()).await.unwrap();
-        let (mut is_answered, mut is_ponged) = (false, false);
-        while !(is_answered && is_ponged) {
-            let frame = frames::next(&mut stream).await.expect("an answer");
+        let (mut has_response, mut is_ponged) = (false, false);
+        while !(has_response && is_ponged) {
+            let frame = frames::next(&mut stream).await.expect("a response");
             assert_ne!(frame.kind, RST_STREAM, "{method} {path} {content_type}");
-            is_answered |= frame.kind <= HEADERS && frame.flags & END_STREAM != 0;
+            has_response |= frame.kind <= HEADERS && frame.flags & END_STREAM != 0;
             is_ponged |= frame.kind == PING && frame.flags & ACK != 0;
         }
     }

@@ -125,7 +125,7 @@ async fn owner_is_looked_up_in_the_scope_of_its_dependent() {
 }
 
 #[tokio::test]
-async fn dependents_of_custom_objects_go_with_their_definition() {
+async fn dependents_of_custom_objects_go_with_their_crd() {
     let mut cluster = start().await;
     let owner = create_foo(&mut cluster, "default").await;
     config_map(&mut cluster, "dependent", &[reference(&owner)]).await;

@@ -81,13 +81,13 @@ async fn policies_see_the_deletes_of_the_controller() {
     create(&mut cluster, "/api/v1/namespaces", json!({"name": "shop"}), Json::Null).await;
     create(&mut cluster, &format!("{SHOP}/secrets"), json!({"name": "s"}), Json::Null).await;
     cluster.ok("DELETE", SHOP, "").await;
-    let refusal = "not by system:serviceaccount:kube-system:namespace-controller";
+    let rejection = "not by system:serviceaccount:kube-system:namespace-controller";
     cluster
         .until(SHOP, |found| {
             found
                 .items_at(&["status", "conditions"])
                 .iter()
-                .any(|it| it.text_at(&["message"]).ends_with(refusal))
+                .any(|it| it.text_at(&["message"]).ends_with(rejection))
         })
         .await;
     cluster.ok("DELETE", &format!("{bindings}/b"), "").await;

@@ -1,6 +1,6 @@
 //! Conversion by webhooks that are healthy, slow, dead or wrong.
 
-use super::{Cluster, DEFINITIONS, defined, text};
+use super::{CRDS, Cluster, crd_with_versions, text};
 use http_body_util::BodyExt;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
@@ -26,7 +26,7 @@ async fn start(webhook: &WebhookServer, directory: &Directory) -> Cluster {
         r#","conversion":{{"strategy":"Webhook","webhook":{{"conversionReviewVersions":["v1"],"clientConfig":{{"url":"https://{}/convert","caBundle":"{authorities}"}}}}}}"#,
         webhook.address()
     );
-    cluster.ok("POST", DEFINITIONS, &defined("tabs", "Namespaced", "Tab", &versions, &conversion)).await;
+    cluster.ok("POST", CRDS, &crd_with_versions("tabs", "Namespaced", "Tab", &versions, &conversion)).await;
     cluster
 }
 
@@ -36,7 +36,7 @@ fn tab(version: &str, name: &str, spec: &str) -> String {
     )
 }
 
-/// Answer of a healthy webhook.
+/// Response of a healthy webhook.
 fn converted(question: &str) -> String {
     let question = parse(question.as_bytes()).unwrap();
     let (request, to) = (&question["request"], question.text_at(&["request", "desiredAPIVersion"]));
@@ -103,8 +103,8 @@ async fn failure_of_a_webhook_is_the_error_of_the_request() {
     cluster.ok("POST", V1, &tab("v1", "one", r#"{"a":"x"}"#)).await;
     let other_name = |question: &str| converted(question).replace(r#""name":"one""#, r#""name":"other""#);
     let nothing = |question: &str| {
-        let answer = converted(question);
-        let (head, _) = answer.split_once(r#","convertedObjects""#).unwrap();
+        let response = converted(question);
+        let (head, _) = response.split_once(r#","convertedObjects""#).unwrap();
         format!("{head}}}}}")
     };
     for (planned, problem) in [
@@ -124,8 +124,8 @@ async fn failure_of_a_webhook_is_the_error_of_the_request() {
                 reply.text()
             );
         }
-        let refused = cluster.status("POST", V2, &tab("v2", "one", "{}")).await;
-        assert_eq!(refused, 500);
+        let rejected = cluster.status("POST", V2, &tab("v2", "one", "{}")).await;
+        assert_eq!(rejected, 500);
         // Requests that need no conversion work.
         assert_eq!(cluster.names(V1).await, ["one"]);
     }
@@ -136,9 +136,9 @@ async fn failure_of_a_webhook_is_the_error_of_the_request() {
     let accept = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
     let metadata = cluster.client.get(V2, &[("authorization", TOKEN), ("accept", accept)]).await;
     assert!(metadata.status == 200 && metadata.text().contains(r#""name":"one""#), "{}", metadata.text());
-    // Without the webhook, the definition and its objects can still be deleted.
-    cluster.ok("DELETE", &format!("{DEFINITIONS}/tabs.example.com"), "").await;
-    cluster.server.until(&format!("{DEFINITIONS}/tabs.example.com"), 404).await;
+    // Without the webhook, the CRD and its objects can still be deleted.
+    cluster.ok("DELETE", &format!("{CRDS}/tabs.example.com"), "").await;
+    cluster.server.until(&format!("{CRDS}/tabs.example.com"), 404).await;
     cluster.server.stop().await;
 }
 
@@ -160,7 +160,7 @@ async fn slow_webhook_delays_only_requests_that_need_it() {
     };
     tokio::select! {
         biased;
-        reply = converted => panic!("an answer without the webhook: {}", reply.text()),
+        reply = converted => panic!("a response without the webhook: {}", reply.text()),
         count = others => assert_eq!(count, 3),
     }
     drop(waiting);

@@ -1,17 +1,17 @@
 //! OpenAPI documents of custom resources.
 
-use super::{Cluster, DEFINITIONS, POLL_INTERVAL, definition, text};
+use super::{CRDS, Cluster, POLL_INTERVAL, crd, text};
 use tokio::time::sleep;
 
 #[tokio::test]
-async fn openapi_documents_follow_the_definitions() {
+async fn openapi_documents_are_updated_with_the_crds() {
     let mut cluster = Cluster::start().await;
     let schema = |field: &str| {
         format!(
             r#"{{"type":"object","properties":{{"spec":{{"type":"object","properties":{{"{field}":{{"type":"string"}}}}}}}}}}"#
         )
     };
-    cluster.ok("POST", DEFINITIONS, &definition("foos", "Namespaced", &schema("color"), "")).await;
+    cluster.ok("POST", CRDS, &crd("foos", "Namespaced", &schema("color"), "")).await;
     assert_eq!(cluster.status("GET", "/apis/example.com/v1/foos", "").await, 200);
     let address = |index: &pintle_meta::Value| {
         index["paths"]["apis/example.com/v1"].text_at(&["serverRelativeURL"]).to_owned()
@@ -25,7 +25,7 @@ async fn openapi_documents_follow_the_definitions() {
     let v2 = cluster.ok("GET", "/openapi/v2", "").await;
     assert!(v2["definitions"].get("com.example.v1.Foos").is_some());
     assert!(v2["definitions"].get("io.k8s.api.core.v1.Pod").is_some());
-    let path = format!("{DEFINITIONS}/foos.example.com");
+    let path = format!("{CRDS}/foos.example.com");
     let stored = cluster.ok("GET", &path, "").await;
     cluster.ok("PUT", &path, &text(&stored).replace("color", "size")).await;
     let mut second = first.clone();

@@ -1,6 +1,6 @@
-//! Life of definitions and their objects.
+//! Life of CRDs and their objects.
 
-use super::{Cluster, DEFINITIONS, definition, kind, text};
+use super::{CRDS, Cluster, crd, kind, text};
 use http_body_util::BodyExt;
 use pintle_tests::{Protocol, TOKEN, request};
 
@@ -14,10 +14,10 @@ fn object(kind: &str, name: &str, more: &str) -> String {
 }
 
 #[tokio::test]
-async fn resource_is_served_as_soon_as_its_definition_exists() {
+async fn resource_is_served_as_soon_as_its_crd_exists() {
     let mut cluster = Cluster::start().await;
     for plural in ["foos", "foosbars", "bars"] {
-        cluster.ok("POST", DEFINITIONS, &definition(plural, "Namespaced", OPEN, "")).await;
+        cluster.ok("POST", CRDS, &crd(plural, "Namespaced", OPEN, "")).await;
         // Without a wait: there is never a wrong 404.
         cluster.ok("POST", &format!("{OBJECTS}/{plural}"), &object(&kind(plural), plural, "")).await;
     }
@@ -36,49 +36,49 @@ async fn resource_is_served_as_soon_as_its_definition_exists() {
     assert_eq!(found["resources"].as_list().unwrap().len(), 3);
     let registered = "/apis/apiregistration.k8s.io/v1/apiservices/v1.example.com";
     cluster.server.until(registered, 200).await;
-    // The objects of a deleted definition are gone, and no others.
-    cluster.ok("DELETE", &format!("{DEFINITIONS}/foos.example.com"), "").await;
-    cluster.server.until(&format!("{DEFINITIONS}/foos.example.com"), 404).await;
+    // The objects of a deleted CRD are gone, and no others.
+    cluster.ok("DELETE", &format!("{CRDS}/foos.example.com"), "").await;
+    cluster.server.until(&format!("{CRDS}/foos.example.com"), 404).await;
     assert_eq!(cluster.status("GET", &format!("{OBJECTS}/foos"), "").await, 404);
     assert_eq!(cluster.names(&format!("{OBJECTS}/foosbars")).await, ["foosbars"]);
-    cluster.ok("POST", DEFINITIONS, &definition("foos", "Namespaced", OPEN, "")).await;
+    cluster.ok("POST", CRDS, &crd("foos", "Namespaced", OPEN, "")).await;
     assert!(cluster.names(&format!("{OBJECTS}/foos")).await.is_empty());
     for plural in ["foos", "foosbars", "bars"] {
-        cluster.ok("DELETE", &format!("{DEFINITIONS}/{plural}.example.com"), "").await;
+        cluster.ok("DELETE", &format!("{CRDS}/{plural}.example.com"), "").await;
     }
     cluster.server.until(registered, 404).await;
     cluster.server.stop().await;
 }
 
 #[tokio::test]
-async fn paths_have_the_scope_of_the_definition() {
+async fn paths_have_the_scope_of_the_crd() {
     let mut cluster = Cluster::start().await;
-    cluster.ok("POST", DEFINITIONS, &definition("shops", "Cluster", OPEN, "")).await;
+    cluster.ok("POST", CRDS, &crd("shops", "Cluster", OPEN, "")).await;
     cluster.ok("POST", "/apis/example.com/v1/shops", &object("Shops", "one", "")).await;
     for path in [&format!("{OBJECTS}/shops/one"), &format!("{OBJECTS}/shops"), "/apis/example.com/v2/shops"] {
         assert_eq!(cluster.status("GET", path, "").await, 404, "{path}");
     }
-    cluster.ok("POST", DEFINITIONS, &definition("goods", "Namespaced", OPEN, "")).await;
+    cluster.ok("POST", CRDS, &crd("goods", "Namespaced", OPEN, "")).await;
     assert_eq!(cluster.status("GET", "/apis/example.com/v1/goods/one", "").await, 404);
     cluster.server.stop().await;
 }
 
 #[tokio::test]
-async fn deletion_of_a_definition_waits_for_the_finalizers_of_its_objects() {
+async fn deletion_of_a_crd_waits_for_the_finalizers_of_its_objects() {
     let mut cluster = Cluster::start().await;
-    cluster.ok("POST", DEFINITIONS, &definition("foos", "Namespaced", OPEN, "")).await;
+    cluster.ok("POST", CRDS, &crd("foos", "Namespaced", OPEN, "")).await;
     let held = object("Foos", "held", r#","finalizers":["example.com/hold"]"#);
     cluster.ok("POST", &format!("{OBJECTS}/foos"), &held).await;
     let mut watching = cluster.server.connect(Protocol::H2).await;
     let watch = request("GET", "/apis/example.com/v1/foos?watch=1", &[("authorization", TOKEN)], "");
     let mut events = watching.open(watch).await.unwrap().into_body();
-    cluster.ok("DELETE", &format!("{DEFINITIONS}/foos.example.com"), "").await;
-    let refused = cluster.send("POST", &format!("{OBJECTS}/foos"), &object("Foos", "late", "")).await;
-    assert!(refused.status >= 400 && refused.text().contains("terminating"), "{}", refused.text());
+    cluster.ok("DELETE", &format!("{CRDS}/foos.example.com"), "").await;
+    let rejected = cluster.send("POST", &format!("{OBJECTS}/foos"), &object("Foos", "late", "")).await;
+    assert!(rejected.status >= 400 && rejected.text().contains("terminating"), "{}", rejected.text());
     let left = cluster.ok("GET", &format!("{OBJECTS}/foos/held"), "").await;
     assert_eq!(left.text_at(&["metadata", "name"]), "held");
     cluster.ok("PATCH", &format!("{OBJECTS}/foos/held"), r#"{"metadata":{"finalizers":null}}"#).await;
-    cluster.server.until(&format!("{DEFINITIONS}/foos.example.com"), 404).await;
+    cluster.server.until(&format!("{CRDS}/foos.example.com"), 404).await;
     // The watch ends, so that its client learns that there is nothing to watch any more.
     let mut seen = String::new();
     while let Some(frame) = events.frame().await {
@@ -93,25 +93,25 @@ async fn names_in_use_are_not_accepted() {
     let mut cluster = Cluster::start().await;
     let short = |plural: &str| {
         let names = format!(r#""kind":"{}""#, kind(plural));
-        definition(plural, "Namespaced", OPEN, "").replace(&names, &format!(r#"{names},"shortNames":["x"]"#))
+        crd(plural, "Namespaced", OPEN, "").replace(&names, &format!(r#"{names},"shortNames":["x"]"#))
     };
-    cluster.ok("POST", DEFINITIONS, &short("foos")).await;
+    cluster.ok("POST", CRDS, &short("foos")).await;
     assert_eq!(cluster.status("GET", &format!("{OBJECTS}/foos"), "").await, 200);
-    cluster.ok("POST", DEFINITIONS, &short("bars")).await;
+    cluster.ok("POST", CRDS, &short("bars")).await;
     assert_eq!(cluster.status("GET", &format!("{OBJECTS}/bars"), "").await, 404);
-    let refused = cluster.ok("GET", &format!("{DEFINITIONS}/bars.example.com"), "").await;
-    assert!(text(&refused).contains(r#""reason":"ShortNamesConflict""#), "{}", text(&refused));
-    // The name is free once the other definition is gone.
-    cluster.ok("DELETE", &format!("{DEFINITIONS}/foos.example.com"), "").await;
+    let rejected = cluster.ok("GET", &format!("{CRDS}/bars.example.com"), "").await;
+    assert!(text(&rejected).contains(r#""reason":"ShortNamesConflict""#), "{}", text(&rejected));
+    // The name is free once the other CRD is gone.
+    cluster.ok("DELETE", &format!("{CRDS}/foos.example.com"), "").await;
     cluster.server.until(&format!("{OBJECTS}/bars"), 200).await;
     cluster.server.stop().await;
 }
 
 #[tokio::test]
-async fn objects_follow_their_schema() {
+async fn objects_are_subject_to_their_schema() {
     let mut cluster = Cluster::start().await;
     let schema = r#"{"type":"object","properties":{"spec":{"type":"object","properties":{"size":{"type":"integer","default":3,"maximum":5},"color":{"type":"string"}},"x-kubernetes-validations":[{"rule":"self.size != 5 || has(self.color)"}]}}}"#;
-    cluster.ok("POST", DEFINITIONS, &definition("foos", "Namespaced", schema, "")).await;
+    cluster.ok("POST", CRDS, &crd("foos", "Namespaced", schema, "")).await;
     let foos = format!("{OBJECTS}/foos");
     let with = |name: &str, spec: &str| {
         object("Foos", name, "").replace(r#""spec":{}"#, &format!(r#""spec":{spec}"#))
@@ -126,8 +126,8 @@ async fn objects_follow_their_schema() {
         (r#"{"size":"x"}"#, "must be of type integer"),
         (r#"{"size":5}"#, "failed rule: self.size != 5 || has(self.color)"),
     ] {
-        let refused = cluster.send("POST", &foos, &with("two", spec)).await;
-        assert!(refused.status == 422 && refused.text().contains(problem), "{spec}: {}", refused.text());
+        let rejected = cluster.send("POST", &foos, &with("two", spec)).await;
+        assert!(rejected.status == 422 && rejected.text().contains(problem), "{spec}: {}", rejected.text());
     }
     cluster.ok("POST", &foos, &with("two", r#"{"size":5,"color":"red"}"#)).await;
     cluster.server.stop().await;

@@ -1,6 +1,6 @@
 //! CRDs and objects at the limit of depth.
 
-use super::{Cluster, DEFINITIONS, definition};
+use super::{CRDS, Cluster, crd};
 use pintle_tests::{TOKEN, request};
 
 const OPEN: &str = r#"{"type":"object","x-kubernetes-preserve-unknown-fields":true}"#;
@@ -15,7 +15,7 @@ fn jar(name: &str, levels: usize) -> String {
 #[tokio::test]
 async fn accepted_objects_can_be_listed_and_deleted() {
     let mut cluster = Cluster::start().await;
-    cluster.ok("POST", DEFINITIONS, &definition("jars", "Cluster", OPEN, "")).await;
+    cluster.ok("POST", CRDS, &crd("jars", "Cluster", OPEN, "")).await;
 
     let rejected = cluster.send("POST", JARS, &jar("deeper", 9_997)).await;
     assert_eq!(rejected.status, 422);
@@ -38,10 +38,10 @@ async fn deepest_crd_can_be_listed_in_protobuf() {
     let list = |items: String, _| format!(r#"{{"type":"array","items":{items}}}"#);
     let spec = (0..998).fold(r#"{"type":"string"}"#.to_owned(), list);
     let schema = format!(r#"{{"type":"object","properties":{{"spec":{spec}}}}}"#);
-    cluster.ok("POST", DEFINITIONS, &definition("jars", "Cluster", &schema, "")).await;
+    cluster.ok("POST", CRDS, &crd("jars", "Cluster", &schema, "")).await;
 
     let headers = [("authorization", TOKEN), ("accept", "application/vnd.kubernetes.protobuf")];
-    let response = cluster.client.send(request("GET", DEFINITIONS, &headers, String::new())).await.unwrap();
+    let response = cluster.client.send(request("GET", CRDS, &headers, String::new())).await.unwrap();
     assert_eq!(response.status, 200);
     cluster.server.stop().await;
 }

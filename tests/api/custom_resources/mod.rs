@@ -1,4 +1,4 @@
-//! Custom resources: definitions and their objects, from the first create to the deletion of the definition.
+//! Custom resources: CRDs and their objects, from the first create to the deletion of the CRD.
 
 mod conversion;
 mod documents;
@@ -13,22 +13,22 @@ use std::time::Duration;
 
 /// Interval between two polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-const DEFINITIONS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
-/// Definition of `PLURAL.example.com` with the version v1. `more` are further members of the specification.
-fn definition(plural: &str, scope: &str, schema: &str, more: &str) -> String {
+/// CRD of `PLURAL.example.com` with the version v1. `more` are further members of the specification.
+fn crd(plural: &str, scope: &str, schema: &str, more: &str) -> String {
     let version =
         format!(r#"{{"name":"v1","served":true,"storage":true,"schema":{{"openAPIV3Schema":{schema}}}}}"#);
-    defined(plural, scope, &kind(plural), &version, more)
+    crd_with_versions(plural, scope, &kind(plural), &version, more)
 }
 
-/// Kind that [`definition`] gives to a resource: `Foos` for `foos`.
+/// Kind that [`crd`] gives to a resource: `Foos` for `foos`.
 fn kind(plural: &str) -> String {
     format!("{}{}", plural[..1].to_uppercase(), &plural[1..])
 }
 
-/// Definition of `PLURAL.example.com` with these versions.
-fn defined(plural: &str, scope: &str, kind: &str, versions: &str, more: &str) -> String {
+/// CRD of `PLURAL.example.com` with these versions.
+fn crd_with_versions(plural: &str, scope: &str, kind: &str, versions: &str, more: &str) -> String {
     format!(
         r#"{{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition","metadata":{{"name":"{plural}.example.com"}},"spec":{{"group":"example.com","scope":"{scope}","names":{{"plural":"{plural}","kind":"{kind}"}},"versions":[{versions}]{more}}}}}"#
     )

@@ -1,6 +1,6 @@
-//! Two API servers on the same storage: each follows the definitions that the other stores.
+//! Two API servers on the same storage: each watches the CRDs that the other stores.
 
-use super::{Cluster, DEFINITIONS, definition};
+use super::{CRDS, Cluster, crd};
 use pintle_tests::{Directory, member};
 
 const FOOS: &str = "/apis/example.com/v1/namespaces/default/foos";
@@ -11,23 +11,19 @@ fn foo(name: &str) -> String {
 }
 
 #[tokio::test]
-async fn definition_has_its_effect_on_all_servers_at_once() {
+async fn crd_has_its_effect_on_all_servers_at_once() {
     let directory = Directory::new();
     let (storage, _member) = member::one(&directory).await;
     let flag = format!("--etcd-servers={}", storage.clients[0]);
     let mut first = Cluster::start_with(&[&flag]).await;
     let mut second = Cluster::start_with(&[&flag]).await;
     let schema = r#"{"type":"object","properties":{"size":{"type":"integer","default":1}}}"#;
-    let path = format!("{DEFINITIONS}/foos.example.com");
+    let path = format!("{CRDS}/foos.example.com");
     for round in 0..ROUNDS {
-        first.ok("POST", DEFINITIONS, &definition("foos", "Namespaced", schema, "")).await;
+        first.ok("POST", CRDS, &crd("foos", "Namespaced", schema, "")).await;
         let created = second.ok("POST", FOOS, &foo("one")).await;
         assert_eq!(created["size"].as_int(), Some(1), "round {round}");
-        assert_eq!(
-            first.names(FOOS).await,
-            ["one"],
-            "round {round}: an object of the deleted definition is back"
-        );
+        assert_eq!(first.names(FOOS).await, ["one"], "round {round}: an object of the deleted CRD is back");
         second.ok("DELETE", &path, "").await;
         // Never stored: nobody would delete it.
         let late = first.status("POST", FOOS, &foo("late")).await;

@@ -54,8 +54,8 @@ async fn update_validates_added_finalizers() {
     ] {
         assert_eq!(connection.post(path, r#"{"metadata":{"name":"later"}}"#).await.status, 201, "{path}");
         let added = r#"{"metadata":{"finalizers":["foo"]}}"#;
-        let (answer, body) = patch(&mut connection, &format!("{path}/later"), added).await;
-        assert_eq!(answer, status, "{path}: {body}");
+        let (code, body) = patch(&mut connection, &format!("{path}/later"), added).await;
+        assert_eq!(code, status, "{path}: {body}");
     }
     server.stop().await;
 }

@@ -1,5 +1,5 @@
-//! Every verb on every stored resource: create, get, update, patch, list, watch and delete. The key in storage must be
-//! the one that other API servers on the same storage use.
+//! Every verb on every stored resource: create, get, update, patch, list, watch and delete. The key in
+//! storage must be the one that other API servers on the same storage use.
 //!
 //! The objects come from the published table of storage keys; without it the test is skipped.
 
@@ -36,7 +36,7 @@ async fn every_resource_supports_all_verbs_under_its_storage_key() {
     for entry in table.as_list().unwrap().iter() {
         let mut life = Life::of(entry, &mut connection, &mut watching);
         let resource = entry.text_at(&["resource"]);
-        // The server itself changes definitions and ends their deletion. `custom_resources` has their life.
+        // The server itself changes CRDs and ends their deletion. `custom_resources` tests their lifecycle.
         let result = match resource.ends_with("/customresourcedefinitions") {
             true => life.until_stored(&storage).await.map(drop),
             false => life.until_deleted(&storage).await,

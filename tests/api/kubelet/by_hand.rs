@@ -103,10 +103,10 @@ async fn invalid_streaming_requests_do_not_reach_the_kubelet() {
     assert!(cluster.kubelet.spoken().is_empty());
 }
 
-/// CVE-2018-1002105, CVE-2020-8559: after a refused upgrade, the client's next requests went to the kubelet with the rights
-/// of the API server; a kubelet could redirect the API server to another one.
+/// CVE-2018-1002105, CVE-2020-8559: after a rejected upgrade, the client's next requests went to the kubelet
+/// with the rights of the API server; a kubelet could redirect the API server to another one.
 #[tokio::test(flavor = "multi_thread")]
-async fn refused_upgrades_give_no_access_to_kubelets() {
+async fn rejected_upgrades_give_no_access_to_kubelets() {
     let cluster = Cluster::start().await;
     let headers = [
         ("authorization", TOKEN),
@@ -121,8 +121,8 @@ async fn refused_upgrades_give_no_access_to_kubelets() {
             "/api/v1/namespaces/default/pods/two/exec?container={container}&command=true&stdout=true"
         );
         let mut connection = cluster.server.connect(Protocol::H1).await;
-        let refused = connection.send(request("POST", &path, &headers, "")).await.unwrap();
-        assert!(refused.status == 500 && refused.text().contains(why), "{container}: {}", refused.text());
+        let rejected = connection.send(request("POST", &path, &headers, "")).await.unwrap();
+        assert!(rejected.status == 500 && rejected.text().contains(why), "{container}: {}", rejected.text());
         // The server may also close the connection.
         if let Ok(reply) =
             connection.send(request("POST", "/exec/default/p/main?command=true", &headers, "")).await

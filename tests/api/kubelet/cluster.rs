@@ -112,8 +112,8 @@ impl Cluster {
     }
 }
 
-/// Runs a test on two clusters: embedded storage and a kubelet without WebSockets, separate storage and a kubelet with
-/// them.
+/// Runs a test on two clusters: embedded storage and a kubelet without WebSockets, separate storage and a
+/// kubelet with them.
 pub(crate) async fn everywhere<T: Future<Output = ()> + Send + 'static>(test: fn(Cluster) -> T) {
     let mut tests = JoinSet::new();
     for (storage, websockets) in [(Storage::Inside, false), (Storage::Outside, true)] {

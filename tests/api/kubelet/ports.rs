@@ -75,7 +75,10 @@ async fn kubectl_proxy_reaches_the_kubelet() {
     let request =
         b"GET /api/v1/namespaces/default/pods/p/log HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n";
     stream.write_all(request).await.unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).await.unwrap();
-    assert!(answer.starts_with("HTTP/1.1 200") && answer.contains("main 1\nmain 2\nmain 3\n"), "{answer}");
+    let mut response = String::new();
+    stream.read_to_string(&mut response).await.unwrap();
+    assert!(
+        response.starts_with("HTTP/1.1 200") && response.contains("main 1\nmain 2\nmain 3\n"),
+        "{response}"
+    );
 }

@@ -5,7 +5,8 @@ use pintle_tests::{Apiserver, Connection, Directory, Protocol, TOKEN};
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
-/// Checks of `/readyz` on kube-apiserver 1.36, in its order. `/livez` and `/healthz` have those without a comment.
+/// Checks of `/readyz` on kube-apiserver 1.36, in its order. `/livez` and `/healthz` have those without a
+/// comment.
 const UPSTREAM: [&str; 35] = [
     "ping",
     "log",

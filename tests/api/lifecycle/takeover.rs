@@ -1,4 +1,4 @@
-//! A server under load is stopped behind a load balancer that follows `/readyz`, while another one takes over.
+//! A server under load is stopped behind a load balancer that probes `/readyz`, while another one takes over.
 
 use super::{CONFIG_MAPS, config_map};
 use http_body_util::BodyExt;
@@ -39,7 +39,7 @@ async fn another_server_takes_over_without_a_failed_request() {
     let balancer = Arc::new(Balancer::start().await);
     let mut probes = JoinSet::new();
     for server in [first.address(), second.address()] {
-        probes.spawn(follow(Arc::clone(&balancer), server, certificate.clone()));
+        probes.spawn(probe(Arc::clone(&balancer), server, certificate.clone()));
     }
     for server in [&first, &second] {
         until_ready(server.address(), &certificate).await;
@@ -73,7 +73,7 @@ async fn more(written: &AtomicU32) {
 }
 
 /// Adds a server to the load balancer while `/readyz` succeeds.
-async fn follow(balancer: Arc<Balancer>, server: SocketAddr, certificate: PathBuf) {
+async fn probe(balancer: Arc<Balancer>, server: SocketAddr, certificate: PathBuf) {
     let mut is_listed = false;
     loop {
         let is_ready = match Connection::to(server, &certificate, Protocol::H1).await {
@@ -100,8 +100,8 @@ async fn until_ready(server: SocketAddr, certificate: &Path) {
     }
 }
 
-/// Creates ConfigMaps. Like any HTTP client, it sends a request again that the server has not processed because the
-/// connection ends. Every other error is a failure.
+/// Creates ConfigMaps. Like any HTTP client, it sends a request again that the server has not processed
+/// because the connection ends. Every other error is a failure.
 async fn write(
     address: SocketAddr,
     certificate: PathBuf,
@@ -130,7 +130,8 @@ async fn write(
     }
 }
 
-/// Opens watches. Each must end without an error, and its last event must be a bookmark that is as new as all events.
+/// Opens watches. Each must end without an error, and its last event must be a bookmark that is as new as all
+/// events.
 async fn watch(server: SocketAddr, certificate: &Path) -> (Connection, JoinSet<()>) {
     let mut client = Connection::to(server, certificate, Protocol::H2).await.unwrap();
     let mut watches = JoinSet::new();

@@ -1,5 +1,5 @@
-//! One list in every encoding and as a Table or partial metadata: the same objects, streamed or encoded as a whole, and
-//! `null` where Go encodes an empty list as nil.
+//! One list in every encoding and as a Table or partial metadata: the same objects, streamed or encoded as a
+//! whole, and `null` where Go encodes an empty list as nil.
 
 use super::{MAPS, create, list, started};
 use pintle_meta::value::{parse, to_pretty_json};

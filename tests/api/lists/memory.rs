@@ -50,9 +50,9 @@ async fn slow_clients_hold_only_a_chunk_of_their_list() {
         let mut client = server.connect(Who::Admin, Protocol::H2).await;
         let headers = [("accept", accept.as_str())];
         // The response starts, but its body is not read.
-        let answer = client.open(request("GET", &format!("{MAPS}{query}"), &headers, "")).await.unwrap();
-        assert_eq!(answer.status(), 200, "{accept}");
-        slow.push((client, answer));
+        let response = client.open(request("GET", &format!("{MAPS}{query}"), &headers, "")).await.unwrap();
+        assert_eq!(response.status(), 200, "{accept}");
+        slow.push((client, response));
     }
     let grown = (server.resident().unwrap() / 1024).saturating_sub(before);
     let list = MAP_COUNT * DATA / (1 << 20);

@@ -1,5 +1,5 @@
-//! Lists: pages, selectors and encodings of resources from the watch cache and from storage, and the memory that slow
-//! clients take.
+//! Lists: pages, selectors and encodings of resources from the watch cache and from storage, and the memory
+//! that slow clients take.
 #![allow(clippy::print_stdout, reason = "tests print measurements")]
 
 mod forms;

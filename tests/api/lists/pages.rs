@@ -1,4 +1,5 @@
-//! Pagination: the pages add up to the whole list, from the watch cache and from storage, with and without selectors.
+//! Pagination: the pages add up to the whole list, from the watch cache and from storage, with and without
+//! selectors.
 
 use super::{EVENTS, MAPS, create, get, started};
 use pintle_meta::{Object, Value};

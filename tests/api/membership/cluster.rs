@@ -1,5 +1,5 @@
-//! Several API servers on one storage. Each advertises an address of its own, as on different machines; the test knows
-//! which process has it.
+//! Several API servers on one storage. Each advertises an address of its own, as on different machines; the
+//! test knows which process has it.
 
 use pintle_meta::Value;
 use pintle_meta::value::parse;

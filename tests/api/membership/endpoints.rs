@@ -30,7 +30,8 @@ async fn has(server: &Apiserver, expected: &[&str]) {
     .await;
 }
 
-/// What the conformance test "should have Endpoints and EndpointSlices pointing to API Server" of Kubernetes checks.
+/// What the conformance test "should have Endpoints and EndpointSlices pointing to API Server" of Kubernetes
+/// checks.
 #[tokio::test]
 async fn endpoints_and_slices_point_to_the_api_server() {
     let server = Apiserver::start(&["--embedded-storage=memory", "--advertise-address=192.0.2.1"]);
@@ -63,7 +64,7 @@ async fn pods_reach_the_api_while_api_servers_are_killed() {
     has(&servers[0], &["192.0.2.1", "192.0.2.2", "192.0.2.3"]).await;
     let mut client = PodClient {
         network: network.clone(),
-        known: (1..=3).map(|host| format!("192.0.2.{host}")).collect(),
+        endpoints: (1..=3).map(|host| format!("192.0.2.{host}")).collect(),
         responses: Default::default(),
     };
     // Each kill waits for a lease of 15 seconds, which no flag shortens.

@@ -1,4 +1,5 @@
-//! API servers as members of a cluster: endpoints of the Service `kubernetes`, identity leases, and Events that expire.
+//! API servers as members of a cluster: endpoints of the Service `kubernetes`, identity leases, and Events
+//! that expire.
 
 mod cluster;
 mod endpoints;

@@ -40,21 +40,21 @@ impl Network {
 pub(crate) struct PodClient {
     pub(crate) network: Network,
     /// Endpoints as of the last response.
-    pub(crate) known: Vec<String>,
+    pub(crate) endpoints: Vec<String>,
     /// Responses by address.
     pub(crate) responses: BTreeMap<String, u32>,
 }
 
 impl PodClient {
-    /// Sends requests, each to another endpoint, until it is dropped. Like kube-proxy and client-go, it tries the next
-    /// endpoint if a connection fails.
+    /// Sends requests, each to another endpoint, until it is dropped. Like kube-proxy and client-go, it tries
+    /// the next endpoint if a connection fails.
     ///
     /// # Panics
     /// If no endpoint responds.
     pub(crate) async fn run(&mut self) {
         for turn in 0.. {
-            let mut order = self.known.clone();
-            order.rotate_left(turn % self.known.len());
+            let mut order = self.endpoints.clone();
+            order.rotate_left(turn % self.endpoints.len());
             let mut response = None;
             for address in order {
                 response = self.get(&address).await.map(|reply| (address, reply));
@@ -63,11 +63,11 @@ impl PodClient {
                 }
             }
             let (address, reply) =
-                response.unwrap_or_else(|| panic!("no endpoint of {:?} responds", self.known));
+                response.unwrap_or_else(|| panic!("no endpoint of {:?} responds", self.endpoints));
             assert_eq!(reply.status, 200, "{address}: {}", reply.text());
             *self.responses.entry(address).or_default() += 1;
-            self.known = addresses(reply.text());
-            assert!(!self.known.is_empty(), "{}", reply.text());
+            self.endpoints = addresses(reply.text());
+            assert!(!self.endpoints.is_empty(), "{}", reply.text());
             // Each request costs a TLS handshake.
             tokio::time::sleep(std::time::Duration::from_millis(20)).await;
         }

@@ -1,5 +1,5 @@
-//! Managed fields of every stored resource: each managed field exists, and each manager has the fields that it set,
-//! after a create, an apply, an update, a status update and an apply with fewer fields.
+//! Managed fields of every stored resource: each managed field exists, and each manager has the fields that
+//! it set, after a create, an apply, an update, a status update and an apply with fewer fields.
 //!
 //! The objects come from the published table of storage keys; without it the test is skipped.
 

@@ -1,4 +1,5 @@
-//! Generates a status for any kind: a value in each simple member, or a fixed status where validation needs more.
+//! Generates a status for any kind: a value in each simple member, or a fixed status where validation needs
+//! more.
 
 use pintle_meta::value::parse;
 use pintle_meta::{Map, Value};

@@ -6,7 +6,8 @@ use pintle_schema::Struct;
 use pintle_schema::decode::zero;
 use pintle_schema::managed_fields::Versions;
 
-/// A default in a converted document would count as set by a manager, so that no apply could remove the field.
+/// A default in a converted document would count as set by a manager, so that no apply could remove the
+/// field.
 #[test]
 fn conversion_sets_no_defaults() {
     let mut pairs = 0;

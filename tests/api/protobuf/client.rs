@@ -46,7 +46,7 @@ impl Client {
     }
 
     /// Sends a request that must fail with this status; returns the `Status`.
-    pub(crate) async fn refused(&mut self, method: &str, path: &str, body: &[u8], status: u16) -> Value {
+    pub(crate) async fn rejected(&mut self, method: &str, path: &str, body: &[u8], status: u16) -> Value {
         let document = self.document(method, path, body, status).await;
         assert_eq!(document.text_at(&["kind"]), "Status");
         assert_eq!(document["code"].as_int(), Some(status.into()));

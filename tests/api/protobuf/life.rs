@@ -98,12 +98,12 @@ impl<'a> Life<'a> {
             ("gracePeriodSeconds", 0.into()),
         ]);
         // Finalizers, such as those of storage object protection or orphaning, are removed by an update.
-        let answer = self.client.document("DELETE", path, &enveloped(&options), 200).await;
-        if answer.finalizers().next().is_some() {
+        let response = self.client.document("DELETE", path, &enveloped(&options), 200).await;
+        if response.finalizers().next().is_some() {
             self.client.patch(path, r#"{"metadata":{"finalizers":null}}"#).await;
         }
         if self.resource.names.plural != "namespaces" {
-            self.client.refused("GET", path, b"", 404).await;
+            self.client.rejected("GET", path, b"", 404).await;
             let nothing = format!("{}?labelSelector=no=where", self.collection);
             let gone = self.client.document("DELETE", &nothing, b"", 200).await;
             assert!(gone["items"].is_empty());
@@ -111,9 +111,9 @@ impl<'a> Life<'a> {
     }
 
     /// Checks that the response to a write equals reads in protobuf and JSON.
-    async fn check_write(&mut self, path: &str, answer: Value) {
+    async fn check_write(&mut self, path: &str, response: Value) {
         let read = self.client.document("GET", path, b"", 200).await;
-        assert_eq!(differences(&answer, &read), [""; 0], "{path}");
+        assert_eq!(differences(&response, &read), [""; 0], "{path}");
         let in_json = self.client.in_json(path).await;
         assert_eq!(differences(&read, &in_json), [""; 0], "{path}");
         self.states.push(read);

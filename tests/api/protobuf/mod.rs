@@ -1,5 +1,5 @@
-//! Client that uses only protobuf, like the Go clients: every verb for every stored resource. Its responses must equal
-//! those in JSON.
+//! Client that uses only protobuf, like the Go clients: every verb for every stored resource. Its responses
+//! must equal those in JSON.
 //!
 //! The objects come from the published table of storage keys; without it the test is skipped.
 
@@ -40,12 +40,12 @@ async fn every_resource_supports_all_verbs_in_protobuf() {
 async fn errors_and_discovery_support_protobuf() {
     let server = Server::in_memory();
     let mut client = Client::connect(&server).await;
-    let status = client.refused("GET", "/api/v1/namespaces/default/pods/nobody", b"", 404).await;
+    let status = client.rejected("GET", "/api/v1/namespaces/default/pods/nobody", b"", 404).await;
     assert_eq!(status.text_at(&["reason"]), "NotFound");
     assert_eq!(status.text_at(&["details", "kind"]), "pods");
-    let status = client.refused("POST", "/api/v1/namespaces/default/pods", b"k8s\0\xff", 400).await;
+    let status = client.rejected("POST", "/api/v1/namespaces/default/pods", b"k8s\0\xff", 400).await;
     assert_eq!(status.text_at(&["reason"]), "BadRequest");
-    let status = client.refused("GET", "/api/v1/pods?labelSelector=a==b==c", b"", 400).await;
+    let status = client.rejected("GET", "/api/v1/pods?labelSelector=a==b==c", b"", 400).await;
     assert_eq!(status.text_at(&["status"]), "Failure");
     for (path, kind, member) in [
         ("/api", "APIVersions", "versions"),

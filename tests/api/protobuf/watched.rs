@@ -1,4 +1,5 @@
-//! Watch streams in protobuf: each frame has a length of four bytes and an event, whose object is in an envelope.
+//! Watch streams in protobuf: each frame has a length of four bytes and an event, whose object is in an
+//! envelope.
 
 use super::client::{Client, opened};
 use super::life::Seen;
@@ -6,7 +7,8 @@ use super::shared::differences;
 use pintle_meta::{Object, Value};
 use pintle_schema::protobuf::wire::{FieldContent, Fields};
 
-/// Watches a collection from before the object's creation, and compares the events with the states that were read.
+/// Watches a collection from before the object's creation, and compares the events with the states that were
+/// read.
 pub(crate) async fn compare(mut client: Client, seen: Seen) {
     let path = format!("{}?watch=true&timeoutSeconds=1&resourceVersion={}", seen.collection, seen.since);
     let reply = client.send("GET", &path, "", b"").await;

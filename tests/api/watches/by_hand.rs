@@ -82,16 +82,16 @@ async fn watch_from_too_large_resource_version_returns_an_error_event() {
         "{CONFIG_MAPS}?watch=1&resourceVersion=1000000&resourceVersionMatch=NotOlderThan&sendInitialEvents=true\
          &allowWatchBookmarks=true"
     );
-    let answer = server.connect(Who::Admin, Protocol::H2).await.get(&watch, &[]).await;
-    assert_eq!((answer.status, answer.header("content-type")), (200, "application/json"));
-    let error = parse(&answer.body).unwrap();
+    let response = server.connect(Who::Admin, Protocol::H2).await.get(&watch, &[]).await;
+    assert_eq!((response.status, response.header("content-type")), (200, "application/json"));
+    let error = parse(&response.body).unwrap();
     let status = error.get("object").unwrap();
     assert_eq!((error.text_at(&["type"]), status.text_at(&["kind"])), ("ERROR", "Status"));
     assert_eq!((status.text_at(&["reason"]), status.at(&["code"])), ("Timeout", Some(&Value::Int(504))));
     let message = status.text_at(&["message"]);
     assert!(message.starts_with("Timeout: Too large resource version: 1000000, current: "), "{message}");
     let causes = r#""causes":[{"reason":"ResourceVersionTooLarge","message":"Too large resource version"}]"#;
-    assert!(answer.text().contains(causes), "{}", answer.text());
+    assert!(response.text().contains(causes), "{}", response.text());
     let (mut socket, _) = open(&server, &watch, &[]).await.unwrap();
     assert_eq!(event(&mut socket).await.text_at(&["type"]), "ERROR");
     assert!(matches!(socket.next().await, Some(Ok(Message::Close(_)))));

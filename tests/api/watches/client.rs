@@ -1,5 +1,5 @@
-//! Client behind the load balancer that behaves like client-go: it reconnects, and repeats requests that no server has
-//! processed or that got a Retry-After header.
+//! Client behind the load balancer that behaves like client-go: it reconnects, and repeats requests that no
+//! server has processed or that got a Retry-After header.
 
 use super::guarantees::Fault;
 use super::history::{Item, Kind, ObservedEvent, State};
@@ -30,8 +30,8 @@ pub(crate) struct World {
     pub(crate) certificate: PathBuf,
     /// Whether servers are only stopped gracefully, so that no request may fail.
     pub(crate) orderly: bool,
-    /// Whether storage members restart. API servers of the first release don't wait for the election of a new leader, and
-    /// requests may fail then.
+    /// Whether storage members restart. API servers of the first release don't wait for the election of a new
+    /// leader, and requests may fail then.
     pub(crate) storage_restarts: AtomicBool,
     /// Newest revision of an acknowledged write.
     pub(crate) acknowledged: AtomicU64,
@@ -83,17 +83,17 @@ impl Client {
             };
             match connection.open(request(method, path, &headers, body.to_owned())).await {
                 // The server is not ready yet.
-                Ok(answer) if answer.headers().contains_key("retry-after") => {
+                Ok(response) if response.headers().contains_key("retry-after") => {
                     self.connection = None;
                     sleep(PAUSE).await;
                 }
-                Ok(answer) if answer.status().is_server_error() && (may_fail || storage_restarts()) => {
+                Ok(response) if response.status().is_server_error() && (may_fail || storage_restarts()) => {
                     sleep(PAUSE).await;
                     if method != "GET" {
                         return Err(Unknown);
                     }
                 }
-                Ok(answer) => return Ok(answer),
+                Ok(response) => return Ok(response),
                 Err(error) if was_not_processed(&error) => self.connection = None,
                 Err(error) => {
                     self.broke(&format!("{method} {path}: {error:?}"));
@@ -111,9 +111,9 @@ impl Client {
         path: &str,
         body: &str,
     ) -> Result<(u16, Value), Unknown> {
-        let answer = self.open(method, path, body).await?;
-        let status = answer.status().as_u16();
-        match answer.into_body().collect().await {
+        let response = self.open(method, path, body).await?;
+        let status = response.status().as_u16();
+        match response.into_body().collect().await {
             Ok(whole) => Ok((status, parse(&whole.to_bytes()).unwrap())),
             Err(error) => {
                 self.broke(&format!("response to {method} {path}: {error:?}"));
@@ -125,23 +125,23 @@ impl Client {
     /// Sends a GET until the response is complete.
     pub(crate) async fn read(&mut self, path: &str) -> (u16, Value) {
         loop {
-            if let Ok(answer) = self.ask("GET", path, "").await {
-                return answer;
+            if let Ok(response) = self.ask("GET", path, "").await {
+                return response;
             }
         }
     }
 
     /// Starts a watch; returns the status and the lines of its stream.
     pub(crate) async fn lines(&mut self, path: &str) -> Result<(u16, Lines), Unknown> {
-        let answer = self.open("GET", path, "").await?;
-        Ok((answer.status().as_u16(), Lines { body: answer.into_body(), rest: Vec::new() }))
+        let response = self.open("GET", path, "").await?;
+        Ok((response.status().as_u16(), Lines { body: response.into_body(), rest: Vec::new() }))
     }
 
     /// Waits until `/readyz` returns 200.
     pub(crate) async fn until_ready(&mut self) {
         for _ in 0..ATTEMPTS {
-            let answer = self.open("GET", "/readyz", "").await;
-            if answer.is_ok_and(|answer| answer.status() == 200) {
+            let response = self.open("GET", "/readyz", "").await;
+            if response.is_ok_and(|response| response.status() == 200) {
                 return;
             }
             sleep(PAUSE).await;

@@ -8,13 +8,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// Number of API servers at a time.
-const FRONTENDS: usize = 3;
+const APISERVERS: usize = 3;
 
 #[derive(Debug)]
 pub(crate) struct Fleet {
     pub(crate) plan: Plan,
     balancer: Balancer,
-    frontends: Vec<Option<Apiserver>>,
+    apiservers: Vec<Option<Apiserver>>,
     directory: Directory,
     members: Vec<Option<Member>>,
     /// Program of the next server that starts.
@@ -40,29 +40,29 @@ impl Fleet {
         let plan = Plan::new(members, "fleet");
         let (balancer, program) = (Balancer::start().await, program.to_owned());
         let mut fleet =
-            Fleet { plan, balancer, frontends: Vec::new(), directory, members: Vec::new(), program };
-        fleet.members = (0..members).map(|place| Some(fleet.member(place))).collect();
+            Fleet { plan, balancer, apiservers: Vec::new(), directory, members: Vec::new(), program };
+        fleet.members = (0..members).map(|index| Some(fleet.member(index))).collect();
         fleet.plan.healthy().await;
-        for _ in 0..FRONTENDS {
-            let frontend = fleet.frontend(true).await;
-            fleet.frontends.push(Some(frontend));
+        for _ in 0..APISERVERS {
+            let apiserver = fleet.apiserver(true).await;
+            fleet.apiservers.push(Some(apiserver));
         }
         fleet
     }
 
-    fn member(&self, place: usize) -> Member {
-        let directory = self.directory.path().join(Plan::name(place));
+    fn member(&self, index: usize) -> Member {
+        let directory = self.directory.path().join(Plan::name(index));
         let cluster = self.plan.initial_cluster();
-        self.plan.start_program(&self.program, place, &directory, &["--initial-cluster", &cluster])
+        self.plan.start_program(&self.program, index, &directory, &["--initial-cluster", &cluster])
     }
 
-    /// Upgrades all storage members to the current program, one after the other. API servers that start later run it
-    /// too.
+    /// Upgrades all storage members to the current program, one after the other. API servers that start later
+    /// run it too.
     pub(crate) async fn upgrade_storage(&mut self) {
         self.program = pintle().to_owned();
-        for place in 0..self.members.len() {
-            self.members[place].take().unwrap().stop().await;
-            self.members[place] = Some(self.member(place));
+        for index in 0..self.members.len() {
+            self.members[index].take().unwrap().stop().await;
+            self.members[index] = Some(self.member(index));
             self.plan.healthy().await;
         }
     }
@@ -79,14 +79,15 @@ impl Fleet {
         })
     }
 
-    pub(crate) fn places(&self) -> usize {
-        self.frontends.len()
+    pub(crate) fn apiserver_count(&self) -> usize {
+        self.apiservers.len()
     }
 
-    /// Stops one API server and starts a new one at its index. The load balancer removes the old one before the stop
-    /// (`remove_first`) or after it, and may send clients to the new one before that is ready (`ready` is false).
-    pub(crate) async fn replace(&mut self, place: usize, loss: Loss, remove_first: bool, ready: bool) {
-        let old = self.frontends[place].take().unwrap();
+    /// Stops one API server and starts a new one at its index. The load balancer removes the old one before
+    /// the stop (`remove_first`) or after it, and may send clients to the new one before that is ready
+    /// (`ready` is false).
+    pub(crate) async fn replace(&mut self, index: usize, loss: Loss, remove_first: bool, ready: bool) {
+        let old = self.apiservers[index].take().unwrap();
         let address = old.address();
         if remove_first {
             self.balancer.remove(address);
@@ -96,15 +97,15 @@ impl Fleet {
             Loss::Killed => old.kill(),
         }
         self.balancer.remove(address);
-        self.frontends[place] = Some(self.frontend(ready).await);
+        self.apiservers[index] = Some(self.apiserver(ready).await);
     }
 
     /// State for clients of this API server alone.
-    pub(crate) fn only(&self, place: usize) -> Arc<World> {
-        let frontend = self.frontends[place].as_ref().unwrap();
+    pub(crate) fn only(&self, index: usize) -> Arc<World> {
+        let apiserver = self.apiservers[index].as_ref().unwrap();
         let World { certificate, .. } = &*self.world(true);
         Arc::new(World {
-            address: frontend.address(),
+            address: apiserver.address(),
             certificate: certificate.clone(),
             orderly: true,
             storage_restarts: Default::default(),
@@ -113,7 +114,7 @@ impl Fleet {
         })
     }
 
-    async fn frontend(&self, ready: bool) -> Apiserver {
+    async fn apiserver(&self, ready: bool) -> Apiserver {
         let servers = format!("--etcd-servers={}", self.plan.clients.join(","));
         let certificate = format!("--tls-cert-file={}", self.directory.path().join("server.crt").display());
         let key = format!("--tls-private-key-file={}", self.directory.path().join("server.key").display());
@@ -121,12 +122,12 @@ impl Fleet {
         let accounts = "--disable-admission-plugins=ServiceAccount";
         let program = self.program.clone();
         let start = move || Apiserver::start_program(&program, &[&servers, &certificate, &key, accounts]);
-        let frontend = tokio::task::spawn_blocking(start).await.unwrap();
+        let apiserver = tokio::task::spawn_blocking(start).await.unwrap();
         if ready {
-            let world = World { address: frontend.address(), ..Arc::into_inner(self.world(true)).unwrap() };
+            let world = World { address: apiserver.address(), ..Arc::into_inner(self.world(true)).unwrap() };
             super::client::Client::new(&Arc::new(world)).until_ready().await;
         }
-        self.balancer.add(frontend.address());
-        frontend
+        self.balancer.add(apiserver.address());
+        apiserver
     }
 }

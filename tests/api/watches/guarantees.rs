@@ -11,7 +11,7 @@
 //! ```
 
 use super::history::{History, Item, Kind, ObservedEvent};
-use super::record::{Answer, Asked, End, Frame, Listed, Session, Since, Written};
+use super::record::{End, Frame, ListResult, Listed, RequestedVersion, Session, Since, Written};
 use std::collections::BTreeMap;
 
 /// Description of a violated guarantee.
@@ -69,10 +69,10 @@ pub(crate) fn resumed(sessions: &[Session]) -> Result<(), Fault> {
 
 /// Checks all guarantees of one list.
 pub(crate) fn list(history: &History, listed: &Listed, bounds: Bounds) -> Result<(), Fault> {
-    let (revisions, items) = match &listed.answer {
-        Answer::Items { revisions, items } => (revisions, items),
-        Answer::Gone(revision) if *revision < bounds.compacted => return Ok(()),
-        Answer::Gone(revision) => {
+    let (revisions, items) = match &listed.response {
+        ListResult::Items { revisions, items } => (revisions, items),
+        ListResult::Gone(revision) if *revision < bounds.compacted => return Ok(()),
+        ListResult::Gone(revision) => {
             return Err(format!(
                 "410 for revision {revision}, but only revisions before {} are compacted",
                 bounds.compacted
@@ -83,14 +83,14 @@ pub(crate) fn list(history: &History, listed: &Listed, bounds: Bounds) -> Result
     if revisions.iter().any(|page| *page != revision) {
         return Err(format!("pages of one list have several revisions: {revisions:?}"));
     }
-    let right = match listed.asked {
-        Asked::Newest { acknowledged } => revision >= acknowledged,
-        Asked::Any => true,
-        Asked::NotOlderThan(oldest) => revision >= oldest,
-        Asked::Exact(exact) => revision == exact,
+    let right = match listed.requested {
+        RequestedVersion::Newest { acknowledged } => revision >= acknowledged,
+        RequestedVersion::Any => true,
+        RequestedVersion::NotOlderThan(oldest) => revision >= oldest,
+        RequestedVersion::Exact(exact) => revision == exact,
     };
     if !right || revision > bounds.newest {
-        return Err(format!("{:?} returned the state at {revision}", listed.asked));
+        return Err(format!("{:?} returned the state at {revision}", listed.requested));
     }
     same(&history.at(revision, &listed.interest), items)
         .map_err(|fault| format!("list at {revision}: {fault}"))
@@ -162,13 +162,13 @@ fn bookmarks(frames: &[Frame], since: u64, newest: u64) -> Result<(), Fault> {
 }
 
 fn same<T: PartialEq + std::fmt::Debug>(wanted: &[T], got: &[T]) -> Result<(), Fault> {
-    let place = wanted.iter().zip(got).take_while(|(wanted, got)| wanted == got).count();
-    if place == wanted.len() && place == got.len() {
+    let index = wanted.iter().zip(got).take_while(|(wanted, got)| wanted == got).count();
+    if index == wanted.len() && index == got.len() {
         return Ok(());
     }
     let (wanted_len, got_len) = (wanted.len(), got.len());
-    let (wanted, got) = (wanted.get(place), got.get(place));
-    Err(format!("{got_len} in place of {wanted_len}; number {place} is {got:?} in place of {wanted:?}"))
+    let (wanted, got) = (wanted.get(index), got.get(index));
+    Err(format!("{got_len} in place of {wanted_len}; number {index} is {got:?} in place of {wanted:?}"))
 }
 
 impl Frame {

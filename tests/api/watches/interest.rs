@@ -1,4 +1,5 @@
-//! Collections and selectors of clients, at least one for each way in which the server looks up or filters objects.
+//! Collections and selectors of clients, at least one for each way in which the server looks up or filters
+//! objects.
 
 use super::history::State;
 

@@ -2,7 +2,7 @@
 
 use super::client::{Client, ONLY_METADATA, World, item, revision};
 use super::interest::Interest;
-use super::record::{Answer, Asked, Listed};
+use super::record::{ListResult, Listed, RequestedVersion};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
@@ -23,34 +23,35 @@ pub(crate) async fn list(
     goal: watch::Receiver<Option<u64>>,
     pages: CancellationToken,
 ) -> Vec<Listed> {
-    let mut chance = StdRng::seed_from_u64(seed);
+    let mut rng = StdRng::seed_from_u64(seed);
     let (mut client, mut listed, interests) = (Client::new(&world), Vec::new(), Interest::all());
     let pause = Duration::from_millis(if pintle_skip::is_long_run() { 10 } else { 50 });
     while goal.borrow().is_none() {
-        if chance.random_ratio(1, 10) {
+        if rng.random_ratio(1, 10) {
             client.leave();
         }
-        let interest = interests.choose(&mut chance).unwrap();
+        let interest = interests.choose(&mut rng).unwrap();
         let acknowledged = world.acknowledged.load(Ordering::SeqCst);
-        let back = acknowledged.saturating_sub(chance.random_range(0..BACK)).max(1);
-        let asked = match chance.random_range(0..4) {
-            0 => Asked::Newest { acknowledged },
-            1 => Asked::Any,
-            2 => Asked::NotOlderThan(back),
-            _ => Asked::Exact(back),
+        let back = acknowledged.saturating_sub(rng.random_range(0..BACK)).max(1);
+        let requested = match rng.random_range(0..4) {
+            0 => RequestedVersion::Newest { acknowledged },
+            1 => RequestedVersion::Any,
+            2 => RequestedVersion::NotOlderThan(back),
+            _ => RequestedVersion::Exact(back),
         };
-        let page = (chance.random_bool(0.5) && pages.is_cancelled()).then(|| chance.random_range(1..6));
-        listed.extend(whole(&mut client, interest, asked, page).await);
+        let page = (rng.random_bool(0.5) && pages.is_cancelled()).then(|| rng.random_range(1..6));
+        listed.extend(whole(&mut client, interest, requested, page).await);
         sleep(pause).await;
     }
     listed
 }
 
-/// Fetches one list, in pages of `page` objects. A status other than 200 and 410 is a fault and returns `None`.
+/// Fetches one list, in pages of `page` objects. A status other than 200 and 410 is a fault and returns
+/// `None`.
 pub(crate) async fn whole(
     client: &mut Client,
     interest: &Interest,
-    asked: Asked,
+    requested: RequestedVersion,
     page: Option<usize>,
 ) -> Option<Listed> {
     let mut base = interest.path();
@@ -60,16 +61,17 @@ pub(crate) async fn whole(
     if let Some(page) = page {
         base.push_str(&format!("&limit={page}"));
     }
-    let mut path = format!("{base}{}", asked.query());
+    let mut path = format!("{base}{}", requested.query());
     let (mut revisions, mut items) = (Vec::new(), Vec::new());
-    let answered = |answer| Some(Listed { interest: interest.clone(), asked, answer });
+    let listed = |response| Some(Listed { interest: interest.clone(), requested, response });
     loop {
         let (status, list) = client.read(&path).await;
         match status {
             200 => {}
             410 => {
-                let asked_for = if let Asked::Exact(exact) = asked { exact } else { 0 };
-                return answered(Answer::Gone(revisions.first().copied().unwrap_or(asked_for)));
+                let requested_revision =
+                    if let RequestedVersion::Exact(exact) = requested { exact } else { 0 };
+                return listed(ListResult::Gone(revisions.first().copied().unwrap_or(requested_revision)));
             }
             _ => {
                 client.world.fault(format!("GET {path}: {status} {}", list.text_at(&["message"])));
@@ -79,21 +81,23 @@ pub(crate) async fn whole(
         revisions.push(revision(&list));
         items.extend(list["items"].as_list().into_iter().flatten().map(item));
         match list.text_at(&["metadata", "continue"]) {
-            "" => return answered(Answer::Items { revisions, items }),
+            "" => return listed(ListResult::Items { revisions, items }),
             token => path = format!("{base}&continue={token}"),
         }
     }
 }
 
-impl Asked {
+impl RequestedVersion {
     fn query(self) -> String {
         match self {
-            Asked::Newest { .. } => String::new(),
-            Asked::Any => "&resourceVersion=0".to_owned(),
-            Asked::NotOlderThan(revision) => {
+            RequestedVersion::Newest { .. } => String::new(),
+            RequestedVersion::Any => "&resourceVersion=0".to_owned(),
+            RequestedVersion::NotOlderThan(revision) => {
                 format!("&resourceVersion={revision}&resourceVersionMatch=NotOlderThan")
             }
-            Asked::Exact(revision) => format!("&resourceVersion={revision}&resourceVersionMatch=Exact"),
+            RequestedVersion::Exact(revision) => {
+                format!("&resourceVersion={revision}&resourceVersionMatch=Exact")
+            }
         }
     }
 }

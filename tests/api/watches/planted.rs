@@ -159,27 +159,34 @@ fn watch_that_skips_revisions_is_detected() {
 fn wrong_lists_are_detected() {
     let b = Item { key: "watched/b".into(), revision: 5, serial: "b".into() };
     let a = Item { key: POD.into(), revision: 10, serial: "4".into() };
-    let check = |asked, revisions: &[u64], items: &[&Item]| {
+    let check = |requested, revisions: &[u64], items: &[&Item]| {
         let items = items.iter().map(|item| (*item).clone()).collect();
-        let answer = Answer::Items { revisions: revisions.to_vec(), items };
-        list(&history(), &Listed { interest: red(), asked, answer }, BOUNDS)
+        let response = ListResult::Items { revisions: revisions.to_vec(), items };
+        list(&history(), &Listed { interest: red(), requested, response }, BOUNDS)
     };
-    check(Asked::Any, &[12], &[&b]).unwrap();
-    check(Asked::Newest { acknowledged: 10 }, &[10, 10], &[&a, &b]).unwrap();
-    check(Asked::Exact(11), &[11], &[&a, &b]).unwrap();
-    assert!(check(Asked::Any, &[12], &[&a, &b]).unwrap_err().contains("2 in place of 1"));
-    assert!(check(Asked::Any, &[10], &[&b, &a]).unwrap_err().contains("number 0"));
-    assert!(check(Asked::Any, &[10, 11], &[&a, &b]).unwrap_err().contains("several revisions"));
+    check(RequestedVersion::Any, &[12], &[&b]).unwrap();
+    check(RequestedVersion::Newest { acknowledged: 10 }, &[10, 10], &[&a, &b]).unwrap();
+    check(RequestedVersion::Exact(11), &[11], &[&a, &b]).unwrap();
+    assert!(check(RequestedVersion::Any, &[12], &[&a, &b]).unwrap_err().contains("2 in place of 1"));
+    assert!(check(RequestedVersion::Any, &[10], &[&b, &a]).unwrap_err().contains("number 0"));
+    assert!(check(RequestedVersion::Any, &[10, 11], &[&a, &b]).unwrap_err().contains("several revisions"));
     assert!(
-        check(Asked::Newest { acknowledged: 12 }, &[11], &[&a, &b])
+        check(RequestedVersion::Newest { acknowledged: 12 }, &[11], &[&a, &b])
             .unwrap_err()
             .contains("returned the state")
     );
-    assert!(check(Asked::NotOlderThan(12), &[11], &[&a, &b]).unwrap_err().contains("returned the state"));
-    assert!(check(Asked::Exact(10), &[11], &[&a, &b]).unwrap_err().contains("returned the state"));
-    assert!(check(Asked::Any, &[21], &[&b]).unwrap_err().contains("returned the state"));
-    let gone =
-        |revision| Listed { interest: red(), asked: Asked::Exact(revision), answer: Answer::Gone(revision) };
+    assert!(
+        check(RequestedVersion::NotOlderThan(12), &[11], &[&a, &b])
+            .unwrap_err()
+            .contains("returned the state")
+    );
+    assert!(check(RequestedVersion::Exact(10), &[11], &[&a, &b]).unwrap_err().contains("returned the state"));
+    assert!(check(RequestedVersion::Any, &[21], &[&b]).unwrap_err().contains("returned the state"));
+    let gone = |revision| Listed {
+        interest: red(),
+        requested: RequestedVersion::Exact(revision),
+        response: ListResult::Gone(revision),
+    };
     list(&history(), &gone(4), BOUNDS).unwrap();
     list(&history(), &gone(5), BOUNDS).unwrap_err();
 }

@@ -42,12 +42,12 @@ pub(crate) enum End {
 #[derive(Clone, Debug)]
 pub(crate) struct Listed {
     pub(crate) interest: Interest,
-    pub(crate) asked: Asked,
-    pub(crate) answer: Answer,
+    pub(crate) requested: RequestedVersion,
+    pub(crate) response: ListResult,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Asked {
+pub(crate) enum RequestedVersion {
     /// State that includes all writes acknowledged before the request, of which this is the newest revision.
     Newest {
         acknowledged: u64,
@@ -59,7 +59,7 @@ pub(crate) enum Asked {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) enum Answer {
+pub(crate) enum ListResult {
     /// Revision of each page, and the items of all pages.
     Items { revisions: Vec<u64>, items: Vec<Item> },
     /// The server returned 410 for this revision.
@@ -76,7 +76,8 @@ pub(crate) struct Written {
 }
 
 impl Session {
-    /// Revision through which the watch has returned all events; `None` when the initial events are incomplete.
+    /// Revision through which the watch has returned all events; `None` when the initial events are
+    /// incomplete.
     pub(crate) fn reached(&self) -> Option<u64> {
         let begun = match self.since {
             Since::Revision(revision) => Some(revision),

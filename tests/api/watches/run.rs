@@ -5,7 +5,7 @@ use super::fleet::{Fleet, Loss};
 use super::guarantees::{self, Bounds, Fault};
 use super::interest::{Interest, NAMESPACES};
 use super::lister;
-use super::record::{Answer, End, Frame, Listed, Since, Written};
+use super::record::{End, Frame, ListResult, Listed, Since, Written};
 use super::truth::Truth;
 use super::watcher::{self, Watched};
 use super::writer;
@@ -31,7 +31,7 @@ const REVISIONS_KEPT: u64 = 100;
 
 /// Parameters of a run.
 #[derive(Debug)]
-pub(crate) struct Course {
+pub(crate) struct Scenario {
     pub(crate) losses: &'static [Loss],
     pub(crate) compacts: bool,
     /// Minimum number of writes. Writers continue until each server was replaced once.
@@ -44,7 +44,7 @@ pub(crate) struct Course {
 
 /// Result of a run, with the servers that still run.
 #[derive(Debug)]
-pub(crate) struct Ran {
+pub(crate) struct Outcome {
     pub(crate) fleet: Fleet,
     pub(crate) summary: Summary,
 }
@@ -66,48 +66,49 @@ pub(crate) struct Summary {
 }
 
 /// Runs the clients, then checks their records.
-pub(crate) async fn run(course: &Course) -> Ran {
+pub(crate) async fn run(scenario: &Scenario) -> Outcome {
     let seed: u64 =
         std::env::var("PINTLE_SEED").map_or_else(|_| rand::rng().random(), |text| text.parse().unwrap());
-    println!("PINTLE_SEED={seed} {course:?}");
-    let program = course.upgrades_from.as_deref().unwrap_or_else(|| pintle());
-    let mut fleet = Fleet::start(program, course.members).await;
+    println!("PINTLE_SEED={seed} {scenario:?}");
+    let program = scenario.upgrades_from.as_deref().unwrap_or_else(|| pintle());
+    let mut fleet = Fleet::start(program, scenario.members).await;
     let truth = Truth::start(fleet.plan.storage()).await;
-    let world = fleet.world(!course.losses.contains(&Loss::Killed));
+    let world = fleet.world(!scenario.losses.contains(&Loss::Killed));
     make_namespaces(&world).await;
 
     let (end, goal) = watch::channel(None);
     let mut watchers = JoinSet::new();
-    for (place, interest) in Interest::all().into_iter().enumerate() {
-        let seed = seed.wrapping_add(100 + place as u64);
+    for (index, interest) in Interest::all().into_iter().enumerate() {
+        let seed = seed.wrapping_add(100 + index as u64);
         watchers.spawn(watcher::watch(Arc::clone(&world), interest, seed, goal.clone()));
     }
     let all_replaced = CancellationToken::new();
-    // While their cache lags behind storage, API servers of the first release return the first page as the whole list.
-    let pages = if course.upgrades_from.is_some() { all_replaced.clone() } else { cancelled() };
+    // While their cache lags behind storage, API servers of the first release return the first page as the
+    // whole list.
+    let pages = if scenario.upgrades_from.is_some() { all_replaced.clone() } else { cancelled() };
     let mut listers = JoinSet::new();
-    for place in 0..LISTERS {
-        let seed = seed.wrapping_add(200 + place as u64);
+    for index in 0..LISTERS {
+        let seed = seed.wrapping_add(200 + index as u64);
         listers.spawn(lister::list(Arc::clone(&world), seed, goal.clone(), pages.clone()));
     }
     let mut writers = JoinSet::new();
-    for place in 0..WRITERS {
-        let least = course.operations / WRITERS;
-        writers.spawn(writer::write(Arc::clone(&world), place, seed, least, all_replaced.clone()));
+    for index in 0..WRITERS {
+        let least = scenario.operations / WRITERS;
+        writers.spawn(writer::write(Arc::clone(&world), index, seed, least, all_replaced.clone()));
     }
-    if course.upgrades_from.is_some() {
+    if scenario.upgrades_from.is_some() {
         world.storage_restarts.store(true, Ordering::SeqCst);
         fleet.upgrade_storage().await;
         world.storage_restarts.store(false, Ordering::SeqCst);
     }
-    let disruption = replace_servers(course, &mut fleet, &truth, seed, writers, &all_replaced).await;
+    let disruption = replace_servers(scenario, &mut fleet, &truth, seed, writers, &all_replaced).await;
     end.send(Some(truth.catch_up().await)).unwrap();
     let (watched, lists) = (watchers.join_all().await, listers.join_all().await);
 
     let bounds = Bounds { newest: truth.catch_up().await, compacted: disruption.compacted };
     let lists = lists.into_iter().flatten().collect();
     let summary = check(&world, &truth, bounds, &disruption, &watched, lists);
-    Ran { fleet, summary }
+    Outcome { fleet, summary }
 }
 
 fn cancelled() -> CancellationToken {
@@ -125,26 +126,26 @@ struct Disruption {
 
 /// Replaces API servers one after the other until all writers are done and each server was replaced.
 async fn replace_servers(
-    course: &Course,
+    scenario: &Scenario,
     fleet: &mut Fleet,
     truth: &Truth,
     seed: u64,
     mut writers: JoinSet<Vec<Written>>,
     all_replaced: &CancellationToken,
 ) -> Disruption {
-    let mut chance = StdRng::seed_from_u64(seed);
+    let mut rng = StdRng::seed_from_u64(seed);
     let mut disruption = Disruption::default();
-    while !writers.is_empty() || disruption.losses < fleet.places() {
-        sleep(Duration::from_millis(chance.random_range(0..500))).await;
-        let place = disruption.losses % fleet.places();
-        let loss = *course.losses.choose(&mut chance).unwrap();
-        fleet.replace(place, loss, chance.random(), chance.random()).await;
+    while !writers.is_empty() || disruption.losses < fleet.apiserver_count() {
+        sleep(Duration::from_millis(rng.random_range(0..500))).await;
+        let index = disruption.losses % fleet.apiserver_count();
+        let loss = *scenario.losses.choose(&mut rng).unwrap();
+        fleet.replace(index, loss, rng.random(), rng.random()).await;
         disruption.losses += 1;
-        if disruption.losses == fleet.places() {
+        if disruption.losses == fleet.apiserver_count() {
             all_replaced.cancel();
         }
         let until = truth.reached().saturating_sub(REVISIONS_KEPT);
-        if course.compacts && until > disruption.compacted {
+        if scenario.compacts && until > disruption.compacted {
             disruption.compacted = until;
             truth.compact(until).await;
         }
@@ -181,7 +182,7 @@ fn check(
         }
         for list in lists.iter().filter(|list| list.interest.resource == resource) {
             let fault = guarantees::list(&history, list, bounds).err();
-            faults.extend(fault.map(|fault| format!("{:?} {:?}: {fault}", list.interest, list.asked)));
+            faults.extend(fault.map(|fault| format!("{:?} {:?}: {fault}", list.interest, list.requested)));
         }
         let written = disruption.written.iter().filter(|written| written.resource == resource);
         faults.extend(written.filter_map(|written| guarantees::written(&history, written).err()));
@@ -195,7 +196,7 @@ fn check(
     summary.bookmarks = frames().count() - summary.events;
     (summary.cut, summary.gone) = (ended(End::Cut), ended(End::Gone));
     summary.lists = lists.len();
-    summary.lists_gone = lists.iter().filter(|list| matches!(list.answer, Answer::Gone(_))).count();
+    summary.lists_gone = lists.iter().filter(|list| matches!(list.response, ListResult::Gone(_))).count();
     println!("{summary:#?}");
     let (count, first) =
         (faults.len(), faults.iter().take(FAULTS_PRINTED).map(String::as_str).collect::<Vec<_>>());

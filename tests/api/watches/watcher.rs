@@ -4,7 +4,7 @@ use super::client::{Client, Lines, ONLY_METADATA, World, observed, revision};
 use super::history::Kind;
 use super::interest::Interest;
 use super::lister::whole;
-use super::record::{Answer, Asked, End, Frame, Listed, Session, Since};
+use super::record::{End, Frame, ListResult, Listed, RequestedVersion, Session, Since};
 use pintle_meta::Value;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -28,13 +28,13 @@ pub(crate) async fn watch(
     seed: u64,
     goal: watch::Receiver<Option<u64>>,
 ) -> Watched {
-    let mut chance = StdRng::seed_from_u64(seed);
+    let mut rng = StdRng::seed_from_u64(seed);
     let (mut client, mut watched, mut reached) = (Client::new(&world), Watched::default(), None);
     loop {
         let since = match reached {
             Some(revision) => Since::Revision(revision),
-            None if chance.random_bool(0.5) => Since::Initial,
-            None => match whole(&mut client, &interest, Asked::Any, None).await {
+            None if rng.random_bool(0.5) => Since::Initial,
+            None => match whole(&mut client, &interest, RequestedVersion::Any, None).await {
                 Some(listed) => {
                     let since = first_revision(&listed);
                     watched.lists.push(listed);
@@ -44,7 +44,7 @@ pub(crate) async fn watch(
             },
         };
         client.leave();
-        let seconds = chance.random_range(SECONDS);
+        let seconds = rng.random_range(SECONDS);
         let session = one(&mut client, &interest, since, seconds, &goal).await;
         reached = if session.end == End::Gone { None } else { session.reached() };
         let (left, done) = (session.end == End::Left, is_reached(reached, &goal));
@@ -74,14 +74,14 @@ pub(crate) async fn one(
     );
     let mut session = Session { interest: interest.clone(), since, frames: Vec::new(), end: End::Cut };
     match client.lines(&path).await {
-        Ok((200, lines)) => session.end = follow(client, lines, &mut session, goal).await,
+        Ok((200, lines)) => session.end = receive(client, lines, &mut session, goal).await,
         Ok((status, _)) => client.world.fault(format!("GET {path}: {status}")),
         Err(_) => {}
     }
     session
 }
 
-async fn follow(
+async fn receive(
     client: &mut Client,
     mut lines: Lines,
     session: &mut Session,
@@ -133,9 +133,9 @@ fn frame(kind: &str, object: &Value) -> Frame {
 }
 
 fn first_revision(listed: &Listed) -> u64 {
-    match &listed.answer {
-        Answer::Items { revisions, .. } => revisions[0],
-        Answer::Gone(revision) => *revision,
+    match &listed.response {
+        ListResult::Items { revisions, .. } => revisions[0],
+        ListResult::Gone(revision) => *revision,
     }
 }
 

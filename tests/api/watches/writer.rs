@@ -1,4 +1,5 @@
-//! Clients that write. Each has its own objects, so that a read shows whether a write without a response succeeded.
+//! Clients that write. Each has its own objects, so that a read shows whether a write without a response
+//! succeeded.
 
 use super::client::{Client, World, key, revision, state};
 use super::interest::{COLORS, NAMESPACES, NODES, PHASES, Resource};
@@ -30,20 +31,20 @@ pub(crate) async fn write(
     least: usize,
     end: CancellationToken,
 ) -> Vec<Written> {
-    let mut chance = StdRng::seed_from_u64(seed.wrapping_add(writer as u64));
+    let mut rng = StdRng::seed_from_u64(seed.wrapping_add(writer as u64));
     let (mut client, mut objects, mut written) = (Client::new(&world), objects(writer), Vec::new());
     for time in (0..).take_while(|time| *time < least || !end.is_cancelled()) {
         // Reconnects now and then, so that each writer uses all servers.
-        if chance.random_ratio(1, 20) {
+        if rng.random_ratio(1, 20) {
             client.leave();
         }
-        let place = chance.random_range(0..objects.len());
-        let one = &mut objects[place];
-        let (method, path, body) = one.next(&format!("{writer}-{time}"), &mut chance);
+        let index = rng.random_range(0..objects.len());
+        let one = &mut objects[index];
+        let (method, path, body) = one.next(&format!("{writer}-{time}"), &mut rng);
         match client.ask(method, &path, &body).await {
             Ok((200 | 201, object)) => {
-                // A killed server may leave a Pod that is marked for deletion. The next write then completes the
-                // deletion and returns the deleted object.
+                // A killed server may leave a Pod that is marked for deletion. The next write then completes
+                // the deletion and returns the deleted object.
                 one.exists = method != "DELETE" && object.deletion_timestamp().is_none();
                 if one.exists {
                     written.push(acknowledged(&world, one.resource, &object));
@@ -81,8 +82,8 @@ impl WriterObject {
         format!("/api/v1/namespaces/{}/{}/{}", self.namespace, self.resource.name(), self.name)
     }
 
-    fn next(&self, serial: &str, chance: &mut StdRng) -> (&'static str, String, String) {
-        let color = COLORS.choose(chance).unwrap();
+    fn next(&self, serial: &str, rng: &mut StdRng) -> (&'static str, String, String) {
+        let color = COLORS.choose(rng).unwrap();
         let annotations = format!(r#""annotations":{{"serial":"{serial}"}}"#);
         if !self.exists {
             let collection = format!("/api/v1/namespaces/{}/{}", self.namespace, self.resource.name());
@@ -92,17 +93,17 @@ impl WriterObject {
             let rest = match self.resource {
                 Resource::ConfigMaps => r#""kind":"ConfigMap""#.to_owned(),
                 Resource::Pods => {
-                    let node = NODES.choose(chance).unwrap();
+                    let node = NODES.choose(rng).unwrap();
                     let containers = r#""containers":[{"name":"c","image":"i"}]"#;
                     format!(r#""kind":"Pod","spec":{{"nodeName":"{node}",{containers}}}"#)
                 }
             };
             return ("POST", collection, format!(r#"{{"apiVersion":"v1",{metadata},{rest}}}"#));
         }
-        match chance.random_range(0..10) {
+        match rng.random_range(0..10) {
             0 | 1 => ("DELETE", format!("{}?gracePeriodSeconds=0", self.path()), String::new()),
             2..=4 if self.resource == Resource::Pods => {
-                let phase = PHASES.choose(chance).unwrap();
+                let phase = PHASES.choose(rng).unwrap();
                 let body = format!(r#"{{"metadata":{{{annotations}}},"status":{{"phase":"{phase}"}}}}"#);
                 ("PATCH", format!("{}/status", self.path()), body)
             }

@@ -5,8 +5,8 @@ use super::kubectl_here;
 use super::team::{self, OBJECTS, first, newer};
 use pintle_tests::Kubectl;
 
-/// Objects that kubectl patches with every apply, because of atomic fields, values that Go omits, and quantities in
-/// another notation. The server writes nothing for these patches.
+/// Objects that kubectl patches with every apply, because of atomic fields, values that Go omits, and
+/// quantities in another notation. The server writes nothing for these patches.
 const ALWAYS_PATCHED: [&str; 7] = [
     "poddisruptionbudget.policy/web",
     "networkpolicy.networking.k8s.io/web",
@@ -39,7 +39,8 @@ async fn apply_both_versions(kubectl: &Kubectl<'_>, team: &str) {
     Cluster::of(kubectl, &text).await.is_as(&before);
     kubectl.run_with("diff -f -", &text).await.is("");
 
-    // Another manager adds a label. A newer version keeps it, and removes the fields that it no longer contains.
+    // Another manager adds a label. A newer version keeps it, and removes the fields that it no longer
+    // contains.
     kubectl.run_with("label -f - theirs=kept --field-manager=others", &text).await.good();
     let text = newer(team);
     let differs = kubectl.run_with("diff -f -", &text).await;
@@ -55,9 +56,9 @@ async fn apply_both_versions(kubectl: &Kubectl<'_>, team: &str) {
     migrate_to_server_side_apply(kubectl, team).await;
 }
 
-/// Conflicts when server-side apply takes over: stored values differ from the applied ones, by defaults in atomic
-/// fields and by the notation of quantities. By the rules of structured-merge-diff, kube-apiserver reports the same
-/// ones.
+/// Conflicts when server-side apply takes over: stored values differ from the applied ones, by defaults in
+/// atomic fields and by the notation of quantities. By the rules of structured-merge-diff, kube-apiserver
+/// reports the same ones.
 const CONFLICTS: [&str; 10] = [
     r#".spec.template.spec.containers[name="web"].env[name="POD_NAME"].valueFrom.fieldRef"#,
     ".spec.egress",
@@ -71,8 +72,8 @@ const CONFLICTS: [&str; 10] = [
     r#".webhooks[name="validate.TEAM.example.com"].rules"#,
 ];
 
-/// Server-side apply takes over the fields of client-side apply, and from then on removes those that are no longer
-/// applied.
+/// Server-side apply takes over the fields of client-side apply, and from then on removes those that are no
+/// longer applied.
 async fn migrate_to_server_side_apply(kubectl: &Kubectl<'_>, team: &str) {
     let rejected = kubectl.run_with("apply --server-side -f -", &newer(team)).await;
     let conflicts = rejected.ended.stderr.lines().filter_map(conflict);

@@ -1,5 +1,5 @@
-//! Charts of thirty-five kinds for several teams, applied by the real kubectl: client-side and server-side, twice, in a
-//! newer version, and while other managers change the same objects.
+//! Charts of thirty-five kinds for several teams, applied by the real kubectl: client-side and server-side,
+//! twice, in a newer version, and while other managers change the same objects.
 
 mod by_client;
 mod by_hand;

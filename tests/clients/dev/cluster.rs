@@ -1,6 +1,6 @@
 //! Running cluster of processes, observed through its output.
 
-use pintle_tests::{Directory, Kubectl, Said, pintle};
+use pintle_tests::{Directory, Kubectl, KubectlOutput, pintle};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{BufRead, BufReader};
@@ -139,7 +139,7 @@ impl Drop for Cluster {
 }
 
 /// Runs kubectl until it succeeds: requests may fail during a leader election.
-pub(crate) async fn until_good(kubectl: &Kubectl<'_>, line: &str) -> Said {
+pub(crate) async fn until_good(kubectl: &Kubectl<'_>, line: &str) -> KubectlOutput {
     let begun = Instant::now();
     loop {
         let result = kubectl.run(line).await;

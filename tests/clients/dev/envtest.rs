@@ -1,4 +1,5 @@
-//! The program under the names `etcd` and `kube-apiserver`, started as controller-runtime's envtest starts them.
+//! The program under the names `etcd` and `kube-apiserver`, started as controller-runtime's envtest starts
+//! them.
 
 use pintle_tests::member::{Member, Plan, good};
 use pintle_tests::{Connection, Directory, Protocol, issue, pintle, program};

@@ -37,8 +37,8 @@ fn config_map(name: &str, data: &[(&str, &str)]) -> ConfigMap {
 }
 
 /// `Status` of a failed request.
-fn refused<T: std::fmt::Debug>(answer: kube::Result<T>) -> Status {
-    match answer {
+fn rejected<T: std::fmt::Debug>(response: kube::Result<T>) -> Status {
+    match response {
         Err(kube::Error::Api(status)) => *status,
         other => panic!("not a Status: {other:?}"),
     }

@@ -1,6 +1,6 @@
 //! Objects: conflicts, pagination, patches of each type, finalizers and status.
 
-use super::{client, config_map, config_maps, refused};
+use super::{client, config_map, config_maps, rejected};
 use k8s_openapi::api::apps::v1::Deployment;
 use kube::Api;
 use kube::api::{DeleteParams, ListParams, Patch, PatchParams, PostParams};
@@ -20,7 +20,7 @@ async fn objects_can_be_created_read_replaced_and_deleted() {
     assert_eq!((replaced.data.clone(), replaced.metadata.uid), (changed.data.clone(), created.metadata.uid));
     assert_ne!(replaced.metadata.resource_version, created.metadata.resource_version);
     // The copy that was read first is stale now.
-    let conflict = refused(api.replace("a", &PostParams::default(), &changed).await);
+    let conflict = rejected(api.replace("a", &PostParams::default(), &changed).await);
     assert!(conflict.is_conflict() && conflict.code == 409, "{conflict:?}");
     assert!(api.delete("a", &DeleteParams::default()).await.unwrap().right().unwrap().is_success());
     assert!(api.get_opt("a").await.unwrap().is_none());
@@ -31,15 +31,15 @@ async fn objects_can_be_created_read_replaced_and_deleted() {
 async fn errors_are_typed() {
     let server = Server::start();
     let api = config_maps(&server).await;
-    let missing = refused(api.get("absent").await);
+    let missing = rejected(api.get("absent").await);
     assert!(missing.is_not_found());
     assert_eq!(missing.message, "configmaps \"absent\" not found");
     let details = missing.details.unwrap();
     assert_eq!((details.name.as_str(), details.kind.as_str()), ("absent", "configmaps"));
     api.create(&PostParams::default(), &config_map("a", &[])).await.unwrap();
-    let twice = refused(api.create(&PostParams::default(), &config_map("a", &[])).await);
+    let twice = rejected(api.create(&PostParams::default(), &config_map("a", &[])).await);
     assert!(twice.is_already_exists() && twice.code == 409, "{twice:?}");
-    let invalid = refused(api.create(&PostParams::default(), &config_map("No Name", &[])).await);
+    let invalid = rejected(api.create(&PostParams::default(), &config_map("No Name", &[])).await);
     assert!(invalid.is_invalid() && invalid.code == 422, "{invalid:?}");
     assert_eq!(invalid.details.unwrap().causes[0].field, "metadata.name");
     server.stop().await;
@@ -118,7 +118,7 @@ async fn patch_supports_strategic_merge_merge_and_json() {
     let headers = Patch::<()>::Json(operations);
     let json = api.patch("web", &params, &headers).await.unwrap();
     assert_eq!(images(&json), ["two:4"]);
-    let failed = refused(api.patch("web", &params, &headers).await);
+    let failed = rejected(api.patch("web", &params, &headers).await);
     assert!(failed.is_invalid(), "{failed:?}");
     assert_eq!(json.metadata.generation, Some(4));
     server.stop().await;
@@ -154,7 +154,7 @@ async fn object_with_finalizer_is_deleted_when_the_finalizer_is_removed() {
     assert!(deleted.metadata.deletion_timestamp.is_some());
     // An object that is being deleted accepts no new finalizers.
     let add = json!({"metadata": {"finalizers": ["example.com/keep", "example.com/more"]}});
-    assert!(refused(api.patch("kept", &PatchParams::default(), &Patch::Merge(add)).await).is_invalid());
+    assert!(rejected(api.patch("kept", &PatchParams::default(), &Patch::Merge(add)).await).is_invalid());
     let none = json!({"metadata": {"finalizers": null}});
     api.patch("kept", &PatchParams::default(), &Patch::Merge(none)).await.unwrap();
     assert!(api.get_opt("kept").await.unwrap().is_none());

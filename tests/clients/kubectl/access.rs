@@ -13,8 +13,8 @@ async fn auth_commands_show_user_and_rights() {
         "[system:masters system:authenticated]",
     ]);
     run!(kubectl, "auth can-i create pods").is("yes\n");
-    let refused = run!(kubectl, "auth can-i create pods -n shop --as=jane");
-    assert_eq!((refused.ended.code, refused.ended.stdout.as_str()), (Some(1), "no\n"));
+    let rejected = run!(kubectl, "auth can-i create pods -n shop --as=jane");
+    assert_eq!((rejected.ended.code, rejected.ended.stdout.as_str()), (Some(1), "no\n"));
     run!(kubectl, "create rolebinding jane -n shop --clusterrole=edit --user=jane").good();
     run!(kubectl, "auth can-i create pods -n shop --as=jane").is("yes\n");
     run!(kubectl, "auth can-i --list -n shop --as=jane").prints(&[

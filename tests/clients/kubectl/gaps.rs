@@ -1,5 +1,6 @@
-//! kubectl commands that the server does not support yet. Each entry has kube-apiserver's output and the capability
-//! that is missing. The test fails as soon as a command works, so that it moves to the other tests.
+//! kubectl commands that the server does not support yet. Each entry has kube-apiserver's output and the
+//! capability that is missing. The test fails as soon as a command works, so that it moves to the other
+//! tests.
 
 use super::shop;
 use std::fs;
@@ -9,13 +10,13 @@ struct Gap {
     /// Command line.
     line: &'static str,
     /// Part of the output with kube-apiserver, on standard output or standard error.
-    answer: &'static str,
+    output: &'static str,
     /// Missing capability, as listed in tests/conformance/README.md.
     capability: &'static str,
 }
 
-const fn gap(line: &'static str, answer: &'static str, capability: &'static str) -> Gap {
-    Gap { line, answer, capability }
+const fn gap(line: &'static str, output: &'static str, capability: &'static str) -> Gap {
+    Gap { line, output, capability }
 }
 
 const GAPS: &[Gap] = &[gap("get flowschemas exempt --no-headers", "False", "system-objects")];
@@ -35,7 +36,7 @@ async fn unsupported_commands_still_fail() {
             gap.capability
         );
         let result = kubectl.run(gap.line).await;
-        let works = result.ended.stdout.contains(gap.answer) || result.ended.stderr.contains(gap.answer);
+        let works = result.ended.stdout.contains(gap.output) || result.ended.stderr.contains(gap.output);
         assert!(!works, "the command works now: move it to the other tests: {result:#?}");
     }
     server.stop().await;

@@ -1,7 +1,7 @@
 //! Common commands of the real kubectl, and those that the server does not support yet.
 //!
-//! Every command must exit with status 0, print the expected output, and no warning. `gaps.rs` lists the unsupported
-//! ones.
+//! Every command must exit with status 0, print the expected output, and no warning. `gaps.rs` lists the
+//! unsupported ones.
 
 mod access;
 mod applying;

@@ -1,7 +1,7 @@
 //! Official clients in other languages: they list, create, watch and delete.
 //!
-//! Their packages are downloaded once, into cargo's target directory. Without the language or its registry, the test is
-//! skipped.
+//! Their packages are downloaded once, into cargo's target directory. Without the language or its registry,
+//! the test is skipped.
 
 use pintle_tests::program::{self, Ended};
 use pintle_tests::{Directory, Server};

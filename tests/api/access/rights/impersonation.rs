@@ -48,8 +48,8 @@ async fn constrained_mode_also_needs_a_right_to_the_request() {
     cluster.server.stop().await;
 }
 
-/// Only the constrained mode gives a node its group. The legacy mode never fails for a client with all rights,
-/// so it stays once a request has needed it. Members of `system:masters` begin with it.
+/// Only the constrained mode gives a node its group. The legacy mode never fails for a client with all
+/// rights, so it stays once a request has needed it. Members of `system:masters` begin with it.
 #[tokio::test]
 async fn groups_of_a_node_depend_on_the_last_mode() {
     let cluster = Cluster::start(&[]).await;

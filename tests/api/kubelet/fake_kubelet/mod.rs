@@ -1,5 +1,5 @@
-//! Fake kubelet with the paths, protocols and errors that API servers use. Its containers are processes of this machine
-//! that run in a directory.
+//! Fake kubelet with the paths, protocols and errors that API servers use. Its containers are processes of
+//! this machine that run in a directory.
 
 mod frames;
 mod ports;

@@ -4,20 +4,20 @@ use http::Uri;
 
 /// Segments of the path, and query parameters.
 #[derive(Clone, Debug)]
-pub(crate) struct Asked {
+pub(crate) struct KubeletRequest {
     path: Vec<String>,
     query: Vec<(String, String)>,
 }
 
-impl Asked {
-    pub(crate) fn read(uri: &Uri) -> Asked {
+impl KubeletRequest {
+    pub(crate) fn read(uri: &Uri) -> KubeletRequest {
         let path = uri.path().split('/').skip(1).map(str::to_owned).collect();
         let pairs = uri.query().unwrap_or_default().split('&').filter(|pair| !pair.is_empty());
         let query = pairs.map(|pair| {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
             (decoded(name), decoded(value))
         });
-        Asked { path, query: query.collect() }
+        KubeletRequest { path, query: query.collect() }
     }
 
     /// Operation, such as `exec`.

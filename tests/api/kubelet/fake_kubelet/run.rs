@@ -1,6 +1,7 @@
-//! Commands in a container: a process in the container's directory, or a command that the fake kubelet implements.
+//! Commands in a container: a process in the container's directory, or a command that the fake kubelet
+//! implements.
 
-use super::request::Asked;
+use super::request::KubeletRequest;
 use std::path::Path;
 use std::process::Stdio;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
@@ -9,7 +10,7 @@ use tokio::sync::mpsc::{Receiver, Sender};
 
 /// Input from the client.
 #[derive(Debug)]
-pub(crate) enum Heard {
+pub(crate) enum Input {
     Stdin(Vec<u8>),
     /// End of standard input.
     Over,
@@ -19,7 +20,7 @@ pub(crate) enum Heard {
 
 /// Output for the client.
 #[derive(Debug)]
-pub(crate) enum Said {
+pub(crate) enum Output {
     Stdout(Vec<u8>),
     Stderr(Vec<u8>),
     /// Exit status, as a `Status`.
@@ -27,21 +28,26 @@ pub(crate) enum Said {
 }
 
 /// Runs the requested command to its end.
-pub(crate) async fn run(asked: Asked, directory: &Path, input: Receiver<Heard>, output: Sender<Said>) {
-    let command = asked.all("command");
+pub(crate) async fn run(
+    target: KubeletRequest,
+    directory: &Path,
+    input: Receiver<Input>,
+    output: Sender<Output>,
+) {
+    let command = target.all("command");
     let outcome = match command.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         [] => echo(input, &output).await,
         ["sizes", count] => sizes(count.parse().unwrap(), input, &output).await,
         [program, ref words @ ..] => process(program, words, directory, input, &output).await,
     };
     // The client may have closed the connection.
-    let _ = output.send(Said::Outcome(outcome)).await;
+    let _ = output.send(Output::Outcome(outcome)).await;
 }
 
 /// Sends the standard input of an attached client back to it.
-async fn echo(mut input: Receiver<Heard>, output: &Sender<Said>) -> String {
-    while let Some(Heard::Stdin(bytes)) = input.recv().await {
-        if output.send(Said::Stdout(bytes)).await.is_err() {
+async fn echo(mut input: Receiver<Input>, output: &Sender<Output>) -> String {
+    while let Some(Input::Stdin(bytes)) = input.recv().await {
+        if output.send(Output::Stdout(bytes)).await.is_err() {
             break;
         }
     }
@@ -49,10 +55,10 @@ async fn echo(mut input: Receiver<Heard>, output: &Sender<Said>) -> String {
 }
 
 /// Sends the next `count` terminal sizes back.
-async fn sizes(count: usize, mut input: Receiver<Heard>, output: &Sender<Said>) -> String {
+async fn sizes(count: usize, mut input: Receiver<Input>, output: &Sender<Output>) -> String {
     for _ in 0..count {
-        if let Some(Heard::Size(size)) = input.recv().await {
-            output.send(Said::Stdout(size)).await.unwrap();
+        if let Some(Input::Size(size)) = input.recv().await {
+            output.send(Output::Stdout(size)).await.unwrap();
         }
     }
     ended(0)
@@ -62,8 +68,8 @@ async fn process(
     program: &str,
     words: &[&str],
     directory: &Path,
-    mut input: Receiver<Heard>,
-    output: &Sender<Said>,
+    mut input: Receiver<Input>,
+    output: &Sender<Output>,
 ) -> String {
     let mut command = Command::new(program);
     command.args(words).current_dir(directory).kill_on_drop(true);
@@ -79,15 +85,18 @@ async fn process(
         while let Some(input) = input.recv().await {
             match (input, &mut stdin) {
                 // The process may have closed its standard input.
-                (Heard::Stdin(bytes), Some(stdin)) => drop(stdin.write_all(&bytes).await),
-                (Heard::Over, _) => drop(stdin.take()),
+                (Input::Stdin(bytes), Some(stdin)) => drop(stdin.write_all(&bytes).await),
+                (Input::Over, _) => drop(stdin.take()),
                 _ => {}
             }
         }
         std::future::pending::<()>().await;
     };
     let writing = async {
-        tokio::join!(copy_output(stdout, output, Said::Stdout), copy_output(stderr, output, Said::Stderr));
+        tokio::join!(
+            copy_output(stdout, output, Output::Stdout),
+            copy_output(stderr, output, Output::Stderr)
+        );
         child.wait().await.unwrap().code().unwrap()
     };
     tokio::select! {
@@ -96,7 +105,7 @@ async fn process(
     }
 }
 
-async fn copy_output(mut from: impl AsyncRead + Unpin, output: &Sender<Said>, how: fn(Vec<u8>) -> Said) {
+async fn copy_output(mut from: impl AsyncRead + Unpin, output: &Sender<Output>, how: fn(Vec<u8>) -> Output) {
     let mut buffer = vec![0; 32 * 1024];
     loop {
         let read = from.read(&mut buffer).await.unwrap();

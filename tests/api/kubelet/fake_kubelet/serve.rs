@@ -1,6 +1,7 @@
-//! Server of the fake kubelet: TLS that requires a certificate of the cluster's CA, HTTP/1.1, and upgrades to streams.
+//! Server of the fake kubelet: TLS that requires a certificate of the cluster's CA, HTTP/1.1, and upgrades to
+//! streams.
 
-use super::request::Asked;
+use super::request::KubeletRequest;
 use super::{ports, spdy, websocket};
 use bytes::Bytes;
 use futures_util::StreamExt;
@@ -122,8 +123,8 @@ async fn serve(listener: TcpListener, acceptor: TlsAcceptor, shared: Arc<Shared>
             let Ok(tls) = acceptor.accept(tcp).await else { return };
             let streams = Arc::new(Mutex::new(JoinSet::new()));
             let service = service_fn(|request| {
-                let answer = answer(&shared, &streams, request);
-                async { Ok::<_, Infallible>(answer) }
+                let response = respond(&shared, &streams, request);
+                async { Ok::<_, Infallible>(response) }
             });
             let http = hyper::server::conn::http1::Builder::new();
             let _ = http.serve_connection(TokioIo::new(tls), service).with_upgrades().await;
@@ -133,23 +134,23 @@ async fn serve(listener: TcpListener, acceptor: TlsAcceptor, shared: Arc<Shared>
     }
 }
 
-fn answer(
+fn respond(
     shared: &Arc<Shared>,
     streams: &Mutex<JoinSet<()>>,
     mut request: Request<Incoming>,
 ) -> Response<Body> {
-    let asked = Asked::read(request.uri());
-    if asked.container() == "gone" {
+    let target = KubeletRequest::read(request.uri());
+    if target.container() == "gone" {
         return text(500, "container not found (\"gone\")\n");
     }
-    if asked.container() == "moved" {
+    if target.container() == "moved" {
         let mut response = text(302, "");
         let elsewhere = format!("https://{}/exec/default/p/main?command=true", shared.address);
         response.headers_mut().insert("location", elsewhere.parse().unwrap());
         return response;
     }
-    if asked.what() == "containerLogs" {
-        return log(&asked);
+    if target.what() == "containerLogs" {
+        return log(&target);
     }
     let header = |name: &str| {
         let values = request.headers().get_all(name).iter().map(|value| value.to_str().unwrap());
@@ -159,7 +160,7 @@ fn answer(
     let is_websocket = upgrade == "websocket";
     let offered = header(if is_websocket { "sec-websocket-protocol" } else { "x-stream-protocol-version" });
     shared.spoken.lock().push(format!("{upgrade} {offered}"));
-    let wanted = match (asked.what(), is_websocket) {
+    let wanted = match (target.what(), is_websocket) {
         ("portForward", true) => "SPDY/3.1+portforward.k8s.io",
         ("portForward", false) => "portforward.k8s.io",
         (_, true) => "v5.channel.k8s.io",
@@ -169,16 +170,16 @@ fn answer(
     let (client, directory) = (hyper::upgrade::on(&mut request), shared.container());
     streams.lock().spawn(async move {
         let client = TokioIo::new(client.await.unwrap());
-        let forwards = asked.what() == "portForward";
+        let forwards = target.what() == "portForward";
         match (forwards, is_websocket) {
             (true, false) => ports::forward(client).await,
-            (false, false) => spdy::session(client, asked, directory).await,
+            (false, false) => spdy::session(client, target, directory).await,
             (_, true) => {
                 let client = WebSocketStream::from_raw_socket(client, Role::Server, None).await;
                 if forwards {
                     websocket::unpacked(client, ports::forward).await;
                 } else {
-                    websocket::session(client, asked, directory).await;
+                    websocket::session(client, target, directory).await;
                 }
             }
         }
@@ -198,14 +199,14 @@ fn answer(
 }
 
 /// Log of three lines, or its last ones (`tailLines`); with `follow`, another line every 20 ms.
-fn log(asked: &Asked) -> Response<Body> {
-    let wanted = asked.all("tailLines").first().map_or(3, |count| count.parse().unwrap());
-    let line = |number: usize| format!("{} {number}\n", asked.container());
+fn log(target: &KubeletRequest) -> Response<Body> {
+    let wanted = target.all("tailLines").first().map_or(3, |count| count.parse().unwrap());
+    let line = |number: usize| format!("{} {number}\n", target.container());
     let first: String = (4 - wanted..4).map(line).collect();
-    if !asked.has("follow") {
+    if !target.has("follow") {
         return text(200, &first);
     }
-    let container = asked.container().to_owned();
+    let container = target.container().to_owned();
     let more = stream::unfold(4, move |number| {
         let line = format!("{container} {number}\n");
         async move {

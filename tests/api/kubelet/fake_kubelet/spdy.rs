@@ -1,24 +1,29 @@
-//! exec and attach over SPDY: one stream each for standard input, outputs, the exit status and terminal sizes.
+//! exec and attach over SPDY: one stream each for standard input, outputs, the exit status and terminal
+//! sizes.
 
 use super::frames::{Frame, Reader, Writer};
-use super::request::Asked;
-use super::run::{Heard, Said, run};
+use super::request::KubeletRequest;
+use super::run::{Input, Output, run};
 use std::collections::HashMap;
 use std::path::PathBuf;
 use tokio::io::{AsyncRead, AsyncWrite, split};
 use tokio::sync::mpsc::{Sender, channel};
 
 /// Number of streams that the client opens for a request.
-fn expected(asked: &Asked) -> usize {
-    let outputs = asked.has("output") as usize + (asked.has("error") && !asked.has("tty")) as usize;
-    1 + outputs + asked.has("input") as usize + asked.has("tty") as usize
+fn expected(target: &KubeletRequest) -> usize {
+    let outputs = target.has("output") as usize + (target.has("error") && !target.has("tty")) as usize;
+    1 + outputs + target.has("input") as usize + target.has("tty") as usize
 }
 
-pub(super) async fn session<S: AsyncRead + AsyncWrite + Send>(io: S, asked: Asked, directory: PathBuf) {
+pub(super) async fn session<S: AsyncRead + AsyncWrite + Send>(
+    io: S,
+    target: KubeletRequest,
+    directory: PathBuf,
+) {
     let (from, to) = split(io);
     let (mut reader, mut writer) = (Reader::new(from), Writer::new(to));
     let mut streams = HashMap::new();
-    while streams.len() < expected(&asked) {
+    while streams.len() < expected(&target) {
         let Frame::Opened { stream, headers } = reader.next().await.unwrap() else { continue };
         writer.reply(stream).await.unwrap();
         streams.insert(headers["streamtype"].clone(), stream);
@@ -32,12 +37,12 @@ pub(super) async fn session<S: AsyncRead + AsyncWrite + Send>(io: S, asked: Aske
     let writing = async {
         while let Some(output) = output.recv().await {
             match output {
-                Said::Stdout(bytes) => writer.data(streams["stdout"], &bytes, false).await.unwrap(),
-                Said::Stderr(bytes) => {
+                Output::Stdout(bytes) => writer.data(streams["stdout"], &bytes, false).await.unwrap(),
+                Output::Stderr(bytes) => {
                     let stream = streams.get("stderr").or(streams.get("stdout")).unwrap();
                     writer.data(*stream, &bytes, false).await.unwrap();
                 }
-                Said::Outcome(outcome) => {
+                Output::Outcome(outcome) => {
                     writer.data(streams["error"], outcome.as_bytes(), false).await.unwrap();
                     // Kubelets reset all streams, even closed ones.
                     for stream in streams.values() {
@@ -49,7 +54,7 @@ pub(super) async fn session<S: AsyncRead + AsyncWrite + Send>(io: S, asked: Aske
         }
     };
     tokio::select! {
-        ((), ()) = async { tokio::join!(run(asked, &directory, input, output_sender), writing) } => {}
+        ((), ()) = async { tokio::join!(run(target, &directory, input, output_sender), writing) } => {}
         () = reading => unreachable!("reading does not end"),
     }
 }
@@ -58,19 +63,19 @@ async fn listen(
     reader: &mut Reader<impl AsyncRead + Unpin>,
     stdin: Option<u32>,
     resize: Option<u32>,
-    input_sender: Sender<Heard>,
+    input_sender: Sender<Input>,
 ) {
     while let Ok(frame) = reader.next().await {
         let Frame::Data { stream, bytes, last } = frame else { continue };
         let input = match Some(stream) {
-            stream if stream == stdin => Heard::Stdin(bytes.to_vec()),
-            stream if stream == resize => Heard::Size(bytes.to_vec()),
+            stream if stream == stdin => Input::Stdin(bytes.to_vec()),
+            stream if stream == resize => Input::Size(bytes.to_vec()),
             _ => continue,
         };
         if !bytes.is_empty() && input_sender.send(input).await.is_err() {
             return;
         }
-        if last && Some(stream) == stdin && input_sender.send(Heard::Over).await.is_err() {
+        if last && Some(stream) == stdin && input_sender.send(Input::Over).await.is_err() {
             return;
         }
     }

@@ -1,8 +1,8 @@
-//! exec, attach and port forwarding over WebSockets, for kubelets that support them: channels in messages, or SPDY
-//! inside.
+//! exec, attach and port forwarding over WebSockets, for kubelets that support them: channels in messages, or
+//! SPDY inside.
 
-use super::request::Asked;
-use super::run::{Heard, Said, run};
+use super::request::KubeletRequest;
+use super::run::{Input, Output, run};
 use bytes::Bytes;
 use futures_util::{SinkExt, StreamExt};
 use std::path::PathBuf;
@@ -13,7 +13,7 @@ use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 use tokio_tungstenite::tungstenite::{Message, Utf8Bytes};
 
-pub(super) async fn session<S>(client: WebSocketStream<S>, asked: Asked, directory: PathBuf)
+pub(super) async fn session<S>(client: WebSocketStream<S>, target: KubeletRequest, directory: PathBuf)
 where
     S: AsyncRead + AsyncWrite + Unpin + Send,
 {
@@ -22,9 +22,9 @@ where
     let reading = async {
         while let Some(Ok(Message::Binary(bytes))) = from_client.next().await {
             let input = match bytes[0] {
-                0 => Heard::Stdin(bytes[1..].to_vec()),
-                4 => Heard::Size(bytes[1..].to_vec()),
-                255 => Heard::Over,
+                0 => Input::Stdin(bytes[1..].to_vec()),
+                4 => Input::Size(bytes[1..].to_vec()),
+                255 => Input::Over,
                 _ => continue,
             };
             if input_sender.send(input).await.is_err() {
@@ -36,9 +36,9 @@ where
     let writing = async {
         while let Some(output) = output.recv().await {
             let (channel, bytes) = match output {
-                Said::Stdout(bytes) => (1, bytes),
-                Said::Stderr(bytes) => (2, bytes),
-                Said::Outcome(outcome) => (3, outcome.into_bytes()),
+                Output::Stdout(bytes) => (1, bytes),
+                Output::Stderr(bytes) => (2, bytes),
+                Output::Outcome(outcome) => (3, outcome.into_bytes()),
             };
             let message = Bytes::from([&[channel][..], &bytes].concat());
             to_client.send(Message::Binary(message)).await.unwrap();
@@ -47,7 +47,7 @@ where
         let _ = to_client.send(Message::Close(Some(normal))).await;
     };
     tokio::select! {
-        ((), ()) = async { tokio::join!(run(asked, &directory, input, output_sender), writing) } => {}
+        ((), ()) = async { tokio::join!(run(target, &directory, input, output_sender), writing) } => {}
         () = reading => unreachable!("reading does not end"),
     }
 }

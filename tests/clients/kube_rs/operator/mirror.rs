@@ -14,8 +14,8 @@ use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Name of the definition.
-pub(super) const DEFINITION: &str = "mirrors.example.com";
+/// Name of the CRD.
+pub(super) const CRD_NAME: &str = "mirrors.example.com";
 /// Label of all ConfigMaps: whether it is a copy or a [`receipt`].
 pub(super) const ROLE: &str = "example.com/role";
 const NAMESPACE: &str = "default";
@@ -56,7 +56,7 @@ impl Journal {
     }
 }
 
-pub(super) fn definition() -> CustomResourceDefinition {
+pub(super) fn crd() -> CustomResourceDefinition {
     let text = json!({"type": "string", "maxLength": 20});
     let schema = json!({
         "type": "object",
@@ -71,8 +71,8 @@ pub(super) fn definition() -> CustomResourceDefinition {
             },
         },
     });
-    let definition = json!({
-        "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": DEFINITION},
+    let crd = json!({
+        "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": CRD_NAME},
         "spec": {
             "group": "example.com", "scope": "Namespaced", "names": {"plural": "mirrors", "kind": "Mirror"},
             "versions": [{
@@ -81,7 +81,7 @@ pub(super) fn definition() -> CustomResourceDefinition {
             }],
         },
     });
-    serde_json::from_value(definition).unwrap()
+    serde_json::from_value(crd).unwrap()
 }
 
 pub(super) fn resource() -> ApiResource {

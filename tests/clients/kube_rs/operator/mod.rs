@@ -21,9 +21,9 @@ const OBJECTS: usize = 12;
 #[tokio::test]
 async fn operator_loses_nothing_when_an_api_server_and_its_leader_fail() {
     let mut cluster = Cluster::start().await;
-    let definitions: Api<CustomResourceDefinition> = Api::all(cluster.client().await);
-    definitions.create(&PostParams::default(), &mirror::definition()).await.unwrap();
-    await_condition(definitions, mirror::DEFINITION, is_crd_established()).await.unwrap();
+    let crds: Api<CustomResourceDefinition> = Api::all(cluster.client().await);
+    crds.create(&PostParams::default(), &mirror::crd()).await.unwrap();
+    await_condition(crds, mirror::CRD_NAME, is_crd_established()).await.unwrap();
     let journal = Arc::new(Journal::default());
     let mut replicas = Vec::new();
     for name in ["one", "two"] {

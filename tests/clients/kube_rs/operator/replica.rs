@@ -1,4 +1,5 @@
-//! Replica of the operator. It only reconciles while it holds a Lease, as replicas of client-go's leader election do.
+//! Replica of the operator. It only reconciles while it holds a Lease, as replicas of client-go's leader
+//! election do.
 
 use super::mirror::{self, Journal};
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
@@ -61,7 +62,8 @@ fn leases(client: &Client) -> Api<Lease> {
 struct Election {
     leases: Api<Lease>,
     name: &'static str,
-    /// Last seen version of the lease, and since when it has been the same. No clock of another replica counts.
+    /// Last seen version of the lease, and since when it has been the same. No clock of another replica
+    /// counts.
     seen: (Option<String>, Instant),
 }
 

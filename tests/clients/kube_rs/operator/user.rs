@@ -1,4 +1,5 @@
-//! User of the operator: writes mirrors, repeats requests that fail with a server, and knows what must come of them.
+//! User of the operator: writes mirrors, repeats requests that fail with a server, and knows what must come
+//! of them.
 
 use super::mirror::{Journal, Mirror, MirrorSpec, ROLE, config_maps, mirrors, resource};
 use k8s_openapi::api::core::v1::ConfigMap;
@@ -33,7 +34,7 @@ impl User {
 
     pub(super) async fn create(&mut self, number: usize, text: &str) {
         let mirror = Mirror::new(&name(number), &resource(), MirrorSpec { text: text.to_owned() });
-        let created = answer(async || self.mirrors.create(&PostParams::default(), &mirror).await).await;
+        let created = retry(async || self.mirrors.create(&PostParams::default(), &mirror).await).await;
         // An earlier attempt may have succeeded.
         assert!(created.as_ref().map_or_else(Status::is_already_exists, |_| true), "{created:?}");
         self.wanted.insert(name(number), text.to_owned());
@@ -42,15 +43,15 @@ impl User {
     pub(super) async fn change(&mut self, number: usize, text: &str) {
         let patch = Patch::Merge(json!({"spec": {"text": text}}));
         let params = PatchParams::default();
-        answer(async || self.mirrors.patch(&name(number), &params, &patch).await).await.unwrap();
+        retry(async || self.mirrors.patch(&name(number), &params, &patch).await).await.unwrap();
         self.wanted.insert(name(number), text.to_owned());
     }
 
     /// Deletes a mirror that has been reconciled.
     pub(super) async fn delete(&mut self, number: usize) {
         let name = name(number);
-        let mirror = answer(async || self.mirrors.get(&name).await).await.unwrap();
-        let deleted = answer(async || self.mirrors.delete(&name, &DeleteParams::default()).await).await;
+        let mirror = retry(async || self.mirrors.get(&name).await).await.unwrap();
+        let deleted = retry(async || self.mirrors.delete(&name, &DeleteParams::default()).await).await;
         assert!(deleted.as_ref().map_or_else(Status::is_not_found, |_| true), "{deleted:?}");
         self.deleted.insert(mirror.uid().unwrap());
         self.wanted.remove(&name);
@@ -59,11 +60,12 @@ impl User {
     /// Deletes the ConfigMap of a mirror, which the operator has to make again.
     pub(super) async fn delete_child(&self, number: usize) {
         let name = name(number);
-        let deleted = answer(async || self.config_maps.delete(&name, &DeleteParams::default()).await).await;
+        let deleted = retry(async || self.config_maps.delete(&name, &DeleteParams::default()).await).await;
         assert!(deleted.as_ref().map_or_else(Status::is_not_found, |_| true), "{deleted:?}");
     }
 
-    /// Waits until each mirror has a ConfigMap with its text and a status of its last change, and nothing else is left.
+    /// Waits until each mirror has a ConfigMap with its text and a status of its last change, and nothing
+    /// else is left.
     pub(super) async fn until_reconciled(&self) {
         let deadline = Instant::now() + TIMEOUT;
         loop {
@@ -84,7 +86,7 @@ impl User {
     /// Texts of the ConfigMaps by name, or what is wrong with them.
     async fn reconciled(&self) -> BTreeMap<String, String> {
         let params = ListParams::default();
-        let mirrors = answer(async || self.mirrors.list(&params).await).await.unwrap();
+        let mirrors = retry(async || self.mirrors.list(&params).await).await.unwrap();
         let mut found: BTreeMap<String, String> = BTreeMap::new();
         let mut copies: BTreeMap<String, ConfigMap> =
             self.labeled("copy").await.into_iter().map(|copy| (copy.name_any(), copy)).collect();
@@ -114,7 +116,7 @@ impl User {
 
     async fn labeled(&self, role: &str) -> Vec<ConfigMap> {
         let params = ListParams::default().labels(&format!("{ROLE}={role}"));
-        answer(async || self.config_maps.list(&params).await).await.unwrap().items
+        retry(async || self.config_maps.list(&params).await).await.unwrap().items
     }
 
     /// UIDs of the mirrors that the operator has cleaned up.
@@ -133,14 +135,14 @@ fn name(number: usize) -> String {
     format!("mirror-{number}")
 }
 
-/// Repeats a request until a server answers it.
-async fn answer<T>(send: impl AsyncFn() -> kube::Result<T>) -> Result<T, Status> {
+/// Repeats a request until a server responds.
+async fn retry<T>(send: impl AsyncFn() -> kube::Result<T>) -> Result<T, Status> {
     let deadline = Instant::now() + TIMEOUT;
     loop {
         match send().await {
-            Ok(answer) => return Ok(answer),
+            Ok(response) => return Ok(response),
             Err(kube::Error::Api(status)) if status.code < 500 && status.code != 429 => return Err(*status),
-            Err(error) => assert!(Instant::now() < deadline, "no answer in time: {error}"),
+            Err(error) => assert!(Instant::now() < deadline, "no response in time: {error}"),
         }
         sleep(POLL_INTERVAL).await;
     }
