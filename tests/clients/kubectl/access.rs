@@ -71,8 +71,8 @@ async fn certificate_signing_requests_are_approved_and_denied() {
         [("yes", "approve", "approved", "Approved"), ("no", "deny", "denied", "Denied")]
     {
         let manifest = format!(
-            "{{apiVersion: certificates.k8s.io/v1, kind: CertificateSigningRequest, metadata: {{name: '{name}'}},
-              spec: {{request: {}, signerName: kubernetes.io/kube-apiserver-client, usages: [client auth]}}}}",
+            "apiVersion: certificates.k8s.io/v1\nkind: CertificateSigningRequest\nmetadata: {{name: '{name}'}}\n\
+             spec: {{request: {}, signerName: kubernetes.io/kube-apiserver-client, usages: [client auth]}}",
             base64::encode(request.as_bytes())
         );
         kubectl.run_with("create -f -", &manifest).await.good();

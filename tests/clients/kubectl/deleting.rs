@@ -10,7 +10,7 @@ async fn delete_removes_objects_and_reports_missing_ones() {
     run!(kubectl, "delete deployment web -n shop").fails("deployments.apps \"web\" not found");
     run!(kubectl, "delete deployment web -n shop --ignore-not-found").is("");
     run!(kubectl, "delete configmaps -n shop --all").prints(&["configmap \"settings\" deleted"]);
-    run!(kubectl, "delete service -n shop -l no=such").ended.stdout.contains("No resources found");
+    run!(kubectl, "delete service -n shop -l no=such").prints(&["No resources found"]);
     server.stop().await;
 }
 

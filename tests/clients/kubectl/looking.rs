@@ -11,11 +11,13 @@ fn row<'a>(table: &'a str, first: &str) -> Vec<&'a str> {
 #[tokio::test]
 async fn version_and_cluster_info_describe_the_server() {
     kubectl_here!(kubectl, server);
-    // An older kubectl prints a warning about its own version.
     let version = run!(kubectl, "version");
     assert_eq!(version.ended.code, Some(0));
     assert!(version.ended.stdout.contains("Server Version: v1.36."), "{version:?}");
-    assert!(!version.ended.stderr.contains("version difference"), "{version:?}");
+    // kubectl warns if the minor versions differ by more than one.
+    let is_near =
+        (35..=37).any(|minor| version.ended.stdout.contains(&format!("Client Version: v1.{minor}.")));
+    assert_eq!(version.ended.stderr.contains("version difference"), !is_near, "{version:?}");
     // Only a server that was built together with kubectl passes.
     run!(kubectl, "get namespaces --match-server-version").fails("differs from client version");
     let info = run!(kubectl, "cluster-info");
