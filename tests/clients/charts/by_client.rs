@@ -3,6 +3,7 @@
 use super::cluster::Cluster;
 use super::kubectl_here;
 use super::team::{self, OBJECTS, first, newer};
+use futures_util::future::join_all;
 use pintle_tests::Kubectl;
 
 /// Objects that kubectl patches with every apply, because of atomic fields, values that Go omits, and
@@ -20,7 +21,7 @@ const ALWAYS_PATCHED: [&str; 7] = [
 #[tokio::test]
 async fn client_side_apply_is_idempotent_and_keeps_fields_of_others() {
     kubectl_here!(kubectl, server);
-    tokio::join!(apply_both_versions(&kubectl, "shop"), apply_both_versions(&kubectl, "bank"));
+    join_all(team::names().iter().map(|team| apply_both_versions(&kubectl, team))).await;
     server.stop().await;
 }
 

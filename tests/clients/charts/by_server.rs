@@ -2,13 +2,14 @@
 
 use super::cluster::Cluster;
 use super::kubectl_here;
-use super::team::{OBJECTS, first, newer};
+use super::team::{self, OBJECTS, first, newer};
+use futures_util::future::join_all;
 use pintle_tests::Kubectl;
 
 #[tokio::test]
 async fn server_side_apply_is_idempotent_and_reports_conflicts() {
     kubectl_here!(kubectl, server);
-    tokio::join!(apply_both_versions(&kubectl, "maps"), apply_both_versions(&kubectl, "play"));
+    join_all(team::names().iter().map(|team| apply_both_versions(&kubectl, team))).await;
     server.stop().await;
 }
 

@@ -16,6 +16,11 @@ const REMOVED: &str = "# REMOVED";
 /// Number of objects of a team.
 pub(crate) const OBJECTS: usize = 47;
 
+/// Teams that apply the same charts at the same time: one, or two in the long form.
+pub(crate) fn names() -> &'static [&'static str] {
+    if pintle_skip::is_long_run() { &["shop", "bank"] } else { &["shop"] }
+}
+
 /// Manifests of a team in their first version.
 pub(crate) fn first(team: &str) -> String {
     CHARTS.join("---\n").replace("RELEASE", team).replace("VERSION", "1.0.0")
