@@ -82,8 +82,10 @@ async fn pods_reach_the_api_while_api_servers_are_killed() {
     };
     tokio::select! {
         () = restarts => {}
-        () = client.run() => unreachable!("it never ends"),
+        () = client.run(usize::MAX) => unreachable!("it never ends"),
     }
+    // The client finds the server that came back last, too.
+    client.run(30).await;
     assert_eq!(client.responses.len(), 3, "{:?}", client.responses);
 }
 

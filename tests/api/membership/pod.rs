@@ -46,13 +46,13 @@ pub(crate) struct PodClient {
 }
 
 impl PodClient {
-    /// Sends requests, each to another endpoint, until it is dropped. Like kube-proxy and client-go, it tries
-    /// the next endpoint if a connection fails.
+    /// Sends `count` requests, each to another endpoint. Like kube-proxy and client-go, it tries the next
+    /// endpoint if a connection fails.
     ///
     /// # Panics
     /// If no endpoint responds.
-    pub(crate) async fn run(&mut self) {
-        for turn in 0.. {
+    pub(crate) async fn run(&mut self, count: usize) {
+        for turn in 0..count {
             let mut order = self.endpoints.clone();
             order.rotate_left(turn % self.endpoints.len());
             let mut response = None;
