@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::process::Command;
 
 /// Oldest minor version with all features that these tests use.
-const OLDEST_MINOR: u32 = 30;
+const OLDEST_MINOR: u32 = 31;
 /// Time limit for one command.
 const COMMAND_MAX: Duration = Duration::from_secs(120);
 
