@@ -7,7 +7,7 @@ const V2_PROTOBUF: &str = "application/com.github.proto-openapi.spec.v2@v1.0+pro
 
 /// Starts a server, and opens a connection with each protocol.
 async fn each(who: Who) -> (Server, [Connection; 2]) {
-    let server = Server::start();
+    let server = Server::in_memory();
     let connections = [server.connect(who, Protocol::H1).await, server.connect(who, Protocol::H2).await];
     (server, connections)
 }
@@ -20,8 +20,8 @@ async fn audit_id_is_returned_or_generated() {
         assert_eq!(echoed.header("audit-id"), "my-own-id");
         let generated = connection.get("/api/v1/namespaces", &[]).await;
         assert_eq!(generated.header("audit-id").len(), 36, "a UUID: {generated:?}");
-        let refused = connection.get("/no/such/path", &[("audit-id", "refused-id")]).await;
-        assert_eq!((refused.status, refused.header("audit-id")), (404, "refused-id"));
+        let rejected = connection.get("/no/such/path", &[("audit-id", "rejected-id")]).await;
+        assert_eq!((rejected.status, rejected.header("audit-id")), (404, "rejected-id"));
     }
     server.stop().await;
 }
@@ -116,7 +116,7 @@ async fn too_large_resource_version_returns_retry_after() {
 /// A challenge could not tell the client how to get a token.
 #[tokio::test]
 async fn unauthenticated_requests_return_no_challenge() {
-    let server = Server::start();
+    let server = Server::in_memory();
     for protocol in Protocol::ALL {
         let mut connection = server.connect(Who::Nobody, protocol).await;
         let forged = connection.get("/api/v1/pods", &[("authorization", "Bearer forged")]).await;
@@ -130,7 +130,7 @@ async fn unauthenticated_requests_return_no_challenge() {
 }
 
 #[tokio::test]
-async fn content_type_follows_the_accept_header() {
+async fn content_type_depends_on_the_accept_header() {
     let (server, connections) = each(Who::Admin).await;
     let table = "application/json;as=Table;v=v1;g=meta.k8s.io";
     for mut connection in connections {

@@ -1,4 +1,5 @@
-//! Runs `pintle apiserver` with the flags of the test, on a free port, with its own certificate and one static token.
+//! Runs `pintle apiserver` with the flags of the test, on a free port, with its own certificate and one
+//! static token.
 
 use crate::binary;
 use crate::directory::Directory;
@@ -16,7 +17,7 @@ use tokio::time::{Instant, sleep};
 
 /// Time limit for the start and for each condition that a test waits for.
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// Interval between two polls.
+/// Shortest interval between two polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Administrator's token as the value of an Authorization header, and the token file that defines it.
 pub const TOKEN: &str = "Bearer a-token-for-tests";
@@ -33,7 +34,8 @@ pub struct Apiserver {
 }
 
 impl Apiserver {
-    /// Starts a server with these flags besides the default ones, and waits until it listens. It may not be ready yet.
+    /// Starts a server with these flags besides the default ones, and waits until it listens. It may not be
+    /// ready yet.
     pub fn start(flags: &[&str]) -> Apiserver {
         Apiserver::start_program(binary::pintle(), flags)
     }
@@ -121,7 +123,8 @@ impl Apiserver {
                 reply.text(),
                 self.log()
             );
-            sleep(POLL_INTERVAL).await;
+            // Each poll costs a TLS handshake, which must not slow down a server that is already slow.
+            sleep(POLL_INTERVAL.max(begun.elapsed() / 8)).await;
         }
     }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::process::Command;
 
 /// Oldest minor version with all features that these tests use.
-const OLDEST_MINOR: u32 = 28;
+const OLDEST_MINOR: u32 = 31;
 /// Time limit for one command.
 const COMMAND_MAX: Duration = Duration::from_secs(120);
 
@@ -25,7 +25,7 @@ pub struct Kubectl<'a> {
 
 /// Result of one command.
 #[derive(Clone, Debug)]
-pub struct Said {
+pub struct KubectlOutput {
     /// Command line, for assertion messages.
     pub line: String,
     /// Exit status and output.
@@ -39,7 +39,7 @@ macro_rules! kubectl_here {
         if !$crate::Kubectl::is_here().await {
             return;
         }
-        let $server = $crate::Server::start();
+        let $server = $crate::Server::in_memory();
         let $kubectl = $crate::Kubectl::of(&$server);
     };
 }
@@ -79,37 +79,21 @@ impl<'a> Kubectl<'a> {
         self
     }
 
-    /// Uses another version, installed beside the real file of the default one as `kubectl.1.27`; `None` when it is
-    /// missing.
-    pub fn of_version(mut self, version: &str) -> Option<Kubectl<'a>> {
-        let usual = Path::new(&self.program);
-        let path = std::env::var_os("PATH").unwrap_or_default();
-        let mut files = std::env::split_paths(&path).map(|directory| directory.join(usual));
-        let default = files.find(|file| file.is_file()).expect("the default kubectl is installed");
-        let other = default.canonicalize().unwrap().with_file_name(format!("kubectl.{version}"));
-        if !other.is_file() {
-            crate::skip(format_args!("install kubectl {version} as {}", other.display()));
-            return None;
-        }
-        self.program = other.into();
-        Some(self)
-    }
-
     /// Runs a command line, which is split at white space.
-    pub async fn run(&self, line: &str) -> Said {
+    pub async fn run(&self, line: &str) -> KubectlOutput {
         self.run_with(line, "").await
     }
 
     /// Like `run`, with this standard input.
-    pub async fn run_with(&self, line: &str, input: &str) -> Said {
+    pub async fn run_with(&self, line: &str, input: &str) -> KubectlOutput {
         let words: Vec<_> = line.split_whitespace().collect();
         self.words(&words, input).await
     }
 
     /// Runs a command with these arguments, which may contain white space.
-    pub async fn words(&self, words: &[&str], input: &str) -> Said {
+    pub async fn words(&self, words: &[&str], input: &str) -> KubectlOutput {
         let ended = program::run(self.command(words), input, COMMAND_MAX).await;
-        Said { line: format!("kubectl {}", words.join(" ")), ended }
+        KubectlOutput { line: format!("kubectl {}", words.join(" ")), ended }
     }
 
     /// Starts a command that runs until it is dropped.
@@ -128,7 +112,7 @@ impl<'a> Kubectl<'a> {
     }
 }
 
-impl Said {
+impl KubectlOutput {
     /// Asserts success without warnings, and returns standard output.
     #[track_caller]
     pub fn good(&self) -> &str {

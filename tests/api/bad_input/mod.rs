@@ -1,5 +1,5 @@
-//! Malformed and hostile requests. The server responds as kube-apiserver does or closes the connection; it keeps
-//! running, and its memory use stays bounded.
+//! Malformed and hostile requests. The server responds as kube-apiserver does or closes the connection; it
+//! keeps running, and its memory use stays bounded.
 
 mod bodies;
 mod certificates;
@@ -22,7 +22,7 @@ struct Victim {
 
 impl Victim {
     async fn new() -> Victim {
-        let server = Server::start();
+        let server = Server::in_memory();
         // The first requests load data that the server loads once.
         let mut connection = server.connect(Who::Admin, Protocol::H2).await;
         assert_eq!(connection.get("/api/v1/namespaces", &[]).await.status, 200);
@@ -30,7 +30,8 @@ impl Victim {
         Victim { server, before }
     }
 
-    /// Asserts that the server is ready, has not panicked and uses little more memory than before; then stops it.
+    /// Asserts that the server is ready, has not panicked and uses little more memory than before; then stops
+    /// it.
     async fn stays_well(mut self) {
         assert!(self.server.is_running());
         for protocol in Protocol::ALL {

@@ -1,7 +1,7 @@
 //! Memory for clients that read slowly: a chunk of their list, in every encoding.
 
-use super::{MAPS, create, started};
-use pintle_tests::{Protocol, Who, request};
+use super::{MAPS, create};
+use pintle_tests::{Protocol, Server, Who, request};
 
 const MAP_COUNT: usize = 120;
 /// Size of a ConfigMap's data and of its annotations, in bytes.
@@ -12,7 +12,8 @@ const CLIENTS: usize = 2;
 
 #[tokio::test]
 async fn slow_clients_hold_only_a_chunk_of_their_list() {
-    let (server, mut connection) = started().await;
+    let server = Server::in_memory();
+    let mut connection = server.connect(Who::Admin, Protocol::H2).await;
     if server.resident().is_none() {
         pintle_tests::skip("run on Linux, which reports the memory of a process");
         return;
@@ -49,9 +50,9 @@ async fn slow_clients_hold_only_a_chunk_of_their_list() {
         let mut client = server.connect(Who::Admin, Protocol::H2).await;
         let headers = [("accept", accept.as_str())];
         // The response starts, but its body is not read.
-        let answer = client.open(request("GET", &format!("{MAPS}{query}"), &headers, "")).await.unwrap();
-        assert_eq!(answer.status(), 200, "{accept}");
-        slow.push((client, answer));
+        let response = client.open(request("GET", &format!("{MAPS}{query}"), &headers, "")).await.unwrap();
+        assert_eq!(response.status(), 200, "{accept}");
+        slow.push((client, response));
     }
     let grown = (server.resident().unwrap() / 1024).saturating_sub(before);
     let list = MAP_COUNT * DATA / (1 << 20);

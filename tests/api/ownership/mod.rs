@@ -1,5 +1,5 @@
-//! Managed fields of every stored resource: each managed field exists, and each manager has the fields that it set,
-//! after a create, an apply, an update, a status update and an apply with fewer fields.
+//! Managed fields of every stored resource: each managed field exists, and each manager has the fields that
+//! it set, after a create, an apply, an update, a status update and an apply with fewer fields.
 //!
 //! The objects come from the published table of storage keys; without it the test is skipped.
 
@@ -17,7 +17,7 @@ use story::Story;
 #[tokio::test]
 async fn every_resource_tracks_managed_fields() {
     let Some(facts) = shared::facts() else { return };
-    let server = Server::start();
+    let server = Server::in_memory();
     let mut connection = server.connect(Who::Admin, Protocol::H2).await;
     let namespace = r#"{"metadata":{"name":"ns1"}}"#;
     assert_eq!(connection.post("/api/v1/namespaces", namespace).await.status, 201);

@@ -13,8 +13,8 @@ async fn auth_commands_show_user_and_rights() {
         "[system:masters system:authenticated]",
     ]);
     run!(kubectl, "auth can-i create pods").is("yes\n");
-    let refused = run!(kubectl, "auth can-i create pods -n shop --as=jane");
-    assert_eq!((refused.ended.code, refused.ended.stdout.as_str()), (Some(1), "no\n"));
+    let rejected = run!(kubectl, "auth can-i create pods -n shop --as=jane");
+    assert_eq!((rejected.ended.code, rejected.ended.stdout.as_str()), (Some(1), "no\n"));
     run!(kubectl, "create rolebinding jane -n shop --clusterrole=edit --user=jane").good();
     run!(kubectl, "auth can-i create pods -n shop --as=jane").is("yes\n");
     run!(kubectl, "auth can-i --list -n shop --as=jane").prints(&[
@@ -71,8 +71,8 @@ async fn certificate_signing_requests_are_approved_and_denied() {
         [("yes", "approve", "approved", "Approved"), ("no", "deny", "denied", "Denied")]
     {
         let manifest = format!(
-            "{{apiVersion: certificates.k8s.io/v1, kind: CertificateSigningRequest, metadata: {{name: '{name}'}},
-              spec: {{request: {}, signerName: kubernetes.io/kube-apiserver-client, usages: [client auth]}}}}",
+            "apiVersion: certificates.k8s.io/v1\nkind: CertificateSigningRequest\nmetadata: {{name: '{name}'}}\n\
+             spec: {{request: {}, signerName: kubernetes.io/kube-apiserver-client, usages: [client auth]}}",
             base64::encode(request.as_bytes())
         );
         kubectl.run_with("create -f -", &manifest).await.good();
