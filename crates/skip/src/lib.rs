@@ -1,4 +1,5 @@
-//! Reports tests that can't run on this machine. Only tests and developer commands use this crate.
+//! Reports tests that can't run on this machine, and selects the long form of tests. Only tests and developer
+//! commands use this crate.
 
 use std::fmt::Display;
 use std::io::Write;
@@ -6,6 +7,15 @@ use std::path::{Path, PathBuf};
 
 /// Environment variable that turns a skip into a failure.
 const FAIL_ON_SKIP: &str = "PINTLE_FAIL_ON_SKIP";
+
+/// Environment variable that selects the long form of tests.
+const LONG_TESTS: &str = "PINTLE_LONG_TESTS";
+
+/// Whether randomized and soak tests run all their iterations: `PINTLE_LONG_TESTS=1`, as `cargo xtask long`
+/// sets it. The short form must cross the same limits, only less often.
+pub fn is_long_run() -> bool {
+    std::env::var_os(LONG_TESTS).is_some_and(|value| value == "1")
+}
 
 /// Reports that the current test, or the rest of it, does not run. `reason` says what to install.
 ///
