@@ -4,10 +4,10 @@
 mod directory;
 mod elections;
 mod etcd_tls;
-mod frontends;
 mod killed;
 mod outage;
 mod replaced;
+mod shared_storage;
 
 use pintle_tests::Apiserver;
 use std::time::Duration;
