@@ -44,8 +44,8 @@ async fn load(storage: Arc<dyn Storage>, stop: Arc<AtomicBool>) -> Vec<(String, 
 /// Restores a backup for each member of `plan`, and starts all members.
 pub(crate) async fn restored(backup: &Path, plan: &Plan, directory: &Directory) -> Vec<Member> {
     let mut members = Vec::new();
-    for place in 0..plan.peers.len() {
-        let target = directory.path().join(format!("restored-{place}"));
+    for index in 0..plan.peers.len() {
+        let target = directory.path().join(format!("restored-{index}"));
         let output = ctl(&[
             "snapshot",
             "restore",
@@ -53,11 +53,11 @@ pub(crate) async fn restored(backup: &Path, plan: &Plan, directory: &Directory) 
             "--data-dir",
             target.to_str().unwrap(),
             "--name",
-            &Plan::name(place),
+            &Plan::name(index),
             "--initial-cluster",
             &plan.initial_cluster(),
             "--initial-advertise-peer-urls",
-            &plan.peers[place],
+            &plan.peers[index],
             "--initial-cluster-token",
             plan.token(),
         ])
@@ -66,7 +66,7 @@ pub(crate) async fn restored(backup: &Path, plan: &Plan, directory: &Directory) 
             good(output).contains("pintle storage --name"),
             "the output names the command that starts the member"
         );
-        members.push(plan.start(place, &target));
+        members.push(plan.start(index, &target));
     }
     plan.healthy().await;
     members
@@ -130,9 +130,9 @@ async fn backup_during_writes_is_complete_and_restores_to_three_members() {
     assert!(matches!(&update, Some(Ok(WatchUpdate::Events(events))) if events.len() == 1), "{update:?}");
 
     let hashes = parsed(&good(plan.ctl("hashkv --cluster -w json").await));
-    let hash = |place: usize| &hashes[place]["HashKV"];
+    let hash = |index: usize| &hashes[index]["HashKV"];
     assert_eq!(hashes.as_array().unwrap().len(), 3);
-    assert!((1..3).all(|place| hash(place)["hash"] == hash(0)["hash"]), "{hashes}");
+    assert!((1..3).all(|index| hash(index)["hash"] == hash(0)["hash"]), "{hashes}");
     assert_eq!(hash(0)["compact_revision"].as_u64(), Some(raised));
     drop(members);
 }
@@ -142,7 +142,7 @@ async fn backup_during_writes_is_complete_and_restores_to_three_members() {
 async fn new_cluster_is_restored_from_the_last_of_three_members() {
     let directory = Directory::new();
     let plan = Plan::new(3, "lost");
-    let start = |place: usize| plan.start(place, &directory.path().join(place.to_string()));
+    let start = |index: usize| plan.start(index, &directory.path().join(index.to_string()));
     let mut members: Vec<_> = (0..3).map(start).collect();
     plan.healthy().await;
     let storage = plan.storage();
@@ -159,7 +159,7 @@ async fn new_cluster_is_restored_from_the_last_of_three_members() {
     let file = directory.path().join("last.db");
     good(last.ctl(&format!("snapshot save {}", file.display())).await);
     drop(members);
-    let plan = Plan::new(3, "begun-again");
+    let plan = Plan::new(3, "restored-again");
     let _members = restored(&file, &plan, &directory).await;
     assert_eq!(everything(&plan.storage()).await, before);
 }

@@ -1,5 +1,5 @@
-//! The real etcdctl (`$ETCDCTL`, or the one in `$PATH`): its backups can be restored, and its output equals that of
-//! `pintle ctl`.
+//! The real etcdctl (`$ETCDCTL`, or the one in `$PATH`): its backups can be restored, and its output equals
+//! that of `pintle ctl`.
 
 use super::backups::{everything, put, restored};
 use super::member::{Plan, good, one};

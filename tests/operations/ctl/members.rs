@@ -7,10 +7,10 @@ use serde_json::Value;
 use std::path::PathBuf;
 
 /// ID of the member at this index, in hexadecimal.
-async fn id(plan: &Plan, place: usize) -> String {
+async fn id(plan: &Plan, index: usize) -> String {
     let listed = parsed(&good(plan.ctl("member list -w json").await));
     let members = listed["members"].as_array().unwrap();
-    let member = members.iter().find(|member| member["name"] == Plan::name(place)).unwrap();
+    let member = members.iter().find(|member| member["name"] == Plan::name(index)).unwrap();
     format!("{:x}", member["ID"].as_u64().unwrap())
 }
 
@@ -26,8 +26,8 @@ async fn members_can_be_listed_added_promoted_and_removed() {
     let mut plan = all.clone();
     plan.peers.truncate(3);
     plan.clients.truncate(3);
-    let path = |place: usize| -> PathBuf { directory.path().join(place.to_string()) };
-    let _members: Vec<_> = (0..3).map(|place| plan.start(place, &path(place))).collect();
+    let path = |index: usize| -> PathBuf { directory.path().join(index.to_string()) };
+    let _members: Vec<_> = (0..3).map(|index| plan.start(index, &path(index))).collect();
     plan.healthy().await;
 
     let output = good(plan.ctl("endpoint status -w table").await);

@@ -1,5 +1,5 @@
-//! `pintle ctl` with `pintle storage`: members, keys, backups during writes, restores and checks; and the real etcdctl
-//! with the same server.
+//! `pintle ctl` with `pintle storage`: members, keys, backups during writes, restores and checks; and the
+//! real etcdctl with the same server.
 #![allow(clippy::disallowed_types, reason = "tests read responses of any shape")]
 
 mod backups;

@@ -1,4 +1,5 @@
-//! Compose file: its services run as processes, each with its own address in place of its own network namespace.
+//! Compose file: its services run as processes, each with its own address in place of its own network
+//! namespace.
 
 use super::machine::Machine;
 use super::read;

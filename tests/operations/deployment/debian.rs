@@ -7,7 +7,8 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-/// Packages a small program, since compressing the server takes seconds. Returns none, and prints `SKIPPED`, without dpkg.
+/// Packages a small program, since compressing the server takes seconds. Returns none, and prints `SKIPPED`,
+/// without dpkg.
 async fn package(directory: &Directory) -> Option<PathBuf> {
     if !exists("dpkg-deb") {
         pintle_tests::skip("install dpkg");

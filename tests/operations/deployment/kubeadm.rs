@@ -20,9 +20,9 @@ fn container(pod: &mut Value) -> &mut Value {
     &mut pod.entry_at(&["spec", "containers"]).unwrap().as_list_mut().unwrap().make_mut()[0]
 }
 
-/// Starts the command of a manifest like the kubelet of `node`, only with other paths and ports. The flags in `own` replace
-/// those in the manifest.
-fn start(machine: &mut Machine, name: &str, node: &str, own: &[String]) {
+/// Starts the command of a manifest like the kubelet of `node`, only with other paths and ports. The flags in
+/// `overrides` replace those in the manifest.
+fn start(machine: &mut Machine, name: &str, node: &str, overrides: &[String]) {
     let mut pod = manifest(name);
     let command = container(&mut pod).get("command").unwrap().as_list().unwrap();
     let data = machine.text(&format!("data-{node}"));
@@ -31,9 +31,10 @@ fn start(machine: &mut Machine, name: &str, node: &str, own: &[String]) {
         word.replace("/etc/kubernetes", &machine.text("")).replace("/var/lib/etcd", &data)
     });
     let flag = |word: &str| word.split('=').next().unwrap().to_owned();
-    let words: Vec<String> = words.filter(|word| own.iter().all(|other| flag(other) != flag(word))).collect();
+    let words: Vec<String> =
+        words.filter(|word| overrides.iter().all(|other| flag(other) != flag(word))).collect();
     let mut command = machine.program(&words[0]);
-    command.args(&words[1..]).args(own);
+    command.args(&words[1..]).args(overrides);
     machine.start(&format!("{name}-{node}"), command);
 }
 
@@ -62,7 +63,7 @@ async fn storage_member_of_another_node_joins_as_learner() {
     let peer = |node: &str| format!("https://{node}:{}", machine.ports().peer);
     let (peers, joining) = ([peer(NODE), peer(OTHER_NODE)], format!("--peer-urls={}", peer(OTHER_NODE)));
     machine.etcdctl(&first, &format!("member add control-plane-2 --learner {joining}")).await;
-    let own = [
+    let overrides = [
         "--name=control-plane-2".to_owned(),
         "--initial-cluster-state=existing".to_owned(),
         format!("--initial-cluster=control-plane-1={},control-plane-2={}", peers[0], peers[1]),
@@ -70,14 +71,15 @@ async fn storage_member_of_another_node_joins_as_learner() {
         format!("--listen-client-urls=https://{OTHER_NODE}:{}", machine.ports().client),
         format!("--listen-metrics-urls=http://{OTHER_NODE}:{}", machine.ports().metrics),
     ];
-    start(&mut machine, "etcd", OTHER_NODE, &own);
+    start(&mut machine, "etcd", OTHER_NODE, &overrides);
     let members = machine.etcdctl(&first, "member list").await;
     let learner = members.lines().find(|line| line.contains(&peers[1])).unwrap();
     machine.etcdctl(&first, &format!("member promote {}", learner.split(',').next().unwrap())).await;
     machine.etcdctl(&first, "endpoint health --cluster").await;
 }
 
-/// kubeadm applies the patches to its own manifests. The result must be the manifests in this repository, except for flags.
+/// kubeadm applies the patches to its own manifests. The result must be the manifests in this repository,
+/// except for flags.
 #[tokio::test]
 async fn patches_turn_the_manifests_of_kubeadm_into_ours() {
     if !Kubectl::is_here().await {
@@ -122,9 +124,9 @@ fn sorted(value: &Value) -> Value {
     }
 }
 
-/// An upgrade of a cluster with etcd must not begin with an empty store.
+/// An upgrade of a cluster with etcd must not start with an empty store.
 #[tokio::test]
-async fn data_of_etcd_is_refused() {
+async fn data_of_etcd_is_rejected() {
     let directory = Directory::new();
     std::fs::create_dir_all(directory.path().join("member/wal")).unwrap();
     std::os::unix::fs::symlink(pintle_tests::pintle(), directory.path().join("etcd")).unwrap();

@@ -1,4 +1,5 @@
-//! Stand-in for the machines that files in `deploy/` are written for: other directories, addresses and ports replace theirs.
+//! Stand-in for the machines that files in `deploy/` are written for: other directories, addresses and ports
+//! replace theirs.
 
 use super::{deploy, run, succeeds};
 use pintle_storage::suite::free_ports;
@@ -93,7 +94,7 @@ impl Machine {
 
     /// Waits until a probe succeeds: with HTTPS on the port of the API server, with HTTP on that for metrics.
     pub(crate) async fn succeeds(&self, scheme: &str, host: &str, path: &str) {
-        let begun = Instant::now();
+        let started = Instant::now();
         loop {
             let status = match scheme {
                 "HTTPS" => {
@@ -104,14 +105,14 @@ impl Machine {
             if status.as_ref().is_ok_and(|status| *status == 200) {
                 return;
             }
-            assert!(begun.elapsed() < READY_MAX, "{scheme} {host} {path} fails: {status:?}");
+            assert!(started.elapsed() < READY_MAX, "{scheme} {host} {path} fails: {status:?}");
             sleep(Duration::from_millis(100)).await;
         }
     }
 
     /// Runs etcdctl for these client URLs, with the certificate of API servers, until it succeeds.
     pub(crate) async fn etcdctl(&self, urls: &str, line: &str) -> String {
-        let begun = Instant::now();
+        let started = Instant::now();
         loop {
             let mut command = self.program("etcdctl");
             command.arg("--endpoints").arg(urls).arg("--cacert").arg(self.path("pki/etcd/ca.crt"));
@@ -122,7 +123,7 @@ impl Machine {
             if ended.code == Some(0) {
                 return ended.stdout;
             }
-            assert!(begun.elapsed() < READY_MAX, "{ended:#?}");
+            assert!(started.elapsed() < READY_MAX, "{ended:#?}");
             sleep(Duration::from_millis(100)).await;
         }
     }

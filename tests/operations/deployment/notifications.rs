@@ -46,13 +46,13 @@ impl Manager {
     }
 }
 
-/// The first of three members is ready although it has no quorum: a script that starts one machine after the other would
-/// otherwise never reach the second one.
+/// The first of three members is ready although it has no quorum: a script that starts one machine after the
+/// other would otherwise never reach the second one.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn first_member_of_a_cluster_is_ready_before_the_others_start() {
     let manager = Manager::new();
     let ports = free_ports(4).unwrap();
-    let url = |place: usize| format!("http://127.0.0.1:{}", ports[place]);
+    let url = |index: usize| format!("http://127.0.0.1:{}", ports[index]);
     let command = manager.command(&[
         "storage",
         "--name=a",
@@ -125,7 +125,7 @@ async fn errors_that_no_restart_can_fix_have_their_own_exit_status() {
 async fn removed_member_ends_with_that_exit_status() {
     let manager = Manager::new();
     let plan = Plan::new(2, "removed");
-    let data = [0, 1].map(|place| manager.directory.path().join(place.to_string()));
+    let data = [0, 1].map(|index| manager.directory.path().join(index.to_string()));
     let _first = plan.start(0, &data[0]);
     let second = plan.start(1, &data[1]);
     plan.healthy().await;

@@ -58,7 +58,7 @@ async fn etcd_socket_is_private_and_serves_the_same_objects() {
 
 #[cfg(unix)]
 #[tokio::test]
-async fn etcd_socket_answers_health_probes() {
+async fn etcd_socket_serves_health_probes() {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     let directory = Directory::new();
     let data = directory.path().join("data");
@@ -72,10 +72,10 @@ async fn etcd_socket_answers_health_probes() {
         let mut socket = tokio::net::UnixStream::connect(data.join("etcd.sock")).await.unwrap();
         let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
         socket.write_all(request.as_bytes()).await.unwrap();
-        let mut answer = String::new();
-        socket.read_to_string(&mut answer).await.unwrap();
-        assert!(answer.starts_with(&format!("HTTP/1.1 {status}\r\n")), "{path}: {answer}");
-        assert_eq!(answer.trim_end().lines().last(), Some(text), "{path}");
+        let mut response = String::new();
+        socket.read_to_string(&mut response).await.unwrap();
+        assert!(response.starts_with(&format!("HTTP/1.1 {status}\r\n")), "{path}: {response}");
+        assert_eq!(response.trim_end().lines().last(), Some(text), "{path}");
     }
     owner.stop().await;
 }

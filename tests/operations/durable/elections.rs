@@ -27,9 +27,9 @@ struct Outcome {
 async fn requests_wait_for_elections() {
     let directory = Directory::new();
     let plan = Plan::new(MEMBERS, "elections");
-    let data_dir = |place: usize| -> PathBuf { directory.path().join(Plan::name(place)) };
+    let data_dir = |index: usize| -> PathBuf { directory.path().join(Plan::name(index)) };
     let mut members: Vec<Option<Member>> =
-        (0..MEMBERS).map(|place| Some(plan.start(place, &data_dir(place)))).collect();
+        (0..MEMBERS).map(|index| Some(plan.start(index, &data_dir(index)))).collect();
     plan.healthy().await;
     let server = Apiserver::start(&[&format!("--etcd-servers={}", plan.clients.join(","))]);
     server.until("/readyz", 200).await;
@@ -41,8 +41,8 @@ async fn requests_wait_for_elections() {
             clients.spawn(create_and_read(connection, format!("k{kill}c{client}"), Arc::clone(&stop)));
         }
         for _ in 0..ELECTIONS {
-            let place = leader(&plan).await;
-            let member = members[place].take().unwrap();
+            let index = leader(&plan).await;
+            let member = members[index].take().unwrap();
             if kill {
                 drop(member);
             } else {
@@ -50,7 +50,7 @@ async fn requests_wait_for_elections() {
             }
             // Responds after the election.
             plan.storage().revision().await.unwrap();
-            members[place] = Some(plan.start(place, &data_dir(place)));
+            members[index] = Some(plan.start(index, &data_dir(index)));
             plan.healthy().await;
         }
         stop.store(true, Ordering::Relaxed);
@@ -67,8 +67,8 @@ async fn requests_wait_for_elections() {
     server.stop().await;
 }
 
-/// Creates ConfigMaps one after the other, and reads each from storage. No read may fail, and no write that storage has
-/// certainly not received.
+/// Creates ConfigMaps one after the other, and reads each from storage. No read may fail, and no write that
+/// storage has certainly not received.
 async fn create_and_read(mut connection: Connection, prefix: String, stop: Arc<AtomicBool>) -> Outcome {
     let headers = [("authorization", TOKEN), ("content-type", "application/json")];
     let mut outcome = Outcome::default();
@@ -97,9 +97,9 @@ async fn create_and_read(mut connection: Connection, prefix: String, stop: Arc<A
 /// Index of the leader.
 async fn leader(plan: &Plan) -> usize {
     let leader = plan.storage().status().await.unwrap().leader.unwrap();
-    for (place, url) in plan.clients.iter().enumerate() {
+    for (index, url) in plan.clients.iter().enumerate() {
         if Etcd::new(Options::new([url])).unwrap().status().await.unwrap().member == leader {
-            return place;
+            return index;
         }
     }
     panic!("no member has the leader's ID {leader:x}");

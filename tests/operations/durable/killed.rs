@@ -1,7 +1,8 @@
-//! `pintle dev` is killed during writes, again and again: acknowledged writes survive, and revisions never decrease.
+//! `pintle dev` is killed during writes, again and again: acknowledged writes survive, and revisions never
+//! decrease.
 //!
-//! `PINTLE_TEST_ROUNDS=30 PINTLE_TEST_SEED=7 cargo test --test operations durable::killed -- --nocapture` kills
-//! more often, with reproducible delays.
+//! `PINTLE_TEST_ROUNDS=30 PINTLE_TEST_SEED=7 cargo test --test operations durable::killed -- --nocapture`
+//! kills more often, with reproducible delays.
 
 use super::{CONFIG_MAPS, config_map, resource_version};
 use pintle_tests::{Connection, Directory, Protocol, Server, Who, request};
@@ -17,7 +18,7 @@ use tokio::task::JoinSet;
 const ROUNDS: u32 = 5;
 const WRITERS: u32 = 4;
 /// Time from readiness to the kill, in milliseconds.
-const LIFE: std::ops::Range<u64> = 20..700;
+const KILL_AFTER_MILLIS: std::ops::Range<u64> = 20..700;
 
 /// Resource versions of the acknowledged objects, by name.
 type Acknowledged = BTreeMap<String, u64>;
@@ -28,7 +29,7 @@ async fn acknowledged_writes_survive_every_kill() {
     let seed: u64 = variable("PINTLE_TEST_SEED").unwrap_or_else(rand::random);
     let rounds = variable("PINTLE_TEST_ROUNDS").map_or(ROUNDS, |rounds| u32::try_from(rounds).unwrap());
     println!("PINTLE_TEST_SEED={seed} PINTLE_TEST_ROUNDS={rounds}");
-    let mut chance = StdRng::seed_from_u64(seed);
+    let mut rng = StdRng::seed_from_u64(seed);
     let mut directory = Arc::new(Directory::new());
     let mut expected = Acknowledged::new();
     let mut newest = 0;
@@ -41,7 +42,7 @@ async fn acknowledged_writes_survive_every_kill() {
             let connection = server.connect(Who::Admin, Protocol::H2).await;
             writers.spawn(write(connection, format!("r{round}w{writer}"), Arc::clone(&seen)));
         }
-        tokio::time::sleep(Duration::from_millis(chance.random_range(LIFE))).await;
+        tokio::time::sleep(Duration::from_millis(rng.random_range(KILL_AFTER_MILLIS))).await;
         directory = server.kill();
         let before = expected.len();
         while let Some(written) = writers.join_next().await {
@@ -74,8 +75,8 @@ async fn write(mut connection: Connection, name: String, newest: Arc<AtomicU64>)
     acknowledged
 }
 
-/// Checks that all acknowledged objects are unchanged, and that the revision is at least `newest`; returns the
-/// revision.
+/// Checks that all acknowledged objects are unchanged, and that the revision is at least `newest`; returns
+/// the revision.
 async fn check(server: &Server, expected: &Acknowledged, newest: u64) -> u64 {
     let mut connection = server.connect(Who::Admin, Protocol::H2).await;
     let list = connection.get(CONFIG_MAPS, &[]).await;

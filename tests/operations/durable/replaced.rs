@@ -9,14 +9,14 @@ use pintle_tests::{Apiserver, Directory};
 const RESTARTING: &str = "restarting the API server";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn server_follows_storage_that_went_back() {
+async fn server_restarts_when_the_storage_revision_decreases() {
     let directory = Directory::new();
     let (plan, member) = one(&directory).await;
     let server = start_server(&plan.clients).await;
     grow_to(&plan, 1000).await;
     let lost = create(&server, "lost").await;
 
-    // A restart with the same data is no reason.
+    // A restart with the same data does not restart the API server.
     member.stop().await;
     let member = plan.start(0, &directory.path().join("first"));
     plan.healthy().await;
@@ -29,7 +29,7 @@ async fn server_follows_storage_that_went_back() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn server_follows_storage_that_has_grown_past_its_revision() {
+async fn server_restarts_when_replaced_storage_has_a_higher_revision() {
     for (token, divergence) in [("first", "has other changes than before"), ("second", "the cluster ID is")] {
         let directory = Directory::new();
         let (plan, member) = one(&directory).await;
@@ -38,8 +38,8 @@ async fn server_follows_storage_that_has_grown_past_its_revision() {
         server.until(&format!("{CONFIG_MAPS}/lost?resourceVersion=0"), 200).await;
         member.stop().await;
 
-        // The cluster ID follows from the peer URL and the token. It grows where the API server does not see
-        // it.
+        // The cluster ID is derived from the peer URL and the token. The new cluster grows on a client URL
+        // that the API server does not use.
         let mut other = Plan::new(1, token);
         other.peers.clone_from(&plan.peers);
         let member = start_member(&other, &directory).await;

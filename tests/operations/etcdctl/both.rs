@@ -17,34 +17,34 @@ impl Both {
         Both { sides: [Side::etcd().await, Side::pintle().await], differences: Vec::new() }
     }
 
-    /// Runs an etcdctl command line on both. `{client}` and `{peer}` stand for the member's addresses, `{directory}` for
-    /// its directory.
-    pub(crate) async fn say(&mut self, line: &str) {
-        self.say_with(line, "").await;
+    /// Runs an etcdctl command line on both. `{client}` and `{peer}` stand for the member's addresses,
+    /// `{directory}` for its directory.
+    pub(crate) async fn run(&mut self, line: &str) {
+        self.run_with_input(line, "").await;
     }
 
-    /// Like `say`, with this standard input.
-    pub(crate) async fn say_with(&mut self, line: &str, input: &str) {
-        let mut answers = Vec::new();
+    /// Like `run`, with this standard input.
+    pub(crate) async fn run_with_input(&mut self, line: &str, input: &str) {
+        let mut outputs = Vec::new();
         for side in &self.sides {
             let words = words(side, line);
             let words: Vec<&str> = words.iter().map(String::as_str).collect();
-            answers.push(masked(side, &side.etcdctl(&words, input).await));
+            outputs.push(masked(side, &side.etcdctl(&words, input).await));
         }
-        self.compare(line, answers);
+        self.compare(line, outputs);
     }
 
-    /// Compares the lines that a long-running command prints, up to one that contains `last`. Without `in_order`, they
-    /// are sorted first.
-    pub(crate) async fn follow(&mut self, line: &str, last: &str, in_order: bool) {
-        let mut answers = Vec::new();
+    /// Compares the lines that a long-running command prints, up to one that contains `last`. Without
+    /// `in_order`, they are sorted first.
+    pub(crate) async fn stream(&mut self, line: &str, last: &str, in_order: bool) {
+        let mut outputs = Vec::new();
         for side in &self.sides {
             let words = words(side, line);
             let words: Vec<&str> = words.iter().map(String::as_str).collect();
-            let mut following = side.following(&words);
+            let mut running = side.spawn(&words);
             let mut lines = Vec::new();
             loop {
-                let line = following.line().await;
+                let line = running.line().await;
                 let is_last = line.contains(last);
                 lines.push(line);
                 if is_last {
@@ -55,9 +55,9 @@ impl Both {
                 lines.sort();
             }
             let ended = Ended { code: None, stdout: lines.join("\n"), stderr: String::new() };
-            answers.push(masked(side, &ended));
+            outputs.push(masked(side, &ended));
         }
-        self.compare(line, answers);
+        self.compare(line, outputs);
     }
 
     /// Runs a command on both, and picks a value from each output, usually an ID.
@@ -73,20 +73,20 @@ impl Both {
         ids.try_into().unwrap()
     }
 
-    /// Like `say`, with each member's own ID in place of `{id}`.
-    pub(crate) async fn say_of(&mut self, ids: &[String; 2], line: &str) {
-        let mut answers = Vec::new();
+    /// Like `run`, with each member's own ID in place of `{id}`.
+    pub(crate) async fn run_with_id(&mut self, ids: &[String; 2], line: &str) {
+        let mut outputs = Vec::new();
         for (side, id) in self.sides.iter().zip(ids) {
             let words = words(side, &line.replace("{id}", id));
             let words: Vec<&str> = words.iter().map(String::as_str).collect();
-            answers.push(masked(side, &side.etcdctl(&words, "").await));
+            outputs.push(masked(side, &side.etcdctl(&words, "").await));
         }
-        self.compare(line, answers);
+        self.compare(line, outputs);
     }
 
-    fn compare(&mut self, line: &str, answers: Vec<String>) {
-        if answers[0] != answers[1] {
-            let [etcd, pintle] = [&answers[0], &answers[1]];
+    fn compare(&mut self, line: &str, outputs: Vec<String>) {
+        if outputs[0] != outputs[1] {
+            let [etcd, pintle] = [&outputs[0], &outputs[1]];
             self.differences.push(format!("{line}\n--- etcd\n{etcd}\n--- pintle\n{pintle}"));
         }
     }

@@ -1,4 +1,5 @@
-//! Commands for single endpoints. etcdctl sends the endpoint as it was given in `:authority`, where it is not valid.
+//! Commands for single endpoints. etcdctl sends the endpoint as it was given in `:authority`, where it is not
+//! valid.
 
 use super::side::{Side, has_etcdctl};
 use pintle_tests::program;
@@ -7,7 +8,7 @@ use std::time::Duration;
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn endpoint_commands_match_etcd() {
     let Some(mut both) = super::both().await else { return };
-    both.say("put k v").await;
+    both.run("put k v").await;
     for line in [
         "endpoint health",
         "endpoint health -w json",
@@ -21,7 +22,7 @@ async fn endpoint_commands_match_etcd() {
         "endpoint hashkv -w fields",
         "endpoint hashkv --cluster -w json",
     ] {
-        both.say(line).await;
+        both.run(line).await;
     }
     both.end();
 }

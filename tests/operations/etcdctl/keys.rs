@@ -69,17 +69,17 @@ async fn key_commands_match_etcd() {
         "del",
         "get ~ --from-key",
     ] {
-        both.say(line).await;
+        both.run(line).await;
     }
-    both.say_with("put piped", "what came in\n").await;
-    both.say("get piped").await;
+    both.run_with_input("put piped", "what came in\n").await;
+    both.run("get piped").await;
     both.end();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn transactions_match_etcd() {
     let Some(mut both) = super::both().await else { return };
-    both.say("put k 1").await;
+    both.run("put k 1").await;
     for input in [
         "value(\"k\") = \"1\"\n\nput k 2\nget k\nput other 1\n\nput failed 1\n\n",
         "value(\"k\") = \"1\"\n\nput k 3\n\nget k\ndel other --prev-kv\nget nobody\n\n",
@@ -92,17 +92,17 @@ async fn transactions_match_etcd() {
         "\nget x --rev=9999\n\n\n",
         "\nput x 1 --lease=77\n\n\n",
     ] {
-        both.say_with("txn", input).await;
-        both.say_with("txn -w json", input).await;
+        both.run_with_input("txn", input).await;
+        both.run_with_input("txn -w json", input).await;
     }
     let many =
         format!("\n{}\n\n", (0..129).map(|number| format!("put many{number} x\n")).collect::<String>());
-    both.say_with("txn", &many).await;
+    both.run_with_input("txn", &many).await;
     let most =
         format!("\n{}\n\n", (0..128).map(|number| format!("put many{number} x\n")).collect::<String>());
-    both.say_with("txn", &most).await;
-    both.say("get many --prefix --count-only -w fields").await;
-    both.say_with("put large", &"x".repeat((1536 << 10) + 1)).await;
+    both.run_with_input("txn", &most).await;
+    both.run("get many --prefix --count-only -w fields").await;
+    both.run_with_input("put large", &"x".repeat((1536 << 10) + 1)).await;
     both.end();
 }
 
@@ -110,7 +110,7 @@ async fn transactions_match_etcd() {
 async fn compactions_match_etcd() {
     let Some(mut both) = super::both().await else { return };
     for number in 0..10 {
-        both.say(&format!("put k {number}")).await;
+        both.run(&format!("put k {number}")).await;
     }
     for line in [
         "compaction 5",
@@ -129,7 +129,7 @@ async fn compactions_match_etcd() {
         "endpoint hashkv --rev=2",
         "endpoint hashkv --rev=9999",
     ] {
-        both.say(line).await;
+        both.run(line).await;
     }
     both.end();
 }
@@ -153,7 +153,7 @@ async fn user_and_role_commands_match_etcd() {
         // Without authentication, a client with a user name continues without it.
         "get k --user=root:secret",
     ] {
-        both.say(line).await;
+        both.run(line).await;
     }
     both.end();
 }
@@ -161,8 +161,8 @@ async fn user_and_role_commands_match_etcd() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn snapshot_save_matches_etcd() {
     let Some(mut both) = super::both().await else { return };
-    both.say("put k v").await;
-    both.say("snapshot save {directory}/backup.db").await;
-    both.say("snapshot save /nowhere/backup.db").await;
+    both.run("put k v").await;
+    both.run("snapshot save {directory}/backup.db").await;
+    both.run("snapshot save /nowhere/backup.db").await;
     both.end();
 }

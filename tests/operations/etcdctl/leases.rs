@@ -7,10 +7,10 @@ fn id(stdout: &str) -> String {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn lease_commands_match_etcd() {
     let Some(mut both) = super::both().await else { return };
-    both.say("lease grant 600").await;
-    both.say("lease grant 600 -w json").await;
-    both.say("lease grant x").await;
-    both.say("lease grant 9999999999").await;
+    both.run("lease grant 600").await;
+    both.run("lease grant 600 -w json").await;
+    both.run("lease grant x").await;
+    both.run("lease grant 9999999999").await;
     let ids = both.ids("lease grant 500", id).await;
     for line in [
         "put k1 v --lease={id}",
@@ -32,28 +32,28 @@ async fn lease_commands_match_etcd() {
         "get k --prefix",
         "put k1 v --lease={id}",
     ] {
-        both.say_of(&ids, line).await;
+        both.run_with_id(&ids, line).await;
     }
-    both.say("lease revoke 77").await;
-    both.say("lease timetolive 77").await;
-    both.say("lease keep-alive 77").await;
-    both.say("lease list -w json").await;
+    both.run("lease revoke 77").await;
+    both.run("lease timetolive 77").await;
+    both.run("lease keep-alive 77").await;
+    both.run("lease list -w json").await;
     both.end();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn locks_match_etcd() {
     let Some(mut both) = super::both().await else { return };
-    both.say("lock name echo held").await;
-    both.say("lock name sh -c exit~7").await;
-    both.say("get name --prefix --keys-only").await;
-    both.follow("lock name", "name/", true).await;
+    both.run("lock name echo held").await;
+    both.run("lock name sh -c exit~7").await;
+    both.run("get name --prefix --keys-only").await;
+    both.stream("lock name", "name/", true).await;
     both.end();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn elections_match_etcd() {
     let Some(mut both) = super::both().await else { return };
-    both.follow("elect who me", "me", true).await;
+    both.stream("elect who me", "me", true).await;
     both.end();
 }

@@ -1,5 +1,6 @@
-//! etcdctl must print the same and exit with the same code for pintle as for etcd. The programs are `$ETCDCTL` and
-//! `$PINTLE_TEST_ETCD`, or those in `$PATH`; the tests are written for version 3.4, which Debian has.
+//! etcdctl must print the same and exit with the same code for pintle as for etcd. The programs are
+//! `$ETCDCTL` and `$PINTLE_TEST_ETCD`, or those in `$PATH`; the tests are written for version 3.4, which
+//! Debian has.
 #![allow(clippy::print_stdout, reason = "failed tests print the server's log")]
 
 mod both;

@@ -40,7 +40,8 @@ impl Side {
         Side::pintle_with("http", &[], &[]).await
     }
 
-    /// Starts a member of pintle with flags for the server and for etcdctl; `scheme` is that of the client URL.
+    /// Starts a member of pintle with flags for the server and for etcdctl; `scheme` is that of the client
+    /// URL.
     pub(crate) async fn pintle_with(scheme: &str, flags: &[&str], etcdctl: &[&str]) -> Side {
         let mut command = Command::new(pintle());
         command.args(["storage", "--disk-reserve-bytes", "0", "-v", "4"]).args(flags);
@@ -81,7 +82,7 @@ impl Side {
     }
 
     /// Starts an etcdctl command that runs until it is dropped.
-    pub(crate) fn following(&self, words: &[&str]) -> Following {
+    pub(crate) fn spawn(&self, words: &[&str]) -> Following {
         Following::start(self.command(words))
     }
 

@@ -16,25 +16,25 @@ async fn history(both: &mut Both) {
         "put a 6",
         "put last x",
     ] {
-        both.say(line).await;
+        both.run(line).await;
     }
-    both.say(&format!("put a/last {LAST}")).await;
-    both.say(&format!("put zlast {LAST}")).await;
+    both.run(&format!("put a/last {LAST}")).await;
+    both.run(&format!("put zlast {LAST}")).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn watches_match_etcd() {
     let Some(mut both) = super::both().await else { return };
     history(&mut both).await;
-    both.follow("watch a --prefix --rev=1", LAST, true).await;
-    both.follow("watch a --prefix --rev=3 --prev-kv", LAST, true).await;
-    both.follow("watch a zz --rev=1", LAST, true).await;
-    both.follow("watch a b --rev=5", LAST, true).await;
-    both.follow("watch a/last --rev=1", LAST, true).await;
-    both.follow("watch a --prefix --rev=2 --prev-kv -w fields", LAST, true).await;
+    both.stream("watch a --prefix --rev=1", LAST, true).await;
+    both.stream("watch a --prefix --rev=3 --prev-kv", LAST, true).await;
+    both.stream("watch a zz --rev=1", LAST, true).await;
+    both.stream("watch a b --rev=5", LAST, true).await;
+    both.stream("watch a/last --rev=1", LAST, true).await;
+    both.stream("watch a --prefix --rev=2 --prev-kv -w fields", LAST, true).await;
     // Base64 of the value.
-    both.follow("watch a/last --rev=1 -w json", "dGhlLWxhc3Qtb25l", true).await;
-    both.follow(
+    both.stream("watch a/last --rev=1 -w json", "dGhlLWxhc3Qtb25l", true).await;
+    both.stream(
         "watch a --prefix --rev=9 -- sh -c echo~$ETCD_WATCH_EVENT_TYPE:$ETCD_WATCH_KEY:$ETCD_WATCH_VALUE",
         LAST,
         true,
@@ -47,9 +47,9 @@ async fn watches_match_etcd() {
 async fn watches_of_compacted_revisions_match_etcd() {
     let Some(mut both) = super::both().await else { return };
     history(&mut both).await;
-    both.say("compaction 6").await;
-    both.say("watch a --prefix --rev=2").await;
+    both.run("compaction 6").await;
+    both.run("watch a --prefix --rev=2").await;
     // At the compacted revision itself, etcd 3.4 omits deletions; etcd 3.6 and pintle return them.
-    both.follow("watch a --prefix --rev=7", LAST, true).await;
+    both.stream("watch a --prefix --rev=7", LAST, true).await;
     both.end();
 }

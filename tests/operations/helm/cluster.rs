@@ -1,4 +1,5 @@
-//! The pods of the chart form a working cluster. Each test repeats a fault that other deployments of etcd had.
+//! The pods of the chart form a working cluster. Each test repeats a fault that other deployments of etcd
+//! had.
 
 use super::cli::{self, find, template};
 use super::pods::{Node, Pod};
@@ -202,7 +203,7 @@ async fn members_are_added_and_removed_one_by_one() {
 }
 
 #[tokio::test]
-async fn emptied_members_do_not_begin_a_new_cluster() {
+async fn emptied_members_do_not_bootstrap_a_new_cluster() {
     if !cli::is_here().await {
         return;
     }
@@ -216,7 +217,7 @@ async fn emptied_members_do_not_begin_a_new_cluster() {
     let deadline = Instant::now() + TIMEOUT;
     for name in &MEMBERS[..2] {
         while !cluster.running[*name].log().contains("has been in this cluster before") {
-            assert!(Instant::now() < deadline, "{name} does not say why it can't start");
+            assert!(Instant::now() < deadline, "{name} does not log why it can't start");
             sleep(Duration::from_millis(50)).await;
         }
     }

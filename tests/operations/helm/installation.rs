@@ -1,5 +1,5 @@
-//! The chart is installed on our own server and upgraded. The server has no controllers, so the test reports the result of
-//! the hook's Job.
+//! The chart is installed on our own server and upgraded. The server has no controllers, so the test reports
+//! the result of the hook's Job.
 
 use super::cli::{self, chart};
 use pintle_tests::program::{self, Ended};

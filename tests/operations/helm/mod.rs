@@ -1,4 +1,5 @@
-//! The Helm chart: rendered with several values, installed on a running server, and its pods run as processes.
+//! The Helm chart: rendered with several values, installed on a running server, and its pods run as
+//! processes.
 
 mod certificates;
 mod cli;

@@ -1,4 +1,5 @@
-//! Runs containers of rendered pods as processes, as a kubelet would: with their volumes, variables, ports and probes.
+//! Runs containers of rendered pods as processes, as a kubelet would: with their volumes, variables, ports
+//! and probes.
 
 use super::cli::find;
 use super::probe;
@@ -97,7 +98,8 @@ impl Node {
         ([127, 0, 0, 1], *local).into()
     }
 
-    /// Makes a port of a pod the local port of the same number, for programs that listen on a port without an address.
+    /// Makes a port of a pod the local port of the same number, for programs that listen on a port without an
+    /// address.
     pub(crate) fn publish(&self, pod: &str, port: u16) {
         self.ports.borrow_mut().insert((pod.to_owned(), port), port);
     }

@@ -35,7 +35,7 @@ impl Cluster {
         issue(path, &["apiserver"]);
 
         let plan = Plan::new(3, "monitoring");
-        let members = (0..3).map(|place| plan.start(place, &data.path().join(Plan::name(place)))).collect();
+        let members = (0..3).map(|index| plan.start(index, &data.path().join(Plan::name(index)))).collect();
         plan.healthy().await;
         let mut clients = JoinSet::new();
         let mut servers = Vec::new();

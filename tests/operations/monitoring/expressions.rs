@@ -28,7 +28,8 @@ pub(crate) struct Expression {
 }
 
 impl Expression {
-    /// The expression with the results 0 and 1 instead of its last condition, which hides all series of a healthy cluster.
+    /// The expression with the results 0 and 1 instead of its last condition, which hides all series of a
+    /// healthy cluster.
     pub(crate) fn without_condition(&self) -> String {
         let condition = Regex::new(r" (==|<|>) ").unwrap();
         match condition.find_iter(&self.text).last() {

@@ -13,7 +13,7 @@ async fn member_joins_with_the_environment_that_member_add_prints() {
     let mut first = all.clone();
     first.peers.truncate(2);
     first.clients.truncate(2);
-    let _members = [0, 1].map(|place| first.start(place, &directory.path().join(place.to_string())));
+    let _members = [0, 1].map(|index| first.start(index, &directory.path().join(index.to_string())));
     first.healthy().await;
     let output = good(first.ctl(&format!("member add member-2 --peer-urls {}", all.peers[2])).await);
     let variables = output.lines().filter(|line| line.starts_with("ETCD_")).map(|line| {
@@ -103,7 +103,8 @@ async fn unsupported_flags_fail_before_the_data_directory_is_created() {
     }
 }
 
-/// Variables for an etcd must not configure the members of `pintle dev`, which get all their settings as flags.
+/// Variables for an etcd must not configure the members of `pintle dev`, which get all their settings as
+/// flags.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn flags_take_precedence_over_the_environment() {
     let directory = Directory::new();

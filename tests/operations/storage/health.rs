@@ -67,7 +67,7 @@ async fn a_member_without_a_majority_is_live_but_not_ready() {
     let directory = Directory::new();
     let plan = Plan::new(3, "majority");
     let mut members: Vec<Member> =
-        (0..3).map(|place| plan.start(place, &directory.path().join(place.to_string()))).collect();
+        (0..3).map(|index| plan.start(index, &directory.path().join(index.to_string()))).collect();
     plan.healthy().await;
     members.truncate(1);
     let url = &plan.clients[0];

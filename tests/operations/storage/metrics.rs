@@ -65,7 +65,7 @@ async fn all_series_that_alerts_and_dashboards_read_exist() {
     let directory = Directory::new();
     let plan = Plan::new(3, "monitored");
     let _members: Vec<_> =
-        (0..3).map(|place| plan.start(place, &directory.path().join(place.to_string()))).collect();
+        (0..3).map(|index| plan.start(index, &directory.path().join(index.to_string()))).collect();
     plan.healthy().await;
     let op = Op::Put { key: "key".into(), value: "value".into(), lease: None };
     plan.storage().txn(Txn::new().then(op)).await.unwrap();

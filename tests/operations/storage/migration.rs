@@ -34,8 +34,8 @@ fn put(key: &str, value: &[u8], lease: Option<LeaseId>) -> Txn {
 /// Client of an etcd that was just started; waits until it responds.
 async fn started(etcd: &Etcd) -> Client {
     let storage = Client::new(Options::new(vec![etcd.url()])).unwrap();
-    let answers = async { while storage.revision().await.is_err() {} };
-    tokio::time::timeout(Duration::from_secs(60), answers).await.expect("etcd responds");
+    let serving = async { while storage.revision().await.is_err() {} };
+    tokio::time::timeout(Duration::from_secs(60), serving).await.expect("etcd responds");
     storage
 }
 
@@ -76,8 +76,9 @@ async fn migration_from_etcd_and_back_keeps_revisions() {
     let data = directory.path().join("data");
     let restore =
         ["snapshot", "restore", &file("etcd.db"), "--data-dir", data.to_str().unwrap(), "--name", "member-0"];
-    let own = ["--initial-cluster-token", plan.token(), "--initial-advertise-peer-urls", &plan.peers[0]];
-    good(ctl(&[&restore[..], &own].concat()).await);
+    let cluster_flags =
+        ["--initial-cluster-token", plan.token(), "--initial-advertise-peer-urls", &plan.peers[0]];
+    good(ctl(&[&restore[..], &cluster_flags].concat()).await);
     let member = plan.start(0, &data);
     plan.healthy().await;
     let storage = plan.storage();

@@ -10,8 +10,8 @@ async fn tls_files_are_ignored_for_http_urls() {
     issue(directory.path(), &["server"]);
     let file = |name: &str| directory.path().join(name).display().to_string();
     let plan = Plan::new(3, "certificates");
-    let path = |place: usize| directory.path().join(place.to_string());
-    let mut members: Vec<_> = (0..3).map(|place| plan.start(place, &path(place))).collect();
+    let path = |index: usize| directory.path().join(index.to_string());
+    let mut members: Vec<_> = (0..3).map(|index| plan.start(index, &path(index))).collect();
     plan.healthy().await;
     let (initial, certificate, key, ca) =
         (plan.initial_cluster(), file("server.crt"), file("server.key"), file("ca.crt"));

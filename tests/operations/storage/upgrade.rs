@@ -1,5 +1,5 @@
-//! Upgrade of a storage cluster from the first release: leases, and the cluster version. `tests/api/watches` has the upgrade
-//! of a whole cluster under load.
+//! Upgrade of a storage cluster from the first release: leases, and the cluster version. `tests/api/watches`
+//! has the upgrade of a whole cluster under load.
 
 use pintle_storage::{Error, KeyRange, Op, RangeRequest, Storage, Txn};
 use pintle_tests::member::{Member, Plan};
@@ -16,8 +16,8 @@ async fn put(plan: &Plan, key: String) {
     }
 }
 
-/// Members of both releases work together, and the remaining time of a lease is committed only when all members can apply
-/// that.
+/// Members of both releases work together, and the remaining time of a lease is committed only when all
+/// members can apply that.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_are_upgraded_one_by_one() {
     let directory = Directory::new();
@@ -25,19 +25,19 @@ async fn members_are_upgraded_one_by_one() {
     let plan = Plan::new(3, "upgraded");
     let cluster = plan.initial_cluster();
     let flags = ["--initial-cluster", &cluster];
-    let data = |place: usize| directory.path().join(place.to_string());
-    let start = |program: &Path, place| plan.start_program(program, place, &data(place), &flags);
-    let mut members: Vec<Option<Member>> = (0..3).map(|place| Some(start(&old, place))).collect();
+    let data = |index: usize| directory.path().join(index.to_string());
+    let start = |program: &Path, index| plan.start_program(program, index, &data(index), &flags);
+    let mut members: Vec<Option<Member>> = (0..3).map(|index| Some(start(&old, index))).collect();
     plan.healthy().await;
     let lease = plan.storage().lease_grant(Duration::from_secs(3600), None).await.unwrap();
     plan.storage().txn(Txn::new().then(Op::put_leased("leased", "x", lease.id))).await.unwrap();
-    for place in [0, 1, 2] {
-        put(&plan, format!("before-{place}")).await;
-        members[place].take().unwrap().stop().await;
-        put(&plan, format!("without-{place}")).await;
-        members[place] = Some(start(pintle(), place));
+    for index in [0, 1, 2] {
+        put(&plan, format!("before-{index}")).await;
+        members[index].take().unwrap().stop().await;
+        put(&plan, format!("without-{index}")).await;
+        members[index] = Some(start(pintle(), index));
         plan.healthy().await;
-        put(&plan, format!("after-{place}")).await;
+        put(&plan, format!("after-{index}")).await;
         assert_eq!(plan.storage().lease_keep_alive(lease.id).await.unwrap().ttl, lease.ttl);
     }
     // The first release has used version 1.
@@ -47,15 +47,15 @@ async fn members_are_upgraded_one_by_one() {
     }
     let found = plan.storage().range(RangeRequest::new(KeyRange::all())).await.unwrap();
     assert_eq!(found.kvs.len(), 10);
-    // The old program refuses the data without changing it.
+    // The old program rejects the data without changing it.
     members[0].take().unwrap().stop().await;
     // The reason depends on whether the member had applied the new cluster version.
     let reasons = ["this version understands up to", "a command that this version does not know"];
-    let refused = start(&old, 0);
-    while !reasons.iter().any(|reason| refused.log().contains(reason)) {
+    let downgraded = start(&old, 0);
+    while !reasons.iter().any(|reason| downgraded.log().contains(reason)) {
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
-    drop(refused);
+    drop(downgraded);
     members[0] = Some(start(pintle(), 0));
     plan.healthy().await;
     let log = members[0].as_ref().unwrap().log();
