@@ -17,4 +17,9 @@ pub trait Subject: Send + Sync {
     /// Lets `time` pass for the store, either by waiting or by advancing its clock. What the store does at that time
     /// may happen only after this returns.
     fn advance(&self, time: Duration) -> Running<'_>;
+
+    /// Whether cases with many writes run fewer rounds, because a write to this store is expensive.
+    fn uses_short_form(&self) -> bool {
+        false
+    }
 }

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
@@ -23,6 +24,11 @@ pub(crate) struct Server {
 
 /// Version of the etcd binary, or the reason why it cannot be run.
 pub(crate) fn version() -> Result<String, String> {
+    static VERSION: LazyLock<Result<String, String>> = LazyLock::new(read_version);
+    VERSION.clone()
+}
+
+fn read_version() -> Result<String, String> {
     let output = Command::new(binary()).arg("--version").output();
     let output = output.map_err(|error| format!("install etcd, or set {BINARY} ({error})"))?;
     let text = String::from_utf8_lossy(&output.stdout);

@@ -10,28 +10,34 @@ use crate::suite::test_watch::{TestWatch, lines};
 use crate::{Compare, KeyRange, Op, OpResponse, RangeRequest, Revision, Storage, Txn, WatchRequest};
 
 const TASKS: usize = 10;
-const ROUNDS: usize = 20;
+
+/// Number of requests of each task.
+fn rounds(subject: &dyn Subject) -> usize {
+    if subject.uses_short_form() { 4 } else { 20 }
+}
 
 pub(super) async fn concurrent_increments_are_not_lost(subject: &dyn Subject) {
+    let rounds = rounds(subject);
     put(&*subject.storage(), "/counter", "0").await;
     let mut tasks = JoinSet::new();
     for _ in 0..TASKS {
         let storage = subject.storage();
         tasks.spawn(async move {
-            for _ in 0..ROUNDS {
+            for _ in 0..rounds {
                 increment(&*storage, "/counter").await;
             }
         });
     }
     tasks.join_all().await;
     let storage = subject.storage();
-    assert_eq!(value(&*storage, "/counter").await, (TASKS * ROUNDS).to_string());
+    assert_eq!(value(&*storage, "/counter").await, (TASKS * rounds).to_string());
     let kv = get(&*storage, "/counter").await.expect("it exists");
-    assert_eq!(kv.version, (TASKS * ROUNDS) as u64 + 1);
+    assert_eq!(kv.version, (TASKS * rounds) as u64 + 1);
 }
 
 pub(super) async fn one_of_many_concurrent_creates_succeeds(subject: &dyn Subject) {
-    for round in 0..ROUNDS {
+    let rounds = rounds(subject);
+    for round in 0..rounds {
         let key = format!("/{round}");
         let mut tasks = JoinSet::new();
         for task in 0..TASKS {
@@ -50,13 +56,14 @@ pub(super) async fn one_of_many_concurrent_creates_succeeds(subject: &dyn Subjec
 }
 
 pub(super) async fn concurrent_writes_have_different_revisions(subject: &dyn Subject) {
+    let rounds = rounds(subject);
     let before = revision(&*subject.storage()).await.get();
     let mut tasks = JoinSet::new();
     for task in 0..TASKS {
         let storage = subject.storage();
         tasks.spawn(async move {
             let mut revisions: Vec<Revision> = Vec::new();
-            for round in 0..ROUNDS {
+            for round in 0..rounds {
                 revisions.push(put(&*storage, &format!("/{task}"), &round.to_string()).await);
                 yield_now().await;
             }
@@ -65,15 +72,16 @@ pub(super) async fn concurrent_writes_have_different_revisions(subject: &dyn Sub
         });
     }
     let all: BTreeSet<u64> = tasks.join_all().await.into_iter().flatten().map(Revision::get).collect();
-    assert!(all.into_iter().eq(before + 1..=before + (TASKS * ROUNDS) as u64));
+    assert!(all.into_iter().eq(before + 1..=before + (TASKS * rounds) as u64));
 }
 
 pub(super) async fn reads_are_atomic_across_keys(subject: &dyn Subject) {
+    let rounds = rounds(subject);
     let mut writers = JoinSet::new();
     for _ in 0..2 {
         let storage = subject.storage();
         writers.spawn(async move {
-            for round in 0..TASKS * ROUNDS {
+            for round in 0..TASKS * rounds {
                 let round = round.to_string();
                 txn(&*storage, Txn::new().then(put_op("/p/x", &round)).then(put_op("/p/y", &round))).await;
                 yield_now().await;
@@ -92,6 +100,7 @@ pub(super) async fn reads_are_atomic_across_keys(subject: &dyn Subject) {
 }
 
 pub(super) async fn concurrent_watches_deliver_events_in_the_same_order(subject: &dyn Subject) {
+    let rounds = rounds(subject);
     let storage = subject.storage();
     let mut watches = Vec::new();
     for _ in 0..3 {
@@ -101,7 +110,7 @@ pub(super) async fn concurrent_watches_deliver_events_in_the_same_order(subject:
     for task in 0..TASKS {
         let storage = subject.storage();
         tasks.spawn(async move {
-            for round in 0..ROUNDS {
+            for round in 0..rounds {
                 put(&*storage, "/a", &format!("{task}.{round}")).await;
                 yield_now().await;
             }
@@ -110,7 +119,7 @@ pub(super) async fn concurrent_watches_deliver_events_in_the_same_order(subject:
     tasks.join_all().await;
     let mut seen = Vec::new();
     for watch in &mut watches {
-        seen.push(lines(&watch.events(TASKS * ROUNDS).await));
+        seen.push(lines(&watch.events(TASKS * rounds).await));
     }
     assert!(seen.iter().all(|lines| *lines == seen[0]));
 }

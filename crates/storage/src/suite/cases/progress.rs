@@ -15,7 +15,8 @@ pub(super) async fn idle_watch_gets_progress(subject: &dyn Subject) {
 pub(super) async fn progress_arrives_after_all_events(subject: &dyn Subject) {
     let storage = subject.storage();
     let mut watch = TestWatch::open(&*storage, WatchRequest::new(KeyRange::all())).await;
-    for round in 0..20 {
+    let rounds = if subject.uses_short_form() { 8 } else { 20 };
+    for round in 0..rounds {
         for number in 0..round {
             put(&*storage, "/a", &number.to_string()).await;
         }

@@ -7,6 +7,7 @@ use crate::suite::steps::{
 };
 use crate::{Error, KeyRange, KeyValue, Op, RangeRequest, Revision, Storage, Txn};
 use futures_util::TryStreamExt;
+use futures_util::future::join_all;
 
 pub(super) async fn get_returns_revisions_and_version(subject: &dyn Subject) {
     let storage = subject.storage();
@@ -200,9 +201,9 @@ async fn fill(storage: &dyn Storage) -> Revision {
 pub(super) async fn scan_returns_each_key_once_at_its_revision(subject: &dyn Subject) {
     let storage = subject.storage();
     for round in 0..3 {
-        for key in 0..120 {
-            put(&*storage, &format!("/a/{key:03}"), &format!("{round}")).await;
-        }
+        let keys: Vec<_> = (0..120).map(|key| format!("/a/{key:03}")).collect();
+        let value = round.to_string();
+        join_all(keys.iter().map(|key| put(&*storage, key, &value))).await;
     }
     delete(&*storage, "/a/007").await;
     let then = put(&*storage, "/a/008", "then").await;

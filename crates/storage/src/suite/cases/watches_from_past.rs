@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use futures_util::future::join_all;
 use tokio::task::JoinSet;
 
 use crate::suite::Subject;
@@ -72,16 +73,19 @@ pub(super) async fn watch_resumes_after_last_revision(subject: &dyn Subject) {
 }
 
 pub(super) async fn slow_reader_gets_all_events(subject: &dyn Subject) {
-    const WRITES: usize = 3000;
+    // More revisions than any store queues for a watch or delivers in one batch: at most 1024.
+    let writes = if subject.uses_short_form() { 1200 } else { 3000 };
+    let writers = if subject.uses_short_form() { 40 } else { 1 };
     let storage = subject.storage();
     let mut watch = TestWatch::open(&*storage, WatchRequest::new(KeyRange::key("/a"))).await;
     let start = revision(&*storage).await;
-    for number in 0..WRITES {
-        put(&*storage, "/a", &number.to_string()).await;
+    for round in 0..writes / writers {
+        let value = round.to_string();
+        join_all((0..writers).map(|_| put(&*storage, "/a", &value))).await;
     }
-    let events = watch.events(WRITES).await;
+    let events = watch.events(writes).await;
     let expected = (1..).map(|step| Revision::new(start.get() + step));
-    assert!(events.iter().map(crate::Event::revision).eq(expected.take(WRITES)));
+    assert!(events.iter().map(crate::Event::revision).eq(expected.take(writes)));
 }
 
 pub(super) async fn large_revisions_are_delivered_completely(subject: &dyn Subject) {
