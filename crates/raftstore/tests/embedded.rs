@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
 use pintle_raftstore::embedded::Embedded;
+use pintle_raftstore::log;
 use pintle_raftstore::node::{Node, Options, ResourceLimits};
 use pintle_raftstore::peers::InProcessTransport;
 use pintle_raftstore::raft::RaftTimeouts;
@@ -33,15 +34,20 @@ impl Drop for Directory {
 }
 
 fn options(directory: &Path) -> Options {
+    // Small segments, because a start reads all of the last one.
+    let log = log::Options { segment_bytes: 1 << 20, ..log::Options::default() };
     Options {
         directory: directory.to_owned(),
         name: "one".to_owned(),
         members: BTreeMap::from([("one".to_owned(), vec!["http://localhost:2380".to_owned()])]),
         existing: false,
         token: "test".to_owned(),
-        settings: RaftTimeouts { heartbeat: Duration::from_millis(20), election: Duration::from_millis(100) },
+        settings: RaftTimeouts {
+            heartbeat: Duration::from_millis(100),
+            election: Duration::from_millis(500),
+        },
         limits: pintle_storage::Limits::default(),
-        bounds: ResourceLimits { reserve_bytes: 0, ..ResourceLimits::default() },
+        bounds: ResourceLimits { reserve_bytes: 0, log, ..ResourceLimits::default() },
         since_epoch: || Duration::from_secs(1_000_000_000),
     }
 }
@@ -62,6 +68,10 @@ impl Subject for OneNode {
 
     fn advance(&self, time: Duration) -> Running<'_> {
         Box::pin(tokio::time::sleep(time))
+    }
+
+    fn uses_short_form(&self) -> bool {
+        !pintle_skip::is_long_run()
     }
 }
 

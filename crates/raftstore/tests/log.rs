@@ -111,7 +111,7 @@ fn step(log: &mut Log, model: &mut Model, rng: &mut Rng, acknowledged: &Arc<Atom
 
 #[test]
 fn a_log_has_all_acknowledged_operations_after_power_loss() {
-    for seed in 1..=400u64 {
+    for seed in crate::seeds(400) {
         let mut rng = Rng(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1);
         let files = MemoryFiles::new();
         let mut model = Model::default();
@@ -279,8 +279,10 @@ fn a_record_of_any_length_can_be_read() {
 fn misleading_values() -> Vec<Vec<u8>> {
     let entry = [30, 1, 0, 0, 9, 9, 9, 9, 2, 1, 1, 0, 0, 0, 0, 0, 0, 0, 9, 9, 9, 9, 8, 0, 0, 0];
     let nested = [0, 0, 4, 0, 2, 3, 0, 0, 2, 3, 0, 0];
+    // Longer than the 256 KiB that the records in `nested` claim to have.
+    let length = if pintle_skip::is_long_run() { 1_400_000 } else { 300_000 };
     [vec![1], vec![2], vec![3], entry.to_vec(), nested.to_vec()]
-        .map(|pattern| pattern.into_iter().cycle().take(1_400_000).collect())
+        .map(|pattern| pattern.into_iter().cycle().take(length).collect())
         .to_vec()
 }
 
@@ -310,12 +312,13 @@ fn a_damaged_record_is_detected_regardless_of_its_value() {
         let files = MemoryFiles::new();
         let options = Options { segment_bytes: 20 << 20, ..SMALL };
         let mut log = Log::open(Arc::new(files.clone()), options).unwrap();
+        let middle = value.len() / 2;
         append(&mut log, Entry { index: 0, payload: value.into() }).unwrap();
         append(&mut log, Entry { index: 1, payload: Bytes::from_static(b"acknowledged") }).unwrap();
         drop(log);
         let (name, bad) = (files.list().unwrap().remove(0), record_lengths(&files)[0]);
         // Damage its length, then its value.
-        for flipped in [bad + 1, bad + 700_000] {
+        for flipped in [bad + 1, bad + middle] {
             files.flip(&name, flipped);
             match Log::open(Arc::new(files.clone()), options).map(|log| log.range()) {
                 Err(OpenError::Damaged { offset, .. }) => assert_eq!(offset, bad as u64),

@@ -86,7 +86,8 @@ fn uses_the_newest_intact_meta_page() {
 fn survives_damaged_files() {
     let records: Vec<Record> = (0..200).map(record).collect();
     let bytes = written(&records);
-    for at in (2 * 4096..bytes.len()).step_by(13) {
+    let step = if pintle_skip::is_long_run() { 13 } else { 97 };
+    for at in (2 * 4096..bytes.len()).step_by(step) {
         let mut other = bytes.clone();
         other[at] ^= 0x81;
         // bbolt has no checksums for values, so only termination is tested.

@@ -59,6 +59,11 @@ mod tests {
     use openraft::EntryPayload;
     use std::sync::Arc;
 
+    /// Small segments, because opening a log reads all of the last one.
+    fn options() -> Options {
+        Options { segment_bytes: 1 << 16, ..Options::default() }
+    }
+
     fn entry(term: u64, index: u64) -> log::Entry {
         let entry = Entry { log_id: log_id(EntryId { term, index }), payload: EntryPayload::Blank };
         log::Entry { index, payload: encode_entry(&entry) }
@@ -66,7 +71,7 @@ mod tests {
 
     /// Returns a log with entries of these terms, starting at index 0.
     fn log(files: &MemoryFiles, terms: &[u64]) -> Log {
-        let mut log = Log::open(Arc::new(files.clone()), Options::default()).unwrap();
+        let mut log = Log::open(Arc::new(files.clone()), options()).unwrap();
         let entries = (0..).zip(terms).map(|(index, term)| entry(*term, index)).collect();
         log.append(entries, Box::new(|_| ()));
         log
@@ -93,7 +98,7 @@ mod tests {
             assert_eq!(left, wanted, "{terms:?}");
             // The same holds after a restart, and new entries are appended after it.
             drop(log);
-            let mut log = Log::open(Arc::new(files), Options::default()).unwrap();
+            let mut log = Log::open(Arc::new(files), options()).unwrap();
             assert_eq!((log.range(), log.state().purged.map(|purged| purged.index)), wanted, "{terms:?}");
             assert!(log.state().vote.is_some());
             if !stays {

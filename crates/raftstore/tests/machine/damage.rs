@@ -185,8 +185,10 @@ fn files(state: &Path) -> Vec<PathBuf> {
 
 /// Returns offsets and lengths of regions to damage.
 fn regions(length: u64) -> Vec<(u64, u64)> {
-    let mut regions: Vec<(u64, u64)> = (0..24).map(|n| (length * n / 24, 1)).collect();
-    regions.extend((0..8).map(|n| (length * n / 8, 512)));
+    let sectors = if pintle_skip::is_long_run() { 8 } else { 2 };
+    let bytes = 3 * sectors;
+    let mut regions: Vec<(u64, u64)> = (0..bytes).map(|n| (length * n / bytes, 1)).collect();
+    regions.extend((0..sectors).map(|n| (length * n / sectors, 512)));
     regions.push((0, length));
     regions.push((length / 2, length - length / 2));
     regions.retain(|(at, _)| *at < length);

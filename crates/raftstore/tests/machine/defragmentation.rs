@@ -72,7 +72,7 @@ fn compacting_most_revisions_frees_disk_space() {
 
 #[test]
 fn defragmentation_keeps_the_state_while_entries_are_applied() {
-    for seed in 1..=8 {
+    for seed in crate::seeds(8) {
         let mut rng = Rng::new(seed);
         let mut world = World::new();
         world.grow(&mut rng, 800);

@@ -9,6 +9,7 @@ use pintle_raftstore::state_machine::ApplyError;
 use pintle_raftstore::store::{EntryContent, OpenError, Options, ReadError, Store};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 use tokio::sync::watch;
 
 #[test]
@@ -102,7 +103,7 @@ impl Disk for GatedDisk {
 
     fn write(&self, batch: Batch) -> Result<(), DiskError> {
         while !*self.1.borrow() {
-            std::thread::yield_now();
+            std::thread::sleep(Duration::from_millis(1));
         }
         self.0.write(batch)
     }
@@ -134,12 +135,11 @@ fn apply_waits_for_a_slow_disk_while_reads_continue() {
         });
         // Apply stops when the unwritten bytes exceed the limit by at most one batch.
         let (mut applied, mut calm) = (None, 0);
-        while calm < 2000 {
+        while calm < 200 {
             let now = store.applied();
-            calm = if now == applied { calm + 1 } else { 0 };
+            calm = if now.is_some() && now == applied { calm + 1 } else { 0 };
             applied = now;
-            std::thread::yield_now();
-            std::thread::sleep(std::time::Duration::from_micros(50));
+            std::thread::sleep(Duration::from_millis(5));
         }
         assert!(!done.load(Ordering::SeqCst));
         let applied = applied.unwrap().index as usize;

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 #[test]
 fn every_revision_can_be_read() {
-    for seed in 1..=30 {
+    for seed in crate::seeds(30) {
         let mut rng = Rng::new(seed);
         let mut world = World::new();
         let store = world.open().unwrap();
@@ -61,7 +61,7 @@ fn a_range_is_correct_or_rejected_during_a_compaction() {
 
 #[test]
 fn hashes_do_not_depend_on_removed_unwritten_or_cached_records() {
-    for seed in 1..=10 {
+    for seed in crate::seeds(10) {
         let mut rng = Rng::new(seed);
         let mut world = World::new();
         world.grow(&mut rng, 300);

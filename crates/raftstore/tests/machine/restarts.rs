@@ -6,7 +6,7 @@ use super::world::World;
 
 #[test]
 fn the_log_restores_the_state_after_power_loss() {
-    for seed in 1..=80 {
+    for seed in crate::seeds(80) {
         let mut rng = Rng::new(seed);
         let mut world = World::new();
         let mut snapshots: Vec<u64> = Vec::new();

@@ -145,7 +145,7 @@ fn a_truncated_or_changed_snapshot_is_rejected() {
 
 #[test]
 fn installing_a_snapshot_replaces_the_whole_state() {
-    for seed in 1..=10 {
+    for seed in crate::seeds(10) {
         let (world, _, newest, mut rng) = snapshots(seed);
         let bytes = newest.read(0, usize::MAX).unwrap();
         // A member that is far behind and has a watch.
@@ -216,7 +216,7 @@ fn members_create_identical_snapshots_regardless_of_removals() {
 
 #[test]
 fn a_snapshot_created_during_a_compaction_is_complete() {
-    for seed in 1..=3 {
+    for seed in crate::seeds(3) {
         let mut rng = Rng::new(seed);
         let mut world = World::new();
         let store = world.open().unwrap();

@@ -131,7 +131,7 @@ fn check(seen: &WatchResult, model: &Model, seed: u64) {
 
 #[test]
 fn every_watch_gets_each_change_once_or_a_compaction_error() {
-    for seed in 1..=25 {
+    for seed in crate::seeds(25) {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).build().unwrap();
         let mut rng = Rng::new(seed);
         let mut world = World::new();

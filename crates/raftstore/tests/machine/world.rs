@@ -125,13 +125,15 @@ impl World {
         assert_eq!(store.membership(), membership, "{context}");
         for revision in 1..=model.revision() {
             match everything(store, revision) {
-                Ok(keys) => assert_eq!(keys, *model.revisions[revision as usize], "{context}, at {revision}"),
+                Ok(keys) => {
+                    assert!(revision >= model.compacted, "{context}");
+                    assert_eq!(keys, *model.revisions[revision as usize], "{context}, at {revision}");
+                }
                 Err(ReadError::Rejected(CommandError::Compacted)) => {
                     assert!(revision < model.compacted, "{context}");
                 }
                 Err(other) => panic!("{context}, at {revision}: {other}"),
             }
-            assert_eq!(everything(store, revision).is_err(), revision < model.compacted, "{context}");
         }
     }
 }

@@ -443,7 +443,11 @@ async fn clients_faster_than_the_disk_leave_no_backlog() {
     let cluster = Cluster::start(1, bounds(), Some(SPEED)).await;
     let (node, written) = (&cluster.nodes[0], &cluster.disks[0].written);
     let mut done = 0;
-    for round in 0..4 {
+    for round in 0..60 {
+        // A busy machine may need more rounds for its first acknowledgement.
+        if round >= 4 && done > 0 {
+            break;
+        }
         // Each client gives up soon and retries.
         let puts = (0..60).map(|client| {
             let request = put(&format!("{round}-{client}"), VALUE);

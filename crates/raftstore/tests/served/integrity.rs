@@ -1,7 +1,7 @@
 //! Members with different states, because each was restored from another backup.
 
 use super::backups::{backup_of, order, put, restore};
-use super::members::{Directory, Members, Setup};
+use super::members::{Directory, Members, STABLE, Setup};
 use pintle_raftstore::node::{Alarm, AlarmKind, Node};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -116,9 +116,11 @@ async fn the_leader_compares_states_periodically() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn identical_members_raise_no_alarm() {
-    let setup = Setup { compare_every: Some(Duration::from_millis(50)), ..Setup::default() };
+    let compare_every = Some(Duration::from_millis(50));
+    let setup = Setup { compare_every, timeouts: Some(STABLE), ..Setup::default() };
     let mut members = Members::start_as(3, setup, |_, _| {}).await;
-    for number in 0..200 {
+    let writes = if pintle_skip::is_long_run() { 200 } else { 100 };
+    for number in 0..writes {
         members.node(number % 3).put(put(&format!("key-{}", number % 7), number.to_string())).await.unwrap();
         if number % 50 == 49 {
             let revision = members.node(0).revision().cast_signed() - 5;

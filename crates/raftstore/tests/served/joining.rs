@@ -29,7 +29,7 @@ async fn snapshot(node: &Node) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_added_member_gets_all_data_and_a_removed_one_is_gone() {
-    let mut members = Members::start(3).await;
+    let mut members = Members::start_stable(3).await;
     for number in 0..20 {
         members.node(0).put(put(&format!("before-{number}"))).await.unwrap();
     }
@@ -68,7 +68,7 @@ async fn end_of(node: &Node) -> String {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_removed_member_stops_and_says_why() {
-    let mut members = Members::start(5).await;
+    let mut members = Members::start_stable(5).await;
     let leader = members.leader().await;
     let others: Vec<usize> = (0..5).filter(|index| *index != leader).collect();
     let id = |members: &Members, index: usize| members.node(index).identity().member;
@@ -87,6 +87,7 @@ async fn a_removed_member_stops_and_says_why() {
     for index in [leader, stopped] {
         members.stop(index).await;
     }
+    members.leader().await;
     members.node(asked).put(put("left")).await.unwrap();
     assert_eq!(members.node(others[2]).members(true).await.unwrap().len(), 3);
 }

@@ -54,6 +54,7 @@ pub(crate) struct Members {
 #[derive(Default)]
 pub(crate) struct Setup {
     pub(crate) tls: Option<Tls>,
+    pub(crate) timeouts: Option<RaftTimeouts>,
     pub(crate) compare_every: Option<Duration>,
     pub(crate) lease_checkpoint_interval: Option<Duration>,
 }
@@ -64,8 +65,19 @@ pub(crate) struct Tls {
     pub(crate) members: AllowedClients,
 }
 
+/// Timeouts with which a leader stays on a busy machine. A longer election timeout would raise the minimum
+/// TTL above the four seconds of the suite's leases.
+pub(crate) const STABLE: RaftTimeouts =
+    RaftTimeouts { heartbeat: Duration::from_millis(500), election: Duration::from_millis(2500) };
+
+/// Timeouts for a member that stays alone. It can't lose an election, and starts after 1.5 election timeouts.
+const SINGLE: RaftTimeouts =
+    RaftTimeouts { heartbeat: Duration::from_millis(100), election: Duration::from_millis(200) };
+
+/// Timeouts for quick elections. The heartbeat interval is also the timeout of a heartbeat: with a shorter
+/// one, a busy machine spends its time on heartbeats that come too late.
 pub(crate) fn settings() -> RaftTimeouts {
-    RaftTimeouts { heartbeat: Duration::from_millis(30), election: Duration::from_millis(500) }
+    RaftTimeouts { heartbeat: Duration::from_millis(100), election: Duration::from_millis(500) }
 }
 
 impl Members {
@@ -79,9 +91,16 @@ impl Members {
         Members::start_as(count, Setup::default(), ready).await
     }
 
-    /// Like [`start`](Self::start), with TLS.
+    /// Like [`start`](Self::start), for tests that fail if a slow leader is replaced.
+    pub(crate) async fn start_stable(count: usize) -> Members {
+        let timeouts = if count == 1 { SINGLE } else { STABLE };
+        Members::start_as(count, Setup { timeouts: Some(timeouts), ..Setup::default() }, |_, _| {}).await
+    }
+
+    /// Like [`start_stable`](Self::start_stable), with TLS.
     pub(crate) async fn start_with_tls(count: usize, tls: Tls) -> Members {
-        Members::start_as(count, Setup { tls: Some(tls), ..Setup::default() }, |_, _| {}).await
+        let setup = Setup { tls: Some(tls), timeouts: Some(STABLE), ..Setup::default() };
+        Members::start_as(count, setup, |_, _| {}).await
     }
 
     /// Like [`start`](Self::start), with all options.
@@ -174,7 +193,7 @@ impl Members {
 
     /// Waits until all running members agree on a leader and returns its index.
     pub(crate) async fn leader(&self) -> usize {
-        for _ in 0..1000 {
+        for _ in 0..6000 {
             let running = || self.running.iter().flatten();
             let leaders: Vec<_> = running().map(|member| member.node.leadership().leader).collect();
             let first = leaders[0];
@@ -212,6 +231,7 @@ impl Members {
                 (pki.client(Some("member")), [Some(load(AllowedClients::Any)), Some(load(members.clone()))])
             }
         };
+        options.settings = self.setup.timeouts.unwrap_or(options.settings);
         options.bounds.compare_every = self.setup.compare_every;
         if let Some(interval) = self.setup.lease_checkpoint_interval {
             options.bounds.lease_checkpoint_interval = interval;

@@ -43,10 +43,14 @@ impl Subject for ClusterClient {
     fn advance(&self, time: Duration) -> Running<'_> {
         Box::pin(tokio::time::sleep(time))
     }
+
+    fn uses_short_form(&self) -> bool {
+        !pintle_skip::is_long_run()
+    }
 }
 
 async fn served(count: usize) -> Arc<dyn Subject> {
-    let members = Members::start(count).await;
+    let members = Members::start_stable(count).await;
     let storage = Arc::new(Etcd::new(Options::new(members.client_urls())).unwrap());
     Arc::new(ClusterClient { storage, _members: members })
 }

@@ -36,7 +36,7 @@ async fn is_over(node: &Node, id: i64) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_nested_transaction_is_rejected_or_applied_by_every_member() {
-    let members = Members::start(3).await;
+    let members = Members::start_stable(3).await;
     let (mut accepted, mut rejected) = (0, 0);
     for levels in 40..60 {
         let key = format!("nested-{levels}");
@@ -107,11 +107,12 @@ async fn an_expired_lease_has_no_keys() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_long_deletion_is_atomic_and_does_not_block_others() {
-    const KEYS: usize = 60_000;
-    let members = Members::start(3).await;
+    // More than the store reads or scans in one step: at most 8192.
+    let keys: usize = if pintle_skip::is_long_run() { 60_000 } else { 10_000 };
+    let members = Members::start_stable(3).await;
     let leader = members.leader().await;
     let node = members.node(leader);
-    for first in (0..KEYS).step_by(100) {
+    for first in (0..keys).step_by(100) {
         let puts = (first..first + 100).map(|number| RequestOp {
             request: Some(Request::RequestPut(put(&format!("many/{number:08}"), 0))),
         });
@@ -125,12 +126,12 @@ async fn a_long_deletion_is_atomic_and_does_not_block_others() {
         tokio::select! {
             deleted = &mut deletion => break deleted.unwrap(),
             count = count(node, "many/", "many0") => {
-                assert!(count == 0 || count == KEYS as i64, "{count} keys exist");
+                assert!(count == 0 || count == keys as i64, "{count} keys exist");
                 reads += 1;
             }
         }
     };
-    assert_eq!(deleted.deleted, KEYS as i64);
+    assert_eq!(deleted.deleted, keys as i64);
     assert!(reads > 0);
     for index in 0..3 {
         members.node(index).put(put("after", 0)).await.unwrap();

@@ -1,14 +1,16 @@
 //! TLS authentication of members and clients, reloaded certificates, and requests of web pages.
 
+use super::ClusterClient;
 use super::members::{Members, Tls};
 use super::pki::{Authority, MEMBER, Pki, Subject};
+use futures_util::future::join_all;
 use pintle_raftstore::etcd_api;
 use pintle_raftstore::peers::{GrpcTransport, PeerTls};
 use pintle_raftstore::raft::Transport;
 use pintle_raftstore::serve::{AllowedClients, HostWhitelist, Listener, ServerTls, TlsFiles, serve};
 use pintle_storage::dial::{Endpoint, MemberTls, dial};
 use pintle_storage::etcd::{Etcd, Options};
-use pintle_storage::suite::{Running, Subject as Suite, run};
+use pintle_storage::suite::{Subject as Suite, run};
 use pintle_storage::{Op, Storage, Txn};
 use pintle_wire::etcdserverpb::{PutRequest, RangeRequest};
 use prost::Message;
@@ -19,22 +21,6 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
-
-/// A client of members with TLS.
-struct ClusterClient {
-    storage: Arc<Etcd>,
-    _members: Members,
-}
-
-impl Suite for ClusterClient {
-    fn storage(&self) -> Arc<dyn Storage> {
-        Arc::clone(&self.storage) as Arc<dyn Storage>
-    }
-
-    fn advance(&self, time: Duration) -> Running<'_> {
-        Box::pin(tokio::time::sleep(time))
-    }
-}
 
 async fn three(authority: &Authority, allowed: AllowedClients) -> Members {
     Members::start_with_tls(3, Tls { pki: Pki::new(authority), members: allowed }).await
@@ -94,15 +80,17 @@ async fn only_clients_with_a_certificate_of_the_authority_are_accepted() {
     assert!(introduced(&members, pki.client(Some("member"))).await);
     pki.issue(&theirs, "stranger", MEMBER);
     pki.issue(&ours, "late", Subject { has_expired: true, ..MEMBER });
-    for shown in [None, Some("stranger"), Some("late")] {
-        assert!(client(&members, pki.client(shown)).revision().await.is_err(), "a client with {shown:?}");
-        assert!(!introduced(&members, pki.client(shown)).await, "a member with {shown:?}");
-    }
     // A client that trusts another authority rejects the members, too.
     let other = Pki::new(&theirs);
     let mistrusting = PeerTls { ca: other.client(None).ca, ..pki.client(Some("client")) };
-    assert!(client(&members, mistrusting.clone()).revision().await.is_err());
-    assert!(!introduced(&members, mistrusting).await);
+    let rejected = [pki.client(None), pki.client(Some("stranger")), pki.client(Some("late")), mistrusting];
+
+    // Concurrently, because each client retries until its timeout.
+    let is_rejected = async |tls: PeerTls| {
+        assert!(client(&members, tls.clone()).revision().await.is_err(), "a client with {tls:?}");
+        assert!(!introduced(&members, tls.clone()).await, "a member with {tls:?}");
+    };
+    join_all(rejected.map(is_rejected)).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -139,6 +127,7 @@ async fn certificates_are_reloaded_while_members_serve() {
                 Ok(_) => written.send_modify(|written| *written += 1),
                 Err(error) => assert!(error.may_retry() || error.may_have_applied(), "{error}"),
             }
+            tokio::time::sleep(Duration::from_millis(50)).await;
         }
     });
     more(&mut seen).await;
