@@ -11,6 +11,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 /// Default increase of the revision by a restore.
 const BUMP: u64 = 1_000_000_000;
@@ -81,7 +82,9 @@ async fn backup_during_writes_is_complete_and_restores_to_three_members() {
     let file = directory.path().join("backup.db");
     let saving = async {
         let storage = plan.storage();
-        while everything(&storage).await.len() < 200 {}
+        while storage.revision().await.unwrap().get() <= 200 {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
         let before = storage.revision().await.unwrap().get();
         let output = good(plan.ctl(&format!("snapshot save {}", file.display())).await);
         assert!(output.contains(&format!("Snapshot saved at {}", file.display())), "{output}");

@@ -15,6 +15,8 @@ use tokio::time::{Instant, sleep};
 
 /// Time limit for a server to become ready.
 const READY_MAX: Duration = Duration::from_secs(120);
+/// Interval between two probes. Each costs a TLS handshake, which slows down a server that is starting.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Directory with certificates, and servers that run with it.
 pub(crate) struct Machine {
@@ -106,7 +108,7 @@ impl Machine {
                 return;
             }
             assert!(started.elapsed() < READY_MAX, "{scheme} {host} {path} fails: {status:?}");
-            sleep(Duration::from_millis(100)).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -124,7 +126,7 @@ impl Machine {
                 return ended.stdout;
             }
             assert!(started.elapsed() < READY_MAX, "{ended:#?}");
-            sleep(Duration::from_millis(100)).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 }

@@ -8,12 +8,13 @@ use pintle_tests::{Apiserver, Connection, Directory, Protocol, TOKEN, request};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 use tokio::task::JoinSet;
 
 const MEMBERS: usize = 3;
 const CLIENTS: usize = 4;
-/// Number of leaders that are stopped.
-const ELECTIONS: usize = 4;
+/// Pause of a client between two objects in the short form. An election takes many times as long.
+const PAUSE: Duration = Duration::from_millis(100);
 
 /// Outcome of all requests of a client.
 #[derive(Default)]
@@ -34,13 +35,14 @@ async fn requests_wait_for_elections() {
     let server = Apiserver::start(&[&format!("--etcd-servers={}", plan.clients.join(","))]);
     server.until("/readyz", 200).await;
 
+    let elections = if pintle_skip::is_long_run() { 4 } else { 2 };
     for kill in [false, true] {
         let (stop, mut clients) = (Arc::new(AtomicBool::new(false)), JoinSet::new());
         for client in 0..CLIENTS {
             let connection = server.connect(Protocol::H2).await;
             clients.spawn(create_and_read(connection, format!("k{kill}c{client}"), Arc::clone(&stop)));
         }
-        for _ in 0..ELECTIONS {
+        for _ in 0..elections {
             let index = leader(&plan).await;
             let member = members[index].take().unwrap();
             if kill {
@@ -55,13 +57,13 @@ async fn requests_wait_for_elections() {
         }
         stop.store(true, Ordering::Relaxed);
         for Outcome { created, unknown } in clients.join_all().await {
-            assert!(created.len() > ELECTIONS, "{created:?}");
+            assert!(created.len() > elections, "{created:?}");
             assert!(
                 kill || unknown.is_empty(),
                 "a member that shuts down finishes its requests: {unknown:?}"
             );
             // Each leader can take at most one request of a client with it.
-            assert!(unknown.len() <= ELECTIONS, "{unknown:?}");
+            assert!(unknown.len() <= elections, "{unknown:?}");
         }
     }
     server.stop().await;
@@ -89,6 +91,9 @@ async fn create_and_read(mut connection: Connection, prefix: String, stop: Arc<A
         assert!(read.status == 200 || !was_created && read.status == 404, "{} {}", read.status, read.text());
         if was_created {
             outcome.created.push(name);
+        }
+        if !pintle_skip::is_long_run() {
+            tokio::time::sleep(PAUSE).await;
         }
     }
     outcome

@@ -14,8 +14,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::task::JoinSet;
 
-/// Default number of kills.
-const ROUNDS: u32 = 5;
 const WRITERS: u32 = 4;
 /// Time from readiness to the kill, in milliseconds.
 const KILL_AFTER_MILLIS: std::ops::Range<u64> = 20..700;
@@ -27,7 +25,8 @@ type Acknowledged = BTreeMap<String, u64>;
 async fn acknowledged_writes_survive_every_kill() {
     let variable = |name| std::env::var(name).ok().map(|value: String| value.parse().unwrap());
     let seed: u64 = variable("PINTLE_TEST_SEED").unwrap_or_else(rand::random);
-    let rounds = variable("PINTLE_TEST_ROUNDS").map_or(ROUNDS, |rounds| u32::try_from(rounds).unwrap());
+    let default_rounds = if pintle_skip::is_long_run() { 5 } else { 2 };
+    let rounds = variable("PINTLE_TEST_ROUNDS").unwrap_or(default_rounds);
     println!("PINTLE_TEST_SEED={seed} PINTLE_TEST_ROUNDS={rounds}");
     let mut rng = StdRng::seed_from_u64(seed);
     let mut directory = Arc::new(Directory::new());

@@ -30,26 +30,34 @@ async fn server_restarts_when_the_storage_revision_decreases() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn server_restarts_when_replaced_storage_has_a_higher_revision() {
-    for (token, divergence) in [("first", "has other changes than before"), ("second", "the cluster ID is")] {
-        let directory = Directory::new();
-        let (plan, member) = one(&directory).await;
-        let server = start_server(&plan.clients).await;
-        let lost = create(&server, "lost").await;
-        server.until(&format!("{CONFIG_MAPS}/lost?resourceVersion=0"), 200).await;
-        member.stop().await;
+    replace_with_higher_revision("first", "has other changes than before").await;
+}
 
-        // The cluster ID is derived from the peer URL and the token. The new cluster grows on a client URL
-        // that the API server does not use.
-        let mut other = Plan::new(1, token);
-        other.peers.clone_from(&plan.peers);
-        let member = start_member(&other, &directory).await;
-        grow_to(&other, lost + 100).await;
-        member.stop().await;
-        other.clients.clone_from(&plan.clients);
-        let _member = start_member(&other, &directory).await;
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn server_restarts_when_replaced_storage_has_another_cluster_id() {
+    replace_with_higher_revision("second", "the cluster ID is").await;
+}
 
-        assert_restarts(&server, divergence, lost).await;
-    }
+/// Replaces storage by a cluster with this token and a higher revision. The log must contain `divergence`.
+async fn replace_with_higher_revision(token: &str, divergence: &str) {
+    let directory = Directory::new();
+    let (plan, member) = one(&directory).await;
+    let server = start_server(&plan.clients).await;
+    let lost = create(&server, "lost").await;
+    server.until(&format!("{CONFIG_MAPS}/lost?resourceVersion=0"), 200).await;
+    member.stop().await;
+
+    // The cluster ID is derived from the peer URL and the token. The new cluster grows on a client URL
+    // that the API server does not use.
+    let mut other = Plan::new(1, token);
+    other.peers.clone_from(&plan.peers);
+    let member = start_member(&other, &directory).await;
+    grow_to(&other, lost + 100).await;
+    member.stop().await;
+    other.clients.clone_from(&plan.clients);
+    let _member = start_member(&other, &directory).await;
+
+    assert_restarts(&server, divergence, lost).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -2,7 +2,8 @@
 //! addresses, sizes, hashes. Revisions must be equal.
 
 use super::side::Side;
-use pintle_tests::program::Ended;
+use pintle_tests::member::good;
+use pintle_tests::program::{Ended, Following};
 use regex::Regex;
 use std::sync::LazyLock;
 
@@ -14,7 +15,7 @@ pub(crate) struct Both {
 
 impl Both {
     pub(crate) async fn start() -> Both {
-        Both { sides: [Side::etcd().await, Side::pintle().await], differences: Vec::new() }
+        Both { sides: tokio::join!(Side::etcd(), Side::pintle()).into(), differences: Vec::new() }
     }
 
     /// Runs an etcdctl command line on both. `{client}` and `{peer}` stand for the member's addresses,
@@ -25,68 +26,41 @@ impl Both {
 
     /// Like `run`, with this standard input.
     pub(crate) async fn run_with_input(&mut self, line: &str, input: &str) {
-        let mut outputs = Vec::new();
-        for side in &self.sides {
-            let words = words(side, line);
-            let words: Vec<&str> = words.iter().map(String::as_str).collect();
-            outputs.push(masked(side, &side.etcdctl(&words, input).await));
-        }
-        self.compare(line, outputs);
+        self.compare(line, async |side, _| side.etcdctl(&words(side, line), input).await).await;
     }
 
-    /// Compares the lines that a long-running command prints, up to one that contains `last`. Without
-    /// `in_order`, they are sorted first.
-    pub(crate) async fn stream(&mut self, line: &str, last: &str, in_order: bool) {
-        let mut outputs = Vec::new();
-        for side in &self.sides {
-            let words = words(side, line);
-            let words: Vec<&str> = words.iter().map(String::as_str).collect();
-            let mut running = side.spawn(&words);
-            let mut lines = Vec::new();
-            loop {
-                let line = running.line().await;
-                let is_last = line.contains(last);
-                lines.push(line);
-                if is_last {
-                    break;
-                }
+    /// Compares the lines that a long-running command prints, up to one that contains `last`.
+    pub(crate) async fn stream(&mut self, line: &str, last: &str) {
+        let read_lines = async |side: &Side, _| {
+            let mut running = Following::start(side.command(&words(side, line)));
+            let mut lines: Vec<String> = Vec::new();
+            while !lines.last().is_some_and(|line| line.contains(last)) {
+                lines.push(running.line().await);
             }
-            if !in_order {
-                lines.sort();
-            }
-            let ended = Ended { code: None, stdout: lines.join("\n"), stderr: String::new() };
-            outputs.push(masked(side, &ended));
-        }
-        self.compare(line, outputs);
+            Ended { code: None, stdout: lines.join("\n"), stderr: String::new() }
+        };
+        self.compare(line, read_lines).await;
     }
 
     /// Runs a command on both, and picks a value from each output, usually an ID.
     pub(crate) async fn ids(&self, line: &str, pick: impl Fn(&str) -> String) -> [String; 2] {
-        let mut ids = Vec::new();
-        for side in &self.sides {
-            let words = words(side, line);
-            let words: Vec<&str> = words.iter().map(String::as_str).collect();
-            let ended = side.etcdctl(&words, "").await;
-            assert_eq!(ended.code, Some(0), "{line}: {ended:#?}");
-            ids.push(pick(&ended.stdout));
-        }
-        ids.try_into().unwrap()
+        let id = async |side: &Side| pick(&good(side.etcdctl(&words(side, line), "").await));
+        tokio::join!(id(&self.sides[0]), id(&self.sides[1])).into()
     }
 
     /// Like `run`, with each member's own ID in place of `{id}`.
     pub(crate) async fn run_with_id(&mut self, ids: &[String; 2], line: &str) {
-        let mut outputs = Vec::new();
-        for (side, id) in self.sides.iter().zip(ids) {
-            let words = words(side, &line.replace("{id}", id));
-            let words: Vec<&str> = words.iter().map(String::as_str).collect();
-            outputs.push(masked(side, &side.etcdctl(&words, "").await));
-        }
-        self.compare(line, outputs);
+        let run = async |side: &Side, index: usize| {
+            side.etcdctl(&words(side, &line.replace("{id}", &ids[index])), "").await
+        };
+        self.compare(line, run).await;
     }
 
-    fn compare(&mut self, line: &str, outputs: Vec<String>) {
-        if outputs[0] != outputs[1] {
-            let [etcd, pintle] = [&outputs[0], &outputs[1]];
+    /// Calls `run` with both sides and their indexes concurrently, and records a difference.
+    async fn compare(&mut self, line: &str, run: impl AsyncFn(&Side, usize) -> Ended) {
+        let output = async |index: usize| masked(&self.sides[index], &run(&self.sides[index], index).await);
+        let (etcd, pintle) = tokio::join!(output(0), output(1));
+        if etcd != pintle {
             self.differences.push(format!("{line}\n--- etcd\n{etcd}\n--- pintle\n{pintle}"));
         }
     }

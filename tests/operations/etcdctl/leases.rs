@@ -47,13 +47,13 @@ async fn locks_match_etcd() {
     both.run("lock name echo held").await;
     both.run("lock name sh -c exit~7").await;
     both.run("get name --prefix --keys-only").await;
-    both.stream("lock name", "name/", true).await;
+    both.stream("lock name", "name/").await;
     both.end();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn elections_match_etcd() {
     let Some(mut both) = super::both().await else { return };
-    both.stream("elect who me", "me", true).await;
+    both.stream("elect who me", "me").await;
     both.end();
 }

@@ -1,9 +1,9 @@
 //! Two clusters of one member each, without data: one of etcd, one of pintle.
 
 use pintle_storage::suite::free_ports;
-use pintle_tests::program::{self, Ended, Following};
+use pintle_tests::program::{self, Ended};
 use pintle_tests::{Directory, pintle};
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
@@ -77,21 +77,16 @@ impl Side {
     }
 
     /// Runs etcdctl with this standard input.
-    pub(crate) async fn etcdctl(&self, words: &[&str], input: &str) -> Ended {
+    pub(crate) async fn etcdctl(&self, words: &[impl AsRef<OsStr>], input: &str) -> Ended {
         program::run(self.command(words), input, COMMAND_MAX).await
     }
 
-    /// Starts an etcdctl command that runs until it is dropped.
-    pub(crate) fn spawn(&self, words: &[&str]) -> Following {
-        Following::start(self.command(words))
-    }
-
-    pub(crate) fn command(&self, words: &[&str]) -> tokio::process::Command {
+    pub(crate) fn command(&self, words: &[impl AsRef<OsStr>]) -> tokio::process::Command {
         self.command_at(&self.client, words)
     }
 
     /// etcdctl command for an endpoint of this member.
-    pub(crate) fn command_at(&self, endpoint: &str, words: &[&str]) -> tokio::process::Command {
+    pub(crate) fn command_at(&self, endpoint: &str, words: &[impl AsRef<OsStr>]) -> tokio::process::Command {
         let mut command = tokio::process::Command::new(etcdctl());
         command.env("ETCDCTL_API", "3").args(["--endpoints", endpoint]).args(&self.flags).args(words);
         command

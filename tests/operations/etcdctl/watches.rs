@@ -26,18 +26,17 @@ async fn history(both: &mut Both) {
 async fn watches_match_etcd() {
     let Some(mut both) = super::both().await else { return };
     history(&mut both).await;
-    both.stream("watch a --prefix --rev=1", LAST, true).await;
-    both.stream("watch a --prefix --rev=3 --prev-kv", LAST, true).await;
-    both.stream("watch a zz --rev=1", LAST, true).await;
-    both.stream("watch a b --rev=5", LAST, true).await;
-    both.stream("watch a/last --rev=1", LAST, true).await;
-    both.stream("watch a --prefix --rev=2 --prev-kv -w fields", LAST, true).await;
+    both.stream("watch a --prefix --rev=1", LAST).await;
+    both.stream("watch a --prefix --rev=3 --prev-kv", LAST).await;
+    both.stream("watch a zz --rev=1", LAST).await;
+    both.stream("watch a b --rev=5", LAST).await;
+    both.stream("watch a/last --rev=1", LAST).await;
+    both.stream("watch a --prefix --rev=2 --prev-kv -w fields", LAST).await;
     // Base64 of the value.
-    both.stream("watch a/last --rev=1 -w json", "dGhlLWxhc3Qtb25l", true).await;
+    both.stream("watch a/last --rev=1 -w json", "dGhlLWxhc3Qtb25l").await;
     both.stream(
         "watch a --prefix --rev=9 -- sh -c echo~$ETCD_WATCH_EVENT_TYPE:$ETCD_WATCH_KEY:$ETCD_WATCH_VALUE",
         LAST,
-        true,
     )
     .await;
     both.end();
@@ -50,6 +49,6 @@ async fn watches_of_compacted_revisions_match_etcd() {
     both.run("compaction 6").await;
     both.run("watch a --prefix --rev=2").await;
     // At the compacted revision itself, etcd 3.4 omits deletions; etcd 3.6 and pintle return them.
-    both.stream("watch a --prefix --rev=7", LAST, true).await;
+    both.stream("watch a --prefix --rev=7", LAST).await;
     both.end();
 }

@@ -36,9 +36,9 @@ async fn rules_and_dashboard_find_their_metrics() {
     }
     assert!(missing.is_empty(), "no series for {missing:#?}");
     for expression in expressions.iter().filter(|expression| is_empty_in_health(expression)) {
-        assert_eq!(prometheus.query(&expression.text).await, "[]", "{expression:?}");
+        assert_eq!(prometheus.query(&expression.text).await.unwrap(), [], "{expression:?}");
     }
-    assert_eq!(prometheus.query(r#"ALERTS{alertstate="firing"}"#).await, "[]");
+    assert_eq!(prometheus.query(r#"ALERTS{alertstate="firing"}"#).await.unwrap(), []);
 }
 
 #[tokio::test]

@@ -1,12 +1,15 @@
-//! Runs Prometheus with `deploy/monitoring/prometheus.yml`, and queries it with promtool.
+//! Runs Prometheus with `deploy/monitoring/prometheus.yml`, and queries its HTTP API.
 
 use super::cluster::{Cluster, copy_certificates};
 use super::expressions::{RULES, source};
+use pintle_meta::Value;
+use pintle_meta::value::parse;
 use pintle_storage::suite::free_ports;
-use pintle_tests::Directory;
 use pintle_tests::member::Member;
 use pintle_tests::program::{self, Ended};
+use pintle_tests::{Connection, Directory, Protocol};
 use regex::Regex;
+use std::io;
 use std::time::Duration;
 use tokio::process::Command;
 use tokio::time::{Instant, sleep};
@@ -59,23 +62,29 @@ impl Prometheus {
         Prometheus { url: format!("http://{address}"), deadline, _process: process, _directory: directory }
     }
 
-    /// Series of an expression, as JSON.
-    pub(crate) async fn query(&self, expression: &str) -> String {
-        let ended = promtool(&["query", "instant", "--format=json", &self.url, expression]).await;
-        assert_eq!(ended.code, Some(0), "{expression}: {ended:?}");
-        ended.stdout.trim().to_owned()
+    /// Series of an expression. Fails if Prometheus is not ready, or rejects the expression.
+    pub(crate) async fn query(&self, expression: &str) -> io::Result<Vec<Value>> {
+        let encoded: String = expression.bytes().map(|byte| format!("%{byte:02X}")).collect();
+        let mut connection = Connection::plain(&self.url, Protocol::H1).await?;
+        let response =
+            connection.get(&format!("/api/v1/query?query={encoded}"), &[("host", "localhost")]).await;
+        if response.status != 200 {
+            return Err(io::Error::other(response.text()));
+        }
+
+        let body = parse(&response.body).unwrap();
+        Ok(body.at(&["data", "result"]).and_then(Value::as_list).unwrap().to_vec())
     }
 
     /// Waits until an expression has series. Rates need two scrapes, and rules one evaluation.
     pub(crate) async fn has_series(&self, expression: &str) -> bool {
         loop {
-            let ended = promtool(&["query", "instant", "--format=json", &self.url, expression]).await;
-            match ended.code {
-                Some(0) if ended.stdout.trim() != "[]" => return true,
+            match self.query(expression).await {
+                Ok(series) if !series.is_empty() => return true,
                 // Prometheus does not listen yet, or has no series yet.
                 _ if Instant::now() < self.deadline => sleep(Duration::from_millis(200)).await,
-                Some(0) => return false,
-                _ => panic!("{expression}: {ended:?}"),
+                Ok(_) => return false,
+                Err(error) => panic!("{expression}: {error}"),
             }
         }
     }

@@ -75,7 +75,9 @@ async fn member_starts_with_the_flags_of_kubeadm() {
     let member = Member::spawn(command, directory.path().join("member.log"));
     let (ca, certificate, key) = (file("ca.crt"), file("client.crt"), file("client.key"));
     let health = ["ctl", "--endpoints", &client, "--cacert", &ca, "--cert", &certificate, "--key", &key];
-    while run(&[&health[..], &["endpoint", "health"]].concat()).await.code != Some(0) {}
+    while run(&[&health[..], &["endpoint", "health"]].concat()).await.code != Some(0) {
+        tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+    }
     assert!(member.log().contains("--snapshot-count is accepted but has no effect"), "{}", member.log());
 }
 

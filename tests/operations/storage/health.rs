@@ -98,7 +98,9 @@ async fn a_member_without_space_is_live_and_ready() {
             }
         }
     }
-    while page(url, "/health").await.0 == 200 {}
+    while page(url, "/health").await.0 == 200 {
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
     assert_eq!(page(url, "/health").await.1, r#"{"health":"false","reason":"ALARM NOSPACE"}"#);
     assert_eq!(page(url, "/health?exclude=NOSPACE").await.0, 200);
     assert_eq!(page(url, "/livez").await, ok("ok\n"));

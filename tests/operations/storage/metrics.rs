@@ -156,7 +156,8 @@ async fn unknown_paths_create_no_series() {
     let url = &plan.clients[0];
     let before = scrape(url).await.len();
     let mut connection = Connection::plain(url, Protocol::H2).await.unwrap();
-    for number in 0..10_000 {
+    let requests = if pintle_skip::is_long_run() { 10_000 } else { 300 };
+    for number in 0..requests {
         let (path, content) = match number % 3 {
             0 => (format!("/etcdserverpb.KV/Method{number}"), "application/grpc"),
             1 => (format!("/service{number}.Name/Range"), "application/grpc"),
