@@ -66,8 +66,7 @@ impl Prometheus {
     pub(crate) async fn query(&self, expression: &str) -> io::Result<Vec<Value>> {
         let encoded: String = expression.bytes().map(|byte| format!("%{byte:02X}")).collect();
         let mut connection = Connection::plain(&self.url, Protocol::H1).await?;
-        let response =
-            connection.get(&format!("/api/v1/query?query={encoded}"), &[("host", "localhost")]).await;
+        let response = connection.get(&format!("/api/v1/query?query={encoded}"), &[]).await;
         if response.status != 200 {
             return Err(io::Error::other(response.text()));
         }
