@@ -11,6 +11,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 /// Default increase of the revision by a restore.
 const BUMP: u64 = 1_000_000_000;
@@ -44,8 +45,8 @@ async fn load(storage: Arc<dyn Storage>, stop: Arc<AtomicBool>) -> Vec<(String, 
 /// Restores a backup for each member of `plan`, and starts all members.
 pub(crate) async fn restored(backup: &Path, plan: &Plan, directory: &Directory) -> Vec<Member> {
     let mut members = Vec::new();
-    for place in 0..plan.peers.len() {
-        let target = directory.path().join(format!("restored-{place}"));
+    for index in 0..plan.peers.len() {
+        let target = directory.path().join(format!("restored-{index}"));
         let output = ctl(&[
             "snapshot",
             "restore",
@@ -53,11 +54,11 @@ pub(crate) async fn restored(backup: &Path, plan: &Plan, directory: &Directory) 
             "--data-dir",
             target.to_str().unwrap(),
             "--name",
-            &Plan::name(place),
+            &Plan::name(index),
             "--initial-cluster",
             &plan.initial_cluster(),
             "--initial-advertise-peer-urls",
-            &plan.peers[place],
+            &plan.peers[index],
             "--initial-cluster-token",
             plan.token(),
         ])
@@ -66,7 +67,7 @@ pub(crate) async fn restored(backup: &Path, plan: &Plan, directory: &Directory) 
             good(output).contains("pintle storage --name"),
             "the output names the command that starts the member"
         );
-        members.push(plan.start(place, &target));
+        members.push(plan.start(index, &target));
     }
     plan.healthy().await;
     members
@@ -81,7 +82,9 @@ async fn backup_during_writes_is_complete_and_restores_to_three_members() {
     let file = directory.path().join("backup.db");
     let saving = async {
         let storage = plan.storage();
-        while everything(&storage).await.len() < 200 {}
+        while storage.revision().await.unwrap().get() <= 200 {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
         let before = storage.revision().await.unwrap().get();
         let output = good(plan.ctl(&format!("snapshot save {}", file.display())).await);
         assert!(output.contains(&format!("Snapshot saved at {}", file.display())), "{output}");
@@ -130,9 +133,9 @@ async fn backup_during_writes_is_complete_and_restores_to_three_members() {
     assert!(matches!(&update, Some(Ok(WatchUpdate::Events(events))) if events.len() == 1), "{update:?}");
 
     let hashes = parsed(&good(plan.ctl("hashkv --cluster -w json").await));
-    let hash = |place: usize| &hashes[place]["HashKV"];
+    let hash = |index: usize| &hashes[index]["HashKV"];
     assert_eq!(hashes.as_array().unwrap().len(), 3);
-    assert!((1..3).all(|place| hash(place)["hash"] == hash(0)["hash"]), "{hashes}");
+    assert!((1..3).all(|index| hash(index)["hash"] == hash(0)["hash"]), "{hashes}");
     assert_eq!(hash(0)["compact_revision"].as_u64(), Some(raised));
     drop(members);
 }
@@ -142,7 +145,7 @@ async fn backup_during_writes_is_complete_and_restores_to_three_members() {
 async fn new_cluster_is_restored_from_the_last_of_three_members() {
     let directory = Directory::new();
     let plan = Plan::new(3, "lost");
-    let start = |place: usize| plan.start(place, &directory.path().join(place.to_string()));
+    let start = |index: usize| plan.start(index, &directory.path().join(index.to_string()));
     let mut members: Vec<_> = (0..3).map(start).collect();
     plan.healthy().await;
     let storage = plan.storage();
@@ -159,7 +162,7 @@ async fn new_cluster_is_restored_from_the_last_of_three_members() {
     let file = directory.path().join("last.db");
     good(last.ctl(&format!("snapshot save {}", file.display())).await);
     drop(members);
-    let plan = Plan::new(3, "begun-again");
+    let plan = Plan::new(3, "restored-again");
     let _members = restored(&file, &plan, &directory).await;
     assert_eq!(everything(&plan.storage()).await, before);
 }

@@ -8,12 +8,13 @@ use pintle_tests::{Apiserver, Connection, Directory, Protocol, TOKEN, request};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 use tokio::task::JoinSet;
 
 const MEMBERS: usize = 3;
 const CLIENTS: usize = 4;
-/// Number of leaders that are stopped.
-const ELECTIONS: usize = 4;
+/// Pause of a client between two objects in the short form. An election takes many times as long.
+const PAUSE: Duration = Duration::from_millis(100);
 
 /// Outcome of all requests of a client.
 #[derive(Default)]
@@ -27,22 +28,23 @@ struct Outcome {
 async fn requests_wait_for_elections() {
     let directory = Directory::new();
     let plan = Plan::new(MEMBERS, "elections");
-    let data_dir = |place: usize| -> PathBuf { directory.path().join(Plan::name(place)) };
+    let data_dir = |index: usize| -> PathBuf { directory.path().join(Plan::name(index)) };
     let mut members: Vec<Option<Member>> =
-        (0..MEMBERS).map(|place| Some(plan.start(place, &data_dir(place)))).collect();
+        (0..MEMBERS).map(|index| Some(plan.start(index, &data_dir(index)))).collect();
     plan.healthy().await;
     let server = Apiserver::start(&[&format!("--etcd-servers={}", plan.clients.join(","))]);
     server.until("/readyz", 200).await;
 
+    let elections = if pintle_skip::is_long_run() { 4 } else { 2 };
     for kill in [false, true] {
         let (stop, mut clients) = (Arc::new(AtomicBool::new(false)), JoinSet::new());
         for client in 0..CLIENTS {
             let connection = server.connect(Protocol::H2).await;
             clients.spawn(create_and_read(connection, format!("k{kill}c{client}"), Arc::clone(&stop)));
         }
-        for _ in 0..ELECTIONS {
-            let place = leader(&plan).await;
-            let member = members[place].take().unwrap();
+        for _ in 0..elections {
+            let index = leader(&plan).await;
+            let member = members[index].take().unwrap();
             if kill {
                 drop(member);
             } else {
@@ -50,25 +52,25 @@ async fn requests_wait_for_elections() {
             }
             // Responds after the election.
             plan.storage().revision().await.unwrap();
-            members[place] = Some(plan.start(place, &data_dir(place)));
+            members[index] = Some(plan.start(index, &data_dir(index)));
             plan.healthy().await;
         }
         stop.store(true, Ordering::Relaxed);
         for Outcome { created, unknown } in clients.join_all().await {
-            assert!(created.len() > ELECTIONS, "{created:?}");
+            assert!(created.len() > elections, "{created:?}");
             assert!(
                 kill || unknown.is_empty(),
                 "a member that shuts down finishes its requests: {unknown:?}"
             );
             // Each leader can take at most one request of a client with it.
-            assert!(unknown.len() <= ELECTIONS, "{unknown:?}");
+            assert!(unknown.len() <= elections, "{unknown:?}");
         }
     }
     server.stop().await;
 }
 
-/// Creates ConfigMaps one after the other, and reads each from storage. No read may fail, and no write that storage has
-/// certainly not received.
+/// Creates ConfigMaps one after the other, and reads each from storage. No read may fail, and no write that
+/// storage has certainly not received.
 async fn create_and_read(mut connection: Connection, prefix: String, stop: Arc<AtomicBool>) -> Outcome {
     let headers = [("authorization", TOKEN), ("content-type", "application/json")];
     let mut outcome = Outcome::default();
@@ -90,6 +92,9 @@ async fn create_and_read(mut connection: Connection, prefix: String, stop: Arc<A
         if was_created {
             outcome.created.push(name);
         }
+        if !pintle_skip::is_long_run() {
+            tokio::time::sleep(PAUSE).await;
+        }
     }
     outcome
 }
@@ -97,9 +102,9 @@ async fn create_and_read(mut connection: Connection, prefix: String, stop: Arc<A
 /// Index of the leader.
 async fn leader(plan: &Plan) -> usize {
     let leader = plan.storage().status().await.unwrap().leader.unwrap();
-    for (place, url) in plan.clients.iter().enumerate() {
+    for (index, url) in plan.clients.iter().enumerate() {
         if Etcd::new(Options::new([url])).unwrap().status().await.unwrap().member == leader {
-            return place;
+            return index;
         }
     }
     panic!("no member has the leader's ID {leader:x}");

@@ -1,7 +1,8 @@
-//! `pintle dev` is killed during writes, again and again: acknowledged writes survive, and revisions never decrease.
+//! `pintle dev` is killed during writes, again and again: acknowledged writes survive, and revisions never
+//! decrease.
 //!
-//! `PINTLE_TEST_ROUNDS=30 PINTLE_TEST_SEED=7 cargo test --test operations durable::killed -- --nocapture` kills
-//! more often, with reproducible delays.
+//! `PINTLE_TEST_ROUNDS=30 PINTLE_TEST_SEED=7 cargo test --test operations durable::killed -- --nocapture`
+//! kills more often, with reproducible delays.
 
 use super::{CONFIG_MAPS, config_map, resource_version};
 use pintle_tests::{Connection, Directory, Protocol, Server, Who, request};
@@ -13,11 +14,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::task::JoinSet;
 
-/// Default number of kills.
-const ROUNDS: u32 = 5;
 const WRITERS: u32 = 4;
 /// Time from readiness to the kill, in milliseconds.
-const LIFE: std::ops::Range<u64> = 20..700;
+const KILL_AFTER_MILLIS: std::ops::Range<u64> = 20..700;
 
 /// Resource versions of the acknowledged objects, by name.
 type Acknowledged = BTreeMap<String, u64>;
@@ -26,9 +25,10 @@ type Acknowledged = BTreeMap<String, u64>;
 async fn acknowledged_writes_survive_every_kill() {
     let variable = |name| std::env::var(name).ok().map(|value: String| value.parse().unwrap());
     let seed: u64 = variable("PINTLE_TEST_SEED").unwrap_or_else(rand::random);
-    let rounds = variable("PINTLE_TEST_ROUNDS").map_or(ROUNDS, |rounds| u32::try_from(rounds).unwrap());
+    let default_rounds = if pintle_skip::is_long_run() { 5 } else { 2 };
+    let rounds = variable("PINTLE_TEST_ROUNDS").unwrap_or(default_rounds);
     println!("PINTLE_TEST_SEED={seed} PINTLE_TEST_ROUNDS={rounds}");
-    let mut chance = StdRng::seed_from_u64(seed);
+    let mut rng = StdRng::seed_from_u64(seed);
     let mut directory = Arc::new(Directory::new());
     let mut expected = Acknowledged::new();
     let mut newest = 0;
@@ -41,7 +41,7 @@ async fn acknowledged_writes_survive_every_kill() {
             let connection = server.connect(Who::Admin, Protocol::H2).await;
             writers.spawn(write(connection, format!("r{round}w{writer}"), Arc::clone(&seen)));
         }
-        tokio::time::sleep(Duration::from_millis(chance.random_range(LIFE))).await;
+        tokio::time::sleep(Duration::from_millis(rng.random_range(KILL_AFTER_MILLIS))).await;
         directory = server.kill();
         let before = expected.len();
         while let Some(written) = writers.join_next().await {
@@ -74,8 +74,8 @@ async fn write(mut connection: Connection, name: String, newest: Arc<AtomicU64>)
     acknowledged
 }
 
-/// Checks that all acknowledged objects are unchanged, and that the revision is at least `newest`; returns the
-/// revision.
+/// Checks that all acknowledged objects are unchanged, and that the revision is at least `newest`; returns
+/// the revision.
 async fn check(server: &Server, expected: &Acknowledged, newest: u64) -> u64 {
     let mut connection = server.connect(Who::Admin, Protocol::H2).await;
     let list = connection.get(CONFIG_MAPS, &[]).await;

@@ -1,9 +1,9 @@
 //! Two clusters of one member each, without data: one of etcd, one of pintle.
 
 use pintle_storage::suite::free_ports;
-use pintle_tests::program::{self, Ended, Following};
+use pintle_tests::program::{self, Ended};
 use pintle_tests::{Directory, pintle};
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
@@ -40,7 +40,8 @@ impl Side {
         Side::pintle_with("http", &[], &[]).await
     }
 
-    /// Starts a member of pintle with flags for the server and for etcdctl; `scheme` is that of the client URL.
+    /// Starts a member of pintle with flags for the server and for etcdctl; `scheme` is that of the client
+    /// URL.
     pub(crate) async fn pintle_with(scheme: &str, flags: &[&str], etcdctl: &[&str]) -> Side {
         let mut command = Command::new(pintle());
         command.args(["storage", "--disk-reserve-bytes", "0", "-v", "4"]).args(flags);
@@ -76,21 +77,16 @@ impl Side {
     }
 
     /// Runs etcdctl with this standard input.
-    pub(crate) async fn etcdctl(&self, words: &[&str], input: &str) -> Ended {
+    pub(crate) async fn etcdctl(&self, words: &[impl AsRef<OsStr>], input: &str) -> Ended {
         program::run(self.command(words), input, COMMAND_MAX).await
     }
 
-    /// Starts an etcdctl command that runs until it is dropped.
-    pub(crate) fn following(&self, words: &[&str]) -> Following {
-        Following::start(self.command(words))
-    }
-
-    pub(crate) fn command(&self, words: &[&str]) -> tokio::process::Command {
+    pub(crate) fn command(&self, words: &[impl AsRef<OsStr>]) -> tokio::process::Command {
         self.command_at(&self.client, words)
     }
 
     /// etcdctl command for an endpoint of this member.
-    pub(crate) fn command_at(&self, endpoint: &str, words: &[&str]) -> tokio::process::Command {
+    pub(crate) fn command_at(&self, endpoint: &str, words: &[impl AsRef<OsStr>]) -> tokio::process::Command {
         let mut command = tokio::process::Command::new(etcdctl());
         command.env("ETCDCTL_API", "3").args(["--endpoints", endpoint]).args(&self.flags).args(words);
         command

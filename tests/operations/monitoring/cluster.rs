@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 
 /// Interval of the writes.
-const WRITE_INTERVAL: Duration = Duration::from_millis(100);
+const WRITE_INTERVAL: Duration = Duration::from_millis(500);
 const CONFIG_MAP: &str =
     r#"{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"generateName": "load-"}}"#;
 const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
@@ -35,7 +35,7 @@ impl Cluster {
         issue(path, &["apiserver"]);
 
         let plan = Plan::new(3, "monitoring");
-        let members = (0..3).map(|place| plan.start(place, &data.path().join(Plan::name(place)))).collect();
+        let members = (0..3).map(|index| plan.start(index, &data.path().join(Plan::name(index)))).collect();
         plan.healthy().await;
         let mut clients = JoinSet::new();
         let mut servers = Vec::new();

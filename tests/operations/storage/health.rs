@@ -67,7 +67,7 @@ async fn a_member_without_a_majority_is_live_but_not_ready() {
     let directory = Directory::new();
     let plan = Plan::new(3, "majority");
     let mut members: Vec<Member> =
-        (0..3).map(|place| plan.start(place, &directory.path().join(place.to_string()))).collect();
+        (0..3).map(|index| plan.start(index, &directory.path().join(index.to_string()))).collect();
     plan.healthy().await;
     members.truncate(1);
     let url = &plan.clients[0];
@@ -98,7 +98,9 @@ async fn a_member_without_space_is_live_and_ready() {
             }
         }
     }
-    while page(url, "/health").await.0 == 200 {}
+    while page(url, "/health").await.0 == 200 {
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
     assert_eq!(page(url, "/health").await.1, r#"{"health":"false","reason":"ALARM NOSPACE"}"#);
     assert_eq!(page(url, "/health?exclude=NOSPACE").await.0, 200);
     assert_eq!(page(url, "/livez").await, ok("ok\n"));

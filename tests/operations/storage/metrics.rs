@@ -65,7 +65,7 @@ async fn all_series_that_alerts_and_dashboards_read_exist() {
     let directory = Directory::new();
     let plan = Plan::new(3, "monitored");
     let _members: Vec<_> =
-        (0..3).map(|place| plan.start(place, &directory.path().join(place.to_string()))).collect();
+        (0..3).map(|index| plan.start(index, &directory.path().join(index.to_string()))).collect();
     plan.healthy().await;
     let op = Op::Put { key: "key".into(), value: "value".into(), lease: None };
     plan.storage().txn(Txn::new().then(op)).await.unwrap();
@@ -156,7 +156,8 @@ async fn unknown_paths_create_no_series() {
     let url = &plan.clients[0];
     let before = scrape(url).await.len();
     let mut connection = Connection::plain(url, Protocol::H2).await.unwrap();
-    for number in 0..10_000 {
+    let requests = if pintle_skip::is_long_run() { 10_000 } else { 300 };
+    for number in 0..requests {
         let (path, content) = match number % 3 {
             0 => (format!("/etcdserverpb.KV/Method{number}"), "application/grpc"),
             1 => (format!("/service{number}.Name/Range"), "application/grpc"),
