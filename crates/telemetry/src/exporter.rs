@@ -1,29 +1,26 @@
 //! Exporter: the recorder behind the facade `metrics`, and the source of the text that Prometheus reads.
 
-use crate::family::{Family, Kind};
+use crate::storage::{BucketStorage, Buckets};
+use crate::text::{self, Description, Value};
 use metrics::{
     Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SetRecorderError, SharedString, Unit,
 };
-use parking_lot::{Mutex, RwLock};
-use std::collections::{BTreeMap, HashMap};
+use metrics_util::registry::Registry;
+use parking_lot::Mutex;
+use std::collections::HashMap;
 use std::fmt;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
-
-/// Name of a histogram, and the upper bounds of its buckets in ascending order.
-pub type Buckets = (&'static str, &'static [f64]);
-
-/// Buckets of histograms that have no others: those of Prometheus' client libraries, for seconds.
-const DEFAULT_BOUNDS: &[f64] = &[0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
 
 type Observe = dyn Fn() + Send + Sync;
 
 /// All metrics of a process. Clones share them.
 #[derive(Clone)]
-pub struct Exporter(Arc<Registry>);
+pub struct Exporter(Arc<Shared>);
 
-struct Registry {
-    families: RwLock<BTreeMap<Box<str>, Arc<Family>>>,
-    buckets: HashMap<&'static str, &'static [f64]>,
+struct Shared {
+    registry: Registry<Key, BucketStorage>,
+    descriptions: Mutex<HashMap<String, Description>>,
     hooks: Mutex<Vec<Weak<Observe>>>,
 }
 
@@ -36,8 +33,8 @@ pub struct ScrapeHook {
 impl Exporter {
     /// Creates an exporter. Histograms that `buckets` does not name have Prometheus' default buckets.
     pub fn new(buckets: impl IntoIterator<Item = Buckets>) -> Exporter {
-        let buckets = buckets.into_iter().collect();
-        Exporter(Arc::new(Registry { families: RwLock::default(), buckets, hooks: Mutex::default() }))
+        let registry = Registry::new(BucketStorage(buckets.into_iter().collect()));
+        Exporter(Arc::new(Shared { registry, descriptions: Mutex::default(), hooks: Mutex::default() }))
     }
 
     /// Makes this the recorder of the process. Handles that were created before record nothing.
@@ -57,7 +54,7 @@ impl Exporter {
 
     /// Text of all metrics whose name is `selected`, sorted by name and labels.
     ///
-    /// It takes milliseconds for thousands of series. Recording does not wait for it.
+    /// It takes milliseconds for thousands of series. Recording does not wait while the text is written.
     pub fn render(&self, selected: impl Fn(&str) -> bool) -> String {
         let hooks: Vec<Arc<Observe>> = {
             let mut hooks = self.0.hooks.lock();
@@ -65,74 +62,72 @@ impl Exporter {
             hooks.iter().filter_map(Weak::upgrade).collect()
         };
         hooks.iter().for_each(|observe| observe());
-        let families: Vec<(Box<str>, Arc<Family>)> = {
-            let families = self.0.families.read();
-            let selected = families.iter().filter(|(name, _)| selected(name));
-            selected.map(|(name, family)| (name.clone(), Arc::clone(family))).collect()
+
+        let mut series = Vec::new();
+        let mut add = |key: &Key, value| {
+            if selected(key.name()) {
+                series.push((key.clone(), value));
+            }
         };
-        let mut output = String::new();
-        families.iter().for_each(|(name, family)| family.render(&mut output, name));
-        output
+        let registry = &self.0.registry;
+        registry.visit_counters(|key, count| add(key, Value::Counter(count.load(Ordering::Relaxed))));
+        registry
+            .visit_gauges(|key, bits| add(key, Value::Gauge(f64::from_bits(bits.load(Ordering::Relaxed)))));
+        registry.visit_histograms(|key, histogram| add(key, Value::Histogram(Arc::clone(histogram))));
+
+        let descriptions = self.0.descriptions.lock().clone();
+        text::render(&series, &descriptions)
     }
 
-    /// Removes all series that have these labels. Their handles continue to work, but are not exported anymore.
-    pub fn remove(&self, labels: &[(&str, &str)]) {
-        self.all().iter().for_each(|family| family.remove(labels));
+    /// Removes the series for which `keep` is false. Their handles are not exported anymore, and the next
+    /// lookup creates a series at 0. `keep` runs under a lock: it must be quick, and must not record.
+    pub fn retain(&self, keep: impl Fn(&Key) -> bool) {
+        self.0.registry.retain_counters(|key, _| keep(key));
+        self.0.registry.retain_gauges(|key, _| keep(key));
+        self.0.registry.retain_histograms(|key, _| keep(key));
     }
 
-    /// Sets all counters and histograms to 0.
+    /// Sets all counters and histograms to 0. Gauges describe the present, and stay.
     pub fn reset(&self) {
-        self.all().iter().for_each(|family| family.reset());
+        self.0.registry.visit_counters(|_, counter| counter.store(0, Ordering::Relaxed));
+        self.0.registry.visit_histograms(|_, histogram| histogram.reset());
     }
 
-    fn all(&self) -> Vec<Arc<Family>> {
-        self.0.families.read().values().map(Arc::clone).collect()
-    }
-
-    fn family(&self, name: &str, kind: Kind) -> Arc<Family> {
-        if let Some(found) = self.0.families.read().get(name) {
-            return Arc::clone(found);
-        }
-        let new = || {
-            let bounds = self.0.buckets.get(name).copied().unwrap_or(DEFAULT_BOUNDS);
-            Arc::new(Family::new(kind, bounds))
-        };
-        Arc::clone(self.0.families.write().entry(name.into()).or_insert_with(new))
+    fn describe(&self, name: &KeyName, metric_type: &'static str, help: SharedString) {
+        let description = Description { metric_type, help: help.into_owned() };
+        self.0.descriptions.lock().insert(name.as_str().to_owned(), description);
     }
 }
 
 impl Recorder for Exporter {
     fn describe_counter(&self, name: KeyName, _: Option<Unit>, help: SharedString) {
-        self.family(name.as_str(), Kind::Counter).describe(Kind::Counter, help.into_owned());
+        self.describe(&name, "counter", help);
     }
 
     fn describe_gauge(&self, name: KeyName, _: Option<Unit>, help: SharedString) {
-        self.family(name.as_str(), Kind::Gauge).describe(Kind::Gauge, help.into_owned());
+        self.describe(&name, "gauge", help);
     }
 
     fn describe_histogram(&self, name: KeyName, _: Option<Unit>, help: SharedString) {
-        self.family(name.as_str(), Kind::Histogram).describe(Kind::Histogram, help.into_owned());
+        self.describe(&name, "histogram", help);
     }
 
     fn register_counter(&self, key: &Key, _: &Metadata<'_>) -> Counter {
-        self.family(key.name(), Kind::Counter).counter(key)
+        Counter::from_arc(self.0.registry.get_or_create_counter(key, Arc::clone))
     }
 
     fn register_gauge(&self, key: &Key, _: &Metadata<'_>) -> Gauge {
-        self.family(key.name(), Kind::Gauge).gauge(key)
+        Gauge::from_arc(self.0.registry.get_or_create_gauge(key, Arc::clone))
     }
 
     fn register_histogram(&self, key: &Key, _: &Metadata<'_>) -> Histogram {
-        self.family(key.name(), Kind::Histogram).histogram(key)
+        Histogram::from_arc(self.0.registry.get_or_create_histogram(key, Arc::clone))
     }
 }
 
 impl fmt::Debug for Exporter {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter
-            .debug_struct("Exporter")
-            .field("families", &self.0.families.read().len())
-            .finish_non_exhaustive()
+        formatter.write_str("Exporter")
     }
 }
 
@@ -220,7 +215,7 @@ requests_total{code="200",verb="GET"} 3
                 gauge!("watches", "group" => "", "resource" => resource).set(1);
             }
         });
-        exporter.remove(&[("group", ""), ("resource", "nodes")]);
+        exporter.retain(|key| key.labels().all(|label| label.value() != "nodes"));
         exporter.reset();
         let text = exporter.render(|_| true);
         let lines: Vec<&str> = text.lines().filter(|line| !line.starts_with('#')).collect();

@@ -1,36 +1,34 @@
 //! Numbers as Go prints them. Bucket bounds are label values, so `1e+06` and `1000000` would be different series.
 
-use std::fmt::Write;
+use std::fmt;
 
-/// Appends a number.
+/// Number in the format of Go's Prometheus client.
 ///
 /// Upstream: strconv.AppendFloat(value, 'g', -1, 64), as used by expfmt.MetricFamilyToText
-pub(crate) fn push(text: &mut String, value: f64) {
-    if value.is_nan() {
-        return text.push_str("NaN");
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct GoFloat(pub(crate) f64);
+
+impl From<u64> for GoFloat {
+    fn from(count: u64) -> GoFloat {
+        GoFloat(count as f64)
     }
-    if value.is_infinite() {
-        return text.push_str(if value > 0.0 { "+Inf" } else { "-Inf" });
-    }
-    // Shortest digits that identify the number, as in Go.
-    let scientific = format!("{value:e}");
-    let (digits, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));
-    let exponent: i32 = exponent.parse().unwrap_or_default();
-    // Writing to a String can't fail.
-    let _written = match exponent {
-        0 => write!(text, "{digits}"),
-        -4..=5 => write!(text, "{value}"),
-        _ => write!(text, "{digits}e{}{:02}", if exponent < 0 { '-' } else { '+' }, exponent.abs()),
-    };
 }
 
-/// Appends a count.
-#[expect(clippy::cast_precision_loss, reason = "values of metrics are floating-point numbers")]
-pub(crate) fn push_count(text: &mut String, count: u64) {
-    if count < 1_000_000 {
-        let _written = write!(text, "{count}");
-    } else {
-        push(text, count as f64);
+impl fmt::Display for GoFloat {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let value = self.0;
+        if value.is_infinite() {
+            return formatter.write_str(if value > 0.0 { "+Inf" } else { "-Inf" });
+        }
+        if value.is_nan() || value == 0.0 || (1e-4..1e6).contains(&value.abs()) {
+            return write!(formatter, "{value}");
+        }
+
+        // Shortest digits that identify the number, as in Go.
+        let scientific = format!("{value:e}");
+        let (digits, exponent) = scientific.split_once('e').expect("the format has an exponent");
+        let exponent: i32 = exponent.parse().expect("the exponent is an integer");
+        write!(formatter, "{digits}e{exponent:+03}")
     }
 }
 
@@ -58,19 +56,13 @@ mod tests {
             (f64::NEG_INFINITY, "-Inf"),
             (f64::NAN, "NaN"),
         ] {
-            let mut text = String::new();
-            push(&mut text, value);
-            assert_eq!(text, wanted);
+            assert_eq!(GoFloat(value).to_string(), wanted);
         }
     }
 
     #[test]
     fn counts_are_printed_like_other_numbers() {
-        for count in [0, 999_999, 1_000_000, 123_456_789] {
-            let (mut text, mut wanted) = (String::new(), String::new());
-            push_count(&mut text, count);
-            push(&mut wanted, f64::from(u32::try_from(count).unwrap()));
-            assert_eq!(text, wanted);
-        }
+        let printed = [0, 999_999, 1_000_000, 123_456_789].map(|count| GoFloat::from(count).to_string());
+        assert_eq!(printed, ["0", "999999", "1e+06", "1.23456789e+08"]);
     }
 }

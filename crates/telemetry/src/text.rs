@@ -1,113 +1,95 @@
-//! Prometheus' text format, version 0.0.4.
+//! Prometheus' text format, version 0.0.4. `metrics-exporter-prometheus` writes the lines; this module gives
+//! it the order and the numbers of Go's client.
 
-use crate::family::Kind;
-use crate::histogram::BucketHistogram;
-use crate::number;
-use metrics::Label;
+use crate::number::GoFloat;
+use crate::storage::BucketHistogram;
+use metrics::{Key, Label};
+use metrics_exporter_prometheus::LabelSet;
+use metrics_exporter_prometheus::formatting::{write_help_line, write_metric_line, write_type_line};
+use std::collections::HashMap;
+use std::sync::Arc;
 
-/// Labels of a series, sorted by name: `code="200",verb="GET"`.
-pub(crate) fn labels<'a>(labels: impl Iterator<Item = &'a Label>) -> String {
-    let mut pairs: Vec<(&str, &str)> = labels.map(|label| (label.key(), label.value())).collect();
-    pairs.sort_unstable();
-    let texts: Vec<String> = pairs.into_iter().map(|(name, value)| label(name, value)).collect();
-    texts.join(",")
+/// Type and help text of a metric.
+#[derive(Clone, Debug)]
+pub(crate) struct Description {
+    /// It wins over the type of the series: a counter of seconds is recorded as a gauge, because counters of
+    /// the facade are integers.
+    pub(crate) metric_type: &'static str,
+    pub(crate) help: String,
 }
 
-/// One label: `verb="GET"`.
-pub(crate) fn label(name: &str, value: &str) -> String {
-    let mut text = format!("{name}=\"");
-    escape(&mut text, value, true);
-    text.push('"');
-    text
+/// Value of one series at a scrape.
+#[derive(Debug)]
+pub(crate) enum Value {
+    Counter(u64),
+    Gauge(f64),
+    Histogram(Arc<BucketHistogram>),
 }
 
-/// Whether the labels of a series contain `label`.
-pub(crate) fn has_label(labels: &str, label: &str) -> bool {
-    // The text can't begin within a value, because quotes are escaped there.
-    let is_start = |at: usize| at == 0 || labels[..at].ends_with("\",");
-    labels.match_indices(label).any(|(at, _)| is_start(at))
-}
+/// Text of all series, sorted by name and labels.
+pub(crate) fn render(series: &[(Key, Value)], descriptions: &HashMap<String, Description>) -> String {
+    let mut series: Vec<_> = series.iter().map(|(key, value)| (key.name(), labels(key), value)).collect();
+    series.sort_by_cached_key(|(name, labels, _)| (*name, labels.to_strings().collect::<Vec<_>>()));
 
-/// Bounds of buckets as label values.
-pub(crate) fn bounds(bounds: &[f64]) -> Vec<String> {
-    let text = |bound: &f64| {
-        let mut text = String::new();
-        number::push(&mut text, *bound);
-        text
-    };
-    bounds.iter().map(text).chain(["+Inf".to_owned()]).collect()
-}
-
-/// Appends the help text, if there is one, and the type.
-pub(crate) fn header(output: &mut String, name: &str, kind: Kind, help: &str) {
-    if !help.is_empty() {
-        output.extend(["# HELP ", name, " "]);
-        escape(output, help, false);
-        output.push('\n');
-    }
-    let kind = match kind {
-        Kind::Counter => "counter",
-        Kind::Gauge => "gauge",
-        Kind::Histogram => "histogram",
-    };
-    output.extend(["# TYPE ", name, " ", kind, "\n"]);
-}
-
-/// Appends the line of a counter.
-pub(crate) fn count(output: &mut String, name: &str, labels: &str, value: u64) {
-    series(output, &[name], labels);
-    number::push_count(output, value);
-    output.push('\n');
-}
-
-/// Appends the line of a gauge.
-pub(crate) fn number(output: &mut String, name: &str, labels: &str, value: f64) {
-    series(output, &[name], labels);
-    number::push(output, value);
-    output.push('\n');
-}
-
-/// Appends the lines of a histogram. `bounds` are those of its buckets.
-pub(crate) fn histogram(
-    output: &mut String,
-    name: &str,
-    labels: &str,
-    bounds: &[String],
-    histogram: &BucketHistogram,
-) {
-    let comma = if labels.is_empty() { "" } else { "," };
-    let mut total = 0;
-    for (bound, count) in bounds.iter().zip(histogram.counts()) {
-        total += count;
-        output.extend([name, "_bucket{", labels, comma, "le=\"", bound, "\"} "]);
-        number::push_count(output, total);
-        output.push('\n');
-    }
-    series(output, &[name, "_sum"], labels);
-    number::push(output, histogram.sum());
-    output.push('\n');
-    series(output, &[name, "_count"], labels);
-    number::push_count(output, total);
-    output.push('\n');
-}
-
-fn series(output: &mut String, name: &[&str], labels: &str) {
-    output.extend(name.iter().copied());
-    if !labels.is_empty() {
-        output.extend(["{", labels, "}"]);
-    }
-    output.push(' ');
-}
-
-fn escape(output: &mut String, text: &str, quotes: bool) {
-    for character in text.chars() {
-        match character {
-            '\\' => output.push_str("\\\\"),
-            '\n' => output.push_str("\\n"),
-            '"' if quotes => output.push_str("\\\""),
-            other => output.push(other),
+    let mut output = String::new();
+    let mut previous = None;
+    for (name, labels, value) in series {
+        if previous.replace(name) != Some(name) {
+            write_header(&mut output, name, descriptions.get(name), value);
+        }
+        match value {
+            Value::Counter(count) => write_sample(&mut output, name, &labels, GoFloat::from(*count)),
+            Value::Gauge(number) => write_sample(&mut output, name, &labels, GoFloat(*number)),
+            Value::Histogram(histogram) => write_histogram(&mut output, name, &labels, histogram),
         }
     }
+    output
+}
+
+/// Labels of a series, sorted by name.
+fn labels(key: &Key) -> LabelSet {
+    let escaped = |label: &Label| Label::new(label.key().to_owned(), double_backslashes(label.value()));
+    let mut labels: Vec<Label> = key.labels().map(escaped).collect();
+    labels.sort_unstable();
+    LabelSet::from_key_and_global(&Key::from_parts("", labels), &Default::default())
+}
+
+/// The library takes a backslash before a quote or another backslash for an escape, and would drop it.
+fn double_backslashes(text: &str) -> String {
+    text.replace('\\', r"\\")
+}
+
+fn write_header(output: &mut String, name: &str, description: Option<&Description>, first: &Value) {
+    if let Some(description) = description
+        && !description.help.is_empty()
+    {
+        write_help_line(output, name, None, None, &double_backslashes(&description.help));
+    }
+    let metric_type = match (description, first) {
+        (Some(description), _) => description.metric_type,
+        (None, Value::Counter(_)) => "counter",
+        (None, Value::Gauge(_)) => "gauge",
+        (None, Value::Histogram(_)) => "histogram",
+    };
+    write_type_line(output, name, None, None, metric_type);
+}
+
+fn write_histogram(output: &mut String, name: &str, labels: &LabelSet, histogram: &BucketHistogram) {
+    // The library's own parameter for a suffix leaves it out if the name ends with that word.
+    let bucket_name = format!("{name}_bucket");
+    let bounds = histogram.bounds.iter().chain(&[f64::INFINITY]);
+    let mut total = 0;
+    for (bound, count) in bounds.zip(histogram.counts()) {
+        total += count;
+        let le = Some(("le", GoFloat(*bound)));
+        write_metric_line(output, &bucket_name, None, labels, le, GoFloat::from(total), None);
+    }
+    write_sample(output, &format!("{name}_sum"), labels, GoFloat(histogram.sum()));
+    write_sample(output, &format!("{name}_count"), labels, GoFloat::from(total));
+}
+
+fn write_sample(output: &mut String, name: &str, labels: &LabelSet, value: GoFloat) {
+    write_metric_line(output, name, None, labels, None::<(_, GoFloat)>, value, None);
 }
 
 #[cfg(test)]
@@ -116,19 +98,8 @@ mod tests {
 
     #[test]
     fn labels_are_sorted_and_escaped() {
-        let given = [Label::new("verb", "GET"), Label::new("a", "\"\\\n"), Label::new("b", "")];
-        assert_eq!(labels(given.iter()), r#"a="\"\\\n",b="",verb="GET""#);
-    }
-
-    #[test]
-    fn label_is_only_found_as_a_whole() {
-        let given =
-            [Label::new("group", "apps"), Label::new("subgroup", "x"), Label::new("text", "a,group=\"b\"")];
-        let text = labels(given.iter());
-        for (name, value, wanted) in
-            [("group", "apps", true), ("subgroup", "x", true), ("group", "x", false), ("group", "b", false)]
-        {
-            assert_eq!(has_label(&text, &label(name, value)), wanted, "{name}={value}");
-        }
+        let given = [("verb", "GET"), ("a", "\"\\\n"), ("c", r#"\\\""#), ("b", "")];
+        let text = render(&[(Key::from_parts("m", &given), Value::Counter(1))], &HashMap::new());
+        assert_eq!(text.lines().last(), Some(r#"m{a="\"\\\n",b="",c="\\\\\\\"",verb="GET"} 1"#));
     }
 }

@@ -1,13 +1,46 @@
-//! Histograms with fixed buckets. Recording takes two atomic operations and no memory.
+//! Values of series. Histograms have fixed buckets: recording takes two atomic operations and no memory.
 
-use metrics::HistogramFn;
+use metrics::{GaugeFn, HistogramFn, Key};
+use metrics_util::registry::Storage;
+use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+
+/// Name of a histogram, and the upper bounds of its buckets in ascending order.
+pub type Buckets = (&'static str, &'static [f64]);
+
+/// Buckets of histograms that have no others: those of Prometheus' client libraries, for seconds.
+const DEFAULT_BOUNDS: &[f64] = &[0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
+
+/// Creates the values of new series. It has the bounds of each histogram by name.
+#[derive(Debug)]
+pub(crate) struct BucketStorage(pub(crate) HashMap<&'static str, &'static [f64]>);
+
+impl Storage<Key> for BucketStorage {
+    type Counter = Arc<AtomicU64>;
+    /// Bits of a floating-point number.
+    type Gauge = Arc<AtomicU64>;
+    type Histogram = Arc<BucketHistogram>;
+
+    fn counter(&self, _: &Key) -> Self::Counter {
+        Arc::default()
+    }
+
+    fn gauge(&self, _: &Key) -> Self::Gauge {
+        Arc::default()
+    }
+
+    fn histogram(&self, key: &Key) -> Self::Histogram {
+        let bounds = self.0.get(key.name()).copied().unwrap_or(DEFAULT_BOUNDS);
+        Arc::new(BucketHistogram::new(bounds))
+    }
+}
 
 /// Histogram of one series.
 #[derive(Debug)]
 pub(crate) struct BucketHistogram {
     /// Upper bounds, ascending.
-    bounds: &'static [f64],
+    pub(crate) bounds: &'static [f64],
     /// Values at or below each bound and above the one before it; the last is for values above all bounds.
     counts: Box<[AtomicU64]>,
     /// Bits of the sum of all values.
@@ -15,7 +48,7 @@ pub(crate) struct BucketHistogram {
 }
 
 impl BucketHistogram {
-    pub(crate) fn new(bounds: &'static [f64]) -> BucketHistogram {
+    fn new(bounds: &'static [f64]) -> BucketHistogram {
         let counts = (0..=bounds.len()).map(|_| AtomicU64::new(0)).collect();
         BucketHistogram { bounds, counts, sum: AtomicU64::new(0) }
     }
@@ -33,25 +66,17 @@ impl BucketHistogram {
         self.counts.iter().for_each(|count| count.store(0, Ordering::Relaxed));
         self.sum.store(0, Ordering::Relaxed);
     }
-
-    fn add(&self, value: f64, count: u64) {
-        let bucket = self.bounds.partition_point(|bound| *bound < value);
-        self.counts[bucket].fetch_add(count, Ordering::Relaxed);
-        #[expect(clippy::cast_precision_loss, reason = "sums of metrics are floating-point numbers")]
-        let more = value * count as f64;
-        let added = |sum| Some((f64::from_bits(sum) + more).to_bits());
-        // The closure always returns a value.
-        let _updated = self.sum.fetch_update(Ordering::Relaxed, Ordering::Relaxed, added);
-    }
 }
 
 impl HistogramFn for BucketHistogram {
     fn record(&self, value: f64) {
-        self.add(value, 1);
+        self.record_many(value, 1);
     }
 
     fn record_many(&self, value: f64, count: usize) {
-        self.add(value, count as u64);
+        let bucket = self.bounds.partition_point(|bound| *bound < value);
+        self.counts[bucket].fetch_add(count as u64, Ordering::Relaxed);
+        GaugeFn::increment(&self.sum, value * count as f64);
     }
 }
 
