@@ -6,7 +6,7 @@ use super::scrape::Scrape;
 use std::collections::BTreeSet;
 
 /// Sends requests that reach policies, pod security, and webhooks and an extension server that are down.
-async fn use_extensions(server: &pintle_tests::Apiserver) {
+pub(super) async fn use_extensions(server: &pintle_tests::Apiserver) {
     let create = async |path: &str, name: &str, members: &str, status: u16| {
         let reply = server.post(path, format!(r#"{{"metadata":{{"name":"{name}"}},{members}}}"#)).await;
         assert_eq!(reply.status, status, "{path}: {}", reply.text());

@@ -2,6 +2,7 @@
 //! `docs/metrics.md`, and requests are counted by what they do.
 
 mod coverage;
+mod deleted_objects;
 #[allow(dead_code, reason = "unit tests compare the other columns")]
 mod published;
 mod requests;

@@ -6,6 +6,7 @@ mod restart;
 mod scrape;
 mod service_accounts;
 mod shutdown_sequence;
+mod stale_series;
 
 use crate::background;
 use authorization::ConfiguredAuthorizers;
@@ -173,7 +174,9 @@ async fn start_and_serve(
         storage,
         cache,
     }));
-    let _observed = scrape::observe(&server);
+    let stale_series = Arc::new(stale_series::StaleSeries::new(&server.cache));
+    let _observed = scrape::observe(&server, Arc::clone(&stale_series));
+    tasks.spawn(halt.clone().run_until_cancelled_owned(stale_series.run(Arc::clone(&server))));
     background::start(&server, &tasks, &halt);
     tasks.spawn(watch_files(tls.clone(), halt.clone()));
     if let Some(file) = authorizers.file {

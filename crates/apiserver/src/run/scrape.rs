@@ -1,24 +1,28 @@
 //! Metrics that are read when Prometheus asks for them. Nothing here depends on the number of clients or watches.
 
-use ::metrics::{Gauge, Label, counter, gauge};
+use super::stale_series::StaleSeries;
+use ::metrics::{Key, Label, counter, gauge};
+use futures_util::FutureExt;
 use pintle_config::{DryRun, EndpointLabels, Scope, VerbLabel, observe_work_queues, webhook_type};
 use pintle_handlers::{Server, build_info};
 use pintle_telemetry::ScrapeHook;
+use std::collections::HashMap;
 use std::sync::Arc;
 
 /// Sets the metrics that never change, and the others before each scrape until the result is dropped.
-pub(super) fn observe(server: &Arc<Server>) -> ScrapeHook {
+pub(super) fn observe(server: &Arc<Server>, stale_series: Arc<StaleSeries>) -> ScrapeHook {
     let build = build_info(server).into_iter().map(|(name, value)| Label::new(name, value));
     gauge!("kubernetes_build_info", build.collect::<Vec<_>>()).set(1);
     create_series(server);
     let observed = Arc::downgrade(server);
-    let (open_breakers, unavailable) = (parking_lot::Mutex::default(), parking_lot::Mutex::default());
     server.metrics.exporter.before_scrape(move || {
         if let Some(server) = observed.upgrade() {
             requests(&server);
             objects(&server);
-            api_services(&server, &mut unavailable.lock());
-            webhooks(&server, &mut open_breakers.lock());
+            api_services(&server);
+            webhooks(&server);
+            // A call that outlives its webhook creates the series again. While the watch cache loads, they stay.
+            stale_series.remove(&server).now_or_never();
         }
         observe_work_queues();
     })
@@ -79,33 +83,34 @@ fn objects(server: &Server) {
     }
 }
 
-/// Circuit breakers of admission webhooks. `open` has those that were open at the last scrape: their webhooks may be gone.
-fn webhooks(server: &Server, open: &mut Vec<Gauge>) {
-    open.drain(..).for_each(|gauge| gauge.set(0));
+/// Circuit breakers of admission webhooks.
+fn webhooks(server: &Server) {
     for state in server.admission.webhook_states() {
         let labels = [
             ("configuration", state.configuration.to_string()),
             ("name", state.name.to_string()),
             ("type", webhook_type(state.is_mutating).to_owned()),
         ];
-        let gauge = gauge!("pintle_admission_webhook_circuit_breaker_open", &labels);
-        gauge.set(u8::from(state.open.is_some()));
-        open.extend(state.open.map(|_| gauge));
+        gauge!("pintle_admission_webhook_circuit_breaker_open", &labels).set(u8::from(state.open.is_some()));
     }
 }
 
-/// `unavailable` has the APIServices that were unavailable at the last scrape: they may be gone.
-fn api_services(server: &Server, unavailable: &mut Vec<Gauge>) {
-    unavailable.drain(..).for_each(|gauge| gauge.set(0));
+/// Availability of the APIServices that exist now.
+fn api_services(server: &Server) {
+    const METRIC: &str = "aggregator_unavailable_apiservice";
+    let mut is_unavailable = HashMap::new();
     for group in server.served().groups() {
         for version in &group.versions {
-            let name = format!("{}.{}", version.version, group.name);
-            gauge!("aggregator_unavailable_apiservice", "name" => name).set(0);
+            is_unavailable.insert(format!("{}.{}", version.version, group.name), false);
         }
     }
     for extension in server.aggregation.extensions() {
-        let gauge = gauge!("aggregator_unavailable_apiservice", "name" => extension.name.to_string());
-        gauge.set(u8::from(!extension.is_available()));
-        unavailable.extend((!extension.is_available()).then_some(gauge));
+        is_unavailable.insert(extension.name.to_string(), !extension.is_available());
+    }
+
+    let exists = |key: &Key| key.labels().all(|name| is_unavailable.contains_key(name.value()));
+    server.metrics.exporter.retain(|key| key.name() != METRIC || exists(key));
+    for (name, is_unavailable) in is_unavailable {
+        gauge!(METRIC, "name" => name).set(u8::from(is_unavailable));
     }
 }

@@ -1,0 +1,181 @@
+//! Removes the series of deleted webhooks, policies, bindings, CRDs and APIServices, so that their number is
+//! bounded by the objects that exist.
+//!
+//! A series stays as long as any object in the watch cache has its labels. Those who record such a series
+//! must look it up each time: a handle that they kept would not be exported again.
+
+use futures_util::future::{join_all, select_all};
+use metrics::{Key, Label};
+use pintle_config::webhook_type;
+use pintle_handlers::Server;
+use pintle_meta::{Object, Status, Value};
+use pintle_resources::{CachedResource, ServedResources};
+use pintle_watchcache::{Delivery, Freshness, Snapshot, Start, WatchCache, WatchRequest};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Pause after a watch has failed or ended.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Resources whose objects have series of their own.
+#[derive(Debug)]
+pub(super) struct StaleSeries {
+    /// Policies, bindings and webhook configurations.
+    mutating: [CachedResource; 3],
+    validating: [CachedResource; 3],
+    crds: CachedResource,
+    api_services: CachedResource,
+}
+
+/// The objects of those resources at one time.
+struct Existing<'a> {
+    mutating: Phase<'a>,
+    validating: Phase<'a>,
+    crds: Objects<'a>,
+    api_services: Objects<'a>,
+    served: Arc<ServedResources>,
+}
+
+/// Objects of one phase of admission.
+struct Phase<'a> {
+    policies: Objects<'a>,
+    bindings: Objects<'a>,
+    webhook_configurations: Vec<Arc<Value>>,
+}
+
+/// Objects of a cluster-scoped resource.
+struct Objects<'a> {
+    resource: &'a CachedResource,
+    entries: Snapshot,
+}
+
+impl StaleSeries {
+    pub(super) fn new(cache: &WatchCache) -> StaleSeries {
+        let of_phase = |phase: &str| {
+            ["admissionpolicies", "admissionpolicybindings", "webhookconfigurations"].map(|plural| {
+                CachedResource::new(cache, "admissionregistration.k8s.io", &format!("{phase}{plural}"))
+            })
+        };
+        StaleSeries {
+            mutating: of_phase("mutating"),
+            validating: of_phase("validating"),
+            crds: CachedResource::new(cache, "apiextensions.k8s.io", "customresourcedefinitions"),
+            api_services: CachedResource::new(cache, "apiregistration.k8s.io", "apiservices"),
+        }
+    }
+
+    /// Removes stale series after each change, so that an object that is created again before the next scrape
+    /// starts at 0.
+    pub(super) async fn run(self: Arc<Self>, server: Arc<Server>) {
+        loop {
+            self.watch(&server).await;
+            tokio::time::sleep(RETRY_INTERVAL).await;
+        }
+    }
+
+    /// Runs until a watch fails or ends. The watch cache logs why.
+    async fn watch(&self, server: &Server) {
+        let resources = self.mutating.iter().chain(&self.validating).chain([&self.crds, &self.api_services]);
+        let request = WatchRequest::new(Start::Live(Freshness::Any));
+        let started = join_all(resources.map(|resource| resource.view().watch(request.clone()))).await;
+        let Ok(mut watchers) = started.into_iter().collect::<Result<Vec<_>, _>>() else { return };
+
+        loop {
+            self.remove(server).await;
+            let changes = watchers.iter_mut().map(|watcher| Box::pin(watcher.next()));
+            if let (Delivery::Ended(_), ..) = select_all(changes).await {
+                return;
+            }
+        }
+    }
+
+    /// Removes the series of objects that don't exist. It waits only while the watch cache loads.
+    pub(super) async fn remove(&self, server: &Server) {
+        match self.existing(server).await {
+            Ok(existing) => server.metrics.exporter.retain(|key| existing.keeps(key)),
+            Err(status) => {
+                tracing::debug!(%status, "listing objects with metrics failed; keeping their series")
+            }
+        }
+    }
+
+    async fn existing(&self, server: &Server) -> Result<Existing<'_>, Status> {
+        Ok(Existing {
+            mutating: Phase::list(&self.mutating).await?,
+            validating: Phase::list(&self.validating).await?,
+            crds: Objects::list(&self.crds).await?,
+            api_services: Objects::list(&self.api_services).await?,
+            served: server.served(),
+        })
+    }
+}
+
+impl Existing<'_> {
+    /// Whether a series belongs to an object that exists, or to none.
+    fn keeps(&self, key: &Key) -> bool {
+        let label = |name: &str| key.labels().find(|label| label.key() == name).map_or("", Label::value);
+        let phase = || if label("type") == webhook_type(true) { &self.mutating } else { &self.validating };
+        let is_bound = |phase: &Phase<'_>| {
+            phase.policies.has(label("policy")) && phase.bindings.has(label("policy_binding"))
+        };
+
+        match key.name() {
+            "aggregator_unavailable_apiservice_total" => self.api_services.has(label("name")),
+            "apiserver_crd_conversion_webhook_duration_seconds" => {
+                self.has_conversion_webhook(label("crd_name"))
+            }
+            "pintle_admission_webhook_circuit_breaker_open" => {
+                phase().configurations_with(label("name")).any(|name| name == label("configuration"))
+            }
+            name if name.starts_with("apiserver_mutating_admission_policy_") => is_bound(&self.mutating),
+            name if name.starts_with("apiserver_validating_admission_policy_") => is_bound(&self.validating),
+            // Policies of both kinds have the same labels here.
+            name if name.starts_with("apiserver_admission_match_condition_") && label("kind") == "policy" => {
+                self.mutating.policies.has(label("name")) || self.validating.policies.has(label("name"))
+            }
+            name if name.starts_with("apiserver_admission_match_condition_")
+                || name.starts_with("apiserver_admission_webhook_") =>
+            {
+                phase().configurations_with(label("name")).next().is_some()
+            }
+            _ => true,
+        }
+    }
+
+    fn has_conversion_webhook(&self, crd: &str) -> bool {
+        let served = crd.split_once('.').and_then(|(plural, group)| self.served.preferred(group, plural));
+        self.crds.has(crd)
+            && served.is_none_or(|served| served.resource.strategy.conversion_webhook().is_some())
+    }
+}
+
+impl Phase<'_> {
+    async fn list([policies, bindings, webhooks]: &[CachedResource; 3]) -> Result<Phase<'_>, Status> {
+        let entries = webhooks.list("", Freshness::Any).await?;
+        let webhook_configurations =
+            entries.iter().map(|entry| webhooks.object(entry)).collect::<Result<_, _>>()?;
+        Ok(Phase {
+            policies: Objects::list(policies).await?,
+            bindings: Objects::list(bindings).await?,
+            webhook_configurations,
+        })
+    }
+
+    /// Names of the configurations that have a webhook of this name. They share its series.
+    fn configurations_with(&self, webhook: &str) -> impl Iterator<Item = &str> {
+        let has_webhook = move |configuration: &&Arc<Value>| {
+            configuration.items_at(&["webhooks"]).iter().any(|found| found.text_at(&["name"]) == webhook)
+        };
+        self.webhook_configurations.iter().filter(has_webhook).map(|configuration| configuration.name())
+    }
+}
+
+impl Objects<'_> {
+    async fn list(resource: &CachedResource) -> Result<Objects<'_>, Status> {
+        Ok(Objects { resource, entries: resource.list("", Freshness::Any).await? })
+    }
+
+    fn has(&self, name: &str) -> bool {
+        self.entries.get(&self.resource.key("", name)).is_some()
+    }
+}

@@ -1,0 +1,77 @@
+//! Series of webhooks, policies, bindings, CRDs and APIServices disappear with their objects.
+
+use super::coverage::use_extensions;
+use super::scrape::{Sample, Scrape};
+use pintle_tests::Cluster;
+use std::time::Duration;
+
+const ADMISSION: &str = "/apis/admissionregistration.k8s.io/v1";
+const CALLS: &str = "apiserver_admission_webhook_request_total";
+
+/// Scrapes until a series that `is_selected` exists, or until none does.
+async fn until(cluster: &Cluster, exists: bool, is_selected: impl Fn(&Sample) -> bool) {
+    for _ in 0..600 {
+        if Scrape::of(&cluster.server).await.samples.iter().any(&is_selected) == exists {
+            return;
+        }
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    let samples = Scrape::of(&cluster.server).await.samples;
+    panic!("wanted series: {exists}; found {:?}", samples.into_iter().find(is_selected));
+}
+
+#[tokio::test]
+async fn series_disappear_with_their_objects() {
+    let mut cluster = Cluster::start().await;
+    use_extensions(&cluster.server).await;
+    let crd = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/foos.example.com";
+
+    // Each series exists until its own object is deleted.
+    for (path, label, value) in [
+        (format!("{ADMISSION}/validatingwebhookconfigurations/a"), "name", ".example.com"),
+        (format!("{ADMISSION}/validatingadmissionpolicybindings/a"), "enforcement_action", "warn"),
+        (format!("{ADMISSION}/mutatingadmissionpolicies/a"), "policy", "a"),
+        ("/apis/apiregistration.k8s.io/v1/apiservices/v1.a.io".to_owned(), "name", "v1.a.io"),
+        (crd.to_owned(), "crd_name", "foos.example.com"),
+    ] {
+        let is_selected = |sample: &Sample| {
+            let is_of_crd = sample.name.starts_with("aggregator_") && sample.label("name").ends_with(".com");
+            sample.label(label).ends_with(value) && !is_of_crd
+        };
+        until(&cluster, true, is_selected).await;
+        cluster.ok("DELETE", &path, "").await;
+        until(&cluster, false, is_selected).await;
+    }
+    until(&cluster, false, |sample| sample.label("name").ends_with(".example.com")).await;
+}
+
+#[tokio::test]
+async fn webhook_series_stay_while_a_configuration_has_the_name_and_restart_at_zero() {
+    let mut cluster = Cluster::start().await;
+    let configurations = format!("{ADMISSION}/mutatingwebhookconfigurations");
+    let configuration = |name: &str| {
+        format!(
+            r#"{{"metadata":{{"name":"{name}"}},"webhooks":[{{"name":"a.example.com","failurePolicy":"Ignore",
+            "clientConfig":{{"url":"https://127.0.0.1:1/"}},"sideEffects":"None","admissionReviewVersions":["v1"],
+            "rules":[{{"apiGroups":[""],"apiVersions":["v1"],"operations":["CREATE"],"resources":["secrets"]}}]}}]}}"#
+        )
+    };
+    let calls_after_a_request = async |cluster: &mut Cluster| {
+        let secret = r#"{"metadata":{"name":"a"}}"#;
+        cluster.ok("POST", "/api/v1/namespaces/default/secrets?dryRun=All", secret).await;
+        Scrape::of(&cluster.server).await.sum(CALLS, &[("name", "a.example.com")])
+    };
+    cluster.ok("POST", &configurations, &configuration("one")).await;
+    cluster.ok("POST", &configurations, &configuration("two")).await;
+    assert_eq!(calls_after_a_request(&mut cluster).await, 2.0);
+
+    cluster.ok("DELETE", &format!("{configurations}/one"), "").await;
+    until(&cluster, false, |sample| sample.label("configuration") == "one").await;
+    assert_eq!(calls_after_a_request(&mut cluster).await, 3.0);
+
+    // No scrape sees that the webhook is gone. The request makes the watch cache see it.
+    cluster.ok("DELETE", &format!("{configurations}/two"), "").await;
+    cluster.ok("POST", "/api/v1/namespaces/default/secrets", r#"{"metadata":{"name":"b"}}"#).await;
+    cluster.ok("POST", &configurations, &configuration("two")).await;
+    assert_eq!(calls_after_a_request(&mut cluster).await, 1.0);
+}
