@@ -77,6 +77,7 @@ impl CommonFields {
         key(&mut json, "user");
         write_user(&mut json, user);
         let impersonated_at = json.len();
+
         key(&mut json, "sourceIPs");
         json.push(b'[');
         for (at, address) in source_ips(&request.head.headers, request.client.address.ip()).iter().enumerate()
@@ -93,7 +94,10 @@ impl CommonFields {
 impl ObjectReference {
     /// Reference to the resource of a request; `None` for other paths.
     pub(super) fn of(info: &RequestInfo) -> Option<ObjectReference> {
-        info.is_resource.then(|| ObjectReference {
+        if !info.is_resource {
+            return None;
+        }
+        Some(ObjectReference {
             resource: info.resource.clone(),
             namespace: info.namespace.clone(),
             name: info.name.clone(),
@@ -150,6 +154,7 @@ pub(super) fn encode(record: &AuditRecord, stage: Stage, now: MicroTime) -> Byte
     let objects = [content.request_object.as_ref(), response.and_then(|response| response.object.as_ref())];
     let size: usize = objects.iter().flatten().map(|object| object.len()).sum();
     let mut out = Vec::with_capacity(USUAL_SIZE + size);
+
     let common = &record.common;
     out.extend_from_slice(&common.json[..common.stage_at]);
     print(&mut out, format_args!("\"{}\"", stage.as_str()));
@@ -165,6 +170,7 @@ pub(super) fn encode(record: &AuditRecord, stage: Stage, now: MicroTime) -> Byte
         }
     }
     out.extend_from_slice(&common.json[common.impersonated_at..]);
+
     if let Some(reference) = &record.reference {
         reference.write(&mut out, &content);
     }
@@ -178,6 +184,7 @@ pub(super) fn encode(record: &AuditRecord, stage: Stage, now: MicroTime) -> Byte
         }
     }
     drop(content);
+
     let arrived = record.arrived;
     print(&mut out, format_args!(",\"requestReceivedTimestamp\":\"{arrived}\",\"stageTimestamp\":\"{now}\""));
     record.annotations.read(|all| write_annotations(&mut out, all));

@@ -83,6 +83,7 @@ impl AuditRecord {
             self.received = Some(event);
             return true;
         }
+
         let is_stored = self.backends.store(&[event]).wait().await;
         self.is_finished = !is_stored;
         is_stored
@@ -94,6 +95,7 @@ impl AuditRecord {
         if self.is_long_running {
             self.emit(Stage::ResponseStarted).await;
         }
+
         if let Some(connection) = response.extensions().get::<UpgradedConnection>().cloned() {
             connection.keep(self);
             return response;
@@ -103,8 +105,9 @@ impl AuditRecord {
             self.emit(Stage::ResponseComplete).await;
             return response;
         }
+
         let has_object = self.detail.level == Level::RequestResponse && !self.is_long_running;
-        let encoding = Encoding::of(&response).filter(|_| has_object);
+        let encoding = if has_object { Encoding::of(&response) } else { None };
         response.map(|body| RecordedBody::new(body, self, encoding).boxed_unsync())
     }
 
@@ -138,10 +141,15 @@ impl AuditRecord {
 
     fn read(&mut self, response: &mut Response) {
         let status = response.extensions_mut().remove::<Status>();
-        let encoding = Encoding::of(response).filter(|_| self.detail.level == Level::RequestResponse);
-        let object = encoding
-            .filter(|_| is_whole(response))
-            .and_then(|encoding| encoding.to_json(&bytes_of(response)?, self.detail.omits_managed_fields));
+        let mut object = None;
+        if self.detail.level == Level::RequestResponse
+            && is_whole(response)
+            && let Some(encoding) = Encoding::of(response)
+            && let Some(document) = bytes_of(response)
+        {
+            object = encoding.to_json(&document, self.detail.omits_managed_fields);
+        }
+
         // The Status for a client that accepts no format of it is not negotiated, and not recorded.
         let object = object.filter(|object| status.is_some() || !object.starts_with(STATUS));
         self.response = Some(RecordedResponse { code: response.status().as_u16(), status, object });
@@ -161,8 +169,10 @@ impl AuditRecord {
     }
 
     fn event(&self, stage: Stage) -> Option<Bytes> {
-        let is_omitted = self.detail.omitted.has(stage);
-        (!is_omitted).then(|| event::encode(self, stage, micro_time(self.sources.since_epoch())))
+        if self.detail.omitted.has(stage) {
+            return None;
+        }
+        Some(event::encode(self, stage, micro_time(self.sources.since_epoch())))
     }
 }
 

@@ -78,7 +78,9 @@ impl http_body::Body for RecordedBody {
         let frame = ready!(Pin::new(&mut self.body).poll_frame(cx));
         match (&frame, &mut self.document) {
             (Some(Ok(frame)), Some(document)) => {
-                frame.data_ref().into_iter().for_each(|piece| document.add(piece))
+                if let Some(piece) = frame.data_ref() {
+                    document.add(piece);
+                }
             }
             (Some(Ok(_)), None) => {}
             // The document is incomplete.

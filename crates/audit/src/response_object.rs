@@ -37,7 +37,10 @@ impl Encoding {
             "application/vnd.kubernetes.protobuf" => Encoding::Protobuf,
             _ => return None,
         };
-        response.extensions().get::<ProxiedResponse>().is_none().then_some(encoding)
+        if response.extensions().get::<ProxiedResponse>().is_some() {
+            return None;
+        }
+        Some(encoding)
     }
 
     /// Document in this encoding as compact JSON; `None` if it has no kind, such as that of `/version`.

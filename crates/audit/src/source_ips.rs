@@ -16,7 +16,12 @@ pub(super) fn source_ips(headers: &HeaderMap, peer: IpAddr) -> Vec<IpAddr> {
     let parse = |text: &str| parse_ip(text).map(|address| address.to_canonical());
     let mut found: Vec<IpAddr> =
         text(&FORWARDED_FOR).split(',').filter_map(|part| parse(part.trim())).collect();
-    found.extend(parse(text(&REAL_IP)).filter(|address| !found.contains(address)));
+    if let Some(address) = parse(text(&REAL_IP))
+        && !found.contains(&address)
+    {
+        found.push(address);
+    }
+
     let peer = peer.to_canonical();
     if found.last() != Some(&peer) {
         found.push(peer);

@@ -167,8 +167,9 @@ impl Backend {
             bytes: BATCH_BYTES,
             wait: if delivery.mode == AuditMode::Batch { LOG_WAIT } else { Duration::ZERO },
         };
+
         let is_direct = delivery.mode != AuditMode::Batch && log.is_regular() && has_several_threads();
-        let direct = is_direct.then(|| Arc::clone(&log));
+        let direct = if is_direct { Some(Arc::clone(&log)) } else { None };
         Ok(Backend { direct, ..Backend::start("log", delivery, limits, Target::Log(log), tasks) })
     }
 
@@ -205,6 +206,7 @@ impl Backend {
             lost: Arc::clone(&lost),
         };
         drop(tasks.spawn(batches.run()));
+
         let max_event_size = delivery.truncate.map(|limits| limits.max_event_size);
         Backend { mode: delivery.mode, max_event_size, direct: None, queue, lost }
     }
@@ -214,9 +216,9 @@ impl Backend {
         if events.iter().all(|event| event.len() <= limit) {
             return self.store_as_they_are(events);
         }
-        let truncate = |event: &Bytes| match event.len() <= limit {
-            true => Some(event.clone()),
-            false => truncate::without_objects(event, limit),
+
+        let truncate = |event: &Bytes| {
+            if event.len() <= limit { Some(event.clone()) } else { truncate::without_objects(event, limit) }
         };
         let truncated: Vec<Bytes> = events.iter().filter_map(truncate).collect();
         let receipt = self.store_as_they_are(&truncated);
@@ -228,12 +230,16 @@ impl Backend {
 
     fn store_as_they_are(&self, events: &[Bytes]) -> Receipt {
         // Events that are queued, because the disk was slow, come first.
-        let direct = self.direct.as_ref().filter(|_| self.queue.is_idle());
-        match direct.and_then(|log| log.try_write(events)) {
-            Some(Ok(())) => return Receipt::Done,
-            Some(Err(error)) => return self.lose(events.len(), &error.to_string()),
-            None => {}
+        if let Some(log) = &self.direct
+            && self.queue.is_idle()
+            && let Some(written) = log.try_write(events)
+        {
+            return match written {
+                Ok(()) => Receipt::Done,
+                Err(error) => self.lose(events.len(), &error.to_string()),
+            };
         }
+
         let mut last = Receipt::Done;
         for event in events {
             let (stored, receipt) = Receipt::new(self.mode, &self.queue);

@@ -49,8 +49,14 @@ pub(super) struct Batch {
 
 impl Queue {
     pub(super) fn new(max_events: usize, max_bytes: usize, full_batch: usize) -> Queue {
-        let (state, changed) = (Mutex::default(), Notify::new());
-        Queue { max_events, max_bytes, full_batch, state, changed, is_late: AtomicBool::new(false) }
+        Queue {
+            max_events,
+            max_bytes,
+            full_batch,
+            state: Mutex::default(),
+            changed: Notify::new(),
+            is_late: AtomicBool::new(false),
+        }
     }
 
     /// Adds an event. Returns false if there is no room for it.
@@ -122,7 +128,8 @@ impl Queue {
             timeout(wait.saturating_sub(waited), self.until(|state| self.has_batch(state))).await;
 
         let mut state = self.state.lock();
-        let (mut events, mut bytes) = (Vec::new(), 0);
+        let mut events = Vec::new();
+        let mut bytes = 0;
         while let Some(next) = state.waiting.front() {
             let is_full = events.len() >= self.full_batch || bytes + next.event.len() > max_bytes;
             if is_full && !events.is_empty() {

@@ -87,7 +87,9 @@ mod tests {
             drop(lost);
             assert_eq!(receipt.wait().await, continues, "{mode:?}");
             let (stored, receipt) = Receipt::new(mode, &queue);
-            stored.into_iter().for_each(|stored| stored.send(()).unwrap());
+            if let Some(stored) = stored {
+                stored.send(()).unwrap();
+            }
             assert!(receipt.wait().await);
             let (_silent, receipt) = Receipt::new(mode, &queue);
             let begun = Instant::now();

@@ -32,7 +32,8 @@ impl Throttle {
     fn refill(&mut self) {
         let now = Instant::now();
         let added = now.duration_since(self.counted).as_secs_f64() * self.limit.qps;
-        (self.tokens, self.counted) = ((self.tokens + added).min(f64::from(self.limit.burst)), now);
+        self.tokens = (self.tokens + added).min(f64::from(self.limit.burst));
+        self.counted = now;
     }
 }
 

@@ -17,9 +17,10 @@ pub(super) fn without_objects(event: &[u8], limit: usize) -> Option<Bytes> {
     if let Some(annotations) = event.as_map_mut()?.get_mut("annotations").and_then(|all| all.as_map_mut()) {
         annotations.sort();
     }
+
     let mut json = to_json(&event);
     json.push(b'\n');
-    (json.len() <= limit).then(|| json.into())
+    if json.len() <= limit { Some(json.into()) } else { None }
 }
 
 #[cfg(test)]

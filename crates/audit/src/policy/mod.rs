@@ -74,7 +74,7 @@ impl Policy {
     /// Upstream: policy.EvaluatePolicyRule
     pub(crate) fn evaluate(&self, user: Option<&User>, info: &RequestInfo) -> Option<AuditDetail> {
         let rule = self.rules.iter().find(|rule| rule.matches(user, info))?;
-        Some(rule.detail).filter(|detail| detail.level != Level::None)
+        if rule.detail.level == Level::None { None } else { Some(rule.detail) }
     }
 }
 

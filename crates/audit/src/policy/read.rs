@@ -27,10 +27,11 @@ impl Policy {
     /// # Errors
     /// [`PolicyError`] for a file that can't be read or is invalid.
     pub(crate) fn load(path: &Path) -> Result<Policy, PolicyError> {
-        let text = std::fs::read(path).map_err(|error| format!("failed to read file: {error}"));
-        let (policy, ignored) = text
-            .and_then(|text| check_single_document(path, &text).and_then(|()| Policy::parse(&text)))
-            .map_err(|reason| PolicyError { path: path.to_owned(), reason })?;
+        let failed = |reason: String| PolicyError { path: path.to_owned(), reason };
+        let text = std::fs::read(path).map_err(|error| failed(format!("failed to read file: {error}")))?;
+        check_single_document(path, &text).map_err(failed)?;
+        let (policy, ignored) = Policy::parse(&text).map_err(failed)?;
+
         if !ignored.is_empty() {
             let fields = ignored.join(", ");
             tracing::warn!(path = %path.display(), %fields, "audit policy has invalid fields; ignoring them");
@@ -51,12 +52,14 @@ impl Policy {
                 return Err(failed(format!("no kind \"{kind}\" is registered for version \"{version}\"")));
             }
         }
+
         let decoded =
             decode::value(parsed.value, &schema::POLICY).map_err(|error| failed(error.to_string()))?;
         let errors = validation::validate(&decoded.value);
         if !errors.is_empty() {
             return Err(pintle_meta::field::aggregate(&errors));
         }
+
         let policy = Policy::of(&decoded.value);
         if policy.rules.is_empty() {
             return Err("loaded illegal policy with 0 rules".to_owned());

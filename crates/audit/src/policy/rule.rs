@@ -77,10 +77,12 @@ impl GroupResources {
 /// Whether `pattern` names the resource or subresource of a request. Unlike in the rules of a role, `pods/*` matches the
 /// resource `pods` itself, too.
 fn resource_matches(pattern: &str, info: &RequestInfo) -> bool {
-    let (resource, subresource) = (info.resource.as_str(), info.subresource.as_str());
     if pattern == "*" {
         return true;
     }
+
+    let resource = info.resource.as_str();
+    let subresource = info.subresource.as_str();
     match pattern.split_once('/') {
         None => subresource.is_empty() && pattern == resource,
         Some((named, "*")) if named == resource => true,

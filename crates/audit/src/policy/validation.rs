@@ -26,6 +26,7 @@ fn validate_rule(rule: &Value, path: &str, errors: &mut Vec<FieldError>) {
         let levels = Level::ALL.map(Level::as_str);
         errors.push(FieldError::not_supported(format!("{path}.level"), &level.into(), &levels));
     }
+
     let urls = format!("{path}.nonResourceURLs");
     for (at, url) in items(rule, "nonResourceURLs").enumerate() {
         validate_url(url, &format!("{urls}[{at}]"), errors);
@@ -34,6 +35,7 @@ fn validate_rule(rule: &Value, path: &str, errors: &mut Vec<FieldError>) {
         validate_resources(resources, &format!("{path}.resources"), errors);
     }
     errors.extend(omit_stages(rule, &format!("{path}.omitStages")));
+
     if let Some(listed) = rule.get("nonResourceURLs").filter(|urls| !urls.is_empty())
         && items(rule, "resources").chain(items(rule, "namespaces")).next().is_some()
     {

@@ -75,9 +75,11 @@ impl Backups {
         if self.max_backups == 0 && self.max_age == 0 && !self.compress {
             return Ok(());
         }
+
         let _one_at_a_time = self.cleaning.lock();
         let days = u32::try_from(self.max_age).unwrap_or(u32::MAX);
         let oldest = micro_time(now.saturating_sub(DAY.saturating_mul(days)));
+
         let mut times = BTreeSet::new();
         for backup in self.all()? {
             // A file and its compressed copy have the same time.
@@ -97,12 +99,11 @@ impl Backups {
         let mut found = Vec::new();
         for entry in fs::read_dir(&self.directory)? {
             let entry = entry?;
-            let time = entry.file_name().to_str().and_then(|name| self.time_in(name));
-            found.extend(time.map(|(time, is_compressed)| Backup {
-                path: entry.path(),
-                time,
-                is_compressed,
-            }));
+            if let Some((time, is_compressed)) =
+                entry.file_name().to_str().and_then(|name| self.time_in(name))
+            {
+                found.push(Backup { path: entry.path(), time, is_compressed });
+            }
         }
         found.sort_by_key(|backup| std::cmp::Reverse(backup.time));
         Ok(found)

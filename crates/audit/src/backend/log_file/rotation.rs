@@ -38,14 +38,16 @@ impl RotatingFile {
         if let Some(directory) = directory {
             DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
         }
+
         let file = open(&config.path)?;
         let metadata = file.metadata()?;
+        let is_rotated = config.max_size > 0 && metadata.is_file();
         let opened = RotatingFile {
             path: config.path.clone(),
             file,
             is_regular: metadata.is_file(),
             size: metadata.len(),
-            max_size: (config.max_size > 0 && metadata.is_file()).then(|| config.max_size * MEGABYTE),
+            max_size: if is_rotated { Some(config.max_size * MEGABYTE) } else { None },
             backups: Arc::new(Backups::of(config)),
             sources,
             tasks: tasks.clone(),
@@ -78,7 +80,8 @@ impl RotatingFile {
 
     /// Number of the first lines that can be written at once.
     fn fitting(&self, lines: &[Bytes]) -> usize {
-        let (mut count, mut length) = (0, 0);
+        let mut count = 0;
+        let mut length = 0;
         for line in lines {
             length += line.len();
             let is_full = self.max_size.is_some_and(|max| self.size + length as u64 > max);
@@ -111,6 +114,7 @@ impl RotatingFile {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             renamed => renamed?,
         }
+
         self.file = open(&self.path)?;
         self.size = 0;
         self.clean_up();
@@ -119,7 +123,8 @@ impl RotatingFile {
 
     /// Deletes and compresses rotated files on another thread.
     fn clean_up(&self) {
-        let (backups, now) = (Arc::clone(&self.backups), self.sources.since_epoch());
+        let backups = Arc::clone(&self.backups);
+        let now = self.sources.since_epoch();
         drop(self.tasks.spawn_blocking(move || {
             if let Err(error) = backups.clean_up(now) {
                 tracing::warn!(%error, "cleaning up rotated audit logs failed; trying again after the next rotation");
@@ -174,7 +179,8 @@ mod tests {
 
     #[tokio::test]
     async fn full_file_is_rotated_between_lines() {
-        let (directory, tasks) = (directory("rotation"), TaskTracker::new());
+        let directory = directory("rotation");
+        let tasks = TaskTracker::new();
         let mut file = RotatingFile::open(&config(&directory, 1, 2, true), Sources, &tasks).unwrap();
         let line = Bytes::from([vec![b'x'; 400_000], b"\n".to_vec()].concat());
         for _ in 0..4 {
@@ -197,7 +203,8 @@ mod tests {
 
     #[tokio::test]
     async fn file_that_was_moved_is_created_again() {
-        let (directory, tasks) = (directory("moved"), TaskTracker::new());
+        let directory = directory("moved");
+        let tasks = TaskTracker::new();
         let settings = config(&directory, 1, 0, false);
         let mut file = RotatingFile::open(&settings, Sources, &tasks).unwrap();
         file.write(&[Bytes::from(vec![b'x'; 1_000_000])]).unwrap();
@@ -210,7 +217,8 @@ mod tests {
 
     #[tokio::test]
     async fn events_survive_a_restart_and_a_line_larger_than_the_file() {
-        let (directory, tasks) = (directory("restart"), TaskTracker::new());
+        let directory = directory("restart");
+        let tasks = TaskTracker::new();
         let settings = config(&directory, 1, 0, false);
         for _ in 0..2 {
             let mut file = RotatingFile::open(&settings, Sources, &tasks).unwrap();
