@@ -4,7 +4,6 @@ pub struct Command {
     #[prost(oneof = "command::Command", tags = "1, 2, 3, 4, 5, 6")]
     pub command: ::core::option::Option<command::Command>,
 }
-/// Nested message and enum types in `Command`.
 pub mod command {
     #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Command {
@@ -22,16 +21,13 @@ pub mod command {
         LeaseCheckpoint(super::LeaseCheckpoint),
     }
 }
-/// Revokes a lease, either on request or because it has expired.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LeaseRevoke {
     #[prost(int64, tag = "1")]
     pub id: i64,
 }
-/// The remaining TTLs of leases. A new leader continues from them. Needs cluster version 2.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct LeaseCheckpoint {
-    /// Greater than 0, and unique among the checkpoints of each lease.
     #[prost(uint64, tag = "1")]
     pub number: u64,
     #[prost(message, repeated, tag = "2")]
@@ -41,27 +37,21 @@ pub struct LeaseCheckpoint {
 pub struct CheckpointedLease {
     #[prost(int64, tag = "1")]
     pub id: i64,
-    /// 0 for the granted TTL: the lease was renewed.
     #[prost(uint64, tag = "2")]
     pub remaining_millis: u64,
-    /// The last checkpoint of the lease. If it has another one, it was renewed or granted again, and this one does not
-    /// apply. Not needed for the granted TTL, which always applies.
     #[prost(uint64, tag = "3")]
     pub previous: u64,
 }
-/// The version that every member supports. Commands of a newer version must not be proposed before it is raised.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ClusterVersion {
     #[prost(uint32, tag = "1")]
     pub version: u32,
 }
-/// The result of a command, which the leader returns to the member that received the client's request.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Outcome {
     #[prost(oneof = "outcome::Outcome", tags = "1, 2, 3, 4")]
     pub outcome: ::core::option::Option<outcome::Outcome>,
 }
-/// Nested message and enum types in `Outcome`.
 pub mod outcome {
     #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Outcome {
@@ -84,7 +74,6 @@ pub struct LeaseGranted {
     #[prost(int64, tag = "2")]
     pub ttl: i64,
 }
-/// Why a command was not applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum Refusal {
@@ -96,10 +85,6 @@ pub enum Refusal {
     KeyNotFound = 5,
 }
 impl Refusal {
-    /// String value of the enum field names used in the ProtoBuf definition.
-    ///
-    /// The values are not transformed in any way and thus are considered stable
-    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
     pub fn as_str_name(&self) -> &'static str {
         match self {
             Self::Unspecified => "REFUSAL_UNSPECIFIED",
@@ -110,7 +95,6 @@ impl Refusal {
             Self::KeyNotFound => "REFUSAL_KEY_NOT_FOUND",
         }
     }
-    /// Creates an enum from field names used in the ProtoBuf definition.
     pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
         match value {
             "REFUSAL_UNSPECIFIED" => Some(Self::Unspecified),

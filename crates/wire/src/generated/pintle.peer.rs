@@ -7,16 +7,13 @@ pub struct IntroduceResponse {
     pub cluster: u64,
     #[prost(message, repeated, tag = "2")]
     pub members: ::prost::alloc::vec::Vec<super::raft::Member>,
-    /// Whether this member has no log entries, no applied state and no snapshot.
     #[prost(bool, tag = "3")]
     pub fresh: bool,
-    /// Whether its disk or its quota is full, so that it rejects writes that add data.
     #[prost(bool, tag = "4")]
     pub no_space: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MembersRequest {}
-/// The members after all acknowledged changes.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct MembersResponse {
     #[prost(message, repeated, tag = "1")]
@@ -28,13 +25,10 @@ pub struct AppendRequest {
     pub vote: ::core::option::Option<super::raft::Vote>,
     #[prost(message, optional, tag = "2")]
     pub previous: ::core::option::Option<super::raft::LogId>,
-    /// Encoded entries, as the log contains them.
     #[prost(bytes = "bytes", repeated, tag = "3")]
     pub entries: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
     #[prost(message, optional, tag = "4")]
     pub committed: ::core::option::Option<super::raft::LogId>,
-    /// The number of entries that the receiver has acknowledged in this term. If it lacks one of them, it has
-    /// lost data and must stop. 0 if it may receive them again, and from older versions.
     #[prost(uint64, tag = "5")]
     pub acknowledged: u64,
 }
@@ -43,20 +37,15 @@ pub struct AppendResponse {
     #[prost(oneof = "append_response::Outcome", tags = "1, 2, 3, 4")]
     pub outcome: ::core::option::Option<append_response::Outcome>,
 }
-/// Nested message and enum types in `AppendResponse`.
 pub mod append_response {
     #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Oneof)]
     pub enum Outcome {
-        /// The log contains all entries up to this one. The ID is absent when the log is empty.
         #[prost(message, tag = "1")]
         Matched(super::Matched),
-        /// The log does not contain the entry before those in the request.
         #[prost(message, tag = "2")]
         Conflict(super::super::raft::LogId),
-        /// There is a newer leader or candidate.
         #[prost(message, tag = "3")]
         HigherVote(super::super::raft::Vote),
-        /// The disk is full, and no entry was written.
         #[prost(message, tag = "4")]
         NoSpace(super::NoSpace),
     }
@@ -76,7 +65,6 @@ pub struct VoteRequest {
     pub last: ::core::option::Option<super::raft::LogId>,
     #[prost(bool, tag = "3")]
     pub leadership_transfer: bool,
-    /// Asks whether the member would grant a vote, without changing its state.
     #[prost(bool, tag = "4")]
     pub pre_vote: bool,
 }
@@ -100,13 +88,11 @@ pub struct TransferLeaderRequest {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TransferLeaderResponse {
-    /// Why the transfer was rejected, or empty if it was accepted.
     #[prost(string, tag = "1")]
     pub refused: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct InstallSnapshotRequest {
-    /// Only in the first message.
     #[prost(message, optional, tag = "1")]
     pub vote: ::core::option::Option<super::raft::Vote>,
     #[prost(message, optional, tag = "2")]
@@ -114,7 +100,6 @@ pub struct InstallSnapshotRequest {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SnapshotPart {
-    /// Only in the first message.
     #[prost(message, optional, tag = "1")]
     pub head: ::core::option::Option<SnapshotHead>,
     #[prost(uint64, tag = "2")]
@@ -124,12 +109,10 @@ pub struct SnapshotPart {
     #[prost(uint32, tag = "4")]
     pub crc32c: u32,
 }
-/// Describes a snapshot file.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SnapshotHead {
     #[prost(message, optional, tag = "1")]
     pub last: ::core::option::Option<super::raft::LogId>,
-    /// The log entry of the membership.
     #[prost(message, optional, tag = "2")]
     pub membership_at: ::core::option::Option<super::raft::LogId>,
     #[prost(message, optional, tag = "3")]
@@ -141,13 +124,11 @@ pub struct SnapshotHead {
 pub struct InstallSnapshotResponse {
     #[prost(message, optional, tag = "1")]
     pub vote: ::core::option::Option<super::raft::Vote>,
-    /// The offset at which the sender must continue if the snapshot is incomplete.
     #[prost(uint64, tag = "2")]
     pub offset: u64,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct FetchSnapshotRequest {
-    /// The snapshot must include at least this index.
     #[prost(uint64, tag = "1")]
     pub needed: u64,
     #[prost(uint64, tag = "2")]
@@ -157,13 +138,11 @@ pub struct FetchSnapshotRequest {
 pub struct ReadIndexRequest {}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ReadIndexResponse {
-    /// The entry that must be applied before the read.
     #[prost(message, optional, tag = "1")]
     pub read: ::core::option::Option<super::raft::LogId>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ProposeRequest {
-    /// An encoded pintle.command.Command.
     #[prost(bytes = "bytes", tag = "1")]
     pub command: ::prost::bytes::Bytes,
 }
@@ -173,19 +152,16 @@ pub struct ProposeResponse {
     pub index: u64,
     #[prost(uint64, tag = "2")]
     pub revision: u64,
-    /// The result of the command.
     #[prost(message, optional, tag = "3")]
     pub outcome: ::core::option::Option<super::command::Outcome>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ChangeMembershipRequest {
-    /// The part of `update` to write. Older versions leave this unset, which means everything.
     #[prost(enumeration = "MemberPart", tag = "7")]
     pub updated: i32,
     #[prost(oneof = "change_membership_request::Change", tags = "1, 2, 3, 4, 5, 6")]
     pub change: ::core::option::Option<change_membership_request::Change>,
 }
-/// Nested message and enum types in `ChangeMembershipRequest`.
 pub mod change_membership_request {
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
     pub enum Change {
@@ -203,7 +179,6 @@ pub mod change_membership_request {
         Alarm(super::CorruptAlarm),
     }
 }
-/// Raises or clears the alarm that the state of a member differs from that of the others.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CorruptAlarm {
     #[prost(uint64, tag = "1")]
@@ -213,7 +188,6 @@ pub struct CorruptAlarm {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ChangeMembershipResponse {
-    /// etcd's error message if the change was rejected, otherwise empty.
     #[prost(string, tag = "1")]
     pub refused: ::prost::alloc::string::String,
 }
@@ -234,7 +208,6 @@ pub struct TimeToLiveRequest {
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TimeToLiveResponse {
-    /// The remaining and the granted time in seconds.
     #[prost(int64, tag = "1")]
     pub ttl: i64,
     #[prost(int64, tag = "2")]
@@ -265,16 +238,10 @@ pub struct HashResponse {
 #[repr(i32)]
 pub enum MemberPart {
     Whole = 0,
-    /// Its name, client URLs and supported version, which each member reports itself.
     Attributes = 1,
-    /// Its peer URLs, which an operator changes.
     PeerUrls = 2,
 }
 impl MemberPart {
-    /// String value of the enum field names used in the ProtoBuf definition.
-    ///
-    /// The values are not transformed in any way and thus are considered stable
-    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
     pub fn as_str_name(&self) -> &'static str {
         match self {
             Self::Whole => "WHOLE",
@@ -282,7 +249,6 @@ impl MemberPart {
             Self::PeerUrls => "PEER_URLS",
         }
     }
-    /// Creates an enum from field names used in the ProtoBuf definition.
     pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
         match value {
             "WHOLE" => Some(Self::Whole),
@@ -292,31 +258,13 @@ impl MemberPart {
         }
     }
 }
-/// Generated client implementations.
 pub mod peer_client {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
-    use tonic::codegen::*;
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::http::Uri;
+    use tonic::codegen::*;
     #[derive(Debug, Clone)]
     pub struct PeerClient<T> {
         inner: tonic::client::Grpc<T>,
-    }
-    impl PeerClient<tonic::transport::Channel> {
-        /// Attempt to create a new client by connecting to a given endpoint.
-        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
-        where
-            D: TryInto<tonic::transport::Endpoint>,
-            D::Error: Into<StdError>,
-        {
-            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
-            Ok(Self::new(conn))
-        }
     }
     impl<T> PeerClient<T>
     where
@@ -333,120 +281,78 @@ pub mod peer_client {
             let inner = tonic::client::Grpc::with_origin(inner, origin);
             Self { inner }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> PeerClient<InterceptedService<T, F>>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> PeerClient<InterceptedService<T, F>>
         where
             F: tonic::service::Interceptor,
             T::ResponseBody: Default,
             T: tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-                Response = http::Response<
-                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                    http::Request<tonic::body::Body>,
+                    Response = http::Response<
+                        <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                    >,
                 >,
-            >,
-            <T as tonic::codegen::Service<
-                http::Request<tonic::body::Body>,
-            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+            <T as tonic::codegen::Service<http::Request<tonic::body::Body>>>::Error:
+                Into<StdError> + std::marker::Send + std::marker::Sync,
         {
             PeerClient::new(InterceptedService::new(inner, interceptor))
         }
-        /// Compress requests with the given encoding.
-        ///
-        /// This requires the server to support it otherwise it might respond with an
-        /// error.
         #[must_use]
         pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
             self.inner = self.inner.send_compressed(encoding);
             self
         }
-        /// Enable decompressing responses.
         #[must_use]
         pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
             self.inner = self.inner.accept_compressed(encoding);
             self
         }
-        /// Limits the maximum size of a decoded message.
-        ///
-        /// Default: `4MB`
         #[must_use]
         pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
             self.inner = self.inner.max_decoding_message_size(limit);
             self
         }
-        /// Limits the maximum size of an encoded message.
-        ///
-        /// Default: `usize::MAX`
         #[must_use]
         pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Returns the members of the cluster. A new member calls this before it knows its own ID, so without credentials.
         pub async fn introduce(
             &mut self,
             request: impl tonic::IntoRequest<super::IntroduceRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::IntroduceResponse>,
-            tonic::Status,
-        > {
+        ) -> std::result::Result<tonic::Response<super::IntroduceResponse>, tonic::Status> {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = crate::codec::SizedCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/pintle.peer.Peer/Introduce",
-            );
+            let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/Introduce");
             let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("pintle.peer.Peer", "Introduce"));
+            req.extensions_mut().insert(GrpcMethod::new("pintle.peer.Peer", "Introduce"));
             self.inner.unary(req, path, codec).await
         }
-        /// Returns the members to a member that has no leader.
         pub async fn members(
             &mut self,
             request: impl tonic::IntoRequest<super::MembersRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::MembersResponse>,
-            tonic::Status,
-        > {
+        ) -> std::result::Result<tonic::Response<super::MembersResponse>, tonic::Status> {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = crate::codec::SizedCodec::default();
             let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/Members");
             let mut req = request.into_request();
             req.extensions_mut().insert(GrpcMethod::new("pintle.peer.Peer", "Members"));
             self.inner.unary(req, path, codec).await
         }
-        /// Replication and heartbeats. Responses arrive in the order of the requests. The first rejected request ends the
-        /// stream.
         pub async fn append(
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::AppendRequest>,
-        ) -> std::result::Result<
-            tonic::Response<tonic::codec::Streaming<super::AppendResponse>>,
-            tonic::Status,
-        > {
+        ) -> std::result::Result<tonic::Response<tonic::codec::Streaming<super::AppendResponse>>, tonic::Status>
+        {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = crate::codec::SizedCodec::default();
             let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/Append");
             let mut req = request.into_streaming_request();
@@ -460,11 +366,7 @@ pub mod peer_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = crate::codec::SizedCodec::default();
             let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/Vote");
             let mut req = request.into_request();
@@ -474,119 +376,68 @@ pub mod peer_client {
         pub async fn transfer_leader(
             &mut self,
             request: impl tonic::IntoRequest<super::TransferLeaderRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::TransferLeaderResponse>,
-            tonic::Status,
-        > {
+        ) -> std::result::Result<tonic::Response<super::TransferLeaderResponse>, tonic::Status> {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = crate::codec::SizedCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/pintle.peer.Peer/TransferLeader",
-            );
+            let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/TransferLeader");
             let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("pintle.peer.Peer", "TransferLeader"));
+            req.extensions_mut().insert(GrpcMethod::new("pintle.peer.Peer", "TransferLeader"));
             self.inner.unary(req, path, codec).await
         }
-        /// Sends the leader's snapshot to a member that needs entries which the log no longer contains.
         pub async fn install_snapshot(
             &mut self,
-            request: impl tonic::IntoStreamingRequest<
-                Message = super::InstallSnapshotRequest,
-            >,
-        ) -> std::result::Result<
-            tonic::Response<super::InstallSnapshotResponse>,
-            tonic::Status,
-        > {
+            request: impl tonic::IntoStreamingRequest<Message = super::InstallSnapshotRequest>,
+        ) -> std::result::Result<tonic::Response<super::InstallSnapshotResponse>, tonic::Status> {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = crate::codec::SizedCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/pintle.peer.Peer/InstallSnapshot",
-            );
+            let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/InstallSnapshot");
             let mut req = request.into_streaming_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("pintle.peer.Peer", "InstallSnapshot"));
+            req.extensions_mut().insert(GrpcMethod::new("pintle.peer.Peer", "InstallSnapshot"));
             self.inner.client_streaming(req, path, codec).await
         }
-        /// Returns the newest snapshot of any member, to a member that has lost its state but not its log.
         pub async fn fetch_snapshot(
             &mut self,
             request: impl tonic::IntoRequest<super::FetchSnapshotRequest>,
-        ) -> std::result::Result<
-            tonic::Response<tonic::codec::Streaming<super::SnapshotPart>>,
-            tonic::Status,
-        > {
+        ) -> std::result::Result<tonic::Response<tonic::codec::Streaming<super::SnapshotPart>>, tonic::Status>
+        {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = crate::codec::SizedCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/pintle.peer.Peer/FetchSnapshot",
-            );
+            let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/FetchSnapshot");
             let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("pintle.peer.Peer", "FetchSnapshot"));
+            req.extensions_mut().insert(GrpcMethod::new("pintle.peer.Peer", "FetchSnapshot"));
             self.inner.server_streaming(req, path, codec).await
         }
-        /// Calls that only the leader can handle. Other members forward the requests of their clients.
         pub async fn read_index(
             &mut self,
             request: impl tonic::IntoRequest<super::ReadIndexRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::ReadIndexResponse>,
-            tonic::Status,
-        > {
+        ) -> std::result::Result<tonic::Response<super::ReadIndexResponse>, tonic::Status> {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = crate::codec::SizedCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/pintle.peer.Peer/ReadIndex",
-            );
+            let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/ReadIndex");
             let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("pintle.peer.Peer", "ReadIndex"));
+            req.extensions_mut().insert(GrpcMethod::new("pintle.peer.Peer", "ReadIndex"));
             self.inner.unary(req, path, codec).await
         }
         pub async fn propose(
             &mut self,
             request: impl tonic::IntoRequest<super::ProposeRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::ProposeResponse>,
-            tonic::Status,
-        > {
+        ) -> std::result::Result<tonic::Response<super::ProposeResponse>, tonic::Status> {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = crate::codec::SizedCodec::default();
             let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/Propose");
             let mut req = request.into_request();
@@ -596,73 +447,43 @@ pub mod peer_client {
         pub async fn change_membership(
             &mut self,
             request: impl tonic::IntoRequest<super::ChangeMembershipRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::ChangeMembershipResponse>,
-            tonic::Status,
-        > {
+        ) -> std::result::Result<tonic::Response<super::ChangeMembershipResponse>, tonic::Status> {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = crate::codec::SizedCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/pintle.peer.Peer/ChangeMembership",
-            );
+            let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/ChangeMembership");
             let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("pintle.peer.Peer", "ChangeMembership"));
+            req.extensions_mut().insert(GrpcMethod::new("pintle.peer.Peer", "ChangeMembership"));
             self.inner.unary(req, path, codec).await
         }
         pub async fn keep_alive(
             &mut self,
             request: impl tonic::IntoRequest<super::KeepAliveRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::KeepAliveResponse>,
-            tonic::Status,
-        > {
+        ) -> std::result::Result<tonic::Response<super::KeepAliveResponse>, tonic::Status> {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = crate::codec::SizedCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/pintle.peer.Peer/KeepAlive",
-            );
+            let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/KeepAlive");
             let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("pintle.peer.Peer", "KeepAlive"));
+            req.extensions_mut().insert(GrpcMethod::new("pintle.peer.Peer", "KeepAlive"));
             self.inner.unary(req, path, codec).await
         }
         pub async fn time_to_live(
             &mut self,
             request: impl tonic::IntoRequest<super::TimeToLiveRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::TimeToLiveResponse>,
-            tonic::Status,
-        > {
+        ) -> std::result::Result<tonic::Response<super::TimeToLiveResponse>, tonic::Status> {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = crate::codec::SizedCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/pintle.peer.Peer/TimeToLive",
-            );
+            let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/TimeToLive");
             let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("pintle.peer.Peer", "TimeToLive"));
+            req.extensions_mut().insert(GrpcMethod::new("pintle.peer.Peer", "TimeToLive"));
             self.inner.unary(req, path, codec).await
         }
         pub async fn lead(
@@ -672,18 +493,13 @@ pub mod peer_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = crate::codec::SizedCodec::default();
             let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/Lead");
             let mut req = request.into_request();
             req.extensions_mut().insert(GrpcMethod::new("pintle.peer.Peer", "Lead"));
             self.inner.unary(req, path, codec).await
         }
-        /// Returns a hash of the state at one revision, which members compare.
         pub async fn hash(
             &mut self,
             request: impl tonic::IntoRequest<super::HashRequest>,
@@ -691,11 +507,7 @@ pub mod peer_client {
             self.inner
                 .ready()
                 .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
+                .map_err(|e| tonic::Status::unknown(format!("Service was not ready: {}", e.into())))?;
             let codec = crate::codec::SizedCodec::default();
             let path = http::uri::PathAndQuery::from_static("/pintle.peer.Peer/Hash");
             let mut req = request.into_request();
@@ -704,40 +516,23 @@ pub mod peer_client {
         }
     }
 }
-/// Generated server implementations.
 pub mod peer_server {
-    #![allow(
-        unused_variables,
-        dead_code,
-        missing_docs,
-        clippy::wildcard_imports,
-        clippy::let_unit_value,
-    )]
+    #![allow(unused_variables, dead_code, missing_docs, clippy::wildcard_imports, clippy::let_unit_value)]
     use tonic::codegen::*;
-    /// Generated trait containing gRPC methods that should be implemented for use with PeerServer.
     #[async_trait]
     pub trait Peer: std::marker::Send + std::marker::Sync + 'static {
-        /// Returns the members of the cluster. A new member calls this before it knows its own ID, so without credentials.
         async fn introduce(
             &self,
             request: tonic::Request<super::IntroduceRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::IntroduceResponse>,
-            tonic::Status,
-        >;
-        /// Returns the members to a member that has no leader.
+        ) -> std::result::Result<tonic::Response<super::IntroduceResponse>, tonic::Status>;
         async fn members(
             &self,
             request: tonic::Request<super::MembersRequest>,
         ) -> std::result::Result<tonic::Response<super::MembersResponse>, tonic::Status>;
-        /// Server streaming response type for the Append method.
         type AppendStream: tonic::codegen::tokio_stream::Stream<
                 Item = std::result::Result<super::AppendResponse, tonic::Status>,
-            >
-            + std::marker::Send
+            > + std::marker::Send
             + 'static;
-        /// Replication and heartbeats. Responses arrive in the order of the requests. The first rejected request ends the
-        /// stream.
         async fn append(
             &self,
             request: tonic::Request<tonic::Streaming<super::AppendRequest>>,
@@ -749,40 +544,23 @@ pub mod peer_server {
         async fn transfer_leader(
             &self,
             request: tonic::Request<super::TransferLeaderRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::TransferLeaderResponse>,
-            tonic::Status,
-        >;
-        /// Sends the leader's snapshot to a member that needs entries which the log no longer contains.
+        ) -> std::result::Result<tonic::Response<super::TransferLeaderResponse>, tonic::Status>;
         async fn install_snapshot(
             &self,
             request: tonic::Request<tonic::Streaming<super::InstallSnapshotRequest>>,
-        ) -> std::result::Result<
-            tonic::Response<super::InstallSnapshotResponse>,
-            tonic::Status,
-        >;
-        /// Server streaming response type for the FetchSnapshot method.
+        ) -> std::result::Result<tonic::Response<super::InstallSnapshotResponse>, tonic::Status>;
         type FetchSnapshotStream: tonic::codegen::tokio_stream::Stream<
                 Item = std::result::Result<super::SnapshotPart, tonic::Status>,
-            >
-            + std::marker::Send
+            > + std::marker::Send
             + 'static;
-        /// Returns the newest snapshot of any member, to a member that has lost its state but not its log.
         async fn fetch_snapshot(
             &self,
             request: tonic::Request<super::FetchSnapshotRequest>,
-        ) -> std::result::Result<
-            tonic::Response<Self::FetchSnapshotStream>,
-            tonic::Status,
-        >;
-        /// Calls that only the leader can handle. Other members forward the requests of their clients.
+        ) -> std::result::Result<tonic::Response<Self::FetchSnapshotStream>, tonic::Status>;
         async fn read_index(
             &self,
             request: tonic::Request<super::ReadIndexRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::ReadIndexResponse>,
-            tonic::Status,
-        >;
+        ) -> std::result::Result<tonic::Response<super::ReadIndexResponse>, tonic::Status>;
         async fn propose(
             &self,
             request: tonic::Request<super::ProposeRequest>,
@@ -790,29 +568,19 @@ pub mod peer_server {
         async fn change_membership(
             &self,
             request: tonic::Request<super::ChangeMembershipRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::ChangeMembershipResponse>,
-            tonic::Status,
-        >;
+        ) -> std::result::Result<tonic::Response<super::ChangeMembershipResponse>, tonic::Status>;
         async fn keep_alive(
             &self,
             request: tonic::Request<super::KeepAliveRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::KeepAliveResponse>,
-            tonic::Status,
-        >;
+        ) -> std::result::Result<tonic::Response<super::KeepAliveResponse>, tonic::Status>;
         async fn time_to_live(
             &self,
             request: tonic::Request<super::TimeToLiveRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::TimeToLiveResponse>,
-            tonic::Status,
-        >;
+        ) -> std::result::Result<tonic::Response<super::TimeToLiveResponse>, tonic::Status>;
         async fn lead(
             &self,
             request: tonic::Request<super::LeadRequest>,
         ) -> std::result::Result<tonic::Response<super::LeadResponse>, tonic::Status>;
-        /// Returns a hash of the state at one revision, which members compare.
         async fn hash(
             &self,
             request: tonic::Request<super::HashRequest>,
@@ -839,38 +607,27 @@ pub mod peer_server {
                 max_encoding_message_size: None,
             }
         }
-        pub fn with_interceptor<F>(
-            inner: T,
-            interceptor: F,
-        ) -> InterceptedService<Self, F>
+        pub fn with_interceptor<F>(inner: T, interceptor: F) -> InterceptedService<Self, F>
         where
             F: tonic::service::Interceptor,
         {
             InterceptedService::new(Self::new(inner), interceptor)
         }
-        /// Enable decompressing requests with the given encoding.
         #[must_use]
         pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
             self.accept_compression_encodings.enable(encoding);
             self
         }
-        /// Compress responses with the given encoding, if the client supports it.
         #[must_use]
         pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
             self.send_compression_encodings.enable(encoding);
             self
         }
-        /// Limits the maximum size of a decoded message.
-        ///
-        /// Default: `4MB`
         #[must_use]
         pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
             self.max_decoding_message_size = Some(limit);
             self
         }
-        /// Limits the maximum size of an encoded message.
-        ///
-        /// Default: `usize::MAX`
         #[must_use]
         pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
             self.max_encoding_message_size = Some(limit);
@@ -886,10 +643,7 @@ pub mod peer_server {
         type Response = http::Response<tonic::body::Body>;
         type Error = std::convert::Infallible;
         type Future = BoxFuture<Self::Response, Self::Error>;
-        fn poll_ready(
-            &mut self,
-            _cx: &mut Context<'_>,
-        ) -> Poll<std::result::Result<(), Self::Error>> {
+        fn poll_ready(&mut self, _cx: &mut Context<'_>) -> Poll<std::result::Result<(), Self::Error>> {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
@@ -897,21 +651,12 @@ pub mod peer_server {
                 "/pintle.peer.Peer/Introduce" => {
                     #[allow(non_camel_case_types)]
                     struct IntroduceSvc<T: Peer>(pub Arc<T>);
-                    impl<T: Peer> tonic::server::UnaryService<super::IntroduceRequest>
-                    for IntroduceSvc<T> {
+                    impl<T: Peer> tonic::server::UnaryService<super::IntroduceRequest> for IntroduceSvc<T> {
                         type Response = super::IntroduceResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::IntroduceRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::IntroduceRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Peer>::introduce(&inner, request).await
-                            };
+                            let fut = async move { <T as Peer>::introduce(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -940,21 +685,12 @@ pub mod peer_server {
                 "/pintle.peer.Peer/Members" => {
                     #[allow(non_camel_case_types)]
                     struct MembersSvc<T: Peer>(pub Arc<T>);
-                    impl<T: Peer> tonic::server::UnaryService<super::MembersRequest>
-                    for MembersSvc<T> {
+                    impl<T: Peer> tonic::server::UnaryService<super::MembersRequest> for MembersSvc<T> {
                         type Response = super::MembersResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::MembersRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::MembersRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Peer>::members(&inner, request).await
-                            };
+                            let fut = async move { <T as Peer>::members(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -983,24 +719,16 @@ pub mod peer_server {
                 "/pintle.peer.Peer/Append" => {
                     #[allow(non_camel_case_types)]
                     struct AppendSvc<T: Peer>(pub Arc<T>);
-                    impl<T: Peer> tonic::server::StreamingService<super::AppendRequest>
-                    for AppendSvc<T> {
+                    impl<T: Peer> tonic::server::StreamingService<super::AppendRequest> for AppendSvc<T> {
                         type Response = super::AppendResponse;
                         type ResponseStream = T::AppendStream;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::ResponseStream>,
-                            tonic::Status,
-                        >;
+                        type Future = BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
                         fn call(
                             &mut self,
-                            request: tonic::Request<
-                                tonic::Streaming<super::AppendRequest>,
-                            >,
+                            request: tonic::Request<tonic::Streaming<super::AppendRequest>>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Peer>::append(&inner, request).await
-                            };
+                            let fut = async move { <T as Peer>::append(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -1029,21 +757,12 @@ pub mod peer_server {
                 "/pintle.peer.Peer/Vote" => {
                     #[allow(non_camel_case_types)]
                     struct VoteSvc<T: Peer>(pub Arc<T>);
-                    impl<T: Peer> tonic::server::UnaryService<super::VoteRequest>
-                    for VoteSvc<T> {
+                    impl<T: Peer> tonic::server::UnaryService<super::VoteRequest> for VoteSvc<T> {
                         type Response = super::VoteResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::VoteRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::VoteRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Peer>::vote(&inner, request).await
-                            };
+                            let fut = async move { <T as Peer>::vote(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -1072,23 +791,15 @@ pub mod peer_server {
                 "/pintle.peer.Peer/TransferLeader" => {
                     #[allow(non_camel_case_types)]
                     struct TransferLeaderSvc<T: Peer>(pub Arc<T>);
-                    impl<
-                        T: Peer,
-                    > tonic::server::UnaryService<super::TransferLeaderRequest>
-                    for TransferLeaderSvc<T> {
+                    impl<T: Peer> tonic::server::UnaryService<super::TransferLeaderRequest> for TransferLeaderSvc<T> {
                         type Response = super::TransferLeaderResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::TransferLeaderRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Peer>::transfer_leader(&inner, request).await
-                            };
+                            let fut = async move { <T as Peer>::transfer_leader(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -1117,26 +828,15 @@ pub mod peer_server {
                 "/pintle.peer.Peer/InstallSnapshot" => {
                     #[allow(non_camel_case_types)]
                     struct InstallSnapshotSvc<T: Peer>(pub Arc<T>);
-                    impl<
-                        T: Peer,
-                    > tonic::server::ClientStreamingService<
-                        super::InstallSnapshotRequest,
-                    > for InstallSnapshotSvc<T> {
+                    impl<T: Peer> tonic::server::ClientStreamingService<super::InstallSnapshotRequest> for InstallSnapshotSvc<T> {
                         type Response = super::InstallSnapshotResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
                         fn call(
                             &mut self,
-                            request: tonic::Request<
-                                tonic::Streaming<super::InstallSnapshotRequest>,
-                            >,
+                            request: tonic::Request<tonic::Streaming<super::InstallSnapshotRequest>>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Peer>::install_snapshot(&inner, request).await
-                            };
+                            let fut = async move { <T as Peer>::install_snapshot(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -1165,24 +865,16 @@ pub mod peer_server {
                 "/pintle.peer.Peer/FetchSnapshot" => {
                     #[allow(non_camel_case_types)]
                     struct FetchSnapshotSvc<T: Peer>(pub Arc<T>);
-                    impl<
-                        T: Peer,
-                    > tonic::server::ServerStreamingService<super::FetchSnapshotRequest>
-                    for FetchSnapshotSvc<T> {
+                    impl<T: Peer> tonic::server::ServerStreamingService<super::FetchSnapshotRequest> for FetchSnapshotSvc<T> {
                         type Response = super::SnapshotPart;
                         type ResponseStream = T::FetchSnapshotStream;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::ResponseStream>,
-                            tonic::Status,
-                        >;
+                        type Future = BoxFuture<tonic::Response<Self::ResponseStream>, tonic::Status>;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::FetchSnapshotRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Peer>::fetch_snapshot(&inner, request).await
-                            };
+                            let fut = async move { <T as Peer>::fetch_snapshot(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -1211,21 +903,12 @@ pub mod peer_server {
                 "/pintle.peer.Peer/ReadIndex" => {
                     #[allow(non_camel_case_types)]
                     struct ReadIndexSvc<T: Peer>(pub Arc<T>);
-                    impl<T: Peer> tonic::server::UnaryService<super::ReadIndexRequest>
-                    for ReadIndexSvc<T> {
+                    impl<T: Peer> tonic::server::UnaryService<super::ReadIndexRequest> for ReadIndexSvc<T> {
                         type Response = super::ReadIndexResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::ReadIndexRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::ReadIndexRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Peer>::read_index(&inner, request).await
-                            };
+                            let fut = async move { <T as Peer>::read_index(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -1254,21 +937,12 @@ pub mod peer_server {
                 "/pintle.peer.Peer/Propose" => {
                     #[allow(non_camel_case_types)]
                     struct ProposeSvc<T: Peer>(pub Arc<T>);
-                    impl<T: Peer> tonic::server::UnaryService<super::ProposeRequest>
-                    for ProposeSvc<T> {
+                    impl<T: Peer> tonic::server::UnaryService<super::ProposeRequest> for ProposeSvc<T> {
                         type Response = super::ProposeResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::ProposeRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::ProposeRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Peer>::propose(&inner, request).await
-                            };
+                            let fut = async move { <T as Peer>::propose(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -1297,23 +971,15 @@ pub mod peer_server {
                 "/pintle.peer.Peer/ChangeMembership" => {
                     #[allow(non_camel_case_types)]
                     struct ChangeMembershipSvc<T: Peer>(pub Arc<T>);
-                    impl<
-                        T: Peer,
-                    > tonic::server::UnaryService<super::ChangeMembershipRequest>
-                    for ChangeMembershipSvc<T> {
+                    impl<T: Peer> tonic::server::UnaryService<super::ChangeMembershipRequest> for ChangeMembershipSvc<T> {
                         type Response = super::ChangeMembershipResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::ChangeMembershipRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Peer>::change_membership(&inner, request).await
-                            };
+                            let fut = async move { <T as Peer>::change_membership(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -1342,21 +1008,12 @@ pub mod peer_server {
                 "/pintle.peer.Peer/KeepAlive" => {
                     #[allow(non_camel_case_types)]
                     struct KeepAliveSvc<T: Peer>(pub Arc<T>);
-                    impl<T: Peer> tonic::server::UnaryService<super::KeepAliveRequest>
-                    for KeepAliveSvc<T> {
+                    impl<T: Peer> tonic::server::UnaryService<super::KeepAliveRequest> for KeepAliveSvc<T> {
                         type Response = super::KeepAliveResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::KeepAliveRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::KeepAliveRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Peer>::keep_alive(&inner, request).await
-                            };
+                            let fut = async move { <T as Peer>::keep_alive(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -1385,21 +1042,15 @@ pub mod peer_server {
                 "/pintle.peer.Peer/TimeToLive" => {
                     #[allow(non_camel_case_types)]
                     struct TimeToLiveSvc<T: Peer>(pub Arc<T>);
-                    impl<T: Peer> tonic::server::UnaryService<super::TimeToLiveRequest>
-                    for TimeToLiveSvc<T> {
+                    impl<T: Peer> tonic::server::UnaryService<super::TimeToLiveRequest> for TimeToLiveSvc<T> {
                         type Response = super::TimeToLiveResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
                         fn call(
                             &mut self,
                             request: tonic::Request<super::TimeToLiveRequest>,
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Peer>::time_to_live(&inner, request).await
-                            };
+                            let fut = async move { <T as Peer>::time_to_live(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -1428,21 +1079,12 @@ pub mod peer_server {
                 "/pintle.peer.Peer/Lead" => {
                     #[allow(non_camel_case_types)]
                     struct LeadSvc<T: Peer>(pub Arc<T>);
-                    impl<T: Peer> tonic::server::UnaryService<super::LeadRequest>
-                    for LeadSvc<T> {
+                    impl<T: Peer> tonic::server::UnaryService<super::LeadRequest> for LeadSvc<T> {
                         type Response = super::LeadResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::LeadRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::LeadRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Peer>::lead(&inner, request).await
-                            };
+                            let fut = async move { <T as Peer>::lead(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -1471,21 +1113,12 @@ pub mod peer_server {
                 "/pintle.peer.Peer/Hash" => {
                     #[allow(non_camel_case_types)]
                     struct HashSvc<T: Peer>(pub Arc<T>);
-                    impl<T: Peer> tonic::server::UnaryService<super::HashRequest>
-                    for HashSvc<T> {
+                    impl<T: Peer> tonic::server::UnaryService<super::HashRequest> for HashSvc<T> {
                         type Response = super::HashResponse;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::HashRequest>,
-                        ) -> Self::Future {
+                        type Future = BoxFuture<tonic::Response<Self::Response>, tonic::Status>;
+                        fn call(&mut self, request: tonic::Request<super::HashRequest>) -> Self::Future {
                             let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Peer>::hash(&inner, request).await
-                            };
+                            let fut = async move { <T as Peer>::hash(&inner, request).await };
                             Box::pin(fut)
                         }
                     }
@@ -1511,25 +1144,13 @@ pub mod peer_server {
                     };
                     Box::pin(fut)
                 }
-                _ => {
-                    Box::pin(async move {
-                        let mut response = http::Response::new(
-                            tonic::body::Body::default(),
-                        );
-                        let headers = response.headers_mut();
-                        headers
-                            .insert(
-                                tonic::Status::GRPC_STATUS,
-                                (tonic::Code::Unimplemented as i32).into(),
-                            );
-                        headers
-                            .insert(
-                                http::header::CONTENT_TYPE,
-                                tonic::metadata::GRPC_CONTENT_TYPE,
-                            );
-                        Ok(response)
-                    })
-                }
+                _ => Box::pin(async move {
+                    let mut response = http::Response::new(tonic::body::Body::default());
+                    let headers = response.headers_mut();
+                    headers.insert(tonic::Status::GRPC_STATUS, (tonic::Code::Unimplemented as i32).into());
+                    headers.insert(http::header::CONTENT_TYPE, tonic::metadata::GRPC_CONTENT_TYPE);
+                    Ok(response)
+                }),
             }
         }
     }
@@ -1545,7 +1166,6 @@ pub mod peer_server {
             }
         }
     }
-    /// Generated gRPC service name
     pub const SERVICE_NAME: &str = "pintle.peer.Peer";
     impl<T> tonic::server::NamedService for PeerServer<T> {
         const NAME: &'static str = SERVICE_NAME;

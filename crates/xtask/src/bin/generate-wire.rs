@@ -3,7 +3,11 @@
 use std::error::Error;
 use std::fmt::Write;
 use std::path::Path;
+use std::process::Command;
 use std::{env, fs};
+
+/// Modules that nothing uses. tonic generates the clients of all services of a package, or of none.
+const UNUSED_MODULES: [&str; 2] = ["pub mod auth_client {", "pub mod health_client {"];
 
 fn main() -> Result<(), Box<dyn Error>> {
     let root = Path::new("proto");
@@ -35,10 +39,34 @@ fn main() -> Result<(), Box<dyn Error>> {
     }
     fs::write(Path::new(&out).join("methods.rs"), methods + "];")?;
     tonic_prost_build::configure()
-        .out_dir(out)
+        .out_dir(&out)
         .bytes(".")
         .codec_path("crate::codec::SizedCodec")
-        .build_transport(true)
+        .build_transport(false)
         .compile_fds(files)?;
+
+    for entry in fs::read_dir(out)? {
+        let path = entry?.path();
+        fs::write(&path, shorten(&fs::read_to_string(&path)?))?;
+        let mut rustfmt = Command::new("rustfmt");
+        rustfmt.args(["--edition", "2024", "--config-path", "rustfmt.toml"]).arg(&path);
+        if !rustfmt.status()?.success() {
+            return Err(format!("rustfmt failed on {}", path.display()).into());
+        }
+    }
     Ok(())
+}
+
+/// Generated code without unused modules, and without doc comments: `proto/` is the documentation.
+fn shorten(code: &str) -> String {
+    let mut kept = String::new();
+    let mut lines = code.lines();
+    while let Some(line) = lines.next() {
+        if UNUSED_MODULES.contains(&line) {
+            lines.find(|line| *line == "}");
+        } else if !line.trim_start().starts_with("///") {
+            kept.extend([line, "\n"]);
+        }
+    }
+    kept
 }
