@@ -3,7 +3,7 @@
 use pintle_meta::{GroupVersionKind, Str, Value};
 use pintle_schema::openapi::{Api, Types, v2_document, v3_document, v3_names};
 use pintle_schema::resource::{Access, Names, Scope, StrategyFlags, Subresource, Verb, Verbs, Version, View};
-use pintle_schema::types::{Field, MapMarker, Omit, Patch, Struct, Type};
+use pintle_schema::types::{Field, Struct, Type};
 use pintle_schema::validation::{ErrorList, FieldValue, ValidationContext, metadata};
 use pintle_schema::{DefaultStrategy, MetadataValidation, Resource, Strategy, Validation};
 use std::sync::Arc;
@@ -58,22 +58,8 @@ fn laid_out(name: &str, definition: &str, fields: Vec<Field>) -> Arc<Struct> {
 }
 
 fn limit() -> Field {
-    Field {
-        name: "limit".into(),
-        ty: Type::Int(pintle_schema::types::IntType::I64),
-        go_type: "int64".into(),
-        go_name: "Limit".into(),
-        omit: Omit::Empty,
-        pointer: false,
-        required: false,
-        default: None,
-        implied: None,
-        thousandths: false,
-        allowed: Vec::new(),
-        map_marker: MapMarker::Unset,
-        patch: Patch::default(),
-        number: 0,
-    }
+    let ty = Type::Int(pintle_schema::types::IntType::I64);
+    Field { go_type: "int64".into(), go_name: "Limit".into(), ..Field::new("limit", ty) }
 }
 
 fn tabs(strategy: Arc<dyn Strategy>, validation: Arc<dyn Validation>) -> Arc<Resource> {

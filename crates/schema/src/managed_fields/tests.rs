@@ -2,28 +2,13 @@
 
 use super::*;
 use crate::decode;
-use crate::types::{Field, IntType, ListMarker, ListType, MapMarker, MapType, Omit, Patch, Struct, Type};
+use crate::types::{Field, IntType, ListMarker, ListType, MapType, Struct, Type};
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Object, Value};
 use std::sync::Arc;
 
 fn field(name: &str, ty: Type) -> Field {
-    Field {
-        name: name.into(),
-        go_type: "string".into(),
-        go_name: name.into(),
-        omit: Omit::Empty,
-        pointer: false,
-        required: false,
-        default: None,
-        implied: None,
-        thousandths: false,
-        allowed: Vec::new(),
-        map_marker: MapMarker::Unset,
-        patch: Patch::default(),
-        number: 0,
-        ty,
-    }
+    Field { go_type: "string".into(), go_name: name.into(), ..Field::new(name, ty) }
 }
 
 fn structure(name: &str, fields: Vec<Field>) -> Arc<Struct> {

@@ -121,27 +121,12 @@ fn selector(value: Option<&Value>) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::{Field, IntType, MapMarker, Omit, Patch};
+    use crate::types::{Field, IntType};
     use pintle_meta::value::parse;
     use std::sync::Arc;
 
     fn field(name: &str, ty: Type) -> Field {
-        Field {
-            name: name.into(),
-            ty,
-            go_type: Str::new(),
-            go_name: name.into(),
-            omit: Omit::Empty,
-            pointer: false,
-            required: false,
-            default: None,
-            implied: None,
-            thousandths: false,
-            allowed: Vec::new(),
-            map_marker: MapMarker::Unset,
-            patch: Patch::default(),
-            number: 0,
-        }
+        Field { go_name: name.into(), ..Field::new(name, ty) }
     }
 
     /// A type with one member of each kind that cells show, below `s`.

@@ -1,26 +1,10 @@
 use super::*;
-use crate::types::{Field, ListMarker, ListType, MapMarker, MapType, Omit, Patch, Type};
+use crate::types::{Field, ListMarker, ListType, MapType, Patch, Type};
 use pintle_meta::value::{parse as json, to_json};
 use std::sync::Arc;
 
 fn field(name: &str, ty: Type, pointer: bool, patch: Patch) -> Field {
-    let (name, omit, map_marker) = (Str::from(name), Omit::Empty, MapMarker::default());
-    Field {
-        go_type: "".into(),
-        go_name: name.clone(),
-        name,
-        ty,
-        omit,
-        pointer,
-        required: false,
-        default: None,
-        implied: None,
-        thousandths: false,
-        allowed: Vec::new(),
-        map_marker,
-        patch,
-        number: 0,
-    }
+    Field { go_name: name.into(), pointer, patch, ..Field::new(name, ty) }
 }
 
 fn list_of(item: Type) -> Type {

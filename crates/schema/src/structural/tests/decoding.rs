@@ -2,7 +2,7 @@
 
 use super::{json, schema};
 use crate::structural::{MalformedMetadata, coerce_embedded_metadata, prune, set_defaults};
-use crate::types::{Field, MapMarker, MapType, Omit, Patch, Struct, Type};
+use crate::types::{Field, MapType, Struct, Type};
 use pintle_meta::value::to_json;
 use std::sync::Arc;
 
@@ -102,22 +102,7 @@ fn unchanged_objects_are_not_copied() {
 }
 
 fn field(name: &str, ty: Type) -> Field {
-    Field {
-        name: name.into(),
-        ty,
-        go_type: "string".into(),
-        go_name: name.into(),
-        omit: Omit::Empty,
-        pointer: false,
-        required: false,
-        default: None,
-        implied: None,
-        thousandths: false,
-        allowed: Vec::new(),
-        map_marker: MapMarker::Unset,
-        patch: Patch::default(),
-        number: 0,
-    }
+    Field { go_type: "string".into(), go_name: name.into(), ..Field::new(name, ty) }
 }
 
 #[test]
