@@ -39,24 +39,6 @@ pub(super) fn subdomain_message() -> String {
     regex_message(SUBDOMAIN_RULE, SUBDOMAIN_REGEX, &["example.com"])
 }
 
-/// Checks a subdomain that may contain upper case letters.
-pub fn dns1123_subdomain_caseless(text: &str) -> Vec<String> {
-    const RULE: &str = "an RFC 1123 subdomain must consist of alphanumeric characters, '-' or '.', and must \
-                        start and end with an alphanumeric character";
-    let alphanumeric = |byte: u8| byte.is_ascii_alphanumeric();
-    let mut errors = Vec::new();
-    if text.len() > SUBDOMAIN_MAX {
-        errors.push(format!("must be no more than {SUBDOMAIN_MAX} bytes"));
-    }
-    let is_label = |label| {
-        ends_and_inner_match(label, alphanumeric, |byte| byte == b'-' || byte.is_ascii_alphanumeric())
-    };
-    if !text.split('.').all(is_label) {
-        errors.push(regex_message(RULE, SUBDOMAIN_REGEX, &["Example.com"]));
-    }
-    errors
-}
-
 /// Checks a subdomain whose labels may contain underscores and start with one.
 pub fn dns1123_subdomain_with_underscore(text: &str) -> Vec<String> {
     const RULE: &str = "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '_', '-' \
@@ -159,7 +141,6 @@ mod tests {
         check(dns1123_label, &["a", "1", "a-b", "0-9z", "a--b"], &["", "-", "a-", "A", "a.b", "a_b", "a\n"]);
         check(dns1035_label, &["a", "a1", "a-b"], &["", "1a", "-a", "a-", "A", "a.b"]);
         check(dns1123_subdomain, &["a", "a.b", "0.1-2"], &["", ".", "a.", ".a", "a..b", "A.b", "a-.b"]);
-        check(dns1123_subdomain_caseless, &["A.b"], &["A_b"]);
         check(dns1123_subdomain_with_underscore, &["_a.b", "a_b._c"], &["a_", "__a", "_", "_.a"]);
         check(wildcard_dns1123_subdomain, &["*.a.b"], &["*", "a.b", "*.*.a", "*a.b"]);
         check(dns1123_label, &[&"a".repeat(63)], &[&"a".repeat(64)]);

@@ -1,7 +1,7 @@
 //! Keys and names with rules of their own: ConfigMap keys, environment variables, ports, headers.
 
 use super::ascii::{all_match, first_and_rest_match};
-use super::{SUBDOMAIN_MAX, max_len_message, qualified_name, range_message, regex_message};
+use super::{SUBDOMAIN_MAX, max_len_message, range_message, regex_message};
 use crate::field::FieldError;
 use crate::names::dns1123_subdomain;
 use crate::value::Value;
@@ -15,21 +15,6 @@ pub fn config_map_key(text: &str) -> Vec<String> {
     }
     if !all_match(text, |byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.' | b'_')) {
         errors.push(regex_message(RULE, "[-._a-zA-Z0-9]+", &["key.name", "KEY_NAME", "key-name"]));
-    }
-    errors.extend(parent_directory(text));
-    errors
-}
-
-/// Checks the name of an environment variable by the older, strict rule.
-pub fn env_var_name(text: &str) -> Vec<String> {
-    const RULE: &str = "a valid environment variable name must consist of alphabetic characters, digits, '_', '-', \
-                        or '.', and must not start with a digit";
-    let first = |byte: u8| byte.is_ascii_alphabetic() || matches!(byte, b'-' | b'.' | b'_');
-    let rest = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.' | b'_');
-    let mut errors = Vec::new();
-    if !first_and_rest_match(text, first, rest) {
-        let examples = ["my.env-name", "MY_ENV.NAME", "MyEnvName1"];
-        errors.push(regex_message(RULE, "[-._a-zA-Z][-._a-zA-Z0-9]*", &examples));
     }
     errors.extend(parent_directory(text));
     errors
@@ -104,19 +89,6 @@ pub fn port_number(port: i64) -> Vec<String> {
     if (1..=65535).contains(&port) { Vec::new() } else { vec![range_message(1, 65535)] }
 }
 
-/// Checks a label key that has a prefix, and returns errors about the field at `path`.
-pub fn domain_prefixed_key(path: &str, text: &str) -> Vec<FieldError> {
-    if text.is_empty() {
-        return vec![FieldError::required(path, "")];
-    }
-    let invalid = |detail: String| FieldError::invalid(path, &Value::from(text), detail);
-    let errors = qualified_name(text);
-    if errors.is_empty() && !text.contains('/') {
-        return vec![invalid("must be a domain-prefixed key (such as \"acme.io/foo\")".to_owned())];
-    }
-    errors.into_iter().map(invalid).collect()
-}
-
 /// Checks a domain followed by `/` and an HTTP path, and returns errors about the field at `path`.
 pub fn domain_prefixed_path(path: &str, text: &str) -> Vec<FieldError> {
     if text.is_empty() {
@@ -158,7 +130,6 @@ mod tests {
                 config_map_key as fn(&str) -> Vec<String>,
                 &["a", "A_b-c.d", "...x".trim_start_matches('.')][..],
             ),
-            (env_var_name, &["A", "_a.b-c", "-x"]),
             (relaxed_env_var_name, &["1 a!", "~"]),
             (c_identifier, &["_", "a1"]),
             (http_header_name, &["X-Y", "1"]),
@@ -183,7 +154,6 @@ mod tests {
             ),
             (config_map_key(".."), &["must not be '..'"]),
             (config_map_key("..a"), &["must not start with '..'"]),
-            (env_var_name("."), &["must not be '.'"]),
             (port_name("way-too-long-a-name"), &["must be no more than 15 characters"]),
             (
                 port_name("-"),
@@ -197,10 +167,6 @@ mod tests {
         assert_eq!(
             domain_prefixed_path("f", "a.b/ ")[0].detail,
             r"Invalid path (regex used for validation is '[A-Za-z0-9/\-._~%!$&'()*+,;=:]+')"
-        );
-        assert_eq!(
-            domain_prefixed_key("f", "a")[0].detail,
-            "must be a domain-prefixed key (such as \"acme.io/foo\")"
         );
     }
 }

@@ -46,15 +46,6 @@ fn prefix_errors(prefix: &str) -> Vec<String> {
     errors
 }
 
-/// Checks a label key that must have a prefix.
-pub fn prefixed_label_key(text: &str) -> Vec<String> {
-    let errors = qualified_name(text);
-    if errors.is_empty() && !text.contains('/') {
-        return vec!["must include a prefix (e.g. 'example.com/key')".to_owned()];
-    }
-    errors
-}
-
 /// Checks a label value: empty, or matching the pattern of a key's name.
 pub fn label_value(text: &str) -> Vec<String> {
     const RULE: &str = "a valid label must be an empty string or consist of alphanumeric characters, '-', '_' or '.', \
@@ -110,7 +101,6 @@ mod tests {
             qualified_name(&format!("{}/x", "a".repeat(254))),
             ["prefix part must be no more than 253 bytes"]
         );
-        assert_eq!(prefixed_label_key("a"), ["must include a prefix (e.g. 'example.com/key')"]);
     }
 
     #[test]

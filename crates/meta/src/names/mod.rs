@@ -14,16 +14,15 @@ mod object_name;
 
 pub use cidr::{cidr, cidr_warnings, interface_address, legacy_cidr};
 pub use dns::{
-    dns1035_label, dns1123_label, dns1123_subdomain, dns1123_subdomain_caseless,
-    dns1123_subdomain_with_underscore, fully_qualified_domain_name, fully_qualified_name,
-    wildcard_dns1123_subdomain,
+    dns1035_label, dns1123_label, dns1123_subdomain, dns1123_subdomain_with_underscore,
+    fully_qualified_domain_name, fully_qualified_name, wildcard_dns1123_subdomain,
 };
 pub use ip::{ip_address, ip_address_warning, legacy_ip_address};
 pub use keys::{
-    c_identifier, config_map_key, domain_prefixed_key, domain_prefixed_path, env_var_name, http_header_name,
-    percent, port_name, port_number, relaxed_env_var_name,
+    c_identifier, config_map_key, domain_prefixed_path, http_header_name, percent, port_name, port_number,
+    relaxed_env_var_name,
 };
-pub use labels::{label_value, prefixed_label_key, qualified_name};
+pub use labels::{label_value, qualified_name};
 pub use object_name::{
     NameRule, mask_trailing_dash, name_is_dns_label, name_is_dns_subdomain, name_is_dns1035_label,
     path_segment_name, path_segment_prefix,
@@ -74,18 +73,15 @@ mod tests {
                 dns1035_label,
                 dns1123_label,
                 dns1123_subdomain,
-                dns1123_subdomain_caseless,
                 dns1123_subdomain_with_underscore,
                 wildcard_dns1123_subdomain,
                 c_identifier,
                 config_map_key,
-                env_var_name,
                 http_header_name,
                 percent,
                 port_name,
                 relaxed_env_var_name,
                 label_value,
-                prefixed_label_key,
                 qualified_name,
                 path_segment_name,
                 path_segment_prefix,
@@ -100,7 +96,6 @@ mod tests {
             }
             ip_address_warning("f", &text);
             cidr_warnings("f", &text);
-            domain_prefixed_key("f", &text);
             domain_prefixed_path("f", &text);
             name_is_dns_subdomain(&text, true);
         }

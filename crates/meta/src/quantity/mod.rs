@@ -64,11 +64,6 @@ impl Quantity {
         Quantity { amount: Amount::narrow(value, 0), format, text: None }
     }
 
-    /// A quantity of `value` thousandths.
-    pub fn from_milli(value: i64, format: Format) -> Quantity {
-        Quantity { amount: Amount::narrow(value, -3), format, text: None }
-    }
-
     /// Parses text without surrounding spaces.
     ///
     /// # Errors
@@ -157,12 +152,6 @@ impl Quantity {
             self.format = other.format;
         }
         self.amount = self.amount.plus(other.amount.negated());
-        self.text = None;
-    }
-
-    /// Changes the sign.
-    pub fn negate(&mut self) {
-        self.amount = self.amount.negated();
         self.text = None;
     }
 }

@@ -29,12 +29,6 @@ impl FieldSelector {
         FieldSelector::default()
     }
 
-    /// A selector that matches objects whose `field` is `value`.
-    pub fn equal(field: impl Into<Str>, value: impl Into<Str>) -> FieldSelector {
-        let requirement = FieldRequirement { field: field.into(), negated: false, value: value.into() };
-        FieldSelector { requirements: vec![requirement] }
-    }
-
     /// The same selector with one more condition.
     #[must_use]
     pub fn and_equal(mut self, field: impl Into<Str>, value: impl Into<Str>) -> FieldSelector {

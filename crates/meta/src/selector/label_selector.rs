@@ -44,11 +44,6 @@ impl LabelSelector {
         self.requirements.is_empty() && !self.nothing
     }
 
-    /// Whether the selector is [`LabelSelector::nothing`].
-    pub fn is_nothing(&self) -> bool {
-        self.nothing
-    }
-
     /// The requirements, sorted by key.
     pub fn requirements(&self) -> &[LabelRequirement] {
         &self.requirements
@@ -216,7 +211,7 @@ mod tests {
     #[test]
     fn selector_documents_match_selector_text() {
         let read = |text: &str| LabelSelector::from_document(&parse(text.as_bytes()).unwrap());
-        assert!(read("null").unwrap().is_nothing());
+        assert!(!read("null").unwrap().is_everything());
         assert!(!read("null").unwrap().matches(&Map::new()));
         assert!(read("{}").unwrap().is_everything());
         let both = r#"{"matchLabels":{"b":"1"},"matchExpressions":[{"key":"a","operator":"NotIn","values":["x"]},

@@ -218,11 +218,6 @@ impl Status {
         Status { details: Some(Box::new(details)), ..Status::failure(422, Reason::Invalid, message) }
     }
 
-    /// 422 without a kind or causes, for a patch that cannot be applied.
-    pub fn unprocessable(message: impl Into<String>) -> Status {
-        Status::failure(422, Reason::Invalid, message)
-    }
-
     /// 429.
     pub fn too_many_requests(message: impl Into<String>, retry_after_seconds: u32) -> Status {
         Status::failure(429, Reason::TooManyRequests, message).retry_after(retry_after_seconds)

@@ -22,20 +22,6 @@ pub fn human_duration(duration: Duration) -> String {
     }
 }
 
-/// The same with one unit: `5s`, `3m`, `2d`.
-pub fn short_human_duration(duration: Duration) -> String {
-    let seconds = duration.seconds();
-    match seconds {
-        ..-1 => "<invalid>".to_owned(),
-        -1 => "0s".to_owned(),
-        0..60 => format!("{seconds}s"),
-        60..3_600 => format!("{}m", seconds / 60),
-        3_600..86_400 => format!("{}h", seconds / 3_600),
-        86_400..31_536_000 => format!("{}d", seconds / 86_400),
-        _ => format!("{}y", seconds / 31_536_000),
-    }
-}
-
 fn pair(large: i64, large_unit: &str, small: i64, small_unit: &str) -> String {
     match small {
         0 => format!("{large}{large_unit}"),
@@ -50,29 +36,28 @@ mod tests {
     #[test]
     fn ages_match_kubectl() {
         let (minute, hour, day, year) = (60, 3_600, 86_400, 365 * 86_400);
-        for (seconds, long, short) in [
-            (-2, "<invalid>", "<invalid>"),
-            (-1, "0s", "0s"),
-            (0, "0s", "0s"),
-            (119, "119s", "1m"),
-            (2 * minute, "2m", "2m"),
-            (3 * minute + 20, "3m20s", "3m"),
-            (10 * minute + 1, "10m", "10m"),
-            (179 * minute + 59, "179m", "2h"),
-            (3 * hour, "3h", "3h"),
-            (7 * hour + 59 * minute, "7h59m", "7h"),
-            (8 * hour + minute, "8h", "8h"),
-            (47 * hour, "47h", "1d"),
-            (2 * day + 3 * hour, "2d3h", "2d"),
-            (8 * day + hour, "8d", "8d"),
-            (2 * year - 1, "729d", "1y"),
-            (2 * year, "2y", "2y"),
-            (5 * year + 12 * day, "5y12d", "5y"),
-            (8 * year + 12 * day, "8y", "8y"),
+        for (seconds, wanted) in [
+            (-2, "<invalid>"),
+            (-1, "0s"),
+            (0, "0s"),
+            (119, "119s"),
+            (2 * minute, "2m"),
+            (3 * minute + 20, "3m20s"),
+            (10 * minute + 1, "10m"),
+            (179 * minute + 59, "179m"),
+            (3 * hour, "3h"),
+            (7 * hour + 59 * minute, "7h59m"),
+            (8 * hour + minute, "8h"),
+            (47 * hour, "47h"),
+            (2 * day + 3 * hour, "2d3h"),
+            (8 * day + hour, "8d"),
+            (2 * year - 1, "729d"),
+            (2 * year, "2y"),
+            (5 * year + 12 * day, "5y12d"),
+            (8 * year + 12 * day, "8y"),
         ] {
             let duration = Duration::from_seconds(seconds).unwrap();
-            assert_eq!(human_duration(duration), long);
-            assert_eq!(short_human_duration(duration), short);
+            assert_eq!(human_duration(duration), wanted);
         }
         assert_eq!(human_duration(Duration::from_nanos(-1)), "0s");
     }

@@ -10,7 +10,7 @@ mod parse;
 mod quote;
 
 pub use duration::{Duration, DurationError};
-pub use human::{human_duration, short_human_duration};
+pub use human::human_duration;
 pub use parse::TimeError;
 
 use crate::value::Value;

@@ -6,7 +6,6 @@ use crate::records::{Records, StateMetadata};
 use crate::snapshots::{
     self, IncomingSnapshot, Sink, SnapshotError, SnapshotFile, SnapshotHeader, SnapshotWriter,
 };
-use bytes::Bytes;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -104,19 +103,6 @@ impl Store {
     /// [`SnapshotError::Io`].
     pub fn covered(&self) -> Result<Option<u64>, SnapshotError> {
         snapshots::covered(&*self.shared.options.snapshots)
-    }
-
-    /// Reads up to `length` bytes of a snapshot from `offset`; fewer only at the end. Blocks.
-    ///
-    /// # Errors
-    /// [`SnapshotError::Io`].
-    pub fn read_snapshot(
-        &self,
-        file: &SnapshotFile,
-        offset: u64,
-        length: usize,
-    ) -> Result<Bytes, SnapshotError> {
-        file.read(offset, length)
     }
 
     /// Begins to receive a snapshot from another member, to be installed with [`Store::install`].

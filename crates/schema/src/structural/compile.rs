@@ -2,7 +2,7 @@
 
 use super::defaults::Defaults;
 use super::format::Format;
-use super::schema::{AdditionalProperties, Constraints, Contains, ListType, MapType, SchemaType, Structural};
+use super::schema::{AdditionalProperties, Constraints, Contains, ListType, SchemaType, Structural};
 use pintle_meta::regexp::Regexp;
 use pintle_meta::{Str, Value};
 use std::collections::HashMap;
@@ -70,10 +70,6 @@ impl Compiler {
                 _ => ListType::Atomic,
             },
             list_map_keys: texts(json, "x-kubernetes-list-map-keys"),
-            map_type: match text(json, "x-kubernetes-map-type") {
-                "atomic" => MapType::Atomic,
-                _ => MapType::Granular,
-            },
             rules: list(json, "x-kubernetes-validations").to_vec(),
             ..Structural::default()
         };

@@ -25,7 +25,7 @@ pub use embedded::{MalformedMetadata, coerce_embedded_metadata, validate_embedde
 pub use format::Format;
 pub use lists::validate_lists;
 pub use prune::{has_unknown_members, prune};
-pub use schema::{AdditionalProperties, Constraints, ListType, MapType, SchemaType, Structural};
+pub use schema::{AdditionalProperties, Constraints, ListType, SchemaType, Structural};
 pub use validate::{Checks, default_errors, validate_values};
 
 use crate::validation::{ErrorList, FieldValue};

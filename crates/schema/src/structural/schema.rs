@@ -33,8 +33,6 @@ pub struct Structural {
     pub list_type: ListType,
     /// `x-kubernetes-list-map-keys`.
     pub list_map_keys: Vec<Str>,
-    /// `x-kubernetes-map-type`.
-    pub map_type: MapType,
     /// `x-kubernetes-validations` in JSON.
     pub rules: Vec<Value>,
     /// Everything else that restricts values; `None` if nothing does.
@@ -124,16 +122,6 @@ pub enum ListType {
     Set,
     /// Items that are identified by some of their members.
     Map,
-}
-
-/// `x-kubernetes-map-type`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum MapType {
-    /// Each member is a value of its own.
-    #[default]
-    Granular,
-    /// One value, like a scalar.
-    Atomic,
 }
 
 /// Restrictions of values, which do not change their structure.

@@ -30,9 +30,6 @@ pub enum WireError {
     /// A length beyond an i64.
     #[error("proto: negative length found during unmarshaling")]
     NegativeLength,
-    /// A group ends that never began.
-    #[error("proto: unexpected end of group")]
-    EndOfGroup,
     /// A wire type that does not exist.
     #[error("proto: illegal wireType {0}")]
     IllegalWire(u8),
