@@ -1,4 +1,4 @@
-//! `cargo xtask long`: the runs that take too long for `cargo verify`, with optimized builds.
+//! `cargo xtask long`: the runs that take too long for `cargo verify`.
 
 use crate::Outcome;
 use crate::program::{self, cargo};
@@ -18,6 +18,7 @@ pub(crate) struct Args {
 
 #[derive(Clone, Copy, ValueEnum)]
 enum Run {
+    Tests,
     Simulation,
     Chaos,
     Benchmarks,
@@ -34,6 +35,9 @@ pub(crate) fn run(args: &Args) -> Outcome {
 
     let mut stages = Stages::default();
     let outcome = runs.iter().try_for_each(|run| match run {
+        Run::Tests => stages.run("tests", "run the failed test alone, with PINTLE_LONG_TESTS=1", || {
+            program::run(cargo(&["test", "--workspace"]).env("PINTLE_LONG_TESTS", "1"))
+        }),
         Run::Simulation => {
             stages.run("simulation", "run the printed command, which replays the seed", || {
                 program::run(&mut cargo(&["simulate", "--minutes", &minutes, "--threads", &threads]))

@@ -43,7 +43,7 @@ enum Task {
     Image(package::Args),
     /// Test `cargo install`, and record its inputs so that `cargo verify` skips it until they change
     Install,
-    /// Run the simulation, the chaos test, the benchmarks and the fuzzers at full length
+    /// Run the tests, the simulation, the chaos test, the benchmarks and the fuzzers at full length
     Long(long::Args),
     /// Build a release: archive, Debian package and container image
     Package(package::Args),
