@@ -2,7 +2,7 @@
 
 use pintle_config::Sources;
 use pintle_meta::Value;
-use pintle_transport::{Backoff, Kubeconfig, KubeconfigError, WebhookClient, WebhookError};
+use pintle_transport::{Kubeconfig, KubeconfigError, WebhookClient, WebhookError, WebhookRetry};
 use std::path::Path;
 use std::time::Duration;
 
@@ -55,7 +55,7 @@ pub(super) async fn bind(kubeconfig: &Path) {
     };
     for user in USERS {
         let Some(binding) = binding(&user) else { continue };
-        let created = Backoff::default().retry(Sources, || client.post(&binding, TIMEOUT)).await;
+        let created = WebhookRetry::default().retry(Sources, || client.post(&binding, TIMEOUT)).await;
         match created {
             Ok(_) => {}
             Err(WebhookError::Rejected { code, .. }) if code.as_u16() == 409 => {}
