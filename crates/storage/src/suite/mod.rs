@@ -1,8 +1,8 @@
 //! The tests that every implementation of [`Storage`](crate::Storage) must pass: in memory, one member, three members,
 //! and etcd. They only use the trait, and each case gets a new, empty store as its [`Subject`].
 //!
-//! [`for_each_storage_case!`](crate::for_each_storage_case) lists the cases. An implementation either makes its own
-//! tests of them with a macro, as `tests/memory.rs` of this crate does, or calls [`run_all`]. Cases fail by panicking.
+//! [`for_each_storage_case!`](crate::for_each_storage_case) lists the cases. An implementation makes its own
+//! tests of them with a macro, as `tests/memory.rs` of this crate does. Cases fail by panicking.
 
 mod cases;
 mod ports;
@@ -28,19 +28,4 @@ where
     let case = case.unwrap_or_else(|| panic!("no storage case is called {name}"));
     let subject = new_store().await;
     (case.run)(&*subject).await;
-}
-
-/// Runs all cases in sequence, each on a new store. Calls `starting` with the name of each case before it runs.
-///
-/// # Panics
-/// When a case fails.
-pub async fn run_all<F>(new_store: impl Fn() -> F, starting: impl Fn(&str))
-where
-    F: Future<Output = Arc<dyn Subject>>,
-{
-    for case in CASES {
-        starting(case.name);
-        let subject = new_store().await;
-        (case.run)(&*subject).await;
-    }
 }
