@@ -7,6 +7,10 @@ use pintle_http2::{END_HEADERS, Field, Frames, HEADERS, Malformed, Table, frame}
 
 /// Maximum size of request headers that still get a 431 response, in bytes. Larger ones close the connection.
 const BLOCK_MAX: usize = 4 * HEAD_MAX;
+/// Size up to which any header block may grow when it is encoded without the table, in bytes. A larger block may also
+/// grow by [`GROWTH_FACTOR`], as one with thousands of fields of one name does.
+const GROWTH_MAX: usize = 64 * 1024;
+const GROWTH_FACTOR: usize = 8;
 /// `:method: GET`, `:scheme: https` and `:path: /`, as indexes into the static table.
 const ANY_REQUEST: [u8; 3] = [0x82, 0x87, 0x84];
 
@@ -18,11 +22,18 @@ pub(super) struct HeaderBlocks {
     table: Table,
     /// Whether fields are encoded without the dynamic table of hyper.
     without_table: bool,
+    /// Bytes that wait until hyper has read the blocks before them.
+    postponed: Vec<u8>,
 }
 
 impl HeaderBlocks {
     pub(super) fn new() -> HeaderBlocks {
-        HeaderBlocks { frames: Some(Frames::new(BLOCK_MAX)), table: Table::default(), without_table: false }
+        HeaderBlocks {
+            frames: Some(Frames::new(BLOCK_MAX)),
+            table: Table::default(),
+            without_table: false,
+            postponed: Vec::new(),
+        }
     }
 
     /// Consumes `bytes` if all of them pass unchanged.
@@ -30,7 +41,15 @@ impl HeaderBlocks {
         self.frames.as_mut().is_none_or(|frames| frames.pass(bytes.len()))
     }
 
-    /// Rewrites `bytes` and appends the result to `out`.
+    /// Continues with the bytes that `rewrite` has postponed. None are left if `out` stays empty.
+    pub(super) fn resume(&mut self, out: &mut Vec<u8>) {
+        let postponed = std::mem::take(&mut self.postponed);
+        if !postponed.is_empty() {
+            self.rewrite(&postponed, out);
+        }
+    }
+
+    /// Rewrites `bytes` and appends the result to `out`. Postpones the rest of them once `out` is large.
     pub(super) fn rewrite(&mut self, bytes: &[u8], out: &mut Vec<u8>) {
         if self.rewrite_blocks(bytes, out).is_err() {
             // An invalid index makes hyper close the connection.
@@ -45,6 +64,10 @@ impl HeaderBlocks {
             && let Some(block) = frames.next_block(&mut bytes, out)?
         {
             block.write(&self.rewrite_fields(&block.fields)?, out);
+            if out.len() > HEAD_MAX {
+                self.postponed = bytes.to_vec();
+                break;
+            }
         }
         Ok(())
     }
@@ -52,6 +75,7 @@ impl HeaderBlocks {
     fn rewrite_fields(&mut self, mut fields: &[u8]) -> Result<Vec<u8>, Malformed> {
         let mut written = Vec::with_capacity(fields.len());
         let mut is_too_large = fields.len() > HEAD_MAX + HEAD_SLACK;
+        let written_max = (GROWTH_MAX + GROWTH_FACTOR * fields.len()).min(HEAD_MAX + HEAD_SLACK);
         let mut has_path = false;
         let mut long_target = None;
         while !fields.is_empty() {
@@ -61,7 +85,7 @@ impl HeaderBlocks {
             let is_path = !has_path && resolved.is_some_and(|field| field.has_name(":path"));
             has_path |= is_path;
             // One byte can refer to a table entry of thousands of bytes.
-            is_too_large |= sent.len() > HEAD_MAX || written.len() > HEAD_MAX + HEAD_SLACK;
+            is_too_large |= sent.len() > HEAD_MAX || written.len() > written_max;
 
             if is_too_large {
                 // The remaining fields are read only to keep the dynamic table current.
@@ -192,6 +216,40 @@ mod tests {
         block.extend([0xbe; 10_000]);
         let out = rewritten(&frame(HEADERS, END_HEADERS, 1, &block), 5000);
         assert!(out.len() < 100 && out[FRAME_HEAD..].starts_with(&ANY_REQUEST), "{} bytes", out.len());
+    }
+
+    /// Request with a target that is rewritten, and a field of 4,000 bytes that gets the index `0xbe`.
+    fn request_with_large_entry() -> Vec<u8> {
+        let mut block = b"\x04\x02/<\x40\x01x\x7f\xa1\x1e".to_vec();
+        block.extend([b'y'; 4000]);
+        frame(HEADERS, END_HEADERS, 1, &block)
+    }
+
+    #[test]
+    fn small_block_does_not_grow_to_a_megabyte() {
+        let mut block = ANY_REQUEST.to_vec();
+        block.extend([0xbe; 250]);
+        let sent = [request_with_large_entry(), frame(HEADERS, END_HEADERS, 3, &block)].concat();
+        let out = rewritten(&sent, 5000);
+        assert!(out.len() < 5000, "{} bytes", out.len());
+    }
+
+    #[test]
+    fn blocks_of_one_read_are_rewritten_in_parts() {
+        let small = frame(HEADERS, END_HEADERS, 3, &[0xbe]);
+        let sent = [PREFACE.to_vec(), request_with_large_entry(), small.repeat(1000)].concat();
+        let mut connection = HeaderBlocks::new();
+        let mut out = Vec::new();
+        connection.rewrite(&sent, &mut out);
+
+        let mut values = 0;
+        while !out.is_empty() {
+            assert!(out.len() < 2 * HEAD_MAX, "{} bytes", out.len());
+            values += memchr::memchr_iter(b'y', &out).count();
+            out.clear();
+            connection.resume(&mut out);
+        }
+        assert_eq!(values, 1001 * 4000);
     }
 
     #[test]

@@ -135,6 +135,12 @@ impl<S: AsyncRead + Unpin> AsyncRead for TargetRewriter<S> {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let this = &mut *self;
+        if this.ready.is_empty()
+            && let Rewriter::Http2(blocks) = &mut this.rewriter
+        {
+            blocks.resume(&mut this.ready);
+        }
+
         let before = buffer.filled().len();
         while this.ready.is_empty() {
             ready!(Pin::new(&mut this.stream).poll_read(cx, buffer))?;
