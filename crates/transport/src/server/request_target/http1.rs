@@ -86,8 +86,14 @@ impl RequestLines {
             return false;
         }
         // hyper may hold the start of a pipelined request. That does not end with an empty line, or it would have begun.
-        let ends_with_body = || self.requests.body_length().is_some_and(|body| self.after_head == Some(body));
-        self.ends_with_empty_line() || (begun == passed + 1 && ends_with_body())
+        self.ends_with_empty_line() || (begun == passed + 1 && self.ends_with_body())
+    }
+
+    /// Returns whether nothing follows the body of the last request, except the line end that some clients add.
+    fn ends_with_body(&self) -> bool {
+        let Some(body) = self.requests.body_length() else { return false };
+        self.after_head == Some(body)
+            || (self.after_head == body.checked_add(2) && self.tail.ends_with(b"\r\n"))
     }
 
     fn ends_with_empty_line(&self) -> bool {
@@ -168,6 +174,16 @@ mod tests {
         rewritten(&mut lines, &["GET / HTTP/1.1\r\n\r\nPOST / HTTP/1.1\r\ncontent-length: 8\r\n"]);
         drop(requests.begin(false, None));
         assert_eq!(rewritten(&mut lines, &["\r\na /< b\r\n"]), "\r\na /< b\r\n");
+    }
+
+    #[test]
+    fn line_end_after_a_body_is_not_a_pipelined_request() {
+        let requests = InFlightRequests::new();
+        let mut lines = RequestLines::new(requests.clone());
+        rewritten(&mut lines, &["POST / HTTP/1.1\r\ncontent-length: 2\r\n\r\n{}\r\n"]);
+        drop(requests.begin(false, None));
+        requests.set_body_length(2);
+        assert_eq!(rewritten(&mut lines, &["GET /< HTTP/1.1\r\n"]), "GET /%3C HTTP/1.1\r\n");
     }
 
     #[test]
