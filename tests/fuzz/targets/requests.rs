@@ -16,19 +16,27 @@ use pintle_transport::{
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::{AsyncWriteExt, DuplexStream};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
+
+/// Length of the HTTP/2 preface, in bytes.
+const PREFACE_LENGTH: usize = 24;
+const RST_STREAM: u8 = 3;
+const CONTINUATION: u8 = 9;
 
 fuzz_target!(|bytes: &[u8]| {
     let Some((piece @ 1.., sent)) = bytes.split_first() else { return };
     let h2 = sent.starts_with(b"PRI");
-    let served = requests(sent, *piece, async |stream, handler| with_rewriting(stream, handler, h2).await);
+    let (served, _) =
+        requests(sent, *piece, async |stream, handler| with_rewriting(stream, handler, h2).await);
     let of_hyper =
         |sent| requests(sent, *piece, async |stream, handler| hyper_alone(stream, handler, h2).await);
 
     // hyper alone cuts a target at `#`.
-    if !may_have_fragment(sent) {
+    let (accepted, received) = of_hyper(sent);
+    let is_comparable = !(may_have_fragment(sent) || (h2 && continues_reset_stream(sent, &received)));
+    if is_comparable {
         let mut later = served.iter();
-        for request in of_hyper(sent) {
+        for request in accepted {
             assert!(later.any(|served| *served == request), "{request:?} is not in {served:?}");
         }
     }
@@ -36,7 +44,7 @@ fuzz_target!(|bytes: &[u8]| {
     // Over HTTP/1.1, hyper alone stops at the first invalid target. With letters in it, it finds all boundaries.
     if !h2 {
         let valid = with_letters(sent);
-        let expected = of_hyper(&valid);
+        let (expected, _) = of_hyper(&valid);
         for (served, expected) in served.iter().zip(&expected) {
             assert_eq!(served.headers.len(), expected.headers.len());
             assert_eq!(with_letters(&served.body), expected.body);
@@ -85,8 +93,12 @@ impl Handler for Recorder {
     }
 }
 
-/// Returns the requests that `server` finds in `sent`.
-fn requests(sent: &[u8], piece: u8, server: impl AsyncFnOnce(DuplexStream, Recorder)) -> Vec<Request> {
+/// Returns the requests that `server` finds in `sent`, and the bytes that it sends.
+fn requests(
+    sent: &[u8],
+    piece: u8,
+    server: impl AsyncFnOnce(DuplexStream, Recorder),
+) -> (Vec<Request>, Vec<u8>) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
     let recorder = Recorder::default();
     let (mut client, stream) = tokio::io::duplex(1 << 20);
@@ -98,9 +110,15 @@ fn requests(sent: &[u8], piece: u8, server: impl AsyncFnOnce(DuplexStream, Recor
             // Paused time advances when the server has nothing more to do.
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
+        // The timeout is the usual end: the connection is still open.
+        let mut received = Vec::new();
+        let _ = tokio::time::timeout(Duration::from_millis(1), client.read_to_end(&mut received)).await;
+        received
     };
-    runtime.expect("a runtime").block_on(async { tokio::join!(send, server(stream, recorder.clone())) });
-    std::mem::take(&mut *recorder.0.lock())
+    let (received, ()) =
+        runtime.expect("a runtime").block_on(async { tokio::join!(send, server(stream, recorder.clone())) });
+    let found = std::mem::take(&mut *recorder.0.lock());
+    (found, received)
 }
 
 async fn with_rewriting(stream: DuplexStream, recorder: Recorder, h2: bool) {
@@ -119,6 +137,27 @@ async fn hyper_alone(stream: DuplexStream, recorder: Recorder, h2: bool) {
     });
     // Most inputs end with an error of the protocol.
     let _ = builder.serve_connection(TokioIo::new(stream), service).await;
+}
+
+/// Returns whether the client sent frames after the headers of a stream that hyper alone has reset. hyper ignores
+/// those frames. With a rewritten target the stream is open, and an invalid frame closes the connection.
+fn continues_reset_stream(sent: &[u8], received: &[u8]) -> bool {
+    let sent = frames(sent.get(PREFACE_LENGTH..).unwrap_or_default());
+    let count =
+        |reset: u32| sent.iter().filter(|(kind, stream)| *kind != CONTINUATION && *stream == reset).count();
+    frames(received).into_iter().any(|(kind, stream)| kind == RST_STREAM && count(stream) > 1)
+}
+
+/// Returns the type and stream of each HTTP/2 frame.
+fn frames(mut bytes: &[u8]) -> Vec<(u8, u32)> {
+    let mut frames = Vec::new();
+    while let Some((head, rest)) = bytes.split_first_chunk::<9>() {
+        let [a, b, c, kind, _, d, e, f, g] = *head;
+        frames.push((kind, u32::from_be_bytes([d & 0x7f, e, f, g])));
+        let length = u32::from_be_bytes([0, a, b, c]) as usize;
+        bytes = rest.get(length..).unwrap_or_default();
+    }
+    frames
 }
 
 /// Replaces the bytes that are escaped in a target.
