@@ -8,9 +8,10 @@ use futures_util::future::{join_all, select_all};
 use metrics::{Key, Label};
 use pintle_config::webhook_type;
 use pintle_handlers::Server;
-use pintle_meta::{Object, Status, Value};
+use pintle_meta::Status;
 use pintle_resources::{CachedResource, ServedResources};
-use pintle_watchcache::{Delivery, Freshness, Snapshot, Start, WatchCache, WatchRequest};
+use pintle_watchcache::{Delivery, EventKind, Freshness, Snapshot, Start, WatchCache, WatchRequest, Watcher};
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -40,7 +41,8 @@ struct Existing<'a> {
 struct Phase<'a> {
     policies: Objects<'a>,
     bindings: Objects<'a>,
-    webhook_configurations: Vec<Arc<Value>>,
+    /// For each name of a webhook, the configurations that have one. They share its series.
+    configurations: HashMap<String, Vec<String>>,
 }
 
 /// Objects of a cluster-scoped resource.
@@ -82,8 +84,7 @@ impl StaleSeries {
 
         loop {
             self.remove(server).await;
-            let changes = watchers.iter_mut().map(|watcher| Box::pin(watcher.next()));
-            if let (Delivery::Ended(_), ..) = select_all(changes).await {
+            if !changed(&mut watchers).await {
                 return;
             }
         }
@@ -110,6 +111,27 @@ impl StaleSeries {
     }
 }
 
+/// Waits for an update or deletion, and takes all changes that have arrived: one pass over the series does
+/// for them all. False if a watch has ended.
+async fn changed(watchers: &mut [Watcher]) -> bool {
+    loop {
+        let changes = watchers.iter_mut().map(|watcher| Box::pin(watcher.next()));
+        let (delivery, ..) = select_all(changes).await;
+        if !matches!(delivery, Delivery::Event(event) if event.kind == EventKind::Added) {
+            break;
+        }
+    }
+
+    for watcher in watchers {
+        while let Some(delivery) = watcher.try_next() {
+            if matches!(delivery, Delivery::Ended(_)) {
+                return false;
+            }
+        }
+    }
+    true
+}
+
 impl Existing<'_> {
     /// Whether a series belongs to an object that exists, or to none.
     fn keeps(&self, key: &Key) -> bool {
@@ -125,7 +147,8 @@ impl Existing<'_> {
                 self.has_conversion_webhook(label("crd_name"))
             }
             "pintle_admission_webhook_circuit_breaker_open" => {
-                phase().configurations_with(label("name")).any(|name| name == label("configuration"))
+                let configurations = phase().configurations.get(label("name"));
+                configurations.is_some_and(|all| all.iter().any(|name| name == label("configuration")))
             }
             name if name.starts_with("apiserver_mutating_admission_policy_") => is_bound(&self.mutating),
             name if name.starts_with("apiserver_validating_admission_policy_") => is_bound(&self.validating),
@@ -136,7 +159,7 @@ impl Existing<'_> {
             name if name.starts_with("apiserver_admission_match_condition_")
                 || name.starts_with("apiserver_admission_webhook_") =>
             {
-                phase().configurations_with(label("name")).next().is_some()
+                phase().configurations.contains_key(label("name"))
             }
             _ => true,
         }
@@ -152,21 +175,20 @@ impl Existing<'_> {
 impl Phase<'_> {
     async fn list([policies, bindings, webhooks]: &[CachedResource; 3]) -> Result<Phase<'_>, Status> {
         let entries = webhooks.list("", Freshness::Any).await?;
-        let webhook_configurations =
-            entries.iter().map(|entry| webhooks.object(entry)).collect::<Result<_, _>>()?;
+        let mut configurations: HashMap<String, Vec<String>> = HashMap::new();
+        for entry in entries.iter() {
+            let configuration = webhooks.object(entry)?;
+            for webhook in configuration.items_at(&["webhooks"]) {
+                let name = webhook.text_at(&["name"]).to_owned();
+                configurations.entry(name).or_default().push(entry.name().to_owned());
+            }
+        }
+
         Ok(Phase {
             policies: Objects::list(policies).await?,
             bindings: Objects::list(bindings).await?,
-            webhook_configurations,
+            configurations,
         })
-    }
-
-    /// Names of the configurations that have a webhook of this name. They share its series.
-    fn configurations_with(&self, webhook: &str) -> impl Iterator<Item = &str> {
-        let has_webhook = move |configuration: &&Arc<Value>| {
-            configuration.items_at(&["webhooks"]).iter().any(|found| found.text_at(&["name"]) == webhook)
-        };
-        self.webhook_configurations.iter().filter(has_webhook).map(|configuration| configuration.name())
     }
 }
 
@@ -177,5 +199,42 @@ impl Objects<'_> {
 
     fn has(&self, name: &str) -> bool {
         self.entries.get(&self.resource.key("", name)).is_some()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pintle_storage::memory::Memory;
+    use pintle_storage::{Op, Storage, Txn};
+    use pintle_watchcache::Config;
+    use tokio::time::timeout;
+    use tokio_util::sync::CancellationToken;
+    use tokio_util::task::TaskTracker;
+
+    #[tokio::test(start_paused = true)]
+    async fn creations_cause_no_pass_and_a_burst_of_updates_one() {
+        let storage = Arc::new(Memory::new());
+        let tasks = TaskTracker::new();
+        let stop = CancellationToken::new();
+        let cache = WatchCache::start(Arc::<Memory>::clone(&storage), Config::default(), &tasks, stop);
+        cache.wait_ready().await;
+        let view = cache.resource("things");
+        let mut watchers = [view.watch(WatchRequest::new(Start::Live(Freshness::Any))).await.unwrap()];
+
+        for (writes, wanted) in [(1, 0), (5, 1)] {
+            for _ in 0..writes {
+                let put = Op::put("/registry/things/a", "{}");
+                let revision = storage.txn(Txn::new().then(put)).await.unwrap().revision;
+                view.wait_for_revision(revision).await.unwrap();
+            }
+
+            let mut passes = 0;
+            while let Ok(is_watching) = timeout(RETRY_INTERVAL, changed(&mut watchers)).await {
+                assert!(is_watching);
+                passes += 1;
+            }
+            assert_eq!(passes, wanted);
+        }
     }
 }
