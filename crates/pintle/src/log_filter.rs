@@ -26,9 +26,9 @@ impl LogFilter {
         let level = if target == trace::REQUEST || target == trace::STAGE {
             return false;
         } else if target.starts_with(OURS) {
-            let names = || metadata.module_path().unwrap_or(target).split("::");
+            let path = metadata.module_path().unwrap_or(target);
             let modules = self.modules.iter();
-            let of_module = modules.filter(|(pattern, _)| names().any(|name| matches(pattern, name)));
+            let of_module = modules.filter(|(pattern, _)| matches_module(pattern, path));
             of_module.map(|(_, level)| *level).fold(self.level, Level::max)
         } else if target.starts_with(CONSENSUS) {
             // Its warnings are about single attempts; the storage node logs their consequences.
@@ -55,6 +55,12 @@ impl<S: Subscriber> Filter<S> for LogFilter {
     }
 }
 
+/// Whether a pattern matches a name in the path of a module. A crate also matches without `pintle_`.
+fn matches_module(pattern: &str, path: &str) -> bool {
+    let short_path = path.strip_prefix("pintle_").unwrap_or(path);
+    path.split("::").chain(short_path.split("::").take(1)).any(|name| matches(pattern, name))
+}
+
 /// Whether a name matches a pattern, in which `*` is any text and `?` any character.
 fn matches(pattern: &str, name: &str) -> bool {
     match pattern.chars().next() {
@@ -75,6 +81,15 @@ fn matches(pattern: &str, name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn crates_match_with_and_without_their_prefix() {
+        let path = "pintle_transport::server::listener";
+        for pattern in ["transport", "pintle_transport", "listener"] {
+            assert!(matches_module(pattern, path), "{pattern}");
+        }
+        assert!(!matches_module("admission", path));
+    }
 
     #[test]
     fn patterns_match_whole_names() {
