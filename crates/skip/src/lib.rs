@@ -31,23 +31,17 @@ pub fn skip(reason: impl Display) {
 /// skip and returns `None`.
 ///
 /// # Panics
-/// Like [`skip`], but only if the directory itself exists: CI can't install it.
+/// Like [`skip`].
 #[track_caller]
 pub fn shared(relative: &str) -> Option<PathBuf> {
     let directory = match std::env::var_os("PINTLE_SHARED") {
         Some(directory) => PathBuf::from(directory),
         None => Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared"),
     };
-    let Ok(directory) = directory.canonicalize() else {
-        notify(&format_args!("put the reference data ({relative}) into ../shared, or set PINTLE_SHARED"));
+    let Ok(path) = directory.join(relative).canonicalize() else {
+        skip(format_args!("put the reference data ({relative}) into ../shared, or set PINTLE_SHARED"));
         return None;
     };
-
-    let path = directory.join(relative);
-    if !path.exists() {
-        skip(format_args!("add {relative} to the reference data in {}", directory.display()));
-        return None;
-    }
     Some(path)
 }
 
