@@ -2,7 +2,7 @@
 //! namespace.
 
 use super::machine::Machine;
-use super::read;
+use super::{has_openssl, read};
 use pintle_meta::Value;
 use pintle_schema::yaml;
 
@@ -17,6 +17,9 @@ const HOSTS: [(&str, &str); 5] = [
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn services_form_a_cluster() {
+    if !has_openssl() {
+        return;
+    }
     let mut machine = Machine::new(&HOSTS.map(|(_, address)| address)).await;
     let file = yaml::parse(read("compose/compose.yaml").as_bytes()).unwrap().value;
     for (name, address) in HOSTS {

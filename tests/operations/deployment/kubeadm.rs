@@ -1,7 +1,7 @@
 //! Static Pods in kubeadm's layout.
 
 use super::machine::Machine;
-use super::{deploy, read, run, succeeds};
+use super::{deploy, has_openssl, read, run, succeeds};
 use pintle_meta::Value;
 use pintle_meta::value::{parse, to_json};
 use pintle_schema::yaml;
@@ -40,6 +40,9 @@ fn start(machine: &mut Machine, name: &str, node: &str, overrides: &[String]) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn static_pods_form_a_control_plane() {
+    if !has_openssl() {
+        return;
+    }
     let mut machine = Machine::new(&[NODE]).await;
     for name in ["etcd", "kube-apiserver"] {
         start(&mut machine, name, NODE, &[]);
@@ -57,6 +60,9 @@ async fn static_pods_form_a_control_plane() {
 /// `kubeadm join` adds the storage member of the new node as a learner, writes its manifest, and promotes it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn storage_member_of_another_node_joins_as_learner() {
+    if !has_openssl() {
+        return;
+    }
     let mut machine = Machine::new(&[NODE, OTHER_NODE]).await;
     start(&mut machine, "etcd", NODE, &[]);
     let first = format!("https://{NODE}:{}", machine.ports().client);
@@ -139,6 +145,9 @@ async fn data_of_etcd_is_rejected() {
 
 #[tokio::test]
 async fn certificates_are_kept_when_the_script_runs_again() {
+    if !has_openssl() {
+        return;
+    }
     let directory = Directory::new();
     let target = directory.path().to_str().unwrap();
     let read = |name: &str| std::fs::read(directory.path().join("pki").join(name)).unwrap();

@@ -37,6 +37,15 @@ fn succeeds(ended: Ended) -> String {
     ended.stdout
 }
 
+/// Whether openssl, which `certificates.sh` runs, is installed; prints `SKIPPED` if not.
+fn has_openssl() -> bool {
+    let is_installed = std::process::Command::new("openssl").arg("version").output().is_ok();
+    if !is_installed {
+        pintle_tests::skip("install openssl");
+    }
+    is_installed
+}
+
 /// Whether the test runs as root; prints `SKIPPED` if not.
 async fn is_root() -> bool {
     let is_root = run("id", &["-u"]).await.stdout.trim() == "0";
