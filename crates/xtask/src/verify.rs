@@ -47,7 +47,7 @@ fn verify(args: &Args, stages: &mut Stages) -> Outcome {
         catalog::run(Path::new("../shared/kubernetes"), true)
     })?;
     stages.run("wire", "run `cargo xtask wire` and commit what it writes", || generated::wire(true))?;
-    stages.run("tests", "run the failed test alone: `cargo test -p PACKAGE NAME`", || tests(args))?;
+    stages.run("tests", "run the failed test alone: `cargo test --workspace NAME`", || tests(args))?;
     stages.run("conform", "run `cargo conform AREA` for the failed area", || {
         conform::replay_built(&conform::Args::everything())
     })?;

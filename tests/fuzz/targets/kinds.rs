@@ -24,7 +24,7 @@ fuzz_target!(|bytes: &[u8]| {
     };
     let Some(Ok(decoded)) = document.map(|document| decode::value(document, kind.schema())) else { return };
     let object = kind.updated(&live, decoded.value, "writer");
-    let (created, updated) = kind.refusals(&object, &live);
+    let (created, updated) = kind.rejections(&object, &live);
     for error in created.iter().chain(updated.iter()) {
         assert!(!error.to_string().is_empty() && !error.path.starts_with('.'), "{error}");
     }

@@ -1,4 +1,4 @@
-//! A schema and an object of a custom resource: a definition with the schema is rejected, or the object is pruned, gets its
+//! A schema and an object of a custom resource: a CRD with the schema is rejected, or the object is pruned, gets its
 //! defaults, and is validated. The input is a JSON document with both, or choices that make them.
 #![no_main]
 

@@ -19,7 +19,7 @@ proptest! {
     }
 
     #[test]
-    fn schemas_of_accepted_definitions_can_be_used(bytes in vec(any::<u8>(), 0..300)) {
+    fn schemas_of_accepted_crds_can_be_used(bytes in vec(any::<u8>(), 0..300)) {
         let mut choices = Choices(&bytes);
         let object = schemas::object(&mut choices);
         schemas::check(&schemas::schema(&mut choices), &object);

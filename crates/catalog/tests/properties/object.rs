@@ -119,7 +119,7 @@ impl Kind {
 
     /// Validates the object as a new one, and as an update of `old` through the main resource and each subresource.
     #[allow(dead_code, reason = "used by the fuzz targets")]
-    pub(crate) fn refusals(&self, object: &Value, old: &Value) -> (ErrorList, ErrorList) {
+    pub(crate) fn rejections(&self, object: &Value, old: &Value) -> (ErrorList, ErrorList) {
         let (resource, version) = (&self.resource, self.version());
         let storage = resource.storage.as_ref().expect("chosen among the stored ones");
         let namespaced = resource.scope == Scope::Namespaced;

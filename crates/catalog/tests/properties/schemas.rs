@@ -129,11 +129,11 @@ fn object_at(choices: &mut Choices<'_>, depth: usize) -> Value {
     }
 }
 
-/// Uses a schema for an object. A definition with this schema is rejected, or all of its rules can be evaluated.
+/// Uses a schema for an object. A CRD with this schema is rejected, or all of its rules can be evaluated.
 pub(crate) fn check(schema: &Value, object: &Value) {
     let is_accepted = is_accepted(schema);
     let Ok(schema) = Structural::compile(schema) else {
-        assert!(!is_accepted, "a definition with an unusable schema was accepted");
+        assert!(!is_accepted, "a CRD with an unusable schema was accepted");
         return;
     };
     let mut object = object.clone();
@@ -185,15 +185,15 @@ fn is_accepted(schema: &Value) -> bool {
         ("names", names),
         ("versions", [version].into_iter().collect()),
     ]);
-    let definition = Value::from([
+    let crd = Value::from([
         ("apiVersion", "apiextensions.k8s.io/v1".into()),
         ("kind", "CustomResourceDefinition".into()),
         ("metadata", Value::from([("name", "foos.example.com".into())])),
         ("spec", spec),
     ]);
-    let Ok(decoded) = decode::value(definition, kind.schema()) else { return false };
-    let definition = kind.created(decoded.value, "writer");
-    let (created, _) = kind.refusals(&definition, &definition);
+    let Ok(decoded) = decode::value(crd, kind.schema()) else { return false };
+    let crd = kind.created(decoded.value, "writer");
+    let (created, _) = kind.rejections(&crd, &crd);
     for error in created.iter() {
         assert!(!error.path.is_empty() && !error.to_string().is_empty());
     }
