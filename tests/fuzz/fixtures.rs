@@ -4,16 +4,14 @@ use super::chance::{Choices, Kind};
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 use std::collections::HashMap;
-use std::path::Path;
 use std::sync::LazyLock;
 
-/// Directory beside the repository.
-const DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../shared/kubernetes/roundtrip");
 /// Maximum number of modifications.
 const CHANGES_MAX: usize = 12;
 
 static FIXTURES: LazyLock<HashMap<String, Value>> = LazyLock::new(|| {
-    let Ok(files) = Path::new(DIRECTORY).read_dir() else { return HashMap::new() };
+    let Some(directory) = pintle_skip::shared("kubernetes/roundtrip") else { return HashMap::new() };
+    let files = directory.read_dir().expect("the fixtures are readable");
     let json = files.flatten().filter(|file| file.path().extension().is_some_and(|ending| ending == "json"));
     let read = |file: std::fs::DirEntry| {
         Some((file.file_name().to_str()?.to_owned(), parse(&std::fs::read(file.path()).ok()?).ok()?))

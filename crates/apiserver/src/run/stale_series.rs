@@ -1,4 +1,4 @@
-//! Removes the series of deleted webhooks, policies, bindings, CRDs and APIServices, so that their number is
+//! Removes the series of deleted webhooks, policies, bindings, conversions and APIServices, so that their number is
 //! bounded by the objects that exist.
 //!
 //! A series stays as long as any object in the watch cache has its labels. Those who record such a series

@@ -22,7 +22,7 @@ pub(crate) struct SelectionPredicate {
     labels: LabelSelector,
     fields: FieldSelector,
     indexed: Arc<[IndexedField]>,
-    definition_id: SelectableFieldsId,
+    fields_id: SelectableFieldsId,
 }
 
 impl SelectionPredicate {
@@ -34,14 +34,14 @@ impl SelectionPredicate {
     ) -> SelectionPredicate {
         let resource = &endpoint.resource;
         let version = field_version(endpoint).name.clone();
-        let definition_id =
+        let fields_id =
             SelectableFieldsId { group: resource.group.clone(), version, generation: resource.generation };
         SelectionPredicate {
             endpoint: endpoint.clone(),
             labels: options.labels.clone(),
             fields: options.fields.clone(),
             indexed: view.fields(),
-            definition_id,
+            fields_id,
         }
     }
 
@@ -130,7 +130,7 @@ impl SelectionPredicate {
         let Some(index) = self.members().position(|selectable| selectable == member) else {
             return Some(Str::new());
         };
-        let texts = entry.field_texts(&self.definition_id, || match self.decode(entry) {
+        let texts = entry.field_texts(&self.fields_id, || match self.decode(entry) {
             Some(object) => self.members().map(|member| self.text_in(&object, member)).collect(),
             None => Arc::default(),
         });

@@ -190,7 +190,7 @@ async function refresh() {
 
 function explain(error) {
   if ([401, 403].includes(error.code)) return `${error.message}. Open the file that "pintle dev" prints, or use "kubectl proxy".`;
-  return `The server does not answer: ${error.message}. Trying again.`;
+  return `The server does not respond: ${error.message}. Retrying.`;
 }
 
 addEventListener("hashchange", showView);
