@@ -93,13 +93,14 @@ fn verify(args: &Args, stages: &mut Stages) -> Outcome {
 /// Checks that dev-dependencies add no features to other packages, which `cargo dev` and the tests would each compile.
 fn features() -> Outcome {
     let tree = |edges| {
-        let mut command =
-            cargo(&["tree", "--workspace", "--no-dedupe", "--prefix", "none", "--format", "{p} {f}"]);
+        let mut command = cargo(&["tree", "--workspace", "--prefix", "none", "--format", "{p} {f}"]);
         let output = program::output(command.args(["--edges", edges]))?;
         if !output.status.success() {
             return Err(program::failure(&command, String::from_utf8_lossy(&output.stderr)));
         }
-        Ok(String::from_utf8_lossy(&output.stdout).lines().map(str::to_owned).collect::<BTreeSet<_>>())
+        // The mark follows a package that was printed before.
+        let text = String::from_utf8_lossy(&output.stdout).replace(" (*)", "");
+        Ok(text.lines().map(str::to_owned).collect::<BTreeSet<_>>())
     };
     let with_tests = tree("normal,build,dev")?;
     let different: Vec<_> = tree("normal,build")?.difference(&with_tests).cloned().collect();
