@@ -8,12 +8,12 @@ use pintle_config::Sources;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-/// Everybody may load the files of the page. The token may read all objects.
+/// Everybody may load the page. The token may read all objects.
 pub(super) const ROLES: &str = "
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: 'pintle-dev:ui-files'}
-rules: [{verbs: [get], nonResourceURLs: [/ui, /ui/, /ui/page.css, /ui/page.js]}]
+rules: [{verbs: [get], nonResourceURLs: [/ui, /ui/]}]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

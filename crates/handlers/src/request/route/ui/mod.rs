@@ -1,35 +1,50 @@
-//! `/ui`: a web page that shows the server at work. Its files have no data. It gets objects from the API with the rights
+//! `/ui`: a web page that shows the server at work. It has no data itself. It gets objects from the API with the rights
 //! of its user, and everything else from `/ui/state`.
 
 use super::not_found;
 use crate::server::Server;
+use aws_lc_rs::digest::{SHA256, digest};
 use http::{HeaderValue, Method, header};
 use pintle_auth::Authorized;
 use pintle_meta::value::to_json;
-use pintle_meta::{Status, Value};
+use pintle_meta::{Status, Value, base64};
 use pintle_resources::{ServedResources, UI_PATH};
 use pintle_schema::resource::Scope;
 use pintle_storage::MemberStatus;
 use pintle_transport::{Response, response};
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
+
+const STYLE: &str = include_str!("page.css");
+const SCRIPT: &str = include_str!("page.js");
+
+/// One response has the whole page. A browser loads it without credentials, so the server closes the HTTP/2
+/// connection after each request, and a request for a second file can be lost.
+static PAGE: LazyLock<String> = LazyLock::new(|| {
+    include_str!("page.html").replace("/* page.css */", STYLE).replace("/* page.js */", SCRIPT)
+});
 
 /// Nothing is loaded from elsewhere, and no text of an object can run as a script.
-const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; \
-    base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'";
+static POLICY: LazyLock<String> = LazyLock::new(|| {
+    let hash = |text: &str| base64::encode(digest(&SHA256, text.as_bytes()).as_ref());
+    format!(
+        "default-src 'none'; script-src 'sha256-{}'; style-src 'sha256-{}'; connect-src 'self'; img-src data:; \
+        base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'",
+        hash(SCRIPT),
+        hash(STYLE)
+    )
+});
 
 pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<Response, Status> {
     if !matches!(request.received.head.method, Method::GET | Method::HEAD) {
         return Err(Status::method_not_allowed());
     }
     let mut response = match &request.received.info.path[UI_PATH.len()..] {
-        "" | "/" => response::bytes(200, "text/html; charset=utf-8", include_str!("page.html")),
-        "/page.css" => response::bytes(200, "text/css; charset=utf-8", include_str!("page.css")),
-        "/page.js" => response::bytes(200, "text/javascript; charset=utf-8", include_str!("page.js")),
+        "" | "/" => response::bytes(200, "text/html; charset=utf-8", PAGE.as_str()),
         "/state" => response::bytes(200, "application/json", to_json(&state(&server).await?)),
         _ => return Ok(not_found()),
     };
-    response.headers_mut().insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static(POLICY));
+    response.headers_mut().insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static(&POLICY));
     response.headers_mut().insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     Ok(response)
 }
