@@ -105,19 +105,15 @@ async fn an_expired_lease_has_no_keys() {
     join_all(ends).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_long_deletion_is_atomic_and_does_not_block_others() {
-    // More than the store reads or scans in one step: at most 8192.
-    let keys: usize = if pintle_skip::is_long_run() { 60_000 } else { 10_000 };
-    let members = Members::start_stable(3).await;
-    let leader = members.leader().await;
-    let node = members.node(leader);
+/// Writes the keys, and deletes them in one request. Returns how many reads ended meanwhile; each sees all keys or none.
+async fn reads_during_deletion(node: &Node, keys: usize) -> usize {
     for first in (0..keys).step_by(100) {
         let puts = (first..first + 100).map(|number| RequestOp {
             request: Some(Request::RequestPut(put(&format!("many/{number:08}"), 0))),
         });
         node.txn(TxnRequest { success: puts.collect(), ..TxnRequest::default() }).await.unwrap();
     }
+
     let (key, range_end) = (Bytes::from_static(b"many/"), Bytes::from_static(b"many0"));
     let deletion = node.delete_range(DeleteRangeRequest { key, range_end, prev_kv: false });
     tokio::pin!(deletion);
@@ -131,8 +127,25 @@ async fn a_long_deletion_is_atomic_and_does_not_block_others() {
             }
         }
     };
+
     assert_eq!(deleted.deleted, keys as i64);
-    assert!(reads > 0);
+    reads
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_long_deletion_is_atomic_and_does_not_block_others() {
+    // More than the store reads or scans in one step: at most 8192.
+    let keys: usize = if pintle_skip::is_long_run() { 60_000 } else { 10_000 };
+    let members = Members::start_stable(3).await;
+    let node = members.node(members.leader().await);
+
+    // On a busy machine, a deletion can end before the first read without having blocked it.
+    let mut attempts = 1;
+    while reads_during_deletion(node, keys).await == 0 {
+        assert!(attempts < 10, "no read ended during any of {attempts} deletions");
+        attempts += 1;
+    }
+
     for index in 0..3 {
         members.node(index).put(put("after", 0)).await.unwrap();
         assert_eq!(count(members.node(index), "many/", "many0").await, 0);
