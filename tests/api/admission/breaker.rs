@@ -23,7 +23,11 @@ async fn unreachable_webhook_opens_the_breaker_until_a_probe_succeeds() {
     configure(&mut cluster, "validating", "b", backend.webhook("", &strict)).await;
 
     // As the renewal of a Lease: the request's time ends before the webhook's.
-    cluster.error(504, "POST", &format!("{DRY_RUN}&timeout=1s"), &named("a")).await;
+    let late = cluster.send("POST", &format!("{DRY_RUN}&timeout=1s"), &named("a")).await;
+    assert_eq!((late.status, late.header("content-type")), (504, "text/plain; charset=utf-8"));
+    let start = r#"{"metadata":{},"status":"Failure","message":"Timeout: request did not complete within the allotted"#;
+    assert!(late.text().starts_with(start), "{}", late.text());
+
     let page = cluster.until(STATES, is_open).await;
     assert_eq!(page.items_at(&["webhooks"])[0].text_at(&["lastError"]), "no connection within 2s");
 

@@ -115,6 +115,13 @@ async fn respond_to(
             Outcome::TimedOut
         }
     };
+    let is_late = || deadline.is_some_and(|deadline| Instant::now() >= deadline);
+    let outcome = match outcome {
+        // A stage has noticed the deadline before the timer has.
+        Outcome::Completed(Err(status)) if status.code == 504 && is_late() => Outcome::TimedOut,
+        outcome => outcome,
+    };
+
     let mut response = match outcome {
         Outcome::Completed(Ok(response)) => response,
         Outcome::Completed(Err(status)) => respond::status(&head, status),
@@ -128,8 +135,7 @@ async fn respond_to(
         }
         Outcome::TimedOut => {
             measurement.timed_out();
-            let late = "request did not complete within requested timeout - context deadline exceeded";
-            respond::status(&head, Status::timeout(late, 0))
+            respond::timed_out()
         }
     };
     trace.responded(&head, &audit_id, response.status(), &server.recent_requests);

@@ -51,6 +51,24 @@ pub(crate) fn status_document(code: u16, negotiated: &Negotiated, status: Status
     response
 }
 
+/// 504 at the deadline of a request. The Status has no kind and is sent as text, whatever the client accepts, so
+/// client-go reports it in its own words.
+///
+/// Upstream: filters.baseTimeoutWriter.timeout
+pub(crate) fn timed_out() -> Response {
+    let status = Status::timeout("request did not complete within the allotted timeout", 0);
+    let mut document = status.to_value();
+    if let Value::Map(members) = &mut document {
+        members.remove_all(["kind", "apiVersion"]);
+    }
+    let mut body = to_json(&document);
+    body.push(b'\n');
+
+    let mut response = response::bytes(status.code, "text/plain; charset=utf-8", body);
+    response.extensions_mut().insert(status);
+    response
+}
+
 /// 500 in plain text, for errors that are not those of an object or a resource.
 ///
 /// Upstream: responsewriters.InternalError

@@ -8,7 +8,7 @@ mod negotiate;
 mod protobuf;
 
 pub(crate) use accept::{Clause, accept_clauses};
-pub(crate) use document::{document, finish, internal_error, status, status_document};
+pub(crate) use document::{document, finish, internal_error, status, status_document, timed_out};
 pub(crate) use encoder::{ListMeta, ListPage, ResponseEncoder};
 pub(crate) use gzip::compressed;
 pub(crate) use negotiate::{
