@@ -1,12 +1,15 @@
 //! Parses URLs as Go's net/url does, as far as the rules of Kubernetes need it.
 
 use crate::go_quote::go_quote;
+use crate::netip;
 
 /// The parts of a URL. Missing parts are empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Url {
     /// Such as `https`, in lower case.
     pub scheme: String,
+    /// The text after the scheme, if it does not begin with a slash: `a@b` in `mailto:a@b`.
+    pub opaque: String,
     /// The text before the `@`.
     pub user: Option<String>,
     /// The name or address, with its port.
@@ -26,8 +29,8 @@ impl Url {
     /// Go's message: `parse "...": missing protocol scheme`.
     pub fn parse(text: &str) -> Result<Url, String> {
         let (rest, fragment) = text.split_once('#').unwrap_or((text, ""));
-        let mut url =
-            parse_without_fragment(rest).map_err(|error| format!("parse {}: {error}", go_quote(rest)))?;
+        let mut url = parse(rest, false).map_err(|error| format!("parse {}: {error}", go_quote(rest)))?;
+        unescape(fragment).map_err(|error| format!("parse {}: {error}", go_quote(text)))?;
         url.fragment = fragment.to_owned();
         Ok(url)
     }
@@ -37,43 +40,42 @@ impl Url {
     /// # Errors
     /// Go's message: `parse "a/b": invalid URI for request`.
     pub fn parse_request_uri(text: &str) -> Result<Url, String> {
-        let parsed = match text {
-            "" => Err("empty url".to_owned()),
-            "*" => Ok(Url::default()),
-            text => parse_without_fragment(text),
-        };
-        let is_relative = |url: &Url| url.scheme.is_empty() && text != "*" && !text.starts_with('/');
-        match parsed {
-            Ok(url) if is_relative(&url) => Err("invalid URI for request".to_owned()),
-            parsed => parsed,
-        }
-        .map_err(|error| format!("parse {}: {error}", go_quote(text)))
+        parse(text, true).map_err(|error| format!("parse {}: {error}", go_quote(text)))
     }
 }
 
-fn parse_without_fragment(text: &str) -> Result<Url, String> {
+/// Upstream: url.parse
+fn parse(text: &str, is_request: bool) -> Result<Url, String> {
     if text.bytes().any(|byte| byte < b' ' || byte == 0x7f) {
         return Err("net/url: invalid control character in URL".to_owned());
     }
+    if text.is_empty() && is_request {
+        return Err("empty url".to_owned());
+    }
+
     let (scheme, rest) = scheme(text)?;
     let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
     let mut url = Url { scheme: scheme.to_ascii_lowercase(), query: query.to_owned(), ..Url::default() };
-    if !rest.starts_with('/') {
-        let first = rest.split('/').next().unwrap_or_default();
-        return match scheme {
-            "" if first.contains(':') => Err("first path segment in URL cannot contain colon".to_owned()),
-            _ => Ok(url),
-        };
+    if !rest.starts_with('/') && text != "*" {
+        if !scheme.is_empty() {
+            return Ok(Url { opaque: rest.to_owned(), ..url });
+        }
+        if is_request {
+            return Err("invalid URI for request".to_owned());
+        }
+        if rest.split('/').next().is_some_and(|first| first.contains(':')) {
+            return Err("first path segment in URL cannot contain colon".to_owned());
+        }
     }
+
     let mut path = rest;
-    if let Some(after_slashes) =
-        rest.strip_prefix("//").filter(|_| !scheme.is_empty() || !rest.starts_with("///"))
-    {
+    let may_have_host = !scheme.is_empty() || !(is_request || rest.starts_with("///"));
+    if may_have_host && let Some(after_slashes) = rest.strip_prefix("//") {
         let end = after_slashes.find('/').unwrap_or(after_slashes.len());
-        (url.user, url.host) = authority(&after_slashes[..end])?;
+        (url.user, url.host) = authority(&url.scheme, &after_slashes[..end])?;
         path = &after_slashes[end..];
     }
-    unescaped(path)?;
+    unescape(path)?;
     url.path = path.to_owned();
     Ok(url)
 }
@@ -92,45 +94,101 @@ fn scheme(text: &str) -> Result<(&str, &str), String> {
     Ok(("", text))
 }
 
-fn authority(text: &str) -> Result<(Option<String>, String), String> {
+/// Upstream: url.parseAuthority
+fn authority(scheme: &str, text: &str) -> Result<(Option<String>, String), String> {
     let (user, host) = text.rsplit_once('@').map_or((None, text), |(user, host)| (Some(user), host));
-    let after_host = match host.strip_prefix('[') {
-        Some(address) => match address.rfind(']') {
-            Some(end) => &address[end + 1..],
-            None => return Err("missing ']' in host".to_owned()),
-        },
-        None => host.rfind(':').map_or("", |at| &host[at..]),
+    let host = match host.rfind('[') {
+        Some(0) => ip_literal(host)?,
+        Some(_) => return Err("invalid IP-literal".to_owned()),
+        None => {
+            // URLs of databases list several hosts with their ports.
+            let colon = if matches!(scheme, "http" | "https") { host.find(':') } else { host.rfind(':') };
+            check_port(colon.map_or("", |at| &host[at..]))?;
+            unescape_host(host, false)?
+        }
     };
-    if !after_host.is_empty()
-        && !after_host.strip_prefix(':').is_some_and(|port| port.bytes().all(|b| b.is_ascii_digit()))
-    {
-        return Err(format!("invalid port {} after host", go_quote(after_host)));
-    }
-    if let Some(bad) = host.chars().find(|c| c.is_ascii() && !is_of_host(*c)) {
-        return Err(format!("invalid character {} in host name", go_quote(&bad.to_string())));
-    }
+
     if user.is_some_and(|user| user.chars().any(|c| !is_of_user(c))) {
         return Err("net/url: invalid userinfo".to_owned());
     }
-    Ok((user.map(str::to_owned), host.to_owned()))
+    for part in user.unwrap_or_default().splitn(2, ':') {
+        unescape(part)?;
+    }
+    Ok((user.map(str::to_owned), host))
+}
+
+/// Checks and unescapes a host that begins with a bracket.
+fn ip_literal(host: &str) -> Result<String, String> {
+    let (address, port) = host[1..].rsplit_once(']').ok_or("missing ']' in host")?;
+    check_port(port)?;
+
+    let (address, zone) = address.split_at(address.find("%25").unwrap_or(address.len()));
+    let address = unescape_host(address, false)? + &unescape_host(zone, true)?;
+    let (parsed, _) = netip::parse_address(&address).map_err(|error| format!("invalid host: {error}"))?;
+    if parsed.is_ipv4() {
+        return Err("invalid IP-literal".to_owned());
+    }
+    Ok(format!("[{address}]{port}"))
+}
+
+/// Checks the text after a name or address: nothing, or a colon with any number of digits.
+fn check_port(text: &str) -> Result<(), String> {
+    let is_port = text.strip_prefix(':').is_some_and(|port| port.bytes().all(|byte| byte.is_ascii_digit()));
+    if text.is_empty() || is_port {
+        Ok(())
+    } else {
+        Err(format!("invalid port {} after host", go_quote(text)))
+    }
+}
+
+/// Names may only escape what is not ASCII; zones only what they could also contain as it is, and spaces.
+fn unescape_host(text: &str, is_zone: bool) -> Result<String, String> {
+    for (at, c) in text.char_indices() {
+        if c == '%' {
+            let byte = escaped_byte(&text[at..])?;
+            let may_be_escaped =
+                if is_zone { byte == b' ' || is_of_host(byte.into()) } else { !byte.is_ascii() };
+            if byte != b'%' && !may_be_escaped {
+                return Err(format!("invalid URL escape {}", go_quote(&text[at..at + 3])));
+            }
+        } else if c.is_ascii() && !is_of_host(c) {
+            return Err(format!("invalid character {} in host name", go_quote(&c.to_string())));
+        }
+    }
+    Ok(String::from_utf8_lossy(&unescape(text)?).into_owned())
 }
 
 fn is_of_host(c: char) -> bool {
-    c.is_ascii_alphanumeric() || "-_.~!$&'()*+,;=:[]<>\"%".contains(c)
+    c.is_ascii_alphanumeric() || "-_.~!$&'()*+,;=:[]<>\"".contains(c)
 }
 
 fn is_of_user(c: char) -> bool {
     c.is_ascii_alphanumeric() || "-._:~!$&'()*+,;=%@".contains(c)
 }
 
-fn unescaped(path: &str) -> Result<(), String> {
-    for (at, _) in path.match_indices('%') {
-        let escape = path.get(at..(at + 3).min(path.len())).unwrap_or("%");
-        if escape.len() < 3 || !escape[1..].bytes().all(|byte| byte.is_ascii_hexdigit()) {
-            return Err(format!("invalid URL escape {}", go_quote(escape)));
-        }
+/// Bytes of a text with escapes such as `%20`.
+///
+/// # Errors
+/// Go's message: `invalid URL escape "%zz"`.
+pub fn unescape(text: &str) -> Result<Vec<u8>, String> {
+    let mut bytes = Vec::with_capacity(text.len());
+    let mut rest = text;
+    while let Some(at) = rest.find('%') {
+        bytes.extend_from_slice(&rest.as_bytes()[..at]);
+        bytes.push(escaped_byte(&rest[at..])?);
+        rest = &rest[at + 3..];
     }
-    Ok(())
+    bytes.extend_from_slice(rest.as_bytes());
+    Ok(bytes)
+}
+
+/// Value of the escape at the start of a text.
+fn escaped_byte(text: &str) -> Result<u8, String> {
+    let digit = |at: usize| char::from(*text.as_bytes().get(at)?).to_digit(16);
+    match (digit(1), digit(2)) {
+        (Some(high), Some(low)) => Ok((high * 16 + low) as u8),
+        _ => Err(format!("invalid URL escape {}", go_quote(&text[..text.ceil_char_boundary(3)]))),
+    }
 }
 
 #[cfg(test)]
@@ -147,13 +205,15 @@ mod tests {
         );
         assert_eq!(url.path, "/a");
         assert_eq!(Url::parse("https://[::1]:1/").unwrap().host, "[::1]:1");
-        assert_eq!(Url::parse("host/path").unwrap(), Url::default());
+        assert_eq!(Url::parse("host/path").unwrap(), Url { path: "host/path".into(), ..Url::default() });
+        assert_eq!(Url::parse("https://[fe80::1%25eth0]").unwrap().host, "[fe80::1%eth0]");
+        assert_eq!(Url::parse("db://a:1,b:2/c").unwrap().host, "a:1,b:2");
         assert_eq!(Url::parse("https:host").unwrap().host, "");
     }
 
     #[test]
     fn request_uris_are_absolute() {
-        for text in ["https://a/b", "/a#b", "*", "mailto:a"] {
+        for text in ["https://a/b", "/a#b", "*", "mailto:a", "//no host"] {
             assert!(Url::parse_request_uri(text).is_ok(), "{text}");
         }
         assert_eq!(Url::parse_request_uri("a/b").unwrap_err(), "parse \"a/b\": invalid URI for request");
@@ -167,6 +227,11 @@ mod tests {
             (":a", "parse \":a\": missing protocol scheme"),
             ("1a:b", "parse \"1a:b\": first path segment in URL cannot contain colon"),
             ("https://h:x/", "parse \"https://h:x/\": invalid port \":x\" after host"),
+            ("http://a:1:2/", "parse \"http://a:1:2/\": invalid port \":1:2\" after host"),
+            ("http://[1.2.3.4]", "parse \"http://[1.2.3.4]\": invalid IP-literal"),
+            ("http://[a]", "parse \"http://[a]\": invalid host: ParseAddr(\"a\"): unable to parse IP"),
+            ("http://a%41", "parse \"http://a%41\": invalid URL escape \"%41\""),
+            ("http://a#%4", "parse \"http://a#%4\": invalid URL escape \"%4\""),
             ("https://a b/", "parse \"https://a b/\": invalid character \" \" in host name"),
             ("https://a/%zz", "parse \"https://a/%zz\": invalid URL escape \"%zz\""),
             ("https://a/\n", "parse \"https://a/\\n\": net/url: invalid control character in URL"),

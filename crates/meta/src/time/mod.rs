@@ -48,6 +48,19 @@ impl Time {
         parse::parse(text, Layout::Seconds).map(|(seconds, _)| Time(seconds))
     }
 
+    /// Parses a time in UTC that has no offset: `2006-01-02T15:04:05`.
+    pub(crate) fn parse_local(text: &str) -> Result<Time, TimeError> {
+        parse::parse(text, Layout::Local).map(|(seconds, _)| Time(seconds))
+    }
+
+    /// Parses a date such as `2006-01-02`, as its first second in UTC.
+    ///
+    /// # Errors
+    /// Go's message.
+    pub fn parse_date(text: &str) -> Result<Time, TimeError> {
+        parse::parse(text, Layout::Date).map(|(seconds, _)| Time(seconds))
+    }
+
     /// Whether this is [`Time::ZERO`].
     pub fn is_zero(self) -> bool {
         self == Time::ZERO

@@ -15,6 +15,10 @@ pub(super) enum Layout {
     Seconds,
     /// A fraction of six digits is required.
     Micros,
+    /// Like [`Layout::Seconds`], without an offset.
+    Local,
+    /// Only a date.
+    Date,
 }
 
 impl Layout {
@@ -22,6 +26,8 @@ impl Layout {
         match self {
             Layout::Seconds => "2006-01-02T15:04:05Z07:00",
             Layout::Micros => "2006-01-02T15:04:05.000000Z07:00",
+            Layout::Local => "2006-01-02T15:04:05",
+            Layout::Date => "2006-01-02",
         }
     }
 }
@@ -78,6 +84,10 @@ impl Reader<'_> {
         in_range((1..=12).contains(&month), "month")?;
         self.literal("-")?;
         let day = self.two_digits("02")?;
+        if layout == Layout::Date {
+            return Ok((Civil { year, month, day, hour: 0, minute: 0, second: 0 }, 0, 0));
+        }
+
         self.literal("T")?;
         let hour = self.hour()?;
         in_range(hour < 24, "hour")?;
@@ -87,11 +97,8 @@ impl Reader<'_> {
         self.literal(":")?;
         let second = self.two_digits("05")?;
         in_range(second < 60, "second")?;
-        let micros = match layout {
-            Layout::Seconds => self.skip_fraction(),
-            Layout::Micros => self.six_digits()?,
-        };
-        let offset = self.offset()?;
+        let micros = if layout == Layout::Micros { self.six_digits()? } else { self.skip_fraction() };
+        let offset = if layout == Layout::Local { 0 } else { self.offset()? };
         Ok((Civil { year, month, day, hour, minute, second }, micros, offset))
     }
 

@@ -5,9 +5,10 @@ mod numbers;
 mod texts;
 
 use super::schema::SchemaType;
-use pintle_meta::names;
 use pintle_meta::net::{Cidr, parse_exact_ip, parse_ip};
+use pintle_meta::time::Time;
 use pintle_meta::url::Url;
+use pintle_meta::{names, strfmt};
 
 /// `format` of a text. Each also has the name that its documentation in OpenAPI uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -125,12 +126,12 @@ impl Format {
         let is_hex = |text: &str| text.bytes().all(|byte| byte.is_ascii_hexdigit());
         match self {
             Format::BsonObjectId => text.len() == 24 && is_hex(text),
-            Format::Byte => texts::is_base64(text),
+            Format::Byte => strfmt::is_base64(text),
             Format::Cidr => Cidr::parse(text).is_some(),
             Format::CreditCard => numbers::is_credit_card(text),
-            Format::Date => texts::is_date(text),
-            Format::DateTime => texts::is_date_time(text),
-            Format::Duration => texts::is_duration(text),
+            Format::Date => Time::parse_date(text).is_ok(),
+            Format::DateTime => strfmt::is_date_time(text),
+            Format::Duration => strfmt::parse_duration(text).is_ok(),
             Format::Email => email::is_address(text),
             Format::HexColor => {
                 let digits = text.strip_prefix('#').unwrap_or(text);
@@ -149,10 +150,10 @@ impl Format {
             Format::RgbColor => texts::is_rgb_color(text),
             Format::Ssn => texts::is_ssn(text),
             Format::Uri => Url::parse_request_uri(text).is_ok(),
-            Format::Uuid => texts::is_uuid(text, None),
-            Format::Uuid3 => texts::is_uuid(text, Some('3')),
-            Format::Uuid4 => texts::is_uuid(text, Some('4')),
-            Format::Uuid5 => texts::is_uuid(text, Some('5')),
+            Format::Uuid => strfmt::is_uuid(text, None),
+            Format::Uuid3 => strfmt::is_uuid(text, Some('3')),
+            Format::Uuid4 => strfmt::is_uuid(text, Some('4')),
+            Format::Uuid5 => strfmt::is_uuid(text, Some('5')),
         }
     }
 }
@@ -195,8 +196,8 @@ mod tests {
             ("k8s-long-name", &["a-1.b"], &["a..b", "A"]),
             (
                 "mac",
-                &["00:00:5e:00:53:01", "0000.5e00.5301", "02-00-5e-10-00-00-00-01"],
-                &["00:00:5e", "00:00:5e:00:53:0g"],
+                &["00:00:5e:00:53:01", "0000.5e00.5301", "02-00-5e-10-00-00-00-01", "00005E005301"],
+                &["00:00:5e", "00:00:5e:00:53:0g", "00005e0053"],
             ),
             ("password", &["", "x"], &[]),
             ("rgbcolor", &["rgb(0, 255,1)"], &["rgb(0,256,1)", "rgb(0,1)"]),
