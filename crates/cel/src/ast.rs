@@ -103,6 +103,19 @@ pub(crate) struct Call {
     pub(crate) arguments: Vec<ExprId>,
 }
 
+impl Call {
+    /// Regular expression that the function searches with, if it is a literal.
+    pub(crate) fn literal_pattern<'a>(&self, ast: &'a Ast) -> Option<&'a Str> {
+        if !matches!(self.function.as_str(), "matches" | "find" | "findAll") {
+            return None;
+        }
+        match ast.kind(*self.arguments.get(usize::from(self.target.is_none()))?) {
+            ExprKind::Literal(Literal::String(text)) => Some(text),
+            _ => None,
+        }
+    }
+}
+
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Element {
     pub(crate) value: ExprId,

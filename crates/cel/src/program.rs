@@ -14,8 +14,6 @@ pub const CALL_COST_MAX: u64 = 1_000_000;
 
 /// Beginning of the text of [`Program::constant_error`].
 pub const INSTANTIATION_FAILED: &str = "program instantiation failed";
-const CONVERSIONS: [&str; 9] =
-    ["bool", "bytes", "double", "duration", "dyn", "int", "string", "timestamp", "uint"];
 
 /// Compiled expression. It can be evaluated by several threads at once.
 #[derive(Debug)]
@@ -80,38 +78,24 @@ impl Program {
     ///
     /// Upstream: interpreter.maybeOptimizeConstUnary, interpreter.CompileRegexConstants
     pub fn constant_error(&self) -> Option<String> {
+        self.instantiation_error().map(|error| format!("{INSTANTIATION_FAILED}: {error}"))
+    }
+
+    /// [`Program::constant_error`] without the words before the cause.
+    pub fn instantiation_error(&self) -> Option<String> {
+        if let Some(error) = &self.checked.constants.error {
+            return Some(error.to_string());
+        }
+
         let ast = &self.checked.ast;
-        let converted = |id| match ast.kind(id) {
-            ExprKind::Call(Call { function, target: None, arguments })
-                if CONVERSIONS.contains(&function.as_str()) =>
-            {
-                arguments.first().copied()
+        ast.ids().find_map(|id| {
+            let ExprKind::Call(call) = ast.kind(id) else { return None };
+            let pattern = call.literal_pattern(ast)?;
+            if self.checked.patterns.get(pattern).is_some() {
+                return None;
             }
-            _ => None,
-        };
-        let is_constant = |id| {
-            let innermost = std::iter::successors(Some(id), |id| converted(*id)).last().unwrap_or(id);
-            matches!(ast.kind(innermost), ExprKind::Literal(_))
-        };
-        let error = ast.ids().find_map(|id| match ast.kind(id) {
-            _ if converted(id).is_some_and(is_constant) => {
-                let variables: [(&str, Val<'_>); 0] = [];
-                Evaluation::run_part(self, id, &variables, CALL_COST_MAX)
-                    .0
-                    .err()
-                    .map(|error| error.to_string())
-            }
-            ExprKind::Call(call) if matches!(call.function.as_str(), "matches" | "find" | "findAll") => {
-                match ast.kind(*call.arguments.get(usize::from(call.target.is_none()))?) {
-                    ExprKind::Literal(Literal::String(text)) if self.checked.patterns.get(text).is_none() => {
-                        pintle_meta::regexp::compile(text).err().map(|error| error.to_string())
-                    }
-                    _ => None,
-                }
-            }
-            _ => None,
-        });
-        error.map(|error| format!("{INSTANTIATION_FAILED}: {error}"))
+            pintle_meta::regexp::compile(pattern).err().map(|error| error.to_string())
+        })
     }
 
     /// Type of the result.

@@ -18,13 +18,16 @@ use std::path::PathBuf;
 use std::sync::{Arc, LazyLock};
 
 /// Tests whose results are others in Kubernetes.
-const DIFFERENT: [&str; 6] = [
+const DIFFERENT: [&str; 8] = [
     // A value without fields has no such field, instead of being an error.
     "{'null_key': dyn(null)}.?null_key.invalid.hasValue()",
     "{true: dyn(0)}[?true].absent.hasValue()",
     // IPv4-mapped addresses are errors.
     "ip('::ffff:c0a8:1') == ip('192.168.0.1')",
     "ip('::ffff:c0a8:1') == ip('192.168.10.1')",
+    // A map may repeat a key.
+    "{true:1,false:2,true:3}[true]",
+    "{0: 1, 0u: 2}[0.0]",
     // Nothing is found behind the end.
     "'tacocat'.indexOf('a', 30) == -1",
     "'tacocat'.lastIndexOf('a', 30) == -1",

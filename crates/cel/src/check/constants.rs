@@ -1,97 +1,150 @@
-//! Lists and maps of literals. Kubernetes builds them when it compiles an expression, so they have no cost.
+//! Constants: names of types, conversions of constants, and lists and maps of them. Kubernetes computes them when
+//! it compiles an expression, so they have no cost.
 //!
 //! Upstream: interpreter.decOptimize
 
-use crate::ast::{Ast, Element, Entry, ExprId, ExprKind, Literal, operator};
+use super::{Checked, Reference};
+use crate::ast::{Element, Entry, ExprId, ExprKind, Literal};
+use crate::eval::{Context, EvalError, dispatch};
+use crate::program::CALL_COST_MAX;
 use crate::value::{Key, Map, Val};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-/// Constant lists and maps of a syntax tree.
+const CONVERSIONS: [&str; 10] =
+    ["bool", "bytes", "double", "duration", "dyn", "int", "string", "timestamp", "type", "uint"];
+
+/// Constants of a syntax tree, other than its literals.
 #[derive(Debug, Default)]
 pub(crate) struct Constants {
-    values: HashMap<ExprId, Val<'static>>,
-    /// Items of the lists on the right of an `in`, if all of them can be keys.
-    sets: HashMap<ExprId, BTreeSet<Key>>,
+    /// Value of each node.
+    values: Vec<Option<Val<'static>>>,
+    /// Constant lists on the right of an `in`, by the id of the operator.
+    sets: HashMap<ExprId, Set>,
+    /// Error of the first conversion that fails.
+    pub(crate) error: Option<EvalError>,
+}
+
+/// Items of a list of numbers, texts or flags.
+#[derive(Debug, Default)]
+pub(crate) struct Set {
+    keys: BTreeSet<Key>,
+    /// Bits of the numbers that are no keys.
+    fractions: BTreeSet<u64>,
 }
 
 impl Constants {
-    pub(super) fn new(ast: &Ast) -> Constants {
+    pub(super) fn new(checked: &Checked) -> Constants {
         let mut constants = Constants::default();
+        let context = Context::new(&checked.patterns, CALL_COST_MAX);
 
         // The parts of an expression come before it.
-        for id in ast.ids() {
-            let value = match ast.kind(id) {
-                ExprKind::List(elements) => constants.list(ast, elements),
-                ExprKind::Map(entries) => constants.map(ast, entries),
-                ExprKind::Call(call) if call.function == operator::IN => {
-                    if let Some(list) = call.arguments.last()
-                        && let Some(items) = set(ast, *list)
-                    {
-                        constants.sets.insert(*list, items);
+        for id in checked.ast.ids() {
+            let value = match (checked.ast.kind(id), checked.reference(id)) {
+                (ExprKind::Ident(_) | ExprKind::Select { .. }, Some(Reference::Type(ty))) => {
+                    Some(Val::Type(ty.clone()))
+                }
+                (ExprKind::List(elements), _) => constants.list(checked, elements),
+                (ExprKind::Map(entries), _) => constants.map(checked, entries),
+                (ExprKind::Call(call), Some(Reference::Function { name, overloads, .. })) => {
+                    match (&call.arguments[..], &overloads[..]) {
+                        ([_, list], [only]) if only.id == "in_list" => {
+                            constants.membership(checked, id, *list)
+                        }
+                        ([argument], _) if CONVERSIONS.contains(&name.as_str()) => {
+                            let argument = constants.part(checked, *argument);
+                            let converted =
+                                argument.map(|value| dispatch(name, overloads, &[value], &context));
+                            converted.and_then(|converted| constants.unless_failed(converted))
+                        }
+                        _ => None,
                     }
-                    None
                 }
                 _ => None,
             };
-            if let Some(value) = value {
-                constants.values.insert(id, value);
-            }
+            constants.values.push(value);
         }
         constants
     }
 
-    /// Value of a list or map, if it is constant.
+    /// Value of an expression, if it is constant.
     pub(crate) fn get(&self, id: ExprId) -> Option<&Val<'static>> {
-        self.values.get(&id)
+        self.values.get(id.index())?.as_ref()
     }
 
-    /// Items of the list on the right of an `in`, if it is constant and all of them can be keys.
-    pub(crate) fn set(&self, list: ExprId) -> Option<&BTreeSet<Key>> {
-        self.sets.get(&list)
+    /// Items of the list of an `in`, if it is searched without cost.
+    pub(crate) fn set(&self, id: ExprId) -> Option<&Set> {
+        self.sets.get(&id)
     }
 
-    fn part(&self, ast: &Ast, id: ExprId) -> Option<Val<'static>> {
-        match ast.kind(id) {
+    fn part(&self, checked: &Checked, id: ExprId) -> Option<Val<'static>> {
+        match checked.ast.kind(id) {
             ExprKind::Literal(literal) => Some(Val::from(literal)),
             _ => self.get(id).cloned(),
         }
     }
 
-    fn list(&self, ast: &Ast, elements: &[Element]) -> Option<Val<'static>> {
+    fn unless_failed(&mut self, value: Result<Val<'static>, EvalError>) -> Option<Val<'static>> {
+        match value {
+            Ok(value) => Some(value),
+            Err(error) => {
+                self.error.get_or_insert(error);
+                None
+            }
+        }
+    }
+
+    fn list(&self, checked: &Checked, elements: &[Element]) -> Option<Val<'static>> {
         let mut items = Vec::new();
         for element in elements {
             if element.optional {
                 return None;
             }
-            items.push(self.part(ast, element.value)?);
+            items.push(self.part(checked, element.value)?);
         }
         Some(Val::list(items))
     }
 
-    /// Maps with a wrong or repeated key are not constant: their evaluation reports the error.
-    fn map(&self, ast: &Ast, entries: &[Entry]) -> Option<Val<'static>> {
+    /// Maps with a wrong key are not constant: their evaluation reports the error.
+    fn map(&self, checked: &Checked, entries: &[Entry]) -> Option<Val<'static>> {
         let mut made = BTreeMap::new();
         for entry in entries {
-            let previous = made.insert(key(ast, entry.key)?, self.part(ast, entry.value)?);
-            if entry.optional || previous.is_some() {
+            if entry.optional {
                 return None;
             }
+            made.insert(Key::of(&self.part(checked, entry.key)?)?, self.part(checked, entry.value)?);
         }
         Some(Val::Map(Map::new(made)))
     }
+
+    /// Prepares the search in a constant list. In an empty one, the result is constant.
+    ///
+    /// Upstream: interpreter.maybeOptimizeSetMembership
+    fn membership(&mut self, checked: &Checked, id: ExprId, list: ExprId) -> Option<Val<'static>> {
+        let Val::List(list) = self.part(checked, list)? else { return None };
+        if list.is_empty() {
+            return Some(Val::Bool(false));
+        }
+
+        let mut set = Set::default();
+        for item in list.iter().flatten() {
+            match (Key::of(&item), item) {
+                (Some(key), _) => set.keys.insert(key),
+                (None, Val::Double(number)) => set.fractions.insert(number.to_bits()),
+                (None, _) => return None,
+            };
+        }
+        self.sets.insert(id, set);
+        None
+    }
 }
 
-/// Upstream: interpreter.maybeOptimizeSetMembership
-fn set(ast: &Ast, list: ExprId) -> Option<BTreeSet<Key>> {
-    let ExprKind::List(elements) = ast.kind(list) else { return None };
-    elements.iter().map(|element| if element.optional { None } else { key(ast, element.value) }).collect()
-}
-
-fn key(ast: &Ast, id: ExprId) -> Option<Key> {
-    match ast.kind(id) {
-        ExprKind::Literal(Literal::Double(_)) => None,
-        ExprKind::Literal(literal) => Key::of(&Val::from(literal)),
-        _ => None,
+impl Set {
+    pub(crate) fn contains(&self, value: &Val<'_>) -> bool {
+        match (Key::of(value), value) {
+            (Some(key), _) => self.keys.contains(&key),
+            (None, Val::Double(number)) => !number.is_nan() && self.fractions.contains(&number.to_bits()),
+            (None, _) => false,
+        }
     }
 }
 

@@ -8,8 +8,6 @@ use super::Checked;
 use crate::ast::{Ast, ExprId, ExprKind, Literal};
 use crate::source::Problem;
 use crate::types::Type;
-use crate::value::Timestamp;
-use pintle_meta::time::Duration;
 use pintle_meta::{Str, regexp};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -23,14 +21,11 @@ impl Patterns {
     pub(super) fn new(ast: &Ast) -> Patterns {
         let mut patterns = HashMap::new();
         for id in ast.ids() {
-            let ExprKind::Call(call) = ast.kind(id) else { continue };
-            let is_pattern = matches!(call.function.as_str(), "matches" | "find" | "findAll");
-            for argument in call.arguments.iter().filter(|_| is_pattern) {
-                if let ExprKind::Literal(Literal::String(text)) = ast.kind(*argument)
-                    && let Ok(pattern) = regexp::compile(text)
-                {
-                    patterns.insert(text.clone(), Arc::new(pattern));
-                }
+            if let ExprKind::Call(call) = ast.kind(id)
+                && let Some(text) = call.literal_pattern(ast)
+                && let Ok(pattern) = regexp::compile(text)
+            {
+                patterns.insert(text.clone(), Arc::new(pattern));
             }
         }
         Patterns(patterns)
@@ -61,11 +56,12 @@ pub(super) fn check(checked: &Checked) -> Vec<Problem> {
                 report(culprit.map_or(id, |at| values[at].value), message);
             }
         }
-        let ExprKind::Literal(Literal::String(text)) = ast.kind(*argument) else { continue };
-        let is_valid = match call.function.as_str() {
-            "duration" => Duration::parse(text).is_ok(),
-            "timestamp" => Timestamp::parse(text).is_some(),
-            "matches" => checked.patterns.get(text).is_some(),
+        let is_valid = match (call.function.as_str(), ast.kind(*argument)) {
+            ("duration" | "timestamp", ExprKind::Literal(_)) => checked.constants.get(id).is_some(),
+            // In `matches(text, pattern)`, cel-go checks the text.
+            ("matches", ExprKind::Literal(Literal::String(text))) => {
+                checked.patterns.get(text).is_some() || regexp::compile(text).is_ok()
+            }
             _ => continue,
         };
         if !is_valid {

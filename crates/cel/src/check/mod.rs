@@ -101,8 +101,9 @@ pub(crate) fn check(text: &str, ast: Ast, environment: &Environment) -> Result<C
         return Err(CompileError::new(text, problems));
     }
     let patterns = Patterns::new(&ast);
-    let constants = Constants::new(&ast);
-    let checked = Checked { ast, types, references, patterns, constants };
+    let mut checked = Checked { ast, types, references, patterns, constants: Constants::default() };
+    checked.constants = Constants::new(&checked);
+
     let checks_literals = options.checks_literals && !options.unchecked;
     let problems = if checks_literals { literals::check(&checked) } else { Vec::new() };
     if problems.is_empty() { Ok(checked) } else { Err(CompileError::new(text, problems)) }
@@ -219,6 +220,9 @@ impl<'a> Checker<'a> {
     fn optional_select(&mut self, id: ExprId, call: &Call) -> Type {
         let [operand, field] = call.arguments[..] else { return Type::Error };
         let ExprKind::Literal(Literal::String(name)) = self.ast.kind(field) else { return Type::Error };
+        if let Some(Function { name, overloads }) = self.function(operator::OPTIONAL_SELECT).cloned() {
+            self.references[id.index()] = Some(Reference::Function { name, overloads, is_qualified: false });
+        }
         let ty = self.field(id, operand, name, true);
         self.substitutions.apply(&ty, false)
     }

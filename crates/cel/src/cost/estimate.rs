@@ -2,10 +2,11 @@
 //!
 //! Upstream: checker.Cost
 
+use super::path::Path;
 use super::range::Range;
 use super::{CHARACTER, PATTERN_CHARACTER, functions};
 use crate::ast::{Call, Comprehension, ExprId, ExprKind, Literal};
-use crate::check::Checked;
+use crate::check::{Checked, Reference};
 use crate::types::Type;
 use pintle_meta::Str;
 use std::collections::HashMap;
@@ -48,7 +49,7 @@ struct Entries {
 /// Variable of a loop.
 struct Local {
     name: Str,
-    path: Vec<Str>,
+    path: Path,
     size: Option<SizeEstimate>,
     entries: Option<Entries>,
 }
@@ -71,7 +72,7 @@ pub(super) struct Estimator<'a> {
     sizes: &'a dyn SizeOf,
     /// Macros use some expressions twice.
     costs: HashMap<ExprId, CostEstimate>,
-    paths: HashMap<ExprId, Vec<Str>>,
+    paths: HashMap<ExprId, Path>,
     known_sizes: HashMap<ExprId, SizeEstimate>,
     known_entries: HashMap<ExprId, Entries>,
     locals: Vec<Local>,
@@ -85,9 +86,10 @@ impl<'a> Estimator<'a> {
         let checked = self.checked;
         let cost = match checked.ast.kind(id) {
             ExprKind::Missing | ExprKind::Literal(_) => Range::default(),
-            ExprKind::Ident(name) => {
-                let path = self.local(name).map_or_else(|| vec![name.clone()], |local| local.path.clone());
-                self.paths.insert(id, path);
+            ExprKind::Ident(name) => self.ident(id, name),
+            // A name with dots, such as `net.IP`.
+            ExprKind::Select { field, .. } if checked.reference(id).is_some() => {
+                self.paths.insert(id, Path::default().child(field.clone()));
                 Range::fixed(1)
             }
             // Presence tests are free.
@@ -128,11 +130,16 @@ impl<'a> Estimator<'a> {
         cost
     }
 
+    fn ident(&mut self, id: ExprId, name: &Str) -> CostEstimate {
+        let path =
+            self.local(name).map_or_else(|| Path::default().child(name.clone()), |local| local.path.clone());
+        self.paths.insert(id, path);
+        Range::fixed(1)
+    }
+
     fn select(&mut self, id: ExprId, operand: ExprId, field: &Str) -> CostEstimate {
         let cost = self.cost(operand);
-        let mut path = self.path(operand);
-        path.push(field.clone());
-        self.paths.insert(id, path);
+        self.paths.insert(id, self.path(operand).child(field.clone()));
         let reads = matches!(self.checked.ty(operand), Type::Map(..) | Type::Object(_) | Type::Variable(_));
         if reads { cost.plus(Range::fixed(1)) } else { cost }
     }
@@ -145,8 +152,9 @@ impl<'a> Estimator<'a> {
             self.copy_sizes(id, value);
             return cost;
         }
-        let costs: Vec<CostEstimate> = call.arguments.iter().map(|id| self.cost(*id)).collect();
-        let arguments: Vec<Node<'a>> = call.arguments.iter().map(|id| self.node(*id)).collect();
+        // The size of an argument is looked up before the next one can change its path.
+        let (costs, arguments): (Vec<CostEstimate>, Vec<Node<'a>>) =
+            call.arguments.iter().map(|id| (self.cost(*id), self.node(*id))).unzip();
         let overloads: Vec<&'static str> = self.checked.overloads(id).map(|overload| overload.id).collect();
         if overloads.is_empty() {
             return Range::default();
@@ -170,9 +178,7 @@ impl<'a> Estimator<'a> {
             };
             if let (Some(part), Some(operand)) = (element, call.arguments.first()) {
                 size = self.entries(*operand).map(|entries| entries.value);
-                let mut path = self.path(*operand);
-                path.push(part.into());
-                self.paths.insert(id, path);
+                self.paths.insert(id, self.path(*operand).child(part.into()));
             }
             size = size.or_else(|| self.size(id));
         }
@@ -191,8 +197,13 @@ impl<'a> Estimator<'a> {
         costs: &[CostEstimate],
     ) -> CallEstimate {
         let sum = costs.iter().fold(Range::default(), |sum, cost| sum.plus(*cost));
+        // With the part before the dot, as in `ip.isCanonical`.
+        let function = match self.checked.reference(id) {
+            Some(Reference::Function { name, .. }) => name,
+            _ => &call.function,
+        };
         let known = functions::by_overload(self.sizes, overload, target, arguments)
-            .or_else(|| functions::by_name(self.sizes, &call.function, overload, target, arguments));
+            .or_else(|| functions::by_name(self.sizes, function, overload, target, arguments));
         if let Some(known) = known {
             return CallEstimate { cost: known.cost.plus(sum), size: known.size };
         }
@@ -324,8 +335,7 @@ impl<'a> Estimator<'a> {
     }
 
     fn push(&mut self, name: &Str, range: ExprId, part: &str, size: Option<SizeEstimate>) {
-        let mut path = self.path(range);
-        path.push(part.into());
+        let path = self.path(range).child(part.into());
         self.locals.push(Local { name: name.clone(), path, size, entries: None });
     }
 
@@ -341,16 +351,13 @@ impl<'a> Estimator<'a> {
         }
     }
 
-    fn path(&self, id: ExprId) -> Vec<Str> {
+    fn path(&self, id: ExprId) -> Path {
         let local = self.named(id).map(|local| &local.path);
         local.or_else(|| self.paths.get(&id)).cloned().unwrap_or_default()
     }
 
     fn node(&mut self, id: ExprId) -> Node<'a> {
-        let mut path = self.path(id);
-        if path.first().is_some_and(|name| name.starts_with('@')) {
-            path.clear();
-        }
+        let path = self.path(id).to_vec();
         let checked = self.checked;
         let literal = match checked.ast.kind(id) {
             ExprKind::Literal(literal) => Some(literal),
@@ -378,7 +385,7 @@ impl<'a> Estimator<'a> {
         if let Some(fixed) = fixed {
             return Some(Range::fixed(fixed as u64));
         }
-        let path = self.path(id);
+        let path = self.path(id).to_vec();
         if !path.is_empty()
             && let Some(size) = self.sizes.size_of(&path)
         {
@@ -421,36 +428,5 @@ fn is_scalar(ty: &Type) -> bool {
     match ty {
         Type::Bool | Type::Double | Type::Duration | Type::Int | Type::Timestamp | Type::Uint => true,
         _ => ty.as_optional().is_some_and(is_scalar),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::Environment;
-
-    struct Sizes;
-
-    impl SizeOf for Sizes {
-        fn size_of(&self, path: &[Str]) -> Option<SizeEstimate> {
-            match path.iter().map(Str::as_str).collect::<Vec<_>>()[..] {
-                ["self", "list"] => Some(Range { min: 0, max: 10 }),
-                ["self", "list", "@items"] => Some(Range { min: 0, max: 100 }),
-                _ => None,
-            }
-        }
-    }
-
-    #[test]
-    fn costs_of_loops_depend_on_sizes() {
-        let of_text = Type::map(Type::String, Type::list(Type::String));
-        let environment = Environment::kubernetes().with_variable("self", of_text);
-        let cost = |text: &str| environment.compile(text).unwrap().estimate_cost(&Sizes);
-        assert_eq!(cost("self.list.size() == 1"), Range { min: 4, max: 4 });
-        assert_eq!(cost("has(self.list)"), Range::fixed(1));
-        assert_eq!(cost("true && 1 == 1"), Range { min: 0, max: 1 });
-        // 2 for the list; in each turn 3 for the condition and 1 + 1 + 10 for the comparison; 1 for the result.
-        assert_eq!(cost("self.list.all(x, x == x)"), Range { min: 3, max: 3 + 10 * 15 });
-        assert_eq!(cost(&format!("self.list.size() == 1{}", " && true".repeat(3))), Range { min: 4, max: 4 });
     }
 }

@@ -5,8 +5,11 @@
 
 pub(crate) mod estimate;
 mod functions;
+mod path;
 mod range;
 pub(crate) mod runtime;
+#[cfg(test)]
+mod tests;
 
 /// Cost of reading a character.
 const CHARACTER: f64 = 0.1;

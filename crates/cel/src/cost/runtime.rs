@@ -7,7 +7,7 @@ use super::{AUTHORIZATION_CHECK, CHARACTER, PATTERN_CHARACTER, functions, scale}
 use crate::eval::Context;
 use crate::value::{Extension, Val};
 
-/// Cost of a variable.
+/// Cost of a variable, or of another value whose field or element is read.
 pub(crate) const IDENT: u64 = 1;
 /// Cost of a field or element.
 pub(crate) const SELECT: u64 = 1;
@@ -18,20 +18,14 @@ pub(crate) const MAP: u64 = 30;
 /// Cost of a new object.
 pub(crate) const OBJECT: u64 = 40;
 
-/// Cost of a call that is known before it.
+/// Cost of a call that is known before it. `overload` is "" if the checker has found several.
 pub(crate) fn before(function: &str, overload: &str, arguments: &[Val<'_>], context: &Context<'_>) -> u64 {
     cost(function, overload, arguments, context).unwrap_or_default()
 }
 
 /// Cost of a call that depends on its result.
-pub(crate) fn after(function: &str, overload: &str, arguments: &[Val<'_>], result: &Val<'_>) -> u64 {
+pub(crate) fn after(function: &str, overload: &str, result: &Val<'_>) -> u64 {
     match overload {
-        // These do not run through [`before`].
-        "equals" | "not_equals" => match arguments {
-            [Val::Extension(_), _] if overload == "equals" => 1,
-            [first, second] => scale(first.size().min(second.size()), CHARACTER),
-            _ => 1,
-        },
         "list_slice" | "list_reverse" => result.size() + 11,
         _ if function == "join" => scale(result.size(), 2.0 * CHARACTER),
         _ => 0,
@@ -68,7 +62,10 @@ fn cost(function: &str, overload: &str, arguments: &[Val<'_>], context: &Context
         "starts_with_string" | "ends_with_string" | "string_to_bytes" | "bytes_to_string"
         | "strings_quote" | "string_format" => scale(size(0), CHARACTER),
         "in_list" => size(1),
-        "less_string"
+        "equals" if matches!(arguments.first(), Some(Val::Extension(_))) => 1,
+        "equals"
+        | "not_equals"
+        | "less_string"
         | "greater_string"
         | "less_equals_string"
         | "greater_equals_string"

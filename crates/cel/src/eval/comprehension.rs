@@ -1,7 +1,7 @@
 //! Loops.
 
-use super::{Evaluated, Evaluation, insert};
-use crate::ast::{ACCUMULATOR, Comprehension, Element, ExprId, ExprKind, Literal, operator};
+use super::{Evaluated, Evaluation, map_key};
+use crate::ast::{ACCUMULATOR, Comprehension, Element, ExprId, ExprKind, operator};
 use crate::cost::runtime;
 use crate::eval::EvalError;
 use crate::value::{Key, List, Map, Val};
@@ -10,9 +10,9 @@ use std::sync::Arc;
 impl<'a> Evaluation<'_, 'a> {
     pub(super) fn comprehension(&mut self, comprehension: &'a Comprehension) -> Evaluated<'a> {
         let range = self.expression(comprehension.range)?;
-        let initial = self.expression(comprehension.initial)?;
+        let initial = self.attempt(comprehension.initial)?;
         let outer = self.locals.len();
-        self.locals.push((&comprehension.accumulator, Ok(initial)));
+        self.locals.push((&comprehension.accumulator, initial));
         let result = self.iterate(comprehension, &range).and_then(|()| {
             self.locals.truncate(outer + 1);
             self.expression(comprehension.result)
@@ -25,25 +25,25 @@ impl<'a> Evaluation<'_, 'a> {
         match (range, comprehension.second_variable.is_some()) {
             (Val::List(list), false) => {
                 for item in list.iter() {
-                    if !self.turn(comprehension, item?, None)? {
+                    if !self.turn(comprehension, item, None)? {
                         break;
                     }
                 }
             }
             (Val::List(list), true) => {
                 for (at, item) in list.iter().enumerate() {
-                    if !self.turn(comprehension, Val::Int(at as i64), Some(item?))? {
+                    if !self.turn(comprehension, Ok(Val::Int(at as i64)), Some(item))? {
                         break;
                     }
                 }
             }
             (Val::Map(map), two) => {
                 for key in map.keys() {
-                    let value = if two { map.get(&key)? } else { None };
+                    let value = if two { map.get(&key).transpose() } else { None };
                     if two && value.is_none() {
                         continue;
                     }
-                    if !self.turn(comprehension, key.into(), value)? {
+                    if !self.turn(comprehension, Ok(key.into()), value)? {
                         break;
                     }
                 }
@@ -68,22 +68,18 @@ impl<'a> Evaluation<'_, 'a> {
     fn turn(
         &mut self,
         loop_: &'a Comprehension,
-        first: Val<'a>,
-        second: Option<Val<'a>>,
+        first: Evaluated<'a>,
+        second: Option<Evaluated<'a>>,
     ) -> Result<bool, EvalError> {
         let accumulator = self.locals.len() - 1;
-        self.locals.push((&loop_.variable, Ok(first)));
+        self.locals.push((&loop_.variable, first));
         if let (Some(name), Some(value)) = (&loop_.second_variable, second) {
-            self.locals.push((name, Ok(value)));
+            self.locals.push((name, value));
         }
-        let condition = self.program.checked.ast.kind(loop_.condition);
-        let (goes_on, is_fixed) = match condition {
-            ExprKind::Literal(Literal::Bool(flag)) => (*flag, true),
-            _ => (matches!(self.expression(loop_.condition)?, Val::Bool(true)), false),
-        };
+        let goes_on = matches!(self.expression(loop_.condition)?, Val::Bool(true));
         if goes_on {
             match self.step(accumulator, loop_.step) {
-                Err(error) if is_fixed || error == EvalError::CostLimit => return Err(error),
+                Err(EvalError::CostLimit) => return Err(EvalError::CostLimit),
                 Err(error) => self.locals[accumulator].1 = Err(error),
                 Ok(()) => {}
             }
@@ -102,7 +98,7 @@ impl<'a> Evaluation<'_, 'a> {
                 (operator::CONDITIONAL, [filter, step, same]) if is_accumulator(*same) => {
                     return match self.expression(*filter)? {
                         Val::Bool(true) => self.step(accumulator, *step),
-                        Val::Bool(false) => self.charge(runtime::IDENT),
+                        Val::Bool(false) => Ok(()),
                         _ => Err(EvalError::NoOverload),
                     };
                 }
@@ -111,12 +107,13 @@ impl<'a> Evaluation<'_, 'a> {
                         && let ExprKind::List(items) = ast.kind(*item)
                         && let [Element { value, optional: false }] = items.as_slice() =>
                 {
-                    let value = self.expression(*value)?;
-                    self.charge(runtime::IDENT + runtime::LIST + 1)?;
-                    let Ok(Val::List(List::Items { items, depth, .. })) = &mut self.locals[accumulator].1
-                    else {
+                    let is_constant = self.program.checked.constants.get(*item).is_some();
+                    self.charge(runtime::IDENT + if is_constant { 0 } else { runtime::LIST } + 1)?;
+                    let value = self.attempt(*value)?;
+                    let Val::List(List::Items { items, depth, .. }) = self.accumulated(accumulator)? else {
                         return Err(EvalError::NoOverload);
                     };
+                    let value = value?;
                     *depth = (*depth).max(value.depth() + 1);
                     Arc::make_mut(items).push(value);
                     return self.check_depth(accumulator);
@@ -133,11 +130,15 @@ impl<'a> Evaluation<'_, 'a> {
 
     /// Adds a key with its value, or all entries of a map.
     fn insert(&mut self, accumulator: usize, arguments: &[ExprId]) -> Result<(), EvalError> {
+        self.charge(runtime::IDENT + 1)?;
+        self.accumulated(accumulator)?;
+
         let mut added = Vec::new();
         match arguments {
             [key, value] => added.push((self.expression(*key)?, self.expression(*value)?)),
             [entries] => {
                 let Val::Map(entries) = self.expression(*entries)? else { return Err(EvalError::NoOverload) };
+                self.context.copy(entries.len())?;
                 for key in entries.keys() {
                     if let Some(value) = entries.get(&key)? {
                         added.push((Val::from(Key::clone(&key)), value));
@@ -146,16 +147,23 @@ impl<'a> Evaluation<'_, 'a> {
             }
             _ => return Err(EvalError::NoOverload),
         }
-        self.charge(runtime::IDENT + 1)?;
-        let Ok(Val::Map(Map::Entries { entries, depth, .. })) = &mut self.locals[accumulator].1 else {
+
+        let Val::Map(Map::Entries { entries, depth, .. }) = self.accumulated(accumulator)? else {
             return Err(EvalError::NoOverload);
         };
         let entries = Arc::make_mut(entries);
         for (key, value) in added {
             *depth = (*depth).max(value.depth() + 1);
-            insert(entries, &key, value)?;
+            if entries.insert(map_key(&key)?, value).is_some() {
+                return Err(EvalError::new(format!("insert failed: key {key} already exists")));
+            }
         }
         self.check_depth(accumulator)
+    }
+
+    /// Value of the accumulator, or the error of an earlier turn.
+    fn accumulated(&mut self, accumulator: usize) -> Result<&mut Val<'a>, EvalError> {
+        self.locals[accumulator].1.as_mut().map_err(|error| error.clone())
     }
 
     fn check_depth(&self, accumulator: usize) -> Result<(), EvalError> {

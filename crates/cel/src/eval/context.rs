@@ -81,9 +81,8 @@ impl<'a> Context<'a> {
     }
 
     /// Counts the steps to read the texts among the arguments of a function.
-    pub(super) fn read_texts(&self, arguments: &[Val<'_>]) -> Result<(), EvalError> {
-        let length = |value: &Val<'_>| if let Val::String(text) = value { text.len() } else { 0 };
-        self.read(arguments.iter().map(length).sum())
+    pub(crate) fn read_texts(&self, arguments: &[Val<'_>]) -> Result<(), EvalError> {
+        self.read(arguments.iter().map(Val::bytes).sum())
     }
 
     /// Runs a search with a regular expression, and counts its steps.

@@ -15,6 +15,14 @@ pub enum EvalError {
 }
 
 impl EvalError {
+    /// Whether a function does not accept the types of its arguments, with or without their names in the message.
+    pub fn is_no_overload(&self) -> bool {
+        match self {
+            EvalError::Failed(message) => message.starts_with("no such overload"),
+            other => *other == EvalError::NoOverload,
+        }
+    }
+
     pub(crate) fn new(message: impl Into<String>) -> EvalError {
         EvalError::Failed(message.into().into())
     }

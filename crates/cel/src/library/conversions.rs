@@ -3,8 +3,8 @@
 use super::numbers::{overflow, time_overflow, unsigned_overflow};
 use crate::declarations::Declaration;
 use crate::eval::{Context, EvalError, Evaluated};
-use crate::value::{Timestamp, Val, duration_text, float_text};
-use pintle_meta::time::Duration;
+use crate::value::{Timestamp, Val, duration_text, float_text, parse_float};
+use pintle_meta::time::{Duration, Time};
 
 pub(super) fn declarations() -> Vec<Declaration> {
     vec![
@@ -92,32 +92,25 @@ fn to_bool<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     }
 }
 
-fn to_bytes<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
-    match values {
-        [Val::String(text)] => Ok(Val::Bytes(text.as_bytes().into())),
-        _ => Err(EvalError::NoOverload),
-    }
+fn to_bytes<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
+    let [Val::String(text)] = values else { return Err(EvalError::NoOverload) };
+    context.write(text.len())?;
+    Ok(Val::Bytes(text.as_bytes().into()))
 }
 
 fn to_double<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     Ok(Val::Double(match values {
         [Val::Int(number)] => *number as f64,
         [Val::Uint(number)] => *number as f64,
-        [Val::String(text)] => {
-            let number: f64 = text.parse().map_err(|_| failed(&values[0], "double"))?;
-            // Too large numbers are errors in Go, but infinity can be written.
-            if number.is_infinite() && text.contains(|c: char| c.is_ascii_digit()) {
-                return Err(failed(&values[0], "double"));
-            }
-            number
-        }
+        [Val::String(text)] => parse_float(text).ok_or_else(|| failed(&values[0], "double"))?,
         _ => return Err(EvalError::NoOverload),
     }))
 }
 
 fn to_duration<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     match values {
-        [Val::Int(nanos)] => Ok(Val::Duration(*nanos)),
+        // cel-go declares this conversion, but does not have it.
+        [Val::Int(_)] => Err(failed(&values[0], "google.protobuf.Duration")),
         [Val::String(text)] => Duration::parse(text)
             .map(|duration| Val::Duration(duration.nanos()))
             .map_err(|_| failed(&values[0], "google.protobuf.Duration")),
@@ -150,7 +143,7 @@ fn to_uint<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     }))
 }
 
-fn to_string<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
+fn to_string<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let text = match values {
         [Val::Bytes(bytes)] => std::str::from_utf8(bytes)
             .map(str::to_owned)
@@ -160,6 +153,7 @@ fn to_string<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
         [value] => value.to_string(),
         _ => return Err(EvalError::NoOverload),
     };
+    context.write(text.len())?;
     Ok(Val::string(text))
 }
 
@@ -168,9 +162,10 @@ fn to_timestamp<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
         [Val::Int(seconds)] => {
             Timestamp::from_unix(*seconds, 0).map(Val::Timestamp).ok_or_else(time_overflow)
         }
-        [Val::String(text)] => Timestamp::parse(text)
-            .map(Val::Timestamp)
-            .ok_or_else(|| failed(&values[0], "google.protobuf.Timestamp")),
+        [Val::String(text)] => {
+            let time = Time::parse(text).map_err(|_| failed(&values[0], "google.protobuf.Timestamp"))?;
+            Timestamp::parsed(time, text).in_range().map(Val::Timestamp).ok_or_else(time_overflow)
+        }
         _ => Err(EvalError::NoOverload),
     }
 }

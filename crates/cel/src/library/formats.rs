@@ -4,9 +4,10 @@
 
 use crate::declarations::Declaration;
 use crate::eval::{EvalError, Evaluated};
-use crate::value::{Extension, NamedFormat, Timestamp, Val};
+use crate::value::{Extension, NamedFormat, Val};
+use pintle_meta::time::Time;
 use pintle_meta::url::Url;
-use pintle_meta::{base64, names};
+use pintle_meta::{names, strfmt};
 
 const fn named(name: &'static str, pattern_length: u64, validate: fn(&str) -> Vec<String>) -> NamedFormat {
     NamedFormat { name, pattern_length, validate }
@@ -26,35 +27,14 @@ static FORMATS: [(&str, NamedFormat); 13] = [
     ("dns1035LabelPrefix", named("DNS1035LabelPrefix", 30, |text| names::name_is_dns1035_label(text, true))),
     ("labelValue", named("LabelValue", 40, names::label_value)),
     ("uri", named("URI", 1103, |text| Url::parse_request_uri(text).err().into_iter().collect())),
-    ("uuid", named("uuid", 88, |text| valid(is_uuid(text), "does not match the UUID format"))),
-    ("byte", named("byte", 84, |text| valid(base64::decode(text.as_bytes()).is_ok(), "invalid base64"))),
-    (
-        "date",
-        named("date", 87, |text| {
-            let is_date = text.len() == 10 && Timestamp::parse(&format!("{text}T00:00:00Z")).is_some();
-            valid(is_date, "invalid date")
-        }),
-    ),
-    ("datetime", named("datetime", 87, |text| valid(Timestamp::parse(text).is_some(), "invalid datetime"))),
+    ("uuid", named("uuid", 70, |text| valid(strfmt::is_uuid(text, None), "does not match the UUID format"))),
+    ("byte", named("byte", 84, |text| valid(strfmt::is_base64(text), "invalid base64"))),
+    ("date", named("date", 71, |text| valid(Time::parse_date(text).is_ok(), "invalid date"))),
+    ("datetime", named("datetime", 71, |text| valid(strfmt::is_date_time(text), "invalid datetime"))),
 ];
 
 fn valid(is_valid: bool, message: &str) -> Vec<String> {
     if is_valid { Vec::new() } else { vec![message.to_owned()] }
-}
-
-fn is_uuid(text: &str) -> bool {
-    let digits: Vec<&str> = text.split('-').collect();
-    let is_hex = |part: &&str| part.bytes().all(|byte| byte.is_ascii_hexdigit());
-    // Each dash may be missing.
-    text.replace('-', "").len() == 32
-        && digits.iter().all(is_hex)
-        && digits
-            .iter()
-            .scan(0, |sum, part| {
-                *sum += part.len();
-                Some(*sum)
-            })
-            .all(|end| matches!(end, 8 | 12 | 16 | 20 | 32))
 }
 
 /// Function that returns a format.

@@ -5,6 +5,7 @@ use crate::declarations::Declaration;
 use crate::eval::{Context, EvalError, Evaluated, Run};
 use crate::value::{List, Val};
 use std::cmp::Ordering;
+use std::mem::discriminant;
 
 /// Longest list that `lists.range` makes.
 const RANGE_MAX: i64 = 1_000_000;
@@ -55,9 +56,14 @@ pub(super) fn of_kubernetes() -> Vec<Declaration> {
         ("list_a_last_index_of_int", "list(T).lastIndexOf(T): int", |context, values| {
             find(context, values, true)
         }),
+        ("list_int_sum_int", "list(int).sum(): int", |_, values| sum(values, Val::Int(0))),
+        ("list_uint_sum_uint", "list(uint).sum(): uint", |_, values| sum(values, Val::Uint(0))),
+        ("list_double_sum_double", "list(double).sum(): double", |_, values| sum(values, Val::Double(0.0))),
+        ("list_duration_sum_duration", "list(duration).sum(): duration", |_, values| {
+            sum(values, Val::Duration(0))
+        }),
     ];
     all.extend(is_sorted!("int", "uint", "double", "bool", "duration", "timestamp", "string", "bytes"));
-    all.extend(of_items!("sum", sum, "int", "uint", "double", "duration"));
     all.extend(of_items!(
         "max",
         |_, values| extreme(values, "max", Ordering::Greater),
@@ -128,8 +134,12 @@ fn find<'a>(context: &Context<'_>, values: &[Val<'a>], last: bool) -> Evaluated<
     Ok(Val::Int(found))
 }
 
+/// Order of two items. Those of different types, and NaN, count as equal.
 fn compare(first: &Val<'_>, second: &Val<'_>) -> Result<Ordering, EvalError> {
-    first.compare(second).ok_or(EvalError::NoOverload)
+    if !second.is_ordered() {
+        return Err(EvalError::NoOverload);
+    }
+    Ok(first.compare(second).unwrap_or(Ordering::Equal))
 }
 
 fn is_sorted<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
@@ -143,18 +153,9 @@ fn is_sorted<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     Ok(Val::Bool(true))
 }
 
-fn sum<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
+fn sum<'a>(values: &[Val<'a>], zero: Val<'a>) -> Evaluated<'a> {
     let [Val::List(list)] = values else { return Err(EvalError::NoOverload) };
-    let mut total: Option<Val<'a>> = None;
-    for item in list.iter() {
-        let item = item?;
-        total = Some(match total {
-            Some(total) => numbers::sum(&total, &item)?,
-            None => item,
-        });
-    }
-    // The type of an empty list is not known here. Numbers are compared across types, so any zero will do.
-    Ok(total.unwrap_or(Val::Int(0)))
+    list.iter().try_fold(zero, |total, item| numbers::sum(&total, &item?))
 }
 
 fn extreme<'a>(values: &[Val<'a>], name: &str, wanted: Ordering) -> Evaluated<'a> {
@@ -163,7 +164,7 @@ fn extreme<'a>(values: &[Val<'a>], name: &str, wanted: Ordering) -> Evaluated<'a
     for item in list.iter() {
         let item = item?;
         if match &found {
-            Some(found) => compare(&item, found)? == wanted,
+            Some(found) => compare(found, &item)?.reverse() == wanted,
             None => true,
         } {
             found = Some(item);
@@ -229,28 +230,33 @@ fn distinct<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
 }
 
 /// Sorts a list by its items, or by the keys in a second list.
-fn sort<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
+fn sort<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let (list, keys) = match values {
         [Val::List(list)] => (list, list),
         [Val::List(list), Val::List(keys)] => (list, keys),
         _ => return Err(EvalError::NoOverload),
     };
+    // The cost is 1 if the checker does not know the type of the keys.
+    context.copy(2 * keys.len())?;
     let keys = items(keys)?;
+    context.read_texts(&keys)?;
+
+    if let Some(first) = keys.first() {
+        if !first.is_ordered() {
+            return Err(EvalError::new("list elements must be comparable"));
+        }
+        if keys.iter().any(|key| discriminant(key) != discriminant(first)) {
+            return Err(EvalError::new("list elements must have the same type"));
+        }
+    }
+
+    // NaN comes last, because the sort needs a total order.
+    let is_nan = |key: &Val<'_>| matches!(key, Val::Double(number) if number.is_nan());
     let mut order: Vec<usize> = (0..keys.len()).collect();
-    let mut error = None;
     order.sort_by(|first, second| {
         let (first, second) = (&keys[*first], &keys[*second]);
-        if first.ty() != second.ty() {
-            error = Some("list elements must have the same type");
-        }
-        first.compare(second).unwrap_or_else(|| {
-            error.get_or_insert("list elements must be comparable");
-            Ordering::Equal
-        })
+        first.compare(second).unwrap_or_else(|| is_nan(first).cmp(&is_nan(second)))
     });
-    if let Some(error) = error {
-        return Err(EvalError::new(error));
-    }
     let items = order.into_iter().map(|at| Ok(list.get(at)?.unwrap_or(Val::Null)));
     Ok(Val::list(items.collect::<Result<_, EvalError>>()?))
 }

@@ -7,7 +7,6 @@ mod formats;
 pub(crate) mod json_patch;
 mod lists;
 mod net;
-mod net_errors;
 mod numbers;
 mod operators;
 mod optionals;

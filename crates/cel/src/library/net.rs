@@ -5,7 +5,9 @@
 use crate::declarations::Declaration;
 use crate::eval::{EvalError, Evaluated};
 use crate::value::{Extension, Val};
-use pintle_meta::net::{Cidr, is_global_unicast, is_link_local, is_link_local_multicast, parse_exact_ip};
+use pintle_meta::field::go_quote;
+use pintle_meta::net::{Cidr, is_global_unicast, is_link_local, is_link_local_multicast};
+use pintle_meta::netip;
 use std::net::IpAddr;
 
 pub(super) fn declarations() -> Vec<Declaration> {
@@ -69,14 +71,15 @@ pub(super) fn declarations() -> Vec<Declaration> {
 }
 
 fn parse_ip(text: &str) -> Result<IpAddr, EvalError> {
-    if text.contains('%') {
-        return Err(EvalError::new(format!("IP address {text:?} with zone value is not allowed")));
+    let (address, zone) = netip::parse_address(text).map_err(|error| {
+        EvalError::new(format!(
+            "IP Address {} parse error during conversion from string: {error}",
+            go_quote(text)
+        ))
+    })?;
+    if !zone.is_empty() {
+        return Err(EvalError::new(format!("IP address {} with zone value is not allowed", go_quote(text))));
     }
-    let unable = || {
-        let message = super::net_errors::of_address(text);
-        EvalError::new(format!("IP Address {text:?} parse error during conversion from string: {message}"))
-    };
-    let address = parse_exact_ip(text).ok_or_else(unable)?;
     if is_mapped(address) {
         return Err(EvalError::new(format!("IPv4-mapped IPv6 address {text:?} is not allowed")));
     }
@@ -91,13 +94,8 @@ fn parse_cidr(text: &str) -> Result<Cidr, EvalError> {
     let failed = |reason: String| {
         EvalError::new(format!("network address parse error during conversion from string: {reason}"))
     };
-    // Leading zeros are not allowed here.
-    let is_exact = text.split_once('/').is_some_and(|(address, prefix)| {
-        parse_exact_ip(address).is_some() && (prefix == "0" || !prefix.starts_with('0'))
-    });
-    let cidr = Cidr::parse(text).filter(|_| is_exact);
     // Kubernetes wraps this error twice.
-    let cidr = cidr.ok_or_else(|| failed(failed(super::net_errors::of_network(text)).to_string()))?;
+    let cidr = netip::parse_prefix(text).map_err(|error| failed(failed(error).to_string()))?;
     if is_mapped(cidr.address) {
         return Err(failed(format!("IPv4-mapped IPv6 address {text:?} is not allowed")));
     }

@@ -81,7 +81,11 @@ fn add<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let [first, second] = values else { return Err(EvalError::NoOverload) };
     match (first, second) {
         (Val::List(first), Val::List(second)) => join(context, first, second).map(Val::List),
-        _ => sum(first, second),
+        _ => {
+            // The cost is 1 if the checker does not know that these are texts.
+            context.write(first.bytes() + second.bytes())?;
+            sum(first, second)
+        }
     }
 }
 
@@ -174,6 +178,7 @@ fn negate<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     match values {
         [Val::Int(number)] => number.checked_neg().map(Val::Int).ok_or_else(overflow),
         [Val::Double(number)] => Ok(Val::Double(-number)),
+        [Val::Duration(nanos)] => nanos.checked_neg().map(Val::Duration).ok_or_else(overflow),
         _ => Err(EvalError::NoOverload),
     }
 }

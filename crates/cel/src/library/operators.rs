@@ -1,4 +1,4 @@
-//! Comparisons, and operators on collections. The evaluator itself handles logic, equality and indexes; they are declared
+//! Comparisons, and operators on collections. The evaluator itself handles logic and indexes; they are declared
 //! here for the checker.
 
 use super::by_evaluator;
@@ -40,8 +40,12 @@ pub(super) fn declarations() -> Vec<Declaration> {
             _ => Err(EvalError::NoOverload),
         }),
         ("not_strictly_false", "@not_strictly_false(bool): bool", by_evaluator),
-        ("equals", "_==_(T, T): bool", by_evaluator),
-        ("not_equals", "_!=_(T, T): bool", by_evaluator),
+        ("equals", "_==_(T, T): bool", |context, values| equals(context, values).map(Val::Bool)),
+        ("not_equals", "_!=_(T, T): bool", |context, values| match equals(context, values) {
+            Err(EvalError::CostLimit) => Err(EvalError::CostLimit),
+            // Values that cannot be compared are different.
+            equal => Ok(Val::Bool(equal != Ok(true))),
+        }),
         ("index_list", "_[_](list(T), int): T", by_evaluator),
         ("index_map", "_[_](map(K, V), K): V", by_evaluator),
         ("in_list", "@in(T, list(T)): bool", contains),
@@ -64,10 +68,22 @@ pub(super) fn declarations() -> Vec<Declaration> {
     all
 }
 
+fn equals(context: &Context<'_>, values: &[Val<'_>]) -> Result<bool, EvalError> {
+    let [first, second] = values else { return Err(EvalError::NoOverload) };
+    if !first.can_equal(second) {
+        return Err(EvalError::NoOverload);
+    }
+    first.equals(second, context)
+}
+
 fn compare<'a>(values: &[Val<'a>], matches: fn(Ordering) -> bool) -> Evaluated<'a> {
     let [first, second] = values else { return Err(EvalError::NoOverload) };
-    let order = first.compare(second).ok_or_else(|| EvalError::new("NaN values cannot be ordered"))?;
-    Ok(Val::Bool(matches(order)))
+    let is_number = |value: &Val<'_>| matches!(value, Val::Int(_) | Val::Uint(_) | Val::Double(_));
+    match first.compare(second) {
+        Some(order) => Ok(Val::Bool(matches(order))),
+        None if is_number(first) && is_number(second) => Err(EvalError::new("NaN values cannot be ordered")),
+        None => Err(EvalError::NoOverload),
+    }
 }
 
 fn contains<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
@@ -82,6 +98,10 @@ fn contains<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
 }
 
 fn size<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
-    let [value] = values else { return Err(EvalError::NoOverload) };
-    Ok(Val::Int(value.size() as i64))
+    match values {
+        [value @ (Val::String(_) | Val::Bytes(_) | Val::List(_) | Val::Map(_))] => {
+            Ok(Val::Int(value.size() as i64))
+        }
+        _ => Err(EvalError::NoOverload),
+    }
 }

@@ -5,6 +5,7 @@
 use crate::declarations::Declaration;
 use crate::eval::{Context, EvalError, Evaluated};
 use crate::value::{Extension, Val};
+use pintle_meta::field::go_quote;
 use semver::Version;
 use std::cmp::Ordering;
 
@@ -43,10 +44,65 @@ fn version_of(values: &[Val<'_>]) -> Result<Result<Version, String>, EvalError> 
         [Val::String(text), Val::Bool(normalize)] => (text, *normalize),
         _ => return Err(EvalError::NoOverload),
     };
-    if !normalize {
-        return Ok(Version::parse(text).map_err(|error| error.to_string()));
+    Ok(if normalize { normalized(text).and_then(|text| parse_version(&text)) } else { parse_version(text) })
+}
+
+/// Upstream: semver.Parse of github.com/blang/semver
+fn parse_version(text: &str) -> Result<Version, String> {
+    if text.is_empty() {
+        return Err("Version string empty".to_owned());
     }
-    Ok(normalized(text).and_then(|text| Version::parse(&text).map_err(|error| error.to_string())))
+    let [major, minor, rest] = text.splitn(3, '.').collect::<Vec<_>>()[..] else {
+        return Err("No Major.Minor.Patch elements found".to_owned());
+    };
+    let (rest, build) = rest.split_once('+').map_or((rest, None), |(rest, build)| (rest, Some(build)));
+    let (patch, pre) = rest.split_once('-').map_or((rest, None), |(patch, pre)| (patch, Some(pre)));
+
+    for (name, digits) in [("Major number", major), ("Minor number", minor), ("Patch number", patch)] {
+        if !is_number(digits) {
+            return Err(format!(
+                "Invalid character(s) found in {} {}",
+                name.to_lowercase(),
+                go_quote(digits)
+            ));
+        }
+        check_number(name, digits)?;
+    }
+    for part in pre.into_iter().flat_map(|pre| pre.split('.')) {
+        check_identifier("Prerelease", part)?;
+        if is_number(part) {
+            check_number("Numeric PreRelease version", part)?;
+        }
+    }
+    for part in build.into_iter().flat_map(|build| build.split('.')) {
+        check_identifier("Build meta data", part)?;
+    }
+    Version::parse(text).map_err(|error| error.to_string())
+}
+
+fn is_number(text: &str) -> bool {
+    text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+fn check_number(name: &str, digits: &str) -> Result<(), String> {
+    if digits.len() > 1 && digits.starts_with('0') {
+        return Err(format!("{name} must not contain leading zeroes \"{digits}\""));
+    }
+    if digits.parse::<u64>().is_err() {
+        let why = if digits.is_empty() { "invalid syntax" } else { "value out of range" };
+        return Err(format!("strconv.ParseUint: parsing \"{digits}\": {why}"));
+    }
+    Ok(())
+}
+
+fn check_identifier(name: &str, text: &str) -> Result<(), String> {
+    if text.is_empty() {
+        return Err(format!("{name} is empty"));
+    }
+    if !text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-') {
+        return Err(format!("Invalid character(s) found in {} {}", name.to_lowercase(), go_quote(text)));
+    }
+    Ok(())
 }
 
 /// Removes a `v` and leading zeros, and adds missing parts.

@@ -35,6 +35,10 @@ fn libraries_of_kubernetes_are_there() {
         "[1, 2].all(i, v, i < v) && {'a': 1}.exists(k, v, v == 1)",
         "optional.of(1).orValue(2) == 1 && {'a': 1}.?b.orValue(3) == 3 && {'a': 1}[?'a'].optMap(x, x + 1).value() == 2",
         "duration('90s') == duration('1m30s') && timestamp('2024-01-01T00:00:00Z').getFullYear() == 2024",
+        "url('https://a/b?c=1#d').getQuery() == {'c': ['1']} && url('/a b') == url('/a%20b') && url('a:b') != url('a:c')",
+        "string(1000000.0) == '1e+06' && double('0x1p-1') == 0.5 && {'a': 1, 'a': 2} == {'a': 2}",
+        "[1.5].filter(x, false).sum() + 1.0 == 1.0 && type(dyn([2u]).sum()) == uint",
+        "format.byte().validate('').hasValue() && !format.datetime().validate('2024-01-01t00:00:00z').hasValue()",
         "1 < 1.5 && 2u > 1 && 'a,b'.split(',') == ['a', 'b'] && ['a', 'b'].join('-') == 'a-b'",
     ] {
         assert_eq!(evaluate(text).as_deref(), Ok("true"), "{text}");
@@ -50,6 +54,11 @@ fn results_and_errors_are_those_of_kubernetes() {
         ),
         ("has(dyn(null).a) || dyn('text').?a.hasValue()", Ok("false".to_owned())),
         ("dyn(null).a", Err("no such key: a")),
+        ("dyn(1).lowerAscii()", Err("no such overload: lowerAscii(int)")),
+        ("dyn(null) < 1", Err("no such overload: _<_")),
+        ("dyn([1]).join()", Err("no such overload: join(list)")),
+        ("'a'.find('(' + '')", Err("Illegal regex: error parsing regexp")),
+        ("semver('1.02.3')", Err(r#"Minor number must not contain leading zeroes "02""#)),
         ("[1][3]", Err("index out of bounds: 3")),
         ("ip('1::2::3')", Err(r#"ParseAddr("1::2::3"): multiple :: in address (at ":3")"#)),
         (
@@ -131,7 +140,7 @@ fn values_that_grow_in_each_step_are_stopped() {
         assert!(is_stopped || result.as_deref() == Ok("false"), "{text}: {result:?}");
     }
     // Errors quote the beginning of large values.
-    let join = steps("[dyn(1)]", ".map(x, dyn([x, x]))", ".map(x, dyn([x]).join()) == []");
+    let join = steps("[dyn(1)]", ".map(x, dyn([x, x]))", ".map(x, dyn([dyn('a'), x]).join()) == []");
     let error = evaluate(&join).unwrap_err();
     assert!(error.starts_with("join: invalid input: [[[") && error.len() < 20_000, "{}", error.len());
 }
@@ -170,7 +179,6 @@ fn lists_and_maps_of_literals_have_no_cost() {
     assert_eq!(spent("[[1], [2]].size()"), 1);
     assert_eq!(spent("{'a': {'b': 1}}.size()"), 1);
     assert_eq!(spent("'a' in ['a', 'b']"), 0);
-    assert!(evaluate("{'a': 1, 'a': 2}").unwrap_err().contains("already exists"));
 
     let list: Vec<String> = (1..=500).map(|number| format!("-{number}")).collect();
     let list = list.join(",");

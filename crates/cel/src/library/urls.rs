@@ -5,16 +5,22 @@
 use crate::declarations::Declaration;
 use crate::eval::{EvalError, Evaluated};
 use crate::value::{Extension, Key, Map, Val};
-use pintle_meta::url::Url;
+use pintle_meta::url::{Url, unescape};
 use std::collections::BTreeMap;
+
+/// Go reads no parameter of a query that has more.
+const QUERY_PARAMETERS_MAX: usize = 10_000;
 
 pub(super) fn declarations() -> Vec<Declaration> {
     vec![
         ("string_to_url", "url(string): URL", |_, values| match values {
             [Val::String(text)] => {
-                Url::parse_request_uri(text).map(|url| Val::extension(Extension::Url(url))).map_err(|error| {
-                    EvalError::new(format!("URL parse error during conversion from string: {error}"))
-                })
+                // Only the second parser separates a fragment.
+                let url = Url::parse_request_uri(text).and_then(|_| Url::parse(text));
+                url.map(|url| Val::extension(Extension::Url(Url { path: escaped_path(&url.path), ..url })))
+                    .map_err(|error| {
+                        EvalError::new(format!("URL parse error during conversion from string: {error}"))
+                    })
             }
             _ => Err(EvalError::NoOverload),
         }),
@@ -25,13 +31,13 @@ pub(super) fn declarations() -> Vec<Declaration> {
         ("url_get_scheme", "URL.getScheme(): string", |_, values| part(values, |url| url.scheme.clone())),
         ("url_get_host", "URL.getHost(): string", |_, values| part(values, |url| url.host.clone())),
         ("url_get_hostname", "URL.getHostname(): string", |_, values| {
-            part(values, |url| split_host(&url.host).0.trim_matches(['[', ']']).to_owned())
+            part(values, |url| split_host(&url.host).0.to_owned())
         }),
         ("url_get_port", "URL.getPort(): string", |_, values| {
             part(values, |url| split_host(&url.host).1.to_owned())
         }),
         ("url_get_escaped_path", "URL.getEscapedPath(): string", |_, values| {
-            part(values, |url| escaped_path(&url.path))
+            part(values, |url| url.path.clone())
         }),
         ("url_get_query", "URL.getQuery(): map(string, list(string))", query),
     ]
@@ -64,12 +70,15 @@ fn escaped_path(path: &str) -> String {
     escaped
 }
 
-/// Name or address, and port.
+/// Name or address without brackets, and port.
+///
+/// Upstream: url.splitHostPort
 fn split_host(host: &str) -> (&str, &str) {
-    match host.rsplit_once(':') {
-        Some((name, port)) if !port.contains(']') => (name, port),
+    let (name, port) = match host.rsplit_once(':') {
+        Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => (name, port),
         _ => (host, ""),
-    }
+    };
+    (name.strip_prefix('[').and_then(|address| address.strip_suffix(']')).unwrap_or(name), port)
 }
 
 fn query<'a>(context: &crate::eval::Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
@@ -78,32 +87,19 @@ fn query<'a>(context: &crate::eval::Context<'_>, values: &[Val<'a>]) -> Evaluate
         _ => return Err(EvalError::NoOverload),
     };
     context.write(url.query.len())?;
+    if url.query.split('&').count() > QUERY_PARAMETERS_MAX {
+        return Ok(Val::map([]));
+    }
+
     let mut entries: BTreeMap<Key, Vec<Val<'a>>> = BTreeMap::new();
     for pair in url.query.split('&').filter(|pair| !pair.is_empty() && !pair.contains(';')) {
         let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
-        let text = |part: &str| String::from_utf8(unescape(&part.replace('+', " "))?).ok();
+        let text =
+            |part: &str| Some(String::from_utf8_lossy(&unescape(&part.replace('+', " ")).ok()?).into_owned());
         if let (Some(key), Some(value)) = (text(key), text(value)) {
             entries.entry(Key::String(key.into())).or_default().push(Val::string(value));
         }
     }
     let entries = entries.into_iter().map(|(key, values)| (key, Val::list(values))).collect();
     Ok(Val::Map(Map::new(entries)))
-}
-
-/// Bytes of an escaped text. `None` if it is malformed.
-fn unescape(text: &str) -> Option<Vec<u8>> {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let [first, after @ ..] = rest {
-        rest = after;
-        bytes.push(match first {
-            b'%' => {
-                let digits = std::str::from_utf8(after.get(..2)?).ok()?;
-                rest = &after[2..];
-                u8::from_str_radix(digits, 16).ok()?
-            }
-            other => *other,
-        });
-    }
-    Some(bytes)
 }

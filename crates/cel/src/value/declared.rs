@@ -5,8 +5,8 @@ use crate::cost::estimate::{SizeEstimate, SizeOf};
 use crate::eval::EvalError;
 use crate::reserved::is_reserved;
 use crate::types::{Fields, ObjectType, Type};
-use pintle_meta::time::Duration;
-use pintle_meta::{Str, Value, base64};
+use pintle_meta::time::Time;
+use pintle_meta::{Str, Value, strfmt};
 use std::borrow::Cow;
 use std::cell::Cell;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -51,7 +51,7 @@ pub enum DeclaredKind {
     String,
     /// Bytes in base64.
     Bytes,
-    /// Duration in Go's form.
+    /// Duration in Go's form, or in days and weeks.
     Duration,
     /// Date.
     Date,
@@ -145,7 +145,7 @@ struct NamedFields {
 impl Fields for NamedFields {
     fn field(&self, name: &str) -> Option<Type> {
         let field = self.object.field(name)?;
-        Some(field.ty.ty_named(format!("{}.{}", self.name, field.json_name)))
+        Some(field.ty.ty_named(format!("{}.{}", self.name, field.name)))
     }
 }
 
@@ -239,7 +239,11 @@ impl DeclaredType {
                 Ok(Val::Map(Map::Json { map, ty: Some(self) }))
             }
             (kind, Value::String(text)) => read_text(kind, text),
-            (kind, _) => Err(EvalError::new(format!("invalid data, expected {}", kind.name()))),
+            (kind, Value::Bool(_)) => Err(kind.mismatch("bool")),
+            (kind, Value::Int(_)) => Err(kind.mismatch("int64")),
+            (kind, Value::List(_)) => Err(kind.mismatch("[]interface {}")),
+            (kind, Value::Map(_)) => Err(kind.mismatch("map[string]interface {}")),
+            (kind, _) => Err(kind.mismatch("float64")),
         }
     }
 
@@ -261,18 +265,20 @@ impl SizeOf for DeclaredType {
 }
 
 impl DeclaredKind {
-    fn name(&self) -> &'static str {
-        match self {
-            DeclaredKind::IntOrString => "XIntOrString value to be either a string or integer",
-            DeclaredKind::Bool => "bool",
-            DeclaredKind::Int => "int",
-            DeclaredKind::Double => "float",
-            DeclaredKind::List(..) => "an array for the provided schema with type=array",
+    /// Error of a value that has the type `found` in Go.
+    fn mismatch(&self, found: &str) -> EvalError {
+        let expected = match self {
+            DeclaredKind::IntOrString => "XIntOrString value to be either a string or integer".to_owned(),
+            DeclaredKind::List(..) => "an array for the provided schema with type=array".to_owned(),
             DeclaredKind::Map(_) | DeclaredKind::Object(_) => {
-                "a map for the provided schema with type=object"
+                "a map for the provided schema with type=object".to_owned()
             }
-            _ => "string",
-        }
+            DeclaredKind::Bool => format!("bool, got {found}"),
+            DeclaredKind::Int => format!("int, got {found}"),
+            DeclaredKind::Double => format!("float, got {found}"),
+            _ => format!("string, got {found}"),
+        };
+        EvalError::new(format!("invalid data, expected {expected}"))
     }
 }
 
@@ -284,19 +290,19 @@ pub(crate) fn take_parsed_bytes() -> usize {
 fn read_text<'a>(kind: &DeclaredKind, text: &Str) -> Result<Val<'a>, EvalError> {
     PARSED_BYTES.set(PARSED_BYTES.get().saturating_add(text.len()));
     match kind {
-        DeclaredKind::Bytes => base64::decode(text.as_bytes())
+        DeclaredKind::Bytes => strfmt::parse_bytes(text)
             .map(|bytes| Val::Bytes(bytes.into()))
             .map_err(|error| EvalError::new(format!("Invalid byte formatted string {text}: {error}"))),
-        DeclaredKind::Duration => Duration::parse(text)
+        DeclaredKind::Duration => strfmt::parse_duration(text)
             .map(|duration| Val::Duration(duration.nanos()))
             .map_err(|error| EvalError::new(format!("Invalid duration {text}: {error}"))),
-        DeclaredKind::Date => Timestamp::parse(&format!("{text}T00:00:00Z"))
-            .map(Val::Timestamp)
-            .ok_or_else(|| EvalError::new(format!("Invalid date formatted string {text}"))),
-        DeclaredKind::Timestamp => Timestamp::parse(text)
-            .map(Val::Timestamp)
-            .ok_or_else(|| EvalError::new(format!("Invalid date-time formatted string {text}"))),
-        _ => Err(EvalError::new(format!("invalid data, expected {}", kind.name()))),
+        DeclaredKind::Date => Time::parse_date(text)
+            .map(|time| Val::Timestamp(Timestamp::parsed(time, text)))
+            .map_err(|error| EvalError::new(format!("Invalid date formatted string {text}: {error}"))),
+        DeclaredKind::Timestamp => strfmt::parse_date_time(text)
+            .map(|time| Val::Timestamp(Timestamp::parsed(time, text)))
+            .map_err(|error| EvalError::new(format!("Invalid date-time formatted string {text}: {error}"))),
+        _ => Err(kind.mismatch("string")),
     }
 }
 

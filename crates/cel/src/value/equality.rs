@@ -4,6 +4,7 @@ use super::{DeclaredKind, Key, List, ListKind, Map, Val};
 use crate::eval::{Context, EvalError};
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
+use std::mem::discriminant;
 
 impl Val<'_> {
     /// Whether two values are equal. Numbers are compared across their types; all other values of different types are
@@ -37,6 +38,27 @@ impl Val<'_> {
             (Val::Extension(first), Val::Extension(second)) => first == second,
             _ => compare_numbers(self, other) == Some(Ordering::Equal),
         })
+    }
+
+    /// Whether `==` accepts `other` on its right. Kubernetes' own values only accept their type, and null.
+    pub(crate) fn can_equal(&self, other: &Self) -> bool {
+        match (self, other) {
+            (_, Val::Null) => true,
+            _ if self.has_schema() => discriminant(self) == discriminant(other),
+            (Val::Extension(first), Val::Extension(second)) => {
+                discriminant(&**first) == discriminant(&**second)
+            }
+            (Val::Extension(_), _) => false,
+            _ => true,
+        }
+    }
+
+    /// Whether values of this type have an order.
+    pub(crate) fn is_ordered(&self) -> bool {
+        !matches!(
+            self,
+            Val::Null | Val::List(_) | Val::Map(_) | Val::Type(_) | Val::Optional(_) | Val::Extension(_)
+        )
     }
 
     /// Order of two values, if they have one.
@@ -168,8 +190,13 @@ fn maps_equal(first: &Map<'_>, second: &Map<'_>, context: &Context<'_>) -> Resul
             return Ok(false);
         }
     }
-    for key in first.keys() {
-        let same = match (first.get(&key)?, second.get(&key)?) {
+    // Only one of them may have a type that escapes its names.
+    let names = match first {
+        Map::Json { map, .. } => Map::Json { map, ty: None },
+        other => other.clone(),
+    };
+    for key in names.keys() {
+        let same = match (first.member(&key)?, second.member(&key)?) {
             (Some(value), Some(other)) => value.equals(&other, context)?,
             (None, None) => true,
             _ => false,

@@ -90,7 +90,21 @@ impl<'a> Map<'a> {
         match (self, key) {
             (Map::Entries { entries, .. }, key) => Ok(entries.get(key).cloned()),
             (_, Key::String(name)) => self.get_str(name),
+            (Map::Json { ty: Some(ty), .. }, _) if !matches!(ty.kind, DeclaredKind::Untyped) => {
+                Err(EvalError::NoOverload)
+            }
             (Map::Json { .. } | Map::Results { .. }, _) => Ok(None),
+        }
+    }
+
+    /// [`Map::get`] by the name in JSON.
+    pub(super) fn member(&self, key: &Key) -> Result<Option<Val<'a>>, EvalError> {
+        match (self, key) {
+            (
+                Map::Json { ty: Some(DeclaredType { kind: DeclaredKind::Object(object), .. }), .. },
+                Key::String(name),
+            ) => object.name_of(name).map_or(Ok(None), |name| self.get_str(name)),
+            _ => self.get(key),
         }
     }
 

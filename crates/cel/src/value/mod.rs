@@ -5,6 +5,7 @@
 mod declared;
 mod equality;
 mod extension;
+mod float;
 mod list;
 mod map;
 mod time;
@@ -153,7 +154,9 @@ impl<'a> Val<'a> {
         }
     }
 
-    /// Whether a function for this type of argument accepts the value.
+    /// Whether a function for this type of argument accepts the value. Of a list, only the first item counts.
+    ///
+    /// Upstream: types.Type.IsAssignableRuntimeType
     pub(crate) fn fits(&self, ty: &Type) -> bool {
         match (ty, self) {
             (Type::Dyn | Type::Any | Type::Variable(_) | Type::Error, _)
@@ -166,9 +169,12 @@ impl<'a> Val<'a> {
             | (Type::Bytes, Val::Bytes(_))
             | (Type::Duration, Val::Duration(_))
             | (Type::Timestamp, Val::Timestamp(_))
-            | (Type::List(_), Val::List(_))
             | (Type::Map(..), Val::Map(_))
             | (Type::Type(_), Val::Type(_)) => true,
+            (Type::List(item), Val::List(list)) => match **item {
+                Type::Dyn | Type::Variable(_) => true,
+                _ => list.get(0).is_ok_and(|first| first.is_none_or(|first| first.fits(item))),
+            },
             (Type::Nullable(inner), _) => matches!(self, Val::Null) || self.fits(inner),
             (Type::Abstract(..), Val::Optional(_)) => ty.as_optional().is_some(),
             (Type::Abstract(..) | Type::Object(_), Val::Extension(value)) => value.ty() == *ty,
@@ -189,6 +195,36 @@ impl<'a> Val<'a> {
         }
     }
 
+    /// Length of a text or of bytes in memory; 0 for all other values.
+    pub(crate) fn bytes(&self) -> usize {
+        match self {
+            Val::String(text) => text.len(),
+            Val::Bytes(bytes) => bytes.len(),
+            _ => 0,
+        }
+    }
+
+    /// Whether this is a list or map that is read by the type of a schema.
+    pub(crate) fn has_schema(&self) -> bool {
+        match self {
+            Val::List(List::Json { ty: Some(ty), .. }) | Val::Map(Map::Json { ty: Some(ty), .. }) => {
+                !matches!(ty.kind, DeclaredKind::Untyped)
+            }
+            _ => false,
+        }
+    }
+
+    /// The same value as plain JSON, if it [has a schema](Val::has_schema).
+    pub(crate) fn without_schema(&self) -> Val<'a> {
+        match self {
+            Val::List(List::Json { items, .. }) if self.has_schema() => {
+                Val::List(List::Json { items, ty: None })
+            }
+            Val::Map(Map::Json { map, .. }) if self.has_schema() => Val::Map(Map::Json { map, ty: None }),
+            other => other.clone(),
+        }
+    }
+
     /// Whether this is the zero value of its type.
     pub(crate) fn is_zero(&self) -> bool {
         match self {
@@ -197,9 +233,10 @@ impl<'a> Val<'a> {
             Val::String(text) => text.is_empty(),
             Val::Bytes(bytes) => bytes.is_empty(),
             Val::Timestamp(time) => time.is_zero(),
+            // Lists and maps with a schema have no zero value.
+            _ if self.has_schema() => false,
             Val::List(list) => list.is_empty(),
             Val::Map(map) => map.is_empty(),
-            Val::Optional(value) => value.as_ref().is_none_or(|value| value.is_zero()),
             _ => false,
         }
     }
@@ -255,7 +292,7 @@ impl Display for Val<'_> {
             Val::Bool(flag) => write!(f, "{flag}"),
             Val::Int(number) => write!(f, "{number}"),
             Val::Uint(number) => write!(f, "{number}"),
-            Val::Double(number) => f.write_str(&time::float_text(*number)),
+            Val::Double(number) => f.write_str(&float_text(*number)),
             Val::String(text) => f.write_str(text),
             Val::Bytes(bytes) => write!(f, "{bytes:?}"),
             Val::Duration(nanos) => f.write_str(&time::duration_text(*nanos)),
@@ -323,4 +360,5 @@ impl Shortened<'_, '_> {
 }
 
 pub(crate) use equality::same_keys;
-pub(crate) use time::{duration_text, float_text};
+pub(crate) use float::{float_text, parse_float};
+pub(crate) use time::duration_text;

@@ -170,6 +170,11 @@ pub struct Constraints {
 }
 
 impl Structural {
+    /// Schema that only has a type.
+    pub(crate) fn of_type(ty: SchemaType) -> Structural {
+        Structural { ty: Some(ty), ..Structural::default() }
+    }
+
     /// Schema of the property `name`.
     pub fn property(&self, name: &str) -> Option<&Arc<Structural>> {
         let found = self.properties.binary_search_by(|(key, _)| key.as_str().cmp(name)).ok()?;

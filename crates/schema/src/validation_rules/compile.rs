@@ -95,7 +95,10 @@ fn compile_rule(
                 Ok(program) if *program.ty() != Type::String => {
                     Err("messageExpression must evaluate to a string".to_owned())
                 }
-                Ok(program) => Ok(Arc::new(program)),
+                Ok(program) => match program.instantiation_error() {
+                    Some(error) => Err(format!("messageExpression instantiation failed: {error}")),
+                    None => Ok(Arc::new(program)),
+                },
             };
             compiled.message_max_cost = message.as_ref().map_or(0, |program| program.estimate_cost(ty).max);
             compiled.message_expression = Some(message);

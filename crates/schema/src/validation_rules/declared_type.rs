@@ -3,8 +3,8 @@
 use crate::structural::{Constraints, ListType, SchemaType, Structural};
 use pintle_cel::{DeclaredKind, DeclaredObject, DeclaredType, ListKind};
 use pintle_meta::{Str, Value};
-use std::collections::HashSet;
-use std::sync::Arc;
+use std::collections::{BTreeMap, HashSet};
+use std::sync::{Arc, LazyLock};
 
 /// Bytes of the largest request that the estimates assume.
 const REQUEST_MAX: u64 = 3 * 1024 * 1024;
@@ -12,6 +12,14 @@ const REQUEST_MAX: u64 = 3 * 1024 * 1024;
 const TIME_MAX: u64 = 32;
 /// Characters of a date with quotation marks.
 const DATE_SIZE: u64 = 12;
+
+/// Properties that every resource has in expressions.
+static TYPE_AND_NAMES: LazyLock<[(Str, Structural); 3]> = LazyLock::new(|| {
+    let text = || Structural::of_type(SchemaType::String);
+    let mut metadata = Structural::of_type(SchemaType::Object);
+    metadata.properties = vec![("generateName".into(), Arc::new(text())), ("name".into(), Arc::new(text()))];
+    [("apiVersion".into(), text()), ("kind".into(), text()), ("metadata".into(), metadata)]
+});
 
 /// Type of the values of a schema. `None` if expressions cannot use them. The root of a custom resource and of embedded
 /// objects has a kind, an apiVersion, and names in its metadata, whatever the schema says.
@@ -68,13 +76,15 @@ fn new_type(schema: &Structural, is_resource_root: bool) -> Option<DeclaredType>
 fn object(schema: &Structural, is_resource_root: bool) -> (DeclaredKind, u64, u64) {
     let required = schema.constraints.iter().flat_map(|constraints| &constraints.required);
     let required: HashSet<&Str> = required.collect();
+    let mut properties: BTreeMap<&Str, &Structural> =
+        schema.properties.iter().map(|(name, property)| (name, &**property)).collect();
+    if is_resource_root && !declares_type_and_names(schema) {
+        properties.extend(TYPE_AND_NAMES.iter().map(|(name, property)| (name, property)));
+    }
+
     let mut min_size: u64 = 2;
-    let mut fields: Vec<(Str, DeclaredType)> = Vec::with_capacity(schema.properties.len());
-    let of_resource = ["apiVersion", "kind", "metadata"];
-    for (field, property) in &schema.properties {
-        if is_resource_root && of_resource.contains(&field.as_str()) {
-            continue;
-        }
+    let mut fields: Vec<(Str, DeclaredType)> = Vec::with_capacity(properties.len());
+    for (field, property) in properties {
         let Some(ty) = declared_type(property, property.embedded_resource) else {
             continue;
         };
@@ -85,22 +95,22 @@ fn object(schema: &Structural, is_resource_root: bool) -> (DeclaredKind, u64, u6
         }
         fields.push((field.clone(), ty));
     }
-    if is_resource_root {
-        let text = || DeclaredType {
-            kind: DeclaredKind::String,
-            max_elements: REQUEST_MAX - 2,
-            min_size: 2,
-            nullable: false,
-        };
-        let names = ["name", "generateName"].map(|field| (Str::from(field), text()));
-        let metadata = DeclaredObject::unnamed(names);
-        let kind = DeclaredKind::Object(Arc::new(metadata));
-        fields.push(("apiVersion".into(), text()));
-        fields.push(("kind".into(), text()));
-        fields
-            .push(("metadata".into(), DeclaredType { kind, max_elements: 0, min_size: 2, nullable: false }));
-    }
     (DeclaredKind::Object(Arc::new(DeclaredObject::unnamed(fields))), 0, min_size)
+}
+
+/// Whether a schema declares all of [`TYPE_AND_NAMES`]. Only then do its own limits and fields of them count.
+///
+/// Upstream: model.WithTypeAndObjectMeta
+fn declares_type_and_names(schema: &Structural) -> bool {
+    let is_text = |schema: &Structural, name: &str| {
+        schema.property(name).is_some_and(|property| property.ty == Some(SchemaType::String))
+    };
+    let has_names = schema.property("metadata").is_some_and(|metadata| {
+        metadata.ty == Some(SchemaType::Object)
+            && is_text(metadata, "name")
+            && is_text(metadata, "generateName")
+    });
+    has_names && is_text(schema, "apiVersion") && is_text(schema, "kind")
 }
 
 fn string(constraints: Option<&Constraints>, max_length: Option<u64>) -> (DeclaredKind, u64, u64) {

@@ -81,6 +81,61 @@ fn costs_are_estimated_from_the_schema() {
 }
 
 #[test]
+fn declared_metadata_only_counts_if_type_and_names_are_all_declared() {
+    let cost = |kind: &str| {
+        let schema = schema(&format!(
+            r#"{{"type":"object","x-kubernetes-validations":[{{"rule":"self.metadata.name.lowerAscii() != ''"}}],
+                "properties":{{{kind}"apiVersion":{{"type":"string"}},"metadata":{{"type":"object","properties":{{
+                    "name":{{"type":"string","maxLength":50}},"generateName":{{"type":"string"}}}}}}}}}}"#
+        ));
+        let ty = declared_type(&schema, true).unwrap();
+        compile(&schema, &schema.rules, &ty).next().unwrap().max_cost
+    };
+    assert_eq!(cost(r#""kind":{"type":"string"},"#), 3 + 20);
+    assert_eq!(cost(""), 3 + 314_573);
+}
+
+/// Errors of an update that does not change the object, whose schema has one rule.
+fn errors_of_rule(rule: &str) -> Vec<String> {
+    let schema = schema(&format!(
+        r#"{{"type":"object","x-kubernetes-validations":[{rule}],"properties":{{
+            "keep":{{"type":"string","format":"duration"}},"a-b":{{"type":"integer"}},"n":{{"type":"integer"}},
+            "pauses":{{"type":"array","items":{{"type":"string","format":"duration"}}}}}}}}"#
+    ));
+    let object = r#"{"a-b":1,"keep":"1 week 2d","n":3,"pauses":[]}"#;
+    check(&schema, object, Some(object)).0
+}
+
+#[test]
+fn durations_have_days_and_weeks() {
+    assert!(
+        errors_of_rule(r#"{"rule":"self.keep + self.pauses.sum() == duration('216h') && self == oldSelf"}"#)
+            .is_empty()
+    );
+}
+
+#[test]
+fn an_optional_old_value_is_plain_json() {
+    let rule =
+        |text: &str| errors_of_rule(&format!(r#"{{"rule":"{text}","optionalOldSelf":true}}"#)).concat();
+    assert_eq!(rule("!oldSelf.?a__dash__b.hasValue()"), "");
+    assert!(
+        rule("oldSelf.value().keep <= self.keep")
+            .contains("'no such overload': call arguments did not match")
+    );
+}
+
+#[test]
+fn message_expressions_get_the_old_value_itself() {
+    let message = |text: &str| {
+        let rule = r#""rule":"!oldSelf.hasValue()","optionalOldSelf":true,"message":"fallback""#;
+        errors_of_rule(&format!(r#"{{{rule},"messageExpression":"{text}"}}"#))
+    };
+    assert_eq!(message("string(oldSelf.orValue(self).n)"), ["<nil>: Invalid value: 3"]);
+    assert_eq!(message("string(oldSelf.value().n)"), ["<nil>: Invalid value: fallback"]);
+}
+
+#[test]
 fn expensive_rules_are_stopped() {
     let schema = schema(
         r#"{"type":"object","properties":{"list":{"type":"array","items":{"type":"integer"},

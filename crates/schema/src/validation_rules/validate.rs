@@ -4,7 +4,7 @@ use super::compile::{CompiledRule, OLD_SELF, SELF, compile};
 use super::declared_type::declared_type;
 use crate::structural::{Changes, OldItems, SchemaType, Structural, push_member};
 use crate::validation::{ErrorList, error_size};
-use pintle_cel::{CALL_COST_MAX, DeclaredKind, DeclaredType, EvalError, Program, Val, Variables, escape};
+use pintle_cel::{DeclaredKind, DeclaredType, EvalError, Program, Val, Variables, escape};
 use pintle_meta::field::{FieldErrorKind, go_quote};
 use pintle_meta::{FieldError, Str, Value};
 use std::sync::Arc;
@@ -15,6 +15,8 @@ use std::sync::Arc;
 const COST_MAX: u64 = 10_000_000;
 /// Bytes of the longest message that an expression can make.
 const MESSAGE_MAX: usize = 5 * 1024;
+const OUT_OF_BUDGET: &str =
+    "failed due to running out of cost budget, no further validation rules will be run";
 
 /// Steps for one object that have no cost: values that are visited, rules that are started, and errors.
 const STEPS_MAX: usize = 20_000_000;
@@ -109,6 +111,11 @@ impl ValidationRules {
         let at = self.properties.binary_search_by(|(known, _)| known.as_str().cmp(name)).ok()?;
         Some(&self.properties[at].1)
     }
+
+    /// What errors of expressions show instead of the value.
+    fn type_name(&self) -> Value {
+        Value::from(self.schema.ty.map_or("", SchemaType::name))
+    }
 }
 
 /// Rules of `validation` for the values of `schema`: the same schema, or one of its `allOf`.
@@ -167,6 +174,14 @@ fn new(
 struct Correlation<'a> {
     current: Option<(&'a Structural, &'a Value, &'a Value)>,
     parent: Option<(&'a Structural, &'a Value, &'a Value)>,
+}
+
+/// Why an expression has no value.
+enum Failure {
+    /// The budget of the object is used up.
+    Budget,
+    /// The expression has failed, or has exceeded the limit of one evaluation.
+    Error(EvalError),
 }
 
 /// A limit is reached: no further rules are evaluated.
@@ -281,8 +296,7 @@ impl<'a> Walk<'a, '_> {
 
     /// Reports a rule that cannot be evaluated.
     fn failed(&mut self, rules: &ValidationRules, detail: String) -> Result<(), Exhausted> {
-        let type_name = Value::from(rules.schema.ty.map_or("", SchemaType::name));
-        self.report(FieldError::invalid(self.place(""), &type_name, detail))
+        self.report(FieldError::invalid(self.place(""), &rules.type_name(), detail))
     }
 
     /// Upstream: schema/cel.Validator.validateExpressions
@@ -297,7 +311,14 @@ impl<'a> Walk<'a, '_> {
             return Ok(());
         }
         let Some(ty) = &rules.ty else { return Ok(()) };
-        let old_value = old.map(|old| ty.read(old));
+        if self.budget.cost == 0 {
+            self.failed(rules, format!("validation {OUT_OF_BUDGET}"))?;
+            return Err(Exhausted);
+        }
+
+        // A message expression only gets the old value if a rule beside it reads that, and never as an optional one.
+        let has_transition_rule = rules.rules.iter().any(|rule| rule.uses_old_self);
+        let old_value = if has_transition_rule { old.map(|old| ty.read(old)) } else { None };
         let strict = Scope { this: ty.read(value), old: old_value.clone() };
         let optional = match old_value {
             None => Ok(Val::Optional(None)),
@@ -319,36 +340,45 @@ impl<'a> Walk<'a, '_> {
             }
             let scope = if is_optional { &optional } else { &strict };
             let name = if rule.message.is_empty() { &rule.text } else { &rule.message };
-            let before = self.budget.cost;
-            match program.evaluate(scope, &mut self.budget.cost) {
+            match self.evaluate(program, scope) {
                 Ok(Val::Bool(true)) => {}
-                Ok(_) => self.broken(rule, value, scope, correlation)?,
-                Err(EvalError::CostLimit) if before < CALL_COST_MAX => {
-                    let detail = "validation failed due to running out of cost budget, no further validation rules \
-                                  will be run";
-                    self.failed(rules, detail.to_owned())?;
+                Ok(_) => self.broken(rules, rule, value, &strict, correlation)?,
+                Err(Failure::Budget) => {
+                    self.failed(rules, format!("validation {OUT_OF_BUDGET}"))?;
                     return Err(Exhausted);
                 }
-                Err(error @ EvalError::CostLimit) => {
+                Err(Failure::Error(error @ EvalError::CostLimit)) => {
                     self.failed(rules, format!(
                         "'{error}': no further validation rules will be run due to call cost exceeds limit for rule: \
                          {name}"
                     ))?;
                     return Err(Exhausted);
                 }
-                Err(error @ EvalError::NoOverload) => self.failed(rules, format!(
+                Err(Failure::Error(error)) if error.is_no_overload() => self.failed(rules, format!(
                     "'{error}': call arguments did not match a supported operator, function or macro signature for \
                      rule: {name}"
                 ))?,
-                Err(error) => self.failed(rules, format!("{error} evaluating rule: {name}"))?,
+                Err(Failure::Error(error)) => self.failed(rules, format!("{error} evaluating rule: {name}"))?,
             }
         }
         Ok(())
     }
 
+    /// Evaluates an expression, and subtracts its cost from the budget.
+    fn evaluate(&mut self, program: &'a Program, scope: &Scope<'a>) -> Result<Val<'a>, Failure> {
+        let budget = self.budget.cost;
+        let (result, usage) = program.evaluate_within(scope, budget);
+        self.budget.cost = budget.saturating_sub(usage.spent());
+        match result {
+            Err(EvalError::CostLimit) if usage.spent() >= budget => Err(Failure::Budget),
+            result => result.map_err(Failure::Error),
+        }
+    }
+
     /// Reports a rule that the value breaks.
     fn broken(
         &mut self,
+        rules: &ValidationRules,
         rule: &'a CompiledRule,
         value: &'a Value,
         scope: &Scope<'a>,
@@ -366,13 +396,13 @@ impl<'a> Walk<'a, '_> {
             Err(message) => (message, Err(Exhausted)),
         };
         let kind = match rule.reason.as_str() {
-            _ if outcome.is_err() => FieldErrorKind::Invalid,
             "FieldValueForbidden" => FieldErrorKind::Forbidden,
             "FieldValueRequired" => FieldErrorKind::Required,
             "FieldValueDuplicate" => FieldErrorKind::Duplicate,
             _ => FieldErrorKind::Invalid,
         };
         let error = match (kind, value) {
+            _ if outcome.is_err() => FieldError::invalid(place, &rules.type_name(), detail),
             (FieldErrorKind::Duplicate, Value::Map(_) | Value::List(_)) => FieldError::new(kind, place, ""),
             (FieldErrorKind::Forbidden | FieldErrorKind::Required, _)
             | (_, Value::Map(_) | Value::List(_)) => FieldError::new(kind, place, detail),
@@ -396,19 +426,14 @@ impl<'a> Walk<'a, '_> {
     ///
     /// Upstream: schema/cel.evalMessageExpression
     fn message(&mut self, program: &'a Program, scope: &Scope<'a>) -> Result<Option<String>, String> {
-        let before = self.budget.cost;
-        match program.evaluate(scope, &mut self.budget.cost) {
+        match self.evaluate(program, scope) {
             Ok(Val::String(text)) => {
                 let text = text.trim();
                 let is_usable = !text.is_empty() && text.len() <= MESSAGE_MAX && !text.contains('\n');
                 Ok(is_usable.then(|| text.to_owned()))
             }
-            Err(EvalError::CostLimit) if before < CALL_COST_MAX => {
-                Err("messageExpression evaluation failed due to \
-                running out of cost budget, no further validation rules will be run"
-                    .to_owned())
-            }
-            Err(EvalError::CostLimit) => Err(format!(
+            Err(Failure::Budget) => Err(format!("messageExpression evaluation {OUT_OF_BUDGET}")),
+            Err(Failure::Error(EvalError::CostLimit)) => Err(format!(
                 "no further validation rules will be run due to call cost exceeds limit for messageExpression: {}",
                 go_quote(program.text())
             )),

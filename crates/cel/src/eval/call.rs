@@ -1,0 +1,88 @@
+//! Calls of functions and operators: which arguments are evaluated, and what is charged.
+
+use super::dispatch::{dispatch, has_type_guards};
+use super::{EvalError, Evaluated, Evaluation};
+use crate::ast::{Call, ExprId, operator};
+use crate::check::Reference;
+use crate::cost::runtime;
+use crate::value::Val;
+use smallvec::SmallVec;
+use std::sync::Arc;
+
+impl<'a> Evaluation<'_, 'a> {
+    pub(super) fn call(&mut self, id: ExprId, call: &'a Call) -> Evaluated<'a> {
+        match (call.function.as_str(), call.target, call.arguments.as_slice()) {
+            (operator::AND, _, [first, second]) => self.logic(*first, *second, false),
+            (operator::OR, _, [first, second]) => self.logic(*first, *second, true),
+            (operator::IN, _, [value, _]) if let Some(set) = self.program.checked.constants.set(id) => {
+                Ok(Val::Bool(set.contains(&self.expression(*value)?)))
+            }
+            (operator::NOT_STRICTLY_FALSE, _, [value]) => {
+                self.charge(1)?;
+                Ok(Val::Bool(!matches!(self.attempt(*value)?, Ok(Val::Bool(false)))))
+            }
+            // These have no cost, and only compute the other value if it is needed.
+            ("or" | "orValue", Some(target), [other]) => match self.expression(target)? {
+                Val::Optional(None) => self.expression(*other),
+                Val::Optional(Some(value)) if call.function == "orValue" => Ok(Arc::unwrap_or_clone(value)),
+                value => Ok(value),
+            },
+            _ => self.function(id, call),
+        }
+    }
+
+    /// Calls a function of a library. The call has a cost even if it fails, or one of its arguments does.
+    fn function(&mut self, id: ExprId, call: &'a Call) -> Evaluated<'a> {
+        let checked = &self.program.checked;
+        let Some(Reference::Function { name, overloads, is_qualified }) = checked.reference(id) else {
+            return Err(EvalError::new(format!("unknown function: {}", call.function)));
+        };
+        let target = if *is_qualified { None } else { call.target };
+        let count = usize::from(target.is_some()) + call.arguments.len();
+
+        let mut values: SmallVec<[Val<'a>; 4]> = SmallVec::new();
+        let mut failure = None;
+        for argument in target.iter().chain(&call.arguments) {
+            let error = match self.attempt(*argument)? {
+                Ok(value) => {
+                    values.push(value);
+                    continue;
+                }
+                Err(error) => error,
+            };
+
+            // Only the code for exactly two arguments goes on after an error.
+            let is_ambiguous = overloads.len() > 1 && has_type_guards(name);
+            let is_binary = count == 2 && !is_ambiguous && call.literal_pattern(&checked.ast).is_none();
+            if !is_binary && values.len() + 1 < count {
+                return Err(error);
+            }
+            // An error has the size of null.
+            values.push(Val::Null);
+            failure.get_or_insert(error);
+        }
+
+        let overload = if let [only] = &overloads[..] { only.id } else { "" };
+        self.context.read_texts(&values)?;
+        // Before the call, because some functions are expensive.
+        self.charge(runtime::before(name, overload, &values, &self.context))?;
+        let result = failure.map_or_else(|| dispatch(name, overloads, &values, &self.context), Err);
+        self.charge(runtime::after(name, overload, result.as_ref().unwrap_or(&Val::Null)))?;
+        result
+    }
+
+    /// `&&` and `||`: one operand that decides is enough, even if the other one fails.
+    fn logic(&mut self, first: ExprId, second: ExprId, decisive: bool) -> Evaluated<'a> {
+        let flag = |value: Val<'_>| value.as_bool().ok_or(EvalError::NoOverload);
+        let first = self.attempt(first)?.and_then(flag);
+        if first == Ok(decisive) {
+            return Ok(Val::Bool(decisive));
+        }
+
+        let second = self.attempt(second)?.and_then(flag);
+        if second == Ok(decisive) {
+            return Ok(Val::Bool(decisive));
+        }
+        first.and(second).map(Val::Bool)
+    }
+}
