@@ -11,6 +11,8 @@ use std::collections::HashSet;
 /// Selectable fields of a version.
 const FIELDS_MAX: usize = 8;
 
+const NO_COMMON_SCHEMA: &str = "may only be set when validations.schema is included";
+
 /// Selectable fields in `holder`, whose schema is `schema`.
 ///
 /// Upstream: apiextensions-apiserver/apis/apiextensions.ValidateCustomResourceSelectableFields
@@ -26,9 +28,7 @@ pub(super) fn selectable_fields(
         return;
     }
     let (schema_path, words) = match location {
-        SchemaLocation::Spec => {
-            ("validation.openAPIV3Schema", "may only be set when validations.schema is included")
-        }
+        SchemaLocation::Spec => ("validation.openAPIV3Schema", NO_COMMON_SCHEMA),
         SchemaLocation::Version => (
             "schema.openAPIV3Schema",
             "may only be set when `version.schema.openAPIV3Schema` is not included",
@@ -67,6 +67,19 @@ pub(super) fn selectable_fields(
     }
     if seen.len() > FIELDS_MAX && !had_too_many(holder, location, options) {
         errors.push(FieldError::too_many(fields.path(), seen.len(), FIELDS_MAX));
+    }
+}
+
+/// Rejects versions with different schemas and the same selectable fields. kube-apiserver moves such fields to the
+/// spec, where it finds no schema for them. A CRD that is already stored with them can be updated.
+pub(super) fn without_common_schema(spec: &FieldValue<'_>, options: &Options<'_>, errors: &mut ErrorList) {
+    let has_same_fields = |spec: &Value| {
+        let mut fields =
+            spec.items_at(&["versions"]).iter().map(|version| version.items_at(&["selectableFields"]));
+        fields.next().is_some_and(|first| !first.is_empty() && fields.all(|other| other == first))
+    };
+    if has_same_fields(spec.value()) && !options.old_spec.is_some_and(has_same_fields) {
+        errors.push(FieldError::invalid(spec.get("selectableFields").path(), &"".into(), NO_COMMON_SCHEMA));
     }
 }
 

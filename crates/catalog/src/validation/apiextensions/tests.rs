@@ -119,6 +119,30 @@ fn columns_subresources_and_selectable_fields() {
 }
 
 #[test]
+fn versions_with_different_schemas_cannot_have_the_same_selectable_fields() {
+    let versions = |ty: &str| {
+        let rest = |ty: &str| {
+            format!(
+                r#""served":true,"selectableFields":[{{"jsonPath":".a"}}],
+                    "schema":{{"openAPIV3Schema":{{"type":"object","properties":{{"a":{{"type":"{ty}"}}}}}}}}"#
+            )
+        };
+        crd(&format!(
+            r#""versions":[{{"name":"v1","storage":true,{}}},{{"name":"v2","storage":false,{}}}]"#,
+            rest("string"),
+            rest(ty)
+        ))
+    };
+    check_create(KIND, &versions("string"), &[]);
+    check_create(
+        KIND,
+        &versions("integer"),
+        &[r#"spec.selectableFields: Invalid value: "": may only be set when validations.schema is included"#],
+    );
+    check_update(KIND, "", &versions("integer"), &versions("boolean"), &[]);
+}
+
+#[test]
 fn conversion_webhooks() {
     let with = |conversion: &str| {
         schema(r#"{"type":"object"}"#)
@@ -244,6 +268,7 @@ fn schemas_must_be_structural() {
 
 #[test]
 fn unsupported_keywords() {
+    check_schema(r#"{"type":"object","$ref":""}"#, &[".$ref: Forbidden: $ref is not supported"]);
     check_schema(
         r##"{"type":"object","properties":{"a":{"type":"foo"},"b":{"type":"string","uniqueItems":true},"c":{"$ref":"#/a"},
             "d":{"type":"object","additionalProperties":{"type":"string"},"properties":{"a":{"type":"string"}}}}}"##,
@@ -329,6 +354,21 @@ fn rules_without_their_expressions() {
 }
 
 /// Errors of rules that came after the first CRDs.
+#[test]
+fn rules_in_metadata_have_the_type_that_rules_above_see() {
+    let root = |rules: &str| {
+        schema(&format!(
+            r#"{{"type":"object",{rules}"properties":{{"metadata":{{"type":"object","properties":{{
+                "name":{{"type":"string","maxLength":40,"x-kubernetes-validations":[{{"rule":"self.contains(self)"}}]}}}}}}}}}}"#
+        ))
+    };
+    check_create(KIND, &root(""), &[]);
+
+    let with_rule = root(r#""x-kubernetes-validations":[{"rule":"true"}],"#);
+    let errors = create_errors(ValidationContext::default(), KIND, &with_rule);
+    assert!(errors[0].contains("estimated rule cost exceeds budget"), "{errors:?}");
+}
+
 #[test]
 fn update_keeps_errors_of_old_schema() {
     let set = r#"{"type":"object","properties":{"a":{"type":"array","items":{"type":"object"},"x-kubernetes-list-type":"set"}}}"#;

@@ -42,7 +42,7 @@ impl Expressions {
         }
         let rules = node.field.get("x-kubernetes-validations");
         let is_resource = node.is_root || schema.embedded_resource;
-        let Some(ty) = declared_type(schema, is_resource) else {
+        let Some(ty) = node.inherited_type.cloned().or_else(|| declared_type(schema, is_resource)) else {
             let detail = "internal error: failed to construct type information for x-kubernetes-validations rules: unable to convert structural schema to CEL declarations";
             return self.errors.push(FieldError::new(FieldErrorKind::Internal, rules.path(), detail));
         };

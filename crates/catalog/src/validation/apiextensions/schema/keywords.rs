@@ -4,9 +4,11 @@ use super::super::options::Options;
 use super::expressions::Expressions;
 use super::rules::{SchemaNode, rules};
 use super::{as_schema, flag, has, lists, text};
+use pintle_cel::{DeclaredKind, DeclaredType};
 use pintle_meta::Value;
 use pintle_schema::structural::{SchemaType, Structural};
 use pintle_schema::validation::{ErrorList, FieldValue};
+use pintle_schema::validation_rules::declared_type;
 
 /// Types, sorted.
 const TYPES: [&str; 6] = ["array", "boolean", "integer", "number", "object", "string"];
@@ -120,6 +122,12 @@ impl Walker<'_> {
             });
         }
         let is_object = scope.is_root || flag(schema, "x-kubernetes-embedded-resource");
+        let object_type = match node.compiled {
+            Some(schema) if is_object && scope.rules_above > 0 => declared_type(schema, true),
+            _ => None,
+        };
+        let has_known_map_type = !has(schema, "x-kubernetes-map-type")
+            || matches!(text(schema, "x-kubernetes-map-type"), "atomic" | "granular");
         for (name, field) in properties.entries() {
             let is_metadata = is_object && matches!(name, "metadata" | "kind" | "apiVersion");
             let reason = format!("in top-level {name}");
@@ -127,10 +135,13 @@ impl Walker<'_> {
                 if is_metadata && scope.is_root { Some(reason.as_str()) } else { scope.no_defaults };
             let in_metadata = scope.in_metadata || is_metadata;
             let compiled = node.compiled.and_then(|schema| schema.property(name)).map(|property| &**property);
-            self.schema(
-                &node.below(&field, compiled),
-                Scope { no_defaults, in_metadata, is_root: false, ..scope },
-            );
+            let mut below = node.below(&field, compiled);
+            let parent_type = if is_metadata { object_type.as_ref() } else { node.inherited_type };
+            below.inherited_type = parent_type.and_then(|ty| field_type(ty, name));
+            if !has_known_map_type {
+                below.uncorrelatable = below.uncorrelatable.or(Some(schema));
+            }
+            self.schema(&below, Scope { no_defaults, in_metadata, is_root: false, ..scope });
         }
     }
 
@@ -174,6 +185,7 @@ impl Walker<'_> {
             let value = schema.value().get(name);
             let is_set = match value {
                 Some(Value::Bool(_)) => true,
+                Some(Value::String(_)) if name == "$ref" => true,
                 value => value.is_some_and(|value| !value.is_empty()),
             };
             if is_set {
@@ -192,4 +204,10 @@ impl Walker<'_> {
             self.errors.push(field.forbidden("must not be used inside of resource meta"));
         }
     }
+}
+
+/// Upstream: apiextensions.propertyTypeInfoAccessor
+fn field_type<'a>(ty: &'a DeclaredType, name: &str) -> Option<&'a DeclaredType> {
+    let DeclaredKind::Object(object) = &ty.kind else { return None };
+    object.field(name).map(|field| &field.ty)
 }

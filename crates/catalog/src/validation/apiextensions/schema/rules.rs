@@ -1,6 +1,7 @@
 //! `x-kubernetes-validations`: everything in rules but their expressions.
 
 use super::{has, text};
+use pintle_cel::DeclaredType;
 use pintle_meta::Value;
 use pintle_schema::structural::Structural;
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -22,6 +23,9 @@ pub(super) struct SchemaNode<'a> {
     pub(super) field: &'a FieldValue<'a>,
     /// The compiled schema; `None` if the CRD has errors, and inside of `allOf`, `anyOf`, `oneOf` and `not`.
     pub(super) compiled: Option<&'a Structural>,
+    /// Type of the values in the rules above, if it is not that of their own schema: in the type and metadata of an
+    /// object.
+    pub(super) inherited_type: Option<&'a DeclaredType>,
     /// Whether no object, list or map contains the value.
     pub(super) is_root: bool,
     /// Highest number of values that an object can have for this schema; `None` if a list or map above has no
@@ -34,7 +38,14 @@ pub(super) struct SchemaNode<'a> {
 impl<'a> SchemaNode<'a> {
     /// Schema without any above it.
     pub(super) fn root(field: &'a FieldValue<'a>, compiled: Option<&'a Structural>) -> SchemaNode<'a> {
-        SchemaNode { field, compiled, is_root: true, most_values: Some(1), uncorrelatable: None }
+        SchemaNode {
+            field,
+            compiled,
+            inherited_type: None,
+            is_root: true,
+            most_values: Some(1),
+            uncorrelatable: None,
+        }
     }
 
     /// Schema of a value that is directly in a value of this schema.
@@ -49,6 +60,7 @@ impl<'a> SchemaNode<'a> {
         SchemaNode {
             field,
             compiled,
+            inherited_type: None,
             is_root: false,
             most_values: self.most_values_below(),
             uncorrelatable: self.uncorrelatable,
