@@ -104,15 +104,12 @@ pub(crate) struct Call {
 }
 
 impl Call {
-    /// Regular expression that the function searches with, if it is a literal.
-    pub(crate) fn literal_pattern<'a>(&self, ast: &'a Ast) -> Option<&'a Str> {
+    /// Regular expression, if the function searches with one.
+    pub(crate) fn pattern(&self) -> Option<ExprId> {
         if !matches!(self.function.as_str(), "matches" | "find" | "findAll") {
             return None;
         }
-        match ast.kind(*self.arguments.get(usize::from(self.target.is_none()))?) {
-            ExprKind::Literal(Literal::String(text)) => Some(text),
-            _ => None,
-        }
+        self.arguments.get(usize::from(self.target.is_none())).copied()
     }
 }
 

@@ -73,8 +73,8 @@ impl Program {
         })
     }
 
-    /// Error of a conversion of a constant, such as `int('x')`, or of a constant regular expression. Kubernetes computes
-    /// these when it compiles an expression, and so rejects it.
+    /// Error of a conversion of a constant, such as `int('x')`, or of a constant index or regular expression.
+    /// Kubernetes computes these when it compiles an expression, and so rejects it.
     ///
     /// Upstream: interpreter.maybeOptimizeConstUnary, interpreter.CompileRegexConstants
     pub fn constant_error(&self) -> Option<String> {
@@ -87,14 +87,19 @@ impl Program {
             return Some(error.to_string());
         }
 
-        let ast = &self.checked.ast;
-        ast.ids().find_map(|id| {
-            let ExprKind::Call(call) = ast.kind(id) else { return None };
-            let pattern = call.literal_pattern(ast)?;
-            if self.checked.patterns.get(pattern).is_some() {
+        let checked = &self.checked;
+        checked.ast.ids().find_map(|id| {
+            let ExprKind::Call(call) = checked.ast.kind(id) else { return None };
+            if matches!(call.function.as_str(), operator::INDEX | operator::OPTIONAL_INDEX) {
+                let index = checked.constants.part(checked, *call.arguments.last()?)?;
+                return index.check_index().err().map(|error| error.to_string());
+            }
+
+            let Val::String(pattern) = checked.constants.part(checked, call.pattern()?)? else { return None };
+            if checked.patterns.get(&pattern).is_some() {
                 return None;
             }
-            pintle_meta::regexp::compile(pattern).err().map(|error| error.to_string())
+            pintle_meta::regexp::compile(&pattern).err().map(|error| error.to_string())
         })
     }
 

@@ -76,7 +76,8 @@ impl Constants {
         self.sets.get(&id)
     }
 
-    fn part(&self, checked: &Checked, id: ExprId) -> Option<Val<'static>> {
+    /// Value of an expression, if it is a literal or constant.
+    pub(crate) fn part(&self, checked: &Checked, id: ExprId) -> Option<Val<'static>> {
         match checked.ast.kind(id) {
             ExprKind::Literal(literal) => Some(Val::from(literal)),
             _ => self.get(id).cloned(),

@@ -22,7 +22,7 @@ impl Patterns {
         let mut patterns = HashMap::new();
         for id in ast.ids() {
             if let ExprKind::Call(call) = ast.kind(id)
-                && let Some(text) = call.literal_pattern(ast)
+                && let Some(ExprKind::Literal(Literal::String(text))) = call.pattern().map(|id| ast.kind(id))
                 && let Ok(pattern) = regexp::compile(text)
             {
                 patterns.insert(text.clone(), Arc::new(pattern));

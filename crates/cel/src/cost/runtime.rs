@@ -48,11 +48,12 @@ fn cost(function: &str, overload: &str, arguments: &[Val<'_>], context: &Context
         "list_sets_equivalent_list" => 1 + size(0).saturating_mul(size(1)).saturating_mul(2),
         "lists_range" => match arguments {
             [Val::Int(count)] => u64::try_from(*count).unwrap_or(0).saturating_add(11),
-            _ => 11,
+            // An error has the size 1.
+            _ => 12,
         },
         "list_flatten" => size(0) + 11,
         "list_flatten_int" => match arguments.get(1) {
-            Some(Val::Int(depth)) => (size(0) as f64 * *depth as f64) as u64 + 11,
+            Some(Val::Int(depth)) => 11_u64.saturating_add_signed((size(0) as f64 * *depth as f64) as i64),
             _ => 11,
         },
         "list_distinct" => squared(&arguments[0], 2.0),

@@ -31,7 +31,9 @@ impl<'a> Evaluation<'_, 'a> {
                 self.charge(start_cost)?;
                 self.named(reference, name).map(chain_start)
             }
-            (ExprKind::Select { operand, field, test: true }, _) => self.presence(*operand, field),
+            (ExprKind::Select { operand, field, test: true }, _) => {
+                self.presence(*operand, field, start_cost == 0)
+            }
             (ExprKind::Select { operand, field, .. }, _) => {
                 let operand = self.attribute(*operand, start_cost)?;
                 self.qualify(&operand, &Val::String(field.clone()), false)
@@ -65,16 +67,24 @@ impl<'a> Evaluation<'_, 'a> {
         self.variables.get(name).unwrap_or_else(unknown)
     }
 
-    /// `has(operand.field)`
-    fn presence(&mut self, operand: ExprId, field: &Str) -> Evaluated<'a> {
+    /// `has(operand.field)`. If the operand is optional, cel-go only turns the result into a flag outside of a
+    /// chain: in a branch of `?:` it is the optional field.
+    fn presence(&mut self, operand: ExprId, field: &Str, is_in_chain: bool) -> Evaluated<'a> {
         let operand = self.attribute(operand, 0)?;
         let container = match &operand {
-            Val::Optional(None) => return Ok(Val::Bool(false)),
-            Val::Optional(Some(value)) => &**value,
-            value => value,
+            Val::Optional(value) => value.as_deref(),
+            value => Some(value),
         };
-        self.charge(runtime::SELECT)?;
-        Ok(Val::Bool(element(container, &Val::String(field.clone()))?.is_some()))
+        let mut found = None;
+        if let Some(container) = container {
+            self.charge(runtime::SELECT)?;
+            found = element(container, &Val::String(field.clone()))?;
+        }
+
+        if is_in_chain && matches!(operand, Val::Optional(_)) {
+            return Ok(Val::Optional(found.map(Arc::new)));
+        }
+        Ok(Val::Bool(found.is_some()))
     }
 
     fn index(&mut self, operand: ExprId, index: ExprId, is_optional: bool, start_cost: u64) -> Evaluated<'a> {
@@ -83,7 +93,12 @@ impl<'a> Evaluation<'_, 'a> {
             return Ok(operand);
         }
 
-        let index = self.attribute(index, 0).or_else(|error| self.charge(runtime::SELECT).and(Err(error)))?;
+        let index = self.attribute(index, 0);
+        if index.is_err() && !is_optional {
+            self.charge(runtime::SELECT)?;
+        }
+        let index = index?;
+        index.check_index()?;
         self.context.read(index.bytes())?;
         self.qualify(&operand, &index, is_optional)
     }
@@ -123,10 +138,7 @@ fn chain_start(value: Val<'_>) -> Val<'_> {
 fn element<'a>(container: &Val<'a>, key: &Val<'a>) -> Result<Option<Val<'a>>, EvalError> {
     match (container, key) {
         (Val::Map(map), Val::String(name)) => map.get_str(name),
-        (Val::Map(map), Val::Bool(_) | Val::Int(_) | Val::Uint(_) | Val::Double(_)) => {
-            Key::of(key).map_or(Ok(None), |key| map.get(&key))
-        }
-        (Val::Map(_), _) => Err(EvalError::new(format!("unsupported key type: {}", key.ty().name()))),
+        (Val::Map(map), _) => Key::of(key).map_or(Ok(None), |key| map.get(&key)),
         (Val::List(list), Val::Int(_) | Val::Uint(_) | Val::Double(_)) => {
             let at = match Key::of(key) {
                 Some(Key::Int(at)) => Some(at),

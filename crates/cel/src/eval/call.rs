@@ -53,7 +53,8 @@ impl<'a> Evaluation<'_, 'a> {
 
             // Only the code for exactly two arguments goes on after an error.
             let is_ambiguous = overloads.len() > 1 && has_type_guards(name);
-            let is_binary = count == 2 && !is_ambiguous && call.literal_pattern(&checked.ast).is_none();
+            let pattern = call.pattern().and_then(|pattern| checked.constants.part(checked, pattern));
+            let is_binary = count == 2 && !is_ambiguous && pattern.is_none();
             if !is_binary && values.len() + 1 < count {
                 return Err(error);
             }

@@ -48,17 +48,14 @@ impl<'a> Evaluation<'_, 'a> {
                     }
                 }
             }
-            (other, _) => {
-                // The names of cel-go's types.
-                let name = other
-                    .ty()
-                    .name()
-                    .trim_end_matches("_type")
-                    .trim_start_matches("google.protobuf.")
-                    .to_owned();
-                let (first, rest) = name.split_at(name.ceil_char_boundary(1));
-                let message = format!("got 'types.{}{rest}', expected iterable type", first.to_uppercase());
-                return Err(EvalError::new(message));
+            (other, true) => {
+                return Err(EvalError::new(format!(
+                    "unsupported comprehension range type: {}",
+                    other.go_type()
+                )));
+            }
+            (other, false) => {
+                return Err(EvalError::new(format!("got '{}', expected iterable type", other.go_type())));
             }
         }
         Ok(())

@@ -172,7 +172,8 @@ impl Formatter<'_, '_> {
     /// The first version prints numbers for American readers.
     fn float(&self, clause: char, precision: usize, number: f64) -> String {
         match (self.is_first_version, clause) {
-            (true, _) if !number.is_finite() => infinite(number).replace("Infinity", "∞"),
+            (true, 'f') if !number.is_finite() => infinite(number).replace("Infinity", "∞"),
+            (true, _) if !number.is_finite() => format!("{:>precision$}", self.float('f', precision, number)),
             (false, _) if !number.is_finite() => infinite(number).to_owned(),
             (true, 'f') => with_thousands(&format!("{number:.precision$}")),
             (false, 'f') => format!("{number:.precision$}"),
@@ -196,6 +197,10 @@ impl Formatter<'_, '_> {
             Val::Double(_) if self.is_first_version => value.to_string(),
             Val::Double(number) if !number.is_finite() => infinite(*number).to_owned(),
             Val::Double(number) => number.to_string(),
+            Val::Bytes(bytes) if self.is_first_version && std::str::from_utf8(bytes).is_err() => {
+                let message = "error during formatting: invalid UTF-8 in bytes, cannot convert to string";
+                return Err(EvalError::new(message));
+            }
             Val::Bytes(bytes) => String::from_utf8_lossy(bytes).into_owned(),
             Val::Duration(nanos) => duration_text(*nanos),
             Val::List(list) => {

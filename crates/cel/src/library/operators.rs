@@ -89,6 +89,7 @@ fn compare<'a>(values: &[Val<'a>], matches: fn(Ordering) -> bool) -> Evaluated<'
 fn contains<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     match values {
         [value, Val::List(list)] => list.contains(value, context).map(Val::Bool),
+        [key, map @ Val::Map(_)] if map.has_schema() && key.as_str().is_none() => Err(EvalError::NoOverload),
         [key, Val::Map(map)] => {
             let found = Key::of(key).map(|key| map.get(&key)).transpose()?.flatten();
             Ok(Val::Bool(found.is_some()))

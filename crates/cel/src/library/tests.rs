@@ -59,6 +59,7 @@ fn results_and_errors_are_those_of_kubernetes() {
         ("dyn([1]).join()", Err("no such overload: join(list)")),
         ("'a'.find('(' + '')", Err("Illegal regex: error parsing regexp")),
         ("semver('1.02.3')", Err(r#"Minor number must not contain leading zeroes "02""#)),
+        ("true && (true ? has({'a': {'b': 1}}.?a.b) : false)", Err("no such overload")),
         ("[1][3]", Err("index out of bounds: 3")),
         ("ip('1::2::3')", Err(r#"ParseAddr("1::2::3"): multiple :: in address (at ":3")"#)),
         (
@@ -79,6 +80,7 @@ fn results_and_errors_are_those_of_kubernetes() {
         constant("uint(int('-1'))").unwrap(),
         "program instantiation failed: unsigned integer overflow"
     );
+    assert!(constant("[1][dyn(null)]").unwrap().ends_with("invalid qualifier type: types.Null"));
     assert!(constant("'a'.find('(')").is_some() && constant("int('1') / 0").is_none());
 }
 

@@ -159,6 +159,8 @@ pub(crate) fn same_keys(
     context: &Context<'_>,
 ) -> Result<bool, EvalError> {
     let (Val::Map(first), Val::Map(second)) = (first, second) else { return Ok(false) };
+    // By the names in JSON, because expressions cannot write all of them.
+    let (first, second) = (first.as_json(), second.as_json());
     for key in keys {
         let same = match (first.get_str(key)?, second.get_str(key)?) {
             (Some(first), Some(second)) => first.equals(&second, context)?,
@@ -191,11 +193,7 @@ fn maps_equal(first: &Map<'_>, second: &Map<'_>, context: &Context<'_>) -> Resul
         }
     }
     // Only one of them may have a type that escapes its names.
-    let names = match first {
-        Map::Json { map, .. } => Map::Json { map, ty: None },
-        other => other.clone(),
-    };
-    for key in names.keys() {
+    for key in first.as_json().keys() {
         let same = match (first.member(&key)?, second.member(&key)?) {
             (Some(value), Some(other)) => value.equals(&other, context)?,
             (None, None) => true,

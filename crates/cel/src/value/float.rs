@@ -22,6 +22,7 @@ pub(crate) fn float_text(number: f64) -> String {
 ///
 /// Upstream: strconv.ParseFloat
 pub(crate) fn parse_float(text: &str) -> Option<f64> {
+    let text = &without_underscores(text)?;
     let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
     let number = match unsigned.strip_prefix("0x").or_else(|| unsigned.strip_prefix("0X")) {
         Some(digits) if text.starts_with('-') => -parse_hexadecimal(digits)?,
@@ -29,8 +30,21 @@ pub(crate) fn parse_float(text: &str) -> Option<f64> {
         None => text.parse().ok()?,
     };
     let is_too_large = number.is_infinite() && text.contains(|c: char| c.is_ascii_digit());
-    let is_signed_nan = number.is_nan() && unsigned != text;
+    let is_signed_nan = number.is_nan() && unsigned.len() < text.len();
     if is_too_large || is_signed_nan { None } else { Some(number) }
+}
+
+/// `None` unless each underscore is between two digits, or follows `0x`.
+fn without_underscores(text: &str) -> Option<String> {
+    let is_hexadecimal = text.contains(['x', 'X']);
+    let is_digit = |c: char| c.is_digit(if is_hexadecimal { 16 } else { 10 });
+    for (at, _) in text.match_indices('_') {
+        let follows_digit = text[..at].ends_with(|c: char| is_digit(c) || matches!(c, 'x' | 'X'));
+        if !follows_digit || !text[at + 1..].starts_with(is_digit) {
+            return None;
+        }
+    }
+    Some(text.replace('_', ""))
 }
 
 /// Parses the text after `0x`, such as `1.8p-3`.
@@ -68,10 +82,11 @@ mod tests {
 
     #[test]
     fn numbers_are_parsed_as_in_go() {
-        for (text, number) in [("-0x1.8p1", -3.0), (".5e1", 5.0), ("-Inf", f64::NEG_INFINITY)] {
+        for (text, number) in [("-0x1.8p1", -3.0), (".5e1", 5.0), ("1_0", 10.0), ("-Inf", f64::NEG_INFINITY)]
+        {
             assert_eq!(parse_float(text), Some(number), "{text}");
         }
-        for text in ["1e999", "-nan", "0x10", " 1"] {
+        for text in ["1e999", "-nan", "0x10", " 1", "1_"] {
             assert_eq!(parse_float(text), None, "{text}");
         }
     }

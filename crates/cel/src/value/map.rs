@@ -108,6 +108,14 @@ impl<'a> Map<'a> {
         }
     }
 
+    /// The same map without a declared type.
+    pub(super) fn as_json(&self) -> Map<'a> {
+        match self {
+            Map::Json { map, .. } => Map::Json { map, ty: None },
+            other => other.clone(),
+        }
+    }
+
     /// [`Map::get`] for text.
     pub(crate) fn get_str(&self, name: &Str) -> Result<Option<Val<'a>>, EvalError> {
         match self {

@@ -154,6 +154,36 @@ impl<'a> Val<'a> {
         }
     }
 
+    /// Name of cel-go's type, for errors.
+    pub(crate) fn go_type(&self) -> &'static str {
+        match self {
+            Val::Null => "types.Null",
+            Val::Bool(_) => "types.Bool",
+            Val::Int(_) => "types.Int",
+            Val::Uint(_) => "types.Uint",
+            Val::Double(_) => "types.Double",
+            Val::String(_) => "types.String",
+            Val::Bytes(_) => "types.Bytes",
+            Val::Duration(_) => "types.Duration",
+            Val::Timestamp(_) => "types.Timestamp",
+            Val::List(_) => "*types.baseList",
+            Val::Map(_) => "*types.baseMap",
+            Val::Type(_) => "*types.Type",
+            Val::Optional(_) => "*types.Optional",
+            Val::Extension(_) => "ref.Val",
+        }
+    }
+
+    /// Fails unless this is a flag, a number or a text, as an index must be.
+    ///
+    /// Upstream: interpreter.newQualifier
+    pub(crate) fn check_index(&self) -> Result<(), EvalError> {
+        match self {
+            Val::Bool(_) | Val::Int(_) | Val::Uint(_) | Val::Double(_) | Val::String(_) => Ok(()),
+            other => Err(EvalError::new(format!("invalid qualifier type: {}", other.go_type()))),
+        }
+    }
+
     /// Whether a function for this type of argument accepts the value. Of a list, only the first item counts.
     ///
     /// Upstream: types.Type.IsAssignableRuntimeType
@@ -220,7 +250,7 @@ impl<'a> Val<'a> {
             Val::List(List::Json { items, .. }) if self.has_schema() => {
                 Val::List(List::Json { items, ty: None })
             }
-            Val::Map(Map::Json { map, .. }) if self.has_schema() => Val::Map(Map::Json { map, ty: None }),
+            Val::Map(map) if self.has_schema() => Val::Map(map.as_json()),
             other => other.clone(),
         }
     }

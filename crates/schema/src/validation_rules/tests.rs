@@ -115,6 +115,17 @@ fn durations_have_days_and_weeks() {
 }
 
 #[test]
+fn items_are_found_by_keys_that_expressions_cannot_write() {
+    let schema = schema(
+        r#"{"type":"object","properties":{"list":{"type":"array","x-kubernetes-validations":[{"rule":"self == oldSelf"}],
+            "x-kubernetes-list-type":"map","x-kubernetes-list-map-keys":["@id"],
+            "items":{"type":"object","properties":{"@id":{"type":"integer"}}}}}}"#,
+    );
+    let old = r#"{"list":[{"@id":1},{"@id":2}]}"#;
+    assert!(check(&schema, r#"{"list":[{"@id":2},{"@id":1}]}"#, Some(old)).0.is_empty());
+}
+
+#[test]
 fn an_optional_old_value_is_plain_json() {
     let rule =
         |text: &str| errors_of_rule(&format!(r#"{{"rule":"{text}","optionalOldSelf":true}}"#)).concat();
