@@ -53,7 +53,9 @@ impl CompileError {
             return write!(f, "ERROR: <input>:-1:0: {}", problem.message);
         };
         let (line, column) = self.line_and_column(position);
-        write!(f, "ERROR: <input>:{line}:{}: {}", column + 1, problem.message)?;
+        // cel-go finds no column in an empty text.
+        let shown_column = if self.text.is_empty() { 0 } else { column + 1 };
+        write!(f, "ERROR: <input>:{line}:{shown_column}: {}", problem.message)?;
         let Some(snippet) = self.text.split('\n').nth(line - 1) else { return Ok(()) };
         if self.text.is_empty() || snippet.len() > SNIPPET_MAX {
             return Ok(());

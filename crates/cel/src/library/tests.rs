@@ -87,6 +87,7 @@ fn results_and_errors_are_those_of_kubernetes() {
 #[test]
 fn wrong_literals_are_found_before_the_evaluation() {
     for (text, error) in [
+        ("", "<input>:1:0: Syntax error: mismatched input '<EOF>'"),
         ("'a'.matches('(')", "invalid matches argument"),
         ("duration('1x') == duration('1s')", "invalid duration argument"),
         ("timestamp('x') == timestamp('x')", "invalid timestamp argument"),

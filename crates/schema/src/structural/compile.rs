@@ -33,11 +33,22 @@ impl Structural {
     pub fn compile(open_api_v3_schema: &Value) -> Result<Arc<Structural>, String> {
         Compiler::default().schema(open_api_v3_schema).map(Arc::new)
     }
+
+    /// [`Structural::compile`] for a schema that is rejected if it has an unknown `type`. Such a type counts as none,
+    /// so that the other errors of the schema can be found.
+    ///
+    /// # Errors
+    /// The other errors of [`Structural::compile`].
+    pub fn compile_with_unknown_types(open_api_v3_schema: &Value) -> Result<Arc<Structural>, String> {
+        let mut compiler = Compiler { accepts_unknown_types: true, ..Compiler::default() };
+        compiler.schema(open_api_v3_schema).map(Arc::new)
+    }
 }
 
 #[derive(Default)]
 struct Compiler {
     depth: usize,
+    accepts_unknown_types: bool,
     /// Generated schemas repeat the same patterns hundreds of times.
     patterns: HashMap<Str, Arc<Regexp>>,
 }
@@ -55,6 +66,7 @@ impl Compiler {
         }
         let ty = match text(json, "type") {
             "" => None,
+            name if self.accepts_unknown_types => SchemaType::parse(name),
             name => Some(SchemaType::parse(name).ok_or_else(|| format!("type {name:?} is not supported"))?),
         };
         let mut made = Structural {

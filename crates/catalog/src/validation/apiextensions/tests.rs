@@ -268,6 +268,13 @@ fn schemas_must_be_structural() {
 
 #[test]
 fn unsupported_keywords() {
+    check_schema(
+        r#"{"type":"object","properties":{"a":{"type":"text"},"b":{}}}"#,
+        &[
+            ".properties[b].type: Required value: must not be empty for specified object fields",
+            r#".properties[a].type: Unsupported value: "text": supported values: "array", "boolean", "integer", "number", "object", "string""#,
+        ],
+    );
     check_schema(r#"{"type":"object","$ref":""}"#, &[".$ref: Forbidden: $ref is not supported"]);
     check_schema(
         r##"{"type":"object","properties":{"a":{"type":"foo"},"b":{"type":"string","uniqueItems":true},"c":{"$ref":"#/a"},

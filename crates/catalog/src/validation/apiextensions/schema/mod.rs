@@ -45,7 +45,11 @@ pub(super) fn validation(
     let errors_before = errors.len();
     root::root(&schema, has_status, errors);
     let errors_of_root = errors.len();
-    let compiled = Structural::compile(schema.value());
+    let compiled = if options.requires_known_types {
+        Structural::compile_with_unknown_types(schema.value())
+    } else {
+        Structural::compile(schema.value())
+    };
     if options.requires_structural_schemas
         && let Ok(compiled) = &compiled
     {
