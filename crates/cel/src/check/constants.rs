@@ -51,7 +51,7 @@ impl Constants {
                             constants.membership(checked, id, *list)
                         }
                         ([argument], _) if CONVERSIONS.contains(&name.as_str()) => {
-                            let argument = constants.part(checked, *argument);
+                            let argument = constants.converted_part(checked, *argument);
                             let converted =
                                 argument.map(|value| dispatch(name, overloads, &[value], &context));
                             converted.and_then(|converted| constants.unless_failed(converted))
@@ -82,6 +82,16 @@ impl Constants {
             ExprKind::Literal(literal) => Some(Val::from(literal)),
             _ => self.get(id).cloned(),
         }
+    }
+
+    /// [`Constants::part`] for the argument of a conversion. A text is not kept, because each of many nested
+    /// conversions makes a copy.
+    fn converted_part(&mut self, checked: &Checked, id: ExprId) -> Option<Val<'static>> {
+        let value = self.part(checked, id)?;
+        if value.bytes() > 0 {
+            self.values[id.index()] = None;
+        }
+        Some(value)
     }
 
     fn unless_failed(&mut self, value: Result<Val<'static>, EvalError>) -> Option<Val<'static>> {
@@ -160,5 +170,16 @@ impl From<&Literal> for Val<'_> {
             Literal::String(text) => Val::String(text.clone()),
             Literal::Bytes(bytes) => Val::Bytes(bytes.clone()),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::Environment;
+
+    #[test]
+    fn nested_conversions_keep_only_their_result() {
+        let program = Environment::kubernetes().compile("string(bytes(string(bytes('a'))))").unwrap();
+        assert_eq!(program.checked.constants.values.iter().flatten().count(), 1);
     }
 }

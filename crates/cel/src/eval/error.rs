@@ -1,11 +1,13 @@
 //! Errors of evaluations.
 
+use std::sync::Arc;
+
 /// Why an expression has no value.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EvalError {
-    /// Error of a function or of the data.
+    /// Error of a function or of the data. It is shared, because a loop passes it on in each turn.
     #[error("{0}")]
-    Failed(Box<str>),
+    Failed(Arc<str>),
     /// A function does not accept the types of its arguments.
     #[error("no such overload")]
     NoOverload,

@@ -3,7 +3,7 @@
 use super::check_length;
 use crate::declarations::Declaration;
 use crate::eval::{Context, EvalError, Evaluated};
-use crate::value::{List, ListKind, Val, same_keys};
+use crate::value::{Val, join};
 use pintle_meta::Str;
 
 pub(super) fn declarations() -> Vec<Declaration> {
@@ -87,36 +87,6 @@ fn add<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
             sum(first, second)
         }
     }
-}
-
-/// Items of both lists. Sets keep each item once, and in lists with keys the items of `second` replace those of `first`.
-///
-/// Upstream: common.unstructuredMapList.Add, unstructuredSetList.Add
-fn join<'a>(context: &Context<'_>, first: &List<'a>, second: &List<'a>) -> Result<List<'a>, EvalError> {
-    context.copy(first.len() + second.len())?;
-    let mut items = first.iter().collect::<Result<Vec<_>, _>>()?;
-    let kind = first.kind();
-    for item in second.iter() {
-        let item = item?;
-        let mut same = None;
-        if *kind != ListKind::Atomic {
-            for (at, known) in items.iter().enumerate() {
-                let is_same = match kind {
-                    ListKind::Map(keys) => same_keys(keys, known, &item, context)?,
-                    _ => known.equals(&item, context)?,
-                };
-                if is_same {
-                    same = Some(at);
-                    break;
-                }
-            }
-        }
-        match same {
-            Some(at) => items[at] = item,
-            None => items.push(item),
-        }
-    }
-    Ok(List::new(items, kind))
 }
 
 fn subtract<'a>(_: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {

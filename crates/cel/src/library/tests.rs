@@ -36,6 +36,7 @@ fn libraries_of_kubernetes_are_there() {
         "optional.of(1).orValue(2) == 1 && {'a': 1}.?b.orValue(3) == 3 && {'a': 1}[?'a'].optMap(x, x + 1).value() == 2",
         "duration('90s') == duration('1m30s') && timestamp('2024-01-01T00:00:00Z').getFullYear() == 2024",
         "url('https://a/b?c=1#d').getQuery() == {'c': ['1']} && url('/a b') == url('/a%20b') && url('a:b') != url('a:c')",
+        "url('/a?') != url('/a') && url('a:/b') != url('a:///b') && url('a://%61@h/#b c') == url('a://a@h/#b%20c')",
         "string(1000000.0) == '1e+06' && double('0x1p-1') == 0.5 && {'a': 1, 'a': 2} == {'a': 2}",
         "[1.5].filter(x, false).sum() + 1.0 == 1.0 && type(dyn([2u]).sum()) == uint",
         "format.byte().validate('').hasValue() && !format.datetime().validate('2024-01-01t00:00:00z').hasValue()",

@@ -3,7 +3,7 @@
 //! Upstream: library.URLs
 
 use crate::declarations::Declaration;
-use crate::eval::{EvalError, Evaluated};
+use crate::eval::{Context, EvalError, Evaluated};
 use crate::value::{Extension, Key, Map, Val};
 use pintle_meta::url::{Url, unescape};
 use std::collections::BTreeMap;
@@ -13,61 +13,103 @@ const QUERY_PARAMETERS_MAX: usize = 10_000;
 
 pub(super) fn declarations() -> Vec<Declaration> {
     vec![
-        ("string_to_url", "url(string): URL", |_, values| match values {
-            [Val::String(text)] => {
-                // Only the second parser separates a fragment.
-                let url = Url::parse_request_uri(text).and_then(|_| Url::parse(text));
-                url.map(|url| Val::extension(Extension::Url(Url { path: escaped_path(&url.path), ..url })))
-                    .map_err(|error| {
-                        EvalError::new(format!("URL parse error during conversion from string: {error}"))
-                    })
-            }
-            _ => Err(EvalError::NoOverload),
-        }),
+        ("string_to_url", "url(string): URL", to_url),
         ("is_url_string", "isURL(string): bool", |_, values| match values {
             [Val::String(text)] => Ok(Val::Bool(Url::parse_request_uri(text).is_ok())),
             _ => Err(EvalError::NoOverload),
         }),
-        ("url_get_scheme", "URL.getScheme(): string", |_, values| part(values, |url| url.scheme.clone())),
-        ("url_get_host", "URL.getHost(): string", |_, values| part(values, |url| url.host.clone())),
-        ("url_get_hostname", "URL.getHostname(): string", |_, values| {
-            part(values, |url| split_host(&url.host).0.to_owned())
+        ("url_get_scheme", "URL.getScheme(): string", |context, values| {
+            part(context, values, |url| &url.scheme)
         }),
-        ("url_get_port", "URL.getPort(): string", |_, values| {
-            part(values, |url| split_host(&url.host).1.to_owned())
+        ("url_get_host", "URL.getHost(): string", |context, values| part(context, values, |url| &url.host)),
+        ("url_get_hostname", "URL.getHostname(): string", |context, values| {
+            part(context, values, |url| split_host(&url.host).0)
         }),
-        ("url_get_escaped_path", "URL.getEscapedPath(): string", |_, values| {
-            part(values, |url| url.path.clone())
+        ("url_get_port", "URL.getPort(): string", |context, values| {
+            part(context, values, |url| split_host(&url.host).1)
+        }),
+        ("url_get_escaped_path", "URL.getEscapedPath(): string", |context, values| {
+            part(context, values, |url| &url.path)
         }),
         ("url_get_query", "URL.getQuery(): map(string, list(string))", query),
     ]
 }
 
-fn part<'a>(values: &[Val<'a>], read: fn(&Url) -> String) -> Evaluated<'a> {
+fn to_url<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
+    let [Val::String(text)] = values else { return Err(EvalError::NoOverload) };
+    // Only the second parser separates a fragment.
+    let url = Url::parse_request_uri(text).and_then(|_| Url::parse(text));
+    let mut url = url
+        .map_err(|error| EvalError::new(format!("URL parse error during conversion from string: {error}")))?;
+    url.path = escaped(&url.path, b"$&+,/:;=@");
+
+    let printed = print(&url, text);
+    context.write(printed.len())?;
+    Ok(Val::extension(Extension::Url(url, printed)))
+}
+
+/// Usual form of a URL that was parsed from `text`.
+///
+/// Upstream: url.URL.String
+fn print(url: &Url, text: &str) -> String {
+    let mut printed = if url.scheme.is_empty() { String::new() } else { format!("{}:", url.scheme) };
+    let keeps_slashes =
+        !url.scheme.is_empty() && !url.path.is_empty() && text[printed.len()..].starts_with("//");
+    if keeps_slashes || url.user.is_some() || !url.host.is_empty() {
+        printed += "//";
+    }
+    if let Some(user) = &url.user {
+        let parts: Vec<String> = user.splitn(2, ':').map(|part| escaped_again(part, b"$&+,;=")).collect();
+        printed += &format!("{}@", parts.join(":"));
+    }
+    printed += &format!("{}{}{}", url.opaque, url.host, url.path);
+
+    if text.split('#').next().is_some_and(|before| before.contains('?')) {
+        printed += &format!("?{}", url.query);
+    }
+    if !url.fragment.is_empty() {
+        printed += &format!("#{}", escaped(&url.fragment, b"$&+,/:;=@?!()*"));
+    }
+    printed
+}
+
+fn part<'a>(context: &Context<'_>, values: &[Val<'a>], read: fn(&Url) -> &str) -> Evaluated<'a> {
     match values {
-        [Val::Extension(value)] if let Extension::Url(url) = &**value => Ok(Val::string(read(url))),
+        [Val::Extension(value)] if let Extension::Url(url, _) = &**value => {
+            // The cost is 1, because Go copies nothing. The search for a port reads the host.
+            let part = read(url);
+            context.write(part.len().max(url.host.len()))?;
+            Ok(Val::string(part))
+        }
         _ => Err(EvalError::NoOverload),
     }
 }
 
-/// Path with all characters escaped that need it; the path itself if it has none of them.
+/// Path or fragment with all characters escaped that need it; the text itself if it has none of them.
 ///
-/// Upstream: url.URL.EscapedPath
-fn escaped_path(path: &str) -> String {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.~$&+,/:;=@".contains(&byte);
-    if path.bytes().all(|byte| is_plain(byte) || b"!'()*[]%".contains(&byte)) {
-        return path.to_owned();
+/// Upstream: url.URL.EscapedPath, url.URL.EscapedFragment
+fn escaped(text: &str, allowed: &[u8]) -> String {
+    if text.bytes().all(|byte| is_plain(byte, allowed) || b"!'()*[]%".contains(&byte)) {
+        return text.to_owned();
     }
-    let mut escaped = String::with_capacity(path.len());
-    // The path was checked when the URL was parsed.
-    for byte in unescape(path).unwrap_or_default() {
-        if is_plain(byte) {
+    escaped_again(text, allowed)
+}
+
+fn escaped_again(text: &str, allowed: &[u8]) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    // The text was checked when the URL was parsed.
+    for byte in unescape(text).unwrap_or_default() {
+        if is_plain(byte, allowed) {
             escaped.push(char::from(byte));
         } else {
             escaped.push_str(&format!("%{byte:02X}"));
         }
     }
     escaped
+}
+
+fn is_plain(byte: u8, allowed: &[u8]) -> bool {
+    byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte) || allowed.contains(&byte)
 }
 
 /// Name or address without brackets, and port.
@@ -81,9 +123,9 @@ fn split_host(host: &str) -> (&str, &str) {
     (name.strip_prefix('[').and_then(|address| address.strip_suffix(']')).unwrap_or(name), port)
 }
 
-fn query<'a>(context: &crate::eval::Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
+fn query<'a>(context: &Context<'_>, values: &[Val<'a>]) -> Evaluated<'a> {
     let url = match values {
-        [Val::Extension(value)] if let Extension::Url(url) = &**value => url,
+        [Val::Extension(value)] if let Extension::Url(url, _) = &**value => url,
         _ => return Err(EvalError::NoOverload),
     };
     context.write(url.query.len())?;

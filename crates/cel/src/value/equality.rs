@@ -1,9 +1,8 @@
 //! Equality and order of values.
 
-use super::{DeclaredKind, Key, List, ListKind, Map, Val};
+use super::{DeclaredKind, Extension, List, ListKind, Map, Val, keyed};
 use crate::eval::{Context, EvalError};
 use std::cmp::Ordering;
-use std::collections::BTreeSet;
 use std::mem::discriminant;
 
 impl Val<'_> {
@@ -35,7 +34,12 @@ impl Val<'_> {
                 (None, None) => true,
                 _ => false,
             },
-            (Val::Extension(first), Val::Extension(second)) => first == second,
+            (Val::Extension(first), Val::Extension(second)) => {
+                if let Extension::Url(_, text) = &**first {
+                    context.read(text.len())?;
+                }
+                first == second
+            }
             _ => compare_numbers(self, other) == Some(Ordering::Equal),
         })
     }
@@ -109,65 +113,11 @@ fn lists_equal(first: &List<'_>, second: &List<'_>, context: &Context<'_>) -> Re
     if first.len() != second.len() {
         return Ok(false);
     }
-    let same_item = |item: &Val<'_>, other: &Val<'_>| match first.kind() {
-        ListKind::Map(keys) => same_keys(keys, item, other, context),
-        _ => item.equals(other, context),
-    };
-    if *first.kind() == ListKind::Atomic {
-        for (item, other) in first.iter().zip(second.iter()) {
-            if !item?.equals(&other?, context)? {
-                return Ok(false);
-            }
-        }
-        return Ok(true);
+    if *first.kind() != ListKind::Atomic {
+        return keyed::has_all(first, second, context);
     }
-    // The order of sets and of lists with keys does not matter.
-    if *first.kind() == ListKind::Set
-        && let (Some(first), Some(second)) = (keys(first), keys(second))
-    {
-        context.copy(first.len())?;
-        return Ok(second.is_subset(&first));
-    }
-    let items = first.iter().collect::<Result<Vec<_>, _>>()?;
-    for (at, other) in second.iter().enumerate() {
-        let other = other?;
-        let mut found = false;
-        // Most items are where they were.
-        for item in items[at..].iter().chain(&items[..at]) {
-            if same_item(item, &other)? {
-                found = item.equals(&other, context)?;
-                break;
-            }
-        }
-        if !found {
-            return Ok(false);
-        }
-    }
-    Ok(true)
-}
-
-/// Items of a list, if all of them are texts, whole numbers or flags.
-fn keys(list: &List<'_>) -> Option<BTreeSet<Key>> {
-    list.iter().map(|item| Key::of(&item.ok()?)).collect()
-}
-
-/// Whether two items of a list with keys have the same ones.
-pub(crate) fn same_keys(
-    keys: &[pintle_meta::Str],
-    first: &Val<'_>,
-    second: &Val<'_>,
-    context: &Context<'_>,
-) -> Result<bool, EvalError> {
-    let (Val::Map(first), Val::Map(second)) = (first, second) else { return Ok(false) };
-    // By the names in JSON, because expressions cannot write all of them.
-    let (first, second) = (first.as_json(), second.as_json());
-    for key in keys {
-        let same = match (first.get_str(key)?, second.get_str(key)?) {
-            (Some(first), Some(second)) => first.equals(&second, context)?,
-            (None, None) => true,
-            _ => false,
-        };
-        if !same {
+    for (item, other) in first.iter().zip(second.iter()) {
+        if !item?.equals(&other?, context)? {
             return Ok(false);
         }
     }
@@ -175,7 +125,8 @@ pub(crate) fn same_keys(
 }
 
 fn maps_equal(first: &Map<'_>, second: &Map<'_>, context: &Context<'_>) -> Result<bool, EvalError> {
-    if let (Map::Json { map: first, .. }, Map::Json { map: second, .. }) = (first, second)
+    // With a schema, a value can differ from itself.
+    if let (Map::Json { map: first, ty: None }, Map::Json { map: second, .. }) = (first, second)
         && first.shares(second)
     {
         return Ok(true);

@@ -13,8 +13,8 @@ use std::sync::{Arc, LazyLock};
 pub enum Extension {
     /// `quantity('1Gi')`
     Quantity(Quantity),
-    /// `url('https://example.com')`
-    Url(Url),
+    /// `url('https://example.com')`, and the text that it is compared by.
+    Url(Url, String),
     /// `ip('10.0.0.1')`
     Ip(IpAddr),
     /// `cidr('10.0.0.0/8')`
@@ -121,7 +121,7 @@ impl Extension {
         });
         let at = match self {
             Extension::Quantity(_) => 0,
-            Extension::Url(_) => 1,
+            Extension::Url(..) => 1,
             Extension::Ip(_) => 2,
             Extension::Cidr(_) => 3,
             Extension::Semver(_) => 4,
@@ -150,7 +150,7 @@ impl PartialEq for Extension {
     fn eq(&self, other: &Extension) -> bool {
         match (self, other) {
             (Extension::Quantity(first), Extension::Quantity(second)) => first == second,
-            (Extension::Url(first), Extension::Url(second)) => first == second,
+            (Extension::Url(_, first), Extension::Url(_, second)) => first == second,
             (Extension::Ip(first), Extension::Ip(second)) => first == second,
             (Extension::Cidr(first), Extension::Cidr(second)) => first == second,
             (Extension::Semver(first), Extension::Semver(second)) => {

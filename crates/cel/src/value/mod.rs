@@ -6,6 +6,7 @@ mod declared;
 mod equality;
 mod extension;
 mod float;
+mod keyed;
 mod list;
 mod map;
 mod time;
@@ -225,11 +226,12 @@ impl<'a> Val<'a> {
         }
     }
 
-    /// Length of a text or of bytes in memory; 0 for all other values.
+    /// Length of a text or of bytes in memory, also of optional ones; 0 for all other values.
     pub(crate) fn bytes(&self) -> usize {
         match self {
             Val::String(text) => text.len(),
             Val::Bytes(bytes) => bytes.len(),
+            Val::Optional(Some(value)) => value.bytes(),
             _ => 0,
         }
     }
@@ -389,6 +391,6 @@ impl Shortened<'_, '_> {
     }
 }
 
-pub(crate) use equality::same_keys;
 pub(crate) use float::{float_text, parse_float};
+pub(crate) use keyed::join;
 pub(crate) use time::duration_text;

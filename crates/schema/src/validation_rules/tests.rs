@@ -126,6 +126,29 @@ fn items_are_found_by_keys_that_expressions_cannot_write() {
 }
 
 #[test]
+fn sets_and_lists_with_keys_have_the_faults_of_kubernetes() {
+    let errors = |rule: &str, list: &str, items: &str| {
+        let schema = schema(&format!(
+            r#"{{"type":"object","x-kubernetes-validations":[{{"rule":"{rule}"}}],
+                "properties":{{"l":{{"type":"array",{list}}}}}}}"#
+        ));
+        check(&schema, &format!(r#"{{"l":{items}}}"#), None).0.concat()
+    };
+    let set = |item: &str| format!(r#""x-kubernetes-list-type":"set","items":{item}"#);
+    let texts = set(r#"{"type":"string"}"#);
+    assert_eq!(errors("self.l + ['c', 'a', 'c'] == ['c', 'b', 'a']", &texts, r#"["a","b"]"#), "");
+
+    let durations = set(r#"{"type":"string","format":"duration"}"#);
+    assert_eq!(errors("self != self && size(self.l + self.l) == 2", &durations, r#"["1h"]"#), "");
+    assert!(errors("self != self || true", &set(r#"{"type":"object"}"#), "[{}]").contains("unhashable"));
+
+    let keyed = r#""x-kubernetes-list-type":"map","x-kubernetes-list-map-keys":["namespace"],
+        "items":{"type":"object","properties":{"namespace":{"type":"string"}}}"#;
+    assert_eq!(errors("self == self", keyed, r#"[{"namespace":"a"}]"#), "");
+    assert_eq!(errors("self != self", keyed, r#"[{"namespace":"a"},{"namespace":"b"}]"#), "");
+}
+
+#[test]
 fn an_optional_old_value_is_plain_json() {
     let rule =
         |text: &str| errors_of_rule(&format!(r#"{{"rule":"{text}","optionalOldSelf":true}}"#)).concat();
