@@ -148,10 +148,11 @@ fn write_field(
     {
         flag("boxed");
     }
-    // An empty list of managers resets managed fields; an empty list of scaling policies is rejected. Both must be
-    // distinct from nil.
-    let is_heard =
-        json_name == "managedFields" || definition.ends_with(".HPAScalingRules") && json_name == "policies";
+    // An empty list of managers resets managed fields; empty scaling policies and dependencies of a schema are
+    // rejected. All must be distinct from nil.
+    let is_heard = json_name == "managedFields"
+        || definition.ends_with(".HPAScalingRules") && json_name == "policies"
+        || definition.ends_with(".JSONSchemaProps") && json_name == "dependencies";
     let omitempty = if is_heard { "nil" } else { "empty" };
     let switches = [("omitempty", omitempty), ("omitzero", "zero"), ("pointer", "ptr")]
         .map(|(column, word)| (row.is(column), word));

@@ -275,6 +275,10 @@ fn unsupported_keywords() {
             r#".properties[a].type: Unsupported value: "text": supported values: "array", "boolean", "integer", "number", "object", "string""#,
         ],
     );
+    check_schema(
+        r#"{"type":"object","dependencies":{}}"#,
+        &[".dependencies: Forbidden: dependencies is not supported"],
+    );
     check_schema(r#"{"type":"object","$ref":""}"#, &[".$ref: Forbidden: $ref is not supported"]);
     check_schema(
         r##"{"type":"object","properties":{"a":{"type":"foo"},"b":{"type":"string","uniqueItems":true},"c":{"$ref":"#/a"},
@@ -360,7 +364,6 @@ fn rules_without_their_expressions() {
     );
 }
 
-/// Errors of rules that came after the first CRDs.
 #[test]
 fn rules_in_metadata_have_the_type_that_rules_above_see() {
     let root = |rules: &str| {
@@ -376,6 +379,7 @@ fn rules_in_metadata_have_the_type_that_rules_above_see() {
     assert!(errors[0].contains("estimated rule cost exceeds budget"), "{errors:?}");
 }
 
+/// Errors of rules that came after the first CRDs.
 #[test]
 fn update_keeps_errors_of_old_schema() {
     let set = r#"{"type":"object","properties":{"a":{"type":"array","items":{"type":"object"},"x-kubernetes-list-type":"set"}}}"#;

@@ -186,6 +186,7 @@ impl Walker<'_> {
             let is_set = match value {
                 Some(Value::Bool(_)) => true,
                 Some(Value::String(_)) if name == "$ref" => true,
+                Some(Value::Map(_)) if name == "dependencies" => true,
                 value => value.is_some_and(|value| !value.is_empty()),
             };
             if is_set {
