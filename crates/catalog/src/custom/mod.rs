@@ -157,7 +157,7 @@ fn object_type(
     source: &CrdSource,
 ) -> Arc<Struct> {
     let source = Arc::clone(source);
-    let schema = OpenSchema::new(keeps_unknown, move || {
+    let schema = OpenSchema::new(keeps_unknown, Arc::clone(&METADATA), move || {
         let crd = source();
         let versions = crd.items_at(&["spec", "versions"]);
         let schema = versions.get(at).and_then(|version| version.at(&["schema", "openAPIV3Schema"]));

@@ -16,6 +16,7 @@ mod embedded;
 mod format;
 mod lists;
 mod prune;
+mod prune_defaults;
 mod schema;
 mod validate;
 
@@ -25,6 +26,7 @@ pub use embedded::{MalformedMetadata, coerce_embedded_metadata, validate_embedde
 pub use format::Format;
 pub use lists::validate_lists;
 pub use prune::{has_unknown_members, prune};
+pub(crate) use prune_defaults::prune_defaults;
 pub use schema::{AdditionalProperties, Constraints, ListType, SchemaType, Structural};
 pub use validate::{Checks, default_errors, validate_values};
 

@@ -3,7 +3,7 @@
 
 use super::Struct;
 use super::open_api::{Unknown, struct_of};
-use crate::structural::Structural;
+use crate::structural::{Structural, prune_defaults};
 use crate::validation_rules::ValidationRules;
 use pintle_meta::Value;
 use std::fmt;
@@ -16,6 +16,8 @@ pub struct OpenSchema {
     read: Box<dyn Fn() -> Value + Send + Sync>,
     /// Old CRDs with `preserveUnknownFields`: members that the schema does not have are kept.
     keeps_unknown: bool,
+    /// Type of the metadata of embedded objects.
+    metadata: Arc<Struct>,
     structural: OnceLock<Option<Arc<Structural>>>,
     rules: OnceLock<Option<ValidationRules>>,
     /// Type for server-side apply, with all members.
@@ -25,11 +27,16 @@ pub struct OpenSchema {
 }
 
 impl OpenSchema {
-    /// Schema that `read` returns.
-    pub fn new(keeps_unknown: bool, read: impl Fn() -> Value + Send + Sync + 'static) -> OpenSchema {
+    /// Schema that `read` returns. `metadata` is ObjectMeta.
+    pub fn new(
+        keeps_unknown: bool,
+        metadata: Arc<Struct>,
+        read: impl Fn() -> Value + Send + Sync + 'static,
+    ) -> OpenSchema {
         OpenSchema {
             read: Box::new(read),
             keeps_unknown,
+            metadata,
             structural: OnceLock::new(),
             rules: OnceLock::new(),
             whole: OnceLock::new(),
@@ -51,11 +58,22 @@ impl OpenSchema {
     /// The compiled schema; `None` if the CRD has none, or one that only old servers accepted.
     pub fn structural(&self) -> Option<&Arc<Structural>> {
         self.is_used.store(true, Ordering::Relaxed);
-        let compile = || match self.document() {
-            Value::Null => None,
-            schema => Structural::compile(&schema).ok(),
-        };
-        self.structural.get_or_init(compile).as_ref()
+        self.structural.get_or_init(|| self.compile()).as_ref()
+    }
+
+    fn compile(&self) -> Option<Arc<Structural>> {
+        let document = self.document();
+        if document.is_null() {
+            return None;
+        }
+
+        let structural = Structural::compile(&document).ok()?;
+        if !self.keeps_unknown
+            && let Some(pruned) = prune_defaults(&structural, &document, &self.metadata)
+        {
+            return Structural::compile(&pruned).ok();
+        }
+        Some(structural)
     }
 
     /// Compiled validation rules; `None` if the schema has none.
@@ -121,7 +139,8 @@ mod tests {
 
     #[test]
     fn schema_is_idle_when_it_was_compiled_and_not_used_since() {
-        let schema = OpenSchema::new(false, || parse(br#"{"type":"object"}"#).unwrap());
+        let metadata = Arc::new(Struct::new("", "", "", false));
+        let schema = OpenSchema::new(false, metadata, || parse(br#"{"type":"object"}"#).unwrap());
         assert!(!schema.is_idle(), "nothing is compiled");
         assert!(schema.structural().is_some());
         assert!(!schema.is_idle(), "it was just used");
