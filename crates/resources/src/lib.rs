@@ -22,6 +22,6 @@ pub use context::{
     RequestInfo, RequestTrace, Stages, UI_PATH, Warnings, check_object_name, handler_span, path_matches,
     remove_managed_fields,
 };
-pub use conversion::Conversions;
+pub use conversion::{ConversionTable, Conversions};
 pub use crds::{API_EXTENSIONS_GROUP, CRD_PLURAL, Crds, SyncedCrd, read_crd};
 pub use served::{Document, Documents, Encodings, Group, ResourceEndpoint, ServedResources, ServedVersion};

@@ -11,12 +11,13 @@ use crate::protobuf::{self, Envelope, EnvelopeError, MAGIC, ProtobufError, TooDe
 use crate::resource::{RemovedVersion, Resource, Storage, Version};
 use crate::types::{Field, Omit, Struct, Type};
 use bytes::Bytes;
-use pintle_meta::value::{parse, to_json, write_json};
+use pintle_meta::value::{parse, to_json};
 use pintle_meta::{GroupVersionKind, Map, Object, ObjectMut, Str, Value};
 use std::borrow::Cow;
 
-/// Prefix of the JSON of an object that a webhook has converted to the version of the request. It is never stored.
-const CONVERTED: &[u8] = b"converted\0";
+/// End of the JSON of an object that a webhook has converted to the version of the request. It is never stored. The
+/// watch cache finds labels in these bytes as in stored ones.
+const CONVERTED: &[u8] = b"\0converted";
 
 /// Encoding of stored bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -79,7 +80,9 @@ pub fn from_stored(
     bytes: &[u8],
     revision: u64,
 ) -> Result<Value, StoredError> {
-    if let Some(json) = bytes.strip_prefix(CONVERTED) {
+    if storage.schema.is_open()
+        && let Some(json) = bytes.strip_suffix(CONVERTED)
+    {
         let document = parse(json).map_err(|error| DecodeError::Syntax(error.to_string()))?;
         // It has the defaults of the version in which it is stored, and no others.
         let mut object = decode::stored(document, &version.schema)?;
@@ -196,10 +199,25 @@ pub fn begins_with_storage_kind(storage: &Storage, bytes: &[u8]) -> bool {
     bytes.starts_with(start.as_bytes())
 }
 
+/// Version of a custom object in stored or converted bytes; `None` if they are invalid, or if the CRD lacks that
+/// version.
+pub fn custom_version<'a>(resource: &'a Resource, bytes: &[u8]) -> Option<&'a Version> {
+    // Members are sorted by name, so few objects have to be parsed.
+    if let Some(rest) = bytes.strip_prefix(br#"{"apiVersion":""#) {
+        let api_version = rest.split(|byte| *byte == b'"').next()?;
+        if !api_version.contains(&b'\\') {
+            return resource.version_of(std::str::from_utf8(api_version).ok()?);
+        }
+    }
+
+    let document = parse(bytes.strip_suffix(CONVERTED).unwrap_or(bytes)).ok()?;
+    resource.version_of(document.api_version())
+}
+
 /// Object that a webhook has converted, for [`from_stored`].
 pub fn converted_bytes(object: &Value) -> Bytes {
-    let mut bytes = CONVERTED.to_vec();
-    write_json(object, &mut bytes);
+    let mut bytes = to_json(object);
+    bytes.extend_from_slice(CONVERTED);
     Bytes::from(bytes)
 }
 
@@ -243,9 +261,10 @@ fn serve_defaulted(
     object
 }
 
-/// Converts an object between versions without setting defaults: missing fields stay missing.
+/// Converts an object between versions without setting defaults: missing fields stay missing. A custom object is
+/// not pruned, so that it is complete when it is converted back.
 pub fn convert(resource: &Resource, from: &Version, to: &Version, mut object: Value) -> Value {
-    if from.kind != to.kind {
+    if from.kind != to.kind && !to.schema.is_open() {
         resource.strategy.convert(&from.name, &to.name, &mut object);
         object = restore(&to.schema, object);
     }

@@ -2,16 +2,15 @@
 //!
 //! Upstream: conversion.webhookConverter
 
+use super::response::{self, VERSIONS};
 use pintle_meta::field::{aggregate, go_quote};
+use pintle_meta::value::to_json;
 use pintle_meta::{GroupVersion, GroupVersionKind, Map, Object, Str, Value};
 use pintle_schema::Struct;
-use pintle_schema::decode::type_meta_of;
 use pintle_schema::validation::{ErrorList, FieldValue, annotations, labels};
 
 /// Group of ConversionReview.
 const GROUP: &str = "apiextensions.k8s.io";
-/// Versions of ConversionReview, which have the same members.
-const VERSIONS: [&str; 2] = ["v1", "v1beta1"];
 /// Longest message of a webhook in an error, in characters.
 const MESSAGE_MAX: usize = 4096;
 
@@ -24,6 +23,35 @@ pub(super) struct Review<'a> {
     /// Type of the converted objects.
     schema: &'a Struct,
     objects: &'a [Value],
+}
+
+/// Failed call of a webhook.
+#[derive(Debug)]
+pub(super) struct Failure {
+    pub(super) ty: FailureType,
+    /// Message for the client.
+    pub(super) message: String,
+}
+
+/// Upstream: conversion.ConversionWebhookErrorType
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum FailureType {
+    Call,
+    MalformedResponse,
+    PartialResponse,
+    InvalidConvertedObject,
+}
+
+impl FailureType {
+    /// Value of the label `failure_type` in metrics.
+    pub(super) fn label(self) -> &'static str {
+        match self {
+            FailureType::Call => "conversion_webhook_call_failure",
+            FailureType::MalformedResponse => "conversion_webhook_malformed_response_failure",
+            FailureType::PartialResponse => "conversion_webhook_partial_response_failure",
+            FailureType::InvalidConvertedObject => "conversion_webhook_invalid_converted_object_failure",
+        }
+    }
 }
 
 impl<'a> Review<'a> {
@@ -54,34 +82,41 @@ impl<'a> Review<'a> {
         ])
     }
 
-    /// The converted objects in the response, in the order of the request.
+    /// Failure of this request. `why` follows the name of the webhook.
+    pub(super) fn failure(&self, ty: FailureType, why: &str) -> Failure {
+        let kind = self.objects.first().and_then(Object::group_version_kind);
+        let kind = kind.map(|kind| kind.to_string()).unwrap_or_default();
+        Failure { ty, message: format!("conversion webhook for {kind} {why}") }
+    }
+
+    /// The converted objects in the body of the response, in the order of the request.
     ///
     /// # Errors
-    /// Text that follows `conversion webhook for KIND `.
-    pub(super) fn converted(&self, response: &Value) -> Result<Vec<Value>, String> {
-        let converted = self.successful(response).map_err(|error| format!("failed: {error}"))?;
+    /// Those of kube-apiserver for a request with one object.
+    pub(super) fn converted(&self, body: &[u8]) -> Result<Vec<Value>, Failure> {
+        let failed = |ty, error: String| self.failure(ty, &format!("failed: {error}"));
+        let response =
+            response::decode(body, &self.kind).map_err(|error| failed(FailureType::Call, error))?;
+        let converted =
+            self.successful(&response).map_err(|error| failed(FailureType::MalformedResponse, error))?;
+
         if converted.len() != self.objects.len() {
-            return Err(format!("returned {} objects, expected {}", converted.len(), self.objects.len()));
+            let why = format!("returned {} objects, expected {}", converted.len(), self.objects.len());
+            return Err(self.failure(FailureType::PartialResponse, &why));
         }
-        let checked = self.objects.iter().zip(converted).enumerate().map(|(at, (original, converted))| {
-            self.checked(original, converted).map_err(|error| match error {
-                InvalidPart::Object(error) => format!("returned invalid object at index {at}: {error}"),
-                InvalidPart::Metadata(error) => format!("returned invalid metadata: {error}"),
-            })
-        });
-        checked.collect()
+        self.objects
+            .iter()
+            .zip(converted)
+            .map(|(original, converted)| self.checked(original, converted))
+            .collect()
     }
 
     /// Objects of a response that is about this request and reports success.
     ///
     /// Upstream: conversion.getConvertedObjectsFromResponse
     fn successful<'r>(&self, response: &'r Value) -> Result<&'r [Value], String> {
-        let found = type_meta_of(response)
-            .map_err(|error| format!("couldn't get version/kind; json parse error: {error}"))?;
         let is_checked = self.kind.version == VERSIONS[0];
-        let group_version = GroupVersion::parse(&found.api_version)
-            .map_err(|error| format!("couldn't get version/kind; json parse error: {error}"))?;
-        let found = group_version.with_kind(found.kind);
+        let found = response::kind_of(response)?;
         if is_checked && found != self.kind {
             return Err(format!("expected webhook response of {}, got {found}", self.kind));
         }
@@ -101,17 +136,19 @@ impl<'a> Review<'a> {
     }
 
     /// The converted object with the metadata of the original. Only labels and annotations may change.
-    fn checked(&self, original: &Value, converted: &Value) -> Result<Value, InvalidPart> {
-        let found = converted.api_version();
-        if found != self.to.to_string() {
-            return Err(InvalidPart::Object(format!(
-                "invalid groupVersion (expected {}, received {found})",
-                self.to
-            )));
-        }
-        if converted.kind() != original.kind() {
-            let (expected, found) = (original.kind(), converted.kind());
-            return Err(InvalidPart::Object(format!("invalid kind (expected {expected}, received {found})")));
+    fn checked(&self, original: &Value, converted: &Value) -> Result<Value, Failure> {
+        let ty = FailureType::InvalidConvertedObject;
+        check_is_object(converted).map_err(|message| Failure { ty, message })?;
+
+        let api_version = self.to.to_string();
+        for (what, expected, found) in [
+            ("groupVersion", api_version.as_str(), converted.api_version()),
+            ("kind", original.kind(), converted.kind()),
+        ] {
+            if expected != found {
+                let why = format!("invalid {what} (expected {expected}, received {found})");
+                return Err(self.failure(ty, &format!("returned invalid object at index 0: {why}")));
+            }
         }
         for (what, expected, found) in [
             ("name", original.name(), converted.name()),
@@ -119,10 +156,14 @@ impl<'a> Review<'a> {
             ("UID", original.uid(), converted.uid()),
         ] {
             if expected != found {
-                return Err(InvalidPart::Object(format!("must have the same {what}: {expected} != {found}")));
+                let why =
+                    format!("returned invalid object: must have the same {what}: {expected} != {found}");
+                return Err(self.failure(ty, &why));
             }
         }
-        let metadata = restored(original, converted, self.schema).map_err(InvalidPart::Metadata)?;
+
+        let metadata = restored(original, converted, self.schema)
+            .map_err(|error| self.failure(ty, &format!("returned invalid metadata: {error}")))?;
         let mut converted = converted.clone();
         if let Some(members) = converted.as_map_mut() {
             members.insert("metadata", metadata);
@@ -131,10 +172,21 @@ impl<'a> Review<'a> {
     }
 }
 
-/// Invalid part of a converted object.
-enum InvalidPart {
-    Object(String),
-    Metadata(String),
+/// Upstream: conversion.getRawExtensionObject
+fn check_is_object(converted: &Value) -> Result<(), String> {
+    match converted {
+        Value::Null => Err("unexpected end of JSON input".to_owned()),
+        Value::Map(_) if converted.kind().is_empty() || converted.group_version_kind().is_none() => {
+            let text: String =
+                String::from_utf8_lossy(&to_json(converted)).chars().take(MESSAGE_MAX).collect();
+            Err(format!("Object 'Kind' is missing in '{text}'"))
+        }
+        Value::Map(_) => Ok(()),
+        other => Err(format!(
+            "json: cannot unmarshal {} into Go value of type map[string]interface {{}}",
+            other.json_kind()
+        )),
+    }
 }
 
 /// Metadata of the original with the labels and annotations of the converted object.
@@ -165,7 +217,8 @@ fn restored(original: &Value, converted: &Value, schema: &Struct) -> Result<Map,
             let check = if field == "labels" { labels } else { annotations };
             check(&object.get("metadata").get(field), &mut errors);
             if !errors.is_empty() {
-                return Err(aggregate(errors.iter()));
+                // kube-apiserver has the singular in this path.
+                return Err(aggregate(errors.iter()).replace("metadata.annotations:", "metadata.annotation:"));
             }
         }
         metadata.insert(field, texts.clone());
@@ -177,7 +230,7 @@ fn restored(original: &Value, converted: &Value, schema: &Struct) -> Result<Map,
 mod tests {
     use super::*;
     use pintle_catalog::fields::definition;
-    use pintle_meta::value::{parse, to_json};
+    use pintle_meta::value::parse;
 
     /// Result for a response with these members, where `OBJECT` is the converted object.
     fn converted(returned: &str) -> Result<String, String> {
@@ -187,8 +240,10 @@ mod tests {
         let objects = [parse(original.as_bytes()).unwrap()];
         let accepted = ["v3".into(), "v1".into()];
         let review = Review::new(&accepted, "id", (&to, schema), &objects).unwrap();
-        let returned = parse(returned.replace("OBJECT", object).as_bytes()).unwrap();
-        review.converted(&returned).map(|objects| String::from_utf8(to_json(&objects[0])).unwrap())
+        match review.converted(returned.replace("OBJECT", object).as_bytes()) {
+            Ok(objects) => Ok(String::from_utf8(to_json(&objects[0])).unwrap()),
+            Err(failure) => Err(failure.message.replace("conversion webhook for x.io/v1, Kind=Tab ", "")),
+        }
     }
 
     fn review_with(response: &str) -> String {
@@ -229,8 +284,10 @@ mod tests {
             ),
             (
                 tab(r#""metadata":{"name":"two","uid":"u"}"#),
-                "returned invalid object at index 0: must have the same name: one != two",
+                "returned invalid object: must have the same name: one != two",
             ),
+            (with("null"), "unexpected end of JSON input"),
+            (with("{}"), "Object 'Kind' is missing in '{}'"),
             (
                 tab(r#""metadata":{"name":"one","uid":"u","labels":{"a":1}}"#),
                 "returned invalid metadata: metadata.labels[a] must be a string, but is int64 in converted object",

@@ -1,0 +1,80 @@
+//! One call of a conversion webhook, with its errors and metrics.
+
+use super::client::WebhookClients;
+use super::review::{Failure, FailureType, Review};
+use bytes::Bytes;
+use metrics::{counter, histogram};
+use pintle_config::Sources;
+use pintle_meta::value::to_json;
+use pintle_meta::{Object, Status, Value};
+use pintle_schema::Resource;
+use pintle_schema::resource::Version;
+use pintle_transport::WebhookError;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Timeout of a call.
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Converts `originals` to the version `to`. Returns as many objects as it gets.
+///
+/// Upstream: conversion.webhookConverter.Convert
+///
+/// # Errors
+/// 500 if the webhook fails, or if `resource` has none.
+pub(super) async fn call(
+    clients: &WebhookClients,
+    resource: &Resource,
+    to: &Version,
+    originals: &[Value],
+) -> Result<Vec<Value>, Status> {
+    let (Some(webhook), Some(storage)) = (resource.strategy.conversion_webhook(), &resource.storage) else {
+        return Err(Status::internal("the resource has no conversion webhook"));
+    };
+    let uid = Sources.uuid();
+    let group_version = to.group_version();
+    let review = Review::new(&webhook.review_versions, &uid, (&group_version, &to.schema), originals);
+    let review = review.map_err(Status::unclassified)?;
+
+    let begun = Instant::now();
+    let response = match clients.get(&storage.prefix, &webhook.client_config) {
+        Ok(client) => {
+            client.read_response(Bytes::from(to_json(&review.document())), TIMEOUT).await.map_err(reported)
+        }
+        Err(error) => Err(error),
+    };
+    let converted = match response {
+        Ok(response) => review.converted(&response),
+        Err(error) => Err(review.failure(FailureType::Call, &format!("failed: {error}"))),
+    };
+
+    let from = originals.first().and_then(Object::group_version_kind);
+    let from = from.as_ref().map_or("", |kind| kind.version.as_str());
+    record(resource, from, to, converted.as_ref().err(), begun.elapsed());
+    converted.map_err(|failure| Status::unclassified(failure.message))
+}
+
+/// The error as client-go reports it.
+fn reported(error: WebhookError) -> String {
+    match error {
+        WebhookError::Rejected { reported, .. } => reported,
+        other => other.to_string(),
+    }
+}
+
+fn record(resource: &Resource, from: &str, to: &Version, failure: Option<&Failure>, took: Duration) {
+    let outcome = [
+        ("failure_type", failure.map_or("", |failure| failure.ty.label())),
+        ("result", if failure.is_some() { "failure" } else { "success" }),
+    ];
+    counter!("apiserver_conversion_webhook_request_total", &outcome).increment(1);
+    histogram!("apiserver_conversion_webhook_duration_seconds", &outcome).record(took);
+
+    let labels = [
+        ("crd_name", resource.group_resource().to_string()),
+        ("from_version", from.to_owned()),
+        ("succeeded", failure.is_none().to_string()),
+        ("to_version", to.name.to_string()),
+    ];
+    histogram!("apiserver_crd_conversion_webhook_duration_seconds", &labels).record(took);
+}
