@@ -2,11 +2,11 @@
 
 use crate::decode;
 use crate::managed_fields::{FieldSet, ManagedFields, ManagedSet, PathElement};
-use crate::resource::ScalePaths;
+use crate::resource::{Resource, ScalePaths, Version, View};
 use crate::types::Struct;
 use crate::validation::object_meta;
 use pintle_meta::selector::LabelSelector;
-use pintle_meta::{FieldError, Map, Object, Str, Value, names};
+use pintle_meta::{FieldError, GroupVersionKind, Map, Object, Str, Value, names};
 
 /// Metadata fields that a Scale has.
 const SHOWN: [&str; 5] = ["name", "namespace", "uid", "resourceVersion", "creationTimestamp"];
@@ -60,40 +60,59 @@ pub fn apply(paths: &ScalePaths, schema: &Struct, scale: &Value, object: &Value)
     object
 }
 
-/// Where the number of replicas is, in an object and in its Scale.
+/// Where the number of replicas is, in each version of an object and in its Scale.
+///
+/// Upstream: managedfields.ResourcePathMappings
 #[derive(Debug)]
 pub struct Replicas<'a> {
-    /// Group and version of the object as the write sees it.
-    pub version: String,
-    /// All groups and versions of the object.
-    pub versions: Vec<String>,
-    /// Where in the object; the same in all versions.
+    /// The resource.
+    pub resource: &'a Resource,
+    /// Version of the object as the write sees it.
+    pub version: &'a Version,
+    /// Where in this version of the object.
     pub path: &'a [Str],
     /// Group and version of the Scale.
     pub shown_version: String,
 }
 
 impl Replicas<'_> {
-    fn in_object(&self) -> FieldSet {
-        let mut set = FieldSet::new();
-        set.insert(&self.path.iter().map(PathElement::field).collect::<Vec<_>>());
-        set
+    /// Whether the managers of this version stay. Those of removed versions do, unless they are of another group.
+    fn knows(&self, api_version: &str) -> bool {
+        let resource = self.resource;
+        let is_it = |kind: &GroupVersionKind| {
+            kind.group == resource.group && kind.group_version().to_string() == api_version
+        };
+        resource.version_of(api_version).is_some()
+            || resource.removed_versions().iter().any(|removed| is_it(&removed.kind))
+    }
+
+    /// The field with the replicas in the version of a manager, if the manager owns it.
+    fn owned_by(&self, owned: &ManagedSet) -> Option<FieldSet> {
+        let path = if self.resource.is_custom() {
+            let scale = self.resource.version_of(&owned.api_version)?.subresource("scale")?;
+            let View::Scale(paths) = &scale.view else { return None };
+            &paths.spec_replicas
+        } else {
+            self.path
+        };
+        Some(field_at(path)).filter(|field| field.is_within(&owned.fields))
     }
 
     fn in_scale() -> FieldSet {
         FieldSet::of_names(["spec.replicas"])
     }
+}
 
-    fn knows(&self, version: &str) -> bool {
-        self.versions.iter().any(|known| known == version)
-    }
+fn field_at(path: &[Str]) -> FieldSet {
+    let mut set = FieldSet::new();
+    set.insert(&path.iter().map(PathElement::field).collect::<Vec<_>>());
+    set
 }
 
 /// Managed fields of a Scale: the managers of the object's replicas. (managedfields.ScaleHandler)
 pub fn owners_shown(replicas: &Replicas<'_>, owners: ManagedFields) -> ManagedFields {
-    let path = replicas.in_object();
     let shown = owners.0.into_iter().filter(|(_, owned)| replicas.knows(&owned.api_version));
-    let shown = shown.filter(|(_, owned)| path.is_within(&owned.fields)).map(|(manager, owned)| {
+    let shown = shown.filter(|(_, owned)| replicas.owned_by(owned).is_some()).map(|(manager, owned)| {
         let api_version = Str::from(replicas.shown_version.as_str());
         (manager, ManagedSet { fields: Replicas::in_scale(), api_version, time: owned.time })
     });
@@ -107,14 +126,15 @@ pub fn owners_of_object(
     owners: ManagedFields,
     mut shown: ManagedFields,
 ) -> ManagedFields {
-    let path = replicas.in_object();
     let mut kept = ManagedFields::default();
     for (manager, mut owned) in owners.0 {
         if !replicas.knows(&owned.api_version) {
             continue;
         }
-        if path.is_within(&owned.fields) && shown.0.remove(&manager).is_none() {
-            owned.fields = owned.fields.difference(&path);
+        if let Some(field) = replicas.owned_by(&owned)
+            && shown.0.remove(&manager).is_none()
+        {
+            owned.fields = owned.fields.difference(&field);
         }
         if !owned.fields.is_empty() {
             kept.0.insert(manager, owned);
@@ -123,8 +143,8 @@ pub fn owners_of_object(
     let replicas_of_scale = Replicas::in_scale();
     let new = shown.0.into_iter().filter(|(_, owned)| replicas_of_scale.is_within(&owned.fields));
     kept.0.extend(new.map(|(manager, _)| {
-        let api_version = Str::from(replicas.version.as_str());
-        (manager, ManagedSet { fields: path.clone(), api_version, time: Str::new() })
+        let api_version = Str::from(replicas.version.group_version().to_string());
+        (manager, ManagedSet { fields: field_at(replicas.path), api_version, time: Str::new() })
     }));
     kept
 }

@@ -1,11 +1,13 @@
 //! Effect of a write on other managers: changed fields are removed from their sets, each in the manager's own version.
 //! Like structured-merge-diff's merge.Updater.
 
-use super::managers::{ManagedFields, Manager};
+use super::check::{Duplicates, check};
+use super::managers::{ManagedFields, ManagedSet, Manager};
 use super::reconcile::reconcile;
 use super::{Comparison, FieldSet, Versions};
 use crate::types::Struct;
 use pintle_meta::{Str, Value};
+use std::sync::Arc;
 
 /// Write of an object, with everything that managed fields depend on.
 pub struct Write<'a> {
@@ -45,25 +47,75 @@ impl Write<'_> {
         }
     }
 
-    /// The document in version `to`, with its type; `None` if the version is unknown or needs a conversion that is not
-    /// possible.
+    /// Converts a document from version `from` to `to`.
+    ///
+    /// Upstream: internal.versionConverter.Convert
     ///
     /// # Errors
-    /// The document does not match its type.
-    pub(super) fn in_version(
+    /// The conversion fails, or a custom object has fields that version `to` lacks. Without this error, an
+    /// apply would lose them on the way back.
+    pub(super) fn convert(
         &self,
         document: &Value,
+        from: &str,
         to: &str,
-    ) -> Result<Option<(std::sync::Arc<Struct>, Value)>, ManagedFieldsError> {
-        let is_reachable = to == self.api_version || self.versions.can_convert();
-        let Some(schema) = self.versions.schema(to).filter(|_| is_reachable) else { return Ok(None) };
-        let converted = match to == self.api_version {
-            true => document.clone(),
-            false => {
-                self.versions.convert(document.clone(), self.api_version, to).map_err(ManagedFieldsError)?
+    ) -> Result<Value, ManagedFieldsError> {
+        if from == to {
+            return Ok(document.clone());
+        }
+
+        let converted = self.versions.convert(document.clone(), from, to).map_err(ManagedFieldsError)?;
+        if let Some(schema) = self.versions.schema(to)
+            && schema.is_open()
+        {
+            check(&schema, &converted, Duplicates::Rejected).map_err(ManagedFieldsError)?;
+        }
+        Ok(converted)
+    }
+}
+
+impl ManagedFieldsError {
+    /// The same error as the cause of `failure`.
+    pub(super) fn within(self, failure: &str) -> ManagedFieldsError {
+        ManagedFieldsError(format!("{failure}: {self}"))
+    }
+}
+
+/// The live document in the version of the write, and in those of its managers.
+pub(super) struct Live<'a> {
+    pub(super) document: &'a Value,
+    others: Vec<Versioned>,
+}
+
+/// Document in another version than that of the write.
+struct Versioned {
+    api_version: Str,
+    schema: Arc<Struct>,
+    document: Value,
+}
+
+impl<'a> Live<'a> {
+    /// Converts `document` to each known version of `managers`.
+    ///
+    /// # Errors
+    /// Those of [`Write::convert`].
+    pub(super) fn new(
+        write: &Write<'_>,
+        document: &'a Value,
+        managers: &ManagedFields,
+    ) -> Result<Live<'a>, ManagedFieldsError> {
+        let mut others: Vec<Versioned> = Vec::new();
+        for ManagedSet { api_version, .. } in managers.0.values() {
+            if api_version == write.api_version
+                || others.iter().any(|other| other.api_version == *api_version)
+            {
+                continue;
             }
-        };
-        Ok(Some((schema, converted)))
+            let Some(schema) = write.versions.schema(api_version) else { continue };
+            let document = write.convert(document, write.api_version, api_version)?;
+            others.push(Versioned { api_version: api_version.clone(), schema, document });
+        }
+        Ok(Live { document, others })
     }
 }
 
@@ -102,28 +154,32 @@ impl Changes {
     /// Changes between `live` and `after`, in the version of the write and of each of `managers`.
     pub(super) fn find(
         write: &Write<'_>,
-        live: &Value,
+        live: &Live<'_>,
         after: &Value,
         managers: &ManagedFields,
     ) -> Result<Changes, ManagedFieldsError> {
-        let compare = |schema: &Struct, live: &Value, after: &Value| match Comparison::of(schema, live, after)
-        {
-            Ok(comparison) => Ok(comparison.without(write.ignored)),
-            Err(error) => Err(ManagedFieldsError(format!("failed to compare objects: {error}"))),
+        let compare = |schema: &Struct, live: &Value, after: &Value| {
+            Comparison::of(schema, live, after)
+                .map_err(|error| ManagedFieldsError(format!("failed to compare objects: {error}")))
         };
-        let mut changes =
-            Changes { in_write_version: compare(write.schema, live, after)?, others: Vec::new() };
-        for owned in managers.0.values() {
-            let version = &owned.api_version;
-            if version == write.api_version || changes.others.iter().any(|(have, _)| have == version) {
+        let in_write_version = compare(write.schema, live.document, after)?.without(write.ignored);
+
+        let mut others = Vec::new();
+        for Versioned { api_version, schema, document } in &live.others {
+            // An applier that changes its version may have been the only manager in the old one.
+            if !managers.0.values().any(|owned| owned.api_version == *api_version) {
                 continue;
             }
-            let (before, after) = (write.in_version(live, version)?, write.in_version(after, version)?);
-            if let (Some((schema, live)), Some((_, after))) = (before, after) {
-                changes.others.push((version.clone(), compare(&schema, &live, &after)?));
+
+            let after = write.convert(after, write.api_version, api_version);
+            let after = after.map_err(|error| error.within("failed to convert new object"))?;
+            let mut comparison = compare(schema, document, &after)?;
+            if write.versions.ignores_reset_fields(api_version, write.subresource) {
+                comparison = comparison.without(write.ignored);
             }
+            others.push((api_version.clone(), comparison));
         }
-        Ok(changes)
+        Ok(Changes { in_write_version, others })
     }
 
     fn in_version(&self, write: &Write<'_>, version: &str) -> Option<&Comparison> {
@@ -162,9 +218,7 @@ impl Changes {
     ) {
         managers.0.retain(|manager, owned| {
             if Some(manager) != writer {
-                let Some(changed) = self.in_version(write, &owned.api_version) else {
-                    return !write.versions.can_convert();
-                };
+                let Some(changed) = self.in_version(write, &owned.api_version) else { return false };
                 let fields = std::mem::take(&mut owned.fields);
                 let fields = fields.difference(&changed.modified).difference(&changed.added);
                 owned.fields = fields.difference(&changed.removed);

@@ -26,6 +26,7 @@ mod managers;
 mod merge;
 mod mutation;
 mod no_change;
+mod prune;
 mod reconcile;
 mod remove;
 mod set;

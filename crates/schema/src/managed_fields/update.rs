@@ -1,7 +1,7 @@
 //! Managed fields after a create or update: the manager owns the fields that it changed.
 
 use super::cap::cap;
-use super::change::{Changes, ManagedFieldsError, Write, reconcile_all};
+use super::change::{Changes, Live, ManagedFieldsError, Write, reconcile_all};
 use super::managers::{ManagedFields, ManagedSet, RequestedFields};
 use super::{FieldSet, unowned};
 use pintle_meta::{Object, ObjectMut, Value};
@@ -36,7 +36,7 @@ pub fn update(write: &Write<'_>, live: &Value, object: &mut Value) {
 /// Managers after `object` replaced `live`, both without managed fields.
 ///
 /// # Errors
-/// The documents cannot be compared.
+/// The documents cannot be converted or compared.
 pub(super) fn updated(
     write: &Write<'_>,
     mut managers: ManagedFields,
@@ -44,7 +44,8 @@ pub(super) fn updated(
     object: &Value,
 ) -> Result<ManagedFields, ManagedFieldsError> {
     reconcile_all(write, &mut managers);
-    let changes = Changes::find(write, live, object, &managers)?;
+    let live = Live::new(write, live, &managers)?;
+    let changes = Changes::find(write, &live, object, &managers)?;
     changes.take_from(write, &mut managers, None);
     let taken = changes.in_write_version.modified.union(changes.in_write_version.added);
     take(write, &mut managers, taken.difference(unowned()));

@@ -11,8 +11,9 @@ pub trait Versions {
     /// Type of this group and version; `None` if it is unknown.
     fn schema(&self, api_version: &str) -> Option<Arc<Struct>>;
 
-    /// Whether documents can be converted. If not, managers keep their fields while documents of other versions change.
-    fn can_convert(&self) -> bool {
+    /// Whether the fields that a write through `subresource` cannot change are ignored in `api_version`, too,
+    /// which is not the version of the write.
+    fn ignores_reset_fields(&self, _api_version: &str, _subresource: &str) -> bool {
         true
     }
 
@@ -21,7 +22,7 @@ pub trait Versions {
     /// Sets no defaults: a missing field must be missing in all versions, or it would be added back.
     ///
     /// # Errors
-    /// kube-apiserver's text, if the document does not match its type.
+    /// kube-apiserver's text, if the document does not match its type or a webhook fails.
     fn convert(&self, document: Value, from: &str, to: &str) -> Result<Value, String>;
 }
 
@@ -33,9 +34,12 @@ impl Versions for Resource {
         Some(Arc::clone(&version.schema))
     }
 
-    /// A webhook would have to convert each document several times, and a failure would lose fields.
-    fn can_convert(&self) -> bool {
-        self.strategy.conversion_webhook().is_none()
+    /// Upstream: customresource.customResourceStrategy.GetResetFields, apiserver.getStatusResetFields
+    fn ignores_reset_fields(&self, api_version: &str, subresource: &str) -> bool {
+        if !self.is_custom() {
+            return true;
+        }
+        self.version_of(api_version).is_some_and(|version| version.subresource(subresource).is_some())
     }
 
     fn convert(&self, document: Value, from: &str, to: &str) -> Result<Value, String> {

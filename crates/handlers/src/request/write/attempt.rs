@@ -14,7 +14,7 @@ use super::live::{self, LiveObject, Refreshed};
 use super::mutating_admission::{self, Mutated};
 use super::options::WriteOptions;
 use super::validating_admission::{self, Admitted};
-use super::{WriteContext, escalation, metadata, prepare, scale, validate};
+use super::{WriteContext, escalation, field_manager, metadata, prepare, scale, validate};
 use pintle_auth::Attributes;
 use pintle_meta::{Object, ResourceVersion, Status, Value};
 use pintle_resources::check_object_name;
@@ -144,7 +144,7 @@ async fn mutate_existing(
     live: &LiveObject,
     options: &WriteOptions,
 ) -> Result<Mutated, Status> {
-    let document = info.updated(ctx, live, options)?;
+    let document = field_manager::with_conversions(ctx, || info.updated(ctx, live, options)).await?;
     let mutated = mutating_admission::update(ctx, document, live, options.dry_run).await?;
     escalation::check(ctx, &mutated.document, Some(live)).await?;
 
@@ -163,7 +163,7 @@ async fn mutate_new(
         return Err(ctx.not_found());
     }
 
-    let object = info.created(ctx, options)?;
+    let object = field_manager::with_conversions(ctx, || info.created(ctx, options)).await?;
     let mutated = mutating_admission::create(ctx, object, options.dry_run).await?;
     metadata::check_name_in_url(ctx, &mutated.document)?;
     escalation::check(ctx, &mutated.document, None).await?;

@@ -3,7 +3,7 @@
 use super::commit::CommitOptions;
 use super::options::{OptionsKind, WriteOptions};
 use super::{WriteContext, attempt, decode, field_manager, metadata, mutating_admission};
-use pintle_meta::Status;
+use pintle_meta::{Status, Value};
 use pintle_schema::object_meta;
 use pintle_transport::{Incoming, Response};
 
@@ -17,10 +17,20 @@ pub(super) async fn create(ctx: WriteContext, body: Incoming) -> Result<Response
     object_meta::wipe_system(&mut object);
     metadata::set_namespace(&ctx, &mut object)?;
     metadata::dedup_owner_references(&ctx, &mut object, "");
-    field_manager::track_create(&ctx, &mut object);
+    let object = tracked(&ctx, object).await?;
 
     let mutated = mutating_admission::create(&ctx, object, options.dry_run).await?;
     let commit_options = CommitOptions { dry_run: options.dry_run, may_drop_managed_fields: true };
     let created = attempt::create(&ctx, mutated, commit_options).await?;
     ctx.respond(201, created)
+}
+
+/// The object with its managed fields. One from a backup has managers already, which may use other versions.
+async fn tracked(ctx: &WriteContext, object: Value) -> Result<Value, Status> {
+    let track = || {
+        let mut object = object.clone();
+        field_manager::track_create(ctx, &mut object);
+        Ok(object)
+    };
+    field_manager::with_conversions(ctx, track).await
 }

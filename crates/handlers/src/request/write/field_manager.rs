@@ -3,11 +3,25 @@
 
 use super::WriteContext;
 use pintle_meta::field::is_printable;
-use pintle_meta::{Str, Value};
-use pintle_schema::managed_fields::{self, FieldSet, OneVersion};
+use pintle_meta::{Status, Str, Value};
+use pintle_resources::ConversionTable;
+use pintle_schema::managed_fields::{self, FieldSet, ManagedFields, OneVersion, Versions};
 use pintle_schema::resource::View;
 use pintle_schema::validation::object_meta::FIELD_MANAGER_MAX;
 use pintle_schema::{Resource, Struct};
+use std::sync::Arc;
+
+/// Runs a step that tracks fields. A conversion webhook may have to convert its documents to the versions of
+/// other managers; the step is repeated after each of these calls.
+///
+/// # Errors
+/// Those of `step`.
+pub(super) async fn with_conversions(
+    ctx: &WriteContext,
+    step: impl Fn() -> Result<Value, Status>,
+) -> Result<Value, Status> {
+    ctx.conversions.complete(&ctx.server.conversions, &ctx.endpoint.resource, step).await
+}
 
 /// Makes the client the manager of all fields of a new object.
 pub(super) fn track_create(ctx: &WriteContext, object: &mut Value) {
@@ -18,13 +32,18 @@ pub(super) fn track_create(ctx: &WriteContext, object: &mut Value) {
 /// Makes the client the manager of the fields in which `document` differs from `live`.
 pub(super) fn track_update(ctx: &WriteContext, document: &mut Value, live: &Value) {
     managed_fields::update(&FieldManager::new(ctx).write(), live, document);
+
+    // kube-apiserver drops the managed fields here. Later applies could then remove fields that others own.
+    if ctx.conversions.is_incomplete() {
+        ManagedFields::of(live).write_to(ctx.endpoint.document_schema(), document);
+    }
 }
 
 /// Fields that this request can't change.
 fn ignored_fields(ctx: &WriteContext) -> FieldSet {
     let resets: &[Str] = match ctx.endpoint.subresource() {
         Some(sub) => &sub.resets,
-        None => &ctx.endpoint.resource.flags.resets,
+        None => ctx.reset_fields(),
     };
     FieldSet::of_names(resets.iter().map(Str::as_str))
 }
@@ -51,9 +70,7 @@ fn manager_name(ctx: &WriteContext) -> String {
 
 /// Field manager of a request, with what [`managed_fields::Write`] borrows.
 pub(super) struct FieldManager<'a> {
-    resource: &'a Resource,
-    /// What documents of a view have instead of the resource's versions.
-    view: Option<OneVersion>,
+    versions: DocumentVersions<'a>,
     schema: &'a Struct,
     api_version: String,
     manager: String,
@@ -62,21 +79,61 @@ pub(super) struct FieldManager<'a> {
     now: String,
 }
 
+/// Versions that the documents of a request can be converted to.
+enum DocumentVersions<'a> {
+    Resource(&'a Resource),
+    Webhook(WebhookVersions<'a>),
+    /// A view, such as a Scale, has only one.
+    View(OneVersion),
+}
+
+/// Versions of a resource with a conversion webhook.
+struct WebhookVersions<'a> {
+    resource: &'a Resource,
+    table: &'a ConversionTable,
+    /// Group and version of the request. All conversions go through it, as in kube-apiserver.
+    hub: String,
+}
+
+impl Versions for WebhookVersions<'_> {
+    fn schema(&self, api_version: &str) -> Option<Arc<Struct>> {
+        self.resource.schema(api_version)
+    }
+
+    fn ignores_reset_fields(&self, api_version: &str, subresource: &str) -> bool {
+        self.resource.ignores_reset_fields(api_version, subresource)
+    }
+
+    fn convert(&self, document: Value, from: &str, to: &str) -> Result<Value, String> {
+        let in_hub = self.table.get(document, from, &self.hub)?;
+        self.table.get(in_hub, &self.hub, to)
+    }
+}
+
 impl<'a> FieldManager<'a> {
     /// Field manager of this request.
     pub(super) fn new(ctx: &'a WriteContext) -> FieldManager<'a> {
         let endpoint = &ctx.endpoint;
         let api_version = endpoint.document_kind().group_version().to_string();
         let schema = endpoint.document_schema();
-        let view = if *endpoint.view() == View::Whole {
-            None
+        let resource = &*endpoint.resource;
+        let versions = if *endpoint.view() != View::Whole {
+            DocumentVersions::View(OneVersion {
+                api_version: api_version.as_str().into(),
+                schema: schema.clone(),
+            })
+        } else if resource.strategy.conversion_webhook().is_some() {
+            DocumentVersions::Webhook(WebhookVersions {
+                resource,
+                table: &ctx.conversions,
+                hub: api_version.clone(),
+            })
         } else {
-            Some(OneVersion { api_version: api_version.as_str().into(), schema: schema.clone() })
+            DocumentVersions::Resource(resource)
         };
 
         FieldManager {
-            resource: &endpoint.resource,
-            view,
+            versions,
             schema,
             api_version,
             manager: manager_name(ctx),
@@ -88,9 +145,10 @@ impl<'a> FieldManager<'a> {
 
     pub(super) fn write(&self) -> managed_fields::Write<'_> {
         managed_fields::Write {
-            versions: match &self.view {
-                Some(view) => view,
-                None => self.resource,
+            versions: match &self.versions {
+                DocumentVersions::Resource(resource) => *resource,
+                DocumentVersions::Webhook(versions) => versions,
+                DocumentVersions::View(version) => version,
             },
             schema: self.schema,
             api_version: &self.api_version,

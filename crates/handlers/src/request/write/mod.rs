@@ -48,7 +48,7 @@ use pintle_auth::Authorized;
 use pintle_config::User;
 use pintle_meta::{GroupResource, Object, Status, Str, Value, names};
 use pintle_resources::{
-    AuditAnnotations, AuditContext, Query, RequestInfo, ResourceEndpoint, Stages, Warnings,
+    AuditAnnotations, AuditContext, ConversionTable, Query, RequestInfo, ResourceEndpoint, Stages, Warnings,
 };
 use pintle_schema::resource::{NameRule, Storage, Verb};
 use pintle_schema::validation::object_meta::NameCheck;
@@ -86,6 +86,8 @@ struct WriteContext {
     workload: Arc<Workload>,
     /// Times of the stages.
     stages: Arc<Stages>,
+    /// What the conversion webhook has returned for the field manager.
+    conversions: Arc<ConversionTable>,
 }
 
 /// Origin of a write. It does not follow from the user name, because a client may have any name.
@@ -151,6 +153,7 @@ fn begin(
         annotations: received.annotations,
         workload: Arc::default(),
         stages: received.stages,
+        conversions: Arc::default(),
     };
     Ok((ctx, received.body))
 }
@@ -191,6 +194,16 @@ impl WriteContext {
     /// Name of the subresource; "" for the resource itself.
     fn subresource(&self) -> &str {
         self.endpoint.subresource().map_or("", |subresource| subresource.name.as_str())
+    }
+
+    /// Fields that a write of the whole object does not change. The status of a custom object is one only in
+    /// versions with the subresource.
+    fn reset_fields(&self) -> &[Str] {
+        let resource = &self.endpoint.resource;
+        if resource.is_custom() && self.endpoint.version().subresource("status").is_none() {
+            return &[];
+        }
+        &resource.flags.resets
     }
 
     /// The storage key of an object of this resource.

@@ -25,7 +25,7 @@ pub(super) fn create(ctx: &WriteContext, mutated: Mutated) -> Prepared {
     let mut object = mutated.document;
     object_meta::begin_create(schema, &resource.flags, &mut object, ctx.server.sources.uuid(), &ctx.now());
 
-    let resets_status = resource.flags.resets.iter().any(|field| field == "status");
+    let resets_status = ctx.reset_fields().iter().any(|field| field == "status");
     if resets_status && !resource.strategy.keeps_status_on_create() {
         restore_top_level(ctx, &mut object, &decode::zero(schema), "status");
     }
@@ -51,7 +51,7 @@ pub(super) fn update(ctx: &WriteContext, mutated: Mutated, live: &LiveObject) ->
         restore_for_subresource(ctx, &subresource.resets, &mut object, old);
         resource.strategy.prepare_for_subresource_update(&mut object, old, &ctx.validation_context());
     } else {
-        for field in &resource.flags.resets {
+        for field in ctx.reset_fields() {
             restore(ctx, &mut object, old, field);
         }
         resource.strategy.prepare_for_update(&mut object, old, &ctx.validation_context());
@@ -134,6 +134,10 @@ pub(super) fn canonical(ctx: &WriteContext, object: Value) -> Value {
         Ok(decoded) => decoded.value,
         Err(_) => object,
     };
-    form::default(&ctx.endpoint.resource, version, &mut object);
+    // The restored fields of a custom object have the defaults of the version in which it is stored. Those of
+    // the request's version must not change them.
+    if !ctx.endpoint.resource.is_custom() {
+        form::default(&ctx.endpoint.resource, version, &mut object);
+    }
     object
 }

@@ -1,0 +1,105 @@
+//! Last step of a merge: removes the fields that a manager applied before, and that nobody owns now. Each set
+//! of fields is only valid in the version of its manager, so the document goes through all these versions.
+
+use super::change::{ManagedFieldsError, Write};
+use super::managers::{ManagedFields, ManagedSet};
+use super::remove::remove;
+use super::{FieldSet, fields_of};
+use crate::types::Struct;
+use pintle_meta::Value;
+
+/// Removes from `merged` what only the previous apply, `last`, owned. `managers` have the new fields of the
+/// applier.
+///
+/// Upstream: merge.Updater.prune
+///
+/// # Errors
+/// Those of [`Write::convert`].
+pub(super) fn prune(
+    write: &Write<'_>,
+    merged: Value,
+    managers: &ManagedFields,
+    last: &ManagedSet,
+) -> Result<Value, ManagedFieldsError> {
+    if keeps_all(write, managers, last) {
+        return Ok(merged);
+    }
+    let version = last.api_version.as_str();
+    let Some(schema) = write.versions.schema(version) else { return Ok(merged) };
+
+    let merged = write.convert(&merged, write.api_version, version);
+    let merged =
+        merged.map_err(|error| error.within("failed to convert merged object to last applied version"))?;
+    let last = last.fields.with_named(&schema);
+
+    let mut documents =
+        Documents { version, merged: merged.clone(), pruned: remove(&schema, &merged, &last) };
+    for version in versions_of(managers, version) {
+        let added = documents.add_back_owned(write, managers, version);
+        added.map_err(|error| error.within("failed add back owned items"))?;
+    }
+
+    let pruned = write.convert(&documents.pruned, documents.version, version).map_err(|error| {
+        error
+            .within("failed add back dangling items: failed to convert pruned object to last applied version")
+    })?;
+    // Only fields that the applier owned can be removed.
+    let removed = members(&schema, &merged).difference(&members(&schema, &pruned)).intersection(&last);
+    write.convert(&remove(&schema, &merged, &removed), version, write.api_version)
+}
+
+/// Whether the manager still applies all fields, so that nothing is removed.
+fn keeps_all(write: &Write<'_>, managers: &ManagedFields, last: &ManagedSet) -> bool {
+    let now = managers.0.get(&write.writer(true));
+    now.is_some_and(|now| last.api_version == write.api_version && last.fields.is_within(&now.fields))
+}
+
+/// Versions of the managers' sets. That of the previous apply is first, because a conversion may need fields
+/// that were removed in it.
+fn versions_of<'a>(managers: &'a ManagedFields, first: &str) -> Vec<&'a str> {
+    let mut versions: Vec<&str> = managers.0.values().map(|owned| owned.api_version.as_str()).collect();
+    versions.sort_by_key(|version| (*version != first, *version));
+    versions.dedup();
+    versions
+}
+
+/// A document before and after the removal of fields, both in one version.
+struct Documents<'a> {
+    version: &'a str,
+    merged: Value,
+    pruned: Value,
+}
+
+impl<'a> Documents<'a> {
+    /// Converts the documents to `version`, and restores the fields that its managers own.
+    ///
+    /// Upstream: merge.Updater.addBackOwnedItemsForVersion
+    fn add_back_owned(
+        &mut self,
+        write: &Write<'_>,
+        managers: &ManagedFields,
+        version: &'a str,
+    ) -> Result<(), ManagedFieldsError> {
+        let Some(schema) = write.versions.schema(version) else { return Ok(()) };
+        let convert = |document: &Value, name: &str| {
+            write.convert(document, self.version, version).map_err(|error| {
+                error.within(&format!("failed to convert {name} object at version {version}"))
+            })
+        };
+        let merged = convert(&self.merged, "merged")?;
+        let pruned = convert(&self.pruned, "pruned")?;
+
+        let sets = managers.0.values().filter(|owned| owned.api_version == version);
+        let owned = sets.fold(FieldSet::new(), |all, owned| all.union(owned.fields.clone()));
+        let kept = members(&schema, &pruned).union(owned.with_named(&schema));
+        let pruned = remove(&schema, &merged, &members(&schema, &merged).difference(&kept));
+
+        *self = Documents { version, merged, pruned };
+        Ok(())
+    }
+}
+
+/// All fields of a document, with the structs that contain them.
+fn members(schema: &Struct, document: &Value) -> FieldSet {
+    fields_of(schema, document).with_named(schema)
+}
