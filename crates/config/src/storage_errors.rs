@@ -15,6 +15,7 @@ pub fn cache_status(error: CacheError) -> Status {
         }
         CacheError::NotReady => Status::too_many_requests("storage is (re)initializing", 1),
         CacheError::Storage(error) => storage_status(&error),
+        CacheError::Conversion(reason) => Status::unclassified(reason.to_string()),
         undecryptable @ CacheError::Undecryptable { .. } => Status::internal(undecryptable.to_string()),
     }
 }

@@ -30,6 +30,9 @@ pub enum Error {
     /// Storage returned an error.
     #[error(transparent)]
     Storage(#[from] pintle_storage::Error),
+    /// The [`Converter`](crate::Converter) of a list failed, for this reason.
+    #[error("{0}")]
+    Conversion(Arc<str>),
     /// A requested object cannot be decrypted.
     #[error("unable to decrypt the value of {key}: {reason}")]
     Undecryptable {

@@ -61,7 +61,7 @@ pub use error::{Error, Result};
 pub use event::{Delivery, EndReason, EventKind, WatchEvent};
 pub use freshness::Freshness;
 pub use informer::{Informer, InformerError};
-pub use read::{GetResponse, ListReader, ListRequest, NextPage, Page, ResourceView};
+pub use read::{Converter, GetResponse, ListReader, ListRequest, NextPage, Page, ResourceView};
 pub use resource::Snapshot;
 pub use stats::{ResourceStats, Stats};
 pub use watch::{Filter, Start, WatchRequest, WatchScope, Watcher};

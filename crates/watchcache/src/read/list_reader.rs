@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::StreamExt;
+use futures_util::future::BoxFuture;
 use futures_util::stream::{self, BoxStream};
 use pintle_storage::{KeyRange, RangeRequest, Revision, key};
 use tokio::task::coop::consume_budget;
@@ -34,14 +35,29 @@ const BATCH_BYTES: u64 = 2 << 20;
 /// Bytes of objects that a page keeps while its end is searched. Further objects are read a second time.
 const PAGE_BYTES: usize = 1 << 20;
 
+/// Bytes of the objects that are converted at once. The last object may exceed this.
+const CONVERSION_BYTES: usize = 1 << 20;
+
+/// Conversion of objects that needs I/O, before a filter sees them.
+pub trait Converter: Send + Sync {
+    /// Returns one entry for each of `entries`, with the same key and revisions. Converted entries stay as they are.
+    ///
+    /// # Errors
+    /// [`Conversion`](crate::Error::Conversion).
+    fn convert(&self, entries: Vec<Arc<Entry>>) -> BoxFuture<'_, Result<Vec<Arc<Entry>>>>;
+}
+
 /// Selected objects of a key range at one revision, in key order.
 #[derive(Clone)]
 pub struct ListReader {
     view: ResourceView,
     revision: Revision,
     filter: Option<Arc<dyn Filter>>,
+    converter: Option<Arc<dyn Converter>>,
     /// Objects that have been read, but not returned.
     batch: VecDeque<Arc<Entry>>,
+    /// Number of objects at the front of the batch that are converted.
+    converted: usize,
     /// Keys after the batch; `None` if it is the last one.
     rest: Option<KeyRange>,
     source: Source,
@@ -102,7 +118,9 @@ impl ResourceView {
             view: self.clone(),
             revision,
             filter,
+            converter: None,
             batch: VecDeque::new(),
+            converted: 0,
             rest: Some(request.range.clone()),
             source,
         };
@@ -132,11 +150,18 @@ impl ListReader {
         self.revision
     }
 
+    /// The same list, whose objects are converted before they are selected.
+    #[must_use]
+    pub fn converted_by(mut self, converter: Arc<dyn Converter>) -> ListReader {
+        self.converter = Some(converter);
+        self
+    }
+
     /// The next selected object; `None` at the end. Yields to other tasks, also while no object is selected.
     ///
     /// # Errors
     /// [`Expired`](crate::Error::Expired) if the revision is compacted before the end,
-    /// [`Undecryptable`](crate::Error::Undecryptable), and those of storage.
+    /// [`Undecryptable`](crate::Error::Undecryptable), and those of storage and of the converter.
     pub async fn next(&mut self) -> Result<Option<Arc<Entry>>> {
         let next = self.next_with_unreadable().await?;
         match next.as_ref().and_then(|entry| undecryptable(entry)) {
@@ -149,6 +174,11 @@ impl ListReader {
     async fn next_with_unreadable(&mut self) -> Result<Option<Arc<Entry>>> {
         loop {
             consume_budget().await;
+            if self.converter.is_some() && self.converted == 0 {
+                self.convert_front().await?;
+            }
+            self.converted = self.converted.saturating_sub(1);
+
             let chosen = |entry: &Entry| {
                 entry.value().is_err() || self.filter.as_ref().is_none_or(|filter| filter.matches(entry))
             };
@@ -159,6 +189,27 @@ impl ListReader {
                 None => self.fill().await?,
             }
         }
+    }
+
+    /// Converts the first objects of the batch.
+    async fn convert_front(&mut self) -> Result<()> {
+        let Some(converter) = &self.converter else { return Ok(()) };
+        let mut front = Vec::new();
+        let mut size = 0;
+        for entry in &self.batch {
+            if size >= CONVERSION_BYTES {
+                break;
+            }
+            size += entry.size();
+            front.push(Arc::clone(entry));
+        }
+
+        let converted = converter.convert(front).await?;
+        self.converted = converted.len();
+        for (entry, converted) in self.batch.iter_mut().zip(converted) {
+            *entry = converted;
+        }
+        Ok(())
     }
 
     /// The remaining objects, including those that cannot be decrypted.
@@ -174,7 +225,7 @@ impl ListReader {
     /// # Errors
     /// Those of [`next`](Self::next).
     pub async fn page(mut self, limit: u64) -> Result<Page> {
-        let mut objects = ListReader { batch: VecDeque::new(), rest: None, ..self.clone() };
+        let mut objects = ListReader { batch: VecDeque::new(), converted: 0, rest: None, ..self.clone() };
         let (mut kept, mut kept_to, mut last, mut is_full) = (0, None, None, true);
         for _ in 0..limit {
             let Some(entry) = self.next().await? else {

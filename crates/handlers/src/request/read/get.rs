@@ -84,7 +84,7 @@ pub(crate) async fn objects(
     let prefix = endpoint.storage_prefix().ok_or_else(Status::method_not_allowed)?;
     let view = server.cache.resource(prefix);
     let options = ListOptions::read(query, endpoint, false)?;
-    let mut found = ListQuery::new(&view, endpoint, Some(namespace), &options)?.read().await?;
+    let mut found = ListQuery::new(server, &view, endpoint, Some(namespace), &options)?.read().await?;
 
     let mut objects = Vec::new();
     while let Some(entry) = found.next().await.map_err(cache_status)? {

@@ -21,7 +21,7 @@ pub(super) async fn list(
     let prefix = endpoint.storage_prefix().ok_or_else(Status::method_not_allowed)?;
     let view = server.cache.resource(prefix);
     let namespace = endpoint.namespace_of(&request.received.info);
-    let list_query = ListQuery::new(&view, endpoint, namespace, &options)?;
+    let list_query = ListQuery::new(server, &view, endpoint, namespace, &options)?;
     let encoder = ResponseEncoder::new(server, endpoint, negotiated, query)?;
 
     let stages = &request.received.stages;

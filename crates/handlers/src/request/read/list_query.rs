@@ -1,9 +1,11 @@
 //! Reads the objects of a resource at one revision, with selectors and pages.
 
 use super::continue_token::ContinueToken;
+use super::conversion::ConvertingSelection;
 use super::list_options::{ListOptions, ResourceVersionMatch, resource_version_in_storage};
 use super::selection_predicate::SelectionPredicate;
 use crate::request::respond::{ListMeta, ListPage};
+use crate::server::Server;
 use pintle_config::cache_status;
 use pintle_meta::names::{dns1123_label, path_segment_name};
 use pintle_meta::{ResourceVersion, Status};
@@ -25,6 +27,8 @@ pub(crate) struct ListQuery<'a> {
     view: &'a ResourceView,
     scope: Scope,
     selection: SelectionPredicate,
+    /// `None` if the selectors need no conversion webhook.
+    converter: Option<Arc<ConvertingSelection>>,
     start: Start,
 }
 
@@ -34,6 +38,7 @@ impl<'a> ListQuery<'a> {
     /// # Errors
     /// 400 for an invalid continue token or resourceVersion.
     pub(crate) fn new(
+        server: &Server,
         view: &'a ResourceView,
         endpoint: &ResourceEndpoint,
         namespace: Option<&str>,
@@ -41,7 +46,9 @@ impl<'a> ListQuery<'a> {
     ) -> Result<ListQuery<'a>, Status> {
         let scope = Scope::new(endpoint, namespace, options);
         let start = Start::new(options, scope.name.is_some(), view.is_cached())?;
-        Ok(ListQuery { view, scope, selection: SelectionPredicate::new(endpoint, view, options), start })
+        let selection = SelectionPredicate::new(endpoint, view, options);
+        let converter = ConvertingSelection::new(server, endpoint, &selection);
+        Ok(ListQuery { view, scope, selection, converter, start })
     }
 
     /// Starts to read at the first key. The reader may return more objects than the limit.
@@ -60,7 +67,11 @@ impl<'a> ListQuery<'a> {
 
         let filter: Option<Arc<dyn Filter>> =
             if self.selection.is_everything() { None } else { Some(Arc::new(self.selection.clone())) };
-        self.view.read_list(&request, filter).await.map_err(|error| self.to_status(error))
+        let objects = self.view.read_list(&request, filter).await.map_err(|error| self.to_status(error))?;
+        Ok(match self.converter.clone() {
+            Some(converter) => objects.converted_by(converter),
+            None => objects,
+        })
     }
 
     /// First page of `objects`, a new reader of [`read`](Self::read).

@@ -4,6 +4,7 @@
 mod all_objects;
 mod component_statuses;
 mod continue_token;
+mod conversion;
 mod get;
 mod list;
 mod list_options;

@@ -50,6 +50,19 @@ impl SelectionPredicate {
         self.labels.is_everything() && self.fields.is_everything()
     }
 
+    /// Whether the selectors depend on nothing but name and namespace, which no conversion changes.
+    pub(crate) fn reads_only_keys(&self) -> bool {
+        let mut fields = self.fields.requirements().iter().map(|requirement| requirement.field.as_str());
+        self.labels.is_everything()
+            && fields.all(|field| matches!(field, "metadata.name" | "metadata.namespace"))
+    }
+
+    /// Whether the selectors match `converted`, which a webhook has made of `stored`. The texts of its fields
+    /// are cached in `stored`, which all watches share.
+    pub(crate) fn matches_converted(&self, stored: &Entry, converted: &Entry) -> bool {
+        self.labels_match(converted) && self.fields_match(stored, converted)
+    }
+
     /// The part of the selectors that the watch cache has an index for.
     pub(crate) fn scope(&self, namespace: &str) -> WatchScope {
         let name = self.fields.exact("metadata.name").map(Str::from);
@@ -96,7 +109,7 @@ impl SelectionPredicate {
         }
     }
 
-    fn fields_match(&self, entry: &Entry) -> bool {
+    fn fields_match(&self, stored: &Entry, entry: &Entry) -> bool {
         if self.fields.is_everything() {
             return true;
         }
@@ -109,7 +122,7 @@ impl SelectionPredicate {
                 let member = self.member(label);
                 match self.indexed.iter().find(|indexed| indexed.name == *member) {
                     Some(indexed) => indexed.value(entry),
-                    None => self.text(entry, member).unwrap_or_else(|| {
+                    None => self.text(stored, entry, member).unwrap_or_else(|| {
                         is_undecodable.set(true);
                         Str::new()
                     }),
@@ -126,11 +139,11 @@ impl SelectionPredicate {
     }
 
     /// Text of a selectable field; `None` if the object can't be decoded.
-    fn text(&self, entry: &Entry, member: &str) -> Option<Str> {
+    fn text(&self, stored: &Entry, entry: &Entry, member: &str) -> Option<Str> {
         let Some(index) = self.members().position(|selectable| selectable == member) else {
             return Some(Str::new());
         };
-        let texts = entry.field_texts(&self.fields_id, || match self.decode(entry) {
+        let texts = stored.field_texts(&self.fields_id, || match self.decode(entry) {
             Some(object) => self.members().map(|member| self.text_in(&object, member)).collect(),
             None => Arc::default(),
         });
@@ -180,6 +193,6 @@ fn field_version(endpoint: &ResourceEndpoint) -> &Version {
 
 impl Filter for SelectionPredicate {
     fn matches(&self, entry: &Entry) -> bool {
-        self.labels_match(entry) && self.fields_match(entry)
+        self.matches_converted(entry, entry)
     }
 }

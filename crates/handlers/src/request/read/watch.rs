@@ -1,5 +1,6 @@
 //! WATCH: initial events if requested, then every change, until the timeout or until the client disconnects.
 
+use super::conversion::ConvertingSelection;
 use super::list_options::{self, ListOptions};
 use super::selection_predicate::SelectionPredicate;
 use super::watch_events::WatchEvents;
@@ -46,7 +47,8 @@ pub(super) async fn watch(
     let namespace = endpoint.namespace_of(info).unwrap_or_default();
     let start = start(&options)?;
     let mut watch = WatchRequest::new(start).scope(selection.scope(namespace));
-    if !selection.is_everything() {
+    let converting_selection = ConvertingSelection::new(&server, &endpoint, &selection);
+    if converting_selection.is_none() && !selection.is_everything() {
         watch = watch.filter(selection);
     }
 
@@ -63,7 +65,9 @@ pub(super) async fn watch(
             let draining = request.received.client.draining.clone();
             let open = server.watches.open();
             let metrics = WatchMetrics::new(&server, &request.received);
-            WatchEvents::new(watcher, encoder, &options, timeout, draining, open, metrics).boxed_unsync()
+            WatchEvents::new(watcher, encoder, &options, timeout, draining, open, metrics)
+                .selected_by(converting_selection)
+                .boxed_unsync()
         }
         Err(CacheError::NotReady) => return Err(cache_status(CacheError::NotReady)),
         // As in kube-apiserver, errors after validation are events of a successful response.

@@ -1,5 +1,6 @@
 //! Response body of a watch: events of the watch cache, bookmarks, and the end by timeout or shutdown.
 
+use super::conversion::ConvertingSelection;
 use super::list_options::ListOptions;
 use super::poll_on_wake::OnWake;
 use super::watch_metrics::WatchMetrics;
@@ -26,8 +27,10 @@ pub(super) struct WatchEvents {
     watcher: Watcher,
     encoder: ResponseEncoder,
     metrics: WatchMetrics,
-    /// Event whose object a webhook converts.
-    converting: Option<BoxFuture<'static, Result<WatchEvent, Status>>>,
+    /// Selectors that the watcher can't apply, because they need a conversion webhook.
+    selection: Option<Arc<ConvertingSelection>>,
+    /// Event whose object a webhook converts. It becomes `None` if it is not selected.
+    converting: Option<BoxFuture<'static, Result<Option<WatchEvent>, Status>>>,
     /// What can happen between events.
     interrupts: OnWake<Interrupts>,
     /// Send a bookmark after the initial events: the client requested both.
@@ -64,6 +67,7 @@ impl WatchEvents {
             watcher,
             encoder,
             metrics,
+            selection: None,
             converting: None,
             interrupts: OnWake::new(Interrupts {
                 timer: WatchTimer::start(timeout, options.bookmarks),
@@ -77,6 +81,11 @@ impl WatchEvents {
             first: true,
             is_over: false,
         }
+    }
+
+    /// Sends only the events that `selection` selects.
+    pub(super) fn selected_by(self, selection: Option<Arc<ConvertingSelection>>) -> WatchEvents {
+        WatchEvents { selection, ..self }
     }
 
     /// Encodes the next event; `None` at the end.
@@ -98,8 +107,10 @@ impl WatchEvents {
                 // Nothing else is sent meanwhile: a bookmark would be newer than this event.
                 let converted = ready!(converting.as_mut().poll(cx));
                 self.converting = None;
+                self.streak += 1;
                 let bytes = match converted {
-                    Ok(event) => self.event(&event),
+                    Ok(Some(event)) => self.event(&event),
+                    Ok(None) => continue,
                     Err(status) => self.error(&status),
                 };
                 self.first = false;
@@ -107,12 +118,10 @@ impl WatchEvents {
             }
 
             let bytes = match self.watcher.poll_next(cx) {
-                Poll::Ready(Delivery::Event(event)) if self.encoder.has_webhook() => {
-                    let encoder = self.encoder.clone();
-                    self.converting = Some(Box::pin(async move {
-                        let entry = encoder.readable(Arc::clone(&event.entry)).await?;
-                        Ok(WatchEvent { entry, ..event })
-                    }));
+                Poll::Ready(Delivery::Event(event))
+                    if self.selection.is_some() || self.encoder.has_webhook() =>
+                {
+                    self.converting = Some(self.convert(event));
                     continue;
                 }
                 Poll::Ready(delivery) => {
@@ -130,6 +139,18 @@ impl WatchEvents {
             }
         }
         Poll::Ready(None)
+    }
+
+    fn convert(&self, event: WatchEvent) -> BoxFuture<'static, Result<Option<WatchEvent>, Status>> {
+        if let Some(selection) = self.selection.clone() {
+            return Box::pin(async move { selection.event(event).await });
+        }
+
+        let encoder = self.encoder.clone();
+        Box::pin(async move {
+            let entry = encoder.readable(Arc::clone(&event.entry)).await?;
+            Ok(Some(WatchEvent { entry, ..event }))
+        })
     }
 
     /// Waits for the timer or the shutdown signal, and handles it.
