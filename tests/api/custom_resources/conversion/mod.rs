@@ -1,26 +1,56 @@
-//! Conversion by webhooks that are healthy, slow, dead or wrong.
+//! Custom resources with several versions, and conversion by webhooks that are healthy, slow, dead or wrong.
+
+mod admission;
+mod calls;
+mod managers;
+mod selectors;
+mod versions;
 
 use super::{CRDS, Cluster, crd_with_versions, text};
 use http_body_util::BodyExt;
+use hyper::body::Incoming;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
-use pintle_tests::{Directory, Planned, Protocol, TOKEN, WebhookServer, request};
+use pintle_tests::{Connection, Directory, Planned, Protocol, Reply, TOKEN, WebhookServer, request};
 
 const V1: &str = "/apis/example.com/v1/namespaces/default/tabs";
 const V2: &str = "/apis/example.com/v2/namespaces/default/tabs";
 
+/// Version of `tabs` whose spec has the text fields `field`, `c` and `d`. Objects are stored in v1. `more` are
+/// further members of the version.
+fn version(name: &str, field: &str, more: &str) -> String {
+    let texts = [field, "c", "d"].map(|name| format!(r#""{name}":{{"type":"string"}}"#)).join(",");
+    let spec = format!(r#"{{"type":"object","properties":{{{texts}}}}}"#);
+    let status = r#"{"type":"object","properties":{"phase":{"type":"string"}}}"#;
+    version_with_schema(name, &format!(r#""spec":{spec},"status":{status}"#), more)
+}
+
+fn version_with_schema(name: &str, properties: &str, more: &str) -> String {
+    let schema = format!(r#"{{"openAPIV3Schema":{{"type":"object","properties":{{{properties}}}}}}}"#);
+    format!(r#"{{"name":"{name}","served":true,"storage":{},"schema":{schema}{more}}}"#, name == "v1")
+}
+
+/// Starts a server with the resource `tabs` in these versions, without a webhook.
+async fn start_without_webhook(versions: &[String]) -> Cluster {
+    let mut cluster = Cluster::start().await;
+    cluster.ok("POST", CRDS, &crd_with_versions("tabs", "Namespaced", "Tab", &versions.join(","), "")).await;
+    cluster
+}
+
+/// Starts a healthy webhook, and a server that uses it.
+async fn start_with_webhook() -> (Cluster, WebhookServer) {
+    let directory = Directory::new();
+    let webhook = WebhookServer::start_with_tls(Planned::Made(converted), directory.path()).await;
+    (start(&webhook, &directory).await, webhook)
+}
+
 /// Starts a server with the resource `tabs`: `spec.a` of v1, in which objects are stored, is `spec.b` in v2.
 async fn start(webhook: &WebhookServer, directory: &Directory) -> Cluster {
     let mut cluster = Cluster::start().await;
-    let version = |name: &str, field: &str, is_stored: bool| {
-        let schema = format!(
-            r#"{{"type":"object","properties":{{"spec":{{"type":"object","properties":{{"{field}":{{"type":"string"}}}}}}}}}}"#
-        );
-        format!(
-            r#"{{"name":"{name}","served":true,"storage":{is_stored},"schema":{{"openAPIV3Schema":{schema}}}}}"#
-        )
-    };
-    let versions = format!("{},{}", version("v1", "a", true), version("v2", "b", false));
+    let versions = [("v1", "a"), ("v2", "b")].map(|(name, field)| {
+        version(name, field, &format!(r#","selectableFields":[{{"jsonPath":".spec.{field}"}}]"#))
+    });
+    let versions = versions.join(",");
     let authorities = pintle_meta::base64::encode(&std::fs::read(directory.path().join("ca.crt")).unwrap());
     let conversion = format!(
         r#","conversion":{{"strategy":"Webhook","webhook":{{"conversionReviewVersions":["v1"],"clientConfig":{{"url":"https://{}/convert","caBundle":"{authorities}"}}}}}}"#,
@@ -36,6 +66,41 @@ fn tab(version: &str, name: &str, spec: &str) -> String {
     )
 }
 
+/// Applies this spec to the object `one`. `query` begins with the name of the manager.
+async fn apply(cluster: &mut Cluster, version: &str, query: &str, spec: &str) -> Reply {
+    let path = format!("/apis/example.com/{version}/namespaces/default/tabs/one?fieldManager={query}");
+    let headers = [("authorization", TOKEN), ("content-type", "application/apply-patch+yaml")];
+    cluster.client.send(request("PATCH", &path, &headers, tab(version, "one", spec))).await.unwrap()
+}
+
+/// Open watch.
+struct Watch {
+    body: Incoming,
+    unread: Vec<u8>,
+}
+
+impl Watch {
+    async fn open(connection: &mut Connection, path: &str) -> Watch {
+        let response = connection.open(request("GET", path, &[("authorization", TOKEN)], "")).await.unwrap();
+        assert_eq!(response.status(), 200);
+        Watch { body: response.into_body(), unread: Vec::new() }
+    }
+
+    /// Type of the next event, and name and spec of its object.
+    async fn next(&mut self) -> String {
+        loop {
+            if let Some(end) = self.unread.iter().position(|byte| *byte == b'\n') {
+                let line: Vec<u8> = self.unread.drain(..=end).collect();
+                let event = parse(&line).unwrap();
+                let name = event.text_at(&["object", "metadata", "name"]);
+                return format!("{} {name} {}", event.text_at(&["type"]), text(&event["object"]["spec"]));
+            }
+            let frame = self.body.frame().await.expect("another event").unwrap();
+            self.unread.extend_from_slice(frame.data_ref().unwrap());
+        }
+    }
+}
+
 /// Response of a healthy webhook.
 fn converted(question: &str) -> String {
     let question = parse(question.as_bytes()).unwrap();
@@ -43,10 +108,10 @@ fn converted(question: &str) -> String {
     let (old, new) = if to.ends_with("v2") { ("a", "b") } else { ("b", "a") };
     let objects = request["objects"].as_list().unwrap().iter().map(|object| {
         let mut object = object.clone();
-        let spec = object.at(&["spec", old]).cloned();
-        let members = object.as_map_mut().unwrap();
-        members.insert("apiVersion", to);
-        members.insert("spec", spec.map_or_else(Value::map, |value| Value::from([(new, value)])));
+        if let Some(value) = object.take_at(&["spec", old]) {
+            *object.entry_at(&["spec", new]).unwrap() = value;
+        }
+        object.as_map_mut().unwrap().insert("apiVersion", to);
         object
     });
     let objects: Value = objects.collect();
@@ -112,7 +177,14 @@ async fn failure_of_a_webhook_is_the_error_of_the_request() {
         (Planned::Made(nothing), "returned 0 objects, expected 1"),
         (Planned::Body(200, "<html>".to_owned()), "failed"),
         (Planned::Body(200, "{}".to_owned()), "expected webhook response of"),
-        (Planned::Body(503, "busy".to_owned()), "busy"),
+        (
+            Planned::Body(503, "busy".to_owned()),
+            "failed: the server is currently unable to handle the request",
+        ),
+        (
+            Planned::Body(422, String::new()),
+            "failed: the server rejected our request due to an error in our request",
+        ),
     ] {
         webhook.plan(&[planned]);
         for path in [V2, &format!("{V2}/one")] {

@@ -1,0 +1,58 @@
+//! How often a webhook is called.
+
+use super::{CRDS, V1, V2, Watch, converted, start_with_webhook, tab, text};
+use pintle_meta::value::parse;
+use pintle_tests::{Planned, Protocol};
+
+#[tokio::test]
+async fn thousand_watchers_cost_one_call_for_each_revision() {
+    let (mut cluster, webhook) = start_with_webhook().await;
+    let list = cluster.ok("GET", V2, "").await;
+    let path = format!("{V2}?watch=1&resourceVersion={}", list.text_at(&["metadata", "resourceVersion"]));
+
+    let mut connections = Vec::new();
+    let mut watches = Vec::new();
+    for selector in ["", "&fieldSelector=spec.b=1"].repeat(10) {
+        let mut connection = cluster.server.connect(Protocol::H2).await;
+        for _ in 0..50 {
+            watches.push(Watch::open(&mut connection, &format!("{path}{selector}")).await);
+        }
+        connections.push(connection);
+    }
+
+    cluster.ok("POST", V1, &tab("v1", "one", r#"{"a":"1"}"#)).await;
+    cluster.ok("PATCH", &format!("{V1}/one"), r#"{"spec":{"c":"x"}}"#).await;
+    for watch in &mut watches {
+        assert_eq!(watch.next().await, r#"ADDED one {"b":"1"}"#);
+        assert_eq!(watch.next().await, r#"MODIFIED one {"b":"1","c":"x"}"#);
+    }
+    cluster.ok("GET", V2, "").await;
+    cluster.ok("GET", &format!("{V2}/one"), "").await;
+    assert_eq!(webhook.received().len(), 2);
+}
+
+#[tokio::test]
+async fn change_of_the_crd_invalidates_converted_objects() {
+    let (mut cluster, webhook) = start_with_webhook().await;
+    cluster.ok("POST", V1, &tab("v1", "one", r#"{"a":"1"}"#)).await;
+    let one = format!("{V2}/one");
+    assert_eq!(text(&cluster.ok("GET", &one, "").await["spec"]), r#"{"b":"1"}"#);
+
+    webhook.plan(&[Planned::Made(|review| converted(review).replace(r#""b":"1""#, r#""b":"new""#))]);
+    let patch = r#"{"spec":{"conversion":{"webhook":{"conversionReviewVersions":["v1","v1beta1"]}}}}"#;
+    cluster.ok("PATCH", &format!("{CRDS}/tabs.example.com"), patch).await;
+    cluster.until(&one, |object| object.text_at(&["spec", "b"]) == "new").await;
+}
+
+#[tokio::test]
+async fn webhook_that_rejects_several_objects_gets_one_at_a_time() {
+    let (mut cluster, webhook) = start_with_webhook().await;
+    for name in ["one", "two"] {
+        cluster.ok("POST", V1, &tab("v1", name, "{}")).await;
+    }
+    webhook.plan(&[Planned::Body(413, String::new()), Planned::Made(converted)]);
+
+    assert_eq!(cluster.names(V2).await, ["one", "two"]);
+    let objects = |review: &String| parse(review.as_bytes()).unwrap().items_at(&["request", "objects"]).len();
+    assert_eq!(webhook.received().iter().map(objects).collect::<Vec<_>>(), [2, 1, 1]);
+}

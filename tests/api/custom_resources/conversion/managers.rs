@@ -1,0 +1,90 @@
+//! Field managers that use different versions.
+
+use super::{V1, V2, apply, start_with_webhook, start_without_webhook, tab, text, version};
+use pintle_meta::Value;
+use pintle_meta::value::parse;
+use pintle_tests::{Planned, Reply};
+
+fn spec(reply: &Reply) -> String {
+    assert!(reply.status < 300, "{}", reply.text());
+    text(&parse(&reply.body).unwrap()["spec"])
+}
+
+fn message(reply: &Reply) -> String {
+    parse(&reply.body).unwrap().text_at(&["message"]).to_owned()
+}
+
+/// Fields of the spec that a manager owns.
+fn owned(object: &Value, manager: &str) -> Vec<String> {
+    let entries = object.items_at(&["metadata", "managedFields"]).iter();
+    let entries = entries.filter(|entry| entry.text_at(&["manager"]) == manager);
+    let sets = entries.filter_map(|entry| entry.at(&["fieldsV1", "f:spec"])?.as_map());
+    sets.flat_map(|set| set.keys()).filter_map(|key| key.strip_prefix("f:")).map(str::to_owned).collect()
+}
+
+#[tokio::test]
+async fn apply_conflicts_with_the_manager_of_a_renamed_field() {
+    let (mut cluster, _webhook) = start_with_webhook().await;
+    spec(&apply(&mut cluster, "v1", "old", r#"{"a":"1","c":"1"}"#).await);
+
+    let rejected = apply(&mut cluster, "v2", "new", r#"{"b":"2"}"#).await;
+    assert_eq!(message(&rejected), r#"Apply failed with 1 conflict: conflict with "old": .spec.a"#);
+
+    let forced = apply(&mut cluster, "v2", "new&force=true", r#"{"b":"2"}"#).await;
+    assert_eq!(spec(&forced), r#"{"b":"2","c":"1"}"#);
+    assert_eq!(owned(&parse(&forced.body).unwrap(), "old"), ["c"]);
+}
+
+#[tokio::test]
+async fn apply_keeps_a_field_that_a_manager_of_another_version_owns() {
+    let (mut cluster, _webhook) = start_with_webhook().await;
+    spec(&apply(&mut cluster, "v1", "old", r#"{"a":"1"}"#).await);
+    spec(&apply(&mut cluster, "v2", "new", r#"{"b":"1","c":"1","d":"1"}"#).await);
+
+    let applied = apply(&mut cluster, "v2", "new", r#"{"d":"1"}"#).await;
+    assert_eq!(spec(&applied), r#"{"b":"1","d":"1"}"#);
+}
+
+#[tokio::test]
+async fn apply_in_a_new_version_removes_what_the_manager_dropped() {
+    let (mut cluster, _webhook) = start_with_webhook().await;
+    spec(&apply(&mut cluster, "v1", "gitops", r#"{"a":"1","c":"1","d":"1"}"#).await);
+
+    let applied = apply(&mut cluster, "v2", "gitops", r#"{"c":"1"}"#).await;
+    assert_eq!(spec(&applied), r#"{"c":"1"}"#);
+}
+
+#[tokio::test]
+async fn update_takes_a_field_from_a_manager_of_another_version() {
+    let (mut cluster, _webhook) = start_with_webhook().await;
+    spec(&apply(&mut cluster, "v1", "old", r#"{"a":"1","c":"1"}"#).await);
+
+    let patched = cluster.ok("PATCH", &format!("{V2}/one?fieldManager=new"), r#"{"spec":{"b":"2"}}"#).await;
+    assert_eq!(owned(&patched, "old"), ["c"]);
+    assert_eq!(owned(&patched, "new"), ["b"]);
+}
+
+#[tokio::test]
+async fn failed_webhook_fails_an_apply_and_costs_an_update_no_managers() {
+    let (mut cluster, webhook) = start_with_webhook().await;
+    spec(&apply(&mut cluster, "v2", "new", r#"{"b":"1"}"#).await);
+    webhook.plan(&[Planned::Body(404, String::new())]);
+
+    let rejected = apply(&mut cluster, "v1", "old", r#"{"a":"2"}"#).await;
+    let error = "conversion webhook for example.com/v1, Kind=Tab failed: the server could not find the \
+                 requested resource";
+    assert_eq!((rejected.status, message(&rejected).as_str()), (500, error));
+
+    let patched = cluster.ok("PATCH", &format!("{V1}/one"), r#"{"spec":{"c":"1"}}"#).await;
+    assert_eq!(text(&patched["spec"]), r#"{"a":"1","c":"1"}"#);
+    assert_eq!(owned(&patched, "new"), ["b"]);
+}
+
+#[tokio::test]
+async fn apply_rejects_a_field_that_the_version_of_a_manager_lacks() {
+    let mut cluster = start_without_webhook(&[version("v1", "a", ""), version("v2", "b", "")]).await;
+    cluster.ok("POST", V2, &tab("v2", "one", r#"{"c":"1"}"#)).await;
+
+    let rejected = apply(&mut cluster, "v1", "old", r#"{"a":"1"}"#).await;
+    assert_eq!(message(&rejected), "failed to convert new object: .spec.a: field not declared in schema");
+}
