@@ -2,35 +2,36 @@
 
 use parking_lot::RwLock;
 use std::collections::HashMap;
+use std::hash::Hash;
 use std::sync::Arc;
 
 /// Values by the ID of their watch cache entry, which stands for one object at one resource version. When their total size
-/// reaches the maximum, the cache is cleared.
+/// reaches the maximum, the cache is cleared. If values depend on more than the entry, the key `K` has that, too.
 #[derive(Debug)]
-pub struct EntryMemo<T> {
+pub struct EntryMemo<T, K = u64> {
     size_max: usize,
-    kept: RwLock<MemoValues<T>>,
+    kept: RwLock<MemoValues<T, K>>,
 }
 
 #[derive(Debug)]
-struct MemoValues<T> {
+struct MemoValues<T, K> {
     size: usize,
-    values: HashMap<u64, Arc<T>>,
+    values: HashMap<K, Arc<T>>,
 }
 
-impl<T> EntryMemo<T> {
+impl<T, K: Eq + Hash> EntryMemo<T, K> {
     /// Empty cache with this maximum size, in the unit of [`keep`](Self::keep).
-    pub fn new(size_max: usize) -> EntryMemo<T> {
+    pub fn new(size_max: usize) -> EntryMemo<T, K> {
         EntryMemo { size_max, kept: RwLock::new(MemoValues { size: 0, values: HashMap::new() }) }
     }
 
     /// Value of an entry.
-    pub fn get(&self, entry: u64) -> Option<Arc<T>> {
+    pub fn get(&self, entry: K) -> Option<Arc<T>> {
         self.kept.read().values.get(&entry).cloned()
     }
 
     /// Keeps the value of an entry.
-    pub fn keep(&self, entry: u64, size: usize, value: Arc<T>) {
+    pub fn keep(&self, entry: K, size: usize, value: Arc<T>) {
         let mut kept = self.kept.write();
         // Another request may have computed the same value.
         if kept.values.contains_key(&entry) {
@@ -50,7 +51,7 @@ mod tests {
 
     #[test]
     fn cache_is_cleared_when_full() {
-        let memo = EntryMemo::new(10);
+        let memo: EntryMemo<u64> = EntryMemo::new(10);
         for entry in 0..5 {
             memo.keep(entry, 2, Arc::new(entry));
             memo.keep(entry, 2, Arc::new(entry));
