@@ -9,7 +9,6 @@ use pintle_meta::value::to_json;
 use pintle_meta::{Object, Status, Value};
 use pintle_schema::Resource;
 use pintle_schema::resource::Version;
-use pintle_transport::WebhookError;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -35,12 +34,11 @@ pub(super) async fn call(
     let group_version = to.group_version();
     let review = Review::new(&webhook.review_versions, &uid, (&group_version, &to.schema), originals);
     let review = review.map_err(Status::unclassified)?;
+    let request = Bytes::from(to_json(&review.document()));
 
     let begun = Instant::now();
     let response = match clients.get(&storage.prefix, &webhook.client_config) {
-        Ok(client) => {
-            client.read_response(Bytes::from(to_json(&review.document())), TIMEOUT).await.map_err(reported)
-        }
+        Ok(client) => client.read_response(request, TIMEOUT).await.map_err(|error| error.to_string()),
         Err(error) => Err(error),
     };
     let converted = match response {
@@ -52,14 +50,6 @@ pub(super) async fn call(
     let from = from.as_ref().map_or("", |kind| kind.version.as_str());
     record(resource, from, to, converted.as_ref().err(), begun.elapsed());
     converted.map_err(|failure| Status::unclassified(failure.message))
-}
-
-/// The error as client-go reports it.
-fn reported(error: WebhookError) -> String {
-    match error {
-        WebhookError::Rejected { reported, .. } => reported,
-        other => other.to_string(),
-    }
 }
 
 fn record(resource: &Resource, from: &str, to: &Version, failure: Option<&Failure>, took: Duration) {
