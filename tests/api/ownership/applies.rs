@@ -134,6 +134,22 @@ async fn empty_list_in_place_of_an_absent_one_changes_nothing() {
 }
 
 #[tokio::test]
+async fn empty_list_conflicts_with_the_manager_of_its_items() {
+    let server = Server::in_memory();
+    let mut client = Client::of(&server).await;
+    let path = "/apis/networking.k8s.io/v1/namespaces/default/networkpolicies/p";
+    let policy = |ingress: &str| {
+        let head = r#""apiVersion":"networking.k8s.io/v1","kind":"NetworkPolicy","metadata":{"name":"p"}"#;
+        format!(r#"{{{head},"spec":{{"ingress":{ingress}}}}}"#)
+    };
+    client.apply(path, "x", &policy("[{}]")).await;
+
+    let rejected = client.patch("apply-patch+yaml", path, "y", &policy("[]")).await;
+    assert!(rejected.status == 409 && rejected.text().contains(".spec.ingress"), "{}", rejected.text());
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn last_managed_fields_entry_of_a_manager_wins() {
     let server = Server::in_memory();
     let mut client = Client::of(&server).await;

@@ -4,6 +4,7 @@
 
 use super::change::{Changes, Conflicts, Live, ManagedFieldsError, Write, reconcile_all};
 use super::check::Duplicates;
+use super::compare::NewDocument;
 use super::managers::{ManagedFields, ManagedSet, Manager};
 use super::merge::merge;
 use super::prune::prune;
@@ -114,7 +115,7 @@ fn merged(
         }
         _ => document,
     };
-    let changes = Changes::find(write, live, &document, &managers)?;
+    let changes = Changes::find(write, live, &document, NewDocument::Merged, &managers)?;
     let conflicts = changes.conflicts(write, &managers, &writer);
     if !force && !conflicts.is_empty() {
         return Err(ApplyError::Conflict(conflicts));

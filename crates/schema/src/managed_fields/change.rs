@@ -2,6 +2,7 @@
 //! Like structured-merge-diff's merge.Updater.
 
 use super::check::{Duplicates, check};
+use super::compare::NewDocument;
 use super::managers::{ManagedFields, ManagedSet, Manager};
 use super::reconcile::reconcile;
 use super::{Comparison, FieldSet, Versions};
@@ -156,13 +157,15 @@ impl Changes {
         write: &Write<'_>,
         live: &Live<'_>,
         after: &Value,
+        new_document: NewDocument,
         managers: &ManagedFields,
     ) -> Result<Changes, ManagedFieldsError> {
-        let compare = |schema: &Struct, live: &Value, after: &Value| {
-            Comparison::of(schema, live, after)
+        let compare = |schema: &Struct, live: &Value, after: &Value, new_document| {
+            Comparison::with(schema, live, after, new_document)
                 .map_err(|error| ManagedFieldsError(format!("failed to compare objects: {error}")))
         };
-        let in_write_version = compare(write.schema, live.document, after)?.without(write.ignored);
+        let in_write_version =
+            compare(write.schema, live.document, after, new_document)?.without(write.ignored);
 
         let mut others = Vec::new();
         for Versioned { api_version, schema, document } in &live.others {
@@ -173,7 +176,7 @@ impl Changes {
 
             let after = write.convert(after, write.api_version, api_version);
             let after = after.map_err(|error| error.within("failed to convert new object"))?;
-            let mut comparison = compare(schema, document, &after)?;
+            let mut comparison = compare(schema, document, &after, NewDocument::Decoded)?;
             if write.versions.ignores_reset_fields(api_version, write.subresource) {
                 comparison = comparison.without(write.ignored);
             }

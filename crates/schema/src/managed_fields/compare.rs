@@ -17,6 +17,16 @@ pub struct Comparison {
     pub added: FieldSet,
 }
 
+/// Origin of the new document of a comparison, which decides what its empty lists and maps mean.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum NewDocument {
+    /// It was decoded to its Go type: those that Go omits are missing.
+    #[default]
+    Decoded,
+    /// An apply has merged it: they are values.
+    Merged,
+}
+
 /// The documents cannot be compared: a list item has no key.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
@@ -34,7 +44,17 @@ impl Comparison {
     /// # Errors
     /// [`Incomparable`].
     pub fn of(ty: &Struct, before: &Value, after: &Value) -> Result<Comparison, Incomparable> {
-        let mut level = Level::default();
+        Comparison::with(ty, before, after, NewDocument::Decoded)
+    }
+
+    /// [`Comparison::of`] for a new document of any origin.
+    pub(super) fn with(
+        ty: &Struct,
+        before: &Value,
+        after: &Value,
+        new_document: NewDocument,
+    ) -> Result<Comparison, Incomparable> {
+        let mut level = Level { new_document, ..Level::default() };
         level.members(Shape::Struct(ty), before.as_map(), after.as_map())?;
         Ok(level.done())
     }
@@ -58,6 +78,7 @@ const EQUAL_DEPTH_MAX: usize = 16;
 #[derive(Default)]
 struct Level {
     depth: usize,
+    new_document: NewDocument,
     removed: Vec<Node>,
     modified: Vec<Node>,
     added: Vec<Node>,
@@ -104,7 +125,7 @@ impl Level {
         field_type: FieldType<'_>,
         pair: Pair<'_>,
     ) -> Result<(), Unkeyed> {
-        let mut below = Level { depth: self.depth + 1, ..Level::default() };
+        let mut below = Level { depth: self.depth + 1, new_document: self.new_document, ..Level::default() };
         let is_leaf = field_type.is_atomic() || !below.inside(field_type.shape(), pair)?;
         match (is_leaf, pair) {
             (_, (None, _)) => self.mark(element.clone(), ChangeKind::Added),
@@ -155,7 +176,12 @@ impl Level {
         after: Option<&Map>,
     ) -> Result<(), Unkeyed> {
         for name in names(before, after) {
-            let pair = (shape.printed(name, before), shape.printed(name, after));
+            let mut pair = (shape.printed(name, before), shape.printed(name, after));
+            if self.new_document == NewDocument::Merged && pair.1.is_none() {
+                // An omitted value that the live document has, too, was not applied.
+                let live = before.and_then(|map| map.get(name));
+                pair.1 = after.and_then(|map| map.get(name)).filter(|merged| live != Some(*merged));
+            }
             if pair == (None, None) || self.is_unchanged(pair) {
                 continue;
             }

@@ -2,6 +2,7 @@
 
 use super::cap::cap;
 use super::change::{Changes, Live, ManagedFieldsError, Write, reconcile_all};
+use super::compare::NewDocument;
 use super::managers::{ManagedFields, ManagedSet, RequestedFields};
 use super::{FieldSet, unowned};
 use pintle_meta::{Object, ObjectMut, Value};
@@ -45,7 +46,7 @@ pub(super) fn updated(
 ) -> Result<ManagedFields, ManagedFieldsError> {
     reconcile_all(write, &mut managers);
     let live = Live::new(write, live, &managers)?;
-    let changes = Changes::find(write, &live, object, &managers)?;
+    let changes = Changes::find(write, &live, object, NewDocument::Decoded, &managers)?;
     changes.take_from(write, &mut managers, None);
     let taken = changes.in_write_version.modified.union(changes.in_write_version.added);
     take(write, &mut managers, taken.difference(unowned()));
