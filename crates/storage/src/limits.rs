@@ -10,7 +10,8 @@ use crate::{Compare, Error, KeyRange, Op, RangeRequest, Result, Target, Txn};
 pub struct Limits {
     /// Largest [size](Txn::size) of a transaction, in bytes. The default is 1.5 MiB.
     pub request_bytes: usize,
-    /// Most compares, and most operations in each list, of a transaction. The default is 128.
+    /// Most compares, and most operations in each list, of a transaction. A nested one may have what the
+    /// longest lists around it leave. The default is 128.
     pub txn_ops: usize,
 }
 
@@ -38,21 +39,27 @@ impl Txn {
     /// [`Error::TooManyOps`], [`Error::EmptyKey`], [`Error::DuplicateKey`] (in either list, even if it would not run)
     /// or [`Error::TooLarge`], in this order.
     pub fn check(&self, limits: &Limits) -> Result<()> {
-        let most = self.compares.len().max(self.success.len()).max(self.failure.len());
-        if most > limits.txn_ops {
-            return Err(Error::TooManyOps);
-        }
-        let compared = self.compares.iter().map(|compare| compare.range.start());
-        let named = self.success.iter().chain(&self.failure).map(op_key);
-        if compared.chain(named).any(|key| key.is_empty()) {
-            return Err(Error::EmptyKey);
-        }
+        self.check_ops(limits.txn_ops)?;
         check_overlaps(&self.success)?;
         check_overlaps(&self.failure)?;
         if self.size() > limits.request_bytes {
             return Err(Error::TooLarge);
         }
         Ok(())
+    }
+
+    /// Upstream: v3rpc.checkTxnRequest
+    fn check_ops(&self, ops_max: usize) -> Result<()> {
+        let longest = self.compares.len().max(self.success.len()).max(self.failure.len());
+        let left = ops_max.checked_sub(longest).ok_or(Error::TooManyOps)?;
+
+        self.compares.iter().try_for_each(|compare| check_key(compare.range.start()))?;
+        self.success.iter().chain(&self.failure).try_for_each(|op| match op {
+            Op::Put { key, .. } => check_key(key),
+            Op::Delete { range } => check_key(range.start()),
+            Op::Range(request) => request.check(),
+            Op::Txn(nested) => nested.check_ops(left),
+        })
     }
 }
 
@@ -62,7 +69,7 @@ impl RangeRequest {
     /// # Errors
     /// [`Error::EmptyKey`].
     pub fn check(&self) -> Result<()> {
-        if self.range.start().is_empty() { Err(Error::EmptyKey) } else { Ok(()) }
+        check_key(self.range.start())
     }
 }
 
@@ -80,6 +87,7 @@ fn op_size(op: &Op) -> usize {
             Op::Put { key, value, .. } => key.len() + value.len(),
             Op::Delete { range } => range_size(range),
             Op::Range(request) => range_size(&request.range),
+            Op::Txn(nested) => nested.size(),
         }
 }
 
@@ -90,35 +98,57 @@ fn range_size(range: &KeyRange) -> usize {
     }
 }
 
-fn op_key(op: &Op) -> &bytes::Bytes {
-    match op {
-        Op::Put { key, .. } => key,
-        Op::Delete { range } => range.start(),
-        Op::Range(request) => request.range.start(),
-    }
+fn check_key(key: &[u8]) -> Result<()> {
+    if key.is_empty() { Err(Error::EmptyKey) } else { Ok(()) }
 }
 
 /// Rejects a list that puts a key twice, or puts and deletes it. All its changes have the same revision, at which a key
 /// has only one value. Deletes may overlap.
 fn check_overlaps(ops: &[Op]) -> Result<()> {
-    if ops.len() < 2 {
-        return Ok(());
+    match ops {
+        [] | [Op::Put { .. } | Op::Delete { .. } | Op::Range(_)] => Ok(()),
+        _ => Changes::of(ops).map(drop),
     }
-    let mut puts = BTreeSet::new();
-    for op in ops {
-        if let Op::Put { key, .. } = op
-            && !puts.insert(&key[..])
-        {
-            return Err(Error::DuplicateKey);
+}
+
+/// What a list of operations may change.
+#[derive(Default)]
+struct Changes<'a> {
+    puts: BTreeSet<&'a [u8]>,
+    deletes: Vec<&'a KeyRange>,
+}
+
+impl<'a> Changes<'a> {
+    fn of(ops: &'a [Op]) -> Result<Changes<'a>> {
+        let mut all = Changes::default();
+        for op in ops {
+            let mut own = Changes::default();
+            match op {
+                Op::Put { key, .. } => own.puts.extend([&key[..]]),
+                Op::Delete { range } => own.deletes.push(range),
+                Op::Range(_) => {}
+                // Only one of its lists runs, so they may overlap.
+                Op::Txn(nested) => {
+                    own = Changes::of(&nested.success)?;
+                    own.add(Changes::of(&nested.failure)?);
+                }
+            }
+
+            if !own.puts.is_disjoint(&all.puts) || own.deletes_put_of(&all) || all.deletes_put_of(&own) {
+                return Err(Error::DuplicateKey);
+            }
+            all.add(own);
         }
+        Ok(all)
     }
-    for op in ops {
-        if let Op::Delete { range } = op
-            && let Some(bounds) = range.bounds()
-            && puts.range::<[u8], _>(bounds).next().is_some()
-        {
-            return Err(Error::DuplicateKey);
-        }
+
+    fn add(&mut self, other: Changes<'a>) {
+        self.puts.extend(other.puts);
+        self.deletes.extend(other.deletes);
     }
-    Ok(())
+
+    fn deletes_put_of(&self, other: &Changes<'_>) -> bool {
+        let mut ranges = self.deletes.iter().filter_map(|range| range.bounds());
+        ranges.any(|bounds| other.puts.range::<[u8], _>(bounds).next().is_some())
+    }
 }

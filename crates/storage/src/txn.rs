@@ -1,5 +1,4 @@
-//! Transactions: compares and two lists of operations, applied atomically at one revision. They cannot be nested, as
-//! the API server does not need that.
+//! Transactions: compares and two lists of operations, applied atomically at one revision.
 
 use bytes::Bytes;
 
@@ -144,6 +143,9 @@ pub enum Op {
     },
     /// Reads a range. Without a revision it sees the writes of earlier operations in the transaction.
     Range(RangeRequest),
+    /// Runs a nested transaction. Its compares see the state before the outermost one, and their failure only
+    /// selects its own list.
+    Txn(Txn),
 }
 
 impl Op {
@@ -196,6 +198,13 @@ pub enum OpResponse {
     },
     /// Result of a read.
     Range(RangeResponse),
+    /// Result of a nested transaction.
+    Txn {
+        /// Whether its compares succeeded.
+        succeeded: bool,
+        /// Results of its operations.
+        responses: Vec<OpResponse>,
+    },
 }
 
 impl OpResponse {
@@ -203,7 +212,7 @@ impl OpResponse {
     pub fn into_range(self) -> Option<RangeResponse> {
         match self {
             OpResponse::Range(response) => Some(response),
-            OpResponse::Put | OpResponse::Delete { .. } => None,
+            OpResponse::Put | OpResponse::Delete { .. } | OpResponse::Txn { .. } => None,
         }
     }
 }

@@ -53,13 +53,18 @@ impl Etcd {
 
 /// Whether either list of the transaction writes.
 fn writes(txn: &Txn) -> bool {
-    txn.success.iter().chain(&txn.failure).any(|op| !matches!(op, Op::Range(_)))
+    txn.success.iter().chain(&txn.failure).any(|op| match op {
+        Op::Put { .. } | Op::Delete { .. } => true,
+        Op::Range(_) => false,
+        Op::Txn(nested) => writes(nested),
+    })
 }
 
 /// Oldest revision that the transaction reads.
 fn oldest_revision(txn: &Txn) -> Revision {
     let revisions = txn.success.iter().chain(&txn.failure).filter_map(|op| match op {
         Op::Range(request) => request.revision,
+        Op::Txn(nested) => Some(oldest_revision(nested)).filter(|oldest| *oldest != Revision::ZERO),
         Op::Put { .. } | Op::Delete { .. } => None,
     });
     revisions.min().unwrap_or_default()

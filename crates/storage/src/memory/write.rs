@@ -1,6 +1,7 @@
 //! Writes: transactions and lease revocations. Everything is validated before the first change, so nothing has to be
 //! rolled back.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -14,11 +15,11 @@ use crate::{Compare, Error, KeyRange, LeaseId, Op, OpResponse, Result, Revision,
 impl State {
     /// Runs a validated transaction.
     pub(super) fn txn(&mut self, txn: Txn) -> Result<TxnResponse> {
-        let succeeded = txn.compares.iter().all(|compare| self.holds(compare));
-        let ops = if succeeded { txn.success } else { txn.failure };
-        self.check_ops(&ops)?;
+        let mut path = VecDeque::new();
+        self.select_ops(&txn, &mut path)?;
+
         let mut pending = PendingRevision::begin(self);
-        let responses = ops.into_iter().map(|op| pending.run(op)).collect();
+        let (succeeded, responses) = pending.run_txn(txn, &mut path);
         let revision = pending.commit();
         Ok(TxnResponse { succeeded, revision, responses })
     }
@@ -68,10 +69,17 @@ impl State {
         }
     }
 
-    fn check_ops(&self, ops: &[Op]) -> Result<()> {
+    /// Appends to `path` whether `txn` succeeds, and then the same for the nested transactions that will run.
+    /// Checks the operations that will run.
+    fn select_ops(&self, txn: &Txn, path: &mut VecDeque<bool>) -> Result<()> {
+        let succeeded = txn.compares.iter().all(|compare| self.holds(compare));
+        path.push_back(succeeded);
+
+        let ops = if succeeded { &txn.success } else { &txn.failure };
         ops.iter().try_for_each(|op| match op {
             Op::Put { lease: Some(lease), .. } if !self.leases.exists(*lease) => Err(Error::LeaseNotFound),
             Op::Range(request) => self.check_readable(request.revision),
+            Op::Txn(nested) => self.select_ops(nested, path),
             Op::Put { .. } | Op::Delete { .. } => Ok(()),
         })
     }
@@ -93,7 +101,14 @@ impl PendingRevision<'_> {
         self.state.revision.next()
     }
 
-    fn run(&mut self, op: Op) -> OpResponse {
+    /// Runs the list that `path` selects. Returns whether that is `success`, and the results.
+    fn run_txn(&mut self, txn: Txn, path: &mut VecDeque<bool>) -> (bool, Vec<OpResponse>) {
+        let succeeded = path.pop_front().expect("the path has an entry for each transaction that runs");
+        let ops = if succeeded { txn.success } else { txn.failure };
+        (succeeded, ops.into_iter().map(|op| self.run(op, path)).collect())
+    }
+
+    fn run(&mut self, op: Op, path: &mut VecDeque<bool>) -> OpResponse {
         match op {
             Op::Put { key, value, lease } => {
                 self.put(key, value, lease);
@@ -103,6 +118,10 @@ impl PendingRevision<'_> {
             Op::Range(request) => {
                 let now = if self.changes.is_empty() { self.state.revision } else { self.revision() };
                 OpResponse::Range(self.state.collect(&request, now))
+            }
+            Op::Txn(nested) => {
+                let (succeeded, responses) = self.run_txn(nested, path);
+                OpResponse::Txn { succeeded, responses }
             }
         }
     }

@@ -106,6 +106,7 @@ fn op(op: Op) -> wire::RequestOp {
             Request::RequestDeleteRange(wire::DeleteRangeRequest { key, range_end, prev_kv: false })
         }
         Op::Range(request) => Request::RequestRange(range_request(request)),
+        Op::Txn(nested) => Request::RequestTxn(txn_request(nested)),
     };
     wire::RequestOp { request: Some(request) }
 }

@@ -122,7 +122,11 @@ fn op_response(response: wire::ResponseOp) -> Result<OpResponse, MalformedRespon
         Some(Response::ResponseDeleteRange(response)) => {
             Ok(OpResponse::Delete { deleted: count(response.deleted) })
         }
-        Some(Response::ResponseTxn(_)) | None => Err(MalformedResponse("operation")),
+        Some(Response::ResponseTxn(nested)) => {
+            let responses = nested.responses.into_iter().map(op_response).collect::<Result<_, _>>()?;
+            Ok(OpResponse::Txn { succeeded: nested.succeeded, responses })
+        }
+        None => Err(MalformedResponse("operation")),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::suite::Subject;
 use crate::suite::steps::{all_keys, get, put, put_op, revision, txn, txn_error};
-use crate::{Compare, Error, Op, Txn};
+use crate::{Compare, Error, Op, OpResponse, Txn};
 
 /// etcd's default limit for the size of a request.
 const REQUEST_BYTES: usize = 1536 * 1024;
@@ -51,6 +51,23 @@ pub(super) async fn too_many_compares_are_rejected(subject: &dyn Subject) {
     let compares = (0..=TXN_OPS).map(|number| Compare::absent(format!("/{number}")));
     let write = Txn { compares: compares.collect(), ..Txn::new() };
     assert_eq!(txn_error(&*storage, write).await, Error::TooManyOps);
+}
+
+pub(super) async fn nested_transactions_share_the_limit_with_their_path(subject: &dyn Subject) {
+    let storage = subject.storage();
+    let error = txn_error(&*storage, Txn::new().then(Op::Txn(puts(TXN_OPS)))).await;
+    assert_eq!(error, Error::TooManyOps);
+    let twice = Txn::new().then(Op::Txn(puts(1))).then(Op::Txn(puts(2)));
+    assert_eq!(txn_error(&*storage, twice).await, Error::DuplicateKey);
+
+    // The compare does not see the put before it.
+    let after_put =
+        Txn::new().when(Compare::absent("/a")).then(Op::put("/b", "")).otherwise(Op::put("/b", "2"));
+    let write = Txn::new().then(Op::put("/a", "")).then(Op::Txn(after_put)).then(Op::Txn(puts(TXN_OPS - 3)));
+    let response = txn(&*storage, write).await;
+    assert_eq!(response.responses[1], OpResponse::Txn { succeeded: true, responses: vec![OpResponse::Put] });
+    assert_eq!(all_keys(&*storage).await.len(), TXN_OPS - 1);
+    assert_eq!(get(&*storage, "/b").await.map(|kv| kv.mod_revision), Some(response.revision));
 }
 
 pub(super) async fn status_describes_the_member(subject: &dyn Subject) {

@@ -175,6 +175,7 @@ macro_rules! for_each_storage_case {
                 maximum_number_of_operations_is_accepted
                 too_many_operations_are_rejected
                 too_many_compares_are_rejected
+                nested_transactions_share_the_limit_with_their_path
                 status_describes_the_member
             }
         }
