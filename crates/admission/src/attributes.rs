@@ -56,7 +56,8 @@ pub struct Attributes<'a> {
     pub schema: &'a Struct,
     /// Namespace; "" for cluster-scoped resources.
     pub namespace: &'a str,
-    /// Name of the object, as far as the request has it.
+    /// Name of the object as the client has sent it; "" for a name that is generated, and for the delete of a
+    /// collection.
     pub name: &'a str,
     /// User of the request.
     pub user: &'a User,

@@ -108,7 +108,7 @@ impl Admission {
         let Some(candidates) = self.mutating.candidates(request).await? else { return Ok(()) };
         // Boxed, so that writes without policies and webhooks don't reserve memory for this large future.
         Box::pin(async {
-            let mut rounds = Reinvocation::new(object);
+            let mut rounds = Reinvocation::new(&request.attributes, object);
             self.mutating.mutate(&candidates, request, object, &mut rounds).await?;
             if rounds.begin_second_round() {
                 self.plugins.mutate(request, object).await?;
@@ -145,7 +145,9 @@ impl Admission {
         if let Some(candidates) = self.validating.candidates(request).await? {
             Box::pin(self.validating.validate(&candidates, request, object)).await?;
         }
-        match self.quotas.as_ref().and_then(|quotas| quotas.charge_for(request, object)) {
+
+        let Some(quotas) = &self.quotas else { return Ok(None) };
+        match quotas.charge_for(request, object).await? {
             Some(charge) if request.attributes.is_dry_run => Box::pin(charge.reserve()).await.map(|_| None),
             charge => Ok(charge),
         }
@@ -167,5 +169,8 @@ impl Admission {
         self.plugins.wrote(resource, revision);
         self.mutating.wrote(resource, revision);
         self.validating.wrote(resource, revision);
+        if let Some(quotas) = &self.quotas {
+            quotas.wrote(resource, revision);
+        }
     }
 }

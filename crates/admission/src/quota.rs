@@ -11,16 +11,20 @@ use super::{AdmissionRequest, Operation};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use pintle_catalog::fields::set_at;
-use pintle_catalog::quota::{self, Change, ChargeError, Evaluator, LimitedResource};
+use pintle_catalog::quota::{self, Change, ChargeError, Evaluator, ExtendedResources, LimitedResource};
 use pintle_config::{ConfigurationKind, Sources};
 use pintle_meta::{GroupResource, Object, Status, Str, Value};
 use pintle_resources::CachedResource;
-use pintle_schema::form;
+use pintle_schema::{Resource, form};
 use pintle_storage::{Compare, Revision};
 use pintle_watchcache::{Freshness, WatchCache};
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use tokio::sync::{Mutex as Queue, OwnedMutexGuard};
+
+/// API group of device classes and their claims.
+const DEVICES_GROUP: &str = "resource.k8s.io";
 
 const KINDS: [ConfigurationKind; 2] = [
     ConfigurationKind {
@@ -40,6 +44,11 @@ const KINDS: [ConfigurationKind; 2] = [
 pub(super) struct Quotas {
     cached: CachedResource,
     limited: Vec<LimitedResource>,
+    device_classes: CachedResource,
+    /// Newest revision at which this server wrote a device class.
+    device_class_written: AtomicU64,
+    claims: CachedResource,
+    pods: CachedResource,
     /// Writes that charge quotas wait for each other, by namespace: in parallel, all but one would fail. Each
     /// leaves the quotas for the next one, because the watch cache does not have them yet.
     queues: Mutex<HashMap<Str, Weak<Queue<NamespaceQuotas>>>>,
@@ -113,27 +122,39 @@ impl Quotas {
         Ok(Quotas {
             cached: CachedResource::new(cache, "", "resourcequotas"),
             limited,
+            device_classes: CachedResource::new(cache, DEVICES_GROUP, "deviceclasses"),
+            device_class_written: AtomicU64::new(0),
+            claims: CachedResource::new(cache, DEVICES_GROUP, "resourceclaims"),
+            pods: CachedResource::new(cache, "", "pods"),
             queues: Mutex::default(),
         })
     }
 
     /// `None` if no quota could count the request.
-    pub(super) fn charge_for(
+    ///
+    /// # Errors
+    /// Errors of the watch cache and of storage.
+    pub(super) async fn charge_for(
         self: &Arc<Self>,
         request: &AdmissionRequest<'_>,
         object: &Value,
-    ) -> Option<QuotaCharge> {
+    ) -> Result<Option<QuotaCharge>, Status> {
         let attributes = &request.attributes;
         let is_write = matches!(attributes.operation, Operation::Create | Operation::Update { .. });
         if !is_write || attributes.namespace.is_empty() || request.endpoint.storage_prefix().is_none() {
-            return None;
+            return Ok(None);
         }
-        let evaluator = Evaluator::of(&attributes.resource)?;
+        let Some(mut evaluator) = Evaluator::of(&attributes.resource) else { return Ok(None) };
         if !evaluator.handles(attributes.subresource, object, attributes.old()) {
-            return None;
+            return Ok(None);
         }
 
-        Some(QuotaCharge {
+        let now_unix_seconds = Sources.unix_seconds();
+        if let Some(extended) = evaluator.extended_resources() {
+            *extended = Box::pin(self.extended_resources(object, now_unix_seconds)).await?;
+        }
+
+        Ok(Some(QuotaCharge {
             quotas: Arc::clone(self),
             namespace: attributes.namespace.into(),
             resource: attributes.resource.clone(),
@@ -142,9 +163,48 @@ impl Quotas {
                 object: object.clone(),
                 old: attributes.old().cloned(),
                 is_status: attributes.subresource == "status",
-                now_unix_seconds: Sources.unix_seconds(),
+                now_unix_seconds,
             },
-        })
+        }))
+    }
+
+    pub(super) fn wrote(&self, resource: &Resource, revision: Revision) {
+        if resource.names.plural == "deviceclasses" && resource.group == DEVICES_GROUP {
+            self.device_class_written.fetch_max(revision.get(), Ordering::Relaxed);
+        }
+    }
+
+    /// Reads what the usage of a ResourceClaim depends on.
+    async fn extended_resources(
+        &self,
+        claim: &Value,
+        now_unix_seconds: i64,
+    ) -> Result<ExtendedResources, Status> {
+        let mut extended = ExtendedResources::default();
+        let written = Revision::new(self.device_class_written.load(Ordering::Relaxed));
+        let classes = match self.device_classes.list("", Freshness::NotOlderThan(written)).await {
+            Ok(classes) => classes,
+            // This read goes to storage if the watch cache is behind.
+            Err(_) => self.device_classes.list("", Freshness::Latest).await?,
+        };
+        for entry in classes.iter() {
+            extended.add_class(&*self.device_classes.object(entry)?);
+        }
+
+        // Without a quota, the scheduler need not wait for the claims of the namespace to be decoded.
+        let namespace = claim.namespace();
+        let Some(name) = ExtendedResources::pod_of(claim) else { return Ok(extended) };
+        if self.limited.is_empty() && self.read(namespace, Freshness::Any).await?.quotas.is_empty() {
+            return Ok(extended);
+        }
+
+        if let Some(pod) = self.pods.get(namespace, name, Freshness::Latest).await? {
+            let listed = self.claims.list(namespace, Freshness::Latest).await?;
+            let claims: Vec<_> =
+                listed.iter().map(|entry| self.claims.object(entry)).collect::<Result<_, _>>()?;
+            extended.add_pod(claim, &pod, claims.iter().map(Arc::as_ref), now_unix_seconds);
+        }
+        Ok(extended)
     }
 
     async fn read(&self, namespace: &str, freshness: Freshness) -> Result<NamespaceQuotas, Status> {
@@ -202,12 +262,11 @@ impl QuotaReservation<'_> {
         self.charged.iter().map(|(at, object)| (&self.snapshot.quotas[*at], object))
     }
 
-    /// Conditions of the transaction: no quota of the namespace is new or changed, and those that it writes
-    /// still exist.
-    pub fn conditions(&self) -> impl Iterator<Item = Compare> {
+    /// Condition of the transaction: no quota of the namespace is new or changed. It holds although one is
+    /// deleted.
+    pub fn condition(&self) -> Compare {
         let all = self.charge.quotas.cached.view().range(Some(&self.charge.namespace));
-        let written = self.charged().map(|(quota, _)| Compare::unchanged(quota.key.clone(), quota.revision));
-        written.chain([Compare::not_written_after(all, self.snapshot.revision)])
+        Compare::not_written_after(all, self.snapshot.revision)
     }
 
     /// Checks the quotas again after a transaction has failed at `revision`. Returns false if they have not

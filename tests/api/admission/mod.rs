@@ -11,6 +11,7 @@ mod configuration_files;
 mod plugins;
 mod policies;
 mod quota;
+mod requests;
 mod responses;
 mod webhooks;
 

@@ -1,8 +1,9 @@
-//! ResourceQuota. No controller runs, so the tests write the first count themselves.
+//! ResourceQuota. Where no controller runs, the tests write the first count themselves.
 
-use super::{CONFIG_MAPS, named, start};
+use super::{Backend, CONFIG_MAPS, PODS, configure, named, respond, start};
 use futures_util::future::join_all;
-use pintle_tests::{Cluster, Directory, Protocol, TOKEN, member, request};
+use pintle_meta::{Object, Value};
+use pintle_tests::{Cluster, Directory, Planned, Protocol, TOKEN, member, request};
 use serde_json::json;
 
 const QUOTAS: &str = "/api/v1/namespaces/default/resourcequotas";
@@ -39,6 +40,84 @@ async fn only_creates_that_are_stored_are_charged() {
         r#"configmaps "c" is forbidden: exceeded quota: narrow, requested: configmaps=1, used: configmaps=2, limited: configmaps=2"#
     );
     assert_eq!(used(&mut cluster, "wide").await, "2");
+}
+
+#[tokio::test]
+async fn webhook_that_rejects_the_new_usage_rejects_the_create() {
+    let mut cluster = start(&[]).await;
+    limit_config_maps(&mut cluster, "q", 5).await;
+    let below_two = |review: &str| {
+        respond(review, |quota| json!({"allowed": quota["status"]["used"]["configmaps"] == "1"}))
+    };
+    let backend = Backend::start(Planned::Made(below_two)).await;
+    configure(&mut cluster, "validating", "usage", backend.webhook("resourcequotas/status", &json!({})))
+        .await;
+
+    cluster.ok("POST", CONFIG_MAPS, &named("a")).await;
+    assert_eq!(backend.requests()[0].text_at(&["userInfo", "username"]), "system:apiserver");
+    cluster.error(400, "POST", CONFIG_MAPS, &named("b")).await;
+    assert_eq!(cluster.names(CONFIG_MAPS).await, ["a"]);
+    assert_eq!(used(&mut cluster, "q").await, "1");
+}
+
+#[tokio::test]
+async fn more_quotas_than_a_transaction_has_operations_are_charged_together() {
+    let directory = Directory::new();
+    let (storage, _member) = member::one(&directory).await;
+    let mut cluster = Cluster::start_with(&[&format!("--etcd-servers={}", storage.clients[0])]).await;
+    for number in 0..130 {
+        limit_config_maps(&mut cluster, &format!("q{number}"), if number == 129 { 2 } else { 5 }).await;
+    }
+
+    cluster.ok("POST", CONFIG_MAPS, &named("a")).await;
+    cluster.error(409, "POST", CONFIG_MAPS, &named("a")).await;
+    cluster.ok("DELETE", &format!("{QUOTAS}/q0"), "").await;
+    cluster.ok("POST", CONFIG_MAPS, &named("b")).await;
+    assert!(cluster.error(403, "POST", CONFIG_MAPS, &named("c")).await.contains("exceeded quota: q129"));
+
+    let quotas = cluster.ok("GET", QUOTAS, "").await;
+    let usage: Vec<&str> = quotas
+        .items_at(&["items"])
+        .iter()
+        .map(|quota| quota.text_at(&["status", "used", "configmaps"]))
+        .collect();
+    assert_eq!(usage, ["2"; 129]);
+}
+
+#[tokio::test]
+async fn devices_of_a_pod_and_of_its_claim_count_once_in_admission_and_in_the_controller() {
+    const CLAIMS: &str = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims";
+    const LIMITED: &str = "requests.example.com/gpu";
+    let mut cluster = start(&["--controllers"]).await;
+    let class = json!({"metadata": {"name": "gpu"}, "spec": {"extendedResourceName": "example.com/gpu"}});
+    cluster.ok("POST", "/apis/resource.k8s.io/v1/deviceclasses", &class.to_string()).await;
+    let claim = |metadata: serde_json::Value, count: u8| {
+        let requests = json!([{"name": "r", "exactly": {"deviceClassName": "gpu", "count": count}}]);
+        json!({"metadata": metadata, "spec": {"devices": {"requests": requests}}}).to_string()
+    };
+    let new_count = async |cluster: &mut Cluster, name: &str| {
+        let quota = json!({"metadata": {"name": name}, "spec": {"hard": {LIMITED: "3"}}});
+        cluster.ok("POST", QUOTAS, &quota.to_string()).await;
+        let is_counted = |quota: &Value| !quota["status"]["used"].is_null();
+        cluster
+            .until(&format!("{QUOTAS}/{name}"), is_counted)
+            .await
+            .text_at(&["status", "used", LIMITED])
+            .to_owned()
+    };
+
+    let container = json!({"name": "a", "image": "a", "resources": {"limits": {"example.com/gpu": "2"}}});
+    let pod = json!({"metadata": {"name": "p"}, "spec": {"containers": [container]}});
+    let pod = cluster.ok("POST", PODS, &pod.to_string()).await;
+    assert_eq!(new_count(&mut cluster, "first").await, "2");
+
+    let owner = json!({"apiVersion": "v1", "kind": "Pod", "name": "p", "uid": pod.uid(), "controller": true});
+    let annotations = json!({"resource.kubernetes.io/extended-resource-claim": "true"});
+    let of_pod = json!({"name": "of-pod", "annotations": annotations, "ownerReferences": [owner]});
+    cluster.ok("POST", CLAIMS, &claim(of_pod, 2)).await;
+    cluster.error(403, "POST", CLAIMS, &claim(json!({"name": "other"}), 2)).await;
+    cluster.ok("POST", CLAIMS, &claim(json!({"name": "other"}), 1)).await;
+    assert_eq!(new_count(&mut cluster, "second").await, "3");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -1,7 +1,8 @@
 //! Pintle's API server on etcd.
 
 use super::checks::{self, Watch};
-use super::{CONFIG_MAPS, config_map, resource_version};
+use super::{Api, CONFIG_MAPS, config_map, resource_version};
+use pintle_meta::Value;
 use pintle_tests::Implementation::{Pintle, Stock};
 use pintle_tests::{ControlPlane, Etcd};
 
@@ -34,4 +35,38 @@ async fn api_server_runs_on_etcd() {
     let created = other.ok("POST", CONFIG_MAPS, &config_map("from-other", "other")).await;
     assert_eq!(watch.next("ADDED").await, created);
     checks::lists_are_consistent(&mut other, &mut api).await;
+    many_quotas_are_never_exceeded(&mut api, &mut other).await;
+}
+
+/// Two servers create objects under more quotas than a transaction of etcd has operations.
+async fn many_quotas_are_never_exceeded(api: &mut Api, other: &mut Api) {
+    const NAMESPACE: &str = "/api/v1/namespaces/quotas";
+    let count = if pintle_skip::is_long_run() { 1_000 } else { 130 };
+    api.ok("POST", "/api/v1/namespaces", r#"{"metadata": {"name": "quotas"}}"#).await;
+
+    let quotas = format!("{NAMESPACE}/resourcequotas");
+    for number in 1..=count {
+        let hard = format!(r#""hard": {{"configmaps": "{}"}}"#, if number == count { 3 } else { 9 });
+        api.ok("POST", &quotas, &format!(r#"{{"metadata": {{"name": "q{number}"}}, "spec": {{{hard}}}}}"#))
+            .await;
+        let status = format!(r#"{{"status": {{{hard}, "used": {{"configmaps": "0"}}}}}}"#);
+        api.ok("PATCH", &format!("{quotas}/q{number}/status"), &status).await;
+    }
+
+    let create_three = async |api: &mut Api, prefix: &str| {
+        let mut codes = Vec::new();
+        for number in 0..3 {
+            let object = config_map(&format!("{prefix}{number}"), "quotas");
+            codes.push(api.status("POST", &format!("{NAMESPACE}/configmaps"), &object).await);
+        }
+        codes
+    };
+    let (mut codes, more) = tokio::join!(create_three(api, "a"), create_three(other, "b"));
+    codes.extend(more);
+    codes.sort_unstable();
+    assert_eq!(codes, [201, 201, 201, 403, 403, 403]);
+
+    let charged = api.ok("GET", &quotas, "").await;
+    let is_three = |quota: &&Value| quota.text_at(&["status", "used", "configmaps"]) == "3";
+    assert_eq!(charged.items_at(&["items"]).iter().filter(is_three).count(), count);
 }

@@ -3,12 +3,14 @@
 
 use super::Cluster;
 use super::authorizer::AuthorizerChecks;
+use super::printed::printed;
 use crate::{AdmissionRequest, Operation};
 use pintle_config::user_info;
 use pintle_meta::{GroupResource, LabelSelector, Map, Object, ObjectMut, Status, Str, Value};
 use pintle_resources::ResourceEndpoint;
 use pintle_schema::resource::View;
-use pintle_schema::{decode, form, object_meta};
+use pintle_schema::validation::FieldValue;
+use pintle_schema::{Struct, decode, defaults, form, object_meta};
 use pintle_watchcache::Freshness;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -19,7 +21,7 @@ pub(super) struct AdmissionContext<'a> {
     pub(super) cluster: &'a Cluster,
     /// Name of the object; empty while it is still to be generated.
     pub(super) name: Str,
-    /// Namespace of the object. That of a Namespace is its own name.
+    /// Namespace of the object. That of a Namespace is its own name, unless that is generated.
     pub(super) namespace: Str,
     pub(super) checks: AuthorizerChecks,
     /// Whether the limit of steps has stopped an expression of the current policy or webhook.
@@ -29,6 +31,7 @@ pub(super) struct AdmissionContext<'a> {
     reduced_namespace: OnceLock<Value>,
     /// The objects in the version of the request, and in those that they were converted to.
     versions: Vec<Arc<VersionedAttributes>>,
+    is_patched: bool,
 }
 
 /// The objects of a request in one version.
@@ -47,29 +50,31 @@ impl<'a> AdmissionContext<'a> {
     pub(super) async fn new(
         cluster: &'a Cluster,
         request: &'a AdmissionRequest<'a>,
-        object: Value,
+        name: &str,
+        object: &Value,
     ) -> AdmissionContext<'a> {
         let attributes = &request.attributes;
-        let name = Str::from(if attributes.name.is_empty() { object.name() } else { attributes.name });
         let is_namespace = attributes.is_about("", "namespaces");
-        let namespace = if is_namespace { name.clone() } else { attributes.namespace.into() };
+        let namespace = Str::from(if is_namespace { attributes.name } else { attributes.namespace });
         let stored_namespace = if namespace.is_empty() || (is_namespace && attributes.writes_object()) {
             Ok(None)
         } else {
             read_namespace(cluster, &namespace).await.map(Some)
         };
 
+        let object = printed(attributes.schema, object);
         let old = attributes.old().cloned().unwrap_or_default();
         AdmissionContext {
             request,
             cluster,
-            name,
+            name: name.into(),
             namespace,
             checks: AuthorizerChecks::default(),
             is_out_of_steps: AtomicBool::new(false),
             stored_namespace,
             reduced_namespace: OnceLock::new(),
             versions: vec![VersionedAttributes::new(request.endpoint, object, old)],
+            is_patched: false,
         }
     }
 
@@ -82,6 +87,11 @@ impl<'a> AdmissionContext<'a> {
     /// The object in the version of the request.
     pub(super) fn object(&self) -> &Value {
         &self.versions[0].object
+    }
+
+    /// The object in the version of the request, if a policy or webhook has replaced it.
+    pub(super) fn patched_object(&self) -> Option<&Value> {
+        if self.is_patched { Some(self.object()) } else { None }
     }
 
     /// The Namespace that the object is in; `None` for cluster-scoped objects.
@@ -166,6 +176,7 @@ impl<'a> AdmissionContext<'a> {
         let converted =
             Box::pin(convert(self.request, &before.endpoint, &requested.endpoint, object.clone())).await?;
 
+        self.is_patched = true;
         self.versions = vec![VersionedAttributes::new(&requested.endpoint, converted, requested.old.clone())];
         if before.endpoint.version().kind != requested.endpoint.version().kind {
             self.versions.push(VersionedAttributes::new(&before.endpoint, object, before.old.clone()));
@@ -228,20 +239,27 @@ impl VersionedAttributes {
         })
     }
 
-    /// Decodes what a patch has made of the object, and sets its defaults. Also returns the errors of a
-    /// strict decoding.
+    /// Decodes what a patch has made of the object. Also returns the errors of a strict decoding. A custom
+    /// object keeps its unknown fields until it is stored.
     ///
     /// # Errors
-    /// If a value has a wrong type, or the kind has changed.
+    /// If a value has a wrong type, or the object is of another type.
     pub(super) fn decode(&self, mut patched: Value) -> Result<(Value, Vec<String>), String> {
-        let kind = self.endpoint.document_kind();
-        let schema = pintle_catalog::catalog().kind(kind).unwrap_or(self.endpoint.document_schema());
+        let schema = self.schema();
+        let other_type = || format!("the patch changes the kind or apiVersion of the {}", self.object.kind());
+
+        if schema.is_open() {
+            let object = decode::changed(patched, schema).map_err(|error| error.to_string())?.value;
+            // Validation rejects another kind.
+            if object.kind().is_empty() || object.api_version() != self.object.api_version() {
+                return Err(other_type());
+            }
+            return Ok((object, Vec::new()));
+        }
 
         // A built-in type implies them. Webhooks remove them if they compare with an object that a decoder
         // has stripped.
-        if !schema.is_open()
-            && let Value::Map(members) = &mut patched
-        {
+        if let Value::Map(members) = &mut patched {
             for field in ["kind", "apiVersion"] {
                 if members.get(field).is_none_or(|value| value.is_null() || value.as_str() == Some("")) {
                     members.insert(field, self.object[field].clone());
@@ -252,12 +270,37 @@ impl VersionedAttributes {
         let decode::Decoded { value: mut object, strict } =
             decode::value(patched, schema).map_err(|error| error.to_string())?;
         if (object.kind(), object.api_version()) != (self.object.kind(), self.object.api_version()) {
-            return Err(format!("the patch changes the kind or apiVersion of the {}", kind.kind));
+            return Err(other_type());
         }
-        if *self.endpoint.view() == View::Whole && *kind == self.endpoint.version().kind {
-            form::default(&self.endpoint.resource, self.endpoint.version(), &mut object);
-        }
+        object = printed(schema, &object);
         Ok((object, strict))
+    }
+
+    /// A decoded object with its defaults.
+    pub(super) fn defaulted(&self, mut object: Value) -> Value {
+        let endpoint = &self.endpoint;
+        if *endpoint.view() == View::Whole && *endpoint.document_kind() == endpoint.version().kind {
+            form::default(&endpoint.resource, endpoint.version(), &mut object);
+        } else {
+            defaults::apply(self.schema(), &mut object);
+        }
+        object
+    }
+
+    /// Whether `other` equals the object, whatever units its quantities have.
+    ///
+    /// Upstream: equality.Semantic.DeepEqual
+    pub(super) fn is_same(&self, other: &Value) -> bool {
+        let schema = self.schema();
+        if schema.is_open() {
+            return *other == self.object;
+        }
+        FieldValue::root(other, schema).is_equal(&FieldValue::root(&self.object, schema))
+    }
+
+    fn schema(&self) -> &Struct {
+        let built_in = pintle_catalog::catalog().kind(self.endpoint.document_kind());
+        built_in.unwrap_or(self.endpoint.document_schema())
     }
 }
 

@@ -13,6 +13,7 @@ mod context;
 mod expression;
 mod matching;
 mod policy;
+mod printed;
 mod reinvocation;
 mod source;
 mod webhook;
@@ -28,7 +29,7 @@ use context::AdmissionContext;
 use futures_util::FutureExt;
 use pintle_auth::Authorization;
 use pintle_config::{AdmissionDurations, AdmissionPhase, ConfigurationKind};
-use pintle_meta::{Status, Value};
+use pintle_meta::{Object, Status, Value};
 use pintle_resources::{CachedResource, ClusterServices};
 use pintle_schema::Resource;
 use pintle_storage::Revision;
@@ -148,7 +149,8 @@ impl DynamicAdmission {
         object: &mut Value,
         rounds: &mut Reinvocation,
     ) -> Result<(), Status> {
-        let mut context = AdmissionContext::new(&self.cluster, request, object.clone()).await;
+        let mut context =
+            AdmissionContext::new(&self.cluster, request, request.attributes.name, object).await;
         if !candidates.policies.is_empty() {
             let policies = policy::mutate(&candidates.policies, &mut context, rounds);
             measure(&self.policy_durations, request, policies).await?;
@@ -157,7 +159,10 @@ impl DynamicAdmission {
             let webhooks = webhook::mutate(&candidates.webhooks, &mut context, rounds);
             measure(&self.webhook_durations, request, webhooks).await?;
         }
-        *object = context.object().clone();
+
+        if let Some(patched) = context.patched_object() {
+            *object = patched.clone();
+        }
         Ok(())
     }
 
@@ -168,7 +173,11 @@ impl DynamicAdmission {
         request: &AdmissionRequest<'_>,
         object: &Value,
     ) -> Result<(), Status> {
-        let mut context = AdmissionContext::new(&self.cluster, request, object.clone()).await;
+        // The name may have been generated meanwhile.
+        let sent_name = request.attributes.name;
+        let name = if sent_name.is_empty() { object.name() } else { sent_name };
+
+        let mut context = AdmissionContext::new(&self.cluster, request, name, object).await;
         if !candidates.policies.is_empty() {
             let policies = policy::validate(&candidates.policies, &mut context);
             measure(&self.policy_durations, request, policies).await?;

@@ -2,7 +2,8 @@
 //!
 //! Upstream: mutating.webhookReinvokeContext, mutating.policyReinvokeContext
 
-use crate::AdmissionRequest;
+use crate::{AdmissionRequest, Attributes};
+use pintle_meta::field::go_quote;
 use pintle_meta::{Object, ObjectMut, Str, Value};
 use pintle_schema::managed_fields::{ManagedFields, RequestedFields};
 use pintle_schema::object_meta;
@@ -17,6 +18,8 @@ pub(crate) struct Reinvocation {
     pub(super) webhooks: Invocations<usize>,
     /// The managed fields before the first round.
     managed_fields: Option<Value>,
+    /// Whether this request has set a time in the managed fields of a built-in object.
+    has_new_time: bool,
 }
 
 /// Which policies, or which webhooks, run again: those with the reinvocation policy IfNeeded after which the
@@ -33,9 +36,23 @@ pub(super) struct Invocations<K> {
 }
 
 impl Reinvocation {
-    pub(crate) fn new(object: &Value) -> Reinvocation {
-        let managed_fields = object.metadata().and_then(|metadata| metadata.get("managedFields")).cloned();
-        Reinvocation { policies: Invocations::default(), webhooks: Invocations::default(), managed_fields }
+    pub(crate) fn new(attributes: &Attributes<'_>, object: &Value) -> Reinvocation {
+        let entries = object.meta_list("managedFields");
+        let old_entries = attributes.old().map(|old| old.meta_list("managedFields")).unwrap_or_default();
+        let is_new = |entry: &Value| entry.get("time").is_some() && !old_entries.contains(entry);
+
+        Reinvocation {
+            policies: Invocations::default(),
+            webhooks: Invocations::default(),
+            managed_fields: object.metadata().and_then(|metadata| metadata.get("managedFields")).cloned(),
+            has_new_time: !attributes.schema.is_open() && entries.iter().any(is_new),
+        }
+    }
+
+    /// Whether the next patch counts as a change, whatever it does. kube-apiserver has a new time of the
+    /// managed fields in nanoseconds, until the first patch takes the object through JSON.
+    pub(super) fn patch_truncates_time(&self) -> bool {
+        self.has_new_time && !self.policies.has_changed && !self.webhooks.has_changed
     }
 
     /// Returns whether there is a second round.
@@ -56,16 +73,37 @@ impl Reinvocation {
             return;
         }
 
+        let mut entries = object.meta_list("managedFields").iter().enumerate();
+        let why = entries.find_map(|(at, entry)| entry_error(at, entry));
+        let why = why.as_deref().unwrap_or("error decoding versioned set");
+        request.warnings.add(format!(
+            ".metadata.managedFields was in an invalid state after admission; this could be caused by an \
+             outdated mutating admission controller; please fix your requests: {why}"
+        ));
+
         match &self.managed_fields {
             Some(before) => {
                 object_meta::set_meta(request.attributes.schema, object, "managedFields", before.clone())
             }
             None => drop(object.remove_meta("managedFields")),
         }
-        request.warnings.add(
-            ".metadata.managedFields was in an invalid state after admission; this could be caused by an \
-             outdated mutating admission controller; please fix your requests: an entry can't be decoded",
-        );
+    }
+}
+
+/// What is wrong with an entry of the managed fields, apart from its set of fields.
+///
+/// Upstream: internal.DecodeManagedFields
+fn entry_error(at: usize, entry: &Value) -> Option<String> {
+    if !matches!(entry.text_at(&["operation"]), "Apply" | "Update") {
+        return Some("operation must be `Apply` or `Update`".to_owned());
+    }
+    if entry.text_at(&["apiVersion"]).is_empty() {
+        return Some("apiVersion must not be empty".to_owned());
+    }
+    match entry.text_at(&["fieldsType"]) {
+        "FieldsV1" => None,
+        "" => Some(format!("missing fieldsType in managed fields entry {at}")),
+        other => Some(format!("invalid fieldsType {} in managed fields entry {at}", go_quote(other))),
     }
 }
 

@@ -10,12 +10,9 @@ use pintle_meta::{Map, Status, Value};
 /// such as a blank, is invalid here. There it is reported as the user `system:anonymous`.
 ///
 /// # Errors
-/// 400 without a token, 500 if an authenticator ignored the requested audiences.
+/// 500 if an authenticator ignored the requested audiences.
 pub async fn review_token(tokens: &Tokens, mut document: Value) -> Result<Value, Status> {
     let token = document.text_at(&["spec", "token"]);
-    if token.is_empty() {
-        return Err(Status::bad_request("token is required for TokenReview in authentication"));
-    }
     let requested: Vec<String> = document.texts_at(&["spec", "audiences"]).map(str::to_owned).collect();
     let audiences = if requested.is_empty() { tokens.audiences() } else { &requested };
     let token = bearer::token_of(format!("Bearer {token}").as_bytes())
@@ -118,13 +115,6 @@ mod tests {
         let want = r#"{"user":{},"error":"invalid bearer token"}"#;
         for spec in [r#"{"token":"abd"}"#, r#"{"token":" "}"#, r#"{"token":"abc","audiences":["x"]}"#] {
             assert_eq!(status(spec).await.unwrap(), want, "{spec}");
-        }
-        for spec in ["{}", r#"{"token":""}"#] {
-            let error = status(spec).await.unwrap_err();
-            assert_eq!(
-                (error.code, error.message.as_str()),
-                (400, "token is required for TokenReview in authentication")
-            );
         }
     }
 }

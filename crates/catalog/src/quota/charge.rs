@@ -83,7 +83,9 @@ impl Change {
             limited,
         )?;
         let mut charged = Vec::new();
-        for (at, quota, limits) in counting {
+        for (at, quota, _) in counting {
+            // A claim also pays for the extended resource of a class that does not exist yet.
+            let limits = quantities(&quota["status"]["hard"]);
             let mut requested = if is_known(quota) { increase.clone() } else { whole.clone() };
             requested.retain(|name, _| limits.contains_key(name));
             if !requested.is_empty() {

@@ -1,15 +1,12 @@
-//! Usage of PersistentVolumeClaims and ResourceClaims. Upstream: core.pvcEvaluator, core.claimEvaluator
+//! Usage of PersistentVolumeClaims. Upstream: core.pvcEvaluator
 
 use super::count;
 use super::scope::Scope;
-use crate::amounts::{Amounts, most, plus};
+use crate::amounts::Amounts;
 use pintle_meta::quantity::Scale;
 use pintle_meta::{Quantity, Value};
 
 const STORAGE_CLASS: &str = ".storageclass.storage.k8s.io/";
-const DEVICE_CLASS: &str = ".deviceclass.resource.k8s.io/devices";
-/// Most devices that a claim can get. A request for all devices counts as so many.
-const DEVICES_MAX: i64 = 32;
 
 pub(super) fn measures_volumes(name: &str) -> bool {
     let plain = name.rsplit_once(STORAGE_CLASS).map_or(name, |(_, plain)| plain);
@@ -48,27 +45,4 @@ pub(super) fn is_in_scope(scope: &Scope<'_>, claim: &Value) -> bool {
     let is_selected =
         if named.peek().is_none() { scope.selects("") } else { named.any(|class| scope.selects(class)) };
     scope.name == "VolumeAttributesClass" && is_selected
-}
-
-pub(super) fn measures_devices(name: &str) -> bool {
-    name.ends_with(DEVICE_CLASS)
-}
-
-pub(super) fn device_usage(claim: &Value) -> Amounts {
-    let mut usage = Amounts::new();
-    for request in claim.items_at(&["spec", "devices", "requests"]) {
-        // Any of the alternatives may be chosen.
-        let alternatives = request.items_at(&["firstAvailable"]).iter().chain(request.get("exactly"));
-        let mut worst = Amounts::new();
-        for requested in alternatives.filter(|requested| !requested.is_null()) {
-            let devices = match requested.text_at(&["allocationMode"]) {
-                "All" => DEVICES_MAX,
-                _ => requested["count"].as_int().unwrap_or_default(),
-            };
-            let name = format!("{}{DEVICE_CLASS}", requested.text_at(&["deviceClassName"]));
-            most(&mut worst, &Amounts::from([(name.into(), count(devices))]));
-        }
-        plus(&mut usage, &worst);
-    }
-    usage
 }

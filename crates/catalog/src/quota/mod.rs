@@ -4,6 +4,7 @@
 
 mod charge;
 mod claims;
+mod devices;
 mod pods;
 mod scope;
 mod services;
@@ -11,6 +12,7 @@ mod services;
 mod tests;
 
 pub use charge::{Change, ChargeError, LimitedResource};
+pub use devices::ExtendedResources;
 
 use crate::amounts::{Amounts, plus};
 use pintle_meta::quantity::Format;
@@ -22,6 +24,7 @@ use scope::Scope;
 pub struct Evaluator {
     resource: GroupResource,
     kind: EvaluatorKind,
+    extended: ExtendedResources,
 }
 
 /// What objects use besides their number.
@@ -55,7 +58,12 @@ impl Evaluator {
             ("resource.k8s.io", "resourceclaims") => EvaluatorKind::DeviceClaims,
             _ => EvaluatorKind::CountOnly,
         };
-        Some(Evaluator { resource: resource.clone(), kind })
+        Some(Evaluator { resource: resource.clone(), kind, extended: ExtendedResources::default() })
+    }
+
+    /// For ResourceClaims, what the caller must fill before it asks for names or usage; else `None`.
+    pub fn extended_resources(&mut self) -> Option<&mut ExtendedResources> {
+        if self.kind == EvaluatorKind::DeviceClaims { Some(&mut self.extended) } else { None }
     }
 
     /// Whether a create (without `old`) or an update can raise the usage.
@@ -77,7 +85,7 @@ impl Evaluator {
                 EvaluatorKind::Pods => pods::measures(name),
                 EvaluatorKind::Services => services::NAMES.contains(&name),
                 EvaluatorKind::VolumeClaims => claims::measures_volumes(name),
-                EvaluatorKind::DeviceClaims => claims::measures_devices(name),
+                EvaluatorKind::DeviceClaims => self.extended.measures(name),
                 EvaluatorKind::CountOnly => false,
             }
     }
@@ -93,7 +101,7 @@ impl Evaluator {
             EvaluatorKind::Pods => pods::usage(object, now_unix_seconds),
             EvaluatorKind::Services => services::usage(object),
             EvaluatorKind::VolumeClaims => claims::volume_usage(object),
-            EvaluatorKind::DeviceClaims => claims::device_usage(object),
+            EvaluatorKind::DeviceClaims => self.extended.usage(object),
             EvaluatorKind::CountOnly => Amounts::new(),
         };
         usage.insert(format!("count/{}", self.resource).into(), count(1));

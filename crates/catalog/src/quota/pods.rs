@@ -1,6 +1,7 @@
 //! Usage and scopes of pods. Upstream: core.podEvaluator
 
 use super::count;
+use super::devices::IMPLICIT_PREFIX;
 use super::scope::Scope;
 use crate::amounts::{Amounts, most, plus, quantities, total};
 use crate::quality_of_service::quality_of_service;
@@ -27,7 +28,7 @@ fn is_standard(name: &str) -> bool {
 }
 
 fn is_extended(name: &str) -> bool {
-    name.contains('/') && !name.contains("kubernetes.io/")
+    name.starts_with(IMPLICIT_PREFIX) || (name.contains('/') && !name.contains("kubernetes.io/"))
 }
 
 /// Upstream: core.PodUsageFunc
@@ -55,34 +56,40 @@ fn has_ended(pod: &Value, now_unix_seconds: i64) -> bool {
         || end.is_some_and(|end| now_unix_seconds > end)
 }
 
-/// Requests or limits of the whole pod. While it is resized, the higher of the old and the new values count.
+/// Requests or limits of the whole pod. While a container is resized, the higher of its old and new values count.
+/// Resources at the level of the pod count as its spec has them, whatever its status says.
 ///
 /// Upstream: resource.PodRequests, resource.PodLimits
 fn effective(pod: &Value, list: &str) -> Amounts {
-    let (spec, status) = (&pod["spec"], &pod["status"]);
-    let is_infeasible = status.items_at(&["conditions"]).iter().any(|condition| {
-        condition.text_at(&["type"]) == "PodResizePending" && condition.text_at(&["reason"]) == "Infeasible"
-    });
-    let resized = |wanted: &Value, status: &Value| {
-        if status["resources"].is_null() {
-            return quantities(&wanted["resources"][list]);
+    let spec = &pod["spec"];
+    let status = &pod["status"];
+    let conditions = status.items_at(&["conditions"]);
+    let pending = conditions.iter().find(|condition| condition.text_at(&["type"]) == "PodResizePending");
+    let is_infeasible = pending.is_some_and(|condition| condition.text_at(&["reason"]) == "Infeasible");
+
+    let statuses =
+        ["containerStatuses", "initContainerStatuses"].into_iter().flat_map(|list| status.items_at(&[list]));
+    let mut statuses: HashMap<&str, &Value> =
+        statuses.map(|status| (status.text_at(&["name"]), status)).collect();
+    statuses.retain(|_, status| !status["resources"].is_null());
+    for container in spec.items_at(&["initContainers"]) {
+        if container.text_at(&["restartPolicy"]) != "Always" {
+            statuses.remove(container.text_at(&["name"]));
         }
-        let mut amounts = if is_infeasible { Amounts::new() } else { quantities(&wanted["resources"][list]) };
+    }
+
+    let mut amounts = total(spec, |container| {
+        let wanted = quantities(&container["resources"][list]);
+        let Some(status) = statuses.get(container.text_at(&["name"])) else { return wanted };
+
+        let mut amounts = if is_infeasible { Amounts::new() } else { wanted };
         most(&mut amounts, &quantities(&status["resources"][list]));
         if list == "requests" {
             most(&mut amounts, &quantities(&status["allocatedResources"]));
         }
         amounts
-    };
-    let statuses =
-        ["containerStatuses", "initContainerStatuses"].into_iter().flat_map(|list| status.items_at(&[list]));
-    let statuses: HashMap<&str, &Value> =
-        statuses.map(|status| (status.text_at(&["name"]), status)).collect();
-    let mut amounts = total(spec, |container| {
-        resized(container, statuses.get(container.text_at(&["name"])).copied().unwrap_or(&Value::Null))
     });
-    let is_for_pod = |name: &str| is_pod_level(name) && spec["resources"][list].get(name).is_some();
-    amounts.extend(resized(spec, status).into_iter().filter(|(name, _)| is_for_pod(name)));
+    amounts.extend(quantities(&spec["resources"][list]).into_iter().filter(|(name, _)| is_pod_level(name)));
     amounts
 }
 

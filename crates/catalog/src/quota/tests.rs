@@ -78,3 +78,84 @@ fn limited_resources_need_a_quota() {
     assert_eq!(pod.charge(&[], &limited), Err(ChargeError::UncoveredScopes(why.to_owned())));
     assert_eq!(pod.charge(&[&json(r#"{"spec":{"scopes":["PriorityClass"]}}"#)], &limited), Ok(Vec::new()));
 }
+
+fn usage_of(evaluator: &Evaluator, object: &Value, name: &str) -> String {
+    evaluator.usage(object, 0).get(name).map_or("none".to_owned(), Quantity::to_string)
+}
+
+#[test]
+fn status_counts_only_for_containers_that_can_be_resized() {
+    let cpu = |amount: u8| format!(r#""resources":{{"requests":{{"cpu":"{amount}"}}}}"#);
+    let infeasible = r#""conditions":[{"type":"PodResizePending","reason":"Infeasible"}]"#;
+    let (wanted, actual) = (cpu(9), cpu(1));
+    let init_status = format!(r#""initContainerStatuses":[{{"name":"c",{actual}}}]"#);
+
+    for (spec, status, usage) in [
+        (wanted.clone(), actual.clone(), "9"),
+        (format!(r#""initContainers":[{{"name":"c",{wanted}}}]"#), init_status.clone(), "9"),
+        (format!(r#""initContainers":[{{"name":"c","restartPolicy":"Always",{wanted}}}]"#), init_status, "1"),
+    ] {
+        let pod =
+            change("", "pods", &format!(r#"{{"spec":{{{spec}}},"status":{{{infeasible},{status}}}}}"#), None);
+        assert_eq!(usage_of(&pod.evaluator, &pod.object, "cpu"), usage, "{spec}");
+    }
+}
+
+#[test]
+fn pods_pay_for_the_implicit_resource_of_a_device_class() {
+    let pod = r#"{"spec":{"containers":[{"resources":{"requests":{"deviceclass.resource.kubernetes.io/a":"2"}}}]}}"#;
+    let name = "requests.deviceclass.resource.kubernetes.io/a";
+    assert_eq!(charged(&change("", "pods", pod, None), "{}", name, "3", "1"), "3");
+}
+
+/// Claim of the pod `p` for three devices of the class `a`, whose extended resource is `a.io/gpu`.
+fn device_claim(name: &str) -> Change {
+    let claim = format!(
+        r#"{{"metadata":{{"name":"{name}","annotations":{{"resource.kubernetes.io/extended-resource-claim":"true"}},
+            "ownerReferences":[{{"apiVersion":"v1","kind":"Pod","name":"p","uid":"u","controller":true}}]}},
+            "spec":{{"devices":{{"requests":[{{"exactly":{{"deviceClassName":"a","count":3}}}}]}}}}}}"#
+    );
+    let mut claim = change("resource.k8s.io", "resourceclaims", &claim, None);
+    let class = json(r#"{"metadata":{"name":"a"},"spec":{"extendedResourceName":"a.io/gpu"}}"#);
+    claim.evaluator.extended_resources().unwrap().add_class(&class);
+    claim
+}
+
+#[test]
+fn devices_count_under_all_names_of_their_class() {
+    let claim = device_claim("c");
+    for name in [
+        "a.deviceclass.resource.k8s.io/devices",
+        "requests.deviceclass.resource.kubernetes.io/a",
+        "requests.a.io/gpu",
+    ] {
+        assert_eq!(charged(&claim, "{}", name, "4", "1"), "4", "{name}");
+    }
+    for name in
+        ["requests.deviceclass.resource.kubernetes.io/b", "requests.b.io/gpu", "a.io/gpu", "requests."]
+    {
+        assert!(!claim.evaluator.measures(name), "{name}");
+    }
+}
+
+#[test]
+fn only_one_claim_of_a_pod_is_exempt_from_its_usage() {
+    let claims = [device_claim("a").object, device_claim("b").object];
+    let names_b = r#"{"extendedResourceClaimStatus":{"resourceClaimName":"b"}}"#;
+
+    for (name, uid, status, usage) in [
+        ("a", "u", "{}", "1"),
+        ("b", "u", "{}", "3"),
+        ("a", "x", "{}", "3"),
+        ("a", "u", names_b, "3"),
+        ("b", "u", names_b, "1"),
+    ] {
+        let spec = r#"{"containers":[{"resources":{"requests":{"a.io/gpu":"2"}}}]}"#;
+        let pod = json(&format!(r#"{{"metadata":{{"uid":"{uid}"}},"spec":{spec},"status":{status}}}"#));
+        let Change { mut evaluator, object: claim, .. } = device_claim(name);
+        evaluator.extended_resources().unwrap().add_pod(&claim, &pod, &claims, 0);
+
+        assert_eq!(usage_of(&evaluator, &claim, "requests.a.io/gpu"), usage, "{name} {uid} {status}");
+        assert_eq!(usage_of(&evaluator, &claim, "a.deviceclass.resource.k8s.io/devices"), "3");
+    }
+}

@@ -53,7 +53,7 @@ pub(super) fn patched<'a>(
     let merged = merge_configuration(versioned.endpoint.document_schema(), &versioned.object, &patch)
         .map_err(|why| format!("error applying patch: {why}"))?;
     let (object, _unknown_fields) = versioned.decode(merged)?;
-    Ok(object)
+    Ok(versioned.defaulted(object))
 }
 
 fn apply_json_patch(
@@ -80,9 +80,8 @@ fn apply_json_patch(
     };
 
     let (object, unknown) = versioned.decode(patched).map_err(PatchFailure::Object)?;
-    // Unknown fields of custom objects are pruned.
-    if unknown.is_empty() || versioned.endpoint.resource.is_custom() {
-        return Ok(object);
+    if unknown.is_empty() {
+        return Ok(versioned.defaulted(object));
     }
     Err(PatchFailure::Object(format!("strict decoding error: {}", unknown.join(", "))))
 }

@@ -119,33 +119,40 @@ pub(super) async fn mutate(
     rounds: &mut Reinvocation,
 ) -> Result<(), Status> {
     let request = context.request;
-    let rounds = &mut rounds.webhooks;
-    rounds.begin(context.object());
+    rounds.webhooks.begin(context.object());
     for candidate in candidates {
-        if !rounds.is_due(&candidate.position) {
+        if !rounds.webhooks.is_due(&candidate.position) {
             continue;
         }
         let Some(versioned) = matched(candidate, context).await? else { continue };
 
         let webhook = &candidate.webhook;
-        let call = format!("round_{}_index_{}", rounds.round(), candidate.position);
-        let changed = call_mutating(webhook, context, &versioned, &call).await;
-        let annotation = || webhook.annotation([("mutated", matches!(changed, Ok(Some(_))).into())]);
+        let call = format!("round_{}_index_{}", rounds.webhooks.round(), candidate.position);
+        let patched = call_mutating(webhook, context, &versioned, &call).await;
+        // Before the defaults: a patch that removes one is a change.
+        let is_changed = match &patched {
+            Ok(Some(object)) => rounds.patch_truncates_time() || !versioned.is_same(object),
+            Ok(None) | Err(_) => false,
+        };
+        let annotation = || webhook.annotation([("mutated", is_changed.into())]);
         request.annotations.add(&format!("mutation.webhook.admission.k8s.io/{call}"), annotation);
 
-        if let Some(object) = changed? {
+        if let Some(object) = patched? {
+            let object = versioned.defaulted(object);
             context.replace(&versioned, object).await.map_err(|status| Status::internal(status.message))?;
-            rounds.changed();
+        }
+        if is_changed {
+            rounds.webhooks.changed();
         }
         if webhook.is_reinvocable {
-            rounds.invoked(candidate.position);
+            rounds.webhooks.invoked(candidate.position);
         }
     }
-    rounds.end(context.object());
+    rounds.webhooks.end(context.object());
     Ok(())
 }
 
-/// Calls a mutating webhook. Returns the patched object; `None` if it is unchanged.
+/// Calls a mutating webhook. Returns the patched object without defaults; `None` if there is no patch.
 async fn call_mutating(
     webhook: &Webhook,
     context: &AdmissionContext<'_>,
@@ -162,7 +169,7 @@ async fn call_mutating(
             || webhook.annotation([("patch", patch.sorted()), ("patchType", "JSONPatch".into())]);
         request.annotations.add(&format!("patch.webhook.admission.k8s.io/{call}"), annotation);
     }
-    Ok(if object == versioned.object { None } else { Some(object) })
+    Ok(Some(object))
 }
 
 /// Calls the validating webhooks. Returns the error of the first one in their order, whichever responds

@@ -6,10 +6,10 @@ use super::lister::{Key, Lister, watch_all};
 use super::queue::{Queue, Synced};
 use parking_lot::Mutex;
 use pintle_catalog::amounts::{Amounts, quantities};
-use pintle_catalog::quota::{self, Evaluator};
+use pintle_catalog::quota::{self, Evaluator, ExtendedResources};
 use pintle_handlers::{ControllerClient, Server};
-use pintle_meta::{Str, Value};
-use pintle_storage::Compare;
+use pintle_meta::{Object, Status, Str, Value};
+use pintle_storage::{Compare, Revision};
 use pintle_watchcache::{Delivery, EventKind, Freshness};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -83,31 +83,48 @@ impl Counter<'_> {
             return Ok(Some(BATCH_DELAY));
         }
         let mut quota = self.quotas.decode(&entry)?;
-        let (hard, before) = (quantities(&quota["spec"]["hard"]), quantities(&quota["status"]["used"]));
-        let (mut used, mut conditions, now) = (Amounts::new(), Vec::new(), server.sources.unix_seconds());
+        let hard = quantities(&quota["spec"]["hard"]);
+        let before = quantities(&quota["status"]["used"]);
+
+        // All names first: pods and claims both count toward an extended resource.
+        let mut used = Amounts::new();
+        let mut measured = Vec::new();
         for lister in Lister::namespaced(server) {
-            let Some(evaluator) = Evaluator::of(&lister.endpoint.group_resource()) else { continue };
+            let Some(mut evaluator) = Evaluator::of(&lister.endpoint.group_resource()) else { continue };
+            if let Some(extended) = evaluator.extended_resources() {
+                self.add_device_classes(extended, revision).await?;
+            }
             let names: Vec<&Str> = hard.keys().filter(|name| evaluator.measures(name)).collect();
-            if names.is_empty() {
-                continue;
+            used.extend(names.iter().map(|name| (Str::clone(name), quota::count(0))));
+            if !names.is_empty() {
+                let is_first_count = names.iter().any(|name| quota["status"]["hard"].get(name).is_none());
+                measured.push((lister, evaluator, is_first_count));
             }
-            for name in &names {
-                used.entry(Str::clone(name)).or_insert_with(|| quota::count(0));
-            }
+        }
+
+        let now = server.sources.unix_seconds();
+        let mut conditions = Vec::new();
+        for (lister, mut evaluator, is_first_count) in measured {
             let listed = lister.list(Some(&key.namespace), Freshness::NotOlderThan(revision)).await?;
+            if let Some(extended) = evaluator.extended_resources() {
+                let claims: Vec<Value> =
+                    listed.iter().map(|entry| lister.decode(entry)).collect::<Result<_, _>>()?;
+                self.add_pods(extended, &claims, revision).await?;
+            }
+
             for entry in listed.iter() {
                 let object = if evaluator.only_counts() { Value::Null } else { lister.decode(entry)? };
                 evaluator.add_usage(&quota, &object, now, &mut used);
                 tokio::task::coop::consume_budget().await;
             }
+
             // Nobody is charged for a limit that is not in the status yet, so a create would not change the quota.
-            if names.iter().any(|name| quota["status"]["hard"].get(name).is_none()) {
-                conditions.push(Compare::not_created_after(
-                    lister.view.range(Some(&key.namespace)),
-                    listed.revision(),
-                ));
+            if is_first_count {
+                let range = lister.view.range(Some(&key.namespace));
+                conditions.push(Compare::not_created_after(range, listed.revision()));
             }
         }
+
         // Others count the names that this server can't, such as those of extension servers.
         for (name, amount) in before.iter().filter(|(name, _)| hard.contains_key(*name)) {
             used.entry(name.clone()).or_insert_with(|| amount.clone());
@@ -119,5 +136,37 @@ impl Counter<'_> {
             self.client.update_if(&self.quotas.subresource("status"), quota, conditions).await?;
         }
         Ok(Some(INTERVAL))
+    }
+
+    async fn add_device_classes(
+        &self,
+        extended: &mut ExtendedResources,
+        revision: Revision,
+    ) -> Result<(), Status> {
+        let Some(classes) = Lister::find(self.client.server, "resource.k8s.io", "deviceclasses") else {
+            return Ok(());
+        };
+        for entry in classes.list(None, Freshness::NotOlderThan(revision)).await?.iter() {
+            extended.add_class(&classes.decode(entry)?);
+        }
+        Ok(())
+    }
+
+    /// Adds the pods for whose extended resources some of `claims` were created.
+    async fn add_pods(
+        &self,
+        extended: &mut ExtendedResources,
+        claims: &[Value],
+        revision: Revision,
+    ) -> Result<(), Status> {
+        let server = self.client.server;
+        let pods = Lister::built_in(server, "", "pods");
+        for claim in claims {
+            let Some(name) = ExtendedResources::pod_of(claim) else { continue };
+            if let Some(pod) = pods.get(claim.namespace(), name, Freshness::NotOlderThan(revision)).await? {
+                extended.add_pod(claim, &pod, claims, server.sources.unix_seconds());
+            }
+        }
+        Ok(())
     }
 }

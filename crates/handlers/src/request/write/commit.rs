@@ -14,7 +14,7 @@ use pintle_admission::{EncodedQuota, QuotaCharge, QuotaReservation};
 use pintle_config::{storage_status, stored_status};
 use pintle_meta::value::to_json;
 use pintle_meta::{Object, ObjectMut, ResourceVersion, Status, Value};
-use pintle_schema::form;
+use pintle_schema::{decode, form};
 use pintle_storage::trace::{STAGE, shorten};
 use pintle_storage::{
     Compare, Error as StorageError, Op, Result as StorageResult, Revision, Txn, TxnResponse,
@@ -37,6 +37,12 @@ pub(super) struct Stored {
     /// The bytes that it replaces.
     before: Option<Bytes>,
     charge: Option<QuotaCharge>,
+}
+
+impl Stored {
+    pub(super) fn into_bytes(self) -> Bytes {
+        self.bytes
+    }
 }
 
 /// Outcome of a commit.
@@ -176,7 +182,7 @@ impl Put<'_> {
     ) -> Result<CommitOutcome<Revision>, Status> {
         loop {
             let quotas = match &reservation {
-                Some(reservation) => quota::encode(self.ctx, reservation)?,
+                Some(reservation) => quota::encode(self.ctx, reservation).await?,
                 None => Vec::new(),
             };
             let txn = self.transaction(reservation.as_ref(), &quotas);
@@ -217,10 +223,7 @@ impl Put<'_> {
         txn.compares.extend_from_slice(&ctx.conditions);
 
         if let Some(reservation) = reservation {
-            txn.compares.extend(reservation.conditions());
-            for ((before, _), quota) in reservation.charged().zip(quotas) {
-                txn.success.push(Op::put(before.key.clone(), quota.bytes.clone()));
-            }
+            quota::add_writes(&mut txn, reservation, quotas);
         }
 
         txn.when(Compare::unchanged(self.key.clone(), self.expected.unwrap_or(Revision::ZERO)))
@@ -411,8 +414,9 @@ pub(super) async fn to_stored(
 ) -> Result<Stored, Status> {
     let storage = ctx.storage()?;
     let resource = &ctx.endpoint.resource;
+    let object = as_read_back(ctx, admitted.object)?;
     let (version, object) =
-        ctx.server.conversions.to_storage(resource, ctx.endpoint.version(), admitted.object).await?;
+        ctx.server.conversions.to_storage(resource, ctx.endpoint.version(), object).await?;
     let object = form::to_stored(resource, storage, version, object);
 
     let before = live.map(|live| live.stored.clone());
@@ -420,12 +424,19 @@ pub(super) async fn to_stored(
     Ok(Stored { object, bytes, before, charge: admitted.charge })
 }
 
+/// Prunes a custom object, or sets the defaults of a built-in one. kube-apiserver does so when it reads the
+/// object back, so validating admission sees neither for what mutating admission and preparation have changed.
+fn as_read_back(ctx: &WriteContext, mut object: Value) -> Result<Value, Status> {
+    let version = ctx.endpoint.version();
+    if version.schema.is_open() {
+        return decode::stored(object, &version.schema).map_err(|error| Status::internal(error.to_string()));
+    }
+    form::default(&ctx.endpoint.resource, version, &mut object);
+    Ok(object)
+}
+
 /// Encodes an object in its storage version, with the unknown fields of the bytes that it replaces.
-pub(super) fn stored_bytes(
-    ctx: &WriteContext,
-    object: &Value,
-    before: Option<&Bytes>,
-) -> Result<Bytes, Status> {
+fn stored_bytes(ctx: &WriteContext, object: &Value, before: Option<&Bytes>) -> Result<Bytes, Status> {
     let storage = ctx.storage()?;
     let bytes = form::stored_bytes(storage, object, ctx.server.config.stored_as)
         .map_err(|error| Status::internal(error.to_string()))?;

@@ -1,5 +1,5 @@
 //! Mutating admission: plugins, policies and webhooks change the object. After field management, so that what
-//! they add belongs to no manager; before preparation, which sets defaults again.
+//! they add belongs to no manager; before preparation.
 
 use super::live::LiveObject;
 use super::{WriteContext, metadata, scale};

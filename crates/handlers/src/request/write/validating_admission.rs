@@ -1,9 +1,9 @@
 //! Validating admission: the last check before a commit. A delete passes both phases of admission here, one
 //! object at a time.
 
+use super::WriteContext;
 use super::live::LiveObject;
 use super::validate::Valid;
-use super::{WriteContext, mutating_admission, scale};
 use pintle_admission::{AdmissionRequest, Operation, OperationOptions, QuotaCharge};
 use pintle_meta::{Status, Value};
 
@@ -60,41 +60,22 @@ pub(super) async fn update(
     live: &LiveObject,
     is_dry_run: bool,
 ) -> Result<Admitted, Status> {
-    let old = scale::live_document(ctx, live);
+    // Unlike mutating admission, it gets a Scale without managed fields.
+    let old = ctx.endpoint.document_of(live.object.clone());
     validate(ctx, Operation::Update { old: &old }, valid, is_dry_run).await
 }
 
-/// Runs both phases for the document of an action, such as a Binding.
+/// Admits a document that is not stored: a review, or that of an action such as a Binding.
 ///
 /// # Errors
 /// Those of the plugins.
-pub(super) async fn action(
+pub(super) async fn document(
     ctx: &WriteContext,
-    document: Value,
+    document: &Value,
     is_dry_run: bool,
-) -> Result<(Value, AdmissionPermit), Status> {
-    let document = mutating_admission::create(ctx, document, is_dry_run).await?.document;
-    run(ctx, &ctx.admission_request(Operation::Create, is_dry_run), &document).await?;
-    Ok((document, AdmissionPermit(())))
-}
-
-/// Runs both phases, and validation between them if `is_validated`, for a document that is evaluated and not
-/// stored.
-///
-/// # Errors
-/// Those of the plugins and of validation.
-pub(super) async fn review(
-    ctx: &WriteContext,
-    document: Value,
-    is_validated: bool,
-    is_dry_run: bool,
-) -> Result<Value, Status> {
-    let document = mutating_admission::create(ctx, document, is_dry_run).await?.document;
-    if is_validated {
-        super::validate::review(ctx, &document)?;
-    }
-    run(ctx, &ctx.admission_request(Operation::Create, is_dry_run), &document).await?;
-    Ok(document)
+) -> Result<AdmissionPermit, Status> {
+    run(ctx, &ctx.admission_request(Operation::Create, is_dry_run), document).await?;
+    Ok(AdmissionPermit(()))
 }
 
 async fn validate(
@@ -118,10 +99,11 @@ pub(super) async fn delete(
     options: &dyn OperationOptions,
     is_dry_run: bool,
 ) -> Result<AdmissionPermit, Status> {
-    let request = AdmissionRequest {
-        options,
-        ..ctx.admission_request(Operation::Delete { old: &live.object }, is_dry_run)
-    };
+    let mut request = ctx.admission_request(Operation::Delete { old: &live.object }, is_dry_run);
+    request.options = options;
+    // The delete of a collection has no name.
+    request.attributes.name = &ctx.name;
+
     ctx.stages.run("mutating admission", ctx.server.admission.mutate(&request, &mut Value::Null)).await?;
     run(ctx, &request, &Value::Null).await?;
     Ok(AdmissionPermit(()))

@@ -1,12 +1,12 @@
 //! Binding: assigns a pod to a node. Schedulers do this once for every pod, so it reads no more than it
 //! needs.
 
-use super::{condition, with_subresource};
+use super::condition;
 use crate::request::write::allocator::Allocation;
 use crate::request::write::attempt::retry;
 use crate::request::write::commit::{self, CommitOptions};
 use crate::request::write::options::WriteOptions;
-use crate::request::write::validating_admission::AdmissionPermit;
+use crate::request::write::validating_admission::{self, AdmissionPermit};
 use crate::request::write::{WriteContext, metadata, prepare};
 use pintle_meta::{Map, Object, ObjectMut, Status, Value};
 use pintle_resources::check_object_name;
@@ -23,22 +23,22 @@ struct Binding {
     permit: AdmissionPermit,
 }
 
-/// Assigns the pod of the URL to the node in `document`.
+/// Assigns the pod of `pods` to the node in `document`, which has passed mutating admission in `posted`.
 pub(super) async fn bind(
-    ctx: &WriteContext,
+    posted: &WriteContext,
+    pods: &WriteContext,
     document: &Value,
-    permit: AdmissionPermit,
     options: &WriteOptions,
 ) -> Result<(), Status> {
-    if ctx.name != document.name() {
+    if pods.name != document.name() {
         return Err(Status::bad_request("name in URL does not match name in Binding object"));
     }
-    validate_binding(ctx, document)?;
-    if ctx.name.is_empty() {
+    validate_binding(posted, document)?;
+    let permit = validating_admission::document(posted, document, options.dry_run).await?;
+    if pods.name.is_empty() {
         return Err(Status::bad_request("Name parameter required."));
     }
 
-    let pods = &with_subresource(ctx, None)?;
     let binding = &Binding::read(document, permit);
     check_object_name(&pods.name)?;
 

@@ -7,15 +7,18 @@
 //! no disruption allowed: 429; several budgets: 500
 //! ```
 
-use super::{budget, condition, with_subresource};
+use super::{budget, condition};
 use crate::request::read;
+use crate::request::write::allocator::Allocation;
 use crate::request::write::attempt::{self, UpdatedObjectInfo};
+use crate::request::write::commit::{self, CommitOptions};
 use crate::request::write::delete::{self, DeleteOptions};
 use crate::request::write::live::{self, LiveObject};
 use crate::request::write::options::WriteOptions;
-use crate::request::write::{WriteContext, field_manager, metadata};
-use parking_lot::Mutex;
-use pintle_meta::{FieldError, Object, ObjectMut, Reason, Status, Value};
+use crate::request::write::validating_admission::{self, AdmissionPermit};
+use crate::request::write::{WriteContext, field_manager, metadata, prepare};
+use pintle_catalog::fields::set_at;
+use pintle_meta::{FieldError, Object, Reason, Status, Value};
 use pintle_resources::Query;
 
 /// The delete that an Eviction requests.
@@ -23,60 +26,40 @@ struct EvictionRequest {
     options: DeleteOptions,
     /// Error for invalid options. As in kube-apiserver it is returned only when the pod would be deleted.
     problem: Option<Status>,
+    /// Admission sees only the Eviction: neither the update of the pod's status, nor its delete.
+    permit: AdmissionPermit,
 }
-
-/// Marks a pod with the condition `DisruptionTarget`, if it fulfils the preconditions of its deletion.
-struct MarkForEviction(DeleteOptions);
 
 /// Counts the disruption of a pod in the status of a PodDisruptionBudget.
-struct DecrementBudget {
-    pod: String,
-    /// The budget that the last attempt started from.
-    before: Mutex<Value>,
+struct DecrementBudget<'a> {
+    pod: &'a str,
 }
 
-/// Undoes a decrement, unless the budget has changed since. Then its controller does it, as it sees that the
-/// pod stays.
-struct RestoreBudget {
-    before: Value,
-    decremented: Value,
-}
-
-impl UpdatedObjectInfo for MarkForEviction {
+impl UpdatedObjectInfo for DecrementBudget<'_> {
     fn updated(&self, ctx: &WriteContext, live: &LiveObject, _: &WriteOptions) -> Result<Value, Status> {
-        metadata::check_preconditions(ctx, &live.object, &self.0.preconditions)?;
-        Ok(with_disruption_target(&live.object, &ctx.now()))
-    }
-}
-
-impl UpdatedObjectInfo for DecrementBudget {
-    fn updated(&self, ctx: &WriteContext, live: &LiveObject, _: &WriteOptions) -> Result<Value, Status> {
-        let mut budget = budget::decrement(&live.object, &self.pod, &ctx.now())?;
+        let mut budget = budget::decrement(&live.object, self.pod, &ctx.now())?;
         field_manager::track_update(ctx, &mut budget, &live.object);
-        *self.before.lock() = live.object.clone();
         Ok(budget)
     }
 }
 
-impl UpdatedObjectInfo for RestoreBudget {
-    fn updated(&self, _: &WriteContext, _: &LiveObject, _: &WriteOptions) -> Result<Value, Status> {
-        let mut budget = self.before.clone();
-        budget.set_meta("resourceVersion", self.decremented.resource_version());
-        Ok(budget)
-    }
-}
-
-/// Evicts the pod of the URL.
-pub(super) async fn evict(ctx: &WriteContext, document: &Value) -> Result<(), Status> {
-    if ctx.name != document.name() {
+/// Evicts the pod of `pods`. `document` has passed mutating admission in `posted`.
+pub(super) async fn evict(
+    posted: &WriteContext,
+    pods: &WriteContext,
+    mut document: Value,
+    write_options: &WriteOptions,
+) -> Result<(), Status> {
+    if pods.name != document.name() {
         return Err(Status::bad_request("name in URL does not match name in Eviction object"));
     }
-    check_unsafe_options(document)?;
-    let eviction = read_options(ctx, document)?;
-    let pods = with_subresource(ctx, None)?;
+    check_unsafe_options(&document)?;
+    let (options, problem) = DeleteOptions::of(&propagate_dry_run(posted, &mut document)?);
+    let permit = validating_admission::document(posted, &document, write_options.dry_run).await?;
+    let eviction = EvictionRequest { options, problem, permit };
 
     let pod = loop {
-        let live = live::get_stored(&pods, &ctx.name).await?.ok_or_else(|| ctx.not_found())?;
+        let live = live::get_stored(pods, &pods.name).await?.ok_or_else(|| pods.not_found())?;
         let pod = live.object;
         if !needs_no_budget(&pod) {
             break pod;
@@ -84,15 +67,15 @@ pub(super) async fn evict(ctx: &WriteContext, document: &Value) -> Result<(), St
         // A pending pod may become ready, and count for its budget, before it is deleted.
         let is_pending = pod.text_at(&["status", "phase"]) == "Pending" && pod.deletion_timestamp().is_none();
         let pinned = if is_pending { Some(&pod) } else { None };
-        match delete_pod(&pods, &eviction, pinned).await {
+        match delete_pod(pods, &eviction, pinned).await {
             Err(status) if status.reason == Reason::Conflict && eviction.may_match(&pod) => {}
             outcome => return outcome,
         }
     };
 
-    let Some(budget) = budget_of(ctx, &pod).await? else { return delete_pod(&pods, &eviction, None).await };
+    let Some(budget) = budget_of(pods, &pod).await? else { return delete_pod(pods, &eviction, None).await };
     if !is_ready(&pod) && budget::allows_unhealthy(&budget) {
-        return match delete_pod(&pods, &eviction, Some(&pod)).await {
+        return match delete_pod(pods, &eviction, Some(&pod)).await {
             // It changed, so it may be ready now.
             Err(status)
                 if status.reason == Reason::Conflict
@@ -103,7 +86,7 @@ pub(super) async fn evict(ctx: &WriteContext, document: &Value) -> Result<(), St
             outcome => outcome,
         };
     }
-    disrupt(&pods, &eviction, &budget).await
+    disrupt(pods, &eviction, &budget).await
 }
 
 /// The PodDisruptionBudget that selects `pod`.
@@ -122,31 +105,22 @@ async fn budget_of(ctx: &WriteContext, pod: &Value) -> Result<Option<Value>, Sta
     Ok(found)
 }
 
-/// Decrements the allowed disruptions of the live budget, and deletes the pod. A rejected delete does not use
-/// up the budget. After a server error it stays decremented, because the pod may be deleted.
+/// Decrements the allowed disruptions of the live budget, and deletes the pod. If that fails, the controller of
+/// the budget sees that the pod stays, and allows the disruption again.
 async fn disrupt(pods: &WriteContext, eviction: &EvictionRequest, budget: &Value) -> Result<(), Status> {
-    let endpoint = pods.server.served().preferred("policy", "poddisruptionbudgets");
-    let status = endpoint.and_then(|endpoint| endpoint.with_subresource("status"));
-    let budgets = WriteContext::loopback(&pods.server, &status.ok_or_else(Status::no_such_path)?, budget)?;
-    let dry_run = eviction.options.dry_run || eviction.problem.is_some();
-    let options = WriteOptions { dry_run, ..WriteOptions::default() };
-
-    let decrement = DecrementBudget { pod: pods.name.to_string(), before: Mutex::default() };
-    let decremented = attempt::update(&budgets, &decrement, &options).await?.object;
-    let deleted = delete_pod(pods, eviction, None).await;
-
-    let is_rejected = deleted.as_ref().is_err_and(|status| status.code < 500);
-    if is_rejected && !dry_run {
-        let restore = RestoreBudget { before: decrement.before.into_inner(), decremented };
-        if let Err(status) = attempt::update(&budgets, &restore, &options).await {
-            tracing::debug!(budget = budget.name(), %status, "PodDisruptionBudget not restored; its controller will do it");
-        }
+    if eviction.options.dry_run || eviction.problem.is_some() {
+        budget::decrement(budget, &pods.name, &pods.now())?;
+    } else {
+        let endpoint = pods.server.served().preferred("policy", "poddisruptionbudgets");
+        let status = endpoint.and_then(|endpoint| endpoint.with_subresource("status"));
+        let budgets =
+            WriteContext::loopback(&pods.server, &status.ok_or_else(Status::no_such_path)?, budget)?;
+        attempt::update(&budgets, &DecrementBudget { pod: &pods.name }, &WriteOptions::default()).await?;
     }
-    deleted
+    delete_pod(pods, eviction, None).await
 }
 
-/// Marks the pod and deletes it. If `pinned` is given, only that version of it. The delete passes
-/// admission, unlike that of an eviction in kube-apiserver.
+/// Marks the pod and deletes it. If `pinned` is given, only that version of it.
 async fn delete_pod(
     ctx: &WriteContext,
     eviction: &EvictionRequest,
@@ -163,40 +137,56 @@ async fn delete_pod(
     }
 
     if !options.dry_run {
-        let status = with_subresource(ctx, Some("status"))?;
-        let mark = MarkForEviction(options.clone());
-        let pod = attempt::update(&status, &mark, &WriteOptions::default()).await?.object;
+        let pod = mark(ctx, &options, eviction.permit).await?;
         // The mark changed it.
         if let Some(resource_version) = &mut options.preconditions.resource_version {
             *resource_version = pod.resource_version().to_owned();
         }
     }
-    delete::delete_object(ctx, &ctx.name, &options).await.map(drop)
+    delete::delete_admitted(ctx, &options, eviction.permit).await
 }
 
-/// Reads the delete options of the Eviction. `dryRun` may be in them, in the URL, or the same in both.
-fn read_options(ctx: &WriteContext, document: &Value) -> Result<EvictionRequest, Status> {
-    let in_query: Vec<&str> = ctx.query.all("dryRun").collect();
-    let mut delete = match &document["deleteOptions"] {
-        Value::Null => Value::map(),
-        options => options.clone(),
-    };
-    let in_body: Vec<&str> = delete.texts_at(&["dryRun"]).collect();
+/// Sets the condition `DisruptionTarget`, if the pod fulfils the preconditions of its deletion.
+async fn mark(ctx: &WriteContext, options: &DeleteOptions, permit: AdmissionPermit) -> Result<Value, Status> {
+    attempt::retry(ctx, &ctx.name, |live| async move {
+        let live = live.ok_or_else(|| ctx.not_found())?;
+        metadata::check_preconditions(ctx, &live.object, &options.preconditions)?;
 
-    if in_body.is_empty() {
-        let dry_run = in_query.iter().map(|word| Value::from(*word)).collect::<Value>();
-        if let Some(slot) = delete.entry_at(&["dryRun"]) {
-            *slot = dry_run;
+        let pod = prepare::canonical(ctx, with_disruption_target(&live.object, &ctx.now()));
+        let stored = commit::to_stored(ctx, permit.admit(pod), Some(&live)).await?;
+        if commit::is_unchanged(&stored, &live) {
+            return commit::skip(ctx, &ctx.name, &live).await;
         }
-    } else if !in_query.is_empty() && in_query != in_body {
+        commit::update(ctx, &ctx.name, stored, &live, &mut Allocation::default(), CommitOptions::default())
+            .await
+    })
+    .await
+}
+
+/// Returns the delete options of the Eviction. `dryRun` may be in them, in the URL, or the same in both. If the
+/// Eviction has options, they get that of the URL.
+///
+/// Upstream: storage.propagateDryRun
+fn propagate_dry_run(ctx: &WriteContext, eviction: &mut Value) -> Result<Value, Status> {
+    let in_query: Vec<&str> = ctx.query.all("dryRun").collect();
+    let in_body: Vec<&str> = eviction.texts_at(&["deleteOptions", "dryRun"]).collect();
+    if in_query.is_empty() || in_query == in_body {
+        return Ok(eviction["deleteOptions"].clone());
+    }
+    if !in_body.is_empty() {
         return Err(Status::unclassified(format!(
             "Non-matching dry-run options in request and content: [{}] and [{}]",
             in_query.join(" "),
             in_body.join(" ")
         )));
     }
-    let (options, problem) = DeleteOptions::of(&delete);
-    Ok(EvictionRequest { options, problem })
+
+    let dry_run: Value = in_query.into_iter().map(Value::from).collect();
+    if eviction["deleteOptions"].is_null() {
+        return Ok(Value::from([("dryRun", dry_run)]));
+    }
+    set_at(ctx.endpoint.document_schema(), eviction, &["deleteOptions", "dryRun"], dry_run);
+    Ok(eviction["deleteOptions"].clone())
 }
 
 impl EvictionRequest {

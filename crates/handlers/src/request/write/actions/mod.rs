@@ -9,11 +9,11 @@ mod token_request;
 
 use super::decode::{self, Expected};
 use super::options::{OptionsKind, WriteOptions};
-use super::{WriteContext, begin, metadata, validating_admission};
+use super::{WriteContext, begin, field_manager, metadata, mutating_admission};
 use crate::request::respond;
 use crate::server::Server;
 use pintle_auth::Authorized;
-use pintle_meta::{GroupVersionKind, Status, Value};
+use pintle_meta::{GroupVersionKind, Object, Status, Value};
 use pintle_resources::{ResourceEndpoint, Warnings};
 use pintle_schema::object_meta;
 use pintle_transport::{Incoming, Response};
@@ -102,7 +102,7 @@ async fn respond(
 
 /// Runs the action of a document that was posted to `posted_to`.
 pub(super) async fn carry_out(
-    mut ctx: WriteContext,
+    ctx: WriteContext,
     action: Action,
     mut document: Value,
     posted_to: ResourceEndpoint,
@@ -115,27 +115,18 @@ pub(super) async fn carry_out(
     }
     metadata::set_namespace(&ctx, &mut document)?;
 
-    // Plugins for pods ignore the `bindings` resource.
-    let posted = WriteContext { endpoint: posted_to, ..ctx.clone() };
-    let (document, permit) = validating_admission::action(&posted, document, options.dry_run).await?;
+    // Admission sees the endpoint of the request: plugins for pods ignore the `bindings` resource.
+    let name = if is_collection { document.name().into() } else { ctx.name.clone() };
+    let posted = WriteContext { endpoint: posted_to, name, ..ctx.clone() };
+    let zero = pintle_schema::decode::zero(posted.endpoint.document_schema());
+    field_manager::track_update(&posted, &mut document, &zero);
+    let document = mutating_admission::create(&posted, document, options.dry_run).await?.document;
+
+    let name = if is_collection { document.name().into() } else { ctx.name.clone() };
+    let pods = WriteContext { endpoint: ctx.endpoint.clone().whole(), name, ..ctx };
     match action {
-        Action::Bind => {
-            if is_collection {
-                ctx.name = pintle_meta::Object::name(&document).into();
-            }
-            binding::bind(&ctx, &document, permit, options).await
-        }
-        Action::Evict => eviction::evict(&ctx, &document).await,
+        Action::Bind => binding::bind(&posted, &pods, &document, options).await,
+        Action::Evict => eviction::evict(&posted, &pods, document, options).await,
         Action::IssueToken => Err(Status::method_not_allowed()),
     }
-}
-
-/// Context for the whole object, or for another subresource of it.
-fn with_subresource(ctx: &WriteContext, subresource: Option<&str>) -> Result<WriteContext, Status> {
-    let whole = ctx.endpoint.clone().whole();
-    let endpoint = match subresource {
-        Some(name) => whole.with_subresource(name).ok_or_else(Status::no_such_path)?,
-        None => whole,
-    };
-    Ok(WriteContext { endpoint, ..ctx.clone() })
 }

@@ -4,9 +4,10 @@
 
 use crate::request::write::decode::{self, Expected};
 use crate::request::write::options::{OptionsKind, WriteOptions};
-use crate::request::write::{WriteContext, begin, field_manager, loopback, metadata, mutating_admission};
+use crate::request::write::{
+    WriteContext, begin, field_manager, loopback, metadata, mutating_admission, validating_admission,
+};
 use crate::server::Server;
-use pintle_admission::Operation;
 use pintle_auth::{Authorized, BoundObject, NewToken, TokenIssuer, validate_token_request};
 use pintle_meta::time::Time;
 use pintle_meta::{FieldError, GroupResource, GroupVersion, GroupVersionKind, Object, Status, Value};
@@ -99,8 +100,7 @@ async fn issue(
     if !errors.is_empty() {
         return Err(Status::invalid(GROUP, KIND, "", &errors));
     }
-    let request = ctx.admission_request(Operation::Create, options.dry_run);
-    ctx.server.admission.validate(&request, &document).await?;
+    validating_admission::document(ctx, &document, options.dry_run).await?;
 
     let bound = bound_object(ctx, &document).await?;
     let audiences: Vec<String> = document.texts_at(&["spec", "audiences"]).map(str::to_owned).collect();

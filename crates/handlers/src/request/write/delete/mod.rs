@@ -7,12 +7,13 @@ mod plan;
 pub(super) use collection::delete_collection;
 pub(super) use options::DeleteOptions;
 
+use super::WriteContext;
 use super::allocator::Allocation;
 use super::attempt::retry;
 use super::commit::{self, CommitOptions, CommitOutcome};
 use super::live::{self, LiveObject};
 use super::metadata::{self, Preconditions};
-use super::{WriteContext, validating_admission};
+use super::validating_admission::{self, AdmissionPermit};
 use crate::request::respond;
 use pintle_meta::status::Details;
 use pintle_meta::{Object, Status, Value};
@@ -66,7 +67,7 @@ pub(super) async fn delete_exact(ctx: &WriteContext, object: &Value) -> Result<(
     delete_object(ctx, object.name(), &options).await.map(drop)
 }
 
-/// Deletes the object of this name.
+/// Deletes the object of this name. For admission it is part of a collection if `ctx` has no name.
 ///
 /// # Errors
 /// 404, 409 for a failed precondition, and those of admission.
@@ -75,109 +76,145 @@ pub(super) async fn delete_object(
     name: &str,
     options: &DeleteOptions,
 ) -> Result<Deleted, Status> {
-    retry(ctx, name, |live| async move {
-        let live = live.ok_or_else(|| Status::not_found(&ctx.group_resource(), name))?;
-        delete_attempt(ctx, name, &live, options).await
-    })
-    .await
+    Deletion { ctx, name, options, permit: None }.run().await
 }
 
-async fn delete_attempt(
+/// Deletes the object of the URL for an action that has passed admission.
+///
+/// # Errors
+/// 404, and 409 for a failed precondition.
+pub(super) async fn delete_admitted(
     ctx: &WriteContext,
-    name: &str,
-    live: &LiveObject,
     options: &DeleteOptions,
-) -> Result<CommitOutcome<Deleted>, Status> {
-    metadata::check_preconditions(ctx, &live.object, &options.preconditions)?;
+    permit: AdmissionPermit,
+) -> Result<(), Status> {
+    Deletion { ctx, name: &ctx.name, options, permit: Some(permit) }.run().await.map(drop)
+}
 
-    match plan::plan(ctx, &live.object, options) {
-        Plan::Wait => Ok(commit::skip(ctx, name, live).await?.map(Deleted::Pending)),
-        Plan::Remove => remove(ctx, name, live, options).await,
-        Plan::Mark(object) => mark(ctx, name, live, object, options).await,
-        Plan::MarkAndRemove(object) => match mark(ctx, name, live, object, options).await? {
-            CommitOutcome::Done(Deleted::Pending(object)) if options.dry_run => {
-                Ok(CommitOutcome::Done(Deleted::Gone(object)))
+/// Delete of one object. Admission runs before each write that kube-apiserver attempts, so twice for an object
+/// that is marked and then removed.
+///
+/// Upstream: registry.Store.Delete
+struct Deletion<'a> {
+    ctx: &'a WriteContext,
+    name: &'a str,
+    options: &'a DeleteOptions,
+    /// With it, admission does not run.
+    permit: Option<AdmissionPermit>,
+}
+
+impl Deletion<'_> {
+    async fn run(&self) -> Result<Deleted, Status> {
+        retry(self.ctx, self.name, |live| async move {
+            let live = live.ok_or_else(|| Status::not_found(&self.ctx.group_resource(), self.name))?;
+            self.attempt(&live).await
+        })
+        .await
+    }
+
+    async fn attempt(&self, live: &LiveObject) -> Result<CommitOutcome<Deleted>, Status> {
+        let Deletion { ctx, name, options, .. } = *self;
+        metadata::check_preconditions(ctx, &live.object, &options.preconditions)?;
+        let seen = options.seen_by_admission(ctx, &live.object);
+
+        match plan::plan(ctx, &live.object, options) {
+            Plan::Wait => {
+                if waits_only_for_finalizers(ctx, &live.object) {
+                    self.admit(live, &seen).await?;
+                }
+                Ok(commit::skip(ctx, name, live).await?.map(Deleted::Pending))
             }
-            CommitOutcome::Done(Deleted::Pending(object)) => {
-                let removed = remove_marked(ctx, name, object, options).await;
-                Ok(removed.unwrap_or_else(CommitOutcome::failed_after_store))
+            Plan::Remove => {
+                // kube-apiserver starts an update before it finds that the options remove the last finalizer.
+                if live.object.finalizers().next().is_some() && !options.dry_run {
+                    self.admit(live, &seen).await?;
+                }
+                self.remove(live, &seen).await
             }
-            outcome => Ok(outcome),
-        },
+            Plan::Mark(object) => self.mark(live, object, &seen).await,
+            Plan::MarkAndRemove(object) => match self.mark(live, object, &seen).await? {
+                CommitOutcome::Done(Deleted::Pending(object)) if options.dry_run => {
+                    Ok(CommitOutcome::Done(Deleted::Gone(object)))
+                }
+                CommitOutcome::Done(Deleted::Pending(object)) => Ok(self
+                    .remove_marked(object, &seen)
+                    .await
+                    .unwrap_or_else(CommitOutcome::failed_after_store)),
+                outcome => Ok(outcome),
+            },
+        }
+    }
+
+    /// Runs admission, which gets the options `seen`.
+    async fn admit(&self, live: &LiveObject, seen: &DeleteOptions) -> Result<AdmissionPermit, Status> {
+        match self.permit {
+            Some(permit) => Ok(permit),
+            None => validating_admission::delete(self.ctx, live, seen, seen.dry_run).await,
+        }
+    }
+
+    async fn remove(
+        &self,
+        live: &LiveObject,
+        seen: &DeleteOptions,
+    ) -> Result<CommitOutcome<Deleted>, Status> {
+        let permit = self.admit(live, seen).await?;
+        if self.options.dry_run {
+            return Ok(CommitOutcome::Done(Deleted::Gone(live.object.clone())));
+        }
+
+        let outcome = commit::delete(self.ctx, self.name, live, permit).await?;
+        Ok(outcome.map(|revision| {
+            // The watch event of the deletion has the same resourceVersion.
+            let schema = &self.ctx.endpoint.version().schema;
+            let mut object = live.object.clone();
+            object_meta::set_meta(schema, &mut object, "resourceVersion", revision.to_string());
+            Deleted::Gone(object)
+        }))
+    }
+
+    async fn mark(
+        &self,
+        live: &LiveObject,
+        object: Value,
+        seen: &DeleteOptions,
+    ) -> Result<CommitOutcome<Deleted>, Status> {
+        let permit = self.admit(live, seen).await?;
+        let stored = commit::to_stored(self.ctx, permit.admit(object), Some(live)).await?;
+
+        let options = CommitOptions { dry_run: self.options.dry_run, may_drop_managed_fields: false };
+        let outcome =
+            commit::update(self.ctx, self.name, stored, live, &mut Allocation::default(), options).await?;
+        Ok(outcome.map(Deleted::Pending))
+    }
+
+    /// Deletes an object that was marked with no grace period left and no finalizers. The mark has fulfilled the
+    /// preconditions and changed the resourceVersion, so a conflict does not start the whole delete again.
+    async fn remove_marked(
+        &self,
+        marked: Value,
+        seen: &DeleteOptions,
+    ) -> Result<CommitOutcome<Deleted>, Status> {
+        let mut found = live::get_stored(self.ctx, self.name).await?;
+        while let Some(live) = found
+            && live.object.uid() == marked.uid()
+        {
+            found = match self.remove(&live, seen).await? {
+                CommitOutcome::Conflict(now) => now,
+                outcome => return Ok(outcome),
+            };
+        }
+
+        // Another request deleted it, and may have created another one with its name.
+        Ok(CommitOutcome::Done(Deleted::Gone(marked)))
     }
 }
 
-async fn remove(
-    ctx: &WriteContext,
-    name: &str,
-    live: &LiveObject,
-    options: &DeleteOptions,
-) -> Result<CommitOutcome<Deleted>, Status> {
-    let permit = admit(ctx, live, options, Some(0)).await?;
-    if options.dry_run {
-        return Ok(CommitOutcome::Done(Deleted::Gone(live.object.clone())));
-    }
-
-    let outcome = commit::delete(ctx, name, live, permit).await?;
-    Ok(outcome.map(|revision| {
-        // The watch event of the deletion has the same resourceVersion.
-        let schema = &ctx.endpoint.version().schema;
-        let mut object = live.object.clone();
-        object_meta::set_meta(schema, &mut object, "resourceVersion", revision.to_string());
-        Deleted::Gone(object)
-    }))
-}
-
-async fn mark(
-    ctx: &WriteContext,
-    name: &str,
-    live: &LiveObject,
-    object: Value,
-    options: &DeleteOptions,
-) -> Result<CommitOutcome<Deleted>, Status> {
-    let permit = admit(ctx, live, options, object.deletion_grace_period_seconds()).await?;
-    let stored = commit::to_stored(ctx, permit.admit(object), Some(live)).await?;
-
-    let commit_options = CommitOptions { dry_run: options.dry_run, may_drop_managed_fields: false };
-    let outcome = commit::update(ctx, name, stored, live, &mut Allocation::default(), commit_options).await?;
-    Ok(outcome.map(Deleted::Pending))
-}
-
-/// Runs admission. For kinds with graceful deletion, it sees the grace period that applies instead of the
-/// requested one.
-async fn admit(
-    ctx: &WriteContext,
-    live: &LiveObject,
-    options: &DeleteOptions,
-    grace_period_seconds: Option<i64>,
-) -> Result<validating_admission::AdmissionPermit, Status> {
-    let mut options = options.clone();
-    if ctx.endpoint.resource.flags.graceful_deletion {
-        options.grace_period_seconds = grace_period_seconds;
-    }
-    validating_admission::delete(ctx, live, &options, options.dry_run).await
-}
-
-/// Deletes an object that was marked with no grace period left and no finalizers. The mark has fulfilled the
-/// preconditions and changed the resourceVersion, so a conflict does not start the whole delete again.
-async fn remove_marked(
-    ctx: &WriteContext,
-    name: &str,
-    marked: Value,
-    options: &DeleteOptions,
-) -> Result<CommitOutcome<Deleted>, Status> {
-    let mut found = live::get_stored(ctx, name).await?;
-    while let Some(live) = found
-        && live.object.uid() == marked.uid()
-    {
-        found = match remove(ctx, name, &live, options).await? {
-            CommitOutcome::Conflict(now) => now,
-            outcome => return Ok(outcome),
-        };
-    }
-
-    // Another request deleted it, and may have created another one with its name.
-    Ok(CommitOutcome::Done(Deleted::Gone(marked)))
+/// Whether nothing but `metadata.finalizers` keeps an object that is being deleted. Only then does a delete that
+/// changes nothing pass admission: not during a grace period, and not while a namespace has content.
+fn waits_only_for_finalizers(ctx: &WriteContext, object: &Value) -> bool {
+    object.deletion_grace_period_seconds().unwrap_or_default() == 0
+        && ctx.endpoint.resource.strategy.may_finish_deletion(object)
 }
 
 fn success(ctx: &WriteContext, object: &Value) -> Status {

@@ -5,7 +5,7 @@ use crate::request::write::decode::{BodyFormat, body_format};
 use crate::request::write::metadata::Preconditions;
 use crate::request::write::options::{document, dry_run_error, dry_run_member};
 use pintle_admission::{Attributes, OperationOptions};
-use pintle_meta::{FieldError, GroupVersion, Map, ObjectMut, Status, Value};
+use pintle_meta::{FieldError, GroupVersion, Map, Object, ObjectMut, Status, Value};
 use pintle_schema::decode::{self, TypeMeta};
 use pintle_schema::protobuf::Envelope;
 use pintle_schema::yaml;
@@ -16,6 +16,8 @@ pub(in crate::request::write) struct DeleteOptions {
     pub(in crate::request::write) dry_run: bool,
     pub(in crate::request::write) grace_period_seconds: Option<i64>,
     pub(in crate::request::write) preconditions: Preconditions,
+    /// The client has sent `preconditions`, which may be empty.
+    pub(in crate::request::write) has_preconditions: bool,
     pub(in crate::request::write) orphan_dependents: Option<bool>,
     pub(in crate::request::write) propagation: Option<Propagation>,
 }
@@ -38,9 +40,10 @@ impl OperationOptions for DeleteOptions {
             preconditions.insert("resourceVersion", resource_version.as_str());
         }
 
+        let has_preconditions = self.has_preconditions || !preconditions.is_empty();
         let members = [
             ("gracePeriodSeconds", self.grace_period_seconds.map(Value::from)),
-            ("preconditions", if preconditions.is_empty() { None } else { Some(preconditions.into()) }),
+            ("preconditions", if has_preconditions { Some(preconditions.into()) } else { None }),
             ("orphanDependents", self.orphan_dependents.map(Value::from)),
             ("propagationPolicy", self.propagation.map(|policy| format!("{policy:?}").into())),
             dry_run_member(attributes),
@@ -67,7 +70,9 @@ fn options_from_query(ctx: &WriteContext) -> Result<Value, Status> {
             preconditions.insert(key, wanted);
         }
     }
-    map.insert("preconditions", preconditions);
+    if !preconditions.is_empty() {
+        map.insert("preconditions", preconditions);
+    }
 
     map.insert("dryRun", ctx.query.all("dryRun").map(Value::from).collect::<Value>());
     Ok(Value::Map(map))
@@ -135,6 +140,34 @@ impl DeleteOptions {
         }
     }
 
+    /// The options as admission sees them for the delete of `object`. kube-apiserver completes those of a single
+    /// delete in place, and works on a copy for each object of a collection.
+    ///
+    /// Upstream: rest.BeforeDelete, and `Delete` of the storage of namespaces and CRDs
+    pub(super) fn seen_by_admission(&self, ctx: &WriteContext, object: &Value) -> DeleteOptions {
+        let mut seen = self.clone();
+        if ctx.name.is_empty() {
+            return seen;
+        }
+
+        let resource = &ctx.endpoint.resource;
+        let is_first = object.deletion_timestamp().is_none();
+        if resource.strategy.has_custom_delete() {
+            seen.preconditions.uid = Some(object.uid().to_owned());
+            if is_first {
+                return seen;
+            }
+        }
+
+        let requested = self.grace_period_seconds.map(|seconds| if seconds < 0 { 1 } else { seconds });
+        seen.grace_period_seconds = if resource.flags.graceful_deletion && is_first {
+            resource.strategy.grace_period(object, requested)
+        } else {
+            requested
+        };
+        seen
+    }
+
     /// Options in a document, and the error if they are invalid.
     pub(in crate::request::write) fn of(document: &Value) -> (DeleteOptions, Option<Status>) {
         let policy = document.get("propagationPolicy").and_then(Value::as_str);
@@ -170,6 +203,7 @@ impl DeleteOptions {
                 uid: precondition("uid"),
                 resource_version: precondition("resourceVersion"),
             },
+            has_preconditions: !document["preconditions"].is_null(),
             orphan_dependents: orphan,
             propagation,
         };

@@ -5,10 +5,12 @@ mod rules;
 mod subject;
 
 use super::options::{OptionsKind, WriteOptions};
-use super::{WriteContext, begin, decode, field_manager, metadata, validating_admission};
+use super::{
+    WriteContext, begin, decode, field_manager, metadata, mutating_admission, validate, validating_admission,
+};
 use crate::server::Server;
 use pintle_auth::{Authorized, review_token};
-use pintle_meta::{Status, Value};
+use pintle_meta::{Object, Status, Value};
 use pintle_resources::{ResourceEndpoint, Warnings};
 use pintle_schema::object_meta;
 use pintle_transport::{Incoming, Response};
@@ -45,8 +47,18 @@ impl Review {
         }
     }
 
-    fn is_validated(self) -> bool {
-        matches!(self, Review::SubjectAccess | Review::SelfSubjectAccess)
+    fn validate(self, ctx: &WriteContext, document: &Value) -> Result<(), Status> {
+        let lacks = |field: &str| document.text_at(&["spec", field]).is_empty();
+        match self {
+            Review::SubjectAccess | Review::SelfSubjectAccess => validate::review(ctx, document),
+            Review::SelfSubjectRules if lacks("namespace") => {
+                Err(Status::bad_request("no namespace on request"))
+            }
+            Review::Token if lacks("token") => {
+                Err(Status::bad_request("token is required for TokenReview in authentication"))
+            }
+            Review::SelfSubjectRules | Review::SelfSubject | Review::Token => Ok(()),
+        }
     }
 }
 
@@ -76,13 +88,16 @@ async fn respond(ctx: WriteContext, review: Review, body: Incoming) -> Result<Re
     object_meta::wipe_system(&mut document);
     metadata::set_namespace(&ctx, &mut document)?;
     field_manager::track_create(&ctx, &mut document);
-    let document =
-        validating_admission::review(&ctx, document, review.is_validated(), options.dry_run).await?;
+
+    let ctx = WriteContext { name: document.name().into(), ..ctx };
+    let document = mutating_admission::create(&ctx, document, options.dry_run).await?.document;
+    review.validate(&ctx, &document)?;
+    validating_admission::document(&ctx, &document, options.dry_run).await?;
 
     let reviewed = match review {
         Review::SubjectAccess => access::subject(&ctx, document).await,
         Review::SelfSubjectAccess => access::self_subject(&ctx, document).await,
-        Review::SelfSubjectRules => rules::review(&ctx, &document).await?,
+        Review::SelfSubjectRules => rules::review(&ctx, &document).await,
         Review::SelfSubject => subject::review(&ctx),
         Review::Token => review_token(&ctx.server.authentication.tokens, document).await?,
     };

@@ -4,17 +4,11 @@
 
 use super::WriteContext;
 use pintle_auth::{PolicyRule, UserRules};
-use pintle_meta::{Map, Status, Str, Value};
+use pintle_meta::{Map, Str, Value};
 
 /// Rules of all authorizers that can list them.
-///
-/// # Errors
-/// 400 without a namespace.
-pub(super) async fn review(ctx: &WriteContext, document: &Value) -> Result<Value, Status> {
+pub(super) async fn review(ctx: &WriteContext, document: &Value) -> Value {
     let namespace = document.text_at(&["spec", "namespace"]);
-    if namespace.is_empty() {
-        return Err(Status::bad_request("no namespace on request"));
-    }
     let UserRules { rules, is_incomplete, errors } =
         ctx.server.authorization.rules(&ctx.user, namespace).await;
     // Validation does not allow both in one rule.
@@ -31,11 +25,11 @@ pub(super) async fn review(ctx: &WriteContext, document: &Value) -> Result<Value
     }
 
     let kind = ctx.endpoint.document_kind();
-    Ok(Value::from([
+    Value::from([
         ("kind", Value::from(kind.kind.clone())),
         ("apiVersion", Str::from(kind.group_version().to_string()).into()),
         ("metadata", Value::map()),
         ("spec", Value::map()),
         ("status", Value::Map(status)),
-    ]))
+    ])
 }

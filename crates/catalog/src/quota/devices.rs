@@ -1,0 +1,136 @@
+//! Usage of ResourceClaims. Their devices count by class, and also as the extended resources under which pods
+//! can request the same devices.
+//!
+//! Upstream: core.claimEvaluator
+
+use super::{count, pods};
+use crate::amounts::{Amounts, most, plus};
+use pintle_meta::{Object, Str, Value};
+use std::collections::BTreeMap;
+
+/// End of the name under which a quota limits the devices of a class.
+const CLASS_SUFFIX: &str = ".deviceclass.resource.k8s.io/devices";
+/// Start of the extended resource that every device class has.
+pub(super) const IMPLICIT_PREFIX: &str = "deviceclass.resource.kubernetes.io/";
+/// Marks the claim that the scheduler creates for the extended resources of a pod.
+const POD_CLAIM_ANNOTATION: &str = "resource.kubernetes.io/extended-resource-claim";
+/// Most devices that a claim can get. A request for all devices counts as so many.
+const DEVICES_MAX: i64 = 32;
+
+/// What the usage of ResourceClaims depends on besides the claims.
+#[derive(Clone, Debug, Default)]
+pub struct ExtendedResources {
+    /// `extendedResourceName` by device class; empty for a class without one.
+    names: BTreeMap<Str, Str>,
+    /// Usage of pods, which a quota has counted already, by the name of their claim.
+    counted: BTreeMap<Str, Amounts>,
+}
+
+impl ExtendedResources {
+    /// Adds a DeviceClass.
+    pub fn add_class(&mut self, class: &Value) {
+        self.names.insert(class.name().into(), class.text_at(&["spec", "extendedResourceName"]).into());
+    }
+
+    /// Name of the pod for whose extended resources the claim says that it was created.
+    pub fn pod_of(claim: &Value) -> Option<&str> {
+        pod_reference(claim).map(|owner| owner.text_at(&["name"]))
+    }
+
+    /// Exempts `claim` from what `pod` uses, if it is the claim of that pod. `claims` are those of the namespace:
+    /// until a pod names its claim, that is the first one.
+    ///
+    /// Upstream: core.claimEvaluator.getVerifiedPodUsage
+    pub fn add_pod<'a>(
+        &mut self,
+        claim: &Value,
+        pod: &Value,
+        claims: impl IntoIterator<Item = &'a Value>,
+        now_unix_seconds: i64,
+    ) {
+        let is_owned =
+            |claim: &Value| pod_reference(claim).is_some_and(|owner| owner.text_at(&["uid"]) == pod.uid());
+        let is_claim_of_pod = match &pod["status"]["extendedResourceClaimStatus"] {
+            Value::Null => {
+                !claims.into_iter().any(|other| is_owned(other) && age_order(other) < age_order(claim))
+            }
+            status => status.text_at(&["resourceClaimName"]) == claim.name(),
+        };
+
+        if is_owned(claim) && is_claim_of_pod {
+            self.counted.insert(claim.name().into(), pods::usage(pod, now_unix_seconds));
+        }
+    }
+
+    /// Whether claims use what a quota limits under this name.
+    pub(super) fn measures(&self, name: &str) -> bool {
+        if name.ends_with(CLASS_SUFFIX) {
+            return true;
+        }
+        let Some(resource) = name.strip_prefix("requests.") else { return false };
+        match resource.strip_prefix(IMPLICIT_PREFIX) {
+            Some(class) => self.names.contains_key(class),
+            None => !resource.is_empty() && self.names.values().any(|extended| extended == resource),
+        }
+    }
+
+    /// What a claim uses, besides its count.
+    pub(super) fn usage(&self, claim: &Value) -> Amounts {
+        let mut usage = Amounts::new();
+        let mut extended = Amounts::new();
+        for (class, devices) in devices_by_class(claim) {
+            extended.insert(format!("requests.{IMPLICIT_PREFIX}{class}").into(), devices.clone());
+            if let Some(name) = self.names.get(&class).filter(|name| !name.is_empty()) {
+                // Several classes may have one name.
+                plus(&mut extended, &Amounts::from([(format!("requests.{name}").into(), devices.clone())]));
+            }
+            usage.insert(format!("{class}{CLASS_SUFFIX}").into(), devices);
+        }
+
+        let counted = self.counted.get(claim.name());
+        for (name, mut devices) in extended {
+            if let Some(of_pod) = counted.and_then(|counted| counted.get(&name)) {
+                devices.sub(of_pod);
+            }
+            if devices.sign() > 0 {
+                usage.insert(name, devices);
+            }
+        }
+        usage
+    }
+}
+
+fn devices_by_class(claim: &Value) -> Amounts {
+    let mut sum = Amounts::new();
+    for request in claim.items_at(&["spec", "devices", "requests"]) {
+        // Any of the alternatives may be chosen.
+        let alternatives = request.items_at(&["firstAvailable"]).iter().chain(request.get("exactly"));
+        let mut worst = Amounts::new();
+        for requested in alternatives.filter(|requested| !requested.is_null()) {
+            let devices = match requested.text_at(&["allocationMode"]) {
+                "All" => DEVICES_MAX,
+                _ => requested["count"].as_int().unwrap_or_default(),
+            };
+            let class = requested.text_at(&["deviceClassName"]);
+            most(&mut worst, &Amounts::from([(class.into(), count(devices))]));
+        }
+        plus(&mut sum, &worst);
+    }
+    sum
+}
+
+/// Owner reference to the pod of a claim for extended resources.
+fn pod_reference(claim: &Value) -> Option<&Value> {
+    if claim.text_at(&["metadata", "annotations", POD_CLAIM_ANNOTATION]) != "true" {
+        return None;
+    }
+    let owners = claim.meta_list("ownerReferences");
+    let controller = owners.iter().find(|owner| owner["controller"].as_bool() == Some(true))?;
+    let is_pod = controller.text_at(&["kind"]) == "Pod" && controller.text_at(&["apiVersion"]) == "v1";
+    if is_pod { Some(controller) } else { None }
+}
+
+/// Sorts the oldest claim first. Canonical timestamps are in UTC, so their text has the order of time.
+fn age_order(claim: &Value) -> (&str, &str) {
+    (claim.text_at(&["metadata", "creationTimestamp"]), claim.name())
+}
