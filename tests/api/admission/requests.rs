@@ -4,7 +4,7 @@ use super::{
     Backend, CONFIG_MAPS, DEPLOYMENTS, PODS, allow, configure, deployment, named, patch, pod, respond, start,
 };
 use pintle_meta::{Object, Value};
-use pintle_tests::{Cluster, Planned};
+use pintle_tests::{Cluster, Directory, Planned};
 use serde_json::{Value as Json, json};
 
 /// Starts a server with a validating webhook for all operations on these resources.
@@ -123,13 +123,24 @@ async fn delete_of_a_collection_has_no_name_and_the_options_of_the_client() {
 
 #[tokio::test]
 async fn validating_admission_sees_no_defaults_of_what_the_server_has_changed() {
-    let (mut cluster, backend) = observe(&["jobs"]).await;
+    let (mut cluster, backend) = observe(&["jobs", "persistentvolumeclaims", "namespaces"]).await;
     let spec = json!({"restartPolicy": "Never", "containers": [{"name": "a", "image": "a"}]});
     let job = json!({"metadata": {"name": "j"}, "spec": {"template": {"spec": spec}}});
     let created = cluster.ok("POST", "/apis/batch/v1/namespaces/default/jobs", &job.to_string()).await;
 
     assert_eq!(only_request(&backend)["object"].labels(), None);
     assert_eq!(created.text_at(&["metadata", "labels", "job-name"]), "j");
+
+    let spec = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1"}}});
+    let claim = json!({"metadata": {"name": "c"}, "spec": spec}).to_string();
+    let created = cluster.ok("POST", "/api/v1/namespaces/default/persistentvolumeclaims", &claim).await;
+    assert_eq!(only_request(&backend)["object"].text_at(&["status", "phase"]), "");
+    assert_eq!(created.text_at(&["status", "phase"]), "Pending");
+
+    // This label is no mere default: namespace selectors depend on it.
+    let created = cluster.ok("POST", "/api/v1/namespaces", r#"{"metadata":{"generateName":"n"}}"#).await;
+    let labels = only_request(&backend)["object"]["metadata"]["labels"].clone();
+    assert_eq!(labels.text_at(&["kubernetes.io/metadata.name"]), created.name());
 }
 
 #[tokio::test]
@@ -195,7 +206,14 @@ async fn patch_that_changes_nothing_causes_a_reinvocation_only_after_a_new_time(
 
 #[tokio::test]
 async fn token_request_gets_its_defaults_after_a_patch() {
-    let mut cluster = start(&[]).await;
+    let files = Directory::new();
+    let key = files.write("tokens.key", &rcgen::KeyPair::generate().unwrap().serialize_pem());
+    let mut cluster = start(&[
+        "--service-account-issuer=https://kubernetes.test",
+        &format!("--service-account-key-file={}", key.display()),
+        &format!("--service-account-signing-key-file={}", key.display()),
+    ])
+    .await;
     let remove = |review: &str| {
         respond(review, |_| patch(&json!([{"op": "remove", "path": "/spec/expirationSeconds"}])))
     };

@@ -59,7 +59,8 @@ async fn exchange(
     while stream.read_line(&mut head).await? > "\r\n".len() {}
     let Some(path) = head.split([' ', '?']).nth(1) else { return Ok(()) };
 
-    let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
+    let headers = head.to_ascii_lowercase();
+    let length = headers.lines().find_map(|line| line.strip_prefix("content-length: "));
     let mut body = vec![0; length.map_or(0, |length| length.parse().unwrap())];
     stream.read_exact(&mut body).await?;
 

@@ -37,6 +37,8 @@ impl Strategy for Namespace {
     }
 
     fn prepare_for_create(&self, object: &mut Value, _ctx: &ValidationContext<'_>) {
+        // The name may be new. Upstream: namespace.namespaceStrategy.Canonicalize
+        self.set_defaults("v1", object);
         set_at(ty(), object, &["status", "phase"], "Active");
         let mut finalizers = object.items_at(&FINALIZERS).to_vec();
         if !finalizers.iter().any(|finalizer| finalizer.as_str() == Some(KUBERNETES)) {

@@ -15,7 +15,6 @@ pub(super) struct PersistentVolumeClaim;
 
 impl Strategy for PersistentVolumeClaim {
     fn prepare_for_create(&self, object: &mut Value, _ctx: &ValidationContext<'_>) {
-        set_at(ty(), object, &["status", "phase"], "Pending");
         drop_cross_namespace_source(object);
         drop_unknown_source(object);
         copy_source(object);
