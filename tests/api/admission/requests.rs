@@ -64,7 +64,8 @@ async fn invalid_bindings_and_reviews_do_not_reach_validating_admission() {
     let (mut cluster, backend) = observe(&["pods/binding", "bindings", "tokenreviews"]).await;
     cluster.ok("POST", PODS, &pod("p")).await;
     cluster.error(500, "POST", &format!("{PODS}/p/binding"), &named("p")).await;
-    cluster.error(400, "POST", "/apis/authentication.k8s.io/v1/tokenreviews", "{}").await;
+    let message = cluster.error(400, "POST", "/apis/authentication.k8s.io/v1/tokenreviews", "{}").await;
+    assert_eq!(message, "token is required for TokenReview in authentication");
 
     let binding = json!({"metadata": {"name": "p"}, "target": {"name": "n"}});
     cluster.ok("POST", "/api/v1/namespaces/default/bindings", &binding.to_string()).await;
