@@ -151,7 +151,12 @@ impl Quotas {
 
         let now_unix_seconds = Sources.unix_seconds();
         if let Some(extended) = evaluator.extended_resources() {
-            *extended = Box::pin(self.extended_resources(object, now_unix_seconds)).await?;
+            Box::pin(self.add_device_classes(extended)).await?;
+            Box::pin(self.add_pod(extended, object, now_unix_seconds)).await?;
+            // An update that ends the exemption of a claim raises its usage.
+            if let Some(old) = attributes.old() {
+                Box::pin(self.add_pod(extended, old, now_unix_seconds)).await?;
+            }
         }
 
         Ok(Some(QuotaCharge {
@@ -174,13 +179,7 @@ impl Quotas {
         }
     }
 
-    /// Reads what the usage of a ResourceClaim depends on.
-    async fn extended_resources(
-        &self,
-        claim: &Value,
-        now_unix_seconds: i64,
-    ) -> Result<ExtendedResources, Status> {
-        let mut extended = ExtendedResources::default();
+    async fn add_device_classes(&self, extended: &mut ExtendedResources) -> Result<(), Status> {
         let written = Revision::new(self.device_class_written.load(Ordering::Relaxed));
         let classes = match self.device_classes.list("", Freshness::NotOlderThan(written)).await {
             Ok(classes) => classes,
@@ -190,12 +189,21 @@ impl Quotas {
         for entry in classes.iter() {
             extended.add_class(&*self.device_classes.object(entry)?);
         }
+        Ok(())
+    }
 
+    /// Adds the pod for whose extended resources `claim` was created, if there is one.
+    async fn add_pod(
+        &self,
+        extended: &mut ExtendedResources,
+        claim: &Value,
+        now_unix_seconds: i64,
+    ) -> Result<(), Status> {
         // Without a quota, the scheduler need not wait for the claims of the namespace to be decoded.
         let namespace = claim.namespace();
-        let Some(name) = ExtendedResources::pod_of(claim) else { return Ok(extended) };
+        let Some(name) = ExtendedResources::pod_of(claim) else { return Ok(()) };
         if self.limited.is_empty() && self.read(namespace, Freshness::Any).await?.quotas.is_empty() {
-            return Ok(extended);
+            return Ok(());
         }
 
         if let Some(pod) = self.pods.get(namespace, name, Freshness::Latest).await? {
@@ -204,7 +212,7 @@ impl Quotas {
                 listed.iter().map(|entry| self.claims.object(entry)).collect::<Result<_, _>>()?;
             extended.add_pod(claim, &pod, claims.iter().map(Arc::as_ref), now_unix_seconds);
         }
-        Ok(extended)
+        Ok(())
     }
 
     async fn read(&self, namespace: &str, freshness: Freshness) -> Result<NamespaceQuotas, Status> {

@@ -22,8 +22,8 @@ const DEVICES_MAX: i64 = 32;
 pub struct ExtendedResources {
     /// `extendedResourceName` by device class; empty for a class without one.
     names: BTreeMap<Str, Str>,
-    /// Usage of pods, which a quota has counted already, by the name of their claim.
-    counted: BTreeMap<Str, Amounts>,
+    /// Usage of pods, which a quota has counted already, by the [`exemption_key`] of their claim.
+    counted: BTreeMap<[Str; 3], Amounts>,
 }
 
 impl ExtendedResources {
@@ -57,8 +57,11 @@ impl ExtendedResources {
             status => status.text_at(&["resourceClaimName"]) == claim.name(),
         };
 
-        if is_owned(claim) && is_claim_of_pod {
-            self.counted.insert(claim.name().into(), pods::usage(pod, now_unix_seconds));
+        if let Some(key) = exemption_key(claim)
+            && is_owned(claim)
+            && is_claim_of_pod
+        {
+            self.counted.insert(key, pods::usage(pod, now_unix_seconds));
         }
     }
 
@@ -87,7 +90,7 @@ impl ExtendedResources {
             usage.insert(format!("{class}{CLASS_SUFFIX}").into(), devices);
         }
 
-        let counted = self.counted.get(claim.name());
+        let counted = exemption_key(claim).and_then(|key| self.counted.get(&key));
         for (name, mut devices) in extended {
             if let Some(of_pod) = counted.and_then(|counted| counted.get(&name)) {
                 devices.sub(of_pod);
@@ -128,6 +131,12 @@ fn pod_reference(claim: &Value) -> Option<&Value> {
     let controller = owners.iter().find(|owner| owner["controller"].as_bool() == Some(true))?;
     let is_pod = controller.text_at(&["kind"]) == "Pod" && controller.text_at(&["apiVersion"]) == "v1";
     if is_pod { Some(controller) } else { None }
+}
+
+/// Name of the claim, and name and UID of its pod: an update can change the pod, and with it the exemption.
+fn exemption_key(claim: &Value) -> Option<[Str; 3]> {
+    let pod = pod_reference(claim)?;
+    Some([claim.name(), pod.text_at(&["name"]), pod.text_at(&["uid"])].map(Str::from))
 }
 
 /// Sorts the oldest claim first. Canonical timestamps are in UTC, so their text has the order of time.
