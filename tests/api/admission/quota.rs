@@ -118,12 +118,46 @@ async fn devices_of_a_pod_and_of_its_claim_count_once_in_admission_and_in_the_co
     cluster.error(403, "POST", CLAIMS, &claim(json!({"name": "other"}), 2)).await;
     cluster.ok("POST", CLAIMS, &claim(json!({"name": "other"}), 1)).await;
     assert_eq!(new_count(&mut cluster, "second").await, "3");
+
+    // Without either of them the claim is no longer that of the pod, and its devices count.
+    for patch in [json!({"annotations": null}), json!({"ownerReferences": null})] {
+        let patch = json!({"metadata": patch}).to_string();
+        let message = cluster.error(403, "PATCH", &format!("{CLAIMS}/of-pod"), &patch).await;
+        assert!(message.contains("exceeded quota"), "{message}");
+    }
+    cluster.ok("PATCH", &format!("{CLAIMS}/of-pod"), r#"{"metadata": {"labels": {"a": "b"}}}"#).await;
+}
+
+#[tokio::test]
+async fn quota_for_more_resources_than_a_transaction_has_compares_is_counted() {
+    const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+    const RESOURCES: usize = 128;
+    let mut cluster = start(&["--controllers"]).await;
+    let schema = json!({"openAPIV3Schema": {"type": "object"}});
+    let versions = json!([{"name": "v1", "served": true, "storage": true, "schema": schema}]);
+    let mut hard = serde_json::Map::new();
+    for number in 0..RESOURCES {
+        let name = format!("k{number}s.example.com");
+        let names = json!({"plural": format!("k{number}s"), "kind": format!("K{number}")});
+        let spec =
+            json!({"group": "example.com", "scope": "Namespaced", "names": names, "versions": versions});
+        cluster.ok("POST", CRDS, &json!({"metadata": {"name": name}, "spec": spec}).to_string()).await;
+        hard.insert(format!("count/{name}"), "0".into());
+    }
+    cluster.until("/apis/example.com/v1", |list| list.items_at(&["resources"]).len() == RESOURCES).await;
+
+    cluster.ok("POST", QUOTAS, &json!({"metadata": {"name": "q"}, "spec": {"hard": hard}}).to_string()).await;
+    let is_counted =
+        |quota: &Value| ["hard", "used"].iter().all(|&key| quota["status"][key] == quota["spec"]["hard"]);
+    cluster.until(&format!("{QUOTAS}/q"), is_counted).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn clients_of_three_servers_create_exactly_as_many_objects_as_the_limit_allows() {
-    const CLIENTS: usize = 50;
-    let limit = if pintle_skip::is_long_run() { 1_000 } else { 200 };
+    // Few in a short run: a server that keeps losing the race for the quota may wait until the limit is reached,
+    // which must take less than the timeout of a request.
+    const CLIENTS: usize = 25;
+    let limit = if pintle_skip::is_long_run() { 1_000 } else { 30 };
     let creates = 10 * limit;
     let directory = Directory::new();
     let (storage, _member) = member::one(&directory).await;

@@ -19,6 +19,8 @@ use std::time::Duration;
 const BATCH_DELAY: Duration = Duration::from_millis(50);
 /// Interval between counts without a cause. A pod stops counting when its grace period is over, without an event.
 const INTERVAL: Duration = Duration::from_secs(300);
+/// Most resources that one write of the status counts for the first time. Each needs a compare, and etcd allows 128.
+const FIRST_COUNTS_MAX: usize = 100;
 
 struct Counter<'a> {
     client: ControllerClient<'a>,
@@ -89,6 +91,8 @@ impl Counter<'_> {
         // All names first: pods and claims both count toward an extended resource.
         let mut used = Amounts::new();
         let mut measured = Vec::new();
+        let mut first_counts = 0;
+        let mut postponed = Vec::new();
         for lister in Lister::namespaced(server) {
             let Some(mut evaluator) = Evaluator::of(&lister.endpoint.group_resource()) else { continue };
             if let Some(extended) = evaluator.extended_resources() {
@@ -96,10 +100,24 @@ impl Counter<'_> {
             }
             let names: Vec<&Str> = hard.keys().filter(|name| evaluator.measures(name)).collect();
             used.extend(names.iter().map(|name| (Str::clone(name), quota::count(0))));
-            if !names.is_empty() {
-                let is_first_count = names.iter().any(|name| quota["status"]["hard"].get(name).is_none());
-                measured.push((lister, evaluator, is_first_count));
+            if names.is_empty() {
+                continue;
             }
+
+            let mut new_names = names;
+            new_names.retain(|name| quota["status"]["hard"].get(name).is_none());
+            if first_counts == FIRST_COUNTS_MAX {
+                postponed.append(&mut new_names);
+            }
+            let is_first_count = !new_names.is_empty();
+            first_counts += usize::from(is_first_count);
+            measured.push((lister, evaluator, is_first_count));
+        }
+
+        // A status that lacks a limit of the spec causes the next count.
+        let mut enforced = quota["spec"]["hard"].clone();
+        if let Some(limits) = enforced.as_map_mut() {
+            limits.remove_all(postponed.into_iter().map(Str::as_str));
         }
 
         let now = server.sources.unix_seconds();
@@ -130,8 +148,7 @@ impl Counter<'_> {
             used.entry(name.clone()).or_insert_with(|| amount.clone());
         }
         if used != before || quota["status"]["hard"] != quota["spec"]["hard"] {
-            let status =
-                Value::from([("hard", quota["spec"]["hard"].clone()), ("used", quota::to_document(&used))]);
+            let status = Value::from([("hard", enforced), ("used", quota::to_document(&used))]);
             quota.entry_at(&["status"]).into_iter().for_each(|slot| *slot = status.clone());
             self.client.update_if(&self.quotas.subresource("status"), quota, conditions).await?;
         }
