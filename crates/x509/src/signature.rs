@@ -74,6 +74,21 @@ impl PublicKey {
             (PublicKey::Unsupported, _) => Err(SignatureError::Unsupported),
         }
     }
+
+    /// Whether `signature` is one of `message` by RSA-PSS, with a salt of any length.
+    ///
+    /// Upstream: rsa.VerifyPSS with rsa.PSSSaltLengthAuto
+    pub fn verifies_pss(&self, hash: Hash, message: &[u8], signature: &[u8]) -> bool {
+        let PublicKey::Rsa { modulus, exponent } = self else { return false };
+        if public_key::bit_length(modulus) < RSA_MIN_GO || check_rsa_key(modulus, exponent).is_err() {
+            return false;
+        }
+
+        // Most salts are as long as the hash, and aws-lc-rs is faster.
+        self.verify(Algorithm::RsaPss(hash), message, signature).is_ok()
+            || small_rsa::verify_any_salt(&public_key::pkcs1(modulus, exponent), hash, message, signature)
+                .is_some()
+    }
 }
 
 fn verify_rsa(

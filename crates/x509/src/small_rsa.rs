@@ -37,6 +37,19 @@ pub(crate) fn verify(key: &[u8], algorithm: Algorithm, message: &[u8], signature
     verified.ok()
 }
 
+/// Like [`verify`], for RSA-PSS with a salt of any length, which aws-lc-rs does not support for any key.
+pub(crate) fn verify_any_salt(key: &[u8], hash: Hash, message: &[u8], signature: &[u8]) -> Option<()> {
+    let key = rsa::PublicKey::from_pkcs1_der(key).ok()?;
+    let signature = pss::Signature::try_from(signature).ok()?;
+    let verified = match hash {
+        Hash::Sha256 => pss::VerifyingKey::<Sha256>::new_with_auto_salt_len(key).verify(message, &signature),
+        Hash::Sha384 => pss::VerifyingKey::<Sha384>::new_with_auto_salt_len(key).verify(message, &signature),
+        Hash::Sha512 => pss::VerifyingKey::<Sha512>::new_with_auto_salt_len(key).verify(message, &signature),
+        Hash::Md5 | Hash::Sha1 => return None,
+    };
+    verified.ok()
+}
+
 /// RSA private key that is too short for aws-lc-rs.
 #[derive(Clone)]
 pub struct SmallRsaKey(Box<rsa::PrivateKey>);

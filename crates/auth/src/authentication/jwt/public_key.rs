@@ -2,11 +2,9 @@
 
 use super::{Algorithm, decode, encode};
 use aws_lc_rs::digest::{SHA256, digest};
-use aws_lc_rs::signature::{self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey};
+use aws_lc_rs::signature::{self, UnparsedPublicKey};
 use pintle_meta::{Map, Value};
-
-/// Key length in bytes from which RSA keys are not weak.
-const STRONG_RSA: usize = 2048 / 8;
+use pintle_x509::Hash;
 
 /// RSA or ECDSA key that verifies tokens.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -152,12 +150,19 @@ impl PublicKey {
     pub(super) fn verifies(&self, algorithm: Algorithm, message: &[u8], signature: &[u8]) -> bool {
         match &self.key {
             Key::Rsa { modulus, exponent } => {
-                let Some(parameters) = rsa_parameters(algorithm, modulus.len() < STRONG_RSA) else {
-                    return false;
-                };
-                RsaPublicKeyComponents { n: modulus, e: exponent }
-                    .verify(parameters, message, signature)
-                    .is_ok()
+                let key =
+                    pintle_x509::PublicKey::Rsa { modulus: modulus.clone(), exponent: exponent.clone() };
+                let pkcs1 =
+                    |hash| key.verify(pintle_x509::Algorithm::RsaPkcs1(hash), message, signature).is_ok();
+                match algorithm {
+                    Algorithm::Rs256 => pkcs1(Hash::Sha256),
+                    Algorithm::Rs384 => pkcs1(Hash::Sha384),
+                    Algorithm::Rs512 => pkcs1(Hash::Sha512),
+                    Algorithm::Ps256 => key.verifies_pss(Hash::Sha256, message, signature),
+                    Algorithm::Ps384 => key.verifies_pss(Hash::Sha384, message, signature),
+                    Algorithm::Ps512 => key.verifies_pss(Hash::Sha512, message, signature),
+                    Algorithm::Es256 | Algorithm::Es384 | Algorithm::Es512 => false,
+                }
             }
             Key::Ec { curve, point } => {
                 let parameters = match curve {
@@ -178,19 +183,4 @@ fn rsa(modulus: &[u8], exponent: &[u8]) -> Option<Key> {
         Some(number[first..].to_vec())
     };
     Some(Key::Rsa { modulus: trimmed(modulus)?, exponent: trimmed(exponent)? })
-}
-
-/// Weak keys, of 1024 to 2047 bits, are only supported with two algorithms.
-fn rsa_parameters(algorithm: Algorithm, is_weak: bool) -> Option<&'static RsaParameters> {
-    Some(match (algorithm, is_weak) {
-        (Algorithm::Rs256, false) => &signature::RSA_PKCS1_2048_8192_SHA256,
-        (Algorithm::Rs384, false) => &signature::RSA_PKCS1_2048_8192_SHA384,
-        (Algorithm::Rs512, false) => &signature::RSA_PKCS1_2048_8192_SHA512,
-        (Algorithm::Ps256, false) => &signature::RSA_PSS_2048_8192_SHA256,
-        (Algorithm::Ps384, false) => &signature::RSA_PSS_2048_8192_SHA384,
-        (Algorithm::Ps512, false) => &signature::RSA_PSS_2048_8192_SHA512,
-        (Algorithm::Rs256, true) => &signature::RSA_PKCS1_1024_8192_SHA256_FOR_LEGACY_USE_ONLY,
-        (Algorithm::Rs512, true) => &signature::RSA_PKCS1_1024_8192_SHA512_FOR_LEGACY_USE_ONLY,
-        _ => return None,
-    })
 }

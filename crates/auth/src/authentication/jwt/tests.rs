@@ -203,3 +203,23 @@ fn rsa_key_of_1024_bits_signs() {
     let token = SigningKey::from_pem(text.as_bytes()).unwrap().sign(&claims()).unwrap();
     assert_eq!(verify(&KeySet::new(keys_from_pem(text.as_bytes())), &token), Ok(claims()));
 }
+
+/// Signed by `openssl dgst -sha256 -sigopt rsa_padding_mode:pss -sigopt rsa_pss_saltlen:max`.
+#[test]
+fn salt_of_pss_may_have_any_length() {
+    let modulus = "sku12vsifGomwb-DcUeDCogKrRIq7lYFz5xKwIWKWoc8IbrAoizte0NcIA5ZxbAJyyQSuQ5ne0HOKk1LQlUPnC\
+        wD-3BVFumzExdXh8v3Zt5iADiR0-mRqrUlSHQl0FFHaA-wtMBttKLOlc69Br2K5I3EkzTVhYlbu9v-IBDzRfOf\
+        bOwZWYRlZeoMtyEBSlpBoMexU8n3Q8iXb14qLq0AD471rGVLggbwpAH9zFEHZdzUe5LRs6JYlwoEouWjyE53QL\
+        sOzKeh45jyYm0DqLDxe5iTsIvruqkEOrgRpzdkUXRd2q7GiHIEy11LzMKG100CHbEjlJtgazbyOkxGUOJLdQ";
+    let signature = "MuRucCcvVNkbCg5uehfJzdUV4ZaEKOberORIuU-J3n3CUK-hJ0uwJMWU3sV4mV9r6Dt9iv_zE6vfcg66DJl-qV\
+        teWFiFVfjVOYF24sFlTRBjkr9KO3UGnsMXiIO0CX0ULTKihDTe2G2Nj7Z_qghuuU1JqRSdewNNsoPuT0hgN0YB\
+        vL_RCEeKjuYivCyzFtAQEzhckO_u0HmSsF7FAxhYDeXAnUK-UorNkkfkFCdfxYE4ON0T-V9AKX3Cu7N1mSXYpK\
+        8QJWGxva_8nju8p3pc9WVt3yq13IxO842OgKKcEsg8dTzj72GAZ8_6sUo0ItpO8DJxwdwccxTQEqRrAoWZ9g";
+    let jwk = Value::from([("kty", "RSA".into()), ("n", modulus.into()), ("e", "AQAB".into())]);
+    let key = PublicKey::from_jwk(&jwk).unwrap();
+    let signature = super::decode(signature).unwrap();
+
+    assert!(key.verifies(Algorithm::Ps256, b"message", &signature));
+    assert!(!key.verifies(Algorithm::Ps256, b"another", &signature));
+    assert!(!key.verifies(Algorithm::Rs256, b"message", &signature));
+}
