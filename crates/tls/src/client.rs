@@ -7,12 +7,15 @@ use crate::key_pair::load_key_pair;
 use crate::reload::Reloaded;
 use crate::verify::CaBundle;
 use crate::{Certificate, Pem, TlsError, certificate_file};
+use parking_lot::Mutex;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{ResolvesClientCert, Resumption};
 use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::sign::SingleCertAndKey;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -44,7 +47,24 @@ pub enum DefaultTrust {
 
 /// TLS configuration of a client. Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct ClientTls(Arc<Reloaded<ClientConfig>>);
+pub struct ClientTls {
+    config: Arc<Reloaded<ClientConfig>>,
+    /// ALPN names in place of the one that it was loaded with.
+    protocols: Option<&'static [&'static str]>,
+    /// In place of the client certificate of the files.
+    identity: Option<Arc<Identity>>,
+}
+
+/// Client certificate that does not come from files.
+#[derive(Debug, Default)]
+struct Identity(Mutex<IdentityState>);
+
+#[derive(Debug, Default)]
+struct IdentityState {
+    key: Option<Arc<CertifiedKey>>,
+    /// Number of times that it has changed.
+    generation: u64,
+}
 
 impl ClientTls {
     /// Loads the files, which must be valid. `protocol` is the ALPN name of the protocol.
@@ -108,7 +128,61 @@ impl ClientTls {
             config.alpn_protocols = vec![protocol.as_bytes().to_vec()];
             Ok(config)
         };
-        Reloaded::load(sources, make).map(ClientTls)
+        Ok(ClientTls { config: Reloaded::load(sources, make)?, protocols: None, identity: None })
+    }
+
+    /// Offers these ALPN names, the preferred one first.
+    #[must_use]
+    pub fn with_protocols(self, protocols: &'static [&'static str]) -> ClientTls {
+        ClientTls { protocols: Some(protocols), ..self }
+    }
+
+    /// Sends no client certificate until [`set_identity`](Self::set_identity) is called on it or on a clone.
+    #[must_use]
+    pub fn without_identity(self) -> ClientTls {
+        ClientTls { identity: Some(Arc::default()), ..self }
+    }
+
+    /// Sets or removes the client certificate and its key, both in PEM.
+    ///
+    /// # Errors
+    /// If they are invalid, or this is no result of [`without_identity`](Self::without_identity).
+    pub fn set_identity(&self, pair: Option<(&[u8], &[u8])>) -> Result<(), TlsError> {
+        let fixed = || TlsError::Config("the client certificate can't be replaced".to_owned());
+        let identity = self.identity.as_ref().ok_or_else(fixed)?;
+        let load = |(certificate, key)| {
+            let certificate = (Path::new("client certificate"), certificate);
+            load_key_pair(certificate, (Path::new("client key"), key), &aws_lc_rs::default_provider())
+        };
+        let key = pair.map(load).transpose()?;
+
+        let mut state = identity.0.lock();
+        if state.key.as_ref().map(|old| &old.cert) != key.as_ref().map(|new| &new.cert) {
+            state.key = key.map(Arc::new);
+            state.generation += 1;
+        }
+        Ok(())
+    }
+
+    /// Number that grows when a certificate or key changes. Connections from before have the old ones.
+    pub async fn generation(&self) -> u64 {
+        self.config.current().await;
+        self.config.generation() + self.identity.as_ref().map_or(0, |identity| identity.0.lock().generation)
+    }
+
+    async fn current(&self) -> Arc<ClientConfig> {
+        let mut config = self.config.current().await;
+        if let Some(protocols) = self.protocols {
+            Arc::make_mut(&mut config).alpn_protocols =
+                protocols.iter().map(|name| name.as_bytes().to_vec()).collect();
+        }
+        if let Some(identity) = &self.identity {
+            let config = Arc::make_mut(&mut config);
+            config.client_auth_cert_resolver = Arc::<Identity>::clone(identity);
+            // A resumed session would have the certificate of the first connection.
+            config.resumption = Resumption::disabled();
+        }
+        config
     }
 
     /// Connects to the server with this name or IP address.
@@ -121,7 +195,7 @@ impl ClientTls {
     {
         let name = ServerName::try_from(host.to_owned())
             .map_err(|_| io::Error::other(format!("tls: {host:?} can't be the name of a server")))?;
-        let connector = TlsConnector::from(self.0.current().await);
+        let connector = TlsConnector::from(self.current().await);
         match connector.connect(name, FirstBytes::new(stream)).into_fallible().await {
             Ok(stream) => Ok(stream),
             Err((_, stream)) if stream.is_http() => {
@@ -132,6 +206,16 @@ impl ClientTls {
                 None => error,
             }),
         }
+    }
+}
+
+impl ResolvesClientCert for Identity {
+    fn resolve(&self, _: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
+        self.0.lock().key.clone()
+    }
+
+    fn has_certs(&self) -> bool {
+        self.0.lock().key.is_some()
     }
 }
 

@@ -34,7 +34,11 @@ impl Pem {
         }
     }
 
-    pub(crate) fn read(&self) -> Result<Vec<u8>, TlsError> {
+    /// The text.
+    ///
+    /// # Errors
+    /// If the file is unreadable.
+    pub fn read(&self) -> Result<Vec<u8>, TlsError> {
         match self {
             // The error of reading would print the key.
             Pem::File(path) if is_pem_text(path) => {

@@ -23,6 +23,8 @@ pub(crate) struct Reloaded<T> {
 struct State<T> {
     contents: Vec<Vec<u8>>,
     value: Arc<T>,
+    /// Number of times that the value was replaced.
+    generation: u64,
     read: Instant,
     /// Error of the last read, to log it only once.
     failure: Option<TlsError>,
@@ -36,7 +38,7 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
     ) -> Result<Arc<Reloaded<T>>, TlsError> {
         let contents = read(&sources)?;
         let value = Arc::new(make(&contents)?);
-        let state = State { contents, value, read: Instant::now(), failure: None };
+        let state = State { contents, value, generation: 0, read: Instant::now(), failure: None };
         Ok(Arc::new(Reloaded { sources, make: Box::new(make), state: Mutex::new(state) }))
     }
 
@@ -45,12 +47,18 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
         Arc::clone(&self.state.lock().value)
     }
 
+    /// Number of times that the value was replaced, without reading the files.
+    pub(crate) fn generation(&self) -> u64 {
+        self.state.lock().generation
+    }
+
     /// The current value. Reads the files if the last read was more than a second ago. Invalid files are ignored, as
     /// they may be partly written.
     pub(crate) async fn current(self: &Arc<Self>) -> Arc<T> {
         {
+            let has_files = self.sources.iter().any(|source| matches!(source, Pem::File(_)));
             let mut state = self.state.lock();
-            if state.read.elapsed() < READ_EVERY {
+            if !has_files || state.read.elapsed() < READ_EVERY {
                 return Arc::clone(&state.value);
             }
             state.read = Instant::now();
@@ -74,6 +82,7 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
                 state.failure = None;
                 if let Some((contents, value)) = new {
                     (state.contents, state.value) = (contents, value);
+                    state.generation += 1;
                     tracing::info!(files = ?self.sources, "TLS files reloaded");
                 }
             }

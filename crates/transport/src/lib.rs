@@ -8,17 +8,19 @@ mod server;
 mod spdy;
 mod webhook_client;
 
-pub use http_client::{HttpClient, HttpOptions};
+pub use http_client::{
+    AllowedAddresses, Dialer, FetchOptions, HttpClient, HttpOptions, Redirects, Resolver, UnreadableBody,
+    authority, clean_path, innermost_error, is_proxyable,
+};
 pub use kubelet::{Backend, KubeletAddress, Kubelets, Unreachable};
 pub use server::{
-    AllowedAddresses, Body, BodyError, BodyObserver, ClientConnection, DISCARDED_MAX, Dialer, Handler,
-    Incoming, Listener, LongRunning, LongTarget, ProxiedResponse, Resolver, Response, ServeOptions,
-    ShutdownPhases, UpgradedConnection, UpgradedConnections, authority, innermost_error, is_proxyable,
-    observed, serve, serve_connection, server_tls, watch_files,
+    Body, BodyError, BodyObserver, ClientConnection, DISCARDED_MAX, Handler, Incoming, Listener, LongRunning,
+    LongTarget, ProxiedResponse, Response, ServeOptions, ShutdownPhases, UpgradedConnection,
+    UpgradedConnections, observed, serve, serve_connection, server_tls, watch_files,
 };
 pub use spdy::{SPDY_PROTOCOL, SpdyFrame, SpdyReader, SpdyWriter};
 pub use webhook_client::{
-    Kubeconfig, KubeconfigError, KubeconfigUsers, WebhookClient, WebhookError, WebhookRetry, clean_path,
+    Kubeconfig, KubeconfigError, KubeconfigUsers, WebhookClient, WebhookError, WebhookRetry,
 };
 
 /// Constructors of responses.

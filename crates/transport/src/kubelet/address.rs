@@ -1,7 +1,7 @@
 //! Address of the kubelet of a node, from the status of the Node.
 
 use super::Kubelets;
-use crate::server::authority;
+use crate::http_client::authority;
 use pintle_meta::Value;
 use std::net::IpAddr;
 

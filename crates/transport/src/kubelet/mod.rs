@@ -6,8 +6,8 @@ mod address;
 
 pub use address::KubeletAddress;
 
-use crate::http_client::{HttpClient, HttpOptions};
-use crate::server::{AllowedAddresses, Body, Dialer};
+use crate::http_client::{AllowedAddresses, Dialer, HttpClient, HttpOptions};
+use crate::server::Body;
 use hyper::body::Incoming;
 use pintle_config::KubeletClient;
 use pintle_tls::{ClientFiles, ClientTls, DefaultTrust, TlsError};

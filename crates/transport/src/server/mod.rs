@@ -1,5 +1,4 @@
-//! Client connections: sockets, TLS, HTTP/1.1 and HTTP/2, timeouts, and the types of bodies and responses. Also opens
-//! the server's own connections to other servers (`dialer`).
+//! Client connections: sockets, TLS, HTTP/1.1 and HTTP/2, timeouts, and the types of bodies and responses.
 //!
 //! ```text
 //! listener > plain_http > TLS > tls_records > timeouts > write_coalescer > request_target
@@ -9,7 +8,6 @@
 
 mod connection;
 mod connection_drain;
-mod dialer;
 mod in_flight;
 mod listener;
 mod observed_body;
@@ -27,7 +25,6 @@ pub(crate) mod websocket;
 mod write_coalescer;
 
 pub use connection::{ClientConnection, Handler, serve_connection};
-pub use dialer::{AllowedAddresses, Dialer, Resolver, authority, innermost_error, is_proxyable};
 pub use in_flight::LongRunning;
 pub use listener::{Listener, ServeOptions, serve};
 pub use observed_body::{BodyObserver, observed};

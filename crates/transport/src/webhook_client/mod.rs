@@ -4,21 +4,16 @@
 //! Upstream: webhook.GenericWebhook
 
 mod kubeconfig;
-mod redirect;
 mod response;
 mod retry;
 
 pub use kubeconfig::{Kubeconfig, KubeconfigError, KubeconfigUsers};
-pub use redirect::clean_path;
 pub use retry::WebhookRetry;
 
-use crate::http_client::{HttpClient, HttpOptions};
-use crate::server::innermost_error;
-use crate::server::response::whole;
+use crate::http_client::{FetchOptions, HttpClient, HttpOptions, Redirects, innermost_error};
 use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
-use http::{HeaderValue, Method, Request, Response, StatusCode, Uri};
-use hyper::body::Incoming;
+use http::{HeaderValue, Method, Request, StatusCode, Uri};
 use kubeconfig::Credentials;
 use metrics::{counter, histogram};
 use pintle_meta::Value;
@@ -31,20 +26,20 @@ const JSON: &str = "application/json";
 const RESPONSE_MAX: usize = 3 * 1024 * 1024;
 /// Factor by which a request may grow when a response repeats it, with other escapes and with indentation.
 const ECHO_GROWTH: usize = 8;
-/// Maximum number of requests in a chain of redirects. Upstream: http.defaultCheckRedirect
-const REDIRECTS_MAX: usize = 10;
 /// Maximum number of times that a call is repeated after `Retry-After`. Upstream: rest.NewRequest
 const RETRIES_MAX: usize = 10;
 /// Timeout of a connection attempt.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
-const HTTP_OPTIONS: HttpOptions =
-    HttpOptions { lenient_responses: true, title_case_headers: false, idle_connections_max: None };
+const HTTP_OPTIONS: HttpOptions = HttpOptions { large_headers: true, idle_connections_max: None };
 
 /// Client of one webhook.
 #[derive(Debug)]
 pub struct WebhookClient {
     url: Uri,
     credentials: Credentials,
+    user_agent: &'static str,
+    /// Whether requests ask for gzip.
+    compression: bool,
     client: HttpClient,
 }
 
@@ -66,7 +61,7 @@ pub enum WebhookError {
         url: String,
     },
     /// The response has an error code.
-    #[error("the server responded with the status code {code}: {text}")]
+    #[error("{reported}")]
     Rejected {
         /// HTTP status code.
         code: StatusCode,
@@ -84,7 +79,7 @@ pub enum WebhookError {
         limit: usize,
     },
     /// The response is incomplete or no document.
-    #[error("invalid response: {0}")]
+    #[error("{0}")]
     Invalid(String),
 }
 
@@ -94,7 +89,10 @@ impl WebhookError {
     /// Upstream: webhook.DefaultShouldRetry
     pub fn is_transient(&self) -> bool {
         match self {
-            WebhookError::Unreachable { reason, .. } => reason.to_lowercase().contains("connection reset"),
+            WebhookError::Unreachable { reason, .. } => {
+                let reason = reason.to_lowercase();
+                reason.contains("connection reset") || reason.contains("client connection lost")
+            }
             WebhookError::TimedOut { .. } | WebhookError::TooLarge { .. } | WebhookError::Invalid(_) => false,
             WebhookError::Rejected { code, retry_after, .. } => {
                 retry_after.is_some() || matches!(code.as_u16(), 429 | 500 | 504)
@@ -110,7 +108,8 @@ impl WebhookClient {
     /// [`KubeconfigError`] for invalid certificates or keys.
     pub fn new(config: Kubeconfig) -> Result<WebhookClient, KubeconfigError> {
         let client = HttpClient::new(config.dialer(CONNECT_TIMEOUT)?, HTTP_OPTIONS);
-        Ok(WebhookClient { url: config.server, credentials: config.credentials, client })
+        let Kubeconfig { server, credentials, user_agent, compression, .. } = config;
+        Ok(WebhookClient { url: server, credentials, user_agent, compression, client })
     }
 
     /// URL of the webhook.
@@ -134,14 +133,14 @@ impl WebhookClient {
         self.client.close_idle_connections();
     }
 
-    /// Like [`read_response`](Self::read_response), and tells the server the timeout in the query, in whole seconds. Repeats
-    /// the request within that time if the server asks for it.
+    /// Posts a document in JSON, and returns the body of the response. Tells the server the timeout in the
+    /// query, in whole seconds, and repeats the request within that time if the server asks for it.
     ///
     /// Upstream: rest.checkWait
     ///
     /// # Errors
     /// [`WebhookError`].
-    pub async fn call(&self, body: Bytes, timeout: Duration) -> Result<Bytes, WebhookError> {
+    pub async fn read_response(&self, body: Bytes, timeout: Duration) -> Result<Bytes, WebhookError> {
         let seconds = timeout.as_secs() + u64::from(timeout.subsec_nanos() > 0);
         let url = format!("{}?timeout={seconds}s", self.url);
         let parsed =
@@ -176,14 +175,6 @@ impl WebhookClient {
     /// [`WebhookError`].
     pub async fn post_bytes(&self, body: Bytes, timeout: Duration) -> Result<Value, WebhookError> {
         response::document(&self.read_response(body, timeout).await?)
-    }
-
-    /// Like [`post_bytes`](Self::post_bytes), for a caller that parses the response.
-    ///
-    /// # Errors
-    /// [`WebhookError`].
-    pub async fn read_response(&self, body: Bytes, timeout: Duration) -> Result<Bytes, WebhookError> {
-        self.send(&self.url, body, Instant::now() + timeout).await
     }
 
     /// Sends any request to a path of the same server, and returns the document of the response.
@@ -245,57 +236,34 @@ impl WebhookClient {
         histogram!("rest_client_request_duration_seconds", "verb" => "POST", "host" => host).record(duration);
     }
 
-    /// Sends a request, follows redirects, and returns the body of the last response.
+    /// Sends a request with the credentials, and returns the body of a successful response.
     async fn exchange(
-        &self,
-        mut method: Method,
-        url: &Uri,
-        content_type: &'static str,
-        mut body: Bytes,
-    ) -> Result<Bytes, WebhookError> {
-        let limit = RESPONSE_MAX + ECHO_GROWTH * body.len();
-        let unreachable = |reason| WebhookError::Unreachable { url: url.to_string(), reason };
-
-        let mut next = url.clone();
-        for _ in 0..REDIRECTS_MAX {
-            let response = self.round_trip(method.clone(), &next, content_type, body.clone()).await;
-            let (head, content) = response.map_err(unreachable)?.into_parts();
-            let Some(target) = redirect::target(&next, &head).map_err(unreachable)? else {
-                return response::read(&head, content, limit).await;
-            };
-
-            next = target;
-            if !redirect::keeps_request(head.status) {
-                method = Method::GET;
-                body = Bytes::new();
-            }
-        }
-        Err(unreachable(format!("stopped after {REDIRECTS_MAX} redirects")))
-    }
-
-    async fn round_trip(
         &self,
         method: Method,
         url: &Uri,
         content_type: &'static str,
         body: Bytes,
-    ) -> Result<Response<Incoming>, String> {
-        let mut request = Request::new(whole(body));
+    ) -> Result<Bytes, WebhookError> {
+        let unreachable = |reason| WebhookError::Unreachable { url: url.to_string(), reason };
+        let body_max = RESPONSE_MAX + ECHO_GROWTH * body.len();
+        let options = FetchOptions { redirects: Redirects::All, body_max, compression: self.compression };
+
+        let mut headers = self.credentials.headers(&self.client.dialer.tls).await.map_err(unreachable)?;
+        let authorization = headers.get(AUTHORIZATION).cloned();
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
+        headers.insert(ACCEPT, HeaderValue::from_static("application/json, */*"));
+        headers.insert(USER_AGENT, HeaderValue::from_static(self.user_agent));
+
+        let mut request = Request::new(body);
         *request.method_mut() = method;
         *request.uri_mut() = url.clone();
-        request.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
-        request.headers_mut().insert(ACCEPT, HeaderValue::from_static(JSON));
-        request.headers_mut().insert(USER_AGENT, HeaderValue::from_static("kube-apiserver-webhook"));
-        // Also after a redirect, as in client-go.
-        if let Some(value) = self.credentials.header().await? {
-            request.headers_mut().insert(AUTHORIZATION, value);
-        }
+        *request.headers_mut() = headers;
+        let (head, body) = self.client.fetch(request, options).await.map_err(unreachable)?.into_parts();
 
-        if redirect::is_same_server(url, &self.url) {
-            return self.client.send(request).await;
+        if head.status == StatusCode::UNAUTHORIZED {
+            self.credentials.rejected(authorization.as_ref()).await;
         }
-        let dialer = self.client.dialer.for_redirects_from(&self.url);
-        HttpClient::new(dialer, HTTP_OPTIONS).send(request).await
+        response::successful(&head, body)
     }
 }
 
@@ -320,7 +288,7 @@ mod tests {
         };
         let document = Value::from([("kind", "Question".into())]);
         let (result, request) = tokio::join!(client.post(&document, Duration::from_secs(9)), serve);
-        assert!(request.starts_with("POST /check HTTP/1.1\r\n"), "{request}");
+        assert!(request.starts_with("POST /check?timeout=9s HTTP/1.1\r\n"), "{request}");
         result
     }
 
@@ -337,7 +305,7 @@ mod tests {
         assert!(matches!(post(response("207 Multi", "", "{}")).await, Err(WebhookError::Rejected { .. })));
         assert_eq!(post(response("200 OK", "", "")).await, Ok(Value::Null));
         let rejected = post(response("403 Forbidden", "", r#"{"message":"no"}"#)).await.unwrap_err();
-        assert_eq!(rejected.to_string(), "the server responded with the status code 403 Forbidden: no");
+        assert_eq!(rejected.to_string(), r#"{"message":"no"}"#);
         assert!(!rejected.is_transient());
         assert!(
             post(response("403 Forbidden", "retry-after: 1\r\n", "no")).await.unwrap_err().is_transient()

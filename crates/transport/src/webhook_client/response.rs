@@ -1,29 +1,27 @@
 //! Responses of webhooks, read as client-go reads them.
 
 use super::WebhookError;
-use crate::server::innermost_error;
+use crate::http_client::UnreadableBody;
 use bytes::Bytes;
-use flate2::read::MultiGzDecoder;
-use http::header::{CONTENT_ENCODING, CONTENT_TYPE, RETRY_AFTER};
+use http::header::{CONTENT_TYPE, RETRY_AFTER};
 use http::response::Parts;
-use http_body_util::{BodyExt, LengthLimitError, Limited};
-use hyper::body::Incoming;
 use pintle_meta::value::parse;
 use pintle_meta::{Status, Value};
 use pintle_schema::yaml;
-use std::io::Read;
 use std::time::Duration;
 
 /// Maximum length of a server's text in an error, in characters.
 const TEXT_MAX: usize = 1024;
 
-/// The body of a successful response, which may have `limit` bytes.
+/// The body of a successful response.
 ///
 /// Upstream: rest.Request.transformResponse
-pub(super) async fn read(head: &Parts, body: Incoming, limit: usize) -> Result<Bytes, WebhookError> {
-    let body = collect(head, body, limit).await;
+pub(super) fn successful(head: &Parts, body: Result<Bytes, UnreadableBody>) -> Result<Bytes, WebhookError> {
     if (200..=206).contains(&head.status.as_u16()) {
-        return body;
+        return body.map_err(|error| match error {
+            UnreadableBody::TooLarge(limit) => WebhookError::TooLarge { limit },
+            UnreadableBody::Damaged(_) => WebhookError::Invalid(error.to_string()),
+        });
     }
 
     let body = body.unwrap_or_default();
@@ -48,27 +46,6 @@ pub(super) fn document(body: &[u8]) -> Result<Value, WebhookError> {
         return Ok(parsed.value);
     }
     parse(body).map_err(|error| WebhookError::Invalid(error.to_string()))
-}
-
-async fn collect(head: &Parts, body: Incoming, limit: usize) -> Result<Bytes, WebhookError> {
-    let body = match Limited::new(body, limit).collect().await {
-        Ok(collected) => collected.to_bytes(),
-        Err(error) if error.is::<LengthLimitError>() => return Err(WebhookError::TooLarge { limit }),
-        Err(error) => return Err(WebhookError::Invalid(innermost_error(&*error))),
-    };
-
-    // Go's client always accepts gzip, so some servers send it unasked.
-    let encoding = head.headers.get(CONTENT_ENCODING);
-    if !encoding.is_some_and(|encoding| encoding.as_bytes().eq_ignore_ascii_case(b"gzip")) {
-        return Ok(body);
-    }
-    let mut plain = Vec::new();
-    let mut decoder = MultiGzDecoder::new(&body[..]).take(limit as u64 + 1);
-    decoder.read_to_end(&mut plain).map_err(|error| WebhookError::Invalid(error.to_string()))?;
-    if plain.len() > limit {
-        return Err(WebhookError::TooLarge { limit });
-    }
-    Ok(plain.into())
 }
 
 /// Upstream: rest.retryAfterSeconds

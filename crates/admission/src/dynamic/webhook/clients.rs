@@ -146,7 +146,7 @@ impl Server {
         }
 
         let mut pending = Pending { connection: &self.connection, has_response: false };
-        let response = self.connection.client.call(body(), timeout).await;
+        let response = self.connection.client.read_response(body(), timeout).await;
         pending.has_response =
             !matches!(response, Err(WebhookError::Unreachable { .. } | WebhookError::TimedOut { .. }));
         drop(pending);

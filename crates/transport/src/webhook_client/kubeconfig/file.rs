@@ -11,6 +11,9 @@ use std::path::Path;
 const FILE_FIELDS: [&str; 8] =
     ["apiVersion", "kind", "preferences", "current-context", "clusters", "contexts", "users", "extensions"];
 
+/// Name of the extension of a cluster that a credential plugin gets.
+const EXEC_EXTENSION: &str = "client.authentication.k8s.io/exec";
+
 /// Settings of an entry, each with one that takes precedence over it.
 const OVERRIDDEN: [(&str, &str); 6] = [
     ("certificate-authority", "certificate-authority-data"),
@@ -37,9 +40,12 @@ pub(super) struct Cluster {
     pub(super) insecure_skip_tls_verify: bool,
     pub(super) tls_server_name: String,
     pub(super) proxy_url: String,
+    pub(super) disable_compression: bool,
+    /// Extension with settings for a credential plugin, or null.
+    pub(super) exec_config: Value,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Context {
     pub(super) cluster: String,
     pub(super) user: String,
@@ -55,8 +61,31 @@ pub(super) struct User {
     pub(super) token_file: String,
     pub(super) username: String,
     pub(super) password: String,
-    /// Whether `exec` or `auth-provider` is set.
-    pub(super) has_plugin: bool,
+    pub(super) as_user: String,
+    pub(super) as_uid: String,
+    pub(super) as_groups: Vec<String>,
+    pub(super) as_user_extra: Vec<(String, Vec<String>)>,
+    pub(super) exec: Option<Exec>,
+    pub(super) has_auth_provider: bool,
+}
+
+/// Settings of a credential plugin.
+#[derive(Clone, Default)]
+pub(super) struct Exec {
+    pub(super) api_version: String,
+    pub(super) command: String,
+    pub(super) args: Vec<String>,
+    /// Names and values.
+    pub(super) env: Vec<(String, String)>,
+    pub(super) install_hint: String,
+    pub(super) provide_cluster_info: bool,
+    pub(super) interactive_mode: String,
+}
+
+impl User {
+    pub(super) fn has_certificate(&self) -> bool {
+        !self.client_certificate.is_empty() || !self.client_certificate_data.is_empty()
+    }
 }
 
 impl File {
@@ -95,7 +124,8 @@ impl File {
 }
 
 fn cluster(fields: &mut Fields<'_>) -> Result<Cluster, String> {
-    fields.known.push("disable-compression");
+    let extensions = fields.object.items_at(&["extensions"]);
+    let of_exec = extensions.iter().find(|extension| extension.text_at(&["name"]) == EXEC_EXTENSION);
     Ok(Cluster {
         server: fields.text("server")?,
         certificate_authority: fields.text("certificate-authority")?,
@@ -103,6 +133,8 @@ fn cluster(fields: &mut Fields<'_>) -> Result<Cluster, String> {
         insecure_skip_tls_verify: fields.flag("insecure-skip-tls-verify")?,
         tls_server_name: fields.text("tls-server-name")?,
         proxy_url: fields.text("proxy-url")?,
+        disable_compression: fields.flag("disable-compression")?,
+        exec_config: of_exec.map_or(Value::Null, |extension| extension["extension"].clone()),
     })
 }
 
@@ -112,7 +144,6 @@ fn context(fields: &mut Fields<'_>) -> Result<Context, String> {
 }
 
 fn user(fields: &mut Fields<'_>) -> Result<User, String> {
-    let plugins = [fields.get("exec"), fields.get("auth-provider")];
     Ok(User {
         client_certificate: fields.text("client-certificate")?,
         client_certificate_data: fields.text("client-certificate-data")?,
@@ -122,8 +153,40 @@ fn user(fields: &mut Fields<'_>) -> Result<User, String> {
         token_file: fields.text("tokenFile")?,
         username: fields.text("username")?,
         password: fields.text("password")?,
-        has_plugin: plugins.iter().any(Option::is_some),
+        as_user: fields.text("as")?,
+        as_uid: fields.text("as-uid")?,
+        as_groups: fields.texts("as-groups")?,
+        as_user_extra: fields
+            .child("as-user-extra")?
+            .map(|extra| extra.lists())
+            .transpose()?
+            .unwrap_or_default(),
+        exec: fields.child("exec")?.map(exec).transpose()?,
+        has_auth_provider: fields.get("auth-provider").is_some(),
     })
+}
+
+fn exec(mut fields: Fields<'_>) -> Result<Exec, String> {
+    let mut env = Vec::new();
+    for (index, item) in fields.list("env")?.iter().enumerate() {
+        let mut variable = Fields::of(item, &format!("{}env[{index}]", fields.prefix))?;
+        env.push((variable.text("name")?, variable.text("value")?));
+    }
+    Ok(Exec {
+        api_version: fields.text("apiVersion")?,
+        command: fields.text("command")?,
+        args: fields.texts("args")?,
+        env,
+        install_hint: fields.text("installHint")?,
+        provide_cluster_info: fields.flag("provideClusterInfo")?,
+        interactive_mode: fields.text("interactiveMode")?,
+    })
+}
+
+/// The strings of a list at `path`.
+fn texts(items: &[Value], path: &str) -> Result<Vec<String>, String> {
+    let texts: Option<Vec<String>> = items.iter().map(|item| item.as_str().map(str::to_owned)).collect();
+    texts.ok_or_else(|| format!("the items of {path} must be strings; put them in quotes"))
 }
 
 /// Text of a YAML error up to where it would quote the document. Errors with a line number quote nothing.
@@ -182,6 +245,31 @@ impl<'a> Fields<'a> {
         flag.ok_or_else(|| format!("{}{name} must be true or false", self.prefix))
     }
 
+    fn list(&mut self, name: &'static str) -> Result<&'a [Value], String> {
+        let Some(value) = self.get(name) else { return Ok(&[]) };
+        let list = value.as_list().ok_or_else(|| format!("{}{name} must be a list", self.prefix))?;
+        Ok(list)
+    }
+
+    fn texts(&mut self, name: &'static str) -> Result<Vec<String>, String> {
+        texts(self.list(name)?, &format!("{}{name}", self.prefix))
+    }
+
+    fn child(&mut self, name: &'static str) -> Result<Option<Fields<'a>>, String> {
+        self.get(name).map(|object| Fields::of(object, &format!("{}{name}", self.prefix))).transpose()
+    }
+
+    /// All fields, which must be lists of strings.
+    fn lists(&self) -> Result<Vec<(String, Vec<String>)>, String> {
+        let path = format!("{}*", self.prefix);
+        let mut lists = Vec::new();
+        for (key, value) in self.object.as_map().into_iter().flat_map(|map| map.iter()) {
+            let items = value.as_list().ok_or_else(|| format!("{path} must be a list"))?;
+            lists.push((key.to_string(), texts(items, &path)?));
+        }
+        Ok(lists)
+    }
+
     /// Items of a list by their names, each read from its field `field`. Of equal names the first is used.
     fn entries<T>(
         &mut self,
@@ -191,15 +279,14 @@ impl<'a> Fields<'a> {
         ignored: &mut Vec<String>,
     ) -> Result<HashMap<String, T>, String> {
         let mut entries = HashMap::new();
-        let Some(items) = self.get(list) else { return Ok(entries) };
-        let items = items.as_list().ok_or_else(|| format!("{list} must be a list"))?;
+        let empty = Value::map();
 
-        for (index, item) in items.iter().enumerate() {
+        for (index, item) in self.list(list)?.iter().enumerate() {
             let path = format!("{list}[{index}]");
             let mut item = Fields::of(item, &path)?;
             ignored.extend(unknown_fields(item.object, &item.prefix, &["name", field]));
             let name = item.text("name")?;
-            let Some(content) = item.get(field) else { continue };
+            let content = item.get(field).unwrap_or(&empty);
 
             let mut settings = Fields::of(content, &format!("{path}.{field}"))?;
             let entry = read(&mut settings)?;

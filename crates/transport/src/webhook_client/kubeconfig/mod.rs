@@ -1,14 +1,22 @@
 //! Kubeconfig files of webhooks. Errors name fields, never their values, except for names and paths.
 
+mod credentials;
+mod exec;
 mod file;
 
-use crate::server::{AllowedAddresses, Dialer, Resolver};
-use file::{File, User};
+pub(super) use credentials::Credentials;
+
+use crate::http_client::{
+    AllowedAddresses, Dialer, Proxies, Proxy, Resolver, basic_authorization, clean_path, is_local_host,
+    name_and_password,
+};
+use credentials::{Authorization, bearer};
+use file::{Cluster, Context, File, User};
+use http::Uri;
 use http::uri::PathAndQuery;
-use http::{HeaderValue, Uri};
-use pintle_meta::base64;
+use pintle_meta::url::Url;
+use pintle_meta::{Map, Value, base64};
 use pintle_tls::{ClientFiles, ClientTls, DefaultTrust, Pem, TlsError};
-use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,10 +26,15 @@ use std::time::Duration;
 pub struct Kubeconfig {
     /// URL of the server.
     pub(super) server: Uri,
+    pub(super) credentials: Credentials,
+    pub(super) user_agent: &'static str,
+    /// Whether requests ask for gzip.
+    pub(super) compression: bool,
     /// Name in the server's certificate, if it is not the host of the URL.
     server_name: Option<String>,
     resolver: Option<Arc<dyn Resolver>>,
-    pub(super) credentials: Credentials,
+    proxies: Arc<Proxies>,
+    offers_http2: bool,
     files: ClientFiles,
     trust: DefaultTrust,
 }
@@ -33,15 +46,6 @@ pub struct Kubeconfig {
 pub struct KubeconfigUsers {
     file: File,
     directory: PathBuf,
-}
-
-/// Value of the `Authorization` header.
-pub(super) enum Credentials {
-    None,
-    /// Value that does not change.
-    Fixed(HeaderValue),
-    /// File with a bearer token, which is read for each request, because it may be replaced.
-    TokenFile(PathBuf),
 }
 
 /// Invalid kubeconfig file.
@@ -72,16 +76,34 @@ impl Kubeconfig {
             .map_err(|reason| KubeconfigError::File { path: path.to_owned(), reason })
     }
 
-    /// Connects to this URL without credentials. The system's certificates verify the server.
+    /// Connects to the URL of a `clientConfig` without credentials. The system's certificates verify the server.
+    ///
+    /// Upstream: webhook.ClientManager.hookClientConfig
     pub fn for_server(server: Uri) -> Kubeconfig {
         Kubeconfig {
+            // Elsewhere, HTTP/2 would send all requests to one of the servers behind the name.
+            offers_http2: server.host().is_some_and(is_local_host),
             server,
+            credentials: Credentials::default(),
+            user_agent: "kube-apiserver-admission",
+            compression: true,
             server_name: None,
             resolver: None,
-            credentials: Credentials::None,
+            proxies: Proxies::of_environment(),
             files: ClientFiles::default(),
             trust: DefaultTrust::SystemRoots,
         }
+    }
+
+    /// Connects to a URL of this server's own socket, with a token. No proxy is in between, so the certificate,
+    /// which need not be for that address, is not verified.
+    ///
+    /// # Errors
+    /// If the token is invalid in a header.
+    pub fn for_loopback(server: Uri, token: &str) -> Result<Kubeconfig, String> {
+        let mut config = Kubeconfig::for_server(server);
+        config.credentials.authorization = Authorization::Fixed(bearer(token)?);
+        Ok(Kubeconfig { proxies: Arc::default(), trust: DefaultTrust::SkipVerify, ..config })
     }
 
     /// Connects to the servers that `resolver` chooses.
@@ -96,17 +118,29 @@ impl Kubeconfig {
     /// If the credentials of the user are invalid.
     pub fn with_user_of(self, users: &KubeconfigUsers) -> Result<Kubeconfig, String> {
         let (host, port) = (self.server.host().unwrap_or_default(), self.server.port_u16().unwrap_or(443));
-        match users.find(host, port) {
-            Some(user) => self.with_user(&users.directory, user),
-            None => Ok(self),
+        let Some(user) = users.find(host, port) else { return Ok(self) };
+
+        let mut cluster = Map::new();
+        cluster.insert("server", format!("https://{host}:{port}"));
+        if let Some(Pem::CaBundle(bundle)) = &self.files.ca {
+            cluster.insert("certificate-authority-data", base64::encode(bundle));
         }
+        self.with_user(&users.directory, user, cluster.into())
     }
 
-    fn with_user(mut self, directory: &Path, user: &User) -> Result<Kubeconfig, String> {
-        self.files.certificate =
-            pem(directory, "client-certificate", &user.client_certificate, &user.client_certificate_data)?;
-        self.files.key = pem(directory, "client-key", &user.client_key, &user.client_key_data)?;
-        Ok(Kubeconfig { credentials: credentials(directory, user)?, ..self })
+    /// `cluster` is what a credential plugin is told of the server.
+    fn with_user(mut self, directory: &Path, user: &User, cluster: Value) -> Result<Kubeconfig, String> {
+        // client-go ignores a key without a certificate.
+        if user.has_certificate() {
+            self.files.certificate = pem(
+                directory,
+                "client-certificate",
+                &user.client_certificate,
+                &user.client_certificate_data,
+            )?;
+            self.files.key = pem(directory, "client-key", &user.client_key, &user.client_key_data)?;
+        }
+        Ok(Kubeconfig { credentials: Credentials::of(user, directory, cluster)?, ..self })
     }
 
     /// Verifies the server with these certificates in PEM.
@@ -125,18 +159,40 @@ impl Kubeconfig {
         self
     }
 
+    /// A file without a current context uses the entries without a name, and a user that is not listed is
+    /// anonymous.
+    ///
+    /// Upstream: clientcmd.DirectClientConfig.ClientConfig
     fn of_file(file: &File, directory: &Path) -> Result<Kubeconfig, String> {
         let missing = |what: &str, name: &str| format!("{what} {name:?} does not exist");
-        let context = file.contexts.get(&file.current_context);
-        let context = context.ok_or_else(|| missing("the current context", &file.current_context))?;
+        let context = match file.contexts.get(&file.current_context) {
+            Some(context) => context,
+            None if file.current_context.is_empty() && file.clusters.contains_key("") => &Context::default(),
+            None => return Err(missing("the current context", &file.current_context)),
+        };
         let cluster =
             file.clusters.get(&context.cluster).ok_or_else(|| missing("the cluster", &context.cluster))?;
-        let user = match file.users.get(&context.user) {
-            Some(user) => user,
-            None if context.user.is_empty() => &User::default(),
-            None => return Err(missing("the user", &context.user)),
-        };
 
+        let anonymous = User::default();
+        let user = file.users.get(&context.user).unwrap_or(&anonymous);
+        if !context.user.is_empty() && !file.users.contains_key(&context.user) {
+            tracing::warn!(
+                user = context.user,
+                "kubeconfig file does not list its user; sending no credentials"
+            );
+        }
+
+        let (url, user_of_url) = server(&cluster.server)?;
+        let config = Kubeconfig::of_cluster(url, cluster, directory)?;
+        let described = described(cluster, config.files.ca.as_ref());
+        let mut config = config.with_user(directory, user, described)?;
+        if let Some((name, password)) = user_of_url.as_deref().map(name_and_password) {
+            config.credentials.authorization = Authorization::Fixed(basic_authorization(&name, &password));
+        }
+        Ok(config)
+    }
+
+    fn of_cluster(url: Uri, cluster: &Cluster, directory: &Path) -> Result<Kubeconfig, String> {
         let trust = if cluster.insecure_skip_tls_verify {
             DefaultTrust::SkipVerify
         } else {
@@ -153,29 +209,44 @@ impl Kubeconfig {
                 "a cluster can't have both a certificate-authority and insecure-skip-tls-verify".to_owned()
             );
         }
-        if !cluster.proxy_url.is_empty() {
-            return Err("proxy-url is not supported for webhooks".to_owned());
-        }
-        let config = Kubeconfig {
+
+        let proxies = if cluster.proxy_url.is_empty() {
+            Proxies::of_environment()
+        } else {
+            let proxy = Proxy::parse(&cluster.proxy_url).map_err(|why| format!("proxy-url: {why}"))?;
+            Arc::new(Proxies::always(proxy))
+        };
+        Ok(Kubeconfig {
+            user_agent: "kube-apiserver-webhook",
+            compression: !cluster.disable_compression,
             server_name: Some(cluster.tls_server_name.clone()).filter(|name| !name.is_empty()),
+            proxies,
+            offers_http2: true,
             files: ClientFiles { ca, ..ClientFiles::default() },
             trust,
-            ..Kubeconfig::for_server(server(&cluster.server)?)
-        };
-        config.with_user(directory, user)
+            ..Kubeconfig::for_server(url)
+        })
     }
 
     /// Opens connections to the server, each within `timeout`.
     pub(super) fn dialer(&self, timeout: Duration) -> Result<Dialer, TlsError> {
-        let dialer = Dialer::new(self.tls()?, timeout, AllowedAddresses::Anywhere);
-        Ok(dialer.with_server_name(self.server_name.clone()).with_resolver(self.resolver.clone()))
+        let dialer = Dialer::new(self.tls()?, timeout, AllowedAddresses::Anywhere)
+            .with_server_name(self.server_name.clone())
+            .with_resolver(self.resolver.clone())
+            .with_proxies(Arc::clone(&self.proxies));
+        Ok(if self.offers_http2 { dialer.with_http2() } else { dialer })
     }
 
     fn tls(&self) -> Result<ClientTls, TlsError> {
-        let is_https = self.server.scheme_str() == Some("https");
-        // A URL without TLS needs no certificates, which the system may lack.
-        let trust = if is_https { self.trust } else { DefaultTrust::SkipVerify };
-        ClientTls::load(self.files.clone(), trust, "http/1.1")
+        let load = |trust| ClientTls::load(self.files.clone(), trust, "http/1.1");
+        let tls = match load(self.trust) {
+            // A URL without TLS needs no root certificates, which the system may lack.
+            Err(_) if self.server.scheme_str() != Some("https") => load(DefaultTrust::SkipVerify)?,
+            loaded => loaded?,
+        };
+
+        let has_plugin = matches!(self.credentials.authorization, Authorization::Exec(_));
+        Ok(if has_plugin { tls.without_identity() } else { tls })
     }
 }
 
@@ -203,24 +274,48 @@ impl KubeconfigUsers {
     }
 }
 
-/// Parses the URL of a server. Errors do not quote it, as it may have a password.
-fn server(url: &str) -> Result<Uri, String> {
-    let url = if url.contains("://") { url.to_owned() } else { format!("http://{url}") };
-    let parsed: Uri = url.parse().map_err(|error| format!("the server URL is invalid: {error}"))?;
-    let authority = parsed.authority().map_or("", |authority| authority.as_str());
-    let host = parsed.host().unwrap_or_default();
-
-    // Errors of requests contain the URL. A password with a slash looks like a port and a path.
-    let has_invalid_port = parsed.port().is_none() && authority.len() > host.len();
-    if authority.contains('@') || (has_invalid_port && url.contains('@')) {
-        return Err(
-            "the server URL must not contain credentials; set username and password of the user".to_owned()
-        );
-    }
-    if !matches!(parsed.scheme_str(), Some("http" | "https")) || host.is_empty() {
+/// The URL that is requested for a server, and the text before its `@`. Errors do not quote it, as it may have
+/// a password.
+///
+/// Upstream: rest.DefaultServerURL, rest.NewRESTClient
+fn server(text: &str) -> Result<(Uri, Option<String>), String> {
+    let text = if text.contains("://") { text.to_owned() } else { format!("http://{text}") };
+    let url = Url::parse(&text).map_err(|_| "the server URL is invalid")?;
+    if !matches!(url.scheme.as_str(), "http" | "https") || url.host.is_empty() {
         return Err("the server URL must be an http or https URL".to_owned());
     }
-    Ok(parsed)
+    if !url.query.is_empty() {
+        tracing::warn!(host = url.host, "server URL in a kubeconfig file has a query; ignoring the query");
+    }
+
+    let requested = format!("{}://{}{}", url.scheme, url.host, clean_path(&url.path));
+    let requested = requested.parse().map_err(|error| format!("the server URL is invalid: {error}"))?;
+    Ok((requested, url.user))
+}
+
+/// A cluster as credential plugins get it.
+///
+/// Upstream: rest.ConfigToExecCluster
+fn described(cluster: &Cluster, ca: Option<&Pem>) -> Value {
+    // An unreadable file is reported when TLS is set up.
+    let ca = ca.and_then(|ca| ca.read().ok()).unwrap_or_default();
+    let fields = [
+        ("server", Value::from(cluster.server.as_str())),
+        ("tls-server-name", cluster.tls_server_name.as_str().into()),
+        ("insecure-skip-tls-verify", cluster.insecure_skip_tls_verify.into()),
+        ("certificate-authority-data", base64::encode(&ca).into()),
+        ("proxy-url", cluster.proxy_url.as_str().into()),
+        ("disable-compression", cluster.disable_compression.into()),
+    ];
+
+    let mut described = Map::new();
+    for (name, value) in fields {
+        if !value.is_empty() {
+            described.insert(name, value);
+        }
+    }
+    described.insert("config", cluster.exec_config.clone());
+    described.into()
 }
 
 /// Certificate or key of a file, or of the field with the suffix `-data`, which has precedence.
@@ -231,64 +326,6 @@ fn pem(directory: &Path, field: &str, path: &str, data: &str) -> Result<Option<P
         return Ok(Some(Pem::text(&format!("{field}-data"), text)));
     }
     Ok((!path.is_empty()).then(|| Pem::File(directory.join(path))))
-}
-
-fn credentials(directory: &Path, user: &User) -> Result<Credentials, String> {
-    if user.has_plugin {
-        return Err(
-            "exec and auth-provider are not supported for webhooks; use a client certificate or a token"
-                .to_owned(),
-        );
-    }
-    let fixed = |text: String| {
-        let mut value =
-            HeaderValue::try_from(text).map_err(|_| "the credentials contain control characters")?;
-        value.set_sensitive(true);
-        Ok(Credentials::Fixed(value))
-    };
-    if !user.token_file.is_empty() {
-        Ok(Credentials::TokenFile(directory.join(&user.token_file)))
-    } else if !user.token.is_empty() {
-        fixed(format!("Bearer {}", user.token))
-    } else if !user.username.is_empty() {
-        fixed(format!("Basic {}", base64::encode(format!("{}:{}", user.username, user.password).as_bytes())))
-    } else {
-        Ok(Credentials::None)
-    }
-}
-
-impl Credentials {
-    /// Value of the header.
-    ///
-    /// # Errors
-    /// If the token file can't be read.
-    pub(super) async fn header(&self) -> Result<Option<HeaderValue>, String> {
-        match self {
-            Credentials::None => Ok(None),
-            Credentials::Fixed(value) => Ok(Some(value.clone())),
-            Credentials::TokenFile(path) => {
-                // Clients see this error, and the path may be a token in the wrong field.
-                let invalid = |reason: String| format!("tokenFile of the kubeconfig: {reason}");
-                let token =
-                    tokio::fs::read_to_string(path).await.map_err(|error| invalid(error.to_string()))?;
-                let value = HeaderValue::try_from(format!("Bearer {}", token.trim()));
-                let mut value = value.map_err(|_| invalid("not a token".to_owned()))?;
-                value.set_sensitive(true);
-                Ok(Some(value))
-            }
-        }
-    }
-}
-
-/// Prints no secrets.
-impl fmt::Debug for Credentials {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Credentials::None => "None",
-            Credentials::Fixed(_) => "Fixed",
-            Credentials::TokenFile(_) => "TokenFile",
-        })
-    }
 }
 
 #[cfg(test)]
@@ -307,6 +344,47 @@ mod tests {
         read(text.as_bytes())
     }
 
+    async fn headers(config: &Kubeconfig) -> Result<http::HeaderMap, String> {
+        let tls = ClientTls::load(ClientFiles::default(), DefaultTrust::SkipVerify, "http/1.1").unwrap();
+        config.credentials.headers(&tls).await
+    }
+
+    #[test]
+    fn context_and_user_may_be_missing() {
+        let cluster = "clusters: [{name: a, cluster: {server: b}}]\ncurrent-context: c\n\
+                       contexts: [{name: c, context: {cluster: a, user: u}}]\n";
+        let unnamed = "clusters: [{cluster: {server: b}}]";
+        for text in [cluster, &format!("{cluster}users: [{{name: u}}]"), unnamed] {
+            assert_eq!(read(text.as_bytes()).unwrap().server, "http://b/");
+        }
+        assert_eq!(parse("server: a", "client-key: b").unwrap().files.key, None);
+    }
+
+    #[tokio::test]
+    async fn server_url_is_cleaned_and_may_have_a_password() {
+        let config = parse("server: 'https://u:%70@a//b/./c/?d#e'", "token: t").unwrap();
+        assert_eq!(config.server, "https://a/b/c");
+        assert_eq!(headers(&config).await.unwrap()["authorization"], "Basic dTpw");
+    }
+
+    #[tokio::test]
+    async fn token_is_sent_while_the_token_file_is_unreadable() {
+        let config = parse("server: a", "token: t, tokenFile: missing").unwrap();
+        assert_eq!(headers(&config).await.unwrap()["authorization"], "Bearer t");
+    }
+
+    #[tokio::test]
+    async fn user_may_impersonate() {
+        let config =
+            parse("server: a", "as: b, as-uid: c, as-groups: [d, e], as-user-extra: {f/g: [h]}").unwrap();
+        let headers = headers(&config).await.unwrap();
+        let expected = [("user", "b"), ("uid", "c"), ("group", "d"), ("extra-f%2fg", "h")];
+        for (name, value) in expected {
+            assert_eq!(headers[format!("impersonate-{name}")], value);
+        }
+        assert_eq!(headers.len(), 5);
+    }
+
     #[tokio::test]
     async fn files_are_relative_to_the_kubeconfig() {
         let config =
@@ -314,11 +392,11 @@ mod tests {
         let config = config.unwrap();
         assert_eq!((config.server.path(), config.server_name.as_deref()), ("/x", Some("b")));
         assert_eq!(config.files.ca, Some(Pem::File("/etc/hook/ca.crt".into())));
-        assert_eq!(config.credentials.header().await.unwrap().unwrap(), "Bearer t");
+        assert_eq!(headers(&config).await.unwrap()["authorization"], "Bearer t");
         assert!(!format!("{config:?}").contains("Bearer"));
         assert_eq!(config.with_path("/api").server, "https://a:1/api");
         let config = parse("server: a", "username: u, password: p").unwrap();
-        assert_eq!(config.credentials.header().await.unwrap().unwrap(), "Basic dTpw");
+        assert_eq!(headers(&config).await.unwrap()["authorization"], "Basic dTpw");
     }
 
     #[tokio::test]
@@ -347,7 +425,7 @@ mod tests {
                 Err(error) => error,
                 Ok(config) => match config.tls() {
                     Err(error) => error.to_string(),
-                    Ok(_) => config.credentials.header().await.unwrap_err(),
+                    Ok(_) => headers(&config).await.unwrap_err(),
                 },
             };
             assert!(!error.contains("s3cret") && !error.contains("czNjcmV0"), "{error}");
@@ -364,15 +442,16 @@ mod tests {
     fn invalid_files_are_errors() {
         for (cluster, user, error) in [
             ("server: 'ftp://a'", "", "must be an http or https URL"),
-            ("server: 'https://u:p@a/b'", "", "the server URL must not contain credentials"),
             ("server: a, certificate-authority-data: '%'", "", "certificate-authority-data is not base64"),
-            ("server: a, proxy-url: b", "", "proxy-url is not supported"),
+            ("server: a, proxy-url: b", "", "proxy-url: the scheme must be http, https or socks5"),
             (
                 "server: a",
                 "username: u, password: 12345",
                 "users[0].user.password must be a string; put its value in quotes",
             ),
-            ("server: a", "exec: {command: b}", "exec and auth-provider are not supported"),
+            ("server: a", "exec: {command: b}", "exec.apiVersion must be"),
+            ("server: a", "auth-provider: {name: b}", "auth-provider is not supported"),
+            ("server: a", "as-groups: [b]", "need the name of a user"),
             ("server: a, certificate-authority: b, insecure-skip-tls-verify: true", "", "can't have both"),
         ] {
             let found = parse(cluster, user).unwrap_err();

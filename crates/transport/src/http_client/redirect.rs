@@ -1,5 +1,6 @@
 //! URLs of webhooks and of their redirects, as Go's HTTP client requests them.
 
+use super::Redirects;
 use http::header::LOCATION;
 use http::response::Parts;
 use http::{StatusCode, Uri};
@@ -42,19 +43,23 @@ pub fn clean_path(escaped: &str) -> String {
     format!("/{}", segments.join("/"))
 }
 
-/// The URL that the response to a request for `url` redirects to; `None` if it is no redirect.
+/// The URL that the response to a request for `url` redirects to; `None` if it is no redirect that is followed.
 ///
 /// Upstream: http.redirectBehavior
-pub(super) fn target(url: &Uri, response: &Parts) -> Result<Option<Uri>, String> {
+pub(super) fn target(url: &Uri, response: &Parts, followed: Redirects) -> Result<Option<Uri>, String> {
     let is_redirect = matches!(response.status.as_u16(), 301..=303 | 307 | 308);
-    match response.headers.get(LOCATION) {
-        Some(location) if is_redirect && !location.is_empty() => {
-            let location = String::from_utf8_lossy(location.as_bytes());
-            let target = resolve(url, &location);
-            target.map(Some).ok_or_else(|| format!("failed to parse Location header {location:?}"))
-        }
-        _ => Ok(None),
+    let location = response.headers.get(LOCATION).map(|location| location.as_bytes()).unwrap_or_default();
+    if !is_redirect || location.is_empty() || followed == Redirects::None {
+        return Ok(None);
     }
+
+    let location = String::from_utf8_lossy(location);
+    let target =
+        resolve(url, &location).ok_or_else(|| format!("failed to parse Location header {location:?}"))?;
+    if followed == Redirects::Encrypted && target.scheme_str() != Some("https") {
+        return Ok(None);
+    }
+    Ok(Some(target))
 }
 
 /// Whether a redirect repeats the method and the body. Others are followed with GET.
@@ -128,6 +133,21 @@ mod tests {
             ("/a b/ü/{c}/d:e@f!", "/a%20b/%C3%BC/%7Bc%7D/d:e@f%21"),
         ] {
             assert_eq!(clean_path(written), requested);
+        }
+    }
+
+    #[test]
+    fn callers_choose_the_redirects() {
+        let base = Uri::from_static("https://a/b");
+        for (location, followed, is_followed) in [
+            ("http://c/", Redirects::All, true),
+            ("http://c/", Redirects::Encrypted, false),
+            ("//c/", Redirects::Encrypted, true),
+            ("/c", Redirects::None, false),
+        ] {
+            let response = http::Response::builder().status(302).header(LOCATION, location).body(()).unwrap();
+            let target = target(&base, &response.into_parts().0, followed).unwrap();
+            assert_eq!(target.is_some(), is_followed, "{location}");
         }
     }
 

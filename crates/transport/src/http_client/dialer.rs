@@ -1,25 +1,28 @@
-//! Opens connections to kubelets, pods and webhooks: name resolution, TCP, and TLS for https URLs, within a timeout. Error texts
-//! are those of Go's net package.
+//! Opens connections to kubelets, pods and webhooks: name resolution, TCP, a proxy, and TLS for https URLs,
+//! within a timeout. Error texts are those of Go's net package.
 
-use super::tcp_keepalive;
+use super::Proxies;
+use crate::server::tcp_keepalive;
 use futures_util::future::{BoxFuture, select_ok};
 use futures_util::stream::{FuturesUnordered, StreamExt};
-use http::Uri;
+use http::header::PROXY_AUTHORIZATION;
+use http::{Request, Uri};
 use hyper_util::client::legacy::connect::{Connected, Connection};
 use hyper_util::rt::TokioIo;
 use pintle_meta::net::is_global_unicast;
 use pintle_tls::ClientTls;
-use std::error::Error;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::{sleep, timeout};
 use tokio_util::either::Either;
+use tower_service::Service;
 
 /// Idle time before TCP keepalive probes are sent.
 const KEEPALIVE_TIME: Duration = Duration::from_secs(30);
@@ -29,12 +32,13 @@ const FALLBACK_DELAY: Duration = Duration::from_millis(300);
 /// Connector of a hyper client.
 #[derive(Clone, Debug)]
 pub struct Dialer {
-    tls: ClientTls,
+    pub(crate) tls: ClientTls,
     /// Name in the server's certificate, if it is not the host of the URL.
     server_name: Option<String>,
     limit: Duration,
     reach: AllowedAddresses,
     resolver: Option<Arc<dyn Resolver>>,
+    proxies: Arc<Proxies>,
 }
 
 /// Chooses the server for each new connection, in place of the host and port of the URL.
@@ -44,18 +48,6 @@ pub trait Resolver: std::fmt::Debug + Send + Sync {
 
     /// All that [`resolve`](Self::resolve) may choose: at least one.
     fn resolve_all(&self) -> BoxFuture<'_, Result<Vec<(String, u16)>, String>>;
-}
-
-/// Text of the innermost error of a request: the outer ones say only that it failed.
-pub fn innermost_error(error: &(dyn Error + 'static)) -> String {
-    if let Some(tls) = pintle_tls::tls_error_text(error) {
-        return tls;
-    }
-    let mut deepest = error;
-    while let Some(source) = deepest.source() {
-        deepest = source;
-    }
-    deepest.to_string()
 }
 
 /// `host:port`, with brackets around an IPv6 address.
@@ -73,54 +65,99 @@ pub enum AllowedAddresses {
     Proxyable,
 }
 
-/// Connection with or without TLS.
+/// Connection with or without TLS, which may be inside the TLS of a proxy.
 #[derive(Debug)]
-pub struct Stream(Either<TcpStream, Box<pintle_tls::Stream<TcpStream>>>);
+pub struct Stream {
+    io: Either<TcpStream, Box<pintle_tls::Stream<Stream>>>,
+    /// Whether a proxy reads the requests.
+    is_to_proxy: bool,
+}
+
+/// Whether a connection has had a response. Each of its responses and errors has a clone.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Reused(Arc<AtomicBool>);
+
+impl Reused {
+    pub(super) fn set(&self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn is_set(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+}
 
 impl Dialer {
-    /// Dialer that connects only to addresses in `reach`, within `limit`.
+    /// Dialer that connects only to addresses in `reach`, within `limit`, through the proxies of the environment.
     pub fn new(tls: ClientTls, limit: Duration, reach: AllowedAddresses) -> Dialer {
-        Dialer { tls, server_name: None, limit, reach, resolver: None }
+        Dialer { tls, server_name: None, limit, reach, resolver: None, proxies: Proxies::of_environment() }
+    }
+
+    /// Prefers HTTP/2 over TLS, unless the environment has `DISABLE_HTTP2`. Upgrades are impossible then.
+    ///
+    /// Upstream: net.SetTransportDefaults
+    pub fn with_http2(self) -> Dialer {
+        if std::env::var_os("DISABLE_HTTP2").is_some_and(|value| !value.is_empty()) {
+            return self;
+        }
+        Dialer { tls: self.tls.with_protocols(&["h2", "http/1.1"]), ..self }
+    }
+
+    /// Uses these proxies instead of those of the environment.
+    pub(crate) fn with_proxies(self, proxies: Arc<Proxies>) -> Dialer {
+        Dialer { proxies, ..self }
     }
 
     /// Connects to the servers that `resolver` chooses. Their certificates must still have the host of the URL.
+    /// A proxy is asked for the host of the URL instead.
     pub fn with_resolver(self, resolver: Option<Arc<dyn Resolver>>) -> Dialer {
         Dialer { resolver, ..self }
     }
 
     /// Expects this name in the server's certificate, instead of the host of the URL.
-    pub(crate) fn with_server_name(self, server_name: Option<String>) -> Dialer {
+    pub fn with_server_name(self, server_name: Option<String>) -> Dialer {
         Dialer { server_name, ..self }
     }
 
-    /// Dialer for other servers that the one of `url` redirects to. Those of a Service need its name in their certificate.
-    pub(crate) fn for_redirects_from(&self, url: &Uri) -> Dialer {
-        let mut dialer = self.clone();
+    /// Dialer without a client certificate, for other servers that the one of `url` redirects to. Those of a
+    /// Service need its name in their certificate.
+    pub(super) fn for_redirects_from(&self, url: &Uri) -> Dialer {
+        let mut dialer = Dialer { tls: self.tls.clone().without_identity(), ..self.clone() };
         if dialer.resolver.take().is_some() {
             dialer.server_name.get_or_insert_with(|| host_and_port(url).0);
         }
         dialer
     }
 
-    /// Opens a connection to the server of a URL.
-    pub async fn dial(self, to: Uri) -> io::Result<TokioIo<Stream>> {
+    /// Adds the password of a proxy that will read the request.
+    pub(super) fn authenticate_to_proxy<B>(&self, request: &mut Request<B>) {
+        if let Some(proxy) = self.proxies.choose(request.uri())
+            && proxy.forwards(request.uri())
+            && let Some(value) = proxy.authorization()
+        {
+            request.headers_mut().insert(PROXY_AUTHORIZATION, value);
+        }
+    }
+
+    /// Opens a connection for the requests to the server of a URL.
+    async fn dial(self, to: Uri) -> io::Result<TokioIo<Stream>> {
         let (host, port) = host_and_port(&to);
         let host_port = authority(&host, &port.to_string());
         let open = async {
-            let address = match &self.resolver {
+            let address = match self.resolver_for(&to) {
                 Some(resolver) => resolver.resolve().await.map_err(io::Error::other)?,
                 None => (host, port),
             };
-            self.open(&to, address).await
+            self.open(&to, address).await.map(TokioIo::new)
         };
 
         let opened = timeout(self.limit, open).await;
         opened.map_err(|_late| io::Error::other(format!("dial tcp {host_port}: i/o timeout")))?
     }
 
-    /// Connects to all servers that [`dial`](Self::dial) may choose, without a timeout. Succeeds with the first connection.
+    /// Connects to all servers that a request may go to, without a timeout. Succeeds with the first connection.
     pub async fn probe(&self, to: &Uri) -> io::Result<()> {
-        let addresses = match &self.resolver {
+        let addresses = match self.resolver_for(to) {
             Some(resolver) => resolver.resolve_all().await.map_err(io::Error::other)?,
             None => vec![host_and_port(to)],
         };
@@ -128,22 +165,50 @@ impl Dialer {
         select_ok(attempts).await.map(drop)
     }
 
-    async fn open(&self, to: &Uri, address: (String, u16)) -> io::Result<TokioIo<Stream>> {
-        let tcp = self.reach.connect(&address.0, address.1).await?;
-        tcp.set_nodelay(true)?;
-        // A followed log may send nothing for days, and ends when its node fails.
-        tcp_keepalive::ask_after(KEEPALIVE_TIME, &tcp);
+    fn resolver_for(&self, to: &Uri) -> Option<&dyn Resolver> {
+        if self.proxies.choose(to).is_some() { None } else { self.resolver.as_deref() }
+    }
+
+    async fn open(&self, to: &Uri, (host, port): (String, u16)) -> io::Result<Stream> {
+        let stream = match self.proxies.choose(to) {
+            None => self.connect(&host, port).await?,
+            // The proxy resolves names, but an address can be checked here.
+            Some(_) if host.parse().is_ok_and(|address| !self.reach.allows(address)) => {
+                return Err(io::Error::other("address not allowed"));
+            }
+            Some(proxy) if proxy.forwards(to) => {
+                let connected = self.for_proxy().call(proxy.url.clone()).await;
+                let connected =
+                    connected.map_err(|error| io::Error::other(format!("proxyconnect tcp: {error}")))?;
+                Stream { is_to_proxy: true, ..connected.into_inner() }
+            }
+            Some(proxy) => proxy.tunnel(self.for_proxy(), to).await?,
+        };
         if to.scheme_str() != Some("https") {
-            return Ok(TokioIo::new(Stream(Either::Left(tcp))));
+            return Ok(stream);
         }
 
         let (host, _) = host_and_port(to);
-        let tls = self.tls.connect(self.server_name.as_deref().unwrap_or(&host), tcp).await?;
-        Ok(TokioIo::new(Stream(Either::Right(Box::new(tls)))))
+        let tls = self.tls.connect(self.server_name.as_deref().unwrap_or(&host), stream).await?;
+        Ok(Stream { io: Either::Right(Box::new(tls)), is_to_proxy: false })
+    }
+
+    async fn connect(&self, host: &str, port: u16) -> io::Result<Stream> {
+        let tcp = self.reach.connect(host, port).await?;
+        tcp.set_nodelay(true)?;
+        // A followed log may send nothing for days, and ends when its node fails.
+        tcp_keepalive::ask_after(KEEPALIVE_TIME, &tcp);
+        Ok(Stream { io: Either::Left(tcp), is_to_proxy: false })
+    }
+
+    /// Dialer for the connection to a proxy. As in Go, the same certificates are used for its TLS.
+    fn for_proxy(&self) -> Dialer {
+        let tls = self.tls.clone().with_protocols(&["http/1.1"]);
+        Dialer::new(tls, self.limit, AllowedAddresses::Anywhere).with_proxies(Arc::default())
     }
 }
 
-fn host_and_port(url: &Uri) -> (String, u16) {
+pub(super) fn host_and_port(url: &Uri) -> (String, u16) {
     let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
     let default_port = if url.scheme_str() == Some("https") { 443 } else { 80 };
     (host.to_owned(), url.port_u16().unwrap_or(default_port))
@@ -201,7 +266,7 @@ fn dial_error(address: SocketAddr, error: &io::Error) -> io::Error {
     io::Error::other(format!("dial tcp {address}: connect: {why}"))
 }
 
-impl tower_service::Service<Uri> for Dialer {
+impl Service<Uri> for Dialer {
     type Response = TokioIo<Stream>;
     type Error = io::Error;
     type Future = BoxFuture<'static, io::Result<TokioIo<Stream>>>;
@@ -217,7 +282,11 @@ impl tower_service::Service<Uri> for Dialer {
 
 impl Connection for Stream {
     fn connected(&self) -> Connected {
-        Connected::new()
+        let connected = Connected::new().proxy(self.is_to_proxy).extra(Reused::default());
+        match &self.io {
+            Either::Right(tls) if tls.get_ref().1.alpn_protocol() == Some(b"h2") => connected.negotiated_h2(),
+            _ => connected,
+        }
     }
 }
 
@@ -227,7 +296,7 @@ impl AsyncRead for Stream {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        match Pin::new(&mut self.get_mut().0).poll_read(cx, buffer) {
+        match Pin::new(&mut self.get_mut().io).poll_read(cx, buffer) {
             // As in Go, a server may close without TLS' close_notify. HTTP still notices a cut body that has
             // a length.
             Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => Poll::Ready(Ok(())),
@@ -238,15 +307,15 @@ impl AsyncRead for Stream {
 
 impl AsyncWrite for Stream {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.get_mut().0).poll_write(cx, bytes)
+        Pin::new(&mut self.get_mut().io).poll_write(cx, bytes)
     }
 
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.get_mut().0).poll_flush(cx)
+        Pin::new(&mut self.get_mut().io).poll_flush(cx)
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.get_mut().0).poll_shutdown(cx)
+        Pin::new(&mut self.get_mut().io).poll_shutdown(cx)
     }
 }
 
@@ -304,6 +373,7 @@ mod tests {
         let endpoints = Endpoints(ports.map(|port| ("127.0.0.1".to_owned(), port)).into());
         let tls = ClientTls::load(ClientFiles::default(), DefaultTrust::SkipVerify, "http/1.1").unwrap();
         let dialer = Dialer::new(tls, Duration::from_secs(30), AllowedAddresses::Anywhere)
+            .with_proxies(Arc::default())
             .with_resolver(Some(Arc::new(endpoints)));
 
         let url = Uri::from_static("http://webhook.default.svc/");

@@ -1,0 +1,200 @@
+//! The HTTP client for everything that the server calls: kubelets, pods, webhooks, extension API servers and
+//! OpenID Connect providers. It accepts what Go's net/http accepts.
+//!
+//! ```text
+//! fetch (redirects, gzip, size) > send (pool, repetition) > dialer (proxy, TCP, TLS)
+//! ```
+//! [`HttpClient::send`] never follows a redirect, so it is the one for proxied requests. The timeout of a
+//! request is left to the caller.
+
+mod dialer;
+mod fetch;
+mod proxy;
+mod redirect;
+
+pub use dialer::{AllowedAddresses, Dialer, Resolver, authority, is_proxyable};
+pub use fetch::{FetchOptions, Redirects, UnreadableBody};
+pub(crate) use proxy::{Proxies, Proxy, basic_authorization, is_local_host, name_and_password};
+pub use redirect::clean_path;
+
+use crate::server::Body;
+use crate::server::response::whole;
+use bytes::Bytes;
+use dialer::Reused;
+use http::header::UPGRADE;
+use http::{Extensions, Request, Response};
+use http_body::Body as _;
+use hyper::body::Incoming;
+use hyper_util::client::legacy::{self, Client};
+use hyper_util::rt::{TokioExecutor, TokioTimer};
+use parking_lot::Mutex;
+use std::error::Error;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Maximum time that an idle connection stays in the pool.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(90);
+/// Maximum number of header fields in a response.
+const HEADERS_MAX: usize = 1000;
+/// Maximum size of a large header, in bytes. Upstream: http.Transport.maxHeaderResponseSize
+const HEADER_BYTES_MAX: u32 = 10 * 1024 * 1024;
+/// Silence after which an HTTP/2 connection is checked. Upstream: net.readIdleTimeoutSeconds
+const PING_INTERVAL: Duration = Duration::from_secs(30);
+/// Timeout of that check. Upstream: net.pingTimeoutSeconds
+const PING_TIMEOUT: Duration = Duration::from_secs(15);
+/// Maximum number of times that a request is repeated on another connection. Upstream: http2.Transport.RoundTripOpt
+const REPEATS_MAX: usize = 7;
+
+/// Client whose connections all come from one dialer.
+#[derive(Debug)]
+pub struct HttpClient {
+    pub(crate) dialer: Dialer,
+    options: HttpOptions,
+    /// `None` until a request needs it.
+    pool: Mutex<Option<Pool>>,
+}
+
+/// Settings in which clients differ.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct HttpOptions {
+    /// Maximum number of idle connections to one address.
+    pub idle_connections_max: Option<usize>,
+    /// Reads response headers of up to 10 MiB instead of 400 KiB. The buffer of a stream may then grow as much.
+    pub large_headers: bool,
+}
+
+/// Connections that were opened with the same certificates.
+#[derive(Debug)]
+struct Pool {
+    tls_generation: u64,
+    client: Client<Dialer, Body>,
+}
+
+impl HttpClient {
+    /// Client without connections.
+    pub fn new(dialer: Dialer, options: HttpOptions) -> HttpClient {
+        HttpClient { dialer, options, pool: Mutex::default() }
+    }
+
+    /// Sends a request to the host in its URL. Returns when the response headers have arrived.
+    ///
+    /// # Errors
+    /// Why there is no response.
+    pub async fn send(&self, request: Request<Body>) -> Result<Response<Incoming>, String> {
+        // Upstream: proxy.UpgradeAwareHandler.DialForUpgrade, which ignores the proxy variables
+        let response = if request.headers().contains_key(UPGRADE) {
+            let direct = self.dialer.clone().with_proxies(Arc::default());
+            HttpClient::new(direct, self.options).attempt(request).await
+        } else if request.body().is_end_stream() {
+            return self.send_whole(&request.map(|_| Bytes::new())).await;
+        } else {
+            self.attempt(request).await
+        };
+        response.map_err(|error| innermost_error(&error))
+    }
+
+    /// Makes later requests use new connections. Requests in progress continue.
+    pub fn close_idle_connections(&self) {
+        *self.pool.lock() = None;
+    }
+
+    /// Like [`send`](Self::send), for a request that can be repeated.
+    async fn send_whole(&self, request: &Request<Bytes>) -> Result<Response<Incoming>, String> {
+        let mut repeats = 0;
+        loop {
+            match self.attempt(request.clone().map(whole)).await {
+                Err(error) if repeats < REPEATS_MAX && may_repeat(request, &error) => repeats += 1,
+                response => return response.map_err(|error| innermost_error(&error)),
+            }
+        }
+    }
+
+    async fn attempt(&self, mut request: Request<Body>) -> Result<Response<Incoming>, legacy::Error> {
+        self.dialer.authenticate_to_proxy(&mut request);
+        let tls_generation = self.dialer.tls.generation().await;
+        let response = self.start(request, tls_generation).await?;
+
+        if let Some(reused) = response.extensions().get::<Reused>() {
+            reused.set();
+        }
+        Ok(response)
+    }
+
+    /// A connection that is always busy would keep a replaced certificate for ever, so the pool is replaced
+    /// with it.
+    ///
+    /// Upstream: transport.dynamicClientCert.loadClientCert
+    fn start(&self, request: Request<Body>, tls_generation: u64) -> legacy::ResponseFuture {
+        let mut pool = self.pool.lock();
+        pool.take_if(|pool| pool.tls_generation < tls_generation);
+        let pool = pool.get_or_insert_with(|| Pool { tls_generation, client: self.new_client() });
+        pool.client.request(request)
+    }
+
+    fn new_client(&self) -> Client<Dialer, Body> {
+        let mut builder = Client::builder(TokioExecutor::new());
+        builder
+            .timer(TokioTimer::new())
+            .pool_timer(TokioTimer::new())
+            .pool_idle_timeout(IDLE_TIMEOUT)
+            .pool_max_idle_per_host(self.options.idle_connections_max.unwrap_or(usize::MAX))
+            // As Go spells them, for servers that compare names exactly.
+            .http1_title_case_headers(true)
+            .http1_allow_obsolete_multiline_headers_in_responses(true)
+            .http1_allow_spaces_after_header_name_in_responses(true)
+            .http1_max_headers(HEADERS_MAX)
+            .http2_max_header_list_size(HEADER_BYTES_MAX)
+            .http2_keep_alive_interval(PING_INTERVAL)
+            .http2_keep_alive_timeout(PING_TIMEOUT)
+            .http2_keep_alive_while_idle(true);
+
+        if self.options.large_headers {
+            builder.http1_max_buf_size(HEADER_BYTES_MAX as usize);
+        }
+        builder.build(self.dialer.clone())
+    }
+}
+
+/// Whether the server says that it has not processed a request, or has closed a connection from the pool
+/// instead of responding to a request that changes nothing.
+///
+/// Upstream: http2.canRetryError, http.persistConn.shouldRetryRequest
+fn may_repeat(request: &Request<Bytes>, error: &legacy::Error) -> bool {
+    if let Some(error) = cause::<h2::Error>(error) {
+        return error.is_remote()
+            && (error.is_go_away() || error.reason() == Some(h2::Reason::REFUSED_STREAM));
+    }
+
+    let mut connection = Extensions::new();
+    if let Some(connected) = error.connect_info() {
+        connected.get_extras(&mut connection);
+    }
+    let is_invalid_response = cause::<hyper::Error>(error).is_some_and(hyper::Error::is_parse);
+    request.method().is_safe()
+        && !is_invalid_response
+        && connection.get::<Reused>().is_some_and(Reused::is_set)
+}
+
+/// Text of the innermost error of a request, in Go's words where it has some. The outer errors say only that
+/// the request failed.
+pub fn innermost_error(error: &(dyn Error + 'static)) -> String {
+    if let Some(tls) = pintle_tls::tls_error_text(error) {
+        return tls;
+    }
+    match cause::<hyper::Error>(error) {
+        Some(error) if error.is_incomplete_message() => "EOF".to_owned(),
+        Some(error) if error.is_timeout() => "http2: client connection lost".to_owned(),
+        _ => causes(error).last().unwrap_or(error).to_string(),
+    }
+}
+
+fn cause<'a, E: Error + 'static>(error: &'a (dyn Error + 'static)) -> Option<&'a E> {
+    causes(error).find_map(|error| error.downcast_ref())
+}
+
+fn causes<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
+    std::iter::successors(Some(error), |&error| error.source())
+}
+
+#[cfg(test)]
+mod tests;

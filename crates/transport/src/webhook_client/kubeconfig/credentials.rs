@@ -1,0 +1,160 @@
+//! Headers with which the user of a kubeconfig file authenticates. All their values are marked as sensitive, so
+//! that they follow no redirect to another server.
+//!
+//! Upstream: transport.HTTPWrappersForConfig
+
+use super::exec::ExecPlugin;
+use super::file::User;
+use crate::http_client::basic_authorization;
+use http::header::AUTHORIZATION;
+use http::{HeaderMap, HeaderName, HeaderValue};
+use parking_lot::Mutex;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use pintle_meta::Value;
+use pintle_tls::ClientTls;
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+/// Characters that are escaped in the name of a header.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
+
+/// Credentials of a user, except for a client certificate in the file.
+#[derive(Debug, Default)]
+pub(in crate::webhook_client) struct Credentials {
+    pub(super) authorization: Authorization,
+    impersonation: HeaderMap,
+}
+
+/// Source of the `Authorization` header.
+#[derive(Default)]
+pub(super) enum Authorization {
+    #[default]
+    None,
+    Fixed(HeaderValue),
+    /// The file is read for each request, because it may be replaced. `last` is sent while it is unreadable.
+    TokenFile {
+        path: PathBuf,
+        last: Mutex<Option<HeaderValue>>,
+    },
+    Exec(Box<ExecPlugin>),
+}
+
+impl Credentials {
+    /// Credentials of a user in a file in `directory`. `cluster` is what a plugin is told of the server.
+    pub(super) fn of(user: &User, directory: &Path, cluster: Value) -> Result<Credentials, String> {
+        if user.has_auth_provider {
+            return Err(
+                "auth-provider is not supported; use exec, a client certificate or a token".to_owned()
+            );
+        }
+        let token = if user.token.is_empty() { None } else { Some(bearer(&user.token)?) };
+
+        let authorization = if !user.token_file.is_empty() {
+            Authorization::TokenFile { path: directory.join(&user.token_file), last: Mutex::new(token) }
+        } else if let Some(token) = token {
+            Authorization::Fixed(token)
+        } else if !user.username.is_empty() {
+            Authorization::Fixed(basic_authorization(&user.username, &user.password))
+        } else if let Some(exec) = &user.exec
+            && !user.has_certificate()
+        {
+            Authorization::Exec(Box::new(ExecPlugin::new(exec, directory, cluster)?))
+        } else {
+            Authorization::None
+        };
+        Ok(Credentials { authorization, impersonation: impersonation(user)? })
+    }
+
+    /// Headers for the next request. A plugin may also set the client certificate of `tls`.
+    ///
+    /// # Errors
+    /// If the token file has never been readable, or the plugin fails.
+    pub(in crate::webhook_client) async fn headers(&self, tls: &ClientTls) -> Result<HeaderMap, String> {
+        let authorization = match &self.authorization {
+            Authorization::None => None,
+            Authorization::Fixed(value) => Some(value.clone()),
+            Authorization::TokenFile { path, last } => Some(token_of_file(path, last).await?),
+            Authorization::Exec(plugin) => {
+                plugin.authenticate(tls).await.map_err(|why| format!("getting credentials: {why}"))?
+            }
+        };
+
+        let mut headers = self.impersonation.clone();
+        if let Some(value) = authorization {
+            headers.insert(AUTHORIZATION, value);
+        }
+        Ok(headers)
+    }
+
+    /// Takes note that the server has responded with 401 to this value of `Authorization`.
+    pub(in crate::webhook_client) async fn rejected(&self, sent: Option<&HeaderValue>) {
+        if let Authorization::Exec(plugin) = &self.authorization {
+            plugin.forget(sent).await;
+        }
+    }
+}
+
+/// Prints no secrets.
+impl fmt::Debug for Authorization {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Authorization::None => "None",
+            Authorization::Fixed(_) => "Fixed",
+            Authorization::TokenFile { .. } => "TokenFile",
+            Authorization::Exec(_) => "Exec",
+        })
+    }
+}
+
+/// Value of `Authorization` for a token.
+pub(super) fn bearer(token: &str) -> Result<HeaderValue, String> {
+    sensitive(&format!("Bearer {token}"))
+}
+
+fn sensitive(text: &str) -> Result<HeaderValue, String> {
+    let mut value = HeaderValue::from_str(text).map_err(|_| "the credentials contain control characters")?;
+    value.set_sensitive(true);
+    Ok(value)
+}
+
+/// Upstream: transport.bearerAuthRoundTripper.RoundTrip
+async fn token_of_file(path: &Path, last: &Mutex<Option<HeaderValue>>) -> Result<HeaderValue, String> {
+    let read = match tokio::fs::read_to_string(path).await {
+        Ok(token) if token.trim().is_empty() => Err("the file is empty".to_owned()),
+        Ok(token) => bearer(token.trim()),
+        Err(error) => Err(error.to_string()),
+    };
+
+    let mut last = last.lock();
+    match read {
+        Ok(value) => Ok(last.insert(value).clone()),
+        // Clients see this error, and the path may be a token in the wrong field.
+        Err(why) => last.clone().ok_or_else(|| format!("tokenFile of the kubeconfig: {why}")),
+    }
+}
+
+/// Upstream: transport.impersonatingRoundTripper.RoundTrip
+fn impersonation(user: &User) -> Result<HeaderMap, String> {
+    let mut fields = Vec::new();
+    if !user.as_uid.is_empty() {
+        fields.push(("impersonate-uid".to_owned(), &user.as_uid));
+    }
+    fields.extend(user.as_groups.iter().map(|group| ("impersonate-group".to_owned(), group)));
+    for (key, values) in &user.as_user_extra {
+        let name = format!("impersonate-extra-{}", utf8_percent_encode(key, ESCAPED));
+        fields.extend(values.iter().map(|value| (name.clone(), value)));
+    }
+
+    if !user.as_user.is_empty() {
+        fields.push(("impersonate-user".to_owned(), &user.as_user));
+    } else if !fields.is_empty() {
+        return Err("as-uid, as-groups and as-user-extra need the name of a user in as".to_owned());
+    }
+
+    let mut headers = HeaderMap::new();
+    for (name, value) in fields {
+        let name = HeaderName::try_from(name).map_err(|error| format!("as-user-extra: {error}"))?;
+        headers.try_append(name, sensitive(value)?).map_err(|error| format!("impersonation: {error}"))?;
+    }
+    Ok(headers)
+}
