@@ -6,12 +6,14 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use http::Uri;
 use pintle_config::Sources;
 use pintle_meta::url::Url;
 use pintle_meta::{Str, Value};
 use pintle_transport::{Kubeconfig, KubeconfigUsers, Resolver, WebhookClient, clean_path};
 use pintle_watchcache::{Entry, Freshness, Start, WatchCache, WatchRequest, WatchScope};
-use std::sync::Arc;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::sync::{Arc, OnceLock};
 
 /// Label of an EndpointSlice that names its Service.
 const SERVICE_NAME: &str = "kubernetes.io/service-name";
@@ -23,6 +25,20 @@ pub struct ClusterServices {
     slices: CachedResource,
     /// Whether connections go to an endpoint, because this host can't reach ClusterIPs.
     routes_to_endpoints: bool,
+    loopback: OnceLock<Loopback>,
+}
+
+/// How this server calls itself.
+struct Loopback {
+    address: SocketAddr,
+    token: String,
+}
+
+/// Prints no token.
+impl std::fmt::Debug for Loopback {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Loopback").field("address", &self.address).finish_non_exhaustive()
+    }
 }
 
 /// Port of a Service.
@@ -65,6 +81,10 @@ impl ServicePort {
         format!("{}.{}.svc", self.name, self.namespace)
     }
 
+    fn is_api_server(&self) -> bool {
+        self.namespace == "default" && self.name == "kubernetes" && self.port == 443
+    }
+
     /// Whether an EndpointSlice of its namespace belongs to the Service.
     pub fn owns(&self, slice: &Entry) -> bool {
         slice.labels().get(SERVICE_NAME) == Some(self.name.as_str())
@@ -86,7 +106,23 @@ impl ClusterServices {
             services: CachedResource::new(cache, "", "services"),
             slices: CachedResource::new(cache, "discovery.k8s.io", "endpointslices"),
             routes_to_endpoints,
+            loopback: OnceLock::new(),
         })
+    }
+
+    /// Makes webhooks at the Service `default/kubernetes` go to the address on which this server listens, with
+    /// `token`. That is how a webhook is called that an extension server serves. Only the first call counts.
+    ///
+    /// Upstream: webhook.NewDefaultAuthenticationInfoResolverWrapper
+    pub fn set_loopback(&self, mut address: SocketAddr, token: String) {
+        if address.ip().is_unspecified() {
+            address.set_ip(if address.is_ipv4() {
+                Ipv4Addr::LOCALHOST.into()
+            } else {
+                Ipv6Addr::LOCALHOST.into()
+            });
+        }
+        self.loopback.get_or_init(|| Loopback { address, token });
     }
 
     /// Client for the `clientConfig` of a webhook, with the credentials that `users` has for it.
@@ -100,33 +136,35 @@ impl ClusterServices {
         config: &Value,
         users: &KubeconfigUsers,
     ) -> Result<WebhookClient, String> {
-        let service = ServicePort::of(&config["service"]);
-        let url = match &service {
-            Some(service) => {
-                let path = clean_path(config.text_at(&["service", "path"]));
-                format!("https://{}:{}{path}", service.host(), service.port)
+        let parse = |url: String| url.parse::<Uri>().map_err(|error| format!("invalid URL {url:?}: {error}"));
+        let path = clean_path(config.text_at(&["service", "path"]));
+        let mut kubeconfig = match (ServicePort::of(&config["service"]), self.loopback.get()) {
+            (Some(service), Some(Loopback { address, token })) if service.is_api_server() => {
+                let kubeconfig = Kubeconfig::for_loopback(parse(format!("https://{address}{path}"))?, token)?;
+                return WebhookClient::new(kubeconfig).map_err(|error| error.to_string());
             }
-            None => {
+            (Some(service), _) => {
+                let url = parse(format!("https://{}:{}{path}", service.host(), service.port))?;
+                Kubeconfig::for_server(url)
+                    .with_resolver(Arc::new(ServiceResolver(Arc::clone(self), service)))
+            }
+            (None, _) => {
                 let url = Url::parse(config.text_at(&["url"]))?;
-                format!("{}://{}{}", url.scheme, url.host, clean_path(&url.path))
+                Kubeconfig::for_server(parse(format!(
+                    "{}://{}{}",
+                    url.scheme,
+                    url.host,
+                    clean_path(&url.path)
+                ))?)
             }
         };
-        let server = url.parse().map_err(|error| format!("invalid URL {url:?}: {error}"))?;
-        let mut kubeconfig = Kubeconfig::for_server(server).with_user_of(users)?;
-        if let Some(service) = service {
-            kubeconfig = kubeconfig.with_resolver(self.resolver(service));
-        }
+
         let authorities =
             BASE64_STANDARD.decode(config.text_at(&["caBundle"])).map_err(|error| error.to_string())?;
         if !authorities.is_empty() {
             kubeconfig = kubeconfig.with_authorities(authorities);
         }
-        WebhookClient::new(kubeconfig).map_err(|error| error.to_string())
-    }
-
-    /// Resolver for the connections to a Service.
-    pub(crate) fn resolver(self: &Arc<Self>, service: ServicePort) -> Arc<dyn Resolver> {
-        Arc::new(ServiceResolver(Arc::clone(self), service))
+        WebhookClient::new(kubeconfig.with_user_of(users)?).map_err(|error| error.to_string())
     }
 
     /// The Service, if it exists.
@@ -200,12 +238,18 @@ impl ClusterServices {
             return Ok(vec![(cluster_ip.to_owned(), at.port)]);
         }
         let slices = self.slices(at).await?;
-        let ready = slices.iter().flat_map(|slice| ready_endpoints(slice, port.text_at(&["name"])));
-        let ready: Vec<_> = ready.map(|(host, port)| (host.to_owned(), port)).collect();
-        if ready.is_empty() {
-            return Err(format!("no endpoints available for service {:?}", at.name));
+        let primary_family = service.texts_at(&["spec", "ipFamilies"]).next().unwrap_or_default();
+        let (primary, others): (Vec<_>, Vec<_>) =
+            slices.iter().partition(|slice| slice.text_at(&["addressType"]) == primary_family);
+
+        for slices in [primary, others] {
+            let ready = slices.iter().flat_map(|slice| ready_endpoints(slice, port.text_at(&["name"])));
+            let ready: Vec<_> = ready.map(|(host, port)| (host.to_owned(), port)).collect();
+            if !ready.is_empty() {
+                return Ok(ready);
+            }
         }
-        Ok(ready)
+        Err(format!("no endpoints available for service {:?}", at.name))
     }
 }
 

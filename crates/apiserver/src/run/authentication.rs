@@ -6,7 +6,7 @@ use pintle_auth::{
     Anonymous, AudienceAgnostic, Authentication, AuthenticationFile, FrontProxy, JwtAuthenticators,
     JwtIssuer, TokenAuthenticator, TokenFile, TokenWebhook, Tokens,
 };
-use pintle_config::{AuthenticationConfig, FrontProxyConfig, OidcConfig, Sources};
+use pintle_config::{AuthenticationConfig, FrontProxyConfig, MASTERS, OidcConfig, Sources, User};
 use pintle_tls::ServerTls;
 
 /// Authenticators of the settings, and what changes with `--authentication-config`.
@@ -14,6 +14,8 @@ pub(super) struct Authenticators {
     pub(super) authentication: Authentication,
     pub(super) issuers: JwtAuthenticators,
     pub(super) file: Option<AuthenticationFile>,
+    /// Random token with which this server calls itself.
+    pub(super) loopback_token: String,
 }
 
 /// Creates the authenticators, in the order of kube-apiserver.
@@ -29,7 +31,9 @@ pub(super) fn authentication(
 ) -> Result<Authenticators, StartError> {
     check_front_proxy(&config.front_proxy, &tls)?;
     let audiences = config.audiences();
-    let mut authenticators: Vec<Box<dyn TokenAuthenticator>> = Vec::new();
+    let loopback_token = Sources.uuid();
+    let loopback = AudienceAgnostic::new(TokenFile::of(&loopback_token, loopback_user()), audiences.to_vec());
+    let mut authenticators: Vec<Box<dyn TokenAuthenticator>> = vec![Box::new(loopback)];
     if let Some(file) = &config.token_file {
         authenticators.push(Box::new(AudienceAgnostic::new(TokenFile::load(file)?, audiences.to_vec())));
     }
@@ -63,7 +67,13 @@ pub(super) fn authentication(
         issuer_discovery: service_accounts.issuer_discovery,
         legacy_token_uses: service_accounts.legacy_token_uses,
     };
-    Ok(Authenticators { authentication, issuers, file })
+    Ok(Authenticators { authentication, issuers, file, loopback_token })
+}
+
+/// Upstream: server.AuthorizeClientBearerToken
+fn loopback_user() -> User {
+    let groups = vec![MASTERS.to_owned()];
+    User { name: "system:apiserver".to_owned(), uid: Sources.uuid(), groups, extra: Vec::new() }
 }
 
 fn issuer_of_flags(config: &OidcConfig, own_issuers: &[String]) -> Result<JwtIssuer, StartError> {

@@ -151,6 +151,7 @@ async fn start_and_serve(
         authentication::authentication(&config.authentication, tls.clone(), service_accounts)?;
     let (authorization, services) =
         (Arc::new(authorizers.authorization), ClusterServices::new(&cache, config.route_to_endpoints));
+    services.set_loopback(listener.address, authenticators.loopback_token);
     let server = Arc::new(Server::new(ServerParts {
         admission: Admission::new(&config.admission, &cache, &authorization, &services)?,
         aggregation: Aggregation::new(&config.aggregation, &services)?,

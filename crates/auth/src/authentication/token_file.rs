@@ -46,6 +46,11 @@ impl TokenFile {
         read().map(TokenFile).map_err(|problem| TokenFileError { path: path.to_owned(), problem })
     }
 
+    /// One token that is in no file.
+    pub fn of(token: &str, user: User) -> TokenFile {
+        TokenFile(HashMap::from([(token.as_bytes().to_vec(), user)]))
+    }
+
     fn user(&self, token: &[u8]) -> Option<User> {
         self.0.get(token).cloned()
     }

@@ -4,16 +4,16 @@
 
 use super::Extension;
 use crate::cluster_services::{ServicePort, ready_endpoints};
+use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::select_ok;
-use http::Method;
+use http::{HeaderMap, HeaderValue, Method, Response, header};
 use pintle_config::{MASTERS, User};
-use pintle_transport::authority;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Timeout of a request for the discovery document.
-const TIMEOUT: Duration = Duration::from_secs(5);
+/// Timeout of a request for a discovery document.
+pub(super) const TIMEOUT: Duration = Duration::from_secs(5);
 /// Parallel requests of a check after the first has failed. Each may reach another endpoint, and one response
 /// is enough.
 const RETRIES: usize = 4;
@@ -45,7 +45,7 @@ impl Availability {
 }
 
 impl Extension {
-    /// Checks the server, unless a check has ended within `max_age`, and keeps the outcome and its discovery document.
+    /// Checks the server, unless a check has ended within `max_age`, and keeps the outcome and its resources.
     pub async fn check(&self, max_age: Duration) -> Availability {
         let _alone = self.checking.lock().await;
         if let Some((recent, _)) =
@@ -87,32 +87,34 @@ impl Extension {
                 ));
             }
         }
-        if self.discover().await.is_ok() {
-            return Ok(());
-        }
-        self.close_idle_connections();
-        select_ok((0..RETRIES).map(|_| self.discover().boxed()))
-            .await
-            .map(drop)
-            .map_err(|why| ("FailedDiscoveryCheck", why))
+
+        let list = match self.request_list().await {
+            Ok(list) => list,
+            Err(_first) => {
+                self.close_idle_connections();
+                let retried = select_ok((0..RETRIES).map(|_| self.request_list().boxed())).await;
+                retried.map_err(|why| ("FailedDiscoveryCheck", why))?.0
+            }
+        };
+        // Before the outcome is known: a client that has seen the condition expects the resources.
+        self.refresh_discovery(&list).await;
+        Ok(())
     }
 
-    async fn discover(&self) -> Result<(), String> {
-        let groups = vec![MASTERS.to_owned()];
-        let user = User { name: "system:kube-aggregator".to_owned(), groups, ..User::default() };
-        let why = match self.read(&user, Method::GET, &self.path(), None, TIMEOUT).await {
-            Ok(response) if response.status().is_success() => {
-                self.discovered(response.body());
-                return Ok(());
-            }
-            other => other.map(|response| response.status().as_u16()),
+    /// Requests the path of the version, which must succeed.
+    async fn request_list(&self) -> Result<Response<Bytes>, String> {
+        let url = self.url(&self.path()).await?;
+        let accept = HeaderMap::from_iter([(header::ACCEPT, HeaderValue::from_static("application/json"))]);
+        let why = match self.fetch(&aggregator(), Method::GET, url.clone(), accept, TIMEOUT).await {
+            Ok(response) if response.status().is_success() => return Ok(response),
+            Ok(response) => format!("bad status from {url}: {}", response.status().as_u16()),
+            Err(why) => format!("Get \"{url}\": {why}"),
         };
-        let (host, port) = self.services.address(&self.service).await?;
-        let url = format!("https://{}{}", authority(&host, &port.to_string()), self.path());
-        let why = why.map_or_else(
-            |why| format!("Get {url:?}: {why}"),
-            |code| format!("bad status from {url}: {code}"),
-        );
         Err(format!("failing or missing response from {url}: {why}"))
     }
+}
+
+/// The user who requests discovery documents.
+pub(super) fn aggregator() -> User {
+    User { name: "system:kube-aggregator".to_owned(), groups: vec![MASTERS.to_owned()], ..User::default() }
 }

@@ -1,11 +1,11 @@
 //! Extension API server of one APIService: the connections to it, and its last known state.
 
+use super::discovery::Discovery;
 use super::openapi::OpenApi;
-use super::{Aggregation, Availability, discovery};
+use super::{Aggregation, Availability};
 use crate::cluster_services::{ClusterServices, ServicePort};
 use bytes::Bytes;
-use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, header};
-use http_body_util::{BodyExt, Limited};
+use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, Uri, header};
 use hyper::body::Incoming;
 use parking_lot::RwLock;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -13,14 +13,17 @@ use pintle_config::{AggregationConfig, User};
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Status, Str, Value, base64};
 use pintle_tls::{ClientFiles, ClientTls, DefaultTrust, Pem, TlsError};
-use pintle_transport::{AllowedAddresses, Body, Dialer, HttpClient, HttpOptions, innermost_error, response};
+use pintle_transport::{
+    AllowedAddresses, Body, Dialer, FetchOptions, HttpClient, HttpOptions, Redirects, authority,
+};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Maximum size of a response that this server reads itself, in bytes.
-const RESPONSE_MAX: usize = 32 * 1024 * 1024;
+/// For the responses that this server reads itself. A redirect would take the user's name elsewhere.
+const FETCH_OPTIONS: FetchOptions =
+    FetchOptions { redirects: Redirects::None, body_max: 32 * 1024 * 1024, compression: true };
 /// Timeout of the requests of controllers.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// Characters that are escaped in the name of a header and in a segment of a path.
@@ -51,8 +54,7 @@ pub struct Extension {
 pub(super) struct State {
     /// The outcome of the last one, and when it ended.
     pub(super) checked: Option<(Availability, Instant)>,
-    /// Resources of the last good discovery document, in the aggregated format.
-    pub(super) resources: Option<Value>,
+    pub(super) discovery: Discovery,
     pub(super) openapi: OpenApi,
 }
 
@@ -76,10 +78,8 @@ impl Extension {
             let is_insecure = spec["insecureSkipTLSVerify"] == Value::Bool(true);
             let tls =
                 client_tls(&aggregation.config, bundle, is_insecure).map_err(|error| error.to_string())?;
-            let resolver = aggregation.services.resolver(service.clone());
-            let dialer =
-                Dialer::new(tls, CONNECT_TIMEOUT, AllowedAddresses::Anywhere).with_resolver(Some(resolver));
-            Ok(HttpClient::new(dialer, HttpOptions { title_case_headers: true, ..HttpOptions::default() }))
+            let dialer = Dialer::new(tls, CONNECT_TIMEOUT, AllowedAddresses::Anywhere);
+            Ok(HttpClient::new(dialer.with_server_name(Some(service.host())), HttpOptions::default()))
         };
         let state = former
             .filter(|former| former.object.uid() == object.uid())
@@ -119,7 +119,12 @@ impl Extension {
 
     /// Its last good resources, as a list for aggregated discovery; `None` if it has never sent any.
     pub fn discovery(&self) -> Option<Value> {
-        self.state.read().resources.clone()
+        self.state.read().discovery.resources.clone()
+    }
+
+    /// Whether it is available, and has sent its resources at the last check.
+    pub fn is_discovery_current(&self) -> bool {
+        self.is_available() && self.state.read().discovery.is_current
     }
 
     /// Like [`discovery`](Self::discovery), for controllers.
@@ -140,14 +145,22 @@ impl Extension {
     /// # Errors
     /// Why there is no response.
     pub async fn send(&self, user: &User, mut request: Request<Body>) -> Result<Response<Incoming>, String> {
-        let target = request.uri().path_and_query().map_or("/", |target| target.as_str());
-        let url = format!("https://{}:{}{target}", self.service.host(), self.service.port);
-        *request.uri_mut() = url.parse().map_err(|error| format!("invalid URL: {error}"))?;
-        name_user(user, request.headers_mut())
-            .map_err(|error| format!("the user can't be sent in headers: {error}"))?;
+        let target = request.uri().path_and_query().map_or("/", |target| target.as_str()).to_owned();
+        *request.uri_mut() = self.url(&target).await?;
+        name_user(user, request.headers_mut())?;
+        self.client()?.send(request).await
+    }
 
-        let client = self.client.as_ref().map_err(String::clone)?;
-        client.send(request).await
+    /// URL of a path with a query. Its host is the address of the Service, or that of a random endpoint, which
+    /// is also what `NO_PROXY` is compared with.
+    pub(super) async fn url(&self, target: &str) -> Result<Uri, String> {
+        let (host, port) = self.services.address(&self.service).await?;
+        let url = format!("https://{}{target}", authority(&host, &port.to_string()));
+        url.parse().map_err(|error| format!("invalid URL: {error}"))
+    }
+
+    fn client(&self) -> Result<&HttpClient, String> {
+        self.client.as_ref().map_err(String::clone)
     }
 
     /// Makes later requests use new connections, which may lead to other endpoints.
@@ -166,21 +179,32 @@ impl Extension {
         etag: Option<&HeaderValue>,
         timeout: Duration,
     ) -> Result<Response<Bytes>, String> {
-        let mut request =
-            Request::builder().method(method).uri(path).header(header::ACCEPT, "application/json");
+        let mut headers = HeaderMap::new();
+        headers.insert(header::ACCEPT, HeaderValue::from_static("application/json"));
         if let Some(etag) = etag {
-            request = request.header(header::IF_NONE_MATCH, etag);
+            headers.insert(header::IF_NONE_MATCH, etag.clone());
         }
-        let request = request.body(response::whole(Bytes::new())).map_err(|error| error.to_string())?;
-        let exchange = async {
-            let (head, body) = self.send(user, request).await?.into_parts();
-            let body =
-                Limited::new(body, RESPONSE_MAX).collect().await.map_err(|error| innermost_error(&*error))?;
-            Ok(Response::from_parts(head, body.to_bytes()))
-        };
-        tokio::time::timeout(timeout, exchange)
-            .await
-            .unwrap_or_else(|_late| Err("context deadline exceeded".to_owned()))
+        self.fetch(user, method, self.url(path).await?, headers, timeout).await
+    }
+
+    /// Like [`read`](Self::read), with one of its [URLs](Self::url) and these headers.
+    pub(super) async fn fetch(
+        &self,
+        user: &User,
+        method: Method,
+        url: Uri,
+        mut headers: HeaderMap,
+        timeout: Duration,
+    ) -> Result<Response<Bytes>, String> {
+        name_user(user, &mut headers)?;
+        let mut request = Request::new(Bytes::new());
+        *request.method_mut() = method;
+        *request.uri_mut() = url;
+        *request.headers_mut() = headers;
+
+        let response = tokio::time::timeout(timeout, self.client()?.fetch(request, FETCH_OPTIONS)).await;
+        let (head, body) = response.map_err(|_late| "context deadline exceeded")??.into_parts();
+        Ok(Response::from_parts(head, body.map_err(|error| error.to_string())?))
     }
 
     /// Sends a request of a controller, and returns the document of the response.
@@ -197,19 +221,6 @@ impl Extension {
             Ok(document) if response.status().is_success() => Ok(document),
             Ok(document) if document.kind() == "Status" => Err(Status::from_document(&document)),
             _ => Err(unavailable(format!("invalid response with status {}", response.status()))),
-        }
-    }
-
-    /// Keeps the resources of an APIResourceList, unless the body is something else.
-    pub(super) fn discovered(&self, body: &[u8]) {
-        match parse(body)
-            .ok()
-            .filter(|list| list.get("resources").is_some() || list.kind() == "APIResourceList")
-        {
-            Some(list) => self.state.write().resources = Some(discovery::aggregated_resources(&list)),
-            None => {
-                tracing::debug!(api_service = %self.name, "discovery document is invalid; keeping the last one")
-            }
         }
     }
 }
@@ -236,7 +247,8 @@ impl ExtensionResource {
     }
 }
 
-/// HTTP/1.1, because an upgrade needs a connection of its own, and HTTP/2 would send everything to one endpoint.
+/// HTTP/1.1, because an upgrade needs a connection of its own, and HTTP/2 would send everything for a ClusterIP
+/// to one endpoint.
 pub(super) fn client_tls(
     config: &AggregationConfig,
     ca: Option<Pem>,
@@ -248,8 +260,12 @@ pub(super) fn client_tls(
     ClientTls::load(ClientFiles { ca, certificate, key }, trust, "http/1.1")
 }
 
+fn name_user(user: &User, headers: &mut HeaderMap) -> Result<(), String> {
+    add_user_headers(user, headers).map_err(|error| format!("the user can't be sent in headers: {error}"))
+}
+
 /// Upstream: transport.SetAuthProxyHeaders
-fn name_user(user: &User, headers: &mut HeaderMap) -> Result<(), http::Error> {
+fn add_user_headers(user: &User, headers: &mut HeaderMap) -> Result<(), http::Error> {
     let value = |text: &str| HeaderValue::from_bytes(text.as_bytes());
     headers.insert("x-remote-user", value(&user.name)?);
     if !user.uid.is_empty() {

@@ -6,6 +6,7 @@ mod availability;
 mod discovery;
 mod extension;
 mod openapi;
+mod openapi_conversion;
 
 pub use availability::Availability;
 pub use extension::{Extension, ExtensionResource};

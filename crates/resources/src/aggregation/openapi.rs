@@ -1,12 +1,15 @@
 //! Fetches the OpenAPI documents of an extension server. The last good ones stay while it fails.
+//!
+//! Upstream: aggregator.specAggregator.updateServiceLocked, aggregator.specProxier.updateAPIServiceSpecLocked
 
-use super::Extension;
+use super::{Extension, openapi_conversion};
 use crate::served::{Document, ExtensionDocuments};
 use bytes::Bytes;
 use http::{HeaderValue, Method, StatusCode, header};
 use pintle_config::User;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,12 +21,23 @@ pub(super) struct OpenApi {
     documents: ExtensionDocuments,
     v2: Fetched,
     v3: Fetched,
+    /// Whether the document of version 3 was converted from that of version 2.
+    is_converted: bool,
 }
 
 #[derive(Clone, Debug, Default)]
 struct Fetched {
     etag: Option<HeaderValue>,
     body: Bytes,
+}
+
+/// Outcome of a request for a document.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    Changed,
+    /// It is the same as before, or can't be read.
+    Unchanged,
+    NotFound,
 }
 
 impl Extension {
@@ -35,56 +49,126 @@ impl Extension {
     /// Fetches the documents again. Returns whether one has changed.
     pub async fn refresh_documents(&self) -> bool {
         let mut known = self.state.read().openapi.clone();
-        let prefix = self.path();
-        let v2 = self.fetch("/openapi/v2", &mut known.v2, move |document| own_part(document, &prefix)).await;
-        let v3 = self
-            .fetch(&format!("/openapi/v3{}", self.path()), &mut known.v3, |document| Document::v3(&document))
-            .await;
+        let v2_outcome = self.fetch_document("/openapi/v2", &mut known.v2).await;
+        let v3_outcome = self.fetch_document(&format!("/openapi/v3{}", self.path()), &mut known.v3).await;
+
+        let mut v2 = None;
+        if v2_outcome == Outcome::Changed {
+            let prefix = self.path();
+            v2 = self.make(&known.v2, move |document| own_part(document, &prefix)).await;
+        }
+
+        let mut v3 = None;
+        let needs_conversion = v3_outcome == Outcome::NotFound
+            && !known.v2.body.is_empty()
+            && (v2_outcome == Outcome::Changed || !known.is_converted);
+        if v3_outcome == Outcome::Changed {
+            v3 = self.make(&known.v3, |document| Document::v3(&document)).await;
+            known.is_converted = false;
+        } else if needs_conversion {
+            v3 =
+                self.make(&known.v2, |document| Document::v3(&openapi_conversion::v3_of_v2(&document))).await;
+            known.v3 = Fetched::default();
+            known.is_converted = true;
+        }
+
         let has_changed = v2.is_some() || v3.is_some();
         known.documents = ExtensionDocuments { v2: v2.or(known.documents.v2), v3: v3.or(known.documents.v3) };
         self.state.write().openapi = known;
         has_changed
     }
 
-    /// What `make` makes of the document at `path`; `None` if it is the same as `last`, or can't be read.
-    async fn fetch<T: Send + Sync + 'static>(
+    /// Replaces `last` if the document at `path` has changed.
+    async fn fetch_document(&self, path: &str, last: &mut Fetched) -> Outcome {
+        let user = User { name: "system:aggregator".to_owned(), ..User::default() };
+        let error = match self.read(&user, Method::GET, path, last.etag.as_ref(), TIMEOUT).await {
+            Ok(response) => match response.status() {
+                StatusCode::NOT_FOUND => return Outcome::NotFound,
+                StatusCode::NOT_MODIFIED => return Outcome::Unchanged,
+                StatusCode::OK if *response.body() == last.body => return Outcome::Unchanged,
+                StatusCode::OK => {
+                    let etag = response.headers().get(header::ETAG).cloned();
+                    *last = Fetched { etag, body: response.into_body() };
+                    return Outcome::Changed;
+                }
+                other => format!("status {other}"),
+            },
+            Err(error) => error,
+        };
+        tracing::info!(api_service = %self.name, path, error, "OpenAPI document not fetched; keeping the last one");
+        Outcome::Unchanged
+    }
+
+    /// What `make` makes of a document, on a blocking thread; `None` if it is invalid.
+    async fn make<T: Send + Sync + 'static>(
         &self,
-        path: &str,
-        last: &mut Fetched,
+        fetched: &Fetched,
         make: impl FnOnce(Value) -> T + Send + 'static,
     ) -> Option<Arc<T>> {
-        let fetched = async {
-            let user = User { name: "system:aggregator".to_owned(), ..User::default() };
-            let (head, body) =
-                self.read(&user, Method::GET, path, last.etag.as_ref(), TIMEOUT).await?.into_parts();
-            match head.status {
-                // Many extension servers have no documents.
-                StatusCode::NOT_MODIFIED | StatusCode::NOT_FOUND => return Ok(None),
-                StatusCode::OK if body == last.body => return Ok(None),
-                StatusCode::OK => {}
-                other => return Err(format!("status {other}")),
-            }
-            *last = Fetched { etag: head.headers.get(header::ETAG).cloned(), body: body.clone() };
-            let made = tokio::task::spawn_blocking(move || {
-                parse(&body).ok().filter(|document| document.get("paths").is_some()).map(make)
-            });
-            let made = made.await.map_err(|error| error.to_string())?;
-            made.map(|made| Some(Arc::new(made)))
-                .ok_or_else(|| "it is no OpenAPI document in JSON".to_owned())
+        let body = fetched.body.clone();
+        let made = tokio::task::spawn_blocking(move || {
+            parse(&body).ok().filter(|document| document.get("paths").is_some()).map(make)
+        });
+        let error = match made.await {
+            Ok(Some(made)) => return Some(Arc::new(made)),
+            Ok(None) => "it is no OpenAPI document in JSON".to_owned(),
+            Err(error) => error.to_string(),
         };
-        fetched.await.unwrap_or_else(|error: String| {
-            tracing::info!(api_service = %self.name, path, error, "OpenAPI document not fetched; keeping the last one");
-            None
-        })
+        tracing::info!(api_service = %self.name, error, "OpenAPI document is invalid; keeping the last one");
+        None
     }
 }
 
-/// Drops the paths that are not below `prefix`: a server must not describe the APIs of others.
+/// Drops the paths that are not below `prefix`, and the definitions that only they use: a server must not
+/// describe the APIs of others.
+///
+/// Upstream: aggregator.FilterSpecByPaths
 fn own_part(mut document: Value, prefix: &str) -> Value {
+    let used_before = used_definitions(&document);
     if let Some(Value::Map(paths)) = document.entry_at(&["paths"]) {
-        paths.retain(|path, _| {
-            path.strip_prefix(prefix).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-        });
+        paths.retain(|path, _| path.strip_prefix(prefix).is_some_and(|rest| rest.starts_with('/')));
+    }
+
+    let used = used_definitions(&document);
+    if let Some(Value::Map(definitions)) = document.entry_at(&["definitions"]) {
+        definitions.retain(|name, _| used.contains(name) || !used_before.contains(name));
     }
     document
+}
+
+/// Names of the definitions that the paths refer to, also through other definitions.
+fn used_definitions(document: &Value) -> HashSet<String> {
+    let mut used = HashSet::new();
+    let mut unvisited = vec![&document["paths"], &document["parameters"], &document["responses"]];
+    while let Some(value) = unvisited.pop() {
+        if let Some(name) = value.text_at(&["$ref"]).strip_prefix("#/definitions/")
+            && used.insert(name.to_owned())
+        {
+            unvisited.push(&document["definitions"][name]);
+        }
+        match value {
+            Value::Map(map) => unvisited.extend(map.values()),
+            Value::List(list) => unvisited.extend(list.iter()),
+            _ => {}
+        }
+    }
+    used
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn definitions_of_other_paths_are_dropped() {
+        let document = br##"{
+            "paths": {"/apis/a/v1/": {"get": {"$ref": "#/definitions/own"}}, "/apis/a/v2/": {"$ref": "#/definitions/other"}},
+            "definitions": {"own": {"items": {"$ref": "#/definitions/part"}}, "part": {}, "other": {}, "unused": {}}
+        }"##;
+        let part = own_part(parse(document).unwrap(), "/apis/a/v1");
+        let keys =
+            |name: &str| part[name].as_map().unwrap().keys().map(ToString::to_string).collect::<Vec<_>>();
+        assert_eq!(keys("paths"), ["/apis/a/v1/"]);
+        assert_eq!(keys("definitions"), ["own", "part", "unused"]);
+    }
 }

@@ -80,13 +80,13 @@ fn group(group: &ListedGroup<'_>) -> Value {
 
 /// The resources of an extension server are its last good ones, so that no client waits for it.
 fn version(version: &ListedVersion<'_>) -> Value {
-    let (resources, is_reachable) = match version {
+    let (resources, is_current) = match version {
         ListedVersion::Local(local) => {
             (Some(local.resources.iter().map(|(resource, at)| whole(resource, *at)).collect()), true)
         }
-        ListedVersion::Remote(extension) => (extension.discovery(), extension.is_available()),
+        ListedVersion::Remote(extension) => (extension.discovery(), extension.is_discovery_current()),
     };
-    let freshness = if is_reachable && resources.is_some() { "Current" } else { "Stale" };
+    let freshness = if is_current { "Current" } else { "Stale" };
     let mut map = Map::new();
     map.insert("version", version.name().clone());
     if let Some(resources) = resources.filter(|resources| !resources.is_empty()) {

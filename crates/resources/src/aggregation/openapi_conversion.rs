@@ -1,0 +1,185 @@
+//! Converts an OpenAPI v2 document to v3, for extension servers that have only the former.
+//!
+//! Upstream: openapiconv.ConvertV2ToV3
+
+use pintle_meta::{Map, Value};
+
+const METHODS: [&str; 7] = ["get", "put", "post", "delete", "options", "head", "patch"];
+
+/// The document in version 3.
+pub(super) fn v3_of_v2(document: &Value) -> Value {
+    let produces = &document["produces"];
+    let mut components = Map::new();
+    insert(&mut components, "schemas", each(&document["definitions"], schema));
+    insert(&mut components, "securitySchemes", each(&document["securityDefinitions"], security_scheme));
+    insert(&mut components, "responses", each(&document["responses"], |given| response(given, produces)));
+
+    let mut converted = Map::new();
+    converted.insert("openapi", "3.0.0");
+    converted.insert("info", document["info"].clone());
+    converted.insert("paths", each(&document["paths"], path));
+    converted.insert("components", components);
+    insert(&mut converted, "externalDocs", document["externalDocs"].clone());
+    converted.into()
+}
+
+fn path(given: &Value) -> Value {
+    let mut converted = copy(given, &["$ref"]);
+    for method in METHODS {
+        if let Some(given) = given.get(method) {
+            converted.insert(method, operation(given));
+        }
+    }
+    insert(&mut converted, "parameters", given.items_at(&["parameters"]).iter().map(parameter).collect());
+    converted.into()
+}
+
+fn operation(given: &Value) -> Value {
+    let mut converted =
+        copy(given, &["tags", "summary", "description", "externalDocs", "operationId", "deprecated"]);
+    let is_body =
+        |parameter: &&Value| parameter.text_at(&["name"]) == "body" && !parameter["schema"].is_null();
+    let (bodies, others): (Vec<&Value>, Vec<&Value>) =
+        given.items_at(&["parameters"]).iter().partition(is_body);
+
+    insert(&mut converted, "parameters", others.into_iter().map(parameter).collect());
+    if let Some(body) = bodies.last() {
+        let mut request = Map::new();
+        insert(&mut request, "content", content(&body["schema"], &given["consumes"]));
+        converted.insert("requestBody", request);
+    }
+    converted.insert("responses", each(&given["responses"], |own| response(own, &given["produces"])));
+    converted.into()
+}
+
+fn response(given: &Value, produces: &Value) -> Value {
+    if let Some(reference) = reference(given, "#/responses/", "#/components/responses/") {
+        return reference;
+    }
+    let mut converted = copy(given, &["description"]);
+    if let Some(body) = given.get("schema") {
+        insert(&mut converted, "content", content(body, produces));
+    }
+    converted.into()
+}
+
+/// The same schema for each of the media types.
+fn content(body: &Value, media_types: &Value) -> Value {
+    let media = Value::from([("schema", schema(body))]);
+    let entries = media_types.texts_at(&[]).map(|media_type| (media_type.into(), media.clone()));
+    Value::Map(entries.collect())
+}
+
+fn parameter(given: &Value) -> Value {
+    if let Some(reference) = reference(given, "#/parameters/", "#/components/parameters/") {
+        return reference;
+    }
+    let mut converted = copy(given, &["name", "in", "description", "required", "allowEmptyValue"]);
+    let own = match given.get("schema") {
+        Some(own) => schema(own),
+        None => {
+            let mut simple = copy(given, &["type", "format", "uniqueItems"]);
+            simple.retain(|key, _| !is_extension(key));
+            simple.into()
+        }
+    };
+    converted.insert("schema", own);
+    converted.into()
+}
+
+fn schema(given: &Value) -> Value {
+    let Some(fields) = given.as_map() else {
+        // `items` may be a list, and `additionalProperties` a boolean.
+        return given.as_list().map_or_else(|| given.clone(), |items| items.iter().map(schema).collect());
+    };
+
+    let mut converted = fields.clone();
+    for (key, value) in converted.iter_mut() {
+        match key.as_str() {
+            "properties" => *value = each(value, schema),
+            "items" | "additionalProperties" | "additionalItems" | "allOf" | "anyOf" | "oneOf" | "not" => {
+                *value = schema(value);
+            }
+            _ => {}
+        }
+    }
+
+    let Some(reference) = reference(given, "#/definitions/", "#/components/schemas/") else {
+        return converted.into();
+    };
+    converted.remove("$ref");
+    if converted.is_empty() {
+        return reference;
+    }
+    // Version 3 ignores the siblings of a reference.
+    converted.insert("allOf", Value::from_iter([reference]));
+    converted.into()
+}
+
+fn security_scheme(given: &Value) -> Value {
+    let mut converted = copy(given, &["type", "description", "name", "in"]);
+    let flow = given.text_at(&["flow"]);
+    if !flow.is_empty() {
+        let settings = copy(given, &["authorizationUrl", "tokenUrl", "scopes"]);
+        converted.insert("flows", Value::from([(flow, settings.into())]));
+    }
+    converted.into()
+}
+
+/// An object with only the `$ref` of `given`, if that has one, whose prefix is replaced.
+fn reference(given: &Value, old_prefix: &str, new_prefix: &str) -> Option<Value> {
+    let target = given.get("$ref")?.as_str()?;
+    Some(Value::from([("$ref", target.replacen(old_prefix, new_prefix, 1).into())]))
+}
+
+/// These fields of an object, and its extensions.
+fn copy(given: &Value, keys: &[&str]) -> Map {
+    let mut fields = given.as_map().cloned().unwrap_or_default();
+    fields.retain(|key, _| keys.contains(&key) || is_extension(key));
+    fields
+}
+
+fn is_extension(key: &str) -> bool {
+    key.starts_with("x-")
+}
+
+/// An object with all values of `given` converted.
+fn each(given: &Value, convert: impl Fn(&Value) -> Value) -> Value {
+    let mut entries = given.as_map().cloned().unwrap_or_default();
+    for (_, value) in entries.iter_mut() {
+        *value = convert(value);
+    }
+    entries.into()
+}
+
+/// Inserts a value unless it is empty.
+fn insert(object: &mut Map, key: &str, value: Value) {
+    if !value.is_empty() {
+        object.insert(key, value);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pintle_meta::value::parse;
+
+    #[test]
+    fn bodies_parameters_and_references_move() {
+        let v2 = br##"{"swagger": "2.0", "info": {"title": "t"}, "paths": {"/a": {"post": {
+            "consumes": ["*/*"], "produces": ["application/json"], "x-kubernetes-action": "post",
+            "parameters": [{"name": "body", "in": "body", "schema": {"$ref": "#/definitions/A"}},
+                {"name": "dryRun", "in": "query", "type": "string"}],
+            "responses": {"200": {"description": "OK", "schema": {"$ref": "#/definitions/A"}}}}}},
+            "definitions": {"A": {"properties": {"items": {"description": "d", "$ref": "#/definitions/A"}}}}}"##;
+        let v3 = br##"{"openapi": "3.0.0", "info": {"title": "t"}, "paths": {"/a": {"post": {
+            "x-kubernetes-action": "post",
+            "parameters": [{"name": "dryRun", "in": "query", "schema": {"type": "string"}}],
+            "requestBody": {"content": {"*/*": {"schema": {"$ref": "#/components/schemas/A"}}}},
+            "responses": {"200": {"description": "OK",
+                "content": {"application/json": {"schema": {"$ref": "#/components/schemas/A"}}}}}}}},
+            "components": {"schemas": {"A": {"properties":
+                {"items": {"description": "d", "allOf": [{"$ref": "#/components/schemas/A"}]}}}}}}"##;
+        assert_eq!(v3_of_v2(&parse(v2).unwrap()), parse(v3).unwrap());
+    }
+}

@@ -1,0 +1,139 @@
+//! Adds an OpenAPI v2 document of custom resources or an extension server to that of the built-in resources.
+//!
+//! Upstream: aggregator.MergeSpecsIgnorePathConflictRenamingDefinitionsAndParameters
+
+use pintle_meta::{Str, Value};
+use std::collections::{BTreeMap, HashMap};
+
+const KINDS: &str = "x-kubernetes-group-version-kind";
+
+/// Adds the paths that `document` lacks. A definition or parameter that differs from the one of the same name
+/// in `document` is added as `NAME_v2`, or with the next free number.
+pub(super) fn merge_v2(document: &mut Value, other: &Value) {
+    let mut paths = other["paths"].as_map().into_iter().flat_map(|paths| paths.keys());
+    if paths.all(|path| document["paths"].get(path).is_some()) {
+        return;
+    }
+
+    let mut other = other.clone();
+    for section in ["definitions", "parameters"] {
+        let own = entries(&document[section]);
+        let more = entries(&other[section]);
+        let names = new_names(&own, &more);
+        rename_references(&mut other, &format!("#/{section}/"), &names);
+
+        let renamed =
+            |(name, value): (Str, Value)| (names.get(name.as_str()).cloned().unwrap_or(name), value);
+        let more = entries(&other[section]).into_iter().map(renamed);
+        add(document, section, more);
+    }
+    add(document, "paths", entries(&other["paths"]).into_iter());
+}
+
+fn entries(section: &Value) -> BTreeMap<Str, Value> {
+    let entries = section.as_map().into_iter().flat_map(|map| map.iter());
+    entries.map(|(name, value)| (name.clone(), value.clone())).collect()
+}
+
+/// New names of those of `more` that conflict with one of `own`.
+fn new_names(own: &BTreeMap<Str, Value>, more: &BTreeMap<Str, Value>) -> HashMap<String, Str> {
+    let mut names = HashMap::new();
+    for (name, value) in more {
+        if own.get(name).is_none_or(|existing| is_same(existing, value)) {
+            continue;
+        }
+        let is_usable = |candidate: &Str| match own.get(candidate) {
+            Some(existing) => is_same(existing, value),
+            None => !more.contains_key(candidate),
+        };
+        let mut candidates = (2_usize..).map(|number| Str::from(format!("{name}_v{number}")));
+        names.extend(candidates.find(is_usable).map(|new| (name.to_string(), new)));
+    }
+    names
+}
+
+/// Upstream: aggregator.deepEqualDefinitionsModuloGVKs
+fn is_same(first: &Value, second: &Value) -> bool {
+    let without_kinds = |definition: &Value| {
+        let mut definition = definition.clone();
+        definition.take_at(&[KINDS]);
+        definition
+    };
+    without_kinds(first) == without_kinds(second)
+}
+
+fn rename_references(value: &mut Value, prefix: &str, names: &HashMap<String, Str>) {
+    let new_name = value.text_at(&["$ref"]).strip_prefix(prefix).and_then(|name| names.get(name));
+    match value {
+        Value::Map(map) => {
+            if let Some(name) = new_name {
+                map.insert("$ref", format!("{prefix}{name}"));
+            }
+            for (_, member) in map.iter_mut() {
+                rename_references(member, prefix, names);
+            }
+        }
+        Value::List(list) => {
+            for item in list.make_mut() {
+                rename_references(item, prefix, names);
+            }
+        }
+        _ => {}
+    }
+}
+
+/// Adds entries to a section, which stays sorted. An existing entry only gains kinds.
+fn add(document: &mut Value, section: &str, more: impl Iterator<Item = (Str, Value)>) {
+    let mut all = entries(&document[section]);
+    for (name, value) in more {
+        all.entry(name).and_modify(|existing| add_kinds(existing, &value)).or_insert(value);
+    }
+    if let Some(slot) = document.entry_at(&[section]) {
+        *slot = Value::Map(all.into_iter().collect());
+    }
+}
+
+/// Upstream: aggregator.mergedGVKs
+fn add_kinds(definition: &mut Value, other: &Value) {
+    let key = |kind: &Value| {
+        format!("{}/{}.{}", kind.text_at(&["group"]), kind.text_at(&["version"]), kind.text_at(&["kind"]))
+    };
+    let kinds_of = |definition: &Value| -> BTreeMap<String, Value> {
+        definition.items_at(&[KINDS]).iter().map(|kind| (key(kind), kind.clone())).collect()
+    };
+
+    let mut kinds = kinds_of(definition);
+    let known = kinds.len();
+    kinds.extend(kinds_of(other));
+    if kinds.len() > known
+        && let Some(slot) = definition.entry_at(&[KINDS])
+    {
+        *slot = kinds.into_values().collect();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pintle_meta::value::parse;
+
+    #[test]
+    fn different_definitions_are_renamed_and_equal_ones_share_their_kinds() {
+        let own = br#"{"paths": {"/a": {}}, "definitions": {"A": {"type": "string"},
+            "B": {"x-kubernetes-group-version-kind": [{"group": "b"}]}}}"#;
+        let mut document = parse(own).unwrap();
+        for path in ["/b", "/c"] {
+            let extension = r##"{"paths": {"PATH": {"get": [{"$ref": "#/definitions/A"}]}}, "definitions":
+                {"A": {"type": "object"}, "B": {"x-kubernetes-group-version-kind": [{"group": "a"}]}}}"##;
+            merge_v2(&mut document, &parse(extension.replace("PATH", path).as_bytes()).unwrap());
+            assert_eq!(
+                document["paths"][path].items_at(&["get"])[0].text_at(&["$ref"]),
+                "#/definitions/A_v2"
+            );
+        }
+
+        let expected = br#"{"A": {"type": "string"}, "A_v2": {"type": "object"},
+            "B": {"x-kubernetes-group-version-kind": [{"group": "a"}, {"group": "b"}]}}"#;
+        assert_eq!(document["definitions"], parse(expected).unwrap());
+    }
+}
