@@ -6,6 +6,7 @@
 )]
 
 mod extension;
+mod trust;
 
 use extension::Extension;
 use http_body_util::BodyExt;

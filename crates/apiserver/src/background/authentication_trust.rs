@@ -8,8 +8,13 @@ use super::settings;
 use pintle_handlers::{Server, loopback};
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Map, Status, Value};
+use pintle_resources::CachedResource;
+use pintle_watchcache::Freshness;
 use pintle_x509::{Certificate, pem};
+use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
 
 /// Keys with CA bundles.
 const BUNDLES: [&str; 2] = ["client-ca-file", "requestheader-client-ca-file"];
@@ -18,6 +23,37 @@ const EXPIRY_SLACK: i64 = 5 * 60;
 
 /// Attempts if other API servers write at the same time.
 const ATTEMPTS: usize = 5;
+
+/// Interval at which the CA files and the ConfigMap are compared with what they were.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Interval of updates without a change, which remove expired certificates and repeat failed updates.
+const RESYNC_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Updates the ConfigMap after each change of it or of a CA file, until the future is dropped.
+pub(super) async fn run(server: &Arc<Server>) {
+    let config_maps = CachedResource::new(&server.cache, "", "configmaps");
+    let files = [&server.config.tls.client_ca, &server.config.authentication.front_proxy.client_ca];
+    let files: Vec<&PathBuf> = files.into_iter().flatten().collect();
+    let mut last = None;
+    let mut updated = Instant::now();
+
+    loop {
+        sleep(POLL_INTERVAL).await;
+        // The update reports what is unreadable.
+        let mut bundles = Vec::new();
+        for path in &files {
+            bundles.push(tokio::fs::read(path).await.ok());
+        }
+        let stored = config_maps.get("kube-system", settings::AUTHENTICATION, Freshness::Any).await.ok();
+
+        let current = Some((bundles, stored));
+        if current != last || updated.elapsed() >= RESYNC_INTERVAL {
+            update(server).await;
+            last = current;
+            updated = Instant::now();
+        }
+    }
+}
 
 /// Adds what is missing. An error is logged; the next call tries again.
 pub(super) async fn update(server: &Arc<Server>) {

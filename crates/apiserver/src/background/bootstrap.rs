@@ -74,18 +74,20 @@ async fn make_all(server: Arc<Server>, wanted: Vec<BootstrapObject>) {
     let queue = WorkQueue::new("bootstrap_objects");
     loopback::without_webhooks(start(&server, &wanted, &queue)).await;
     tracing::debug!("all bootstrap objects exist");
+    tokio::join!(recreate(&server, &wanted, &queue), authentication_trust::run(&server));
+}
 
+async fn recreate(server: &Arc<Server>, wanted: &[BootstrapObject], queue: &WorkQueue) {
     loop {
         tokio::time::sleep(RECREATED_EVERY).await;
         for wanted in wanted.iter().filter(|wanted| RECREATED.contains(&wanted.resource.as_str())) {
             // A webhook that is down for one object must not hold up the others.
-            if let Err(status) = queue.run(make(&server, wanted)).await {
+            if let Err(status) = queue.run(make(server, wanted)).await {
                 let name = wanted.object.name();
                 tracing::warn!(resource = %wanted.resource, name, %status, "bootstrap object creation failed; retrying");
             }
         }
-        authentication_trust::update(&server).await;
-        service_ranges::extend(&server).await;
+        service_ranges::extend(server).await;
     }
 }
 
