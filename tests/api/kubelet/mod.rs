@@ -11,3 +11,4 @@ mod commands;
 mod fake_kubelet;
 mod logs;
 mod ports;
+mod service_proxy;
