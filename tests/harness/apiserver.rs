@@ -42,8 +42,18 @@ impl Apiserver {
 
     /// Like `start`, with this program, which may be an earlier release.
     pub fn start_program(program: &Path, flags: &[&str]) -> Apiserver {
+        Apiserver::spawn(program, flags, &[])
+    }
+
+    /// Like `start`, with these environment variables.
+    pub fn start_with_env(flags: &[&str], env: &[(&str, &str)]) -> Apiserver {
+        Apiserver::spawn(binary::pintle(), flags, env)
+    }
+
+    fn spawn(program: &Path, flags: &[&str], env: &[(&str, &str)]) -> Apiserver {
         let directory = Directory::new();
         let mut command = command(program, &directory, flags);
+        command.envs(env.iter().copied());
         let mut child =
             command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
         let log = File::create(directory.path().join("log")).unwrap();

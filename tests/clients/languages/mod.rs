@@ -42,23 +42,31 @@ async fn walk(mut command: Command, server: Server) {
     server.stop().await;
 }
 
-#[tokio::test]
-async fn python_client_lists_creates_watches_and_deletes() {
+/// Python in the environment of this name, with the packages of a requirements file; `None` after `SKIPPED`.
+pub(crate) async fn python_with(name: &str, requirements: &Path) -> Option<PathBuf> {
     if !program::exists("python3") {
-        return pintle_tests::skip("install python3, with venv and pip");
+        pintle_tests::skip("install python3, with venv and pip");
+        return None;
     }
-    let directory = Directory::kept("python");
+    let directory = Directory::kept(name);
     let mut make = Command::new("python3");
     make.args(["-m", "venv"]).arg(&directory);
     if !fetched("a Python environment", &program::run(make, "", FETCH_MAX).await) {
-        return;
+        return None;
     }
+
     let mut install = Command::new(directory.join("bin/pip"));
-    install.args(["install", "--quiet", "--requirement"]).arg(sources("python").join("requirements.txt"));
-    if !fetched("the Python client", &program::run(install, "", FETCH_MAX).await) {
+    install.args(["install", "--quiet", "--requirement"]).arg(requirements);
+    fetched("Python packages", &program::run(install, "", FETCH_MAX).await)
+        .then(|| directory.join("bin/python"))
+}
+
+#[tokio::test]
+async fn python_client_lists_creates_watches_and_deletes() {
+    let Some(python) = python_with("python", &sources("python").join("requirements.txt")).await else {
         return;
-    }
-    let mut python = Command::new(directory.join("bin/python"));
+    };
+    let mut python = Command::new(python);
     python.arg(sources("python").join("walk.py"));
     walk(python, Server::in_memory()).await;
 }

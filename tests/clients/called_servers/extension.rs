@@ -1,0 +1,76 @@
+//! An extension API server that uses none of Kubernetes' libraries.
+
+use super::{Program, add_webhook, certificates, denial, has};
+use pintle_meta::Object;
+use pintle_meta::value::parse;
+use pintle_tests::{Cluster, TOKEN};
+
+const API_SERVICES: &str = "/apis/apiregistration.k8s.io/v1/apiservices";
+const PATH: &str = "/apis/example.com/v1/reviews";
+
+/// Starts the extension and a server that finds it available.
+async fn start() -> (Cluster, Program) {
+    let extension = Program::script("python3", "extension.py", &[], &certificates()).await;
+    let mut cluster = Cluster::start().await;
+
+    let service = r#"{"metadata":{"name":"s"},"spec":{"type":"ExternalName","externalName":"localhost"}}"#;
+    let api_service = format!(
+        r#"{{"metadata":{{"name":"v1.example.com"}},"spec":{{"group":"example.com","version":"v1",
+        "groupPriorityMinimum":1,"versionPriority":1,"insecureSkipTLSVerify":true,
+        "service":{{"namespace":"default","name":"s","port":{}}}}}}}"#,
+        extension.port
+    );
+    cluster.ok("POST", "/api/v1/namespaces/default/services", service).await;
+    cluster.ok("POST", API_SERVICES, &api_service).await;
+    cluster.server.until("/apis/example.com/v1", 200).await;
+    (cluster, extension)
+}
+
+#[tokio::test]
+async fn resources_come_from_its_aggregated_discovery() {
+    if !has("python3") {
+        return;
+    }
+    let (mut cluster, _extension) = start().await;
+
+    let accept = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
+    let groups =
+        parse(&cluster.client.get("/apis", &[("authorization", TOKEN), ("accept", accept)]).await.body)
+            .unwrap();
+    let group = groups.items_at(&["items"]).iter().find(|group| group.name() == "example.com").unwrap();
+    let expected =
+        br#"[{"version":"v1","freshness":"Current","resources":[{"resource":"reviews","scope":"Cluster",
+        "responseKind":{"group":"","version":"","kind":""},"singularResource":"","verbs":["create"]}]}]"#;
+    assert_eq!(group["versions"], parse(expected).unwrap());
+}
+
+#[tokio::test]
+async fn its_openapi_v2_is_merged_and_converted() {
+    if !has("python3") {
+        return;
+    }
+    let (mut cluster, _extension) = start().await;
+
+    let v3 =
+        cluster.until("/openapi/v3/apis/example.com/v1", |document| document.get("paths").is_some()).await;
+    let schema = &v3["paths"][PATH]["post"]["responses"]["200"]["content"]["*/*"]["schema"];
+    assert_eq!(schema.text_at(&["$ref"]), "#/components/schemas/io.k8s.api.core.v1.Pod");
+
+    let v2 = cluster.ok("GET", "/openapi/v2", "").await;
+    let schema = &v2["paths"][PATH]["post"]["responses"]["200"]["schema"];
+    assert_eq!(schema.text_at(&["$ref"]), "#/definitions/io.k8s.api.core.v1.Pod_v2");
+    assert_eq!(v2.text_at(&["definitions", "io.k8s.api.core.v1.Pod", "type"]), "object");
+}
+
+#[tokio::test]
+async fn its_webhook_is_called_through_the_api_server() {
+    if !has("python3") {
+        return;
+    }
+    let (mut cluster, _extension) = start().await;
+
+    let client_config =
+        format!(r#"{{"service":{{"namespace":"default","name":"kubernetes","path":"{PATH}"}}}}"#);
+    add_webhook(&mut cluster, &client_config).await;
+    assert_eq!(denial(&mut cluster, "plain").await, "system:apiserver");
+}
