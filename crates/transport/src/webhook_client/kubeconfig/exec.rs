@@ -177,7 +177,7 @@ mod tests {
             ..Exec::default()
         };
         let tls = ClientTls::load(ClientFiles::default(), DefaultTrust::SkipVerify, "http/1.1").unwrap();
-        (ExecPlugin::new(&config, Path::new("/"), Value::map()).unwrap(), tls)
+        (ExecPlugin::new(&config, Path::new("/"), Value::map()).unwrap(), tls.without_identity())
     }
 
     #[tokio::test]

@@ -409,7 +409,7 @@ mod tests {
             "token: [s3cret]",
             "token: {~: s3cret}",
             "token: \"s3cret\\n\"",
-            "client-key-data: s3cret%",
+            "client-certificate: a, client-key-data: s3cret%",
             "client-key-data: czNjcmV0, client-certificate-data: czNjcmV0",
             "client-certificate: '-----BEGIN s3cret', client-key: '-----BEGIN s3cret'",
             "tokenFile: s3cret",
