@@ -1,29 +1,41 @@
 //! An extension API server that uses none of Kubernetes' libraries.
 
 use super::{Program, add_webhook, certificates, denial, has};
-use pintle_meta::Object;
 use pintle_meta::value::parse;
+use pintle_meta::{Object, Value};
 use pintle_tests::{Cluster, TOKEN};
 
 const API_SERVICES: &str = "/apis/apiregistration.k8s.io/v1/apiservices";
 const PATH: &str = "/apis/example.com/v1/reviews";
 
-/// Starts the extension and a server that finds it available.
+/// Starts the extension and a server that finds its version `v1` available.
 async fn start() -> (Cluster, Program) {
     let extension = Program::script("python3", "extension.py", &[], &certificates()).await;
     let mut cluster = Cluster::start().await;
 
     let service = r#"{"metadata":{"name":"s"},"spec":{"type":"ExternalName","externalName":"localhost"}}"#;
+    cluster.ok("POST", "/api/v1/namespaces/default/services", service).await;
+    register(&mut cluster, &extension, "v1", "Passed").await;
+    (cluster, extension)
+}
+
+/// Creates an APIService, and waits until its condition has this reason.
+async fn register(cluster: &mut Cluster, extension: &Program, version: &str, reason: &str) {
     let api_service = format!(
-        r#"{{"metadata":{{"name":"v1.example.com"}},"spec":{{"group":"example.com","version":"v1",
+        r#"{{"metadata":{{"name":"{version}.example.com"}},"spec":{{"group":"example.com","version":"{version}",
         "groupPriorityMinimum":1,"versionPriority":1,"insecureSkipTLSVerify":true,
         "service":{{"namespace":"default","name":"s","port":{}}}}}}}"#,
         extension.port
     );
-    cluster.ok("POST", "/api/v1/namespaces/default/services", service).await;
     cluster.ok("POST", API_SERVICES, &api_service).await;
-    cluster.server.until("/apis/example.com/v1", 200).await;
-    (cluster, extension)
+
+    let has_reason = |found: &Value| {
+        found
+            .items_at(&["status", "conditions"])
+            .iter()
+            .any(|condition| condition.text_at(&["reason"]) == reason)
+    };
+    cluster.until(&format!("{API_SERVICES}/{version}.example.com"), has_reason).await;
 }
 
 #[tokio::test]
@@ -31,17 +43,22 @@ async fn resources_come_from_its_aggregated_discovery() {
     if !has("python3") {
         return;
     }
-    let (mut cluster, _extension) = start().await;
+    let (mut cluster, extension) = start().await;
+    register(&mut cluster, &extension, "v2", "FailedDiscoveryCheck").await;
 
     let accept = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
     let groups =
         parse(&cluster.client.get("/apis", &[("authorization", TOKEN), ("accept", accept)]).await.body)
             .unwrap();
     let group = groups.items_at(&["items"]).iter().find(|group| group.name() == "example.com").unwrap();
-    let expected =
-        br#"[{"version":"v1","freshness":"Current","resources":[{"resource":"reviews","scope":"Cluster",
-        "responseKind":{"group":"","version":"","kind":""},"singularResource":"","verbs":["create"]}]}]"#;
-    assert_eq!(group["versions"], parse(expected).unwrap());
+    let resources =
+        br#"[{"resource":"reviews","scope":"Cluster","responseKind":{"group":"","version":"","kind":""},
+        "singularResource":"","verbs":["create"]}]"#;
+    let [v2, v1] = group.items_at(&["versions"]) else { panic!("{group:?}") };
+    for version in [v1, v2] {
+        assert_eq!(version.text_at(&["freshness"]), "Current");
+        assert_eq!(version["resources"], parse(resources).unwrap());
+    }
 }
 
 #[tokio::test]

@@ -28,6 +28,12 @@ pub struct Availability {
     pub message: String,
 }
 
+/// Failed request for the path of the version.
+struct ListFailure {
+    message: String,
+    response: Option<Response<Bytes>>,
+}
+
 impl Availability {
     /// Whether the check has passed.
     pub fn is_available(&self) -> bool {
@@ -53,14 +59,23 @@ impl Extension {
         {
             return recent.clone();
         }
-        let (reason, message) =
-            self.find_problem().await.err().unwrap_or((PASSED, "all checks passed".to_owned()));
+
+        let (list, (reason, message)) = match self.find_service_problem().await {
+            Err(problem) => (None, problem),
+            Ok(()) => match self.request_list_with_retries().await {
+                Ok(list) => (Some(list), (PASSED, "all checks passed".to_owned())),
+                Err(failure) => (failure.response, ("FailedDiscoveryCheck", failure.message)),
+            },
+        };
+        // Before the outcome is known: a client that has seen the condition expects the resources.
+        self.refresh_discovery(list.as_ref()).await;
+
         let outcome = Availability { reason, message };
         self.state.write().checked = Some((outcome.clone(), Instant::now()));
         outcome
     }
 
-    async fn find_problem(&self) -> Result<(), (&'static str, String)> {
+    async fn find_service_problem(&self) -> Result<(), (&'static str, String)> {
         let ServicePort { namespace, name, port } = &self.service;
         let named = format!("service/{name} in {namespace:?}");
         let unknown = |reason, why| (reason, format!("{named} cannot be checked due to: {why}"));
@@ -87,30 +102,31 @@ impl Extension {
                 ));
             }
         }
-
-        let list = match self.request_list().await {
-            Ok(list) => list,
-            Err(_first) => {
-                self.close_idle_connections();
-                let retried = select_ok((0..RETRIES).map(|_| self.request_list().boxed())).await;
-                retried.map_err(|why| ("FailedDiscoveryCheck", why))?.0
-            }
-        };
-        // Before the outcome is known: a client that has seen the condition expects the resources.
-        self.refresh_discovery(&list).await;
         Ok(())
     }
 
+    async fn request_list_with_retries(&self) -> Result<Response<Bytes>, ListFailure> {
+        if let Ok(list) = self.request_list().await {
+            return Ok(list);
+        }
+        self.close_idle_connections();
+        let (list, _others) = select_ok((0..RETRIES).map(|_| self.request_list().boxed())).await?;
+        Ok(list)
+    }
+
     /// Requests the path of the version, which must succeed.
-    async fn request_list(&self) -> Result<Response<Bytes>, String> {
-        let url = self.url(&self.path()).await?;
+    async fn request_list(&self) -> Result<Response<Bytes>, ListFailure> {
+        let url = self.url(&self.path()).await.map_err(|message| ListFailure { message, response: None })?;
         let accept = HeaderMap::from_iter([(header::ACCEPT, HeaderValue::from_static("application/json"))]);
-        let why = match self.fetch(&aggregator(), Method::GET, url.clone(), accept, TIMEOUT).await {
+        let (why, response) = match self.fetch(&aggregator(), Method::GET, url.clone(), accept, TIMEOUT).await
+        {
             Ok(response) if response.status().is_success() => return Ok(response),
-            Ok(response) => format!("bad status from {url}: {}", response.status().as_u16()),
-            Err(why) => format!("Get \"{url}\": {why}"),
+            Ok(response) => {
+                (format!("bad status from {url}: {}", response.status().as_u16()), Some(response))
+            }
+            Err(why) => (format!("Get \"{url}\": {why}"), None),
         };
-        Err(format!("failing or missing response from {url}: {why}"))
+        Err(ListFailure { message: format!("failing or missing response from {url}: {why}"), response })
     }
 }
 

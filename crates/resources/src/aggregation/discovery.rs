@@ -27,10 +27,15 @@ pub(super) struct Discovery {
 }
 
 impl Extension {
-    /// Fetches the resources again. `list` is the server's response at the path of its version.
-    pub(super) async fn refresh_discovery(&self, list: &Response<Bytes>) {
+    /// Fetches the resources again. `list` is the server's response at the path of its version; `None` if it
+    /// is unreachable. That may be an error: `/apis` also counts for a server that is not available.
+    pub(super) async fn refresh_discovery(&self, list: Option<&Response<Bytes>>) {
         let known = self.state.read().discovery.clone();
-        let discovery = match self.fetch_discovery(&known, list).await {
+        let fetched = match list {
+            Some(list) => self.fetch_discovery(&known, list).await,
+            None => Err("the server is unreachable".to_owned()),
+        };
+        let discovery = match fetched {
             Ok(discovery) => discovery,
             Err(error) => {
                 if known.is_current {

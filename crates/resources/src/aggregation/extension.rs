@@ -122,9 +122,9 @@ impl Extension {
         self.state.read().discovery.resources.clone()
     }
 
-    /// Whether it is available, and has sent its resources at the last check.
+    /// Whether it has sent its resources at the last check.
     pub fn is_discovery_current(&self) -> bool {
-        self.is_available() && self.state.read().discovery.is_current
+        self.state.read().discovery.is_current
     }
 
     /// Like [`discovery`](Self::discovery), for controllers.

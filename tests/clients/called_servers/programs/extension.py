@@ -7,7 +7,8 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 VERSION = {"version": "v1", "resources": [{"resource": "reviews", "scope": "Cluster", "verbs": ["create"]}]}
-GROUPS = {"items": [{"metadata": {"name": "example.com"}, "versions": [VERSION]}]}
+# Only v1 is served at its own path.
+GROUPS = {"items": [{"metadata": {"name": "example.com"}, "versions": [VERSION, {**VERSION, "version": "v2"}]}]}
 POD = "io.k8s.api.core.v1.Pod"
 OPERATION = {"produces": ["*/*"], "responses": {"200": {"description": "OK", "schema": {"$ref": "#/definitions/" + POD}}}}
 OPENAPI = {
