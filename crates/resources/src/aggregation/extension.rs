@@ -10,8 +10,7 @@ use hyper::body::Incoming;
 use parking_lot::RwLock;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use pintle_config::{AggregationConfig, User};
-use pintle_meta::value::parse;
-use pintle_meta::{Object, Status, Str, Value, base64};
+use pintle_meta::{Object, Str, Value, base64};
 use pintle_tls::{ClientFiles, ClientTls, DefaultTrust, Pem, TlsError};
 use pintle_transport::{
     AllowedAddresses, Body, Dialer, FetchOptions, HttpClient, HttpOptions, Redirects, authority,
@@ -24,8 +23,6 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// For the responses that this server reads itself. A redirect would take the user's name elsewhere.
 const FETCH_OPTIONS: FetchOptions =
     FetchOptions { redirects: Redirects::None, body_max: 32 * 1024 * 1024, compression: true };
-/// Timeout of the requests of controllers.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// Characters that are escaped in the name of a header and in a segment of a path.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
 
@@ -205,23 +202,6 @@ impl Extension {
         let response = tokio::time::timeout(timeout, self.client()?.fetch(request, FETCH_OPTIONS)).await;
         let (head, body) = response.map_err(|_late| "context deadline exceeded")??.into_parts();
         Ok(Response::from_parts(head, body.map_err(|error| error.to_string())?))
-    }
-
-    /// Sends a request of a controller, and returns the document of the response.
-    ///
-    /// # Errors
-    /// The Status of the extension server; 503 if there is none. So a 404 is never that of a proxy in between.
-    pub async fn request(&self, user: &User, method: Method, path: &str) -> Result<Value, Status> {
-        let unavailable = |why: String| Status::service_unavailable(format!("{}: {why}", self.name));
-        if !self.is_available() {
-            return Err(unavailable("service unavailable".to_owned()));
-        }
-        let response = self.read(user, method, path, None, REQUEST_TIMEOUT).await.map_err(unavailable)?;
-        match parse(response.body()) {
-            Ok(document) if response.status().is_success() => Ok(document),
-            Ok(document) if document.kind() == "Status" => Err(Status::from_document(&document)),
-            _ => Err(unavailable(format!("invalid response with status {}", response.status()))),
-        }
     }
 }
 
