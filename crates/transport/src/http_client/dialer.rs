@@ -170,12 +170,14 @@ impl Dialer {
     }
 
     async fn open(&self, to: &Uri, (host, port): (String, u16)) -> io::Result<Stream> {
-        let stream = match self.proxies.choose(to) {
+        let proxy = self.proxies.choose(to);
+        if proxy.is_some() && self.reach == AllowedAddresses::Proxyable {
+            // The proxy would connect to any address, also to one in a form such as 0177.0.0.1.
+            self.reach.look_up(&host, port).await?;
+        }
+
+        let stream = match proxy {
             None => self.connect(&host, port).await?,
-            // The proxy resolves names, but an address can be checked here.
-            Some(_) if host.parse().is_ok_and(|address| !self.reach.allows(address)) => {
-                return Err(io::Error::other("address not allowed"));
-            }
             Some(proxy) if proxy.forwards(to) => {
                 let connected = self.for_proxy().call(proxy.url.clone()).await;
                 let connected =
@@ -219,15 +221,25 @@ impl AllowedAddresses {
         self == AllowedAddresses::Anywhere || is_proxyable(address)
     }
 
-    /// Connects to the first address of `host` that accepts. Fails if any address is not allowed.
-    async fn connect(self, host: &str, port: u16) -> io::Result<TcpStream> {
-        let unknown = || io::Error::other(format!("dial tcp: lookup {host}: no such host"));
-        let addresses: Vec<SocketAddr> = lookup_host((host, port)).await.map_err(|_| unknown())?.collect();
+    /// The addresses of `host`. Fails if any is not allowed.
+    async fn look_up(self, host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+        let addresses: Vec<SocketAddr> =
+            lookup_host((host, port)).await.map_err(|_| unknown_host(host))?.collect();
         if !addresses.iter().all(|address| self.allows(address.ip())) {
             return Err(io::Error::other("address not allowed"));
         }
-        connect_to_any(addresses).await.map_err(|error| error.unwrap_or_else(unknown))
+        Ok(addresses)
     }
+
+    /// Connects to the first address of `host` that accepts. Fails if any address is not allowed.
+    async fn connect(self, host: &str, port: u16) -> io::Result<TcpStream> {
+        let addresses = self.look_up(host, port).await?;
+        connect_to_any(addresses).await.map_err(|error| error.unwrap_or_else(|| unknown_host(host)))
+    }
+}
+
+fn unknown_host(host: &str) -> io::Error {
+    io::Error::other(format!("dial tcp: lookup {host}: no such host"))
 }
 
 /// Tries the addresses in their order, without waiting long for one that drops packets. Fails with the last error, if any.

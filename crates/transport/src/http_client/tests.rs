@@ -133,6 +133,18 @@ async fn http_proxy_gets_the_whole_url_and_its_password() {
 }
 
 #[tokio::test]
+async fn proxy_is_not_asked_for_a_name_whose_address_is_not_allowed() {
+    let (_listener, address) = listen().await;
+    let proxies = Proxies::always(Proxy::parse(&format!("http://{address}")).unwrap());
+    let tls = ClientTls::load(ClientFiles::default(), DefaultTrust::SkipVerify, "http/1.1").unwrap();
+    let dialer = Dialer::new(tls, Duration::from_secs(30), AllowedAddresses::Proxyable);
+
+    let url = format!("http://localhost:{}", address.port()).parse().unwrap();
+    let rejected = dialer.with_proxies(Arc::new(proxies)).probe(&url).await.unwrap_err();
+    assert_eq!(rejected.to_string(), "address not allowed");
+}
+
+#[tokio::test]
 async fn socks_proxy_resolves_the_name() {
     let (listener, address) = listen().await;
     let client = client(Proxies::always(Proxy::parse(&format!("socks5://{address}")).unwrap()));
