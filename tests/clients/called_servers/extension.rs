@@ -1,6 +1,6 @@
 //! An extension API server that uses none of Kubernetes' libraries.
 
-use super::{Program, add_webhook, certificates, denial, has};
+use super::{CREATE, MEMORY, Program, add_webhook, certificates, denial, has};
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
 use pintle_tests::{Cluster, TOKEN};
@@ -11,7 +11,7 @@ const PATH: &str = "/apis/example.com/v1/reviews";
 /// Starts the extension and a server that finds its version `v1` available.
 async fn start() -> (Cluster, Program) {
     let extension = Program::script("python3", "extension.py", &[], &certificates()).await;
-    let mut cluster = Cluster::start().await;
+    let mut cluster = Cluster::start_with(&[MEMORY, "--aggregator-reject-forwarding-redirect=false"]).await;
 
     let service = r#"{"metadata":{"name":"s"},"spec":{"type":"ExternalName","externalName":"localhost"}}"#;
     cluster.ok("POST", "/api/v1/namespaces/default/services", service).await;
@@ -90,4 +90,8 @@ async fn its_webhook_is_called_through_the_api_server() {
         format!(r#"{{"service":{{"namespace":"default","name":"kubernetes","path":"{PATH}"}}}}"#);
     add_webhook(&mut cluster, &client_config).await;
     assert_eq!(denial(&mut cluster, "plain").await, "system:apiserver");
+
+    // The extension must not choose a request of system:masters.
+    let message = cluster.error(500, "POST", CREATE, r#"{"metadata":{"name":"redirect"}}"#).await;
+    assert!(message.contains("failed calling webhook"), "{message}");
 }

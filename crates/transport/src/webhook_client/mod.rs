@@ -40,6 +40,7 @@ pub struct WebhookClient {
     user_agent: &'static str,
     /// Whether requests ask for gzip.
     compression: bool,
+    redirects: Redirects,
     client: HttpClient,
 }
 
@@ -108,8 +109,8 @@ impl WebhookClient {
     /// [`KubeconfigError`] for invalid certificates or keys.
     pub fn new(config: Kubeconfig) -> Result<WebhookClient, KubeconfigError> {
         let client = HttpClient::new(config.dialer(CONNECT_TIMEOUT)?, HTTP_OPTIONS);
-        let Kubeconfig { server, credentials, user_agent, compression, .. } = config;
-        Ok(WebhookClient { url: server, credentials, user_agent, compression, client })
+        let Kubeconfig { server, credentials, user_agent, compression, redirects, .. } = config;
+        Ok(WebhookClient { url: server, credentials, user_agent, compression, redirects, client })
     }
 
     /// URL of the webhook.
@@ -246,7 +247,7 @@ impl WebhookClient {
     ) -> Result<Bytes, WebhookError> {
         let unreachable = |reason| WebhookError::Unreachable { url: url.to_string(), reason };
         let body_max = RESPONSE_MAX + ECHO_GROWTH * body.len();
-        let options = FetchOptions { redirects: Redirects::All, body_max, compression: self.compression };
+        let options = FetchOptions { redirects: self.redirects, body_max, compression: self.compression };
 
         let mut headers = self.credentials.headers(&self.client.dialer.tls).await.map_err(unreachable)?;
         let authorization = headers.get(AUTHORIZATION).cloned();

@@ -9,6 +9,7 @@ AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryLi
 VERSION = {"version": "v1", "resources": [{"resource": "reviews", "scope": "Cluster", "verbs": ["create"]}]}
 # Only v1 is served at its own path.
 GROUPS = {"items": [{"metadata": {"name": "example.com"}, "versions": [VERSION, {**VERSION, "version": "v2"}]}]}
+OTHER = "/apis/example.com/v1/others"
 POD = "io.k8s.api.core.v1.Pod"
 OPERATION = {"produces": ["*/*"], "responses": {"200": {"description": "OK", "schema": {"$ref": "#/definitions/" + POD}}}}
 OPENAPI = {
@@ -32,6 +33,12 @@ class Extension(BaseHTTPRequestHandler):
 
     def do_POST(self):
         review = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        if review["request"]["name"] == "redirect" and not self.path.startswith(OTHER):
+            self.send_response(307)
+            self.send_header("Location", OTHER)
+            self.end_headers()
+            return
+
         status = {"message": self.headers["X-Remote-User"]}
         self.respond({**review, "response": {"uid": review["request"]["uid"], "allowed": False, "status": status}})
 

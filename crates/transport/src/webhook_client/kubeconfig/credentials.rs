@@ -148,7 +148,9 @@ fn impersonation(user: &User) -> Result<HeaderMap, String> {
     if !user.as_user.is_empty() {
         fields.push(("impersonate-user".to_owned(), &user.as_user));
     } else if !fields.is_empty() {
-        return Err("as-uid, as-groups and as-user-extra need the name of a user in as".to_owned());
+        // client-go rejects such a file, but earlier releases started with it.
+        tracing::warn!("kubeconfig file has as-uid, as-groups or as-user-extra without as; ignoring them");
+        fields.clear();
     }
 
     let mut headers = HeaderMap::new();

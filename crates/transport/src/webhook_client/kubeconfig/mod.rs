@@ -7,8 +7,8 @@ mod file;
 pub(super) use credentials::Credentials;
 
 use crate::http_client::{
-    AllowedAddresses, Dialer, Proxies, Proxy, Resolver, basic_authorization, clean_path, is_local_host,
-    name_and_password,
+    AllowedAddresses, Dialer, Proxies, Proxy, Redirects, Resolver, basic_authorization, clean_path,
+    is_local_host, name_and_password,
 };
 use credentials::{Authorization, bearer};
 use file::{Cluster, Context, File, User};
@@ -30,6 +30,7 @@ pub struct Kubeconfig {
     pub(super) user_agent: &'static str,
     /// Whether requests ask for gzip.
     pub(super) compression: bool,
+    pub(super) redirects: Redirects,
     /// Name in the server's certificate, if it is not the host of the URL.
     server_name: Option<String>,
     resolver: Option<Arc<dyn Resolver>>,
@@ -87,6 +88,7 @@ impl Kubeconfig {
             credentials: Credentials::default(),
             user_agent: "kube-apiserver-admission",
             compression: true,
+            redirects: Redirects::All,
             server_name: None,
             resolver: None,
             proxies: Proxies::of_environment(),
@@ -98,12 +100,20 @@ impl Kubeconfig {
     /// Connects to a URL of this server's own socket, with a token. No proxy is in between, so the certificate,
     /// which need not be for that address, is not verified.
     ///
+    /// Redirects are not followed: a Pod or an extension server behind the URL could choose another request
+    /// for the token, or send the review to a server that is not verified either.
+    ///
     /// # Errors
     /// If the token is invalid in a header.
     pub fn for_loopback(server: Uri, token: &str) -> Result<Kubeconfig, String> {
         let mut config = Kubeconfig::for_server(server);
         config.credentials.authorization = Authorization::Fixed(bearer(token)?);
-        Ok(Kubeconfig { proxies: Arc::default(), trust: DefaultTrust::SkipVerify, ..config })
+        Ok(Kubeconfig {
+            redirects: Redirects::None,
+            proxies: Arc::default(),
+            trust: DefaultTrust::SkipVerify,
+            ..config
+        })
     }
 
     /// Connects to the servers that `resolver` chooses.
@@ -386,6 +396,12 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn impersonation_without_a_user_is_ignored() {
+        let config = parse("server: a", "as-groups: [b]").unwrap();
+        assert!(headers(&config).await.unwrap().is_empty());
+    }
+
+    #[tokio::test]
     async fn files_are_relative_to_the_kubeconfig() {
         let config =
             parse("server: 'https://a:1/x', certificate-authority: ca.crt, tls-server-name: b", "token: t");
@@ -451,7 +467,6 @@ mod tests {
             ),
             ("server: a", "exec: {command: b}", "exec.apiVersion must be"),
             ("server: a", "auth-provider: {name: b}", "auth-provider is not supported"),
-            ("server: a", "as-groups: [b]", "need the name of a user"),
             ("server: a, certificate-authority: b, insecure-skip-tls-verify: true", "", "can't have both"),
         ] {
             let found = parse(cluster, user).unwrap_err();
