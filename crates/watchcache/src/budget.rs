@@ -28,8 +28,9 @@ impl Budget {
         self.resources.write().push(resource);
     }
 
-    pub(crate) fn remove(&self, resource: &Arc<ResourceCache>) {
-        self.resources.write().retain(|other| !Arc::ptr_eq(other, resource));
+    /// Forgets removed resources. One that slow watchers still read stays within the budget until a later call.
+    pub(crate) fn remove_unused(&self) {
+        self.resources.write().retain(|resource| Arc::strong_count(resource) > 1);
     }
 
     pub(crate) fn each(&self, mut look: impl FnMut(&ResourceCache)) {

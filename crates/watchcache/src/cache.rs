@@ -122,23 +122,24 @@ impl WatchCache {
         self.register(self.key_of(&config.prefix), Some(config.fields))
     }
 
-    /// Ends the watches of a resource without an error, so that their clients start new ones.
+    /// Ends the watches of a resource without an error, so that their clients start new ones. Each first delivers the
+    /// changes that the cache has now, however slow its client is.
     pub fn end_watches(&self, prefix: &str) {
         let key = self.key_of(prefix);
         if let Some(resource) = self.reflector_for(&key).resource(&key) {
-            resource.end_watchers(EndReason::Stopped);
+            resource.close_watchers();
         }
     }
 
-    /// Ends the watches of a resource that does not exist any more, and forgets it if it has no objects.
+    /// [`end_watches`](Self::end_watches) for a resource that does not exist any more. Forgets it if it has no objects.
     pub fn remove_prefix(&self, prefix: &str) {
         let key = self.key_of(prefix);
         let mut resources = self.reflector_for(&key).resources();
-        let Some(resource) = resources.get(&key).cloned() else { return };
-        resource.end_watchers(EndReason::Stopped);
+        let Some(resource) = resources.get(&key) else { return };
+        resource.close_watchers();
         if resource.read(|state| state.map.len() == 0) {
             resources.remove(&key);
-            self.context.budget.remove(&resource);
+            self.context.budget.remove_unused();
         }
     }
 

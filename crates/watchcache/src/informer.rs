@@ -100,7 +100,7 @@ impl Informer {
             loop {
                 match informer.next().await {
                     Ok(event) => handler(Delivery::Event(event)),
-                    // Each change of a CRD stops its watches, and so does the deletion, right before its objects go.
+                    // A change of a CRD stops its watches, and so does its removal.
                     Err(InformerError::Ended(EndReason::Stopped)) => break,
                     Err(error) => return Err(error),
                 }

@@ -158,6 +158,14 @@ impl ResourceCache {
         self.update(|state, woken| state.end_watchers(reason, woken));
     }
 
+    /// Ends all watches after the changes that are published.
+    pub(crate) fn close_watchers(&self) {
+        self.update(|state, woken| {
+            state.watchers.close(woken);
+            state.end_watchers(EndReason::Stopped, woken);
+        });
+    }
+
     /// Drops the oldest changes until about `bytes` are freed.
     pub(crate) fn shrink_ring(&self, bytes: usize) {
         self.update(|state, _| {

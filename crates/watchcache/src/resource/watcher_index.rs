@@ -5,7 +5,7 @@
 use std::collections::HashMap;
 use std::hash::Hash;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 use pintle_meta::Str;
@@ -35,6 +35,8 @@ pub(crate) struct WatcherGroup {
     /// Watchers without undelivered events.
     idle: Mutex<Vec<Arc<WatcherState>>>,
     members: AtomicUsize,
+    /// No change follows `end`: watchers deliver those before it, and then stop.
+    is_closed: AtomicBool,
 }
 
 /// Groups of one resource. Protected by the lock of the resource.
@@ -118,6 +120,14 @@ impl WatcherIndex {
         }
     }
 
+    /// Lets all watchers deliver the changes that are published, also after [`clear`](Self::clear).
+    pub(crate) fn close(&self, woken: &mut Vec<Arc<WatcherState>>) {
+        for group in self.each() {
+            group.is_closed.store(true, Ordering::Relaxed);
+            group.wake_idle(group.end(), woken);
+        }
+    }
+
     /// Removes all watchers, and adds the idle ones to `woken`.
     pub(crate) fn clear(&mut self, woken: &mut Vec<Arc<WatcherState>>) {
         self.each().for_each(|group| group.wake_idle(0, woken));
@@ -143,6 +153,11 @@ impl WatcherGroup {
     /// Sequence number after the last change that concerns the group.
     pub(crate) fn end(&self) -> Seq {
         self.end.load(Ordering::Relaxed)
+    }
+
+    /// Whether watchers stop at [`end`](Self::end). The caller holds the lock of the resource.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.is_closed.load(Ordering::Relaxed)
     }
 
     /// Marks a watcher as idle. The caller holds the lock of the resource, shared.

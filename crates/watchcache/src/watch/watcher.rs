@@ -117,12 +117,9 @@ impl Watcher {
 
     /// The next initial event, or their end. Ends the watch early if a later change was dropped already.
     fn poll_initial(&mut self, context: &mut Context<'_>) -> Poll<Delivery> {
-        let missed = self.state.position().and_then(|position| {
-            self.resource.read(|state| {
-                let passed = || state.ring.has_dropped(position).then_some(EndReason::Expired);
-                self.end_reason(state).or_else(passed)
-            })
-        });
+        let position = self.state.position();
+        let missed =
+            position.and_then(|position| self.resource.read(|state| self.abort_reason(state, position)));
         let delivery = match (missed, &mut self.initial) {
             (None, Some(initial)) => ready!(initial.poll_next(context)),
             (missed, _) => Delivery::Ended(missed.unwrap_or(EndReason::Stopped)),
@@ -141,14 +138,16 @@ impl Watcher {
         // No lock is needed: an idle watcher gets a position only from the publisher, which then wakes it.
         let Some(_) = self.state.position() else { return Scan::Idle };
         self.resource.read(|state| {
-            if let Some(reason) = self.end_reason(state) {
+            let Some(position) = self.state.position() else { return Scan::Idle };
+            if let Some(reason) = self.abort_reason(state, position) {
                 return Scan::Ended(reason);
             }
-            let Some(position) = self.state.position() else { return Scan::Idle };
-            if state.ring.has_dropped(position) {
-                return Scan::Ended(EndReason::Expired);
+            let group = &self.registration.group;
+            let end = group.end().min(state.ring.next());
+            if group.is_closed() && position >= end {
+                return Scan::Ended(EndReason::Stopped);
             }
-            let end = self.registration.group.end().min(state.ring.next());
+
             for seq in position..end.min(position + CHANGES_PER_SCAN as u64) {
                 let change =
                     state.ring.get(seq).expect("the ring buffer holds changes that it has not dropped");
@@ -167,13 +166,28 @@ impl Watcher {
     }
 
     /// Moves on to `position`, or becomes idle if there is no change from there on. Returns whether the watcher is
-    /// active.
+    /// active. In a closed group it stays so, because nobody would wake it.
     fn advance_to(&self, position: u64, end: u64) -> bool {
-        match position < end {
-            true => self.state.set_position(Some(position)),
-            false => self.registration.group.set_idle(&self.state),
+        let group = &self.registration.group;
+        let is_active = position < end || group.is_closed();
+        if is_active {
+            self.state.set_position(Some(position.min(end)));
+        } else {
+            group.set_idle(&self.state);
         }
-        position < end
+        is_active
+    }
+
+    /// Why the watcher can't deliver the changes from `position` on.
+    fn abort_reason(&self, state: &State, position: u64) -> Option<EndReason> {
+        let group = &self.registration.group;
+        if let Some(reason) = self.end_reason(state)
+            && !group.is_closed()
+        {
+            return Some(reason);
+        }
+        let has_missed = position < group.end() && state.ring.has_dropped(position);
+        has_missed.then_some(EndReason::Expired)
     }
 
     pub(super) fn end_reason(&self, state: &State) -> Option<EndReason> {

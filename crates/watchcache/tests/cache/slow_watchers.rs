@@ -91,3 +91,47 @@ async fn slow_initial_events_expire_only_after_a_missed_change() {
     let written = fixture.put("/registry/pods/quiet/p000", pod("a", "n")).await;
     assert_eq!(next_event(&mut quiet).await, (EventKind::Modified, "quiet/p000".into(), written, written));
 }
+
+#[tokio::test(start_paused = true)]
+async fn watches_of_a_removed_resource_end_after_its_deletions() {
+    let fixture = Fixture::new().await;
+    let pods = fixture.pods();
+    for name in ["a", "b"] {
+        fixture.put(&format!("/registry/pods/busy/{name}"), pod("a", "n")).await;
+    }
+    settle(&pods).await;
+    let live = || WatchRequest::new(Start::Live(Freshness::Any));
+    let mut slow = pods.watch(live()).await.unwrap();
+    let mut quiet = pods.watch(live().scope(WatchScope::namespace("quiet"))).await.unwrap();
+    let mut listing = pods.watch(WatchRequest::new(Start::InitialThenLive(Freshness::Any))).await.unwrap();
+
+    for name in ["a", "b"] {
+        fixture.delete(&format!("/registry/pods/busy/{name}")).await;
+    }
+    settle(&pods).await;
+    fixture.cache.remove_prefix("pods");
+
+    for _ in 0..2 {
+        assert_eq!(next_event(&mut listing).await.0, EventKind::Added);
+    }
+    assert!(matches!(listing.next().await, Delivery::InitialEventsEnd(_)));
+    for watcher in [&mut slow, &mut listing] {
+        for name in ["busy/a", "busy/b"] {
+            let (kind, key, ..) = next_event(watcher).await;
+            assert_eq!((kind, key.as_str()), (EventKind::Deleted, name));
+        }
+    }
+    for watcher in [&mut slow, &mut listing, &mut quiet] {
+        assert!(matches!(watcher.next().await, Delivery::Ended(EndReason::Stopped)));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn ended_watch_has_no_later_changes() {
+    let fixture = fixture_with_small_ring().await;
+    let pods = fixture.pods();
+    let mut watcher = pods.watch(WatchRequest::new(Start::Live(Freshness::Any))).await.unwrap();
+    fixture.cache.end_watches("pods");
+    churn(&fixture, 1000).await;
+    assert!(matches!(watcher.next().await, Delivery::Ended(EndReason::Stopped)));
+}
