@@ -2,7 +2,7 @@
 
 use crate::cached_resource::{CachedResource, decode_entry};
 use parking_lot::Mutex;
-use pintle_catalog::custom::{has_condition, is_true};
+use pintle_catalog::custom::{has_condition, has_current_spec_conditions, is_true};
 use pintle_config::cache_status;
 use pintle_meta::{Status, Str, Value};
 use pintle_schema::Resource;
@@ -41,9 +41,30 @@ pub struct Crds {
 #[derive(Clone, Copy, Debug)]
 pub struct SyncedCrd {
     /// Revision of the CRD.
-    pub revision: Revision,
-    /// Generation of its resource; `None` while the names are not accepted.
-    pub generation: Option<u64>,
+    revision: Revision,
+    /// What it defines; `None` until it is established.
+    definition: Option<Definition>,
+}
+
+impl SyncedCrd {
+    /// State of a CRD that makes `resource` at `revision`.
+    pub fn new(revision: Revision, resource: Option<&Resource>) -> SyncedCrd {
+        SyncedCrd { revision, definition: resource.map(Definition::of) }
+    }
+}
+
+/// What a write to a custom resource depends on. It is only stored while this stays the same.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Definition {
+    generation: u64,
+    is_terminating: bool,
+}
+
+impl Definition {
+    fn of(resource: &Resource) -> Definition {
+        let is_terminating = resource.validation.create_forbidden().is_some();
+        Definition { generation: resource.generation, is_terminating }
+    }
 }
 
 impl Crds {
@@ -78,7 +99,8 @@ impl Crds {
     /// names are in use.
     ///
     /// # Errors
-    /// 503 until the CRDs are loaded, and errors of storage.
+    /// 503 until the CRDs are loaded, 500 if an invalid CA bundle keeps the CRD from being established, and errors of
+    /// storage.
     pub async fn wait_for(&self, group: &str, plural: &str) -> Result<bool, Status> {
         let unavailable = || {
             let text = "the definitions of custom resources are not loaded yet";
@@ -98,10 +120,17 @@ impl Crds {
             let Some(entry) = found.entry else { return Ok(false) };
             let crd = self.read(&entry)?;
             let state = synced.borrow_and_update().as_ref().and_then(|all| all.get(&name).copied());
-            // Without this condition, the names are still being compared.
-            let is_reviewed = has_condition(&crd, "NamesAccepted");
-            if is_reviewed && state.is_some_and(|state| state.revision >= entry.mod_revision()) {
-                return Ok(is_true(&crd, "NamesAccepted") || is_true(&crd, "Established"));
+            if state.is_some_and(|state| state.revision >= entry.mod_revision()) {
+                if is_true(&crd, "Established") {
+                    return Ok(true);
+                }
+                // Otherwise the controller has yet to write the conditions.
+                if has_condition(&crd, "NamesAccepted") && has_current_spec_conditions(&crd) {
+                    if is_true(&crd, "NamesAccepted") {
+                        return Err(Status::internal("error resolving resource"));
+                    }
+                    return Ok(false);
+                }
             }
             if timeout_at(deadline, synced.changed()).await.is_err() {
                 return Err(unavailable());
@@ -114,14 +143,22 @@ impl Crds {
         if !resource.is_custom() {
             return None;
         }
-        let name = Str::from(format!("{}.{}", resource.names.plural, resource.group));
-        let synced = self.synced.borrow().as_ref().and_then(|all| all.get(&name).copied());
         // The served resources may have changed since the request began, and the CRD may be deleted. The
         // generation is the revision that first made this resource.
-        let revision = synced
-            .filter(|state| state.generation == Some(resource.generation))
-            .map_or(Revision::new(resource.generation), |state| state.revision);
+        let name = crd_name(resource);
+        let revision = self.revision_defining(&name, resource).unwrap_or(Revision::new(resource.generation));
         Some(Compare::unchanged(self.cached.key("", &name), revision))
+    }
+
+    /// Whether the synced CRD still makes this resource.
+    pub fn defines(&self, resource: &Resource) -> bool {
+        self.revision_defining(&crd_name(resource), resource).is_some()
+    }
+
+    /// Revision of the synced CRD with this name, if it makes `resource`.
+    fn revision_defining(&self, name: &Str, resource: &Resource) -> Option<Revision> {
+        let state = *self.synced.borrow().as_ref()?.get(name)?;
+        (state.definition == Some(Definition::of(resource))).then_some(state.revision)
     }
 
     /// Sets the CRDs that the served resources include.
@@ -144,6 +181,10 @@ impl Crds {
     pub fn is_own_write(&self, revision: Revision) -> bool {
         self.own_writes.lock().contains(&revision)
     }
+}
+
+fn crd_name(resource: &Resource) -> Str {
+    Str::from(format!("{}.{}", resource.names.plural, resource.group))
 }
 
 /// CRD of an entry in v1.

@@ -132,3 +132,19 @@ async fn objects_are_subject_to_their_schema() {
     cluster.ok("POST", &foos, &with("two", r#"{"size":5,"color":"red"}"#)).await;
     cluster.server.stop().await;
 }
+
+#[tokio::test]
+async fn crd_is_served_once_its_ca_bundle_is_valid() {
+    let mut cluster = Cluster::start().await;
+    let conversion = r#","conversion":{"strategy":"Webhook","webhook":{"conversionReviewVersions":["v1"],
+        "clientConfig":{"service":{"namespace":"default","name":"none"},"caBundle":"eA=="}}}"#;
+    cluster.ok("POST", CRDS, &crd("foos", "Namespaced", OPEN, conversion)).await;
+    let message = cluster.error(500, "GET", &format!("{OBJECTS}/foos"), "").await;
+    assert_eq!(message, "Internal error occurred: error resolving resource");
+    assert_eq!(cluster.status("GET", "/apis/example.com/v1", "").await, 404);
+
+    let repair = r#"{"spec":{"conversion":{"webhook":{"clientConfig":{"caBundle":null}}}}}"#;
+    cluster.ok("PATCH", &format!("{CRDS}/foos.example.com"), repair).await;
+    assert!(cluster.names(&format!("{OBJECTS}/foos")).await.is_empty());
+    cluster.server.stop().await;
+}

@@ -1,7 +1,9 @@
 //! Conditions of CRDs.
 
 use crate::cells::{condition, flag_at};
-use crate::validation::apiextensions::{approval_condition, non_structural_condition};
+use crate::validation::apiextensions::{
+    approval_condition, has_invalid_webhook_ca_bundle, non_structural_condition,
+};
 use pintle_meta::Value;
 
 /// Whether the condition of this type is true.
@@ -27,9 +29,11 @@ pub fn has_current_spec_conditions(crd: &Value) -> bool {
     current.get("status") == crd.get("status")
 }
 
-/// Sets the conditions that follow from the CRD alone: about the approval of the API, if its group needs one,
-/// and about non-structural schemas.
+/// Sets the conditions that follow from the CRD alone: whether it is established, the approval of the API, if its
+/// group needs one, and non-structural schemas.
 pub fn set_spec_conditions(crd: &mut Value, now: &str) {
+    establish(crd, now);
+
     if let Some((status, reason, message)) = approval_condition(crd) {
         set_condition(crd, APPROVAL, (status, reason, &message), now);
     }
@@ -45,6 +49,21 @@ pub fn set_spec_conditions(crd: &mut Value, now: &str) {
     }
 }
 
+/// Establishes a CRD whose names are accepted, if its conversion webhook can be verified. It then stays so.
+///
+/// Upstream: establish.EstablishingController.sync
+fn establish(crd: &mut Value, now: &str) {
+    if !is_true(crd, "NamesAccepted") || is_true(crd, "Established") {
+        return;
+    }
+    let established = if has_invalid_webhook_ca_bundle(crd) {
+        ("False", "InvalidCABundle", "The conversion webhook CABundle is invalid")
+    } else {
+        ("True", "InitialNamesAccepted", "the initial names have been accepted")
+    };
+    set_condition(crd, "Established", established, now);
+}
+
 /// Sets a condition: status, reason and message. The time changes with the status.
 ///
 /// Upstream: apihelpers.SetCRDCondition
@@ -55,13 +74,16 @@ pub fn set_condition(crd: &mut Value, kind: &str, (status, reason, message): (&s
     let former = found.map(|at| conditions[at].clone()).unwrap_or_default();
     let since = former.text_at(&["lastTransitionTime"]);
     let since = if former.text_at(&["status"]) == status && !since.is_empty() { since } else { now };
-    let made = Value::from([
+    let mut made = Value::from([
         ("type", kind.into()),
         ("status", status.into()),
         ("lastTransitionTime", since.into()),
         ("reason", reason.into()),
         ("message", message.into()),
     ]);
+    if let (Some(made), Some(generation)) = (made.as_map_mut(), former.get("observedGeneration")) {
+        made.insert("observedGeneration", generation.clone());
+    }
     match found {
         Some(at) => conditions[at] = made,
         None => conditions.push(made),

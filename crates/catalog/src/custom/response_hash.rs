@@ -1,7 +1,7 @@
 //! Hash of the parts of a CRD that affect responses. If it changes, clients have to list the objects again.
 
 use pintle_meta::value::to_json;
-use pintle_meta::{Map, Object, Value};
+use pintle_meta::{Map, Value};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// Members of a schema that change objects. All others describe or validate them.
@@ -17,6 +17,8 @@ const SHAPING: [&str; 7] = [
 
 /// Hash of everything in a CRD in v1 on which responses depend: names, versions, conversion, columns,
 /// selectable fields, and the shape of the schemas. It is only compared within a process.
+///
+/// The deletion of the CRD does not count: watches have to continue until its objects are gone.
 pub fn response_hash(crd: &Value) -> u64 {
     let mut hasher = DefaultHasher::new();
     let mut add = |value: Option<&Value>| to_json(value.unwrap_or(&Value::Null)).hash(&mut hasher);
@@ -25,7 +27,7 @@ pub fn response_hash(crd: &Value) -> u64 {
     {
         add(crd.at(path));
     }
-    add(Some(&crd.deletion_timestamp().is_some().into()));
+    add(crd.at(&["metadata", "uid"]));
     for condition in ["NamesAccepted", "Established"] {
         add(Some(&super::is_true(crd, condition).into()));
     }

@@ -3,10 +3,10 @@
 //! Upstream: finalizer.CRDFinalizer
 
 use super::{endpoint, named};
-use pintle_catalog::custom::{CLEANUP, is_true, set_condition};
+use pintle_catalog::custom::{CLEANUP, set_condition};
 use pintle_config::cache_status;
 use pintle_handlers::{Server, loopback};
-use pintle_meta::{Object, ObjectMut, Status};
+use pintle_meta::{Object, ObjectMut, Status, Str, Value};
 use pintle_resources::ResourceEndpoint;
 use pintle_retry::Outage;
 use pintle_schema::Resource;
@@ -20,64 +20,109 @@ use tokio::time::{sleep, timeout};
 const RETRY: Duration = Duration::from_secs(1);
 /// Longest time between two looks at the objects that are left.
 const LOOK: Duration = Duration::from_secs(5);
+/// Time after which the condition `Terminating` reports that objects are left, and the deletion begins again.
+const DELETION_TIMEOUT: Duration = Duration::from_secs(60);
+/// Shortest time for which `Terminating` is true if other finalizers keep the CRD. Clients poll for that condition,
+/// and count on the time that kube-apiserver needs to list the objects.
+const TERMINATING_MIN: Duration = Duration::from_secs(1);
 /// Resources of kube-apiserver whose keys are those of custom resources. A CRD of them does not own their
 /// objects.
 const OVERLAPPING: [&str; 2] =
     ["apiservices.apiregistration.k8s.io", "customresourcedefinitions.apiextensions.k8s.io"];
 
-/// Deletes the objects of `resource` and removes the finalizer. Ends when the CRD is gone.
-pub(super) async fn run(server: &Arc<Server>, name: &str, resource: Option<&Arc<Resource>>) {
+/// Deletes the objects of `resource` and removes the finalizer. Ends when that is done.
+pub(super) async fn run(server: Arc<Server>, name: Str, resource: Option<Arc<Resource>>) {
     let mut outage = Outage::default();
-    while let Err(status) = finish(server, name, resource).await {
+    while let Err(status) = finish(&server, &name, resource.as_ref()).await {
         if outage.begin() {
-            tracing::warn!(crd = name, %status, "deletion of the objects of a CRD failed; retrying");
+            tracing::warn!(crd = %name, %status, "deletion of the objects of a CRD failed; retrying");
         }
         sleep(RETRY).await;
     }
 }
 
 async fn finish(server: &Arc<Server>, name: &str, resource: Option<&Arc<Resource>>) -> Result<(), Status> {
-    let Some(crds) = endpoint(server) else { return Ok(()) };
-    let Some(mut crd) = loopback::get_stored(server, &crds, &named(name)).await? else {
-        return Ok(());
-    };
-    if crd.deletion_timestamp().is_none() {
-        return Ok(());
-    }
-    let now = server.sources.timestamp();
     let progress = ("True", "InstanceDeletionInProgress", "CustomResource deletion is in progress");
-    set_condition(&mut crd, "Terminating", progress, &now);
-    if let Some(status) = crds.clone().with_subresource("status") {
-        crd = match loopback::update(server, &status, crd).await {
-            Ok(crd) => crd,
-            // Another server does the same.
-            Err(status) if status.code == 404 => return Ok(()),
-            Err(status) => return Err(status),
-        };
+    let Some(crd) = report(server, name, progress).await? else { return Ok(()) };
+
+    let outcome = if OVERLAPPING.contains(&name) {
+        ("False", "OverlappingBuiltInResource", "instances overlap with built-in resources in storage")
+    } else if let Some(resource) = resource {
+        if let Err(failure) = delete_in_time(server, resource).await {
+            report(server, name, ("True", failure.reason, &failure.message)).await?;
+            return Err(Status::unclassified(failure.message));
+        }
+        ("False", "InstanceDeletionCompleted", "removed all instances")
+    } else {
+        ("False", "NeverEstablished", "resource was never established")
+    };
+
+    if crd.finalizers().any(|finalizer| finalizer != CLEANUP) {
+        sleep(TERMINATING_MIN).await;
     }
-    if let Some(resource) = resource
-        && is_true(&crd, "Established")
-        && !OVERLAPPING.contains(&name)
-    {
-        delete_objects(server, resource).await?;
-    }
-    remove_finalizer(server, &crds, name).await
+    let released = update_status(server, name, |crd| {
+        set_condition(crd, "Terminating", outcome, &server.sources.timestamp());
+        let kept: Vec<String> = crd.finalizers().filter(|name| *name != CLEANUP).map(str::to_owned).collect();
+        crd.set_finalizers(kept.iter().map(String::as_str));
+    });
+    released.await.map(drop)
 }
 
-/// Removes the finalizer, whatever other clients write meanwhile.
-async fn remove_finalizer(server: &Arc<Server>, crds: &ResourceEndpoint, name: &str) -> Result<(), Status> {
+/// Sets the status, reason and message of the condition `Terminating`.
+async fn report(
+    server: &Arc<Server>,
+    name: &str,
+    condition: (&str, &str, &str),
+) -> Result<Option<Value>, Status> {
+    update_status(server, name, |crd| {
+        set_condition(crd, "Terminating", condition, &server.sources.timestamp())
+    })
+    .await
+}
+
+/// Changes a CRD that waits for the deletion of its objects, whatever other clients write meanwhile. `None` if it does
+/// not wait any more: every API server does this work.
+async fn update_status(
+    server: &Arc<Server>,
+    name: &str,
+    change: impl Fn(&mut Value),
+) -> Result<Option<Value>, Status> {
+    let Some(crds) = endpoint(server) else { return Ok(None) };
+    let Some(status) = crds.clone().with_subresource("status") else { return Ok(None) };
     loop {
-        let Some(mut crd) = loopback::get_stored(server, crds, &named(name)).await? else {
-            return Ok(());
-        };
-        let kept: Vec<String> =
-            crd.finalizers().filter(|finalizer| *finalizer != CLEANUP).map(str::to_owned).collect();
-        crd.set_finalizers(kept.iter().map(String::as_str));
-        match loopback::update(server, crds, crd).await {
-            Err(status) if status.code == 409 => {}
-            Err(status) if status.code != 404 => return Err(status),
-            Ok(_) | Err(_) => return Ok(()),
+        let stored = loopback::get_stored(server, &crds, &named(name)).await?;
+        let Some(mut crd) = stored.filter(is_pending) else { return Ok(None) };
+        change(&mut crd);
+        match loopback::update(server, &status, crd).await {
+            Err(status) if matches!(status.code, 404 | 409) => {}
+            written => return written.map(Some),
         }
+    }
+}
+
+/// Whether the CRD was deleted and still has the finalizer.
+pub(super) fn is_pending(crd: &Value) -> bool {
+    crd.deletion_timestamp().is_some() && crd.finalizers().any(|finalizer| finalizer == CLEANUP)
+}
+
+/// Reason and message of the condition `Terminating` if objects are left.
+struct Failure {
+    reason: &'static str,
+    message: String,
+}
+
+/// Upstream: finalizer.CRDFinalizer.deleteInstances
+async fn delete_in_time(server: &Arc<Server>, resource: &Arc<Resource>) -> Result<(), Failure> {
+    match timeout(DELETION_TIMEOUT, delete_objects(server, resource)).await {
+        Ok(Ok(())) => Ok(()),
+        Ok(Err(status)) => Err(Failure {
+            reason: "InstanceDeletionFailed",
+            message: format!("could not issue all deletes: {}", status.message),
+        }),
+        Err(_) => Err(Failure {
+            reason: "InstanceDeletionCheck",
+            message: "could not confirm zero CustomResources remaining: context deadline exceeded".to_owned(),
+        }),
     }
 }
 

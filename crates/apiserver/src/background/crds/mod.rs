@@ -14,6 +14,7 @@ mod names;
 mod state;
 
 use api_services::{ApiServices, Edits};
+use futures_util::future::join_all;
 use parking_lot::Mutex;
 use pintle_config::WorkQueue;
 use pintle_handlers::{Server, loopback};
@@ -23,6 +24,7 @@ use pintle_resources::{
 };
 use pintle_retry::{Outage, OutageChange};
 use pintle_schema::Resource;
+use pintle_storage::Revision;
 use pintle_watchcache::{Freshness, Informer};
 use state::CrdState;
 use std::collections::{BTreeMap, BTreeSet};
@@ -66,10 +68,16 @@ const IDLE: Duration = Duration::from_secs(5 * 60);
 struct CrdController {
     crds: BTreeMap<Str, CrdState>,
     groups: BTreeMap<Str, Arc<Group>>,
-    /// Names of the CRDs whose objects are being deleted.
-    deleted: BTreeSet<Str>,
-    deletions: JoinSet<Str>,
+    /// Tasks that delete the objects of CRDs, by the UIDs of those.
+    deletions: BTreeMap<Str, Deletion>,
     api_services: ApiServices,
+}
+
+/// Task that deletes the objects of a CRD. It stops when this is dropped.
+struct Deletion {
+    /// Generation of the resource whose objects it deletes.
+    generation: Option<u64>,
+    _task: JoinSet<()>,
 }
 
 /// Changes of the served resources.
@@ -80,6 +88,8 @@ struct Changed {
     outdated: Vec<Arc<Resource>>,
     /// Resources without a CRD.
     gone: Vec<Arc<Resource>>,
+    /// Resources whose CRD was deleted, even if there is a new one with its name.
+    deleted: Vec<Arc<Resource>>,
 }
 
 impl CrdController {
@@ -135,16 +145,16 @@ impl CrdController {
         for name in gone {
             if let Some(old) = self.crds.remove(&name) {
                 changed.groups.insert(old.group);
+                changed.deleted.extend(old.resource.clone());
                 changed.gone.extend(old.resource);
             }
         }
+        let last_events = changed.deleted.iter();
+        join_all(last_events.map(|resource| wait_for_deletions(server, resource, listed.revision()))).await;
         self.serve(server, &changed);
         let is_waiting = self.accept_names(server).await?;
         self.delete_objects(server);
         self.api_services.sync(server, &self.groups, edits).await?;
-        while let Some(name) = self.deletions.try_join_next() {
-            self.deleted.remove(&name.map_err(|error| Status::internal(error.to_string()))?);
-        }
         Ok(is_waiting)
     }
 
@@ -161,8 +171,12 @@ impl CrdController {
     fn replace(&mut self, name: &str, new: CrdState, changed: &mut Changed) {
         changed.groups.insert(new.group.clone());
         let generation = new.resource.as_ref().map(|resource| resource.generation);
-        let old = self.crds.insert(name.into(), new).and_then(|old| old.resource);
-        changed.outdated.extend(old.filter(|old| Some(old.generation) != generation));
+        let uid = new.uid.clone();
+        let Some(old) = self.crds.insert(name.into(), new) else { return };
+        if old.uid != uid {
+            changed.deleted.extend(old.resource.clone());
+        }
+        changed.outdated.extend(old.resource.filter(|old| Some(old.generation) != generation));
     }
 
     /// Replaces the served groups that changed, and ends watches whose clients have to list the objects again.
@@ -234,17 +248,33 @@ impl CrdController {
         Ok(is_waiting)
     }
 
-    /// Starts to delete the objects of CRDs that were deleted.
+    /// Keeps one task for each CRD that waits for the deletion of its objects, with its current resource. So none
+    /// outlives a CRD whose finalizer a user has removed.
     fn delete_objects(&mut self, server: &Arc<Server>) {
+        let mut running = std::mem::take(&mut self.deletions);
         for (name, state) in self.crds.iter().filter(|(_, state)| state.is_deleted) {
-            if self.deleted.insert(name.clone()) {
-                let (server, name, resource) = (Arc::clone(server), name.clone(), state.resource.clone());
-                self.deletions.spawn(async move {
-                    deletion::run(&server, &name, resource.as_ref()).await;
-                    name
-                });
-            }
+            let generation = state.resource.as_ref().map(|resource| resource.generation);
+            let current = running.remove(&state.uid).filter(|deletion| deletion.generation == generation);
+            let deletion = current.unwrap_or_else(|| {
+                let mut task = JoinSet::new();
+                task.spawn(deletion::run(Arc::clone(server), name.clone(), state.resource.clone()));
+                Deletion { generation, _task: task }
+            });
+            self.deletions.insert(state.uid.clone(), deletion);
         }
+    }
+}
+
+/// Waits until the watch cache has the deletions of the objects of a CRD that was gone at `revision`, so that watches
+/// deliver them before they end. They can come through another storage watch than the CRD.
+async fn wait_for_deletions(server: &Server, resource: &Resource, revision: Revision) {
+    let Some(storage) = &resource.storage else { return };
+    let view = server.cache.resource(&storage.prefix);
+    if view.stats().objects > 0
+        && let Err(error) = view.wait_for_revision(revision).await
+    {
+        let resource = resource.group_resource();
+        tracing::warn!(%resource, %error, "watch cache is behind a deleted CRD; its watches may miss deletions");
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Upstream: status.NamingConditionController
 
-use pintle_catalog::custom::{is_true, set_condition, set_spec_conditions};
+use pintle_catalog::custom::{has_condition, set_condition, set_spec_conditions};
 use pintle_meta::field::{aggregate, go_quote};
 use pintle_meta::{Map, Value};
 use std::collections::BTreeSet;
@@ -24,13 +24,13 @@ pub(super) fn reviewed(crd: &Value, accepted: &[&Value], now: &str) -> Option<Va
     let mut reviewed = crd.clone();
     *reviewed.entry_at(&["status", "acceptedNames"])? = names;
     set_condition(&mut reviewed, "NamesAccepted", named, now);
-    // An established CRD stays so.
-    if !is_true(crd, "Established") {
-        let established = match conflict {
-            None => ("True", "InitialNamesAccepted", "the initial names have been accepted"),
-            Some(_) => ("False", "NotAccepted", "not all names are accepted"),
-        };
-        set_condition(&mut reviewed, "Established", established, now);
+    if !has_condition(crd, "Established") {
+        set_condition(
+            &mut reviewed,
+            "Established",
+            ("False", "NotAccepted", "not all names are accepted"),
+            now,
+        );
     }
     set_spec_conditions(&mut reviewed, now);
     (reviewed != *crd).then_some(reviewed)
@@ -222,5 +222,27 @@ mod tests {
             conditions(&result),
             ["Established True r m", r#"NamesAccepted False KindConflict "Bar" is already in use"#]
         );
+    }
+
+    #[test]
+    fn malformed_ca_bundle_keeps_a_crd_from_being_established() {
+        let with_bundle = |crd: &Value, bundle: &str| {
+            let mut crd = crd.clone();
+            *crd.entry_at(&["spec", "conversion", "webhook", "clientConfig", "caBundle"]).unwrap() =
+                bundle.into();
+            crd
+        };
+        let new = crd(r#"{"plural":"tabs","kind":"Tab"}"#, "{}");
+
+        let rejected = reviewed(&with_bundle(&new, "eA=="), &[], NOW).unwrap();
+        let invalid = "Established False InvalidCABundle The conversion webhook CABundle is invalid";
+        assert_eq!(conditions(&rejected)[1], invalid);
+        assert!(pintle_catalog::custom::has_current_spec_conditions(&rejected));
+
+        let repaired = with_bundle(&rejected, "");
+        assert!(!pintle_catalog::custom::has_current_spec_conditions(&repaired));
+        let established = reviewed(&repaired, &[], NOW).unwrap();
+        assert!(conditions(&established)[1].starts_with("Established True"));
+        assert_eq!(reviewed(&with_bundle(&established, "eA=="), &[], NOW), None);
     }
 }

@@ -1,6 +1,6 @@
 //! State of each CRD: its names, and the resource that is made of it.
 
-use pintle_catalog::custom::{self, CLEANUP, CrdSource};
+use pintle_catalog::custom::{self, CrdSource};
 use pintle_handlers::Server;
 use pintle_meta::{Object, ResourceVersion, Status, Str, Value};
 use pintle_resources::{SyncedCrd, read_crd};
@@ -16,6 +16,8 @@ pub(super) struct CrdState {
     pub(super) revision: Revision,
     /// When the server saw this revision.
     pub(super) since: Instant,
+    /// Another one means that the CRD was deleted and created again.
+    pub(super) uid: Str,
     /// API group.
     pub(super) group: Str,
     /// `spec.names`
@@ -25,7 +27,7 @@ pub(super) struct CrdState {
     is_reviewed: bool,
     /// Whether the CRD was deleted and still has the finalizer.
     pub(super) is_deleted: bool,
-    /// The resource; `None` while the names are not accepted.
+    /// The resource; `None` until the CRD is established.
     pub(super) resource: Option<Arc<Resource>>,
     /// Hash of what the responses of the resource depend on.
     response_hash: u64,
@@ -76,17 +78,22 @@ impl CrdState {
             old.filter(|old| old.response_hash == response_hash).and_then(|old| old.resource.as_ref());
         let generation = unchanged.map_or(revision.get(), |resource| resource.generation);
         let part = |path: &[&str]| crd.at(path).cloned().unwrap_or_default();
-        let has_cleanup = crd.finalizers().any(|finalizer| finalizer == CLEANUP);
+        let resource = if custom::is_true(crd, "Established") {
+            custom::resource(crd, generation, &source).map(Arc::new)
+        } else {
+            None
+        };
         CrdState {
             revision,
             since: Instant::now(),
+            uid: crd.uid().into(),
             group: crd.text_at(&["spec", "group"]).into(),
             names: part(&["spec", "names"]),
             accepted: part(&["status", "acceptedNames"]),
             is_reviewed: custom::has_condition(crd, "NamesAccepted")
                 && custom::has_current_spec_conditions(crd),
-            is_deleted: crd.deletion_timestamp().is_some() && has_cleanup,
-            resource: custom::resource(crd, generation, &source).map(Arc::new),
+            is_deleted: super::deletion::is_pending(crd),
+            resource,
             response_hash,
             source,
             is_provisional,
@@ -95,8 +102,7 @@ impl CrdState {
 
     /// What writes compare with the stored CRD.
     pub(super) fn synced(&self) -> SyncedCrd {
-        let generation = self.resource.as_ref().map(|resource| resource.generation);
-        SyncedCrd { revision: self.revision, generation }
+        SyncedCrd::new(self.revision, self.resource.as_deref())
     }
 
     /// Drops compiled schemas if no request has used them since the last call. Returns whether it did.

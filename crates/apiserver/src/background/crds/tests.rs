@@ -125,6 +125,29 @@ async fn object_of_a_deleted_crd_is_never_stored() {
     assert!(loopback::get_stored(&cluster.server, &tabs, &object).await.unwrap().is_none());
 }
 
+#[tokio::test(start_paused = true)]
+async fn condition_reports_the_objects_that_are_left() {
+    let cluster = Cluster::start(Arc::new(Memory::new())).await;
+    cluster.define("tabs", "Tab").await;
+    // As a request that began before the deletion.
+    let tabs = cluster.served("tabs").await.unwrap();
+    let object = parse(br#"{"metadata":{"name":"a","finalizers":["example.com/hold"]}}"#).unwrap();
+    loopback::create(&cluster.server, &tabs, object).await.unwrap();
+    cluster.delete_crd("tabs").await;
+
+    let (crds, name) = (endpoint(&cluster.server).unwrap(), named("tabs.example.com"));
+    loop {
+        let crd = loopback::get_stored(&cluster.server, &crds, &name).await.unwrap().unwrap();
+        if crd.items_at(&["status", "conditions"])[2].text_at(&["reason"]) == "InstanceDeletionCheck" {
+            break;
+        }
+        sleep(RETRY / 2).await;
+    }
+
+    let late = parse(br#"{"metadata":{"name":"b"}}"#).unwrap();
+    assert_eq!(loopback::create(&cluster.server, &tabs, late).await.unwrap_err().code, 503);
+}
+
 #[tokio::test]
 async fn freed_names_are_accepted() {
     let cluster = Cluster::start(Arc::new(Memory::new())).await;

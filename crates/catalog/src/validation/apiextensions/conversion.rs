@@ -64,6 +64,11 @@ pub(super) fn has_invalid_ca_bundle(conversion: Option<&Value>) -> bool {
     bundle.and_then(ca_bundle_error).is_some()
 }
 
+/// Whether the CA bundle of the conversion webhook of a CRD in v1 is malformed.
+pub(crate) fn has_invalid_webhook_ca_bundle(crd: &Value) -> bool {
+    ca_bundle_error(crd.text_at(&["spec", "conversion", "webhook", "clientConfig", "caBundle"])).is_some()
+}
+
 /// Error of a bundle in base64 without a certificate; an empty one is valid.
 ///
 /// See upstream: webhook.ValidateCABundle

@@ -22,6 +22,7 @@ mod tests;
 mod versions;
 
 pub(crate) use approval::approval_condition;
+pub(crate) use conversion::has_invalid_webhook_ca_bundle;
 pub(crate) use schema::non_structural_condition;
 
 use pintle_schema::Validation;
