@@ -5,6 +5,7 @@ use ::metrics::{Key, Label, counter, gauge};
 use futures_util::FutureExt;
 use pintle_config::{DryRun, EndpointLabels, Scope, VerbLabel, observe_work_queues, webhook_type};
 use pintle_handlers::{Server, build_info};
+use pintle_meta::GroupResource;
 use pintle_telemetry::ScrapeHook;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -59,10 +60,18 @@ fn requests(server: &Server) {
 }
 
 /// Numbers of the watch cache, by resource. Objects that it does not contain are counted in
-/// `background/storage_metrics.rs`.
+/// `background/storage_metrics.rs`. The series of a custom resource go with its CRD.
 #[expect(clippy::cast_precision_loss, reason = "metrics are floating-point numbers")]
 fn objects(server: &Server) {
-    for resource in pintle_catalog::catalog().resources() {
+    let served = server.served();
+    let versions = served.groups().flat_map(|group| &group.versions).filter(|version| version.is_custom());
+    let custom = versions.flat_map(|version| &version.resources).map(|(resource, _)| resource);
+    let resources = custom.chain(pintle_catalog::catalog().resources());
+    let resources: HashMap<String, _> =
+        resources.map(|resource| (resource.group_resource().to_string(), resource)).collect();
+    server.metrics.exporter.retain(|key| resource_of(key).is_none_or(|name| resources.contains_key(&name)));
+
+    for resource in resources.values() {
         let Some(storage) = &resource.storage else { continue };
         let view = server.cache.resource(&storage.prefix);
         let (name, stats) = (resource.group_resource(), view.stats());
@@ -80,6 +89,22 @@ fn objects(server: &Server) {
         counter!("apiserver_storage_events_received_total", labels()).absolute(stats.events_received);
         counter!("apiserver_watch_cache_events_received_total", labels()).absolute(stats.events_received);
         gauge!("apiserver_watch_cache_resource_version", labels()).set(stats.revision.get() as f64);
+    }
+}
+
+/// `PLURAL.GROUP` of a series that [`objects`] sets; `None` for all others.
+fn resource_of(key: &Key) -> Option<String> {
+    let label = |name: &str| key.labels().find(|label| label.key() == name).map_or("", Label::value);
+    match key.name() {
+        "apiserver_storage_objects" => Some(label("resource").to_owned()),
+        "apiserver_resource_objects"
+        | "apiserver_resource_size_estimate_bytes"
+        | "apiserver_storage_events_received_total"
+        | "apiserver_watch_cache_events_received_total"
+        | "apiserver_watch_cache_resource_version" => Some(
+            GroupResource { group: label("group").into(), resource: label("resource").into() }.to_string(),
+        ),
+        _ => None,
     }
 }
 
