@@ -6,13 +6,24 @@ use super::mutating_admission::Mutated;
 use super::{WriteContext, metadata};
 use pintle_meta::{Object, Status, Value};
 use pintle_schema::managed_fields::ManagedFields;
+use pintle_schema::object_meta;
 use pintle_schema::resource::{ScalePaths, View};
 use pintle_schema::scale::{self, Replicas};
+
+/// Replicas in the Scale of a custom object that has none. A write must replace them.
+const NO_REPLICAS: i64 = i32::MIN as i64;
 
 /// The document that clients see of `live`, with its managed fields.
 pub(super) fn live_document(ctx: &WriteContext, live: &LiveObject) -> Value {
     let View::Scale(paths) = ctx.endpoint.view() else { return live.object.clone() };
     let mut document = ctx.endpoint.document_of(live.object.clone());
+    if !scale::has_replicas(paths, &live.object)
+        && ctx.endpoint.resource.is_custom()
+        && let Some(replicas) = document.entry_at(&["spec", "replicas"])
+    {
+        *replicas = Value::Int(NO_REPLICAS);
+    }
+
     let managers = scale::owners_shown(&replicas(ctx, paths), ManagedFields::of(&live.object));
     managers.write_to(ctx.endpoint.document_schema(), &mut document);
     document
@@ -21,7 +32,7 @@ pub(super) fn live_document(ctx: &WriteContext, live: &LiveObject) -> Value {
 /// Applies a changed document to the whole object.
 ///
 /// # Errors
-/// 422 for an invalid Scale, 409 for the UID of another object.
+/// Those of [`check_built_in`] and [`check_custom`].
 pub(super) fn to_object(
     ctx: &WriteContext,
     mut mutated: Mutated,
@@ -30,8 +41,34 @@ pub(super) fn to_object(
     let View::Scale(paths) = ctx.endpoint.view() else { return Ok(mutated) };
     let document = &mutated.document;
 
-    // Custom resources validate the replicas in the whole object.
-    let errors = if ctx.endpoint.version().schema.is_open() { Vec::new() } else { scale::validate(document) };
+    if ctx.endpoint.resource.is_custom() {
+        check_custom(paths, document)?;
+    } else {
+        check_built_in(ctx, document, live)?;
+    }
+
+    let schema = &ctx.endpoint.version().schema;
+    let mut object = scale::apply(paths, schema, document, &live.object);
+    // A Scale needs no resourceVersion, even if updates of its object do.
+    if document.resource_version().is_empty() {
+        object_meta::set_meta(schema, &mut object, "resourceVersion", live.object.resource_version());
+    }
+    let managers = scale::owners_of_object(
+        &replicas(ctx, paths),
+        ManagedFields::of(&live.object),
+        ManagedFields::of(document),
+    );
+    managers.write_to(schema, &mut object);
+    mutated.document = object;
+    Ok(mutated)
+}
+
+/// Checks the Scale of a built-in kind.
+///
+/// # Errors
+/// 422 for an invalid Scale, 409 for the UID of another object.
+fn check_built_in(ctx: &WriteContext, document: &Value, live: &LiveObject) -> Result<(), Status> {
+    let errors = scale::validate(document);
     if !errors.is_empty() {
         let kind = ctx.endpoint.document_kind();
         return Err(Status::invalid(&kind.group, &kind.kind, &ctx.name, &errors));
@@ -44,17 +81,21 @@ pub(super) fn to_object(
         let why = metadata::precondition_failed("UID", uid, live.object.uid());
         return Err(Status::conflict(&scales, &ctx.name, &why));
     }
+    Ok(())
+}
 
-    let schema = &ctx.endpoint.version().schema;
-    let mut object = scale::apply(paths, schema, document, &live.object);
-    let managers = scale::owners_of_object(
-        &replicas(ctx, paths),
-        ManagedFields::of(&live.object),
-        ManagedFields::of(document),
-    );
-    managers.write_to(schema, &mut object);
-    mutated.document = object;
-    Ok(mutated)
+/// Checks the Scale of a custom object. The number of replicas is validated in the whole object.
+///
+/// Upstream: customresource.scaleUpdatedObjectInfo.UpdatedObject
+///
+/// # Errors
+/// 400 if neither the object nor the request has replicas.
+fn check_custom(paths: &ScalePaths, document: &Value) -> Result<(), Status> {
+    if document.at(&["spec", "replicas"]) == Some(&Value::Int(NO_REPLICAS)) {
+        let path = paths.spec_replicas.join(".");
+        return Err(Status::bad_request(format!("the spec replicas field \".{path}\" cannot be empty")));
+    }
+    Ok(())
 }
 
 /// Where the replicas of a Scale are in each version of the object.
