@@ -7,7 +7,7 @@ use pintle_meta::{GroupVersion, GroupVersionKind, Str, Value};
 use pintle_schema::Struct;
 use pintle_schema::openapi::Types;
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 /// All descriptions, without duplicates.
 const TEXT: &str = include_str!(concat!(env!("OUT_DIR"), "/descriptions.text"));
@@ -15,6 +15,14 @@ const TEXT: &str = include_str!(concat!(env!("OUT_DIR"), "/descriptions.text"));
 const INDEX: &str = include_str!(concat!(env!("OUT_DIR"), "/descriptions.index"));
 /// `everywhere DEFINITION`, `known GROUP/VERSION`, `union DEFINITION DISCRIMINATOR|- FIELD=VALUE...`
 const FACTS: &str = include_str!("../data/openapi.facts");
+/// `GO_TYPE VALUE MEANING`, with `""` for the empty value.
+const ENUM_VALUES: &str = include_str!("../data/enum-values.texts");
+
+/// Description of `metadata.name`, which all tables share.
+pub(crate) static NAME_DESCRIPTION: LazyLock<Str> = LazyLock::new(|| metadata_description("name"));
+/// Description of `metadata.creationTimestamp`, which all tables share.
+pub(crate) static CREATION_DESCRIPTION: LazyLock<Str> =
+    LazyLock::new(|| metadata_description("creationTimestamp"));
 
 /// Built-in types with their OpenAPI data.
 #[derive(Debug)]
@@ -22,6 +30,8 @@ pub struct Described {
     descriptions: Descriptions,
     kinds: HashMap<Str, Vec<GroupVersionKind>>,
     unions: HashMap<&'static str, Vec<Value>>,
+    /// Meanings of the values of enums, by Go type without its package, and value.
+    enum_values: HashMap<&'static str, HashMap<&'static str, &'static str>>,
 }
 
 /// Descriptions of types and fields.
@@ -54,7 +64,27 @@ pub fn described() -> Described {
         unions.entry(definition).or_default().push(union(words));
     }
     kinds.values_mut().for_each(|kinds| kinds.sort());
-    Described { descriptions: descriptions(), kinds, unions }
+    Described { descriptions: descriptions(), kinds, unions, enum_values: enum_values() }
+}
+
+fn enum_values() -> HashMap<&'static str, HashMap<&'static str, &'static str>> {
+    let mut all: HashMap<_, HashMap<_, _>> = HashMap::new();
+    for line in ENUM_VALUES.lines() {
+        let (ty, rest) = line.split_once(' ').expect("a type and a value");
+        let (value, meaning) = rest.split_once(' ').expect("a value and its meaning");
+        all.entry(ty).or_default().insert(value.trim_matches('"'), meaning);
+    }
+    all
+}
+
+/// Description of a field of ObjectMeta, without the cost of [`descriptions`].
+fn metadata_description(field: &str) -> Str {
+    let (_, definition) = INDEX
+        .split_once("io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta ")
+        .expect("ObjectMeta is described");
+    let mut fields = definition.lines().skip(1).map(place);
+    let (_, words) = fields.find(|(name, _)| name.trim_start() == field).expect("a field of ObjectMeta");
+    words.into()
 }
 
 /// Only the descriptions.
@@ -110,6 +140,11 @@ impl Types for Described {
         let description = self.descriptions.get(definition, field);
         let is_kind = self.kinds.contains_key(definition);
         description.or_else(|| self.descriptions.get(stand_in(definition, field.filter(|_| is_kind)?), field))
+    }
+
+    fn describe_value(&self, go_type: &str, value: &str) -> Option<&str> {
+        let name = go_type.rsplit('.').next()?;
+        self.enum_values.get(name)?.get(value).copied()
     }
 }
 

@@ -145,3 +145,31 @@ fn compare(wanted: &Value, made: &Value, path: &str, found: &mut Vec<String>) {
 fn text(value: &Value) -> String {
     String::from_utf8(to_json(value)).unwrap().chars().take(200).collect()
 }
+
+#[test]
+fn descriptions_of_enums_explain_the_values_that_published_ones_explain() {
+    let Some(facts) = shared::facts() else { return };
+    let types = described();
+    let made = v2_document(&Api { resources: catalog().resources(), types: &types, version: "1.36" });
+    let wanted = parse(&std::fs::read(facts.join("openapi-v2.json")).unwrap()).unwrap();
+
+    for (name, definition) in wanted["definitions"].as_map().unwrap().iter() {
+        for (field, wanted) in definition["properties"].as_map().into_iter().flat_map(|map| map.iter()) {
+            let made = enum_lines(&made["definitions"][name.as_str()]["properties"][field.as_str()]);
+            let wanted = enum_lines(wanted);
+            assert_eq!(made.len(), wanted.len(), "{name} {field}");
+            for ((made, meaning), (wanted, published)) in made.into_iter().zip(wanted) {
+                assert_eq!(made, wanted, "{name} {field}");
+                assert!(published.is_empty() || !meaning.is_empty(), "{name} {field} {made} has no meaning");
+            }
+        }
+    }
+}
+
+/// Values that the description of a property lists, with their meanings.
+fn enum_lines(property: &Value) -> Vec<(&str, &str)> {
+    let Some((_, lines)) = property.text_at(&["description"]).split_once("Possible enum values:") else {
+        return Vec::new();
+    };
+    lines.split("\n - `").filter_map(|line| line.split_once('`')).collect()
+}

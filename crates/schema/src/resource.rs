@@ -214,6 +214,8 @@ pub struct Column {
     pub ty: Str,
     /// OpenAPI format, `name` for the object's name.
     pub format: Str,
+    /// What the column shows, for people.
+    pub description: Str,
     /// 0 is always shown, higher values in wide output only.
     pub priority: i32,
     /// Source of the cells.

@@ -100,6 +100,10 @@ impl Types for WithCustom<'_> {
         self.built_in.describe(definition, field)
     }
 
+    fn describe_value(&self, go_type: &str, value: &str) -> Option<&str> {
+        self.built_in.describe_value(go_type, value)
+    }
+
     fn custom(&self, definition: &str) -> bool {
         self.objects.contains_key(definition)
     }

@@ -38,7 +38,7 @@ fn scale(declared: &Value) -> Subresource {
             status_replicas: names("statusReplicasPath"),
             selector: names("labelSelectorPath"),
         }),
-        columns: columns::of_scale(text("specReplicasPath"), text("statusReplicasPath")),
+        columns: columns::of_scale(),
     }
 }
 

@@ -13,6 +13,7 @@
 
 use super::flags::names;
 use super::types::Definitions;
+use crate::openapi::{CREATION_DESCRIPTION, NAME_DESCRIPTION};
 use crate::{strategy, validation};
 use pintle_meta::{GroupVersionKind, Str};
 use pintle_schema::resource::{
@@ -249,6 +250,11 @@ fn column(text: &str) -> Column {
         name: name.into(),
         ty: ty.into(),
         format: format.into(),
+        description: match source {
+            ".metadata.name" => NAME_DESCRIPTION.clone(),
+            ".metadata.creationTimestamp" | "age:.metadata.creationTimestamp" => CREATION_DESCRIPTION.clone(),
+            _ => Str::new(),
+        },
         priority: priority.parse().expect("a priority is a number"),
         cell: cell(source),
     }

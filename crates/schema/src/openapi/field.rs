@@ -1,5 +1,6 @@
 //! Schemas of struct fields.
 
+use super::Types;
 use super::definition::{Definitions, Dialect};
 use super::document::{Object, single};
 use crate::types::{Field, IntType, ListMarker, MapMarker, Struct, Type};
@@ -8,7 +9,7 @@ use pintle_meta::Value;
 /// Schema of a field of `owner`. Definitions that it refers to are added to `definitions`.
 pub(super) fn property(definitions: &mut Definitions<'_>, owner: &Struct, field: &Field) -> Value {
     let mut schema = Object::new();
-    schema.describe(definitions.types.describe(&owner.openapi_name, Some(&field.name)));
+    schema.describe(Some(&description(definitions.types, owner, field)));
     let allowed: Value = field.allowed.iter().map(|value| Value::from(value.clone())).collect();
     let words = TypeKeywords::of(definitions, owner, &field.ty, &allowed);
     if let Some(ty) = words.ty {
@@ -37,6 +38,29 @@ pub(super) fn property(definitions: &mut Definitions<'_>, owner: &Struct, field:
         schema.set(key, value);
     }
     schema.finish()
+}
+
+/// Description of a field. That of an enum lists its values, which is where `kubectl explain` finds their meanings.
+///
+/// Upstream: kube-openapi's enumType.DescriptionLines
+fn description(types: &dyn Types, owner: &Struct, field: &Field) -> String {
+    let mut text = types.describe(&owner.openapi_name, Some(&field.name)).unwrap_or_default().to_owned();
+    if field.allowed.is_empty() || !matches!(field.ty, Type::String) {
+        return text;
+    }
+
+    if !text.is_empty() {
+        text.push_str("\n\n");
+    }
+    text.push_str("Possible enum values:");
+    for value in &field.allowed {
+        text.push_str(&format!("\n - `\"{value}\"`"));
+        if let Some(meaning) = types.describe_value(&field.go_type, value) {
+            text.push(' ');
+            text.push_str(meaning);
+        }
+    }
+    text
 }
 
 /// Keywords that follow from a type alone.

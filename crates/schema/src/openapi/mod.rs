@@ -67,6 +67,11 @@ pub trait Types {
     /// Description of a definition, or of one of its fields.
     fn describe(&self, definition: &str, field: Option<&str>) -> Option<&str>;
 
+    /// Meaning of a value of the enum with this Go type.
+    fn describe_value(&self, _go_type: &str, _value: &str) -> Option<&str> {
+        None
+    }
+
     /// Whether a definition belongs to a custom resource. Its name has the reversed parts of the group, the version and
     /// the kind: `com.example.stable.v1.Tab`. The definition of the list is in the same package.
     fn custom(&self, _definition: &str) -> bool {

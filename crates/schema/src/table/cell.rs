@@ -145,7 +145,14 @@ mod tests {
     }
 
     fn column(ty: &str, cell: Cell) -> Column {
-        Column { name: Str::new(), ty: ty.into(), format: Str::new(), priority: 0, cell }
+        Column {
+            name: Str::new(),
+            ty: ty.into(),
+            format: Str::new(),
+            description: Str::new(),
+            priority: 0,
+            cell,
+        }
     }
 
     #[test]

@@ -7,6 +7,9 @@ use crate::resource::{Cell, Column, Resource, Version};
 use crate::types::Struct;
 use pintle_meta::{List, Value};
 
+/// Annotation of the bookmark that follows the initial events of a watch.
+pub const INITIAL_EVENTS_END: &str = "k8s.io/initial-events-end";
+
 /// Part of the object that each row has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum IncludeObject {
@@ -109,9 +112,11 @@ pub fn view_row(
 
 /// Part of the object that the row has.
 fn included(object: &Value, include: IncludeObject, version: &str, hidden: &[&str]) -> Value {
+    // A client that waits for the bookmark after the initial events recognizes it by its metadata.
+    let ends_initial_events = || object.text_at(&["metadata", "annotations", INITIAL_EVENTS_END]) == "true";
     match include {
-        IncludeObject::None => Value::Null,
-        IncludeObject::Metadata => partial::object(object, version, hidden),
+        IncludeObject::None if !ends_initial_events() => Value::Null,
+        IncludeObject::None | IncludeObject::Metadata => partial::object(object, version, hidden),
         IncludeObject::Object => object.clone(),
     }
 }
@@ -121,7 +126,21 @@ fn definition(column: &Column) -> Value {
         ("name", column.name.clone().into()),
         ("type", column.ty.clone().into()),
         ("format", column.format.clone().into()),
-        ("description", "".into()),
+        ("description", column.description.clone().into()),
         ("priority", Value::Int(column.priority.into())),
     ])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pintle_meta::value::parse;
+
+    #[test]
+    fn bookmark_after_the_initial_events_always_has_its_metadata() {
+        let bookmark =
+            parse(br#"{"metadata":{"annotations":{"k8s.io/initial-events-end":"true"}}}"#).unwrap();
+        assert_eq!(included(&bookmark, IncludeObject::None, "v1", &[])["metadata"], bookmark["metadata"]);
+        assert!(included(&Value::map(), IncludeObject::None, "v1", &[]).is_null());
+    }
 }

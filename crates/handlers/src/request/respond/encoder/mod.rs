@@ -236,7 +236,7 @@ impl ResponseEncoder {
         let mut object = pintle_schema::decode::zero(&version.schema);
         form::stamp(version, &mut object, revision.get());
         if initial_events_end {
-            let annotations = Value::from([("k8s.io/initial-events-end", "true".into())]);
+            let annotations = Value::from([(table::INITIAL_EVENTS_END, "true".into())]);
             pintle_schema::object_meta::set_meta(&version.schema, &mut object, "annotations", annotations);
         }
 
