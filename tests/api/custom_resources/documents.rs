@@ -36,3 +36,27 @@ async fn openapi_documents_are_updated_with_the_crds() {
     assert!(text(&cluster.ok("GET", &second, "").await).contains(r#""size":{"type":"string"}"#));
     cluster.server.stop().await;
 }
+
+#[tokio::test]
+async fn crd_does_not_replace_a_built_in_definition() {
+    const NAME: &str = "io.k8s.api.apps.v1.Deployment";
+    let mut cluster = Cluster::start().await;
+    let deployments = r#"{"metadata":{"name":"deployments.apps.api.k8s.io",
+        "annotations":{"api-approved.kubernetes.io":"unapproved"}},"spec":{"group":"apps.api.k8s.io","scope":"Cluster",
+        "names":{"plural":"deployments","kind":"Deployment"},"versions":[{"name":"v1","served":true,"storage":true,
+        "schema":{"openAPIV3Schema":{"type":"object","properties":{"mine":{"type":"string"}}}}}]}}"#;
+    let before = cluster.ok("GET", "/openapi/v2", "").await;
+    cluster.ok("POST", CRDS, deployments).await;
+    cluster.ok("GET", "/apis/apps.api.k8s.io/v1/deployments", "").await;
+
+    let after = cluster.ok("GET", "/openapi/v2", "").await;
+    for section in ["definitions", "paths"] {
+        for (name, built_in) in before[section].as_map().unwrap().iter() {
+            assert!(after.at(&[section, name.as_str()]) == Some(built_in), "{name} has changed");
+        }
+    }
+    assert!(after.at(&["definitions", &format!("{NAME}_v2"), "properties", "mine"]).is_some());
+    let get = &after["paths"]["/apis/apps.api.k8s.io/v1/deployments/{name}"]["get"];
+    assert_eq!(get.text_at(&["responses", "200", "schema", "$ref"]), format!("#/definitions/{NAME}_v2"));
+    cluster.server.stop().await;
+}

@@ -126,15 +126,22 @@ impl Documents {
     /// OpenAPI v2 document of all resources. The first call generates it, which is slow.
     pub fn v2(&self) -> &Document {
         self.v2.get_or_init(|| {
-            let mut resources: Vec<Arc<Resource>> = catalog().resources().to_vec();
+            let built_in =
+                Api { resources: catalog().resources(), types: &described(), version: API_VERSION };
+            let mut document = v2_document(&built_in);
+
+            // In a document of their own, so that `deployments.apps.api.k8s.io` can't replace the definition
+            // `io.k8s.api.apps.v1.Deployment`. Upstream: builder.MergeSpecs
+            let mut resources: Vec<Arc<Resource>> = Vec::new();
             for (resource, _) in self.custom.values().flat_map(|version| &version.resources) {
                 if !resources.iter().rev().any(|known| Arc::ptr_eq(known, resource)) {
                     resources.push(Arc::clone(resource));
                 }
             }
             let types = WithCustom::new(resources.iter());
-            let mut document =
-                v2_document(&Api { resources: &resources, types: &types, version: API_VERSION });
+            let custom = v2_document(&Api { resources: &resources, types: &types, version: API_VERSION });
+            merge_v2(&mut document, &custom);
+
             for extension in self.extensions.values().filter_map(|documents| documents.v2.as_deref()) {
                 merge_v2(&mut document, extension);
             }
