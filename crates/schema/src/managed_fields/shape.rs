@@ -94,7 +94,7 @@ impl<'a> Shape<'a> {
             Shape::Struct(ty) => {
                 let ty = ty.for_apply();
                 let field = ty.field(name).map(|(_, field)| FieldType::of_field(field));
-                field.or_else(|| ty.accepts_unknown.then(|| FieldType::of(&ANY)))
+                field.or_else(|| ty.additional.as_ref().map(FieldType::of))
             }
             Shape::Map(value) => Some(FieldType::of(value)),
             Shape::Any => Some(FieldType::of(&ANY)),

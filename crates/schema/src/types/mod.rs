@@ -95,8 +95,8 @@ pub struct Struct {
     pub atomic: bool,
     /// Schema of further members; `None` for Go structs.
     open: Option<Arc<OpenSchema>>,
-    /// Server-side apply accepts members that are not fields.
-    pub(crate) accepts_unknown: bool,
+    /// Type of the members that are not fields, for server-side apply; `None` if it rejects them.
+    pub(crate) additional: Option<Type>,
     layout: OnceLock<Layout>,
     zero: OnceLock<Value>,
     has_defaults: OnceLock<bool>,
@@ -246,7 +246,7 @@ impl Struct {
             openapi_name,
             atomic,
             open: None,
-            accepts_unknown: false,
+            additional: None,
             layout: OnceLock::new(),
             zero: OnceLock::new(),
             has_defaults: OnceLock::new(),

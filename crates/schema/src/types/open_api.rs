@@ -36,11 +36,22 @@ pub(super) fn struct_of(schema: &Value, metadata: Option<&Type>, is_object: bool
         fields.push(field(&"metadata".into(), metadata.clone(), &Value::Null));
     }
     fields.sort_by(|a, b| a.name.cmp(&b.name));
-    let atomic = schema.text_at(&["x-kubernetes-map-type"]) == "atomic";
-    let mut made = Struct::new("", "", "", atomic);
-    made.accepts_unknown = unknown == Unknown::Accepted;
+    let mut made = Struct::new("", "", "", is_atomic(schema));
+    made.additional = additional(schema, metadata, unknown, is_object || !properties.is_empty());
     made.lay_out(fields, Vec::new());
     made
+}
+
+/// Type of the members that are no properties; `None` if there can be none.
+///
+/// Upstream: schemaconv.convert.parseObject
+fn additional(schema: &Value, metadata: Option<&Type>, unknown: Unknown, has_fields: bool) -> Option<Type> {
+    let is_allowed = match schema.get("additionalProperties") {
+        Some(values @ Value::Map(_)) => return Some(type_of(values, metadata, unknown)),
+        Some(Value::Bool(is_allowed)) => *is_allowed,
+        _ => unknown == Unknown::Accepted || !has_fields,
+    };
+    is_allowed.then_some(Type::Special(Special::Json))
 }
 
 fn field(name: &Str, ty: Type, property: &Value) -> Field {
@@ -64,15 +75,8 @@ fn type_of(schema: &Value, metadata: Option<&Type>, above: Unknown) -> Type {
     match schema.text_at(&["type"]) {
         "object" => object(schema, metadata, unknown),
         "array" => {
-            let item = schema.get("items").map_or(Type::Special(Special::Json), |items| {
-                match type_of(items, metadata, unknown) {
-                    // Only fields have a marker for atomic maps.
-                    Type::Map(_) if items.text_at(&["x-kubernetes-map-type"]) == "atomic" => {
-                        Type::Special(Special::RawExtension)
-                    }
-                    item => item,
-                }
-            });
+            let items = schema.get("items");
+            let item = items.map_or(Type::Special(Special::Json), |items| type_of(items, metadata, unknown));
             let list_marker = list_marker(schema);
             Type::List(Arc::new(ListType { item, pointer_items: false, list_marker, boxed: false }))
         }
@@ -89,14 +93,16 @@ fn type_of(schema: &Value, metadata: Option<&Type>, above: Unknown) -> Type {
 fn object(schema: &Value, metadata: Option<&Type>, unknown: Unknown) -> Type {
     let is_embedded = is_set(schema, "x-kubernetes-embedded-resource");
     let has_properties = schema.get("properties").and_then(Value::as_map).is_some_and(|map| !map.is_empty());
-    if has_properties || is_embedded {
-        return Type::Struct(Arc::new(struct_of(schema, metadata, is_embedded, unknown)));
+    // Only a struct can be atomic as an item of a list or a value of a map.
+    let needs_struct = has_properties || is_embedded || is_atomic(schema);
+    if !needs_struct && let Some(value) = additional(schema, metadata, unknown, false) {
+        return Type::Map(Arc::new(MapType { value }));
     }
-    let value = match schema.get("additionalProperties") {
-        Some(values @ Value::Map(_)) => type_of(values, metadata, unknown),
-        _ => Type::Special(Special::Json),
-    };
-    Type::Map(Arc::new(MapType { value }))
+    Type::Struct(Arc::new(struct_of(schema, metadata, is_embedded, unknown)))
+}
+
+fn is_atomic(schema: &Value) -> bool {
+    schema.text_at(&["x-kubernetes-map-type"]) == "atomic"
 }
 
 fn list_marker(schema: &Value) -> ListMarker {
