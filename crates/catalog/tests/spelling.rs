@@ -82,3 +82,25 @@ fn lone_surrogates_are_replaced() {
     let object = decode::json(br#"{"data":{"a":"x\ud83d"}}"#, map).unwrap().value;
     assert_eq!(object["data"]["a"].as_str(), Some("x\u{fffd}"));
 }
+
+#[test]
+fn errors_have_numbers_as_they_were_sent() {
+    let deployment = schema("apps", "v1", "Deployment");
+    let error =
+        |spec: &str| decode::json(format!(r#"{{"spec":{spec}}}"#).as_bytes(), deployment).unwrap_err();
+    for number in ["3.0", "1e2", "-0.0", "1e400", "2147483648", "99999999999999999999"] {
+        let wanted = format!(
+            "json: cannot unmarshal number {number} into Go struct field DeploymentSpec.spec.replicas of type int32"
+        );
+        assert_eq!(error(&format!(r#"{{"replicas": {number} }}"#)).to_string(), wanted);
+    }
+    let surge = error(r#"{"strategy":{"rollingUpdate":{"maxSurge":1.0}}}"#).to_string();
+    assert!(surge.contains("number 1.0 into"), "{surge}");
+}
+
+#[test]
+fn zero_time_of_an_event_counts_as_set() {
+    let event = schema("", "v1", "Event");
+    let object = decode::json(br#"{"eventTime":"0001-01-01T00:00:00.000000Z"}"#, event).unwrap().value;
+    assert!(!decode::changed(object, event).unwrap().value["eventTime"].is_null());
+}

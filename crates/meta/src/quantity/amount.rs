@@ -89,6 +89,24 @@ impl Amount {
         number.and_then(|number| i64::try_from(number).ok()).unwrap_or(limit)
     }
 
+    /// In thousandths, with the overflows of Go's integers.
+    ///
+    /// Upstream: resource.Quantity.ScaledValue
+    pub(super) fn wrapping_milli(self) -> i64 {
+        const MILLI: i32 = -3;
+        if self.scale < MILLI {
+            return divide_up(self.mantissa, MILLI.abs_diff(self.scale)).0 as i64;
+        }
+        let power = self.scale.abs_diff(MILLI);
+        let factor = 10i64.wrapping_pow(power);
+        let wrapped = (self.mantissa as i64).wrapping_mul(factor);
+        // The fast representation multiplies once for common powers. For the others an overflow gives 0.
+        if self.wide || matches!(power, 1 | 2 | 3 | 6 | 9) {
+            return wrapped;
+        }
+        self.times_ten(power).and_then(|number| i64::try_from(number).ok()).unwrap_or_default()
+    }
+
     pub(super) fn plus(self, other: Amount) -> Amount {
         if !self.wide && !other.wide {
             if other.mantissa == 0 {

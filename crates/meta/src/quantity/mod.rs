@@ -116,6 +116,12 @@ impl Quantity {
         self.amount.scaled(Scale::Milli.exponent())
     }
 
+    /// Whether kube-apiserver finds a fraction of a unit: `MilliValue() % 1000 != 0`. Its overflow makes that true for
+    /// some large whole numbers, too.
+    pub fn has_fraction(&self) -> bool {
+        self.amount.wrapping_milli() % 1000 != 0
+    }
+
     /// In whole units, if Kubernetes' fast representation contains the number. That excludes numbers that were written
     /// with a fraction or with more than 18 digits, even if they are whole.
     pub fn as_i64(&self) -> Option<i64> {
@@ -414,6 +420,16 @@ mod tests {
             let mut sum = quantity.clone();
             sum.add(&Quantity::parse("1Gi").unwrap());
             let _ = (sum.value(), sum.milli_value(), sum.approximate(), sum.to_string());
+        }
+    }
+
+    #[test]
+    fn fractions_are_found_as_in_kubernetes() {
+        for text in ["1500m", "1e-3", "1n", "0.5", "10Pi"] {
+            assert!(quantity(text).has_fraction(), "{text}");
+        }
+        for text in ["0", "1", "1.5Gi", "8Pi", "10P", "1E", "999999u"] {
+            assert!(!quantity(text).has_fraction(), "{text}");
         }
     }
 }

@@ -59,7 +59,11 @@ fn structure(ty: &Struct, map: &Map, nulls: Nulls) -> Option<Canonical> {
         let at = position(ty, next, name)?;
         is_same &= at >= next && !fields[next..at].iter().any(is_printed);
         next = at + 1;
-        let made = value(&fields[at].ty, given, nulls)?;
+        let made = if special::is_given_zero_time(&fields[at], given) {
+            Canonical::Same
+        } else {
+            value(&fields[at].ty, given, nulls)?
+        };
         is_same &= stays(&fields[at], given, &made);
         found.push((at, made));
     }

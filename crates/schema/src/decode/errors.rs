@@ -64,6 +64,14 @@ impl<'a> DecodeErrors<'a> {
         self.path.pop();
     }
 
+    /// The field whose value is being decoded; `None` for items of lists and values of maps.
+    pub(super) fn field(&self) -> Option<&'a Field> {
+        match self.path.last() {
+            Some(Step::Field(_, field)) => Some(field),
+            _ => None,
+        }
+    }
+
     pub(super) fn unknown(&mut self, key: &str) {
         self.strict("unknown", key);
     }

@@ -10,7 +10,7 @@ mod normal;
 mod open;
 pub(crate) mod raw;
 mod source;
-mod special;
+pub(crate) mod special;
 mod walk;
 
 pub(crate) use normal::zero_of;

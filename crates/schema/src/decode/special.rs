@@ -1,6 +1,6 @@
 //! Types that unmarshal themselves in Go: canonical text or error.
 
-use crate::types::Special;
+use crate::types::{Field, Special, Type};
 use pintle_meta::Value;
 use pintle_meta::base64;
 use pintle_meta::quantity::Quantity;
@@ -30,6 +30,14 @@ pub(super) fn unmarshal(special: Special, value: Value) -> Result<Option<Value>,
         Special::RawExtension | Special::FieldsV1 | Special::Json => Ok(Some(value)),
         Special::SchemaOrArray | Special::SchemaOrBool | Special::SchemaOrStrings => Ok(Some(value)),
     }
+}
+
+/// Whether `value` spells Go's zero time in a MicroTime that is no pointer. It keeps its text until the object is stored:
+/// the parsed time has a zone, so the validation of events, which compares it with `time.Time{}`, finds it set.
+pub(crate) fn is_given_zero_time(field: &Field, value: &Value) -> bool {
+    matches!(field.ty, Type::Special(Special::MicroTime))
+        && !field.pointer
+        && value.as_str().is_some_and(|text| MicroTime::parse(text).is_ok_and(MicroTime::is_zero))
 }
 
 /// Canonical base64 of a `[]byte`.
@@ -80,6 +88,7 @@ fn int_or_string(value: Value) -> Result<Option<Value>, UnmarshalError> {
         Value::Int(number) if i32::try_from(*number).is_ok() => return Ok(Some(value)),
         Value::Int(number) => format!("number {number}"),
         Value::Float(number) => format!("number {}", pintle_meta::value::float_text(*number)),
+        Value::Number(text) => format!("number {text}"),
         other => other.json_kind().to_owned(),
     };
     Err(UnmarshalError::Type { found, wanted: "int32" })

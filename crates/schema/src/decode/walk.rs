@@ -122,7 +122,18 @@ impl<'de> DeserializeSeed<'de> for Walk<'_, '_> {
     type Value = Option<Value>;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Option<Value>, D::Error> {
+        if let Want::Type(Type::Int(int)) = self.want
+            && self.errors.is_text
+        {
+            let json = <&RawValue>::deserialize(deserializer)?;
+            return Ok(self.integer(*int, json.get()));
+        }
         match self.special().filter(|_| self.errors.is_text) {
+            Some(Special::IntOrString) => {
+                let json = <&RawValue>::deserialize(deserializer)?;
+                let value = raw::value(json).map_err(D::Error::custom)?;
+                self.unmarshal(Special::IntOrString, value)
+            }
             Some(Special::Quantity) => {
                 let json = <&RawValue>::deserialize(deserializer)?;
                 self.taken(special::quantity_in(json.get()))
@@ -145,6 +156,29 @@ impl<'a> Walk<'a, '_> {
         }
     }
 
+    /// Decodes an integer from JSON text. Go's error has the number as the client spelled it: `3.0`, `1e2`.
+    fn integer(self, int: IntType, json: &str) -> Option<Value> {
+        if let Ok(number) = json.parse()
+            && int.fits(number)
+        {
+            return Some(Value::Int(number));
+        }
+        match json.as_bytes().first() {
+            Some(b'n') => None,
+            Some(b't' | b'f') => self.mismatch(Found::Bool),
+            Some(b'"') => self.mismatch(Found::String),
+            Some(b'[') => self.mismatch(Found::Array),
+            Some(b'{') => self.mismatch(Found::Object),
+            _ => {
+                if !self.errors.has_first() {
+                    let text = self.errors.type_error(&format!("number {json}"), self.go_type);
+                    self.errors.remember(text);
+                }
+                None
+            }
+        }
+    }
+
     /// Records a type error; the value is skipped.
     fn mismatch(self, found: Found) -> Option<Value> {
         if self.errors.has_first() {
@@ -163,6 +197,9 @@ impl<'a> Walk<'a, '_> {
 
     /// Decodes a value of a type that unmarshals itself.
     fn unmarshal<E: Error>(self, special: Special, value: Value) -> Result<Option<Value>, E> {
+        if self.errors.field().is_some_and(|field| special::is_given_zero_time(field, &value)) {
+            return Ok(Some(value));
+        }
         let value = match value {
             // Go's converter of unstructured objects prints the value and decodes it again, and floats without fraction
             // print as integers.

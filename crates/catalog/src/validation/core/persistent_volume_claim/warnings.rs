@@ -23,7 +23,7 @@ pub(in crate::validation) fn spec_warnings(spec: &FieldValue<'_>) -> Vec<String>
         let list = spec.get(list);
         let size = list.key("storage");
         let amount = quantity(&size);
-        if amount.milli_value() % 1000 != 0 {
+        if amount.has_fraction() {
             let (path, shown) = (size.path(), go_quote(&amount.to_string()));
             warnings.push(format!("{path}: fractional byte value {shown} is invalid, must be an integer"));
         }

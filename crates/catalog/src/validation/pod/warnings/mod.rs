@@ -111,7 +111,7 @@ fn fractions(amounts: &FieldValue<'_>, warnings: &mut Vec<String>) {
 }
 
 fn fraction(amount: &FieldValue<'_>, warnings: &mut Vec<String>) {
-    if amount.text().ends_with(['m', 'u', 'n']) && quantity(amount).milli_value() % 1000 != 0 {
+    if amount.is_set() && quantity(amount).has_fraction() {
         warnings.push(format!(
             "{}: fractional byte value {} is invalid, must be an integer",
             amount.path(),
