@@ -4,6 +4,7 @@ use crate::cells::shortened;
 use crate::fields::{self, bump_when_unequal, definition};
 use pintle_meta::names::dns1123_subdomain;
 use pintle_meta::{Map, Value};
+use pintle_schema::validation::FieldValue;
 use pintle_schema::{Strategy, ValidationContext};
 use std::collections::HashSet;
 
@@ -23,9 +24,11 @@ impl Strategy for EndpointSlice {
     }
 
     fn prepare_for_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
-        if object.get("endpoints") != old.get("endpoints") {
+        let ty = definition("io.k8s.api.discovery.v1.EndpointSlice");
+        let (after, before) = (FieldValue::root(object, ty), FieldValue::root(old, ty));
+        if !after.get("endpoints").is_equal(&before.get("endpoints")) {
             // The dropped field counts as a change too.
-            bump_when_unequal(definition("io.k8s.api.discovery.v1.EndpointSlice"), object, old, "endpoints");
+            bump_when_unequal(ty, object, old, "endpoints");
             drop_topology(object, old.items_at(&["endpoints"]));
         }
     }
@@ -118,5 +121,13 @@ mod tests {
                 (r#"{"endpoints":[],"ports":[{"name":""}]}"#, r#"["<unset>","<unset>"]"#),
             ],
         );
+    }
+
+    #[test]
+    fn empty_endpoints_are_no_change() {
+        let mut applied = parse(br#"{"endpoints":[]}"#).unwrap();
+        let stored = parse(br#"{"endpoints":null}"#).unwrap();
+        EndpointSlice.prepare_for_update(&mut applied, &stored, &ValidationContext::default());
+        assert_eq!(applied.generation(), 0);
     }
 }
