@@ -149,7 +149,8 @@ fn is_loopback(authority: &str) -> bool {
 fn stored_as(flags: &FlagValues, errors: &mut OptionErrors, warnings: &mut Vec<String>) -> StoredAs {
     match flags.text("storage-media-type") {
         "application/vnd.kubernetes.protobuf" => StoredAs::Protobuf,
-        "application/json" => StoredAs::Json,
+        // Upstream: storage.NewDefaultStorageFactory
+        "application/json" | "" => StoredAs::Json,
         "application/yaml" => {
             warnings.push(
                 "--storage-media-type=application/yaml: objects are stored as JSON, which is valid YAML"
@@ -289,6 +290,12 @@ mod tests {
             error(&["--etcd-servers=http://a:1", "--embedded-storage-cert-file=crt"]),
             "--embedded-storage-cert-file needs --embedded-storage=DIR"
         );
+    }
+
+    #[test]
+    fn empty_media_type_is_json() {
+        let options = read(&["--embedded-storage=memory", "--storage-media-type="]).unwrap();
+        assert_eq!(options.stored_as, StoredAs::Json);
     }
 
     #[test]
