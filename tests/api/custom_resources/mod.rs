@@ -1,9 +1,12 @@
 //! Custom resources: CRDs and their objects, from the first create to the deletion of the CRD.
 
+mod apply_types;
 mod conversion;
+mod deletion;
 mod documents;
 mod life;
 mod limits;
+mod scale;
 mod servers;
 
 use pintle_meta::Value;

@@ -6,7 +6,7 @@ mod deleted_objects;
 #[allow(dead_code, reason = "unit tests compare the other columns")]
 mod published;
 mod requests;
-mod scrape;
+pub(crate) mod scrape;
 
 use pintle_tests::Apiserver;
 

@@ -1,0 +1,118 @@
+//! Deletion of a CRD: what watchers, its conditions and the metrics show.
+
+use super::{CRDS, Cluster, crd};
+use crate::metrics::scrape::Scrape;
+use http_body_util::BodyExt;
+use pintle_meta::value::parse;
+use pintle_meta::{Object, Value};
+use pintle_tests::{Directory, Protocol, TOKEN, member, request};
+
+const OPEN: &str = r#"{"type":"object","x-kubernetes-preserve-unknown-fields":true}"#;
+const FOOS: &str = "/apis/example.com/v1/foos";
+const DEFINITION: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/foos.example.com";
+
+/// Creates the CRD and `count` objects with `size` bytes of data.
+async fn create_foos(cluster: &mut Cluster, count: usize, size: usize) {
+    cluster.ok("POST", CRDS, &crd("foos", "Cluster", OPEN, "")).await;
+    let data = "x".repeat(size);
+    for number in 0..count {
+        let object = format!(
+            r#"{{"apiVersion":"example.com/v1","kind":"Foos","metadata":{{"name":"f{number}"}},"data":"{data}"}}"#
+        );
+        cluster.ok("POST", FOOS, &object).await;
+    }
+}
+
+fn terminating(crd: &Value) -> (&str, &str) {
+    let conditions = crd.items_at(&["status", "conditions"]);
+    let found = conditions.iter().find(|condition| condition.text_at(&["type"]) == "Terminating").unwrap();
+    (found.text_at(&["status"]), found.text_at(&["reason"]))
+}
+
+#[tokio::test]
+async fn slow_watchers_of_all_servers_get_the_deletion_of_each_object() {
+    // More than the window of a stream, so that the servers can't send it all before the CRD is gone.
+    const COUNT: usize = 40;
+    const SIZE: usize = 100_000;
+
+    let directory = Directory::new();
+    let (storage, _member) = member::one(&directory).await;
+    let flag = format!("--etcd-servers={}", storage.clients[0]);
+    let mut servers = [Cluster::start_with(&[&flag]).await, Cluster::start_with(&[&flag]).await];
+    create_foos(&mut servers[0], COUNT, SIZE).await;
+
+    let mut watches = Vec::new();
+    for cluster in &mut servers {
+        let list = cluster.ok("GET", &format!("{FOOS}?limit=1"), "").await;
+        let path = format!("{FOOS}?watch=1&resourceVersion={}", list.resource_version());
+        let mut connection = cluster.server.connect(Protocol::H2).await;
+        let response = connection.open(request("GET", &path, &[("authorization", TOKEN)], "")).await.unwrap();
+        watches.push((connection, response.into_body()));
+    }
+
+    servers[0].ok("DELETE", DEFINITION, "").await;
+    for cluster in &servers {
+        cluster.server.until(FOOS, 404).await;
+    }
+
+    for (_connection, events) in watches {
+        let events = events.collect().await.unwrap().to_bytes();
+        let events = std::str::from_utf8(&events).unwrap().lines();
+        let types: Vec<Value> = events.map(|line| parse(line.as_bytes()).unwrap()["type"].clone()).collect();
+        assert_eq!(types, vec![Value::from("DELETED"); COUNT]);
+    }
+    for cluster in servers {
+        cluster.server.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn first_delete_ignores_the_propagation_policy() {
+    let mut cluster = Cluster::start().await;
+    for options in [r#"{"propagationPolicy":"Foreground"}"#, r#"{"propagationPolicy":"Orphan"}"#] {
+        create_foos(&mut cluster, 1, 0).await;
+        let deleted = cluster.ok("DELETE", DEFINITION, options).await;
+        assert_eq!(deleted.finalizers().collect::<Vec<_>>(), ["customresourcecleanup.apiextensions.k8s.io"]);
+        assert_eq!(terminating(&deleted), ("True", "InstanceDeletionPending"));
+        cluster.server.until(DEFINITION, 404).await;
+        cluster.server.until(FOOS, 404).await;
+    }
+    cluster.server.stop().await;
+}
+
+#[tokio::test]
+async fn crd_with_another_finalizer_reports_that_its_objects_are_gone() {
+    let mut cluster = Cluster::start().await;
+    create_foos(&mut cluster, 1, 0).await;
+    cluster.ok("PATCH", DEFINITION, r#"{"metadata":{"finalizers":["example.com/hold"]}}"#).await;
+    cluster.ok("DELETE", DEFINITION, "").await;
+
+    let held = cluster.until(DEFINITION, |crd| crd.finalizers().count() == 1).await;
+    assert_eq!(terminating(&held), ("False", "InstanceDeletionCompleted"));
+    assert!(cluster.names(FOOS).await.is_empty());
+    cluster.server.stop().await;
+}
+
+#[tokio::test]
+async fn objects_are_counted_as_long_as_their_crd_exists() {
+    let mut cluster = Cluster::start().await;
+    create_foos(&mut cluster, 2, 0).await;
+    // A consistent list waits for the watch cache, which has the numbers.
+    assert_eq!(cluster.names(FOOS).await.len(), 2);
+    let scrape = Scrape::of(&cluster.server).await;
+    let by_name = scrape.sum("apiserver_storage_objects", &[("resource", "foos.example.com")]);
+    let by_group =
+        scrape.sum("apiserver_resource_objects", &[("group", "example.com"), ("resource", "foos")]);
+    assert_eq!((by_name, by_group), (2.0, 2.0));
+
+    cluster.ok("DELETE", DEFINITION, "").await;
+    cluster.server.until("/apis/example.com/v1", 404).await;
+    let scrape = Scrape::of(&cluster.server).await;
+    for metric in ["apiserver_storage_objects", "apiserver_resource_objects"] {
+        assert!(
+            scrape.of_metric(metric).all(|sample| !sample.label("resource").starts_with("foos")),
+            "{metric}"
+        );
+    }
+    cluster.server.stop().await;
+}

@@ -1,0 +1,65 @@
+//! The subresource `scale` of custom resources, and the columns of their tables.
+
+use super::{CRDS, Cluster, crd_with_versions, text};
+use pintle_meta::Value;
+use pintle_meta::value::parse;
+use pintle_tests::TOKEN;
+
+const FOO: &str = "/apis/example.com/v1/foos/a";
+const SCALE: &str = "/apis/example.com/v1/foos/a/scale";
+
+async fn with_foo(spec: &str) -> Cluster {
+    let mut cluster = Cluster::start().await;
+    let version = r#"{"name":"v1","served":true,"storage":true,
+        "schema":{"openAPIV3Schema":{"type":"object","x-kubernetes-preserve-unknown-fields":true}},
+        "subresources":{"scale":{"specReplicasPath":".spec.size","statusReplicasPath":".status.now"}},
+        "additionalPrinterColumns":[{"name":"Size","type":"integer","jsonPath":".spec.size","description":"wanted"},
+            {"name":"Now","type":"integer","jsonPath":".status.now"}]}"#;
+    cluster.ok("POST", CRDS, &crd_with_versions("foos", "Cluster", "Foo", version, "")).await;
+    let object = format!(
+        r#"{{"apiVersion":"example.com/v1","kind":"Foo","metadata":{{"name":"a"}},"spec":{spec},"status":{{"now":2}}}}"#
+    );
+    cluster.ok("POST", "/apis/example.com/v1/foos", &object).await;
+    cluster
+}
+
+async fn table(cluster: &mut Cluster, path: &str) -> Value {
+    let headers = [("authorization", TOKEN), ("accept", "application/json;as=Table;v=v1;g=meta.k8s.io")];
+    parse(&cluster.client.get(path, &headers).await.body).unwrap()
+}
+
+#[tokio::test]
+async fn resource_version_of_a_scale_is_optional() {
+    let mut cluster = with_foo(r#"{"size":1}"#).await;
+    cluster.ok("PUT", SCALE, r#"{"metadata":{"name":"a"},"spec":{"replicas":3}}"#).await;
+    assert_eq!(text(&cluster.ok("GET", FOO, "").await["spec"]), r#"{"size":3}"#);
+    cluster.error(409, "PUT", SCALE, r#"{"metadata":{"name":"a","resourceVersion":"1"}}"#).await;
+    cluster.server.stop().await;
+}
+
+#[tokio::test]
+async fn patch_must_set_replicas_that_the_object_lacks() {
+    let mut cluster = with_foo("{}").await;
+    let message = cluster.error(400, "PATCH", SCALE, r#"{"metadata":{"labels":{"a":"b"}}}"#).await;
+    assert_eq!(message, r#"the spec replicas field ".spec.size" cannot be empty"#);
+    cluster.ok("PATCH", SCALE, r#"{"spec":{"replicas":0}}"#).await;
+    assert_eq!(text(&cluster.ok("GET", FOO, "").await["spec"]), r#"{"size":0}"#);
+    cluster.server.stop().await;
+}
+
+#[tokio::test]
+async fn tables_have_replicas_and_descriptions() {
+    let mut cluster = with_foo(r#"{"size":4}"#).await;
+    let scale = table(&mut cluster, SCALE).await;
+    assert_eq!(scale.items_at(&["rows"])[0].items_at(&["cells"])[1..3], [Value::Int(4), Value::Int(2)]);
+
+    let foos = table(&mut cluster, FOO).await;
+    let columns = foos.items_at(&["columnDefinitions"]).iter();
+    let descriptions: Vec<&str> = columns.map(|column| column.text_at(&["description"])).collect();
+    assert!(descriptions[0].starts_with("Name must be unique"), "{}", descriptions[0]);
+    assert_eq!(
+        descriptions[1..],
+        ["wanted", "Custom resource definition column (in JSONPath format): .status.now"]
+    );
+    cluster.server.stop().await;
+}
