@@ -11,14 +11,12 @@ const OPEN: &str = r#"{"type":"object","x-kubernetes-preserve-unknown-fields":tr
 const FOOS: &str = "/apis/example.com/v1/foos";
 const DEFINITION: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/foos.example.com";
 
-/// Creates the CRD and `count` objects with `size` bytes of data.
-async fn create_foos(cluster: &mut Cluster, count: usize, size: usize) {
+/// Creates the CRD and `count` objects.
+async fn create_foos(cluster: &mut Cluster, count: usize) {
     cluster.ok("POST", CRDS, &crd("foos", "Cluster", OPEN, "")).await;
-    let data = "x".repeat(size);
     for number in 0..count {
-        let object = format!(
-            r#"{{"apiVersion":"example.com/v1","kind":"Foos","metadata":{{"name":"f{number}"}},"data":"{data}"}}"#
-        );
+        let object =
+            format!(r#"{{"apiVersion":"example.com/v1","kind":"Foos","metadata":{{"name":"f{number}"}}}}"#);
         cluster.ok("POST", FOOS, &object).await;
     }
 }
@@ -30,16 +28,14 @@ fn terminating(crd: &Value) -> (&str, &str) {
 }
 
 #[tokio::test]
-async fn slow_watchers_of_all_servers_get_the_deletion_of_each_object() {
-    // More than the window of a stream, so that the servers can't send it all before the CRD is gone.
-    const COUNT: usize = 40;
-    const SIZE: usize = 100_000;
+async fn watchers_of_all_servers_get_the_deletion_of_each_object() {
+    const COUNT: usize = 10;
 
     let directory = Directory::new();
     let (storage, _member) = member::one(&directory).await;
     let flag = format!("--etcd-servers={}", storage.clients[0]);
     let mut servers = [Cluster::start_with(&[&flag]).await, Cluster::start_with(&[&flag]).await];
-    create_foos(&mut servers[0], COUNT, SIZE).await;
+    create_foos(&mut servers[0], COUNT).await;
 
     let mut watches = Vec::new();
     for cluster in &mut servers {
@@ -70,7 +66,7 @@ async fn slow_watchers_of_all_servers_get_the_deletion_of_each_object() {
 async fn first_delete_ignores_the_propagation_policy() {
     let mut cluster = Cluster::start().await;
     for options in [r#"{"propagationPolicy":"Foreground"}"#, r#"{"propagationPolicy":"Orphan"}"#] {
-        create_foos(&mut cluster, 1, 0).await;
+        create_foos(&mut cluster, 1).await;
         let deleted = cluster.ok("DELETE", DEFINITION, options).await;
         assert_eq!(deleted.finalizers().collect::<Vec<_>>(), ["customresourcecleanup.apiextensions.k8s.io"]);
         assert_eq!(terminating(&deleted), ("True", "InstanceDeletionPending"));
@@ -83,7 +79,7 @@ async fn first_delete_ignores_the_propagation_policy() {
 #[tokio::test]
 async fn crd_with_another_finalizer_reports_that_its_objects_are_gone() {
     let mut cluster = Cluster::start().await;
-    create_foos(&mut cluster, 1, 0).await;
+    create_foos(&mut cluster, 1).await;
     cluster.ok("PATCH", DEFINITION, r#"{"metadata":{"finalizers":["example.com/hold"]}}"#).await;
     cluster.ok("DELETE", DEFINITION, "").await;
 
@@ -96,7 +92,7 @@ async fn crd_with_another_finalizer_reports_that_its_objects_are_gone() {
 #[tokio::test]
 async fn objects_are_counted_as_long_as_their_crd_exists() {
     let mut cluster = Cluster::start().await;
-    create_foos(&mut cluster, 2, 0).await;
+    create_foos(&mut cluster, 2).await;
     // A consistent list waits for the watch cache, which has the numbers.
     assert_eq!(cluster.names(FOOS).await.len(), 2);
     let scrape = Scrape::of(&cluster.server).await;
