@@ -1,6 +1,6 @@
 //! Deletion of a CRD: what watchers, its conditions and the metrics show.
 
-use super::{CRDS, Cluster, crd};
+use super::{CRDS, Cluster, POLL_INTERVAL, crd};
 use crate::metrics::scrape::Scrape;
 use http_body_util::BodyExt;
 use pintle_meta::value::parse;
@@ -110,5 +110,46 @@ async fn objects_are_counted_as_long_as_their_crd_exists() {
             "{metric}"
         );
     }
+    cluster.server.stop().await;
+}
+
+#[tokio::test]
+async fn deletion_ends_with_its_crd_while_the_status_of_another_is_rejected() {
+    const ADMISSION: &str = "/apis/admissionregistration.k8s.io/v1";
+    const POLICY: &str = r#"{"metadata":{"name":"zoos"},"spec":{"validations":[{"expression":"false"}],
+        "matchConstraints":{"resourceRules":[{"apiGroups":["*"],"apiVersions":["*"],"operations":["UPDATE"],
+        "resources":["customresourcedefinitions/status"],"resourceNames":["zoos.example.com"]}]}}}"#;
+    const BINDING: &str =
+        r#"{"metadata":{"name":"zoos"},"spec":{"policyName":"zoos","validationActions":["Deny"]}}"#;
+    const RELEASE: &str = r#"{"metadata":{"finalizers":null}}"#;
+
+    let mut cluster = Cluster::start().await;
+    let held = format!("{FOOS}/f0");
+    create_foos(&mut cluster, 1).await;
+    cluster.ok("PATCH", &held, r#"{"metadata":{"finalizers":["example.com/hold"]}}"#).await;
+    cluster.ok("DELETE", DEFINITION, "").await;
+    cluster.until(&held, |object| object.deletion_timestamp().is_some()).await;
+
+    cluster.ok("POST", &format!("{ADMISSION}/validatingadmissionpolicies"), POLICY).await;
+    cluster.ok("POST", &format!("{ADMISSION}/validatingadmissionpolicybindings"), BINDING).await;
+    cluster.ok("POST", CRDS, &crd("zoos", "Cluster", OPEN, "")).await;
+    let zoos = format!("{CRDS}/zoos.example.com");
+    while cluster.status("PATCH", &format!("{zoos}/status?dryRun=All"), "{}").await != 422 {
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    // The controller has a status to write, even if it was faster than the policy.
+    cluster.ok("PATCH", &zoos, r#"{"spec":{"names":{"shortNames":["z"]}}}"#).await;
+
+    cluster.ok("PATCH", DEFINITION, RELEASE).await;
+    create_foos(&mut cluster, 0).await;
+    let new = r#"{"apiVersion":"example.com/v1","kind":"Foos","metadata":{"name":"new"}}"#;
+    while cluster.status("POST", FOOS, new).await != 201 {
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    cluster.ok("PATCH", &held, RELEASE).await;
+    assert_eq!(cluster.names(FOOS).await, ["new"]);
+
+    cluster.ok("DELETE", DEFINITION, "").await;
+    cluster.server.until(DEFINITION, 404).await;
     cluster.server.stop().await;
 }

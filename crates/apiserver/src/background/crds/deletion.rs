@@ -11,7 +11,7 @@ use pintle_resources::ResourceEndpoint;
 use pintle_retry::Outage;
 use pintle_schema::Resource;
 use pintle_storage::Revision;
-use pintle_watchcache::{Freshness, ListRequest, Start, WatchRequest};
+use pintle_watchcache::{Entry, Freshness, ListRequest, Start, WatchRequest};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -30,26 +30,37 @@ const TERMINATING_MIN: Duration = Duration::from_secs(1);
 const OVERLAPPING: [&str; 2] =
     ["apiservices.apiregistration.k8s.io", "customresourcedefinitions.apiextensions.k8s.io"];
 
+/// The CRD that was deleted. Its name is not enough: another server may finish first, and a client may then create the
+/// CRD and its objects again before this server knows.
+pub(super) struct Target {
+    pub(super) name: Str,
+    pub(super) uid: Str,
+}
+
 /// Deletes the objects of `resource` and removes the finalizer. Ends when that is done.
-pub(super) async fn run(server: Arc<Server>, name: Str, resource: Option<Arc<Resource>>) {
+pub(super) async fn run(server: Arc<Server>, target: Target, resource: Option<Arc<Resource>>) {
     let mut outage = Outage::default();
-    while let Err(status) = finish(&server, &name, resource.as_ref()).await {
+    while let Err(status) = finish(&server, &target, resource.as_ref()).await {
         if outage.begin() {
-            tracing::warn!(crd = %name, %status, "deletion of the objects of a CRD failed; retrying");
+            tracing::warn!(crd = %target.name, %status, "deletion of the objects of a CRD failed; retrying");
         }
         sleep(RETRY).await;
     }
 }
 
-async fn finish(server: &Arc<Server>, name: &str, resource: Option<&Arc<Resource>>) -> Result<(), Status> {
+async fn finish(
+    server: &Arc<Server>,
+    target: &Target,
+    resource: Option<&Arc<Resource>>,
+) -> Result<(), Status> {
     let progress = ("True", "InstanceDeletionInProgress", "CustomResource deletion is in progress");
-    let Some(crd) = report(server, name, progress).await? else { return Ok(()) };
+    let Some(crd) = report(server, target, progress).await? else { return Ok(()) };
 
-    let outcome = if OVERLAPPING.contains(&name) {
+    let outcome = if OVERLAPPING.contains(&target.name.as_str()) {
         ("False", "OverlappingBuiltInResource", "instances overlap with built-in resources in storage")
     } else if let Some(resource) = resource {
-        if let Err(failure) = delete_in_time(server, resource).await {
-            report(server, name, ("True", failure.reason, &failure.message)).await?;
+        if let Err(failure) = delete_in_time(server, target, resource).await {
+            report(server, target, ("True", failure.reason, &failure.message)).await?;
             return Err(Status::unclassified(failure.message));
         }
         ("False", "InstanceDeletionCompleted", "removed all instances")
@@ -60,7 +71,7 @@ async fn finish(server: &Arc<Server>, name: &str, resource: Option<&Arc<Resource
     if crd.finalizers().any(|finalizer| finalizer != CLEANUP) {
         sleep(TERMINATING_MIN).await;
     }
-    let released = update_status(server, name, |crd| {
+    let released = update_status(server, target, |crd| {
         set_condition(crd, "Terminating", outcome, &server.sources.timestamp());
         let kept: Vec<String> = crd.finalizers().filter(|name| *name != CLEANUP).map(str::to_owned).collect();
         crd.set_finalizers(kept.iter().map(String::as_str));
@@ -71,10 +82,10 @@ async fn finish(server: &Arc<Server>, name: &str, resource: Option<&Arc<Resource
 /// Sets the status, reason and message of the condition `Terminating`.
 async fn report(
     server: &Arc<Server>,
-    name: &str,
+    target: &Target,
     condition: (&str, &str, &str),
 ) -> Result<Option<Value>, Status> {
-    update_status(server, name, |crd| {
+    update_status(server, target, |crd| {
         set_condition(crd, "Terminating", condition, &server.sources.timestamp())
     })
     .await
@@ -84,20 +95,27 @@ async fn report(
 /// not wait any more: every API server does this work.
 async fn update_status(
     server: &Arc<Server>,
-    name: &str,
+    target: &Target,
     change: impl Fn(&mut Value),
 ) -> Result<Option<Value>, Status> {
-    let Some(crds) = endpoint(server) else { return Ok(None) };
-    let Some(status) = crds.clone().with_subresource("status") else { return Ok(None) };
+    let Some(status) = endpoint(server).and_then(|crds| crds.with_subresource("status")) else {
+        return Ok(None);
+    };
     loop {
-        let stored = loopback::get_stored(server, &crds, &named(name)).await?;
-        let Some(mut crd) = stored.filter(is_pending) else { return Ok(None) };
+        let Some(mut crd) = get_pending(server, target).await? else { return Ok(None) };
         change(&mut crd);
         match loopback::update(server, &status, crd).await {
             Err(status) if matches!(status.code, 404 | 409) => {}
             written => return written.map(Some),
         }
     }
+}
+
+/// The CRD from storage, if it still waits for the deletion of its objects.
+async fn get_pending(server: &Arc<Server>, target: &Target) -> Result<Option<Value>, Status> {
+    let Some(crds) = endpoint(server) else { return Ok(None) };
+    let stored = loopback::get_stored(server, &crds, &named(&target.name)).await?;
+    Ok(stored.filter(|crd| crd.uid() == target.uid.as_str() && is_pending(crd)))
 }
 
 /// Whether the CRD was deleted and still has the finalizer.
@@ -112,8 +130,12 @@ struct Failure {
 }
 
 /// Upstream: finalizer.CRDFinalizer.deleteInstances
-async fn delete_in_time(server: &Arc<Server>, resource: &Arc<Resource>) -> Result<(), Failure> {
-    match timeout(DELETION_TIMEOUT, delete_objects(server, resource)).await {
+async fn delete_in_time(
+    server: &Arc<Server>,
+    target: &Target,
+    resource: &Arc<Resource>,
+) -> Result<(), Failure> {
+    match timeout(DELETION_TIMEOUT, delete_objects(server, target, resource)).await {
         Ok(Ok(())) => Ok(()),
         Ok(Err(status)) => Err(Failure {
             reason: "InstanceDeletionFailed",
@@ -126,8 +148,12 @@ async fn delete_in_time(server: &Arc<Server>, resource: &Arc<Resource>) -> Resul
     }
 }
 
-/// Deletes all objects, and waits until their finalizers have let them go.
-async fn delete_objects(server: &Arc<Server>, resource: &Arc<Resource>) -> Result<(), Status> {
+/// Deletes all objects, and waits until their finalizers have let them go. Stops if the CRD does not wait any more.
+async fn delete_objects(
+    server: &Arc<Server>,
+    target: &Target,
+    resource: &Arc<Resource>,
+) -> Result<(), Status> {
     let Some(storage) = &resource.storage else { return Ok(()) };
     let stored = resource.versions.iter().position(|version| version.kind == storage.kind);
     let endpoint = ResourceEndpoint::new(Arc::clone(resource), stored.unwrap_or_default());
@@ -142,16 +168,31 @@ async fn delete_objects(server: &Arc<Server>, resource: &Arc<Resource>) -> Resul
         if left.count() == 0 {
             return Ok(());
         }
+
+        // All others were deleted in the last round, and wait for their finalizers.
+        let has_new = left.iter().any(|entry| entry.mod_revision() > seen);
+        // After the list, so that it has no objects of a later CRD.
+        if has_new && get_pending(server, target).await?.is_none() {
+            return Ok(());
+        }
         for entry in left.iter() {
-            // All others were deleted in the last round, and wait for their finalizers.
             if entry.mod_revision() > seen {
                 // kube-apiserver deletes them directly in storage.
-                let deletion = loopback::delete_named(server, &endpoint, entry.namespace(), entry.name());
-                loopback::without_webhooks(deletion).await?;
+                loopback::without_webhooks(loopback::delete(server, &endpoint, &identity(entry))).await?;
             }
         }
         seen = left.revision();
         // Also if nothing changes: the watch may have ended.
         let _ = timeout(LOOK, changes.next()).await;
     }
+}
+
+/// Namespace, name and UID of an object.
+fn identity(entry: &Entry) -> Value {
+    let metadata = Value::from([
+        ("name", entry.name().into()),
+        ("namespace", entry.namespace().into()),
+        ("uid", entry.uid().into()),
+    ]);
+    Value::from([("metadata", metadata)])
 }

@@ -152,8 +152,9 @@ impl CrdController {
         let last_events = changed.deleted.iter();
         join_all(last_events.map(|resource| wait_for_deletions(server, resource, listed.revision()))).await;
         self.serve(server, &changed);
-        let is_waiting = self.accept_names(server).await?;
+        // First, because admission may reject the status of another CRD for a long time.
         self.delete_objects(server);
+        let is_waiting = self.accept_names(server).await?;
         self.api_services.sync(server, &self.groups, edits).await?;
         Ok(is_waiting)
     }
@@ -257,7 +258,8 @@ impl CrdController {
             let current = running.remove(&state.uid).filter(|deletion| deletion.generation == generation);
             let deletion = current.unwrap_or_else(|| {
                 let mut task = JoinSet::new();
-                task.spawn(deletion::run(Arc::clone(server), name.clone(), state.resource.clone()));
+                let target = deletion::Target { name: name.clone(), uid: state.uid.clone() };
+                task.spawn(deletion::run(Arc::clone(server), target, state.resource.clone()));
                 Deletion { generation, _task: task }
             });
             self.deletions.insert(state.uid.clone(), deletion);
