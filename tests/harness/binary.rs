@@ -30,9 +30,15 @@ fn build(program: &str) -> PathBuf {
     target.join("debug").join(program)
 }
 
-/// Cargo's target directory: this test lies at `<target>/<profile>/deps/<test>`.
+/// Cargo's target directory. A test lies in `<target>/<profile>/deps`, a program in `<target>/<profile>`.
 fn target() -> PathBuf {
-    std::env::current_exe().unwrap().ancestors().nth(3).unwrap().to_owned()
+    let mut path = std::env::current_exe().unwrap();
+    path.pop();
+    if path.ends_with("deps") {
+        path.pop();
+    }
+    path.pop();
+    path
 }
 
 /// Creates a directory below the target directory that outlives the test, for downloads.

@@ -88,6 +88,10 @@ pub enum Implementation {
 /// if the test has failed.
 #[derive(Debug)]
 pub struct ControlPlane {
+    /// Absolute path of a `pintle` to run instead of the one of this work tree.
+    pub pintle: Option<PathBuf>,
+    /// Absolute path of a kube-apiserver to run instead of the installed one.
+    pub kube_apiserver: Option<PathBuf>,
     directory: Directory,
     storage_client: SocketAddr,
     storage_peer: SocketAddr,
@@ -136,7 +140,13 @@ impl ControlPlane {
         let token = TOKEN.trim_start_matches("Bearer ");
         directory.write("tokens.csv", &format!("{token},admin,1,system:masters\n"));
 
-        let plane = ControlPlane { directory, storage_client: free_address(), storage_peer: free_address() };
+        let plane = ControlPlane {
+            pintle: None,
+            kube_apiserver: None,
+            directory,
+            storage_client: free_address(),
+            storage_peer: free_address(),
+        };
         plane.kubeadm_phase(&["certs", "all"]).await;
         plane
     }
@@ -150,7 +160,7 @@ impl ControlPlane {
     /// healthy.
     pub async fn start_storage(&self, implementation: Implementation) -> Member {
         let mut command = match implementation {
-            Implementation::Pintle => pintle_command(&["storage", "--disk-reserve-bytes=0"]),
+            Implementation::Pintle => self.pintle_command(&["storage", "--disk-reserve-bytes=0"]),
             Implementation::Stock => crate::etcd::command(),
         };
         command.args(STORAGE_FLAGS).args([
@@ -175,8 +185,8 @@ impl ControlPlane {
     ) -> Cluster<ControlPlaneServer> {
         let address = free_address();
         let mut command = match implementation {
-            Implementation::Pintle => pintle_command(&["apiserver"]),
-            Implementation::Stock => stock_command("kube-apiserver"),
+            Implementation::Pintle => self.pintle_command(&["apiserver"]),
+            Implementation::Stock => self.kube_apiserver_command(),
         };
         command.args(APISERVER_FLAGS).arg(format!("--etcd-servers=https://{}", self.storage_client));
         command.args(["--bind-address=127.0.0.1", &format!("--secure-port={}", address.port())]);
@@ -191,6 +201,15 @@ impl ControlPlane {
 
         let client = connect().await.unwrap();
         Cluster { server: ControlPlaneServer { address, _process: process }, client }
+    }
+
+    /// Major and minor version of kube-apiserver, such as `1.34`.
+    pub async fn kube_apiserver_version(&self) -> String {
+        let mut command = self.kube_apiserver_command();
+        command.arg("--version");
+        let output = good(program::run(command.into(), "", TIMEOUT).await);
+        let numbers: Vec<&str> = output.trim_start_matches("Kubernetes v").split('.').take(2).collect();
+        numbers.join(".")
     }
 
     /// Starts kube-controller-manager. It may not be the leader yet.
@@ -260,6 +279,22 @@ impl ControlPlane {
         good(program::run(command.into(), "", TIMEOUT).await);
     }
 
+    fn kube_apiserver_command(&self) -> Command {
+        match &self.kube_apiserver {
+            Some(program) => Command::new(program),
+            None => stock_command("kube-apiserver"),
+        }
+    }
+
+    fn pintle_command(&self, arguments: &[&str]) -> Command {
+        let mut command = match &self.pintle {
+            Some(program) => Command::new(program),
+            None => Command::new(pintle()),
+        };
+        command.args(arguments);
+        command
+    }
+
     fn spawn(&self, mut command: Command, name: &str) -> Member {
         command.current_dir(self.directory.path());
         Member::spawn(command, self.path(&format!("{name}.log")))
@@ -289,12 +324,6 @@ async fn until_ok(connect: impl AsyncFn() -> io::Result<Connection>, path: &str,
 
 fn free_address() -> SocketAddr {
     (Ipv4Addr::LOCALHOST, free_ports(1).unwrap()[0]).into()
-}
-
-fn pintle_command(arguments: &[&str]) -> Command {
-    let mut command = Command::new(pintle());
-    command.args(arguments);
-    command
 }
 
 fn stock_command(name: &str) -> Command {

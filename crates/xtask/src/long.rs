@@ -11,7 +11,7 @@ use std::process::Command;
 pub(crate) struct Args {
     /// Runs to start; by default all
     runs: Vec<Run>,
-    /// Duration of the simulation, of the chaos test, and of each fuzz target
+    /// Duration of the simulation, of the chaos test, of the search for differences, and of each fuzz target
     #[arg(long, default_value_t = 10)]
     minutes: u16,
 }
@@ -21,6 +21,7 @@ enum Run {
     Tests,
     Simulation,
     Chaos,
+    Differences,
     Benchmarks,
     Fuzzing,
 }
@@ -48,6 +49,11 @@ pub(crate) fn run(args: &Args) -> Outcome {
             let server = program::server()?.with_file_name("../release/pintle");
             program::run(cargo(&["chaos", "--minutes", &minutes, "--binary"]).arg(server))
         }),
+        Run::Differences => {
+            stages.run("differences", "run the printed command, which replays the case", || {
+                program::run(&mut cargo(&["differences", "--seconds", &seconds]))
+            })
+        }
         Run::Benchmarks => stages.run("benchmarks", "see docs/performance.md", || {
             build()?;
             program::run(&mut cargo(&["api-bench"]))?;

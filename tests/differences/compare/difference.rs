@@ -1,0 +1,109 @@
+//! What differs between two responses, its cause, and whether it is known.
+
+use super::response::Response;
+use crate::case::Step;
+use crate::{Fallible, data};
+use regex::{Regex, RegexSet};
+use std::sync::LazyLock;
+
+/// Kinds of lines, from the one that says most about a cause to those that follow from it.
+const PRECEDENCE: [&str; 6] = ["cause", "message", "warning", "field", "managed", "unchanged"];
+/// Characters of a cause.
+const CAUSE_LENGTH_MAX: usize = 110;
+
+/// Parts of a line that vary between cases of one cause, and their replacements.
+static VARIABLE_PARTS: LazyLock<Vec<(Regex, &str)>> = LazyLock::new(|| {
+    let parts = [
+        (r#"^warning: 299 - "(.*)"$"#, "warning: $1"),
+        (r#"\\*"(?:[^"\\]|\\.)*""#, "_"),
+        (r"\{.*\}", "_"),
+        (r"\[[^\]]*\]", ""),
+        (r"-?\b\d+\b", "_"),
+        // The same struct lies at different paths in different kinds.
+        (r"^(\w+:?) \S*\.([^. ]+\.[^. ]+: )", "$1 $2"),
+        (r"^((?:field|managed) \S*): .*", "$1"),
+    ];
+    parts.map(|(pattern, replacement)| (Regex::new(pattern).expect("a valid pattern"), replacement)).into()
+});
+
+/// Patterns of data/known.txt for one version of kube-apiserver.
+pub(super) struct Known(RegexSet);
+
+impl Known {
+    pub(super) fn read(version: &str) -> Fallible<Known> {
+        let mut patterns = Vec::new();
+        for [versions, pattern, _reason] in data::table("known.txt")? {
+            if versions == "all" || versions.split(',').any(|listed| listed == version) {
+                patterns.push(pattern);
+            }
+        }
+        Ok(Known(RegexSet::new(patterns)?))
+    }
+
+    /// Whether a pattern is found in one of the differing lines, in the form that the file describes.
+    fn matches(&self, step: &Step, expected: &Response, actual: &Response) -> bool {
+        let exchange = format!("{} {} {}:{}", step.method, step.path, expected.status, actual.status);
+        let missing = expected.lines.iter().map(|line| format!("{exchange} -{line}"));
+        let additional = actual.lines.iter().map(|line| format!("{exchange} +{line}"));
+        missing.chain(additional).any(|line| self.0.is_match(&line))
+    }
+}
+
+pub(crate) struct Difference {
+    /// The most telling line, without names and values. Cases with the same one count as one finding.
+    pub(crate) cause: String,
+    pub(crate) is_known: bool,
+    /// The lines that only kube-apiserver's response has.
+    pub(crate) expected: Response,
+    /// The lines that only Pintle's response has.
+    pub(crate) actual: Response,
+}
+
+impl Difference {
+    /// Difference between two responses to `step` that are not equal.
+    pub(super) fn new(step: &Step, upstream: &Response, pintle: &Response, known: &Known) -> Difference {
+        let mut expected = without(upstream, pintle);
+        let mut actual = without(pintle, upstream);
+        if expected.lines.is_empty() && actual.lines.is_empty() {
+            // The order differs, or the number of equal lines.
+            let common = upstream.lines.iter().zip(&pintle.lines).take_while(|(a, b)| a == b).count();
+            expected.lines.extend(upstream.lines.get(common).map(|line| format!("order: {line}")));
+            actual.lines.extend(pintle.lines.get(common).map(|line| format!("order: {line}")));
+        }
+
+        let lines = expected.lines.iter().chain(&actual.lines);
+        let telling = lines.min_by_key(|line| PRECEDENCE.iter().position(|kind| line.starts_with(kind)));
+        let line = telling.map(|line| generalize(line)).unwrap_or_default();
+        let cause = format!("{} for {}, {line}", pintle.status, upstream.status);
+
+        let is_known = known.matches(step, &expected, &actual);
+        Difference { cause, is_known, expected, actual }
+    }
+}
+
+/// The lines of `response` that `other` lacks.
+fn without(response: &Response, other: &Response) -> Response {
+    let mut lines: Vec<String> =
+        response.lines.iter().filter(|line| !other.lines.contains(line)).cloned().collect();
+    // The message repeats the causes.
+    if causes(response).next().is_some() && !causes(response).eq(causes(other)) {
+        lines.retain(|line| !line.starts_with("message"));
+    }
+    // The bodies of a success and a failure have nothing in common.
+    if response.status != other.status {
+        lines.retain(|line| !line.starts_with("field") && !line.starts_with("managed"));
+    }
+    Response { status: response.status, lines }
+}
+
+fn causes(response: &Response) -> impl Iterator<Item = &String> {
+    response.lines.iter().filter(|line| line.starts_with("cause"))
+}
+
+fn generalize(line: &str) -> String {
+    let mut line = line.lines().next().unwrap_or_default().to_owned();
+    for (pattern, replacement) in VARIABLE_PARTS.iter() {
+        line = pattern.replace_all(&line, *replacement).into_owned();
+    }
+    line.chars().take(CAUSE_LENGTH_MAX).collect()
+}

@@ -1,0 +1,95 @@
+//! Runs a case on both servers in lockstep, until the first difference.
+
+use super::client::{Client, Reply};
+use super::difference::Difference;
+use super::response::Response;
+use super::servers::Servers;
+use crate::case::{Case, Step};
+
+/// Repetitions that show whether the order of kube-apiserver's errors is random. Go iterates over a map with two
+/// entries in the rarer order once in 8 times, so that order is missed in one of 600,000 attempts.
+const REPETITIONS_FOR_ORDER: usize = 100;
+/// Repetitions that show whether kube-apiserver reports a random one of several errors.
+const REPETITIONS_FOR_CHOICE: usize = 40;
+
+/// Which differing requests are repeated.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Effort {
+    /// Those whose responses differ only in their order.
+    Quick,
+    /// All: kube-apiserver may also report a random one of several errors.
+    Thorough,
+}
+
+/// Result of a case.
+#[derive(Default)]
+pub(crate) struct Run {
+    /// Steps that were sent, including the one that differs.
+    pub(crate) requests: usize,
+    /// Steps that kube-apiserver accepted.
+    pub(crate) accepted: usize,
+    pub(crate) difference: Option<Difference>,
+}
+
+/// One connection to each server.
+pub(crate) struct Pair<'a> {
+    pub(super) servers: &'a Servers,
+    pub(super) upstream: Client,
+    pub(super) pintle: Client,
+}
+
+impl Pair<'_> {
+    pub(crate) async fn run(&mut self, case: &Case, effort: Effort) -> Run {
+        let number = self.servers.runs.get() % 99_999 + 1;
+        self.servers.runs.set(number);
+        self.upstream.name = format!("case{number:05}");
+        self.pintle.name = self.upstream.name.clone();
+
+        let mut run = Run::default();
+        for step in &case.steps {
+            let (upstream, pintle) = tokio::join!(self.upstream.step(step), self.pintle.step(step));
+            run.requests += 1;
+            run.accepted += usize::from(upstream.is_success());
+            run.difference = self.compare(step, &upstream, &pintle, effort).await;
+            if run.difference.is_some() {
+                break;
+            }
+        }
+
+        tokio::join!(self.upstream.clean_up(), self.pintle.clean_up());
+        run
+    }
+
+    async fn compare(
+        &mut self,
+        step: &Step,
+        upstream: &Reply,
+        pintle: &Reply,
+        effort: Effort,
+    ) -> Option<Difference> {
+        let expected = Response::new(upstream, &self.servers.masks);
+        let actual = Response::new(pintle, &self.servers.masks);
+        if expected == actual {
+            return None;
+        }
+
+        let difference = Difference::new(step, &expected, &actual, &self.servers.known);
+        // Only errors and warnings are random, and only a request without effects can be repeated.
+        let is_repeatable = !upstream.is_success() || (step.is_dry_run() && upstream.warnings.len() > 1);
+        let repetitions = match effort {
+            _ if difference.is_known || !is_repeatable => 0,
+            _ if expected.is_permutation_of(&actual) => REPETITIONS_FOR_ORDER,
+            Effort::Thorough => REPETITIONS_FOR_CHOICE,
+            Effort::Quick => 0,
+        };
+
+        // No difference if kube-apiserver's response varies, and once has the content of Pintle's.
+        for _ in 0..repetitions {
+            let again = Response::new(&self.upstream.request(step).await, &self.servers.masks);
+            if again != expected && again.is_permutation_of(&actual) {
+                return None;
+            }
+        }
+        Some(difference)
+    }
+}

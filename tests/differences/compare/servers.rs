@@ -1,0 +1,110 @@
+//! Starts kube-apiserver and Pintle with kubeadm's certificates, on one storage member with a prefix for each.
+
+use super::client::Client;
+use super::difference::Known;
+use super::pair::Pair;
+use super::response::Masks;
+use crate::args::Args;
+use crate::case::Step;
+use crate::{Fallible, data};
+use pintle_meta::Value;
+use pintle_tests::Implementation::{Pintle, Stock};
+use pintle_tests::member::Member;
+use pintle_tests::{ControlPlane, ControlPlaneServer};
+use std::cell::Cell;
+use std::path::PathBuf;
+
+/// Generated webhook configurations are stored, but no server may call the addresses in them.
+const NO_WEBHOOKS: &str = "--disable-admission-plugins=MutatingAdmissionWebhook,ValidatingAdmissionWebhook";
+
+/// Both servers; killed on drop, in the order of the fields.
+pub(crate) struct Servers {
+    /// Version of kube-apiserver, such as `1.34`.
+    pub(crate) version: String,
+    pub(super) masks: Masks,
+    pub(super) known: Known,
+    /// Number of runs so far, from which each takes its name.
+    pub(super) runs: Cell<u32>,
+    upstream: ControlPlaneServer,
+    pintle: ControlPlaneServer,
+    _storage: Member,
+    plane: ControlPlane,
+}
+
+impl Servers {
+    /// Starts the servers, and creates the objects of data/setup.yaml in both.
+    pub(crate) async fn start(args: &Args) -> Fallible<Servers> {
+        if !ControlPlane::is_here() {
+            return Err("Kubernetes' programs are missing; see docs/testing-differences.md".into());
+        }
+        let masks = Masks::read()?;
+        let setup = Step::all_in(&data::document(&data::path("setup.yaml"))?);
+
+        let mut plane = ControlPlane::new().await;
+        plane.pintle = absolute(args.pintle.as_ref())?;
+        plane.kube_apiserver = absolute(args.kube_apiserver.as_ref())?;
+        let version = plane.kube_apiserver_version().await;
+        let known = Known::read(&version)?;
+        let storage = plane.start_storage(Pintle).await;
+
+        let gates = feature_gates(&version)?;
+        let upstream_flags = [NO_WEBHOOKS, gates.as_str()];
+        let mut pintle_flags = vec![NO_WEBHOOKS, "--etcd-prefix=/pintle"];
+        pintle_flags.extend(args.pintle_flag.iter().map(String::as_str));
+        let (mut upstream, mut pintle) = tokio::join!(
+            plane.start_apiserver(Stock, &upstream_flags),
+            plane.start_apiserver(Pintle, &pintle_flags)
+        );
+        for step in setup {
+            let body = crate::tree::json(&step.body);
+            upstream.ok(&step.method, &step.path, &body).await;
+            pintle.ok(&step.method, &step.path, &body).await;
+        }
+
+        Ok(Servers {
+            known,
+            version,
+            masks,
+            runs: Cell::new(0),
+            upstream: upstream.server,
+            pintle: pintle.server,
+            _storage: storage,
+            plane,
+        })
+    }
+
+    /// Opens a connection to each server.
+    pub(crate) async fn connect(&self) -> Fallible<Pair<'_>> {
+        let upstream = self.client(&self.upstream).await?;
+        let pintle = self.client(&self.pintle).await?;
+        Ok(Pair { servers: self, upstream, pintle })
+    }
+
+    /// OpenAPI v2 document of kube-apiserver.
+    pub(crate) async fn openapi(&self) -> Fallible<Value> {
+        let mut client = self.client(&self.upstream).await?;
+        let reply = client.request(&Step::new("GET", "/openapi/v2", Value::Null)).await;
+        if reply.status != 200 {
+            return Err(format!("GET /openapi/v2: {} {}", reply.status, reply.text).into());
+        }
+        Ok(reply.document())
+    }
+
+    async fn client(&self, server: &ControlPlaneServer) -> Fallible<Client> {
+        Ok(Client::new(self.plane.connect_to_apiserver(server.address, None).await?))
+    }
+}
+
+/// Flag that turns on the features which this version has, and which are on by default in 1.36.
+fn feature_gates(version: &str) -> Fallible<String> {
+    let rows = data::table("feature-gates.txt")?;
+    let gates =
+        rows.iter().filter(|[listed, ..]| listed == version).map(|[_, gate, _]| format!("{gate}=true"));
+    Ok(format!("--feature-gates={}", gates.collect::<Vec<_>>().join(",")))
+}
+
+/// The servers run in another directory.
+fn absolute(program: Option<&PathBuf>) -> Fallible<Option<PathBuf>> {
+    let Some(program) = program else { return Ok(None) };
+    Ok(Some(program.canonicalize().map_err(|error| format!("{}: {error}", program.display()))?))
+}

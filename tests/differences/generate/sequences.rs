@@ -1,0 +1,164 @@
+//! Requests about one object. Each write is a variant of the same valid object, so that one that is rejected does
+//! not spoil the following ones.
+
+use super::openapi::Resource;
+use super::patches;
+use super::values::{Change, Values};
+use crate::case::{APPLY, JSON_PATCH, MERGE_PATCH, NAME, RESOURCE_VERSION, STRATEGIC_PATCH, Step};
+use crate::tree;
+use pintle_meta::{Object, Value};
+use rand::Rng;
+use rand::seq::IndexedRandom;
+
+/// Writes of a case, after the first.
+const WRITES: usize = 6;
+
+pub(super) struct Sequence<'a> {
+    values: Values<'a>,
+    resource: Resource,
+    object: Value,
+    collection: String,
+}
+
+impl<'a> Sequence<'a> {
+    /// An object without a name gets that of the case.
+    pub(super) fn new(values: Values<'a>, resource: Resource, mut object: Value) -> Sequence<'a> {
+        if object.name().is_empty() && !object.kind().ends_with("Review") {
+            tree::set(&mut object, &["metadata", "name"], NAME);
+        }
+        let namespace = object["metadata"]["namespace"].as_str().unwrap_or("test");
+        let collection = resource.collection.replace("{namespace}", namespace);
+        Sequence { values, resource, object, collection }
+    }
+
+    pub(super) fn dry_run(mut self) -> Vec<Step> {
+        let object = self.variant("", 0.7);
+        let options = self.text("writeOptions");
+        let path = format!("{}?dryRun=All{options}", self.collection);
+        vec![Step::new("POST", path, object)]
+    }
+
+    pub(super) fn updates(mut self) -> Vec<Step> {
+        let mut steps = vec![self.create()];
+        steps.extend((0..WRITES).map(|_| self.update()));
+        steps.extend([self.delete(), self.update(), self.delete()]);
+        steps
+    }
+
+    pub(super) fn patches(mut self) -> Vec<Step> {
+        let mut steps = vec![self.create()];
+        steps.extend((0..WRITES).map(|_| self.patch()));
+        steps
+    }
+
+    pub(super) fn applies(mut self) -> Vec<Step> {
+        let first = if self.values.rng.random_bool(0.7) { self.first_apply() } else { self.create() };
+        let mut steps = vec![first];
+        steps.extend((0..WRITES).map(|_| self.any_write()));
+        steps
+    }
+
+    /// kube-apiserver delays a POST by 2 s while the CRD is new, so an apply creates the object.
+    pub(super) fn custom(mut self) -> Vec<Step> {
+        let mut steps = vec![self.first_apply()];
+        steps.extend((0..4 * WRITES).map(|_| self.any_write()));
+        steps.push(self.delete());
+        steps
+    }
+
+    fn create(&mut self) -> Step {
+        Step::new("POST", self.collection.as_str(), self.object.clone())
+    }
+
+    fn first_apply(&mut self) -> Step {
+        Step::patch(APPLY, self.path(""), self.object.clone())
+    }
+
+    fn any_write(&mut self) -> Step {
+        match self.values.rng.random_range(0..6) {
+            0 => self.update(),
+            1 => self.patch(),
+            _ => self.apply(),
+        }
+    }
+
+    fn update(&mut self) -> Step {
+        let subresource = self.subresource();
+        let mut object = self.variant(&subresource, 0.4);
+        if self.values.rng.random_bool(0.95) {
+            tree::set(&mut object, &["metadata", "resourceVersion"], RESOURCE_VERSION);
+        }
+        Step::new("PUT", self.path(&subresource), object)
+    }
+
+    fn patch(&mut self) -> Step {
+        let subresource = self.subresource();
+        let new = self.variant(&subresource, 0.3);
+        let path = self.path(&subresource);
+        match self.values.rng.random_range(0..4) {
+            0 => Step::patch(MERGE_PATCH, path, patches::merge(&self.object, &new)),
+            1 => Step::patch(JSON_PATCH, path, patches::json(&self.object, &new, &mut self.values)),
+            _ => Step::patch(STRATEGIC_PATCH, path, patches::strategic(&self.object, &new, &mut self.values)),
+        }
+    }
+
+    /// Applies a variant without some of its fields, which the manager thereby gives up.
+    fn apply(&mut self) -> Step {
+        let subresource = self.subresource();
+        let mut object = self.variant(&subresource, 0.15);
+        for _ in 0..self.values.rng.random_range(0..3) {
+            if let Some(path) = tree::paths(&object).choose(&mut self.values.rng) {
+                tree::remove(&mut object, path);
+            }
+        }
+        for keys in [&["apiVersion"][..], &["kind"], &["metadata", "name"]] {
+            tree::set(&mut object, keys, self.object.text_at(keys));
+        }
+
+        let force = if self.values.rng.random_bool(0.4) { "&force=true" } else { "" };
+        Step::patch(APPLY, self.path(&subresource) + force, object)
+    }
+
+    fn delete(&mut self) -> Step {
+        let path = format!("{}/{}", self.collection, self.object.name());
+        Step::new("DELETE", path, self.values.expand("deleteOptions"))
+    }
+
+    /// The object with a few plausible changes and, with this probability, one fault.
+    fn variant(&mut self, subresource: &str, fault: f64) -> Value {
+        let mut changes = vec![Change::Plausible; self.values.rng.random_range(0..3)];
+        changes.push(if self.values.rng.random_bool(fault) { Change::Fault } else { Change::Plausible });
+
+        let schema = &self.resource.schema;
+        let mut object = self.object.as_map().cloned().unwrap_or_default();
+        for change in changes {
+            let is_status = matches!(subresource, "status" | "approval") && self.values.rng.random_bool(0.9);
+            match schema["properties"].get("status") {
+                Some(status) if is_status => {
+                    self.values.change(object.entry("status"), status, "status", change)
+                }
+                _ => self.values.change_field(&mut object, &schema["properties"], change),
+            }
+        }
+        object.into()
+    }
+
+    /// A subresource, or more often "" for the object itself.
+    fn subresource(&mut self) -> String {
+        if self.values.rng.random_bool(0.6) {
+            return String::new();
+        }
+        self.resource.subresources.choose(&mut self.values.rng).cloned().unwrap_or_default()
+    }
+
+    /// Path of the object or its subresource, with a random field manager and options.
+    fn path(&mut self, subresource: &str) -> String {
+        let query = format!("fieldManager={}{}", self.text("manager"), self.text("writeOptions"));
+        let path = format!("{}/{}/{subresource}", self.collection, self.object.name());
+        format!("{}?{query}", path.trim_end_matches('/'))
+    }
+
+    fn text(&mut self, rule: &str) -> String {
+        self.values.expand(rule).text_at(&[]).to_owned()
+    }
+}

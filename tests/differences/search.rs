@@ -1,0 +1,185 @@
+//! Runs cases on several connections at once, and keeps the smallest one for each cause of a difference.
+
+use crate::Fallible;
+use crate::case::Case;
+use crate::compare::{Difference, Effort, Pair, Servers};
+use crate::shrink::shrink;
+use futures_util::future::try_join_all;
+use indicatif::{ProgressBar, ProgressStyle};
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Cases that run at the same time. Those with policies mostly wait, until kube-apiserver has loaded them.
+const CONCURRENCY: usize = 12;
+
+/// End of a search.
+#[derive(Clone, Copy)]
+pub(crate) enum Limit {
+    Cases(usize),
+    Time(Duration),
+}
+
+/// Smallest case of one cause. Its last step differs.
+pub(crate) struct Finding {
+    pub(crate) case: Case,
+    pub(crate) difference: Difference,
+    /// Number of cases with this cause.
+    pub(crate) count: usize,
+}
+
+/// Counts of one generator.
+#[derive(Default)]
+pub(crate) struct Counts {
+    pub(crate) cases: usize,
+    pub(crate) requests: usize,
+    /// Requests that kube-apiserver accepted.
+    pub(crate) accepted: usize,
+    /// Cases that ended at a known difference.
+    pub(crate) known: usize,
+    /// Cases whose cause did not appear again.
+    pub(crate) unconfirmed: usize,
+    pub(crate) different: usize,
+}
+
+#[derive(Default)]
+pub(crate) struct Results {
+    /// By generator.
+    pub(crate) counts: BTreeMap<String, Counts>,
+    /// By cause.
+    pub(crate) findings: BTreeMap<String, Finding>,
+}
+
+pub(crate) struct Search<'a> {
+    servers: &'a Servers,
+    results: Mutex<Results>,
+}
+
+impl Search<'_> {
+    pub(crate) fn new(servers: &Servers) -> Search<'_> {
+        Search { servers, results: Mutex::default() }
+    }
+
+    /// Runs cases until the limit.
+    pub(crate) async fn run(&self, cases: impl Iterator<Item = Case>, limit: Limit) -> Fallible<()> {
+        let begun = Instant::now();
+        let bar = match limit {
+            Limit::Cases(count) => progress(count as u64, "cases"),
+            Limit::Time(time) => progress(time.as_secs(), "s"),
+        };
+        let cases = cases.enumerate().map_while(|(index, case)| {
+            let position = match limit {
+                Limit::Cases(_) => index as u64,
+                Limit::Time(_) => begun.elapsed().as_secs(),
+            };
+            bar.set_position(position);
+            bar.set_message(format!("{} causes", self.results.lock().findings.len()));
+            (Some(position) < bar.length()).then_some(case)
+        });
+
+        let outcome = self.for_each(cases, async |pair, case| self.run_case(pair, case).await).await;
+        bar.finish_and_clear();
+        outcome
+    }
+
+    /// Confirms and shrinks all findings. After `time`, they stay as large as they are.
+    pub(crate) async fn finish(self, time: Duration) -> Fallible<Results> {
+        let deadline = Instant::now() + time;
+        let candidates = std::mem::take(&mut self.results.lock().findings);
+        let bar = progress(candidates.len() as u64, "causes shrunk");
+
+        let work = async |pair: &mut Pair<'_>, candidate: Finding| {
+            let (origin, count) = (candidate.case.origin.clone(), candidate.count);
+            let finding = confirm_and_shrink(pair, candidate, deadline).await;
+
+            let results = &mut *self.results.lock();
+            let counts = results.counts.entry(origin).or_default();
+            match finding {
+                Some(finding) => {
+                    counts.different += count;
+                    results.findings.insert(finding.difference.cause.clone(), finding);
+                }
+                None => counts.unconfirmed += count,
+            }
+            bar.inc(1);
+        };
+        self.for_each(candidates.into_values(), work).await?;
+        bar.finish_and_clear();
+        Ok(self.results.into_inner())
+    }
+
+    async fn run_case(&self, pair: &mut Pair<'_>, mut case: Case) {
+        let run = pair.run(&case, Effort::Quick).await;
+
+        let results = &mut *self.results.lock();
+        let counts = results.counts.entry(case.origin.clone()).or_default();
+        counts.cases += 1;
+        counts.requests += run.requests;
+        counts.accepted += run.accepted;
+
+        let Some(difference) = run.difference else { return };
+        if difference.is_known {
+            counts.known += 1;
+            return;
+        }
+
+        case.steps.truncate(run.requests);
+        let cause = difference.cause.clone();
+        let mut finding = Finding { case, difference, count: 1 };
+        if let Some(earlier) = results.findings.remove(&cause) {
+            let count = earlier.count + 1;
+            finding = std::cmp::min_by_key(earlier, finding, |finding| finding.case.size());
+            finding.count = count;
+        }
+        results.findings.insert(cause, finding);
+    }
+
+    /// Gives each item to the next free pair of connections.
+    async fn for_each<T>(
+        &self,
+        items: impl Iterator<Item = T>,
+        work: impl AsyncFn(&mut Pair<'_>, T),
+    ) -> Fallible<()> {
+        let items = Mutex::new(items.fuse());
+        let next = || items.lock().next();
+        let workers = (0..CONCURRENCY).map(|_| async {
+            let mut pair = self.servers.connect().await?;
+            while let Some(item) = next() {
+                work(&mut pair, item).await;
+            }
+            Fallible::Ok(())
+        });
+        try_join_all(workers).await?;
+        Ok(())
+    }
+}
+
+/// `None` if the case does not differ in each run: a concurrent case or the clock has disturbed it.
+async fn confirm_and_shrink(pair: &mut Pair<'_>, found: Finding, deadline: Instant) -> Option<Finding> {
+    let cause = &found.difference.cause;
+    difference_of(pair, &found.case, cause, Effort::Quick).await?;
+
+    let still_differs = async |case: &Case| {
+        Instant::now() < deadline && difference_of(pair, case, cause, Effort::Quick).await.is_some()
+    };
+    let case = shrink(found.case, still_differs).await;
+
+    difference_of(pair, &case, cause, Effort::Quick).await?;
+    let difference = difference_of(pair, &case, cause, Effort::Thorough).await?;
+    Some(Finding { case, difference, count: found.count })
+}
+
+/// Difference in the last step, if it has this cause.
+async fn difference_of(pair: &mut Pair<'_>, case: &Case, cause: &str, effort: Effort) -> Option<Difference> {
+    let run = pair.run(case, effort).await;
+    let difference = run.difference?;
+    (run.requests == case.steps.len() && difference.cause == cause && !difference.is_known)
+        .then_some(difference)
+}
+
+/// Progress bar on standard error, if that is a terminal.
+fn progress(length: u64, unit: &str) -> ProgressBar {
+    let template = format!("{{bar:30}} {{pos}}/{{len}} {unit}  {{msg}}");
+    ProgressBar::new(length).with_style(ProgressStyle::with_template(&template).expect("a valid template"))
+}

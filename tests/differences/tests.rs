@@ -1,0 +1,65 @@
+//! Short form of `cargo differences`, and proof that it finds a difference.
+#![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
+
+use pintle_tests::program::{self, Ended};
+use pintle_tests::{ControlPlane, Directory, pintle};
+use std::time::Duration;
+use tokio::process::Command;
+
+const TIMEOUT: Duration = Duration::from_secs(600);
+
+/// Runs the command with this line, which is split at white space, and writes its cases into `output`.
+async fn differences(line: &str, output: &Directory) -> Ended {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_pintle-differences"));
+    command.args(line.split_whitespace()).arg("--pintle").arg(pintle()).arg("--output").arg(output.path());
+    program::run(command, "", TIMEOUT).await
+}
+
+#[tokio::test]
+async fn generated_requests_get_the_responses_of_kube_apiserver() {
+    if !ControlPlane::is_here() {
+        return;
+    }
+    let output = Directory::new();
+    let ended = differences("--seed=1 --cases=400", &output).await;
+
+    assert_eq!(ended.code, Some(0), "{}{}", ended.stdout, ended.stderr);
+    assert!(ended.stdout.ends_with("no differences\n"), "{}", ended.stdout);
+}
+
+#[tokio::test]
+async fn fixed_differences_stay_fixed() {
+    if !ControlPlane::is_here() {
+        return;
+    }
+    let files = std::fs::read_dir("differences/data/fixed").unwrap();
+    let files: Vec<String> = files.map(|file| file.unwrap().path().display().to_string()).collect();
+    let output = Directory::new();
+    let ended = differences(&format!("--replay {}", files.join(" ")), &output).await;
+
+    assert_eq!(ended.code, Some(0), "{}{}", ended.stdout, ended.stderr);
+}
+
+#[tokio::test]
+async fn planted_difference_is_found_and_shrunk() {
+    if !ControlPlane::is_here() {
+        return;
+    }
+    let output = Directory::new();
+    let planted = "--pintle-flag=--default-not-ready-toleration-seconds=7";
+    let ended = differences(&format!("objects --kinds=Pod --seed=1 --cases=30 {planted}"), &output).await;
+
+    let report = &ended.stdout;
+    assert_eq!(ended.code, Some(1), "{report}{}", ended.stderr);
+    assert!(report.contains("=== 201 for 201, field tolerations.tolerationSeconds"), "{report}");
+    assert!(
+        report.contains("tolerationSeconds: 300\n") && report.contains("tolerationSeconds: 7\n"),
+        "{report}"
+    );
+
+    // Only what a valid Pod needs is left.
+    let smallest =
+        r#"{"spec":{"containers":[{"image":"web:1","name":"a"}]},"metadata":{"name":"case00000"}}"#;
+    let file = report.lines().find_map(|line| line.split_once(" --replay ")).unwrap().1;
+    assert!(std::fs::read_to_string(file).unwrap().contains(smallest), "{report}");
+}
