@@ -36,7 +36,7 @@ pub(crate) struct Counts {
     pub(crate) requests: usize,
     /// Requests that kube-apiserver accepted.
     pub(crate) accepted: usize,
-    /// Cases that ended at a known difference.
+    /// Cases with a known difference.
     pub(crate) known: usize,
     /// Cases whose cause did not appear again.
     pub(crate) unconfirmed: usize,
@@ -117,13 +117,9 @@ impl Search<'_> {
         counts.cases += 1;
         counts.requests += run.requests;
         counts.accepted += run.accepted;
+        counts.known += usize::from(run.has_known_difference);
 
         let Some(difference) = run.difference else { return };
-        if difference.is_known {
-            counts.known += 1;
-            return;
-        }
-
         case.steps.truncate(run.requests);
         let cause = difference.cause.clone();
         let mut finding = Finding { case, difference, count: 1 };
@@ -174,8 +170,7 @@ async fn confirm_and_shrink(pair: &mut Pair<'_>, found: Finding, deadline: Insta
 async fn difference_of(pair: &mut Pair<'_>, case: &Case, cause: &str, effort: Effort) -> Option<Difference> {
     let run = pair.run(case, effort).await;
     let difference = run.difference?;
-    (run.requests == case.steps.len() && difference.cause == cause && !difference.is_known)
-        .then_some(difference)
+    (run.requests == case.steps.len() && difference.cause == cause).then_some(difference)
 }
 
 /// Progress bar on standard error, if that is a terminal.

@@ -52,7 +52,7 @@ impl Known {
 pub(crate) struct Difference {
     /// The most telling line, without names and values. Cases with the same one count as one finding.
     pub(crate) cause: String,
-    pub(crate) is_known: bool,
+    pub(super) is_known: bool,
     /// The lines that only kube-apiserver's response has.
     pub(crate) expected: Response,
     /// The lines that only Pintle's response has.
@@ -78,6 +78,13 @@ impl Difference {
 
         let is_known = known.matches(step, &expected, &actual);
         Difference { cause, is_known, expected, actual }
+    }
+
+    /// Whether the servers may now have different objects, so that later responses would differ too.
+    pub(super) fn may_affect_objects(&self) -> bool {
+        let mut lines = self.expected.lines.iter().chain(&self.actual.lines);
+        self.expected.status != self.actual.status
+            || lines.any(|line| line.starts_with("field") || line.starts_with("managed"))
     }
 }
 

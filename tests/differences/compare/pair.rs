@@ -28,6 +28,8 @@ pub(crate) struct Run {
     pub(crate) requests: usize,
     /// Steps that kube-apiserver accepted.
     pub(crate) accepted: usize,
+    pub(crate) has_known_difference: bool,
+    /// The first difference that is not known.
     pub(crate) difference: Option<Difference>,
 }
 
@@ -50,8 +52,14 @@ impl Pair<'_> {
             let (upstream, pintle) = tokio::join!(self.upstream.step(step), self.pintle.step(step));
             run.requests += 1;
             run.accepted += usize::from(upstream.is_success());
-            run.difference = self.compare(step, &upstream, &pintle, effort).await;
-            if run.difference.is_some() {
+
+            let Some(difference) = self.compare(step, &upstream, &pintle, effort).await else { continue };
+            if !difference.is_known {
+                run.difference = Some(difference);
+                break;
+            }
+            run.has_known_difference = true;
+            if difference.may_affect_objects() {
                 break;
             }
         }
