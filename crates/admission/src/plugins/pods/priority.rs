@@ -74,8 +74,10 @@ fn resolve(attributes: &Attributes<'_>, pod: &mut Value, lister: &dyn Lister) ->
         );
         return Err(attributes.forbid(pod, why));
     }
-    let given = pod.text_at(&PREEMPTION);
-    if !policy.is_empty() && !given.is_empty() && given != policy {
+    if let Some(given) = pod.at(&PREEMPTION).and_then(Value::as_str)
+        && !policy.is_empty()
+        && given != policy
+    {
         let why = format!(
             "the string value of PreemptionPolicy ({given}) must not be provided in pod spec; priority \
              admission controller computed {policy} from the given PriorityClass name"
