@@ -3,12 +3,13 @@
 use super::options::FieldValidation;
 use crate::request::receive::content_type;
 use http::HeaderMap;
+use pintle_meta::value::to_json;
 use pintle_meta::{GroupVersion, GroupVersionKind, Object, Status, Value};
 use pintle_resources::{ResourceEndpoint, Warnings};
 use pintle_schema::decode::{self, DecodeError, Decoded, TypeMeta};
 use pintle_schema::protobuf::Envelope;
 use pintle_schema::resource::View;
-use pintle_schema::{Struct, form, yaml};
+use pintle_schema::{Struct, form, object_meta, yaml};
 
 /// Media types of request bodies, in kube-apiserver's order.
 const BODY_TYPES: [&str; 3] = ["application/json", "application/yaml", "application/vnd.kubernetes.protobuf"];
@@ -72,6 +73,35 @@ pub(super) fn object(
 /// conversion that fails.
 pub(super) fn conversion_error(endpoint: &ResourceEndpoint, document: &Value) -> Option<String> {
     if *endpoint.view() == View::Whole { endpoint.resource.strategy.conversion_error(document) } else { None }
+}
+
+/// Decodes the result of a JSON or merge patch that has set another version of the built-in kind, and converts it
+/// to that of `endpoint`. `None` if it has no such version.
+///
+/// Upstream decodes it into the internal type, to which all versions convert, even those that are not served.
+pub(super) fn other_version(endpoint: &ResourceEndpoint, patched: &Value) -> Option<Result<Decoded, String>> {
+    let resource = &endpoint.resource;
+    let kind = patched.group_version_kind()?;
+    if kind == *endpoint.document_kind() || resource.is_custom() || *endpoint.view() != View::Whole {
+        return None;
+    }
+
+    let storage = resource.storage.as_ref()?;
+    let served = resource.versions.iter().map(|version| (&version.kind, &version.schema));
+    let removed = resource.removed_versions().iter().map(|version| (&version.kind, &version.schema));
+    let mut versions = served.chain([(&storage.kind, &storage.schema)]).chain(removed);
+    let (_, schema) = versions.find(|(known, _)| **known == kind)?;
+
+    let convert = || {
+        let Decoded { value, strict } = decode::value(patched.clone(), schema)?;
+        let mut converted = form::from_stored(resource, storage, endpoint.version(), &to_json(&value), 0)?;
+        if !value.resource_version().is_empty() {
+            let schema = &endpoint.version().schema;
+            object_meta::set_meta(schema, &mut converted, "resourceVersion", value.resource_version());
+        }
+        Ok(Decoded { value: converted, strict })
+    };
+    Some(convert().map_err(|error: form::StoredError| error.to_string()))
 }
 
 /// Sets the defaults of a document of `endpoint`. Views have none.
@@ -143,10 +173,14 @@ fn check_type(
     api_version: &str,
     kind: &str,
 ) -> Result<GroupVersionKind, Status> {
-    let group_version = match api_version {
-        "" => expected.kind.group_version(),
-        text => GroupVersion::parse(text).map_err(|error| unrecognized(expected, &error, body))?,
-    };
+    let mut group_version =
+        GroupVersion::parse(api_version).map_err(|error| unrecognized(expected, &error, body))?;
+    // Upstream: json.gvkWithDefaults
+    if group_version.version.is_empty()
+        && (group_version.group.is_empty() || group_version.group == expected.kind.group)
+    {
+        group_version = expected.kind.group_version();
+    }
     let kind = if kind.is_empty() { expected.kind.kind.clone() } else { kind.into() };
 
     let found = group_version.with_kind(kind);
@@ -229,14 +263,15 @@ fn wrong_kind(found: &GroupVersionKind, expected: &Expected<'_>) -> Status {
     if found.kind == expected.kind.kind && pintle_catalog::catalog().understands(found) {
         return wrong_version(found, expected);
     }
-    let group = &expected.kind.group;
-    let package = if group.is_empty() { "core" } else { first_label(group) };
-    cannot_handle(found, expected, &no_conversion(found, expected.kind, package))
+    cannot_handle(found, expected, &no_conversion(found, expected.kind))
 }
 
-/// Error message for a failed conversion from the kind `found` to `wanted` in the Go package `package`.
-pub(super) fn no_conversion(found: &GroupVersionKind, wanted: &GroupVersionKind, package: &str) -> String {
+/// Error message for a failed conversion from the kind `found` to the internal type of `wanted`.
+pub(super) fn no_conversion(found: &GroupVersionKind, wanted: &GroupVersionKind) -> String {
     if pintle_catalog::catalog().understands(found) {
+        // The internal type of all Events is in `core`.
+        let is_core = wanted.group.is_empty() || wanted.group == "events.k8s.io";
+        let package = if is_core { "core" } else { first_label(&wanted.group) };
         return format!(
             "converting ({}.{}) to ({package}.{}): unknown conversion",
             found.version, found.kind, wanted.kind
