@@ -2,6 +2,7 @@
 
 mod convert;
 mod custom_resource_definition;
+mod nested_schemas;
 
 use pintle_schema::Strategy;
 
