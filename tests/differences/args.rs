@@ -28,8 +28,8 @@ pub(crate) struct Args {
     /// Built-in kinds to generate, such as Pod,Service; by default all
     #[arg(long, value_delimiter = ',')]
     pub(crate) kinds: Vec<String>,
-    /// Files with cases of an earlier run, to send instead of generated ones
-    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["seed", "generators", "kinds"])]
+    /// Files with cases of an earlier run, to send instead of generated ones; with --seed, before them
+    #[arg(long, value_name = "FILE", num_args = 1..)]
     pub(crate) replay: Vec<PathBuf>,
     /// Time limit for shrinking all cases
     #[arg(long, value_name = "SECONDS", default_value_t = 60)]

@@ -53,17 +53,18 @@ async fn run(args: &Args) -> Fallible<usize> {
     let replayed = args.replay.iter().map(|file| Case::read(file)).collect::<Fallible<Vec<_>>>()?;
     let servers = Servers::start(args).await?;
     let search = Search::new(&servers);
+    println!("comparing with kube-apiserver {}", servers.version);
 
-    if replayed.is_empty() {
+    if !replayed.is_empty() {
+        let limit = search::Limit::Cases(replayed.len());
+        search.run(replayed.into_iter(), limit).await?;
+    }
+    if args.replay.is_empty() || args.seed.is_some() {
         let seed = args.seed.unwrap_or_else(|| rand::random::<u32>().into());
-        println!("comparing with kube-apiserver {}, --seed {seed}", servers.version);
+        println!("generating cases with --seed {seed}");
         let generators = Generators::new(&servers.openapi().await?, args)?;
         let cases = (0..).map(|index| generators.case(seed, index));
         search.run(cases, args.limit()).await?;
-    } else {
-        println!("comparing with kube-apiserver {}", servers.version);
-        let limit = search::Limit::Cases(replayed.len());
-        search.run(replayed.into_iter(), limit).await?;
     }
 
     let results = search.finish(args.shrink_time()).await?;

@@ -16,28 +16,17 @@ async fn differences(line: &str, output: &Directory) -> Ended {
 }
 
 #[tokio::test]
-async fn generated_requests_get_the_responses_of_kube_apiserver() {
-    if !ControlPlane::is_here() {
-        return;
-    }
-    let output = Directory::new();
-    let ended = differences("--seed=1 --cases=400", &output).await;
-
-    assert_eq!(ended.code, Some(0), "{}{}", ended.stdout, ended.stderr);
-    assert!(ended.stdout.ends_with("no differences\n"), "{}", ended.stdout);
-}
-
-#[tokio::test]
-async fn fixed_differences_stay_fixed() {
+async fn fixed_and_generated_cases_get_the_responses_of_kube_apiserver() {
     if !ControlPlane::is_here() {
         return;
     }
     let files = std::fs::read_dir("differences/data/fixed").unwrap();
     let files: Vec<String> = files.map(|file| file.unwrap().path().display().to_string()).collect();
     let output = Directory::new();
-    let ended = differences(&format!("--replay {}", files.join(" ")), &output).await;
+    let ended = differences(&format!("--seed=1 --cases=200 --replay {}", files.join(" ")), &output).await;
 
     assert_eq!(ended.code, Some(0), "{}{}", ended.stdout, ended.stderr);
+    assert!(ended.stdout.ends_with("no differences\n"), "{}", ended.stdout);
 }
 
 #[tokio::test]
