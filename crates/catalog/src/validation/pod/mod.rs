@@ -10,6 +10,7 @@ mod claims;
 mod containers;
 mod network;
 mod options;
+mod printed;
 mod references;
 mod resources;
 mod scheduling;
@@ -23,6 +24,7 @@ mod warnings;
 pub(super) use annotations::annotations;
 pub(super) use containers::image_without_spaces;
 pub(super) use options::PodOptions;
+pub(super) use printed::with_host_in_context;
 pub(super) use resources::{
     container_resource_name, is_extended, is_huge_page, is_native, may_be_overcommitted, overhead,
     resource_name, resource_quantity,

@@ -1,7 +1,8 @@
 //! Updates of a Job's pod template: scheduling fields and resources can change while the job is suspended.
 
 use super::status::is_true;
-use pintle_schema::validation::{ErrorList, FieldValue, immutable};
+use crate::validation::pod::with_host_in_context;
+use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Scheduling fields apart from node affinity.
 const SCHEDULING_FIELDS: [&str; 3] = ["nodeSelector", "tolerations", "schedulingGates"];
@@ -11,15 +12,27 @@ const SCHEDULING_FIELDS: [&str; 3] = ["nodeSelector", "tolerations", "scheduling
 /// Upstream: batch.validatePodTemplateUpdate, batch.validatePodResourceUpdatesOnly
 pub(super) fn template_change(job: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
     if !may_change(old) {
-        immutable(&job.get("spec.template"), &old.get("spec.template"), errors);
+        unchanged(&job.get("spec.template"), &old.get("spec.template"), errors);
         return;
     }
     // kube-apiserver reports the pod spec, not the template.
     let spec = job.get("spec");
     let pod = spec.get("template.spec");
     if !is_same_pod_spec(&pod, &old.get("spec.template.spec")) {
-        errors.push(pod.invalid("field is immutable"));
+        errors.push(pod.with_value(&with_host_in_context(pod.value())).invalid("field is immutable"));
     }
+}
+
+fn unchanged(template: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+    if template.value() == old.value() || template.is_equal(old) {
+        return;
+    }
+
+    let mut printed = template.value().clone();
+    if let Some(pod) = printed.as_map_mut().and_then(|members| members.get_mut("spec")) {
+        *pod = with_host_in_context(pod);
+    }
+    errors.push(template.with_value(&printed).invalid("field is immutable"));
 }
 
 /// Whether the job is suspended and has no active pods.

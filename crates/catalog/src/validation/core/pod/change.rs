@@ -3,7 +3,7 @@
 
 use super::gated;
 use crate::validation::lookup::Lookup;
-use crate::validation::pod::{image_without_spaces, tolerations};
+use crate::validation::pod::{image_without_spaces, tolerations, with_host_in_context};
 use pintle_meta::{Value, names};
 use pintle_schema::validation::{ErrorList, FieldValue};
 
@@ -138,23 +138,4 @@ pub(super) fn keep(object: &mut Value, old: &Value, member: &str) {
         Some(value) => drop(members.insert(member, value.clone())),
         None => drop(members.remove(member)),
     }
-}
-
-/// kube-apiserver shows host namespaces as a part of the security context.
-fn with_host_in_context(spec: &Value) -> Value {
-    const MOVED: [(&str, &str); 5] = [
-        ("hostNetwork", "HostNetwork"),
-        ("hostPID", "HostPID"),
-        ("hostIPC", "HostIPC"),
-        ("shareProcessNamespace", "ShareProcessNamespace"),
-        ("hostUsers", "HostUsers"),
-    ];
-    let mut result = spec.clone();
-    for (member, name) in MOVED {
-        let Some(value) = spec.get(member).filter(|value| !value.is_null()) else { continue };
-        if let Some(context) = result.entry_at(&["securityContext"]).and_then(Value::as_map_mut) {
-            context.insert(name, value.clone());
-        }
-    }
-    result
 }
