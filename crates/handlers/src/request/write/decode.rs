@@ -1,5 +1,9 @@
 //! Decoding of request bodies to objects in canonical form. The kind must be that of the endpoint.
 
+mod nested_schemas;
+
+pub(super) use nested_schemas::nested_schema_error;
+
 use super::options::FieldValidation;
 use crate::request::receive::content_type;
 use http::HeaderMap;
@@ -72,7 +76,10 @@ pub(super) fn object(
 /// Why kube-apiserver can't convert a document of `endpoint` to its internal version; views have no
 /// conversion that fails.
 pub(super) fn conversion_error(endpoint: &ResourceEndpoint, document: &Value) -> Option<String> {
-    if *endpoint.view() == View::Whole { endpoint.resource.strategy.conversion_error(document) } else { None }
+    if *endpoint.view() != View::Whole {
+        return None;
+    }
+    nested_schema_error(endpoint, document).or_else(|| endpoint.resource.strategy.conversion_error(document))
 }
 
 /// Decodes the result of a JSON or merge patch that has set another version of the built-in kind, and converts it
