@@ -1,0 +1,106 @@
+//! Responses that show what kube-apiserver does to a document before it validates it.
+
+use pintle_meta::value::parse;
+use pintle_tests::{Connection, Protocol, Server, Who, request};
+
+const MERGE_PATCH: &[(&str, &str)] = &[("content-type", "application/merge-patch+json")];
+
+async fn connect_with_namespace(server: &Server) -> Connection {
+    let mut connection = server.connect(Who::Admin, Protocol::H2).await;
+    assert_eq!(connection.post("/api/v1/namespaces", r#"{"metadata":{"name":"a"}}"#).await.status, 201);
+    connection
+}
+
+#[tokio::test]
+async fn status_of_v1_autoscaler_manages_the_derived_annotation() {
+    let server = Server::in_memory();
+    let mut connection = connect_with_namespace(&server).await;
+    let path = "/apis/autoscaling/v1/namespaces/a/horizontalpodautoscalers";
+    let autoscaler = r#"{"metadata":{"name":"a"},
+        "spec":{"maxReplicas":3,"scaleTargetRef":{"apiVersion":"apps/v1","kind":"Deployment","name":"a"}}}"#;
+    assert_eq!(connection.post(path, autoscaler).await.status, 201);
+
+    let patch = r#"{"status":{"currentCPUUtilizationPercentage":7}}"#;
+    let patch = request("PATCH", &format!("{path}/a/status"), MERGE_PATCH, patch);
+    let reply = connection.send(patch).await.unwrap();
+    assert!(reply.text().contains("f:autoscaling.alpha.kubernetes.io/current-metrics"), "{}", reply.text());
+
+    // The annotation has a value of zero, which is not stored.
+    let reply = connection.get("/apis/autoscaling/v2/namespaces/a/horizontalpodautoscalers/a", &[]).await;
+    let stored = parse(&reply.body).unwrap();
+    let current = &stored.items_at(&["status", "currentMetrics"])[0]["resource"]["current"];
+    assert_eq!(*current, parse(br#"{"averageUtilization":7}"#).unwrap());
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn wrong_type_in_nested_schema_of_crd_is_rejected() {
+    let server = Server::in_memory();
+    let mut connection = server.connect(Who::Admin, Protocol::H2).await;
+    let path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+    let object = format!("{path}/widgets.example.com");
+    let crd = |property: &str| {
+        format!(
+            r#"{{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition",
+                "metadata":{{"name":"widgets.example.com"}},"spec":{{"group":"example.com","scope":"Cluster",
+                "names":{{"plural":"widgets","kind":"Widget"}},"versions":[{{"name":"v1","served":true,"storage":true,
+                "schema":{{"openAPIV3Schema":{{"type":"object","properties":{{"a":{property}}}}}}}}}]}}}}"#
+        )
+    };
+    let valid = crd(r#"{"type":"array","items":{"type":"object","additionalProperties":true}}"#);
+    assert_eq!(connection.post(path, valid).await.status, 201);
+
+    for (property, error) in [
+        (
+            r#"{"type":"array","items":{"type":"array","items":{"type":"string","maxLength":"1"}}}"#,
+            "JSONSchemaProps.spec.versions.schema.openAPIV3Schema.properties.items.items.maxLength of type int64",
+        ),
+        (r#"{"type":"object","additionalProperties":"a"}"#, "boolean or JSON schema expected"),
+    ] {
+        for (method, path, content_type, status) in [
+            ("POST", path.to_owned(), "application/json", 400),
+            ("PATCH", object.clone(), "application/merge-patch+json", 422),
+            ("PATCH", format!("{object}?fieldManager=a&force=true"), "application/apply-patch+yaml", 500),
+        ] {
+            let write = request(method, &path, &[("content-type", content_type)], crd(property));
+            let reply = connection.send(write).await.unwrap();
+            assert_eq!(reply.status, status, "{}", reply.text());
+            assert!(reply.text().contains(error), "{}", reply.text());
+        }
+    }
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn duplicate_owners_of_a_review_are_removed_before_admission() {
+    let server = Server::in_memory();
+    let mut connection = server.connect(Who::Admin, Protocol::H2).await;
+    let owner = r#"{"apiVersion":"v1","kind":"ConfigMap","name":"a","uid":"b"}"#;
+    let review = format!(r#"{{"metadata":{{"ownerReferences":[{owner},{owner}]}},"spec":{{"token":"a"}}}}"#);
+
+    let reply = connection.post("/apis/authentication.k8s.io/v1/tokenreviews", review).await;
+    assert!(reply.header("warning").contains("duplicate entries; "), "{:?}", reply.headers);
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn error_about_job_template_has_host_namespaces_in_security_context() {
+    let server = Server::in_memory();
+    let mut connection = connect_with_namespace(&server).await;
+    let path = "/apis/batch/v1/namespaces/a/jobs";
+
+    for suspend in [false, true] {
+        let job = format!(
+            r#"{{"metadata":{{"name":"{suspend}"}},"spec":{{"suspend":{suspend},
+                "template":{{"spec":{{"restartPolicy":"Never","containers":[{{"name":"a","image":"a"}}]}}}}}}}}"#
+        );
+        assert_eq!(connection.post(path, job).await.status, 201);
+
+        let patch = r#"{"spec":{"template":{"spec":{"hostIPC":true,"shareProcessNamespace":false}}}}"#;
+        let patch = request("PATCH", &format!("{path}/{suspend}"), MERGE_PATCH, patch);
+        let status = parse(&connection.send(patch).await.unwrap().body).unwrap();
+        let message = status.text_at(&["message"]);
+        assert!(message.contains(r#""HostIPC":true,"ShareProcessNamespace":false"#), "{message}");
+    }
+    server.stop().await;
+}
