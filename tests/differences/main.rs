@@ -55,6 +55,9 @@ async fn run(args: &Args) -> Fallible<usize> {
     let search = Search::new(&servers);
     println!("comparing with kube-apiserver {}", servers.version);
 
+    // Before the first case, whose CRDs would be in it sooner or later.
+    let openapi = servers.openapi().await?;
+
     if !replayed.is_empty() {
         let limit = search::Limit::Cases(replayed.len());
         search.run(replayed.into_iter(), limit).await?;
@@ -62,7 +65,7 @@ async fn run(args: &Args) -> Fallible<usize> {
     if args.replay.is_empty() || args.seed.is_some() {
         let seed = args.seed.unwrap_or_else(|| rand::random::<u32>().into());
         println!("generating cases with --seed {seed}");
-        let generators = Generators::new(&servers.openapi().await?, args)?;
+        let generators = Generators::new(&openapi, args)?;
         let cases = (0..).map(|index| generators.case(seed, index));
         search.run(cases, args.limit()).await?;
     }

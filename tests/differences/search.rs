@@ -14,6 +14,10 @@ use tokio::time::Instant;
 /// Cases that run at the same time. Those with policies mostly wait, until kube-apiserver has loaded them.
 const CONCURRENCY: usize = 12;
 
+/// Runs in a row in which a case must differ. If a new second begins between two writes on only one server, responses
+/// differ by chance; on a slow machine in up to half of the runs.
+const CONFIRMATIONS: usize = 20;
+
 /// End of a search.
 #[derive(Clone, Copy)]
 pub(crate) enum Limit {
@@ -125,7 +129,11 @@ impl Search<'_> {
         let mut finding = Finding { case, difference, count: 1 };
         if let Some(earlier) = results.findings.remove(&cause) {
             let count = earlier.count + 1;
-            finding = std::cmp::min_by_key(earlier, finding, |finding| finding.case.size());
+            // The text decides between equal sizes, so that it does not matter which case ends first.
+            let rank = |Finding { case, .. }: &Finding| {
+                (case.size(), case.steps.iter().map(ToString::to_string).collect::<Vec<_>>())
+            };
+            finding = std::cmp::min_by_key(earlier, finding, rank);
             finding.count = count;
         }
         results.findings.insert(cause, finding);
@@ -154,16 +162,27 @@ impl Search<'_> {
 /// `None` if the case does not differ in each run: a concurrent case or the clock has disturbed it.
 async fn confirm_and_shrink(pair: &mut Pair<'_>, found: Finding, deadline: Instant) -> Option<Finding> {
     let cause = &found.difference.cause;
-    difference_of(pair, &found.case, cause, Effort::Quick).await?;
+    let difference = confirm(pair, &found.case, cause).await?;
 
     let still_differs = async |case: &Case| {
         Instant::now() < deadline && difference_of(pair, case, cause, Effort::Quick).await.is_some()
     };
-    let case = shrink(found.case, still_differs).await;
+    let case = shrink(found.case.clone(), still_differs).await;
 
-    difference_of(pair, &case, cause, Effort::Quick).await?;
-    let difference = difference_of(pair, &case, cause, Effort::Thorough).await?;
-    Some(Finding { case, difference, count: found.count })
+    if case.size() < found.case.size()
+        && let Some(difference) = confirm(pair, &case, cause).await
+    {
+        return Some(Finding { case, difference, count: found.count });
+    }
+    Some(Finding { difference, ..found })
+}
+
+/// Difference in the last step, if it has this cause in each of [`CONFIRMATIONS`] runs.
+async fn confirm(pair: &mut Pair<'_>, case: &Case, cause: &str) -> Option<Difference> {
+    for _ in 1..CONFIRMATIONS {
+        difference_of(pair, case, cause, Effort::Quick).await?;
+    }
+    difference_of(pair, case, cause, Effort::Thorough).await
 }
 
 /// Difference in the last step, if it has this cause.

@@ -5,13 +5,19 @@ use pintle_tests::program::{self, Ended};
 use pintle_tests::{ControlPlane, Directory, pintle};
 use std::time::Duration;
 use tokio::process::Command;
+use tokio::sync::Mutex;
 
-const TIMEOUT: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_secs(1200);
+
+/// One run at a time: kube-apiserver exits if a busy machine delays its start too much.
+static TURN: Mutex<()> = Mutex::const_new(());
 
 /// Runs the command with this line, which is split at white space, and writes its cases into `output`.
 async fn differences(line: &str, output: &Directory) -> Ended {
     let mut command = Command::new(env!("CARGO_BIN_EXE_pintle-differences"));
     command.args(line.split_whitespace()).arg("--pintle").arg(pintle()).arg("--output").arg(output.path());
+
+    let _turn = TURN.lock().await;
     program::run(command, "", TIMEOUT).await
 }
 
@@ -36,7 +42,9 @@ async fn planted_difference_is_found_and_shrunk() {
     }
     let output = Directory::new();
     let planted = "--pintle-flag=--default-not-ready-toleration-seconds=7";
-    let ended = differences(&format!("objects --kinds=Pod --seed=1 --cases=30 {planted}"), &output).await;
+    // A slow machine must not end the shrinking early.
+    let line = format!("objects --kinds=Pod --seed=1 --cases=30 --shrink-seconds=1200 {planted}");
+    let ended = differences(&line, &output).await;
 
     let report = &ended.stdout;
     assert_eq!(ended.code, Some(1), "{report}{}", ended.stderr);

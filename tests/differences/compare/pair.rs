@@ -6,11 +6,9 @@ use super::response::Response;
 use super::servers::Servers;
 use crate::case::{Case, Step};
 
-/// Repetitions that show whether the order of kube-apiserver's errors is random. Go iterates over a map with two
-/// entries in the rarer order once in 8 times, so that order is missed in one of 600,000 attempts.
-const REPETITIONS_FOR_ORDER: usize = 100;
-/// Repetitions that show whether kube-apiserver reports a random one of several errors.
-const REPETITIONS_FOR_CHOICE: usize = 40;
+/// Repetitions that show whether kube-apiserver's response is random. Go iterates over a map with two entries in the
+/// rarer order once in 8 times, so that order is missed in one of 600,000 attempts.
+const REPETITIONS: usize = 100;
 
 /// Which differing requests are repeated.
 #[derive(Clone, Copy, PartialEq)]
@@ -49,7 +47,12 @@ impl Pair<'_> {
 
         let mut run = Run::default();
         for step in &case.steps {
-            let (upstream, pintle) = tokio::join!(self.upstream.step(step), self.pintle.step(step));
+            let (mut upstream, mut pintle) = tokio::join!(self.upstream.step(step), self.pintle.step(step));
+            if upstream.is_success() && !step.is_dry_run() {
+                // Their order may be random, and this request can't be repeated to find out.
+                upstream.warnings.sort();
+                pintle.warnings.sort();
+            }
             run.requests += 1;
             run.accepted += usize::from(upstream.is_success());
 
@@ -84,17 +87,16 @@ impl Pair<'_> {
         let difference = Difference::new(step, &expected, &actual, &self.servers.known);
         // Only errors and warnings are random, and only a request without effects can be repeated.
         let is_repeatable = !upstream.is_success() || (step.is_dry_run() && upstream.warnings.len() > 1);
-        let repetitions = match effort {
-            _ if difference.is_known || !is_repeatable => 0,
-            _ if expected.is_permutation_of(&actual) => REPETITIONS_FOR_ORDER,
-            Effort::Thorough => REPETITIONS_FOR_CHOICE,
-            Effort::Quick => 0,
-        };
+        let may_be_random = effort == Effort::Thorough || expected.is_permutation_of(&actual);
+        if difference.is_known || !is_repeatable || !may_be_random {
+            return Some(difference);
+        }
 
-        // No difference if kube-apiserver's response varies, and once has the content of Pintle's.
-        for _ in 0..repetitions {
+        // No difference if kube-apiserver's response varies in its content, or in the order of Pintle's content.
+        for _ in 0..REPETITIONS {
             let again = Response::new(&self.upstream.request(step).await, &self.servers.masks);
-            if again != expected && again.is_permutation_of(&actual) {
+            if again != expected && (again.is_permutation_of(&actual) || !again.is_permutation_of(&expected))
+            {
                 return None;
             }
         }
