@@ -1,8 +1,9 @@
 //! Storage client, limits and counters that all reflectors and readers of a cache use.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
-use pintle_storage::Storage;
+use pintle_storage::{Revision, Storage};
 use tokio::sync::Semaphore;
 
 use crate::budget::Budget;
@@ -25,6 +26,8 @@ pub(crate) struct CacheContext {
     pub(crate) backfill_revisions: u64,
     pub(crate) storage_was_replaced: bool,
     pub(crate) buffers: ValueBuffers,
+    /// Revision up to which storage is known to be compacted.
+    compacted: AtomicU64,
 }
 
 impl CacheContext {
@@ -46,7 +49,16 @@ impl CacheContext {
             } else {
                 ValueBuffers::Copied
             },
+            compacted: AtomicU64::new(0),
         }
+    }
+
+    pub(crate) fn set_compacted(&self, revision: Revision) {
+        self.compacted.fetch_max(revision.get(), Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_compacted(&self, revision: Revision) -> bool {
+        revision.get() < self.compacted.load(Ordering::Relaxed)
     }
 }
 

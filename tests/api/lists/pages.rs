@@ -3,7 +3,7 @@
 
 use super::{EVENTS, MAPS, create, get, started};
 use pintle_meta::{Object, Value};
-use pintle_tests::{Connection, request};
+use pintle_tests::{Cluster, Connection, request};
 
 const COUNT: usize = 12;
 
@@ -139,4 +139,20 @@ async fn pods_of_a_node_are_paginated() {
         assert_eq!(names, wanted, "{query}");
     }
     server.stop().await;
+}
+
+#[tokio::test]
+async fn continue_token_expires_with_its_revision_and_is_replaced() {
+    let mut cluster =
+        Cluster::start_with(&["--embedded-storage=memory", "--etcd-compaction-interval=300ms"]).await;
+    let secrets = "/api/v1/namespaces/default/secrets";
+    for name in ["a", "b"] {
+        cluster.ok("POST", secrets, &format!(r#"{{"metadata":{{"name":"{name}"}}}}"#)).await;
+    }
+    let after =
+        |page: &Value| format!("{secrets}?limit=1&continue={}", page.text_at(&["metadata", "continue"]));
+
+    let first = cluster.ok("GET", &format!("{secrets}?limit=1"), "").await;
+    let expired = cluster.until(&after(&first), |page| page["code"].as_int() == Some(410)).await;
+    assert_eq!(cluster.names(&after(&expired)).await, ["b"]);
 }

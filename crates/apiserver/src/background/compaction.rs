@@ -5,29 +5,44 @@
 //! compacts to the revision that was current one interval ago. A server that finds a new version knows that another one
 //! compacted, and waits for another interval. So a revision can be read for at least one interval, and for less than
 //! two, even if the server that compacted stops.
+//!
+//! The value of the key tells the watch cache of every server which revisions it may no longer list.
 
 use bytes::Bytes;
 use pintle_handlers::Server;
-use pintle_storage::{Compare, Error, Op, OpResponse, Relation, Result, Revision, Storage, Target, Txn};
+use pintle_storage::{
+    Compare, Error, KeyRange, Op, OpResponse, RangeRequest, Relation, Result, Revision, Storage, Target, Txn,
+};
 use std::sync::Arc;
 use std::time::Duration;
 
 /// Shared key, also used by kube-apiserver. It is outside of all prefixes. Its value is the compacted revision.
 const COMPACT_REV_KEY: Bytes = Bytes::from_static(b"compact_rev_key");
 
-/// Compacts at every interval. Returns at once if the interval is zero.
+/// Interval at which the shared key is read.
+const POLL_INTERVAL: Duration = Duration::from_secs(15);
+
+/// Compacts at every interval, unless that is zero, and tells the watch cache of all compactions.
 pub(super) async fn run(server: Arc<Server>) {
-    if !server.config.compaction_interval.is_zero() {
-        compact_every(&*server.storage, server.config.compaction_interval).await;
-    }
+    let interval = server.config.compaction_interval;
+    let compacted = |revision| server.cache.set_compacted(revision);
+    let compacting = async {
+        if !interval.is_zero() {
+            compact_every(&*server.storage, interval, compacted).await;
+        }
+    };
+    tokio::join!(compacting, poll_compacted(&*server.storage, compacted));
 }
 
-async fn compact_every(storage: &dyn Storage, interval: Duration) {
+async fn compact_every(storage: &dyn Storage, interval: Duration, compacted: impl Fn(Revision)) {
     let mut compactor = Compactor::default();
     loop {
         tokio::time::sleep(interval).await;
         match compactor.compact_if_due(storage).await {
-            Ok(Some(revision)) => tracing::debug!(%revision, "storage history compacted"),
+            Ok(Some(revision)) => {
+                tracing::debug!(%revision, "storage history compacted");
+                compacted(revision);
+            }
             Ok(None) => {
                 tracing::debug!("storage history not compacted: first interval, or done by another client")
             }
@@ -38,6 +53,23 @@ async fn compact_every(storage: &dyn Storage, interval: Duration) {
                     "storage history compaction failed; retrying after the compaction interval"
                 )
             }
+        }
+    }
+}
+
+/// Passes the revision in the shared key to `compacted`, whichever server has written it.
+///
+/// Upstream: cacher.compactor
+async fn poll_compacted(storage: &dyn Storage, compacted: impl Fn(Revision)) {
+    loop {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        match storage.range(RangeRequest::new(KeyRange::Key(COMPACT_REV_KEY))).await {
+            Ok(response) => {
+                let value = response.kvs.first().and_then(|kv| kv.bytes().ok());
+                let revision = value.and_then(|bytes| std::str::from_utf8(bytes).ok()?.parse().ok());
+                compacted(Revision::new(revision.unwrap_or_default()));
+            }
+            Err(error) => tracing::debug!(%error, "compacted revision not read; retrying"),
         }
     }
 }
@@ -88,7 +120,6 @@ fn version(responses: Vec<OpResponse>) -> u64 {
 mod tests {
     use super::*;
     use pintle_storage::memory::Memory;
-    use pintle_storage::{KeyRange, RangeRequest};
     use tokio::task::JoinSet;
 
     const INTERVAL: Duration = Duration::from_secs(300);
@@ -97,7 +128,7 @@ mod tests {
     fn start_server(storage: &Arc<Memory>) -> JoinSet<()> {
         let storage = Arc::clone(storage);
         let mut running = JoinSet::new();
-        running.spawn(async move { compact_every(&*storage, INTERVAL).await });
+        running.spawn(async move { compact_every(&*storage, INTERVAL, |_| ()).await });
         running
     }
 
@@ -157,6 +188,17 @@ mod tests {
         write(&storage).await;
         tokio::time::sleep(INTERVAL * 2).await;
         assert!(!can_be_read(&storage, revision).await);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn compaction_by_another_server_is_noticed() {
+        let storage = Memory::new();
+        storage.txn(Txn::new().then(Op::put(COMPACT_REV_KEY, "7"))).await.unwrap();
+
+        let noticed = std::cell::Cell::new(Revision::ZERO);
+        let polling = poll_compacted(&storage, |revision| noticed.set(revision));
+        tokio::time::timeout(POLL_INTERVAL * 2, polling).await.unwrap_err();
+        assert_eq!(noticed.get(), Revision::new(7));
     }
 
     #[tokio::test(start_paused = true)]

@@ -89,6 +89,9 @@ impl ResourceView {
                 self.wait_until_synced(revision, deadline).await?;
                 Ok(Some(self.list_cached(request)))
             }
+            // The cache may still have this revision, but then a continue token would never expire.
+            // Upstream: cacher.watchCache.Compact
+            Freshness::Exact(revision) if self.context.is_compacted(revision) => Ok(None),
             Freshness::Exact(revision) => self.list_cached_at(request, revision).await,
             Freshness::Latest => match self.wait_until_consistent(self.context.timing.read_timeout).await? {
                 true => Ok(Some(self.list_cached(request))),
