@@ -57,6 +57,15 @@ impl ResourceView {
         self.resource.read(|state| state.applied)
     }
 
+    /// Revision of the last event for watchers, or one up to which they have no events to come. Unlike
+    /// [`last_change`](Self::last_change), it stays when the cache lists again and finds no change.
+    pub fn last_event(&self) -> Revision {
+        self.resource.read(|state| {
+            let newest = state.ring.newest_first(state.applied, Revision::ZERO).next();
+            newest.map_or(state.ring.floor().min(state.applied), |change| change.revision)
+        })
+    }
+
     /// Sizes and counts for metrics.
     pub fn stats(&self) -> ResourceStats {
         self.resource.stats()

@@ -60,3 +60,24 @@ async fn sync_fails_unless_it_has_passed_all_changes_up_to_the_revision() {
     informer.sync(written, |event| revisions.push(event.revision)).await.unwrap();
     assert_eq!(revisions, [written]);
 }
+
+/// The garbage collector waits until its informers have reached the last event.
+#[tokio::test(start_paused = true)]
+async fn last_event_stays_when_a_new_list_finds_no_change() {
+    let fixture = Fixture::new().await;
+    let written = fixture.put("/registry/pods/n/a", pod("a", "n")).await;
+    settle(&fixture.pods()).await;
+
+    fixture.storage.deliver(false);
+    for _ in 0..3 {
+        fixture.put("/registry/configmaps/n/c", "{}").await;
+        tokio::task::yield_now().await;
+    }
+    fixture.storage.memory.lose_leader();
+    fixture.storage.compact().await;
+    fixture.storage.deliver(true);
+    settle(&fixture.pods()).await;
+
+    assert!(fixture.pods().last_change() > written);
+    assert_eq!(fixture.pods().last_event(), written);
+}
