@@ -1,11 +1,14 @@
-//! Parameters of policies: objects of any kind, read from the watch cache.
+//! Parameters of policies: objects of any kind, read from the watch cache or from an extension server.
 //!
 //! Upstream: generic.CollectParams
 
+mod extension;
+
 use crate::dynamic::context::AdmissionContext;
+use extension::ExtensionParams;
 use pintle_config::cache_status;
 use pintle_meta::{GroupVersion, GroupVersionKind, LabelSelector, Status, Str, Value};
-use pintle_resources::{EntryMemo, ResourceEndpoint, decode_entry};
+use pintle_resources::{EntryMemo, ExtensionClient, ResourceEndpoint, decode_entry};
 use pintle_schema::resource::Storage;
 use pintle_watchcache::{Entry, Freshness, ListRequest};
 use std::sync::Arc;
@@ -13,9 +16,16 @@ use std::sync::Arc;
 /// Maximum size of the decoded parameters of a policy, in bytes as they are stored.
 const DECODED_MAX: usize = 1024 * 1024;
 
+/// Resource of a `paramKind`.
+pub(super) enum ParamEndpoint {
+    Local(ResourceEndpoint),
+    Extension(ExtensionClient),
+}
+
 /// `paramKind` of a policy.
 #[derive(Debug)]
 pub(super) struct ParamKind {
+    of_extension: ExtensionParams,
     kind: GroupVersionKind,
     decoded: EntryMemo<Value>,
 }
@@ -44,10 +54,10 @@ impl ParamRef {
     /// Namespace in which the parameters are looked up; `None` for a cluster-scoped kind.
     fn namespace<'a>(
         &'a self,
-        endpoint: &ResourceEndpoint,
+        is_namespaced: bool,
         request_namespace: &'a str,
     ) -> Result<Option<&'a str>, &'static str> {
-        match (endpoint.is_namespaced(), self.namespace.as_str(), request_namespace) {
+        match (is_namespaced, self.namespace.as_str(), request_namespace) {
             (false, "", _) => Ok(None),
             (false, _, _) => Err("paramRef.namespace must not be provided for a cluster-scoped `paramKind`"),
             (true, "", "") => {
@@ -60,7 +70,11 @@ impl ParamRef {
 
 impl ParamKind {
     pub(super) fn new(kind: &Value) -> Option<ParamKind> {
-        Some(ParamKind { kind: ParamKind::read(kind)?, decoded: EntryMemo::new(DECODED_MAX) })
+        Some(ParamKind {
+            kind: ParamKind::read(kind)?,
+            decoded: EntryMemo::new(DECODED_MAX),
+            of_extension: ExtensionParams::default(),
+        })
     }
 
     /// The kind that a `paramKind` names; `None` if it is null.
@@ -72,19 +86,43 @@ impl ParamKind {
     }
 
     /// The resource of the kind. It is looked up for each request, so a new custom resource is known at once.
-    pub(super) fn endpoint(&self, context: &AdmissionContext<'_>) -> Result<ResourceEndpoint, String> {
-        let unknown = || format!("failed to find resource referenced by paramKind: '{}'", self.kind);
-        context.request.served.of_kind(&self.kind).ok_or_else(unknown)
+    pub(super) fn endpoint(&self, context: &AdmissionContext<'_>) -> Result<ParamEndpoint, String> {
+        let request = context.request;
+        let found = match request.served.of_kind(&self.kind) {
+            Some(endpoint) => Some(ParamEndpoint::Local(endpoint)),
+            None => extension::client(request.aggregation, &self.kind).map(ParamEndpoint::Extension),
+        };
+        found.ok_or_else(|| format!("failed to find resource referenced by paramKind: '{}'", self.kind))
     }
 
     /// The objects that a binding refers to.
     pub(super) async fn collect(
         &self,
+        endpoint: &ParamEndpoint,
+        reference: &ParamRef,
+        context: &AdmissionContext<'_>,
+    ) -> Result<Vec<Arc<Value>>, String> {
+        let objects = match endpoint {
+            ParamEndpoint::Local(endpoint) => self.collect_local(endpoint, reference, context).await?,
+            ParamEndpoint::Extension(client) => {
+                let namespace = reference.namespace(client.resource.is_namespaced(), &context.namespace)?;
+                self.of_extension.collect(client, namespace.unwrap_or_default(), reference).await?
+            }
+        };
+
+        if objects.is_empty() && reference.is_required {
+            return Err("no params found for policy binding with `Deny` parameterNotFoundAction".to_owned());
+        }
+        Ok(objects)
+    }
+
+    async fn collect_local(
+        &self,
         endpoint: &ResourceEndpoint,
         reference: &ParamRef,
         context: &AdmissionContext<'_>,
     ) -> Result<Vec<Arc<Value>>, String> {
-        let namespace = reference.namespace(endpoint, &context.namespace)?;
+        let namespace = reference.namespace(endpoint.is_namespaced(), &context.namespace)?;
         let storage = endpoint.resource.storage.as_ref();
         let storage =
             storage.ok_or_else(|| format!("objects of the paramKind '{}' are not stored", self.kind))?;
@@ -93,11 +131,6 @@ impl ParamKind {
         let mut found = read(Freshness::Any).await?;
         if found.is_empty() && reference.is_required {
             found = read(Freshness::Latest).await?;
-            if found.is_empty() {
-                return Err(
-                    "no params found for policy binding with `Deny` parameterNotFoundAction".to_owned()
-                );
-            }
         }
 
         let mut objects = Vec::with_capacity(found.len());
