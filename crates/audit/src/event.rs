@@ -4,6 +4,7 @@
 
 use super::policy::{Level, Stage};
 use super::record::AuditRecord;
+use super::request::AuditedRequest;
 use super::source_ips::source_ips;
 use bytes::Bytes;
 use http::HeaderMap;
@@ -12,7 +13,7 @@ use pintle_config::User;
 use pintle_meta::time::MicroTime;
 use pintle_meta::value::{DEPTH_MAX, check_depth, write_json, write_json_string};
 use pintle_meta::{Status, Str};
-use pintle_resources::{AuditContent, Received, RequestInfo};
+use pintle_resources::{AuditContent, RequestInfo};
 use std::io::Write;
 
 /// Beginning of every event. The items of an EventList don't have it.
@@ -59,7 +60,7 @@ pub(super) struct RecordedResponse {
 
 impl CommonFields {
     /// Encodes the fields of a request. `user` is `None` if authentication failed.
-    pub(super) fn new(level: Level, request: &Received, user: Option<&User>) -> CommonFields {
+    pub(super) fn new(level: Level, request: &AuditedRequest<'_>, user: Option<&User>) -> CommonFields {
         let mut json = Vec::with_capacity(USUAL_SIZE);
         json.extend_from_slice(TYPE);
         // The prefix ends with a comma.
@@ -67,11 +68,11 @@ impl CommonFields {
         json.extend_from_slice(level.as_str().as_bytes());
         json.push(b'"');
         key(&mut json, "auditID");
-        write_json_string(&request.audit_id, &mut json);
+        write_json_string(request.audit_id, &mut json);
         key(&mut json, "stage");
         let stage_at = json.len();
         key(&mut json, "requestURI");
-        write_json_string(&request.target(), &mut json);
+        write_json_string(&request.target, &mut json);
         key(&mut json, "verb");
         write_json_string(&request.info.verb, &mut json);
         key(&mut json, "user");
@@ -80,13 +81,12 @@ impl CommonFields {
 
         key(&mut json, "sourceIPs");
         json.push(b'[');
-        for (at, address) in source_ips(&request.head.headers, request.client.address.ip()).iter().enumerate()
-        {
+        for (at, address) in source_ips(request.headers, request.peer).iter().enumerate() {
             let comma = if at == 0 { "" } else { "," };
             print(&mut json, format_args!("{comma}\"{address}\""));
         }
         json.push(b']');
-        text(&mut json, "userAgent", &user_agent(&request.head.headers));
+        text(&mut json, "userAgent", &user_agent(request.headers));
         CommonFields { json, stage_at, impersonated_at }
     }
 }

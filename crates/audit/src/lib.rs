@@ -12,6 +12,7 @@ mod levels;
 mod policy;
 mod record;
 mod recorded_body;
+mod request;
 mod response_object;
 mod source_ips;
 #[cfg(test)]
@@ -20,6 +21,7 @@ mod tests;
 pub use backend::{BackendError, LogFileError};
 pub use policy::PolicyError;
 pub use record::AuditRecord;
+pub use request::AuditedRequest;
 
 use backend::Backends;
 use pintle_config::{AuditConfig, Sources, User};
@@ -83,8 +85,22 @@ impl Audit {
     /// Opens the record of a request; `None` if the policy excludes it. `user` is the authenticated user, before any
     /// impersonation, and `None` if authentication failed.
     pub fn open(&self, request: &mut Received, user: Option<&User>) -> Option<Box<AuditRecord>> {
+        if !self.is_enabled() {
+            return None;
+        }
+        let record = self.open_request(&AuditedRequest::from(&*request), user)?;
+        request.audit = Some(record.context());
+        Some(record)
+    }
+
+    /// Like [`open`](Self::open), also for a request that the server makes itself.
+    pub fn open_request(
+        &self,
+        request: &AuditedRequest<'_>,
+        user: Option<&User>,
+    ) -> Option<Box<AuditRecord>> {
         let auditor = self.0.as_ref()?;
-        let detail = auditor.policy.evaluate(user, &request.info);
+        let detail = auditor.policy.evaluate(user, request.info);
         levels::count(detail.as_ref().map_or(Level::None, |detail| detail.level));
         let Some(detail) = detail else {
             request.annotations.disable();

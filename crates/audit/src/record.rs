@@ -10,13 +10,14 @@ use super::backend::{Backends, Receipts};
 use super::event::{self, CommonFields, ObjectReference, RecordedResponse};
 use super::policy::{AuditDetail, Level, Stage};
 use super::recorded_body::RecordedBody;
+use super::request::AuditedRequest;
 use super::response_object::{Encoding, bytes_of, is_whole};
 use bytes::Bytes;
 use http_body_util::BodyExt;
 use pintle_config::{Sources, User, micro_time};
 use pintle_meta::time::MicroTime;
 use pintle_meta::{Reason, Status};
-use pintle_resources::{AuditAnnotations, AuditContext, Received};
+use pintle_resources::{AuditAnnotations, AuditContext};
 use pintle_transport::{Response, UpgradedConnection};
 use std::sync::Arc;
 
@@ -49,12 +50,11 @@ impl AuditRecord {
         backends: Arc<Backends>,
         sources: Sources,
         detail: AuditDetail,
-        request: &mut Received,
+        request: &AuditedRequest<'_>,
         user: Option<&User>,
     ) -> AuditRecord {
         let context =
             Arc::new(AuditContext::new(detail.level >= Level::Request, detail.omits_managed_fields));
-        request.audit = Some(Arc::clone(&context));
         AuditRecord {
             backends,
             sources,
@@ -64,12 +64,17 @@ impl AuditRecord {
             received: None,
             is_finished: false,
             common: CommonFields::new(detail.level, request, user),
-            reference: ObjectReference::of(&request.info),
+            reference: ObjectReference::of(request.info),
             context,
-            annotations: Arc::clone(&request.annotations),
+            annotations: Arc::clone(request.annotations),
             arrived: micro_time(request.arrived),
             response: None,
         }
+    }
+
+    /// Where the stages of the request record what they know.
+    pub fn context(&self) -> Arc<AuditContext> {
+        Arc::clone(&self.context)
     }
 
     /// Emits the first event, before the request does anything. Returns whether the request may continue: with the mode

@@ -1,0 +1,41 @@
+//! What the events of a request say about the request itself.
+
+use http::HeaderMap;
+use pintle_resources::{AuditAnnotations, Received, RequestInfo};
+use std::borrow::Cow;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Request of a client, or of a built-in controller.
+#[derive(Debug)]
+pub struct AuditedRequest<'a> {
+    /// ID of the request.
+    pub audit_id: &'a str,
+    /// Path and query.
+    pub target: Cow<'a, str>,
+    /// Verb, resource and name.
+    pub info: &'a RequestInfo,
+    /// Headers, for the user agent and the addresses of proxies.
+    pub headers: &'a HeaderMap,
+    /// Address that it came from.
+    pub peer: IpAddr,
+    /// When it arrived: wall clock time since the Unix epoch.
+    pub arrived: Duration,
+    /// Annotations of its events.
+    pub annotations: &'a Arc<AuditAnnotations>,
+}
+
+impl<'a> From<&'a Received> for AuditedRequest<'a> {
+    fn from(request: &'a Received) -> AuditedRequest<'a> {
+        AuditedRequest {
+            audit_id: &request.audit_id,
+            target: request.target(),
+            info: &request.info,
+            headers: &request.head.headers,
+            peer: request.client.address.ip(),
+            arrived: request.arrived,
+            annotations: &request.annotations,
+        }
+    }
+}
