@@ -1,7 +1,7 @@
 //! Garbage collection by owner references.
 
 use super::{
-    CONFIG_MAPS, NO_FINALIZERS, PODS, create, create_foo, create_garbage, pod_spec, reference, start,
+    CONFIG_MAPS, NO_FINALIZERS, PODS, create, create_foo, create_garbage, deny, pod_spec, reference, start,
 };
 use pintle_meta::{Object, Value};
 use pintle_tests::Cluster;
@@ -116,6 +116,19 @@ async fn owner_is_looked_up_in_the_scope_of_its_dependent() {
     cluster.server.until("/api/v1/namespaces/kube-public/configmaps/far", 404).await;
     cluster.ok("GET", &format!("{CONFIG_MAPS}/near"), "").await;
 
+    let events = "/api/v1/events?fieldSelector=reason=OwnerRefInvalidNamespace";
+    let events = cluster.until(events, |events| events.items_at(&["items"]).len() == 2).await;
+    let [of_role, of_far] = events.items_at(&["items"]) else { unreachable!("there are two") };
+    assert_eq!(
+        [of_role.namespace(), of_role.text_at(&["involvedObject", "name"])],
+        ["default", "of-namespaced"]
+    );
+    let owner = format!("[v1/ConfigMap, namespace: kube-public, name: local, uid: {}]", local.uid());
+    assert_eq!(
+        of_far.text_at(&["message"]),
+        format!("ownerRef {owner} does not exist in namespace \"kube-public\"")
+    );
+
     delete(&mut cluster, &format!("{CONFIG_MAPS}/local"), "Background").await;
     cluster.server.until(&format!("{CONFIG_MAPS}/near"), 404).await;
     let garbage = create_garbage(&mut cluster, "last").await;
@@ -135,4 +148,49 @@ async fn dependents_of_custom_objects_go_with_their_crd() {
         .ok("DELETE", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/foos.example.com", "")
         .await;
     cluster.server.until(&format!("{CONFIG_MAPS}/dependent"), 404).await;
+}
+
+#[tokio::test]
+async fn reference_with_an_unknown_kind_keeps_its_object_even_if_the_uid_was_deleted() {
+    let mut cluster = start().await;
+    let owner = config_map(&mut cluster, "owner", &[]).await;
+    let mut unknown = reference(&owner);
+    unknown["apiVersion"] = json!("extensions/v1beta1");
+    config_map(&mut cluster, "kept", &[unknown]).await;
+    let mut lower_case = reference(&owner);
+    lower_case["kind"] = json!("configmap");
+    config_map(&mut cluster, "lower-case", &[lower_case]).await;
+
+    delete(&mut cluster, &format!("{CONFIG_MAPS}/owner"), "Background").await;
+    cluster.server.until(&format!("{CONFIG_MAPS}/lower-case"), 404).await;
+    let garbage = create_garbage(&mut cluster, "last").await;
+    cluster.server.until(&garbage, 404).await;
+    cluster.ok("GET", &format!("{CONFIG_MAPS}/kept"), "").await;
+}
+
+#[tokio::test]
+async fn policy_on_the_served_version_sees_the_deletes_of_the_collector() {
+    let mut cluster = start().await;
+    let schema = json!({"openAPIV3Schema": {"type": "object"}});
+    let versions = json!([
+        {"name": "v1", "served": false, "storage": true, "schema": schema},
+        {"name": "v2", "served": true, "storage": false, "schema": schema},
+    ]);
+    let names = json!({"plural": "foos", "kind": "Foo"});
+    let spec = json!({"group": "example.com", "scope": "Cluster", "names": names, "versions": versions});
+    let crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+    create(&mut cluster, crds, json!({"name": "foos.example.com"}), spec).await;
+    let rule = json!({"apiGroups": ["example.com"], "apiVersions": ["v2"], "operations": ["DELETE"], "resources": ["foos"]});
+    deny(&mut cluster, rule, "oldObject.metadata.name != 'guarded'").await;
+
+    let foos = "/apis/example.com/v2/foos";
+    cluster.server.until(foos, 200).await;
+    let owners = json!([{"apiVersion": "v1", "kind": "Node", "name": "absent", "uid": "absent"}]);
+    for name in ["guarded", "plain"] {
+        let metadata = json!({"name": name, "ownerReferences": owners});
+        let object = json!({"apiVersion": "example.com/v2", "kind": "Foo", "metadata": metadata});
+        cluster.ok("POST", foos, &object.to_string()).await;
+    }
+    cluster.server.until(&format!("{foos}/plain"), 404).await;
+    assert_eq!(cluster.names(foos).await, ["guarded"]);
 }

@@ -1,11 +1,11 @@
 //! Users and admission of the writes that the server makes on its own.
 
-use super::{CONFIG_MAPS, create, reference, start};
+use super::{ADMISSION, CONFIG_MAPS, create, create_garbage, managers, reference, start};
+use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
-use pintle_tests::{Cluster, TOKEN, request};
+use pintle_tests::{Cluster, Directory, TOKEN, request};
 use serde_json::{Value as Json, json};
 
-const ADMISSION: &str = "/apis/admissionregistration.k8s.io/v1";
 const CLUSTER_ROLES: &str = "/apis/rbac.authorization.k8s.io/v1/clusterroles";
 const NAMESPACES: &str = "/api/v1/namespaces";
 
@@ -35,65 +35,86 @@ fn controller(name: &str) -> String {
 
 #[tokio::test]
 async fn controllers_write_as_their_service_accounts_in_every_authorization_mode() {
-    for mode in ["RBAC", "AlwaysDeny"] {
-        let mut cluster = Cluster::start_with(&[
-            "--embedded-storage=memory",
-            "--controllers",
-            "--enable-admission-plugins=OwnerReferencesPermissionEnforcement",
-            &format!("--authorization-mode={mode}"),
-        ])
-        .await;
-        annotate_writes(&mut cluster, &["serviceaccounts", "configmaps", "clusterroles"]).await;
+    tokio::join!(check_writers("RBAC"), check_writers("AlwaysDeny"));
+}
 
-        create(&mut cluster, NAMESPACES, json!({"name": "shop"}), Json::Null).await;
-        for (object, name) in [
-            ("serviceaccounts/default", "service-account-controller"),
-            ("configmaps/kube-root-ca.crt", "root-ca-cert-publisher"),
-        ] {
-            let path = format!("{NAMESPACES}/shop/{object}");
-            let created = cluster.server.until(&path, 200).await;
-            assert!(
-                created.text().contains(&format!("\"{}\"", controller(name))),
-                "{mode}: {}",
-                created.text()
-            );
-        }
+async fn check_writers(mode: &str) {
+    let mut cluster = Cluster::start_with(&[
+        "--embedded-storage=memory",
+        "--controllers",
+        "--enable-admission-plugins=OwnerReferencesPermissionEnforcement",
+        &format!("--authorization-mode={mode}"),
+    ])
+    .await;
+    annotate_writes(&mut cluster, &["serviceaccounts", "configmaps", "clusterroles"]).await;
 
-        // Passes the escalation check.
-        let labels = json!({"aggregate": "true"});
-        let rules = json!([{"apiGroups": [""], "resources": ["secrets"], "verbs": ["delete"]}]);
-        let part = json!({"metadata": {"name": "part", "labels": labels}, "rules": rules});
-        cluster.ok("POST", CLUSTER_ROLES, &part.to_string()).await;
-
-        let selectors = json!([{"matchLabels": labels}]);
-        let role =
-            json!({"metadata": {"name": "sum"}, "aggregationRule": {"clusterRoleSelectors": selectors}});
-        cluster.ok("POST", CLUSTER_ROLES, &role.to_string()).await;
-        let role = cluster
-            .until(&format!("{CLUSTER_ROLES}/sum"), |role| !role.items_at(&["rules"]).is_empty())
-            .await;
-        assert_eq!(writer(&role), controller("clusterrole-aggregation-controller"), "{mode}");
-
-        // Passes OwnerReferencesPermissionEnforcement.
-        let owner = create(&mut cluster, CONFIG_MAPS, json!({"name": "owner"}), Json::Null).await;
-        let dependent = json!({"name": "dependent", "ownerReferences": [reference(&owner)]});
-        create(&mut cluster, CONFIG_MAPS, dependent, Json::Null).await;
-        cluster.ok("DELETE", &format!("{CONFIG_MAPS}/owner?propagationPolicy=Orphan"), "").await;
-        let orphan = cluster
-            .until(&format!("{CONFIG_MAPS}/dependent"), |found| found.owner_references().is_empty())
-            .await;
-        assert_eq!(writer(&orphan), controller("generic-garbage-collector"), "{mode}");
-
-        cluster.ok("DELETE", &format!("{NAMESPACES}/shop"), "").await;
-        cluster.server.until(&format!("{NAMESPACES}/shop"), 404).await;
-
-        let headers = [
-            ("authorization", TOKEN),
-            ("impersonate-user", "system:serviceaccount:kube-system:generic-garbage-collector"),
-        ];
-        let as_client = cluster.client.send(request("GET", CONFIG_MAPS, &headers, "")).await.unwrap();
-        assert_eq!(as_client.status, if mode == "RBAC" { 200 } else { 403 });
+    create(&mut cluster, NAMESPACES, json!({"name": "shop"}), Json::Null).await;
+    for (object, name) in [
+        ("serviceaccounts/default", "service-account-controller"),
+        ("configmaps/kube-root-ca.crt", "root-ca-cert-publisher"),
+    ] {
+        let path = format!("{NAMESPACES}/shop/{object}");
+        let created = cluster.server.until(&path, 200).await;
+        assert!(created.text().contains(&format!("\"{}\"", controller(name))), "{mode}: {}", created.text());
     }
+
+    // Passes the escalation check.
+    let labels = json!({"aggregate": "true"});
+    let rules = json!([{"apiGroups": [""], "resources": ["secrets"], "verbs": ["delete"]}]);
+    let part = json!({"metadata": {"name": "part", "labels": labels}, "rules": rules});
+    cluster.ok("POST", CLUSTER_ROLES, &part.to_string()).await;
+
+    let selectors = json!([{"matchLabels": labels}]);
+    let role = json!({"metadata": {"name": "sum"}, "aggregationRule": {"clusterRoleSelectors": selectors}});
+    cluster.ok("POST", CLUSTER_ROLES, &role.to_string()).await;
+    let role =
+        cluster.until(&format!("{CLUSTER_ROLES}/sum"), |role| !role.items_at(&["rules"]).is_empty()).await;
+    assert_eq!(writer(&role), controller("clusterrole-aggregation-controller"), "{mode}");
+    assert!(managers(&role).contains(&["clusterrole-aggregation-controller", "Apply"]), "{role:?}");
+
+    // Passes OwnerReferencesPermissionEnforcement.
+    let owner = create(&mut cluster, CONFIG_MAPS, json!({"name": "owner"}), Json::Null).await;
+    let dependent = json!({"name": "dependent", "ownerReferences": [reference(&owner)]});
+    create(&mut cluster, CONFIG_MAPS, dependent, Json::Null).await;
+    cluster.ok("DELETE", &format!("{CONFIG_MAPS}/owner?propagationPolicy=Orphan"), "").await;
+    let orphan =
+        cluster.until(&format!("{CONFIG_MAPS}/dependent"), |found| found.owner_references().is_empty()).await;
+    assert_eq!(writer(&orphan), controller("generic-garbage-collector"), "{mode}");
+
+    cluster.ok("DELETE", &format!("{NAMESPACES}/shop"), "").await;
+    cluster.server.until(&format!("{NAMESPACES}/shop"), 404).await;
+
+    let headers = [
+        ("authorization", TOKEN),
+        ("impersonate-user", "system:serviceaccount:kube-system:generic-garbage-collector"),
+    ];
+    let as_client = cluster.client.send(request("GET", CONFIG_MAPS, &headers, "")).await.unwrap();
+    assert_eq!(as_client.status, if mode == "RBAC" { 200 } else { 403 });
+}
+
+#[tokio::test]
+async fn audit_log_has_the_writes_of_controllers() {
+    let directory = Directory::new();
+    let [policy, log] = ["policy.json", "audit.log"].map(|name| directory.path().join(name));
+    let user = "system:serviceaccount:kube-system:generic-garbage-collector";
+    let rules = json!([{"level": "Request", "users": [user], "omitStages": ["RequestReceived"]}]);
+    let document = json!({"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": rules});
+    std::fs::write(&policy, document.to_string()).unwrap();
+    let mut cluster = Cluster::start_with(&[
+        "--embedded-storage=memory",
+        "--controllers",
+        &format!("--audit-policy-file={}", policy.display()),
+        &format!("--audit-log-path={}", log.display()),
+    ])
+    .await;
+
+    let garbage = create_garbage(&mut cluster, "garbage").await;
+    let read = || std::fs::read_to_string(&log).unwrap_or_default();
+    cluster.until(&garbage, |_| read().ends_with('\n')).await;
+    let event = parse(read().lines().next().unwrap().as_bytes()).unwrap();
+    assert_eq!([event.text_at(&["verb"]), event.text_at(&["requestURI"])], ["delete", garbage.as_str()]);
+    assert_eq!(event.text_at(&["requestObject", "propagationPolicy"]), "Background");
+    assert_eq!(event["responseStatus"]["code"].as_int(), Some(200));
 }
 
 #[tokio::test]

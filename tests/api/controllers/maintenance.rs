@@ -1,6 +1,6 @@
 //! The small controllers: counts of quotas, expiry, protection of volumes, and type checking.
 
-use super::{PODS, create, pod_spec, start};
+use super::{NO_FINALIZERS, PODS, create, managers, pod_spec, start};
 use futures_util::future::join_all;
 use pintle_meta::{Object, base64};
 use pintle_tests::{Protocol, TOKEN, request};
@@ -128,6 +128,19 @@ async fn claim_stays_while_a_pod_on_a_node_uses_it() {
 }
 
 #[tokio::test]
+async fn living_claim_gets_its_finalizer_back() {
+    let mut cluster = start().await;
+    let claims = "/api/v1/namespaces/default/persistentvolumeclaims";
+    let spec = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}});
+    create(&mut cluster, claims, json!({"name": "c"}), spec).await;
+
+    cluster.ok("PATCH", &format!("{claims}/c"), NO_FINALIZERS).await;
+    cluster
+        .until(&format!("{claims}/c"), |claim| claim.finalizers().eq(["kubernetes.io/pvc-protection"]))
+        .await;
+}
+
+#[tokio::test]
 async fn status_of_a_policy_has_the_warnings_of_its_generation() {
     let mut cluster = start().await;
     let policies = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies";
@@ -138,6 +151,7 @@ async fn status_of_a_policy_has_the_warnings_of_its_generation() {
     let path = format!("{policies}/p");
     let policy =
         cluster.until(&path, |policy| policy["status"]["observedGeneration"].as_int() == Some(1)).await;
+    assert!(managers(&policy).contains(&["validatingadmissionpolicy-status", "Apply"]), "{policy:?}");
     let warning = &policy.items_at(&["status", "typeChecking", "expressionWarnings"])[0];
     assert_eq!(warning.text_at(&["fieldRef"]), "spec.validations[0].expression");
     assert!(

@@ -6,15 +6,18 @@
 )]
 
 mod election;
+mod extensions;
 mod garbage;
 mod identity;
 mod maintenance;
 mod namespaces;
+mod tokens;
 
 use pintle_meta::{Object, Value};
 use pintle_tests::Cluster;
 use serde_json::{Value as Json, json};
 
+const ADMISSION: &str = "/apis/admissionregistration.k8s.io/v1";
 const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 const PODS: &str = "/api/v1/namespaces/default/pods";
 const NO_FINALIZERS: &str = r#"{"metadata":{"finalizers":null}}"#;
@@ -23,6 +26,23 @@ async fn start() -> Cluster {
     let cluster = Cluster::start_with(&["--embedded-storage=memory", "--controllers"]).await;
     cluster.server.until("/api/v1/namespaces/default/serviceaccounts/default", 200).await;
     cluster
+}
+
+/// Denies the requests that match this rule, unless `expression` holds.
+async fn deny(cluster: &mut Cluster, rule: Json, expression: &str) {
+    let constraints = json!({"matchPolicy": "Exact", "resourceRules": [rule]});
+    let policy = json!({"matchConstraints": constraints, "validations": [{"expression": expression}]});
+    create(cluster, &format!("{ADMISSION}/validatingadmissionpolicies"), json!({"name": "p"}), policy).await;
+
+    let binding = json!({"policyName": "p", "validationActions": ["Deny"]});
+    create(cluster, &format!("{ADMISSION}/validatingadmissionpolicybindings"), json!({"name": "b"}), binding)
+        .await;
+}
+
+/// Names and operations of the field managers of an object.
+fn managers(object: &Value) -> Vec<[&str; 2]> {
+    let entries = object.meta_list("managedFields").iter();
+    entries.map(|entry| ["manager", "operation"].map(|field| entry.text_at(&[field]))).collect()
 }
 
 async fn create(cluster: &mut Cluster, path: &str, metadata: Json, spec: Json) -> Value {

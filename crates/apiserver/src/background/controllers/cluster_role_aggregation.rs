@@ -15,11 +15,14 @@ use pintle_watchcache::Freshness;
 use std::collections::HashSet;
 use std::sync::Arc;
 
+/// Name of the ServiceAccount and of the field manager.
+const NAME: &str = "clusterrole-aggregation-controller";
+
 /// Fills the rules now and after each change of a ClusterRole.
 pub(in crate::background) async fn run(server: Arc<Server>) {
     server.cache.wait_ready().await;
 
-    let client = ControllerClient { server: &server, name: "clusterrole-aggregation-controller" };
+    let client = ControllerClient { server: &server, name: NAME };
     let lister = Lister::built_in(&server, GROUP, "clusterroles");
     let roles = CachedResource::new(&server.cache, GROUP, "clusterroles");
     // Any change can affect every aggregated role, so there is only one key.
@@ -42,11 +45,10 @@ async fn sync(client: ControllerClient<'_>, endpoint: &ResourceEndpoint, roles: 
             continue;
         }
 
-        let mut changed = Value::clone(role);
-        if let Some(field) = changed.entry_at(&["rules"]) {
-            *field = rules.iter().map(PolicyRule::to_value).collect();
-        }
-        if let Err(status) = client.update_if(endpoint, changed, Vec::new()).await {
+        // kube-controller-manager omits an empty list, so rules that others have written then stay.
+        let is_omitted = rules.is_empty() && !ControllerClient::has_updated(role);
+        let field = (!is_omitted).then(|| ("rules", rules.iter().map(PolicyRule::to_value).collect()));
+        if let Err(status) = client.apply(endpoint, NAME, role, field).await {
             outcome = Err(status);
         }
     }

@@ -2,16 +2,19 @@
 //! bootstrap tokens.
 
 use super::lister::{Key, Lister};
-use super::queue::Synced;
+use super::queue::{Queue, Synced};
 use futures_util::future::join_all;
 use pintle_handlers::{ControllerClient, Server};
 use pintle_meta::time::Time;
 use pintle_meta::{Object, Value, base64};
 use pintle_watchcache::{Entry, Freshness};
+use pintle_x509::{Certificate, pem};
 use std::sync::Arc;
 use std::time::Duration;
 
 const HOUR: i64 = 60 * 60;
+/// Interval between two looks at the CertificateSigningRequests.
+const CLEANER_INTERVAL: Duration = Duration::from_secs(60 * 60);
 
 /// Objects that expire.
 struct Rule {
@@ -21,40 +24,60 @@ struct Rule {
     plural: &'static str,
     /// The only namespace in which they do.
     namespace: Option<&'static str>,
-    propagation: &'static str,
+    propagation: Option<&'static str>,
     /// When an object expires, in seconds since 1970.
     expiry: fn(&Value) -> Option<i64>,
 }
 
-const RULES: [Rule; 3] = [
+const RULES: [Rule; 2] = [
     Rule {
         name: "ttl-after-finished-controller",
         group: "batch",
         plural: "jobs",
         namespace: None,
-        propagation: "Foreground",
+        propagation: Some("Foreground"),
         expiry: job,
-    },
-    Rule {
-        name: "certificate-controller",
-        group: "certificates.k8s.io",
-        plural: "certificatesigningrequests",
-        namespace: None,
-        propagation: "Background",
-        expiry: signing_request,
     },
     Rule {
         name: "token-cleaner",
         group: "",
         plural: "secrets",
         namespace: Some("kube-system"),
-        propagation: "Background",
+        propagation: None,
         expiry: bootstrap_token,
     },
 ];
 
 pub(super) async fn run(server: Arc<Server>) {
-    join_all(RULES.iter().map(|rule| run_rule(&server, rule)).collect::<Vec<_>>()).await;
+    let rules = join_all(RULES.iter().map(|rule| run_rule(&server, rule)).collect::<Vec<_>>());
+    tokio::join!(rules, clean_signing_requests(&server));
+}
+
+/// Looks at all requests once an hour, so a client can still read one that has just expired.
+///
+/// Upstream: cleaner.CSRCleanerController
+async fn clean_signing_requests(server: &Arc<Server>) {
+    let client = ControllerClient { server, name: "certificate-controller" };
+    let requests = &Lister::built_in(server, "certificates.k8s.io", "certificatesigningrequests");
+    let clean = |()| async move {
+        let listed = requests.list(None, Freshness::Any).await?;
+        let entries: Vec<Arc<Entry>> = listed.iter().cloned().collect();
+
+        let mut outcome = Ok(Some(CLEANER_INTERVAL));
+        for entry in entries {
+            let request = requests.decode(&entry)?;
+            let is_expired = signing_request(&request).is_some_and(|end| end < server.sources.unix_seconds());
+            if is_expired && let Err(status) = client.delete(&requests.endpoint, &request, None).await {
+                outcome = Err(status);
+            }
+            tokio::task::coop::consume_budget().await;
+        }
+        outcome
+    };
+
+    let queue = Queue::new(client.name);
+    queue.add(());
+    queue.run(clean).await;
 }
 
 async fn run_rule(server: &Arc<Server>, rule: &Rule) {
@@ -73,7 +96,7 @@ async fn sync(client: ControllerClient<'_>, rule: &Rule, lister: &Lister, key: K
     match u64::try_from(expiry - client.server.sources.unix_seconds()) {
         Ok(left @ 1..) => Ok(Some(Duration::from_secs(left))),
         // The resourceVersion is a precondition, so an object whose time was extended stays.
-        Ok(0) | Err(_) => client.delete(&lister.endpoint, &object, rule.propagation).await.map(|_| None),
+        Ok(0) | Err(_) => client.delete(&lister.endpoint, &object, rule.propagation).await.map(|()| None),
     }
 }
 
@@ -94,7 +117,8 @@ fn job(job: &Value) -> Option<i64> {
     )
 }
 
-/// An hour after it was issued, denied or has failed; else a day after its creation or approval.
+/// An hour after it was issued, denied or has failed; else a day after its creation or approval. At the
+/// latest when its certificate expires.
 ///
 /// Upstream: cleaner.CSRCleanerController.handle
 fn signing_request(request: &Value) -> Option<i64> {
@@ -105,12 +129,21 @@ fn signing_request(request: &Value) -> Option<i64> {
             "Approved" | "Denied" | "Failed" => HOUR,
             _ => return None,
         };
-        Some(seconds(condition.text_at(&["lastUpdateTime"]))? + kept)
+        let end = seconds(condition.text_at(&["lastUpdateTime"])).map(|updated| updated + kept);
+        let is_approval = condition.text_at(&["type"]) == "Approved";
+        let not_after = if is_approval { certificate_expiry(request) } else { None };
+        end.into_iter().chain(not_after).min()
     };
     match request.items_at(&["status", "conditions"]) {
         [] => Some(seconds(request.meta_text("creationTimestamp"))? + 24 * HOUR),
         conditions => conditions.iter().filter_map(after).min(),
     }
+}
+
+fn certificate_expiry(request: &Value) -> Option<i64> {
+    let text = base64::decode(request.text_at(&["status", "certificate"]).as_bytes()).ok()?;
+    let (block, _) = pem::decode(&text)?;
+    Some(Certificate::parse_all(&block.bytes).ok()?.first()?.not_after)
 }
 
 /// A token with an invalid expiration has expired. Upstream: bootstrap.TokenCleaner
@@ -123,6 +156,19 @@ fn bootstrap_token(secret: &Value) -> Option<i64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn signing_request_expires_with_its_certificate() {
+        let mut params = rcgen::CertificateParams::default();
+        params.not_after = rcgen::date_time_ymd(2000, 1, 1);
+        let certificate = params.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap();
+        let certificate = base64::encode(pem::encode("CERTIFICATE", certificate.der()).as_bytes());
+
+        let conditions = "[{type: Approved, lastUpdateTime: '2020-01-01T00:00:00Z'}]";
+        let text = format!("{{status: {{certificate: '{certificate}', conditions: {conditions}}}}}");
+        let request = pintle_schema::yaml::parse(text.as_bytes()).unwrap().value;
+        assert_eq!(signing_request(&request), seconds("2000-01-01T00:00:00Z"));
+    }
 
     #[test]
     fn signing_requests_stay_for_an_hour_after_a_decision_and_else_for_a_day() {

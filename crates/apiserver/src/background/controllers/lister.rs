@@ -4,7 +4,8 @@ use super::queue::{Queue, Synced};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use pintle_config::cache_status;
 use pintle_handlers::Server;
-use pintle_meta::{Status, Str, Value};
+use pintle_meta::value::parse;
+use pintle_meta::{Object, ObjectMut, Status, Str, Value};
 use pintle_resources::{ResourceEndpoint, decode_entry};
 use pintle_schema::Resource;
 use pintle_storage::Revision;
@@ -69,6 +70,14 @@ impl Lister {
         Lister::all(server).into_iter().filter(|lister| lister.endpoint.is_namespaced()).collect()
     }
 
+    /// The endpoint in the preferred version, through which controllers write: policies and webhooks
+    /// match versions that are served.
+    pub(super) fn preferred(&self, server: &Server) -> ResourceEndpoint {
+        let resource = &self.endpoint.resource;
+        let preferred = server.served().preferred(&resource.group, &resource.names.plural);
+        preferred.unwrap_or_else(|| self.endpoint.clone())
+    }
+
     pub(super) fn subresource(&self, name: &str) -> ResourceEndpoint {
         self.endpoint.clone().with_subresource(name).expect("the built-in resource has this subresource")
     }
@@ -115,6 +124,13 @@ impl Lister {
     /// The object of an entry. Of one that is stored in an earlier version, only the metadata is reliable.
     pub(super) fn decode(&self, entry: &Entry) -> Result<Value, Status> {
         decode_entry(&self.endpoint.resource, self.endpoint.version(), entry)
+    }
+
+    /// Like [`decode`](Self::decode), for a caller that only needs the metadata. A custom object may be
+    /// stored in a version that is newer than this lister.
+    pub(super) fn metadata(&self, entry: &Entry) -> Result<Value, Status> {
+        let as_stored = || parse(entry.value().ok()?).ok();
+        self.decode(entry).or_else(|status| as_stored().ok_or(status))
     }
 
     /// Passes all objects to `handler`, and then their changes. After an interruption it begins with all objects again.
@@ -171,6 +187,12 @@ impl Lister {
             queue.run(sync_active),
         );
     }
+}
+
+/// Removes a finalizer from an object.
+pub(super) fn remove_finalizer(object: &mut Value, finalizer: &str) {
+    let kept: Vec<Str> = object.finalizers().filter(|other| *other != finalizer).map(Str::from).collect();
+    object.set_finalizers(kept.iter().map(Str::as_str));
 }
 
 /// Watches all served resources, also those that are defined later, except events: they are not in the watch cache. Each

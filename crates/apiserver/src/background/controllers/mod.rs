@@ -5,6 +5,7 @@
 
 pub(super) mod cluster_role_aggregation;
 mod expiry;
+mod extensions;
 mod garbage_collector;
 mod lister;
 mod namespace_deletion;
@@ -13,6 +14,7 @@ mod queue;
 mod quota_status;
 mod root_ca;
 pub(super) mod service_accounts;
+mod tokens;
 mod type_checking;
 
 use super::leader::{self, Observation};
@@ -69,6 +71,7 @@ fn all(server: &Arc<Server>) -> Vec<BoxFuture<'static, ()>> {
         namespace_deletion::run(shared()).boxed(),
         quota_status::run(shared()).boxed(),
         root_ca::run(shared()).boxed(),
+        tokens::run(shared()).boxed(),
         expiry::run(shared()).boxed(),
         protection::run(shared()).boxed(),
         type_checking::run(shared()).boxed(),

@@ -1,13 +1,14 @@
-//! Removes the finalizers of the admission plugin StorageObjectInUseProtection from deleted objects that nothing uses.
+//! Removes the finalizers of the admission plugin StorageObjectInUseProtection from deleted objects that
+//! nothing uses, and adds them to living objects that lack them.
 //!
 //! Upstream: pvcprotection.Controller, pvprotection.Controller, vacprotection.Controller
 
-use super::lister::{Key, Lister};
+use super::lister::{Key, Lister, remove_finalizer};
 use super::queue::Synced;
 use futures_util::future::join_all;
 use pintle_handlers::{ControllerClient, Server};
-use pintle_meta::{Object, Value};
-use pintle_watchcache::{Entry, Freshness};
+use pintle_meta::{Object, ObjectMut, Value};
+use pintle_watchcache::Freshness;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -61,16 +62,22 @@ pub(super) async fn run(server: Arc<Server>) {
 async fn run_rule(server: &Arc<Server>, rule: &Rule) {
     let client = ControllerClient { server, name: rule.name };
     let lister = Lister::built_in(server, rule.group, rule.plural);
-    lister.sync_each(rule.name, Entry::is_terminating, |key| sync(client, rule, &lister, key)).await;
+    lister.sync_each(rule.name, |_| true, |key| sync(client, rule, &lister, key)).await;
 }
 
 async fn sync(client: ControllerClient<'_>, rule: &Rule, lister: &Lister, key: Key) -> Synced {
-    let is_waiting = |object: &Value| {
-        object.deletion_timestamp().is_some() && object.finalizers().any(|own| own == rule.finalizer)
-    };
-    let Some(object) = lister.get(&key.namespace, &key.name, Freshness::Any).await?.filter(is_waiting) else {
+    let Some(object) = lister.get(&key.namespace, &key.name, Freshness::Any).await? else { return Ok(None) };
+    let is_protected = object.finalizers().any(|own| own == rule.finalizer);
+    let is_deleted = object.deletion_timestamp().is_some();
+    if !is_protected && !is_deleted {
+        let mut protected = object.clone();
+        protected.set_finalizers(object.finalizers().chain([rule.finalizer]));
+        return client.update_if(&lister.endpoint, protected, Vec::new()).await.map(|_| None);
+    }
+    if !is_protected || !is_deleted {
         return Ok(None);
-    };
+    }
+
     for plural in rule.users {
         let users = Lister::built_in(client.server, "", plural);
         for entry in users
@@ -84,13 +91,18 @@ async fn sync(client: ControllerClient<'_>, rule: &Rule, lister: &Lister, key: K
             tokio::task::coop::consume_budget().await;
         }
     }
-    client.remove_finalizer(&lister.endpoint, &object, rule.finalizer).await.map(|()| None)
+    client.change(&lister.endpoint, &object, |object| remove_finalizer(object, rule.finalizer)).await?;
+    Ok(None)
 }
 
 /// A pod without a node does not count: no kubelet starts it with a deleted claim.
 fn uses_claim(pod: &Value, claim: &Value) -> bool {
     let is_shut_down = pod.deletion_grace_period_seconds() == Some(0);
-    let is_owner = claim.owner_references().iter().any(|owner| owner.text_at(&["uid"]) == pod.uid());
+    let is_pod = |owner: &Value| owner.text_at(&["uid"]) == pod.uid();
+    let is_owner = claim
+        .owner_references()
+        .iter()
+        .any(|owner| is_pod(owner) && owner["controller"] == Value::Bool(true));
     let names_claim = |volume: &Value| match volume.get("ephemeral") {
         Some(_) => {
             is_owner

@@ -13,10 +13,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 const NAME: &str = "kube-root-ca.crt";
+const DESCRIPTION_PATH: &[&str] = &["metadata", "annotations", "kubernetes.io/description"];
 const DESCRIPTION: &str = "Contains a CA bundle that can be used to verify the kube-apiserver when using internal endpoints such as \
     the internal service IP or kubernetes.default.svc. No other usage is guaranteed across distributions of Kubernetes clusters.";
 /// Interval at which a renewed file is noticed.
-const INTERVAL: Duration = Duration::from_secs(600);
+pub(super) const INTERVAL: Duration = Duration::from_secs(600);
 
 pub(super) async fn run(server: Arc<Server>) {
     let client = ControllerClient { server: &server, name: "root-ca-cert-publisher" };
@@ -25,26 +26,30 @@ pub(super) async fn run(server: Arc<Server>) {
     config_maps.sync_in_namespaces(&server, "root_ca_cert_publisher", NAME, publish).await;
 }
 
-async fn sync(client: ControllerClient<'_>, config_maps: &Lister, namespace: Str) -> Synced {
-    let config = &client.server.config;
+/// The certificates with which Pods verify the API server, in PEM.
+pub(super) async fn bundle(server: &Server) -> Result<String, Status> {
+    let config = &server.config;
     let path =
         config.controllers.as_ref().and_then(|own| own.root_ca.as_ref()).unwrap_or(&config.tls.certificate);
     let unusable = |reason: String| Status::internal(format!("{}: {reason}", path.display()));
     let text = tokio::fs::read(path).await.map_err(|error| unusable(error.to_string()))?;
     // The file may also have a private key.
-    let bundle = CertificateFile::chain(&text).map_err(|error| unusable(error.to_string()))?.to_pem();
+    Ok(CertificateFile::chain(&text).map_err(|error| unusable(error.to_string()))?.to_pem())
+}
+
+async fn sync(client: ControllerClient<'_>, config_maps: &Lister, namespace: Str) -> Synced {
+    let data = Value::from([("ca.crt", bundle(client.server).await?.into())]);
     let fill = |config_map: &mut Value| {
-        let data = Value::from([("ca.crt", bundle.as_str().into())]);
-        for (path, value) in [
-            (&["metadata", "annotations", "kubernetes.io/description"][..], DESCRIPTION.into()),
-            (&["data"], data),
-        ] {
+        for (path, value) in [(DESCRIPTION_PATH, DESCRIPTION.into()), (&["data"][..], data.clone())] {
             if let Some(slot) = config_map.entry_at(path) {
                 *slot = value;
             }
         }
     };
+
     match config_maps.get(&namespace, NAME, Freshness::Any).await? {
+        // Any description will do.
+        Some(found) if found["data"] == data && !found.text_at(DESCRIPTION_PATH).is_empty() => {}
         Some(found) => client.change(&config_maps.endpoint, &found, fill).await?,
         None => {
             let mut new = named(&namespace, NAME);

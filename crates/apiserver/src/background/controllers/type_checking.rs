@@ -6,16 +6,17 @@ use super::lister::Lister;
 use super::queue::Synced;
 use pintle_admission::type_warnings;
 use pintle_handlers::{ControllerClient, Server};
-use pintle_meta::{Object, Status, Str, Value};
+use pintle_meta::{Map, Object, Status, Str, Value};
 use pintle_watchcache::Freshness;
 use std::sync::Arc;
+
+/// Name of the queue and of the field manager.
+const NAME: &str = "validatingadmissionpolicy-status";
 
 pub(super) async fn run(server: Arc<Server>) {
     let client = ControllerClient { server: &server, name: "validatingadmissionpolicy-status-controller" };
     let policies = Lister::built_in(&server, "admissionregistration.k8s.io", "validatingadmissionpolicies");
-    policies
-        .sync_each("validatingadmissionpolicy-status", |_| true, |key| sync(client, &policies, key.name))
-        .await;
+    policies.sync_each(NAME, |_| true, |key| sync(client, &policies, key.name)).await;
 }
 
 async fn sync(client: ControllerClient<'_>, policies: &Lister, name: Str) -> Synced {
@@ -23,12 +24,14 @@ async fn sync(client: ControllerClient<'_>, policies: &Lister, name: Str) -> Syn
     let Some(policy) = policies.get("", &name, Freshness::Any).await?.filter(is_new) else { return Ok(None) };
     let served = client.server.served();
     let checked = tokio::task::spawn_blocking(move || (type_warnings(&policy, &served), policy)).await;
-    let (warnings, mut policy) = checked.map_err(|error| Status::internal(error.to_string()))?;
-    let checking = Value::from([("expressionWarnings", warnings.into_iter().collect())]);
-    for (key, value) in [("observedGeneration", policy.generation().into()), ("typeChecking", checking)] {
-        if let Some(slot) = policy.entry_at(&["status", key]) {
-            *slot = value;
-        }
+    let (warnings, policy) = checked.map_err(|error| Status::internal(error.to_string()))?;
+
+    let mut checking = Map::new();
+    if !warnings.is_empty() || ControllerClient::has_updated(&policy) {
+        checking.insert("expressionWarnings", warnings.into_iter().collect::<Value>());
     }
-    client.update_if(&policies.subresource("status"), policy, Vec::new()).await.map(|_| None)
+    let status =
+        Value::from([("observedGeneration", policy.generation().into()), ("typeChecking", checking.into())]);
+    client.apply(&policies.subresource("status"), NAME, &policy, Some(("status", status))).await?;
+    Ok(None)
 }

@@ -2,6 +2,7 @@
 //!
 //! Upstream: storage.TokenREST
 
+use super::legacy;
 use crate::authentication::jwt::SigningKey;
 use aws_lc_rs::error::Unspecified;
 use pintle_config::ServiceAccountConfig;
@@ -130,6 +131,23 @@ impl TokenIssuer {
     /// If the key can't sign.
     pub fn sign(&self, token: &NewToken<'_>) -> Result<String, Unspecified> {
         self.key.sign(&self.claims(token))
+    }
+
+    /// Signs a legacy token, which is valid as long as `secret` has it.
+    ///
+    /// Upstream: serviceaccount.LegacyClaims
+    ///
+    /// # Errors
+    /// If the key can't sign.
+    pub fn sign_legacy(&self, account: &Value, secret: &Value) -> Result<String, Unspecified> {
+        self.key.sign(&Value::from([
+            ("iss", legacy::ISSUER.into()),
+            ("kubernetes.io/serviceaccount/namespace", account.namespace().into()),
+            ("kubernetes.io/serviceaccount/secret.name", secret.name().into()),
+            ("kubernetes.io/serviceaccount/service-account.name", account.name().into()),
+            ("kubernetes.io/serviceaccount/service-account.uid", account.uid().into()),
+            ("sub", user_name(account.namespace(), account.name()).into()),
+        ]))
     }
 
     /// Claims in the order of kube-apiserver, which sorts them.

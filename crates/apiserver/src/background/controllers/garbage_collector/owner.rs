@@ -4,18 +4,16 @@
 
 use super::super::lister::Lister;
 use super::FOREGROUND;
-use http::Method;
-use pintle_config::User;
-use pintle_handlers::ControllerClient;
-use pintle_meta::{GroupVersion, Object, Status, Value};
-use pintle_resources::Extension;
+use pintle_handlers::{ControllerClient, Server};
+use pintle_meta::{GroupVersion, GroupVersionKind, Object, Status, Value};
+use pintle_resources::ExtensionClient;
 use pintle_watchcache::Freshness;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum OwnerState {
     Alive,
-    /// Alive on an extension server, whose changes no watch of the garbage collector sees.
-    AliveElsewhere,
+    /// Alive, but no watch may see its deletion: an Event, or an object of an extension server.
+    AliveUnwatched,
     /// It is being deleted in the foreground.
     WaitsForDependents,
     Absent,
@@ -32,59 +30,104 @@ pub(super) async fn state(
     reference: &Value,
     namespace: &str,
 ) -> Result<OwnerState, Status> {
-    let server = client.server;
-    let text = |key: &str| reference.text_at(&[key]);
-    let kind = GroupVersion::parse(text("apiVersion")).map_err(Status::bad_request)?.with_kind(text("kind"));
+    let kind = kind_of(reference)?;
     let unknown = || Status::bad_request(format!("the kind of the owner is not served: {kind}"));
-    let api_services = server.aggregation.api_services().ok_or_else(unknown)?;
-    if let Some(extension) = api_services.extension(&kind.group, &kind.version) {
-        return of_extension(&client.extension_user(), extension, reference, namespace)
-            .await?
-            .ok_or_else(unknown);
+    let api_services = client.server.aggregation.api_services().ok_or_else(unknown)?;
+
+    match api_services.extension(&kind.group, &kind.version) {
+        Some(extension) => {
+            let mut all = ExtensionClient::all(extension, &client.extension_user()).into_iter();
+            let found = all.find(|it| is_kind(&kind, it.resource.kind()) && it.resource.has_verb("get"));
+            of_extension(&found.ok_or_else(unknown)?, reference, namespace).await
+        }
+        None => of_stored(&lister_of(client.server, &kind).ok_or_else(unknown)?, reference, namespace).await,
     }
-    let lister = server
-        .served()
-        .of_kind(&kind)
-        .and_then(|endpoint| Lister::of(server, &endpoint.resource))
-        .ok_or_else(unknown)?;
+}
+
+/// Whether the object that a reference names is stored in another namespace than that of the dependent.
+///
+/// # Errors
+/// Those of the watch cache.
+pub(super) async fn is_in_other_namespace(
+    server: &Server,
+    reference: &Value,
+    namespace: &str,
+) -> Result<bool, Status> {
+    let Some(lister) = lister_of(server, &kind_of(reference)?) else { return Ok(false) };
+    if !lister.endpoint.is_namespaced() || !lister.view.is_cached() {
+        return Ok(false);
+    }
+
+    let name = reference.text_at(&["name"]);
+    let uid = reference.text_at(&["uid"]);
+    let all = lister.list(None, Freshness::Any).await?;
+    Ok(all.iter().any(|entry| entry.name() == name && entry.namespace() != namespace && entry.uid() == uid))
+}
+
+fn kind_of(reference: &Value) -> Result<GroupVersionKind, Status> {
+    let version = GroupVersion::parse(reference.text_at(&["apiVersion"])).map_err(Status::bad_request)?;
+    Ok(version.with_kind(reference.text_at(&["kind"])))
+}
+
+/// A kind may also be named in lower case. Upstream: restmapper.NewDiscoveryRESTMapper
+fn is_kind(named: &GroupVersionKind, kind: &str) -> bool {
+    named.kind == kind
+        || (named.kind.eq_ignore_ascii_case(kind) && named.kind == kind.to_lowercase().as_str())
+}
+
+fn lister_of(server: &Server, kind: &GroupVersionKind) -> Option<Lister> {
+    let served = server.served();
+    let resources = &served.group(&kind.group)?.version(&kind.version)?.resources;
+    let (resource, _) = resources.iter().find(|(resource, _)| is_kind(kind, &resource.names.kind))?;
+    // Events of the group events.k8s.io are stored as those of the core group.
+    Lister::of(server, resource).or_else(|| {
+        let stored = &resource.storage.as_ref()?.kind;
+        Lister::find(server, &stored.group, &resource.names.plural)
+    })
+}
+
+async fn of_stored(lister: &Lister, reference: &Value, namespace: &str) -> Result<OwnerState, Status> {
     if lister.endpoint.is_namespaced() && namespace.is_empty() {
         return Ok(OwnerState::Unresolvable);
     }
-    // A cached owner that is gone does no harm: its deletion will be seen. Only a consistent read shows that there is none.
+
+    // A cached owner that is gone does no harm: its deletion will be seen. Only a consistent read may cause
+    // the deletion of a dependent.
+    let uid = reference.text_at(&["uid"]);
+    let mut state = OwnerState::Absent;
     for freshness in [Freshness::Any, Freshness::Latest] {
-        let Some(entry) = lister.entry(namespace, text("name"), freshness).await?.0 else { continue };
+        state = OwnerState::Absent;
+        let (entry, _) = lister.entry(namespace, reference.text_at(&["name"]), freshness).await?;
+        let Some(entry) = entry else { continue };
         // An object whose UID can't be read may be the owner, and then fails to decode.
-        if entry.uid() == text("uid") || lister.decode(&entry)?.uid() == text("uid") {
-            let waits = entry.is_terminating() && waits_for_dependents(&lister.decode(&entry)?);
-            return Ok(if waits { OwnerState::WaitsForDependents } else { OwnerState::Alive });
+        if entry.uid() != uid && lister.decode(&entry)?.uid() != uid {
+            continue;
         }
+        if !entry.is_terminating() || !waits_for_dependents(&lister.decode(&entry)?) {
+            return Ok(if lister.view.is_cached() { OwnerState::Alive } else { OwnerState::AliveUnwatched });
+        }
+        state = OwnerState::WaitsForDependents;
     }
-    Ok(OwnerState::Absent)
+    Ok(state)
 }
 
-/// `None` if the extension server has no such kind.
 async fn of_extension(
-    user: &User,
-    extension: &Extension,
+    client: &ExtensionClient,
     reference: &Value,
     namespace: &str,
-) -> Result<Option<OwnerState>, Status> {
-    let resources = extension.resources().unwrap_or_default();
-    let found = resources
-        .iter()
-        .find(|resource| resource.kind() == reference.text_at(&["kind"]) && resource.has_verb("get"));
-    let Some(resource) = found else { return Ok(None) };
-    if resource.is_namespaced() && namespace.is_empty() {
-        return Ok(Some(OwnerState::Unresolvable));
+) -> Result<OwnerState, Status> {
+    if client.resource.is_namespaced() && namespace.is_empty() {
+        return Ok(OwnerState::Unresolvable);
     }
-    let path = extension.path_of(resource, namespace, Some(reference.text_at(&["name"])));
-    Ok(Some(match extension.request(user, Method::GET, &path).await {
-        Ok(owner) if owner.uid() == reference.text_at(&["uid"]) => OwnerState::AliveElsewhere,
-        Err(status) if status.code != 404 => return Err(status),
-        Ok(_) | Err(_) => OwnerState::Absent,
-    }))
+
+    let owner = client.get(namespace, reference.text_at(&["name"])).await?;
+    Ok(match owner.filter(|owner| owner.uid() == reference.text_at(&["uid"])) {
+        None => OwnerState::Absent,
+        Some(owner) if waits_for_dependents(&owner) => OwnerState::WaitsForDependents,
+        Some(_) => OwnerState::AliveUnwatched,
+    })
 }
 
-pub(super) fn waits_for_dependents(object: &Value) -> bool {
+fn waits_for_dependents(object: &Value) -> bool {
     object.deletion_timestamp().is_some() && object.finalizers().any(|finalizer| finalizer == FOREGROUND)
 }

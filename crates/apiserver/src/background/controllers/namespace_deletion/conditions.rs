@@ -2,36 +2,60 @@
 //!
 //! Upstream: deletion.namespaceConditionUpdater
 
+use super::content::Content;
 use pintle_catalog::custom::set_condition;
-use pintle_meta::{Object, Status, Value};
-use std::collections::{BTreeMap, BTreeSet};
-
-/// Errors that a condition quotes. Each object may fail with its own text.
-const ERRORS_MAX: usize = 10;
+use pintle_meta::time::Time;
+use pintle_meta::{GroupResource, Object, Status, Str, Value};
+use std::collections::BTreeMap;
 
 /// Outcome of one pass over the content.
 #[derive(Debug, Default)]
 pub(super) struct Progress {
+    namespace: Str,
+    /// Seconds since the namespace was deleted.
+    age: i64,
     /// Numbers of objects by resource, and by finalizer.
     resources: BTreeMap<String, usize>,
     finalizers: BTreeMap<String, usize>,
-    errors: BTreeSet<String>,
+    /// One for each resource that has failed.
+    errors: Vec<String>,
     undiscovered: Vec<String>,
+    waits_for_pods: bool,
 }
 
 impl Progress {
-    pub(super) fn remains(&mut self, plural: &str, group: &str, object: &Value) {
-        *self.resources.entry(format!("{plural}.{group}")).or_default() += 1;
-        object
-            .finalizers()
-            .for_each(|finalizer| *self.finalizers.entry(finalizer.to_owned()).or_default() += 1);
+    /// `now` is in Unix time.
+    pub(super) fn new(namespace: &Value, now: i64) -> Progress {
+        let deleted = namespace.deletion_timestamp().and_then(|time| Time::parse(time).ok());
+        let age = deleted.map_or(0, |deleted| now - deleted.unix());
+        Progress { namespace: namespace.name().into(), age, ..Progress::default() }
     }
 
-    pub(super) fn failed(&mut self, status: &Status) {
-        self.errors.insert(status.message.clone());
-        if self.errors.len() > ERRORS_MAX {
-            self.errors.pop_last();
+    pub(super) fn add(&mut self, content: Content) {
+        let remaining = match content.remaining {
+            Ok(remaining) if remaining.is_empty() => return,
+            Ok(remaining) => remaining,
+            Err(status) => return self.errors.push(status.message),
+        };
+        let GroupResource { group, resource } = content.resource;
+        self.resources.insert(format!("{resource}.{group}"), remaining.len());
+
+        let mut is_expected = group.is_empty() && resource == "pods" && self.age < grace_period(&remaining);
+        for finalizer in remaining.iter().flat_map(|object| object.finalizers()) {
+            *self.finalizers.entry(finalizer.to_owned()).or_default() += 1;
+            is_expected = true;
         }
+        if !is_expected {
+            self.errors.push(format!(
+                "unexpected items still remain in namespace: {} for gvr: {group}/{}, Resource={resource}",
+                self.namespace, content.version
+            ));
+        }
+    }
+
+    /// Ends a pass after the Pods. kube-controller-manager does not count them in the conditions.
+    pub(super) fn waiting_for_pods(self) -> Progress {
+        Progress { waits_for_pods: true, resources: BTreeMap::new(), finalizers: BTreeMap::new(), ..self }
     }
 
     pub(super) fn undiscovered(&mut self, group: &str, version: &str) {
@@ -46,17 +70,19 @@ impl Progress {
     ///
     /// # Errors
     /// The first failure of the pass.
-    pub(super) fn outcome(&self) -> Result<bool, Status> {
-        self.errors.first().map_or(Ok(self.has_remaining() || !self.undiscovered.is_empty()), |error| {
-            Err(Status::internal(error))
-        })
+    pub(super) fn must_wait(&self) -> Result<bool, Status> {
+        if let Some(error) = self.errors.first() {
+            return Err(Status::internal(error));
+        }
+        Ok(self.waits_for_pods || self.has_remaining() || !self.undiscovered.is_empty())
     }
 
     pub(super) fn report(&self, namespace: &mut Value, now: &str) {
         let counted = |counts: &BTreeMap<String, usize>, verb: &str| -> Vec<String> {
             counts.iter().map(|(name, count)| format!("{name} {verb} {count} resource instances")).collect()
         };
-        let errors: Vec<String> = self.errors.iter().cloned().collect();
+        let mut errors = self.errors.clone();
+        errors.sort();
         let discovery = format!(
             "Discovery failed for some groups, {} failing: unable to retrieve the complete list of server APIs",
             self.undiscovered.len()
@@ -104,4 +130,13 @@ impl Progress {
             &counted(&self.finalizers, "in"),
         );
     }
+}
+
+/// Longest time that the pods which have not ended may take, in seconds.
+///
+/// Upstream: namespacedResourcesDeleter.estimateGracefulTerminationForPods
+fn grace_period(pods: &[Value]) -> i64 {
+    let running =
+        pods.iter().filter(|pod| !matches!(pod.text_at(&["status", "phase"]), "Succeeded" | "Failed"));
+    running.filter_map(|pod| pod["spec"]["terminationGracePeriodSeconds"].as_int()).max().unwrap_or_default()
 }

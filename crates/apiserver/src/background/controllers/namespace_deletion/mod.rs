@@ -3,41 +3,40 @@
 //! Upstream: deletion.namespacedResourcesDeleter
 
 mod conditions;
+mod content;
 
+use super::extensions;
 use super::lister::{Lister, watch_all};
 use super::queue::{Queue, Synced};
 use conditions::Progress;
-use futures_util::stream::{self, StreamExt};
-use http::Method;
 use parking_lot::Mutex;
-use pintle_config::User;
-use pintle_handlers::loopback::named;
 use pintle_handlers::{ControllerClient, Server};
-use pintle_meta::{Object, ObjectMut, Status, Str, Value};
-use pintle_resources::{Extension, ExtensionResource};
+use pintle_meta::{Object, Status, Str, Value};
+use pintle_resources::ExtensionResource;
 use pintle_storage::Revision;
-use pintle_watchcache::{Delivery, Entry, EventKind, Freshness};
-use std::collections::HashMap;
+use pintle_watchcache::{Delivery, EventKind, Freshness};
+use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::Instant;
 
 /// Finalizer in the specification of a namespace that this controller removes.
 const FINALIZER: &str = "kubernetes";
-/// Objects that are deleted at the same time.
-const PARALLEL_DELETES: usize = 32;
+/// Delay before the first pass. In this time all API servers learn that the namespace is terminating, and
+/// the creates that they have admitted are stored.
+///
+/// Upstream: namespace.namespaceDeletionGracePeriod
+const GRACE_PERIOD: Duration = Duration::from_secs(5);
 /// Delay after a change of the content, so that many changes cause one pass.
 const BATCH_DELAY: Duration = Duration::from_millis(50);
-/// Interval between passes while content remains: no watch sees that of extension servers.
+/// Interval between passes while content remains: that of extension servers is not watched.
 const INTERVAL: Duration = Duration::from_secs(5);
 
 struct Deleter<'a> {
     client: ControllerClient<'a>,
     namespaces: Lister,
     queue: Queue<Str>,
-    /// Terminating namespaces, and those that went a moment ago, with that time. A create that was admitted before the
-    /// deletion can be stored after it, and its object is deleted too.
-    watched: Mutex<HashMap<Str, Option<Instant>>>,
+    /// Terminating namespaces whose grace period is over.
+    begun: Mutex<HashSet<Str>>,
 }
 
 pub(super) async fn run(server: Arc<Server>) {
@@ -45,7 +44,7 @@ pub(super) async fn run(server: Arc<Server>) {
         client: ControllerClient { server: &server, name: "namespace-controller" },
         namespaces: Lister::built_in(&server, "", "namespaces"),
         queue: Queue::new("namespace"),
-        watched: Mutex::default(),
+        begun: Mutex::default(),
     };
     tokio::join!(
         watch_all(&server, |lister, delivery| deleter.observe(lister, delivery)),
@@ -56,186 +55,104 @@ pub(super) async fn run(server: Arc<Server>) {
 impl Deleter<'_> {
     fn observe(&self, lister: &Lister, delivery: &Delivery) {
         let Delivery::Event(event) = delivery else { return };
-        let (entry, mut watched) = (&event.entry, self.watched.lock());
+        let entry = &event.entry;
         if lister.prefix != self.namespaces.prefix {
-            if watched.contains_key(entry.namespace()) {
+            if self.begun.lock().contains(entry.namespace()) {
                 self.queue.add_after(entry.namespace().into(), BATCH_DELAY);
             }
-        } else if event.kind == EventKind::Deleted {
-            watched.insert(entry.name().into(), Some(Instant::now()));
-            self.queue.add_after(entry.name().into(), BATCH_DELAY);
-        } else if !entry.is_terminating() {
-            watched.remove(entry.name());
-        } else if watched.insert(entry.name().into(), None) != Some(None) {
-            self.queue.add(entry.name().into());
+        } else if event.kind != EventKind::Deleted && entry.is_terminating() {
+            self.queue.add_after(entry.name().into(), GRACE_PERIOD);
+        } else {
+            self.begun.lock().remove(entry.name());
         }
     }
 
     async fn sync(&self, name: Str) -> Synced {
         let (entry, revision) = self.namespaces.entry("", &name, Freshness::Latest).await?;
-        let Some(namespace) = entry.map(|entry| self.namespaces.decode(&entry)).transpose()? else {
-            return self.delete_late_objects(&name, revision).await;
-        };
-        if namespace.deletion_timestamp().is_none()
-            || !namespace.texts_at(&["spec", "finalizers"]).any(|finalizer| finalizer == FINALIZER)
-        {
+        let namespace = entry.map(|entry| self.namespaces.decode(&entry)).transpose()?;
+        // The content of a namespace without finalizers stays, and is there again when it is recreated.
+        let Some(namespace) = namespace.filter(|namespace| {
+            namespace.deletion_timestamp().is_some()
+                && !namespace.items_at(&["spec", "finalizers"]).is_empty()
+        }) else {
+            self.begun.lock().remove(&name);
             return Ok(None);
-        }
+        };
         if !self.client.server.crds.is_loaded() {
             return Ok(Some(BATCH_DELAY));
         }
-        let mut progress = Progress::default();
-        // Pods go first, so that none runs without its NetworkPolicies (CVE-2024-7598).
-        let pods = Lister::built_in(self.client.server, "", "pods");
-        self.delete_stored(&pods, &name, revision, &mut progress).await;
-        if !progress.has_remaining() {
-            self.delete_all_stored(&name, revision, &mut progress).await;
-            self.delete_on_extensions(&name, &mut progress).await;
-        }
+        self.begun.lock().insert(name.clone());
+
+        let progress = self.delete_content(&namespace, revision).await?;
         let now = self.client.server.sources.timestamp();
-        self.client
-            .change(&self.namespaces.subresource("status"), &namespace, |namespace| {
-                progress.report(namespace, &now)
-            })
-            .await?;
-        if progress.outcome()? {
+        let report = |namespace: &mut Value| progress.report(namespace, &now);
+        let status = self.namespaces.subresource("status");
+        // The conditions only inform, so they don't keep the namespace.
+        if let Err(status) = self.client.change(&status, &namespace, report).await {
+            tracing::debug!(namespace = %name, %status, "conditions of a terminating namespace not written");
+        }
+        if progress.must_wait()? {
             return Ok(Some(INTERVAL));
         }
-        let finalize = |namespace: &mut Value| {
-            let kept: Value = namespace
-                .texts_at(&["spec", "finalizers"])
-                .filter(|finalizer| *finalizer != FINALIZER)
-                .map(Value::from)
-                .collect();
-            namespace
-                .entry_at(&["spec", "finalizers"])
-                .into_iter()
-                .for_each(|finalizers| *finalizers = kept.clone());
-        };
-        self.client
-            .change(&self.namespaces.subresource("finalize"), &namespace, finalize)
-            .await
-            .map(|()| None)
+
+        self.client.change(&self.namespaces.subresource("finalize"), &namespace, finalize).await?;
+        Ok(None)
     }
 
-    /// Deletes what was stored in a namespace that was absent at `revision`.
-    async fn delete_late_objects(&self, name: &Str, revision: Revision) -> Synced {
-        let Some(gone) = self.watched.lock().get(name).copied().flatten() else { return Ok(None) };
-        let mut progress = Progress::default();
-        self.delete_all_stored(name, revision, &mut progress).await;
-        progress.outcome()?;
-        let left = self.client.server.config.request_timeout.checked_sub(gone.elapsed());
-        if left.is_none() {
-            self.watched.lock().retain(|other, since| other != name || *since != Some(gone));
+    /// Upstream: namespacedResourcesDeleter.deleteAllContent
+    async fn delete_content(&self, namespace: &Value, revision: Revision) -> Result<Progress, Status> {
+        let server = self.client.server;
+        let name = namespace.name();
+        let mut progress = Progress::new(namespace, server.sources.unix_seconds());
+        self.check_discovery(&mut progress)?;
+
+        // Pods go first, so that none runs without its NetworkPolicies (CVE-2024-7598).
+        let pods = Lister::built_in(server, "", "pods");
+        progress.add(content::delete_stored(self.client, &pods, name, revision).await);
+        if progress.has_remaining() {
+            return Ok(progress.waiting_for_pods());
         }
-        Ok(left)
-    }
 
-    async fn delete_all_stored(&self, namespace: &str, revision: Revision, progress: &mut Progress) {
-        for lister in &Lister::namespaced(self.client.server) {
-            self.delete_stored(lister, namespace, revision, progress).await;
-        }
-    }
-
-    /// Deletes the objects that existed at `revision`. Later ones may belong to a new namespace with the same name.
-    async fn delete_stored(
-        &self,
-        lister: &Lister,
-        namespace: &str,
-        revision: Revision,
-        progress: &mut Progress,
-    ) {
-        let listed = match lister.list(Some(namespace), Freshness::NotOlderThan(revision)).await {
-            Ok(listed) => listed,
-            Err(status) => return progress.failed(&status),
-        };
-        let entries: Vec<Arc<Entry>> =
-            listed.iter().filter(|entry| entry.create_revision() <= revision).cloned().collect();
-        let delete = |entry: Arc<Entry>| async move {
-            if entry.is_terminating() {
-                return lister.decode(&entry).map(Some);
-            }
-            let mut object = named(namespace, entry.name());
-            object.set_meta("uid", entry.uid());
-            self.client.delete(&lister.endpoint, &object, "Background").await
-        };
-        let resource = &lister.endpoint.resource;
-        let mut outcomes = stream::iter(entries).map(delete).buffer_unordered(PARALLEL_DELETES);
-        while let Some(outcome) = outcomes.next().await {
-            match outcome {
-                Ok(remaining) => remaining
-                    .iter()
-                    .for_each(|object| progress.remains(&resource.names.plural, &resource.group, object)),
-                Err(status) => {
-                    progress.failed(&status);
-                    progress.remains(&resource.names.plural, &resource.group, &Value::Null);
-                }
+        for lister in Lister::namespaced(server) {
+            if lister.prefix != pods.prefix {
+                progress.add(content::delete_stored(self.client, &lister, name, revision).await);
             }
         }
+        for client in extensions::with_verbs(self.client, &["delete"]) {
+            if client.resource.is_namespaced() && client.extension.is_available() {
+                progress.add(content::delete_on_extension(&client, name).await);
+            }
+        }
+        Ok(progress)
     }
 
     /// An extension server that is down only blocks if it may have objects to delete. One for metrics has none.
-    async fn delete_on_extensions(&self, namespace: &str, progress: &mut Progress) {
-        let Some(api_services) = self.client.server.aggregation.api_services() else {
-            return progress
-                .failed(&Status::service_unavailable("the server has not read the APIServices yet"));
-        };
-        for extension in api_services.extensions().cloned().collect::<Vec<_>>() {
-            let is_content = |resource: &ExtensionResource| {
-                resource.is_namespaced() && resource.has_verb("delete") && resource.has_verb("list")
-            };
-            match extension.resources().map(|all| all.into_iter().filter(is_content).collect::<Vec<_>>()) {
-                Some(resources) if resources.is_empty() || extension.is_available() => {
-                    for resource in resources {
-                        match delete_on_extension(
-                            &self.client.extension_user(),
-                            &extension,
-                            &resource,
-                            namespace,
-                        )
-                        .await
-                        {
-                            Ok(left) => left.items_at(&["items"]).iter().for_each(|object| {
-                                progress.remains(resource.plural(), &extension.group, object)
-                            }),
-                            Err(status) if matches!(status.code, 404 | 405) => {}
-                            Err(status) => progress.failed(&status),
-                        }
-                    }
-                }
-                _ => progress.undiscovered(&extension.group, &extension.version),
+    fn check_discovery(&self, progress: &mut Progress) -> Result<(), Status> {
+        let api_services = self.client.server.aggregation.api_services();
+        let api_services = api_services
+            .ok_or_else(|| Status::service_unavailable("the server has not read the APIServices yet"))?;
+
+        let is_content =
+            |resource: &ExtensionResource| resource.is_namespaced() && resource.has_verb("delete");
+        for extension in api_services.extensions() {
+            let is_known = extension
+                .resources()
+                .is_some_and(|resources| extension.is_available() || !resources.iter().any(is_content));
+            if !is_known {
+                progress.undiscovered(&extension.group, &extension.version);
             }
         }
+        Ok(())
     }
 }
 
-/// Returns the list of the objects that are left.
-async fn delete_on_extension(
-    user: &User,
-    extension: &Extension,
-    resource: &ExtensionResource,
-    namespace: &str,
-) -> Result<Value, Status> {
-    let collection = extension.path_of(resource, namespace, None);
-    let listed = extension.request(user, Method::GET, &collection).await?;
-    let alive: Vec<Value> = listed
-        .items_at(&["items"])
-        .iter()
-        .filter(|object| object.deletion_timestamp().is_none())
-        .cloned()
-        .collect();
-    if alive.is_empty() {
-        return Ok(listed);
+/// Removes the finalizer of this controller, and sorts the others.
+///
+/// Upstream: namespacedResourcesDeleter.finalizeNamespace
+fn finalize(namespace: &mut Value) {
+    let mut kept: BTreeSet<Str> = namespace.texts_at(&["spec", "finalizers"]).map(Str::from).collect();
+    kept.remove(FINALIZER);
+    if let Some(finalizers) = namespace.entry_at(&["spec", "finalizers"]) {
+        *finalizers = kept.into_iter().map(Value::from).collect();
     }
-    for object in alive {
-        let path = format!(
-            "{}?propagationPolicy=Background",
-            extension.path_of(resource, namespace, Some(object.name()))
-        );
-        match extension.request(user, Method::DELETE, &path).await {
-            Err(status) if status.code != 404 => return Err(status),
-            Ok(_) | Err(_) => {}
-        }
-    }
-    extension.request(user, Method::GET, &collection).await
 }

@@ -2,21 +2,30 @@
 //! kube-controller-manager. [`ControllerAuthorizer`] decides the authorization checks of these stages,
 //! whatever the authorization mode is, and [`is_allowed_on_extension`] those of extension servers.
 
+mod audit;
+
+use super::apply::ApplyConfiguration;
 use super::delete::{DeleteOptions, Deleted, delete_object};
-use super::{Origin, WriteContext, live, loopback};
+use super::options::WriteOptions;
+use super::{Origin, WriteContext, attempt, live, loopback};
 use crate::server::Server;
+use audit::AuditedWrite;
 use futures_util::future::BoxFuture;
-use http::HeaderValue;
+use http::{HeaderValue, Method};
 use pintle_auth::{Attributes, Authorizer, Evaluation, PolicyRule, UserRules};
-use pintle_config::{User, service_account};
-use pintle_meta::{Object, Status, Value};
-use pintle_resources::ResourceEndpoint;
+use pintle_config::{AUTHENTICATED, User, service_account};
+use pintle_meta::value::to_json;
+use pintle_meta::{Map, Object, ObjectMut, Status, Str, Value};
+use pintle_resources::{Query, ResourceEndpoint};
 use pintle_storage::Compare;
 use std::collections::HashMap;
 use std::future::ready;
 use std::sync::{Arc, LazyLock};
 
+/// Field manager of all writes but applies.
 const MANAGER: &str = "kube-controller-manager";
+/// User of kube-controller-manager itself, and name of its default ClusterRole.
+const MANAGER_USER: &str = "system:kube-controller-manager";
 
 /// Extra attribute that tells a controller from a client with the token of its ServiceAccount. The key has
 /// no domain, so that neither a claim mapping nor constrained impersonation can set it.
@@ -28,6 +37,8 @@ static DEFAULT_RULES: LazyLock<HashMap<String, Vec<PolicyRule>>> = LazyLock::new
     for role in pintle_catalog::bootstrap().iter().filter(|default| default.resource == "clusterroles") {
         if let Some(name) = role.object.name().strip_prefix("system:controller:") {
             rules.insert(name.to_owned(), PolicyRule::of_role(&role.object));
+        } else if role.object.name() == MANAGER_USER {
+            rules.insert(ControllerClient::TOKENS.to_owned(), PolicyRule::of_role(&role.object));
         }
     }
     rules
@@ -48,13 +59,18 @@ pub struct ControllerClient<'a> {
 }
 
 impl ControllerClient<'_> {
+    /// Name of the controller of tokens. It has no ServiceAccount, and acts as kube-controller-manager.
+    pub const TOKENS: &'static str = "tokens-controller";
+
     /// Creates an object.
     ///
     /// # Errors
     /// Those that a client would get.
     pub async fn create(&self, endpoint: &ResourceEndpoint, object: Value) -> Result<Value, Status> {
-        let ctx = self.context(endpoint, &object)?;
-        self.write(Box::pin(loopback::create_in(&ctx, object))).await
+        let mut ctx = self.context(endpoint, &object)?;
+        let audited = AuditedWrite::begin(&mut ctx, &Method::POST, "").await?;
+        ctx.record(|audit| audit.record_object(&object));
+        audited.end(&ctx, self.write(Box::pin(loopback::create_in(&ctx, object))).await).await
     }
 
     /// Replaces an object, or the part of it that the subresource covers, if all conditions hold in storage.
@@ -68,7 +84,48 @@ impl ControllerClient<'_> {
         conditions: Vec<Compare>,
     ) -> Result<Value, Status> {
         let ctx = WriteContext { conditions, ..self.context(endpoint, &object)? };
-        self.write(Box::pin(loopback::update_in(&ctx, object))).await
+        self.update_in(ctx, object).await
+    }
+
+    async fn update_in(&self, mut ctx: WriteContext, object: Value) -> Result<Value, Status> {
+        let audited = AuditedWrite::begin(&mut ctx, &Method::PUT, object.name()).await?;
+        ctx.record(|audit| audit.record_object(&object));
+        audited.end(&ctx, self.write(Box::pin(loopback::update_in(&ctx, object))).await).await
+    }
+
+    /// Applies a configuration with force, as the field manager `manager`. It has the name and UID of
+    /// `object`, and the top-level `field`.
+    ///
+    /// # Errors
+    /// Those that a client would get; 409 if the object is gone.
+    pub async fn apply(
+        &self,
+        endpoint: &ResourceEndpoint,
+        manager: &str,
+        object: &Value,
+        field: Option<(&str, Value)>,
+    ) -> Result<(), Status> {
+        let mut configuration =
+            Value::Map(field.map(|(key, value)| (key.into(), value)).into_iter().collect());
+        configuration.set_group_version_kind(endpoint.document_kind());
+        configuration.set_meta("name", object.name());
+        configuration.set_meta("uid", object.uid());
+        let body = to_json(&configuration);
+
+        let query = Query::parse(&format!("fieldManager={manager}&force=true"));
+        let configuration = ApplyConfiguration::read(&body, &query);
+        let mut ctx = WriteContext { query, ..self.context(endpoint, object)? };
+        let audited = AuditedWrite::begin(&mut ctx, &Method::PATCH, object.name()).await?;
+        ctx.record(|audit| audit.record_patch(&body));
+        let applied =
+            self.write(Box::pin(attempt::update(&ctx, &configuration, &WriteOptions::default()))).await;
+        audited.end(&ctx, applied.map(|updated| updated.object)).await.map(drop)
+    }
+
+    /// Whether a controller has written the object with an update, as earlier releases did where this one
+    /// applies. An apply that omits such a field does not remove it.
+    pub fn has_updated(object: &Value) -> bool {
+        object.meta_list("managedFields").iter().any(|entry| entry.text_at(&["manager"]) == MANAGER)
     }
 
     /// Applies `change` to the stored object with the name and UID of `object`, if it exists.
@@ -91,32 +148,14 @@ impl ControllerClient<'_> {
             return Ok(());
         }
 
-        match self.write(Box::pin(loopback::update_in(&ctx, changed))).await {
+        match self.update_in(ctx, changed).await {
             Err(status) if status.code != 404 => Err(status),
             Ok(_) | Err(_) => Ok(()),
         }
     }
 
-    /// Removes a finalizer from the object with the name and UID of `object`.
-    ///
-    /// # Errors
-    /// As for [`change`](Self::change).
-    pub async fn remove_finalizer(
-        &self,
-        endpoint: &ResourceEndpoint,
-        object: &Value,
-        finalizer: &str,
-    ) -> Result<(), Status> {
-        let remove = |stored: &mut Value| {
-            if let Some(Value::List(all)) = stored.entry_at(&["metadata", "finalizers"]) {
-                *all = all.iter().filter(|other| other.as_str() != Some(finalizer)).cloned().collect();
-            }
-        };
-        self.change(endpoint, object, remove).await
-    }
-
     /// Deletes the object with the name of `object`. Its UID and resourceVersion, if it has them, are
-    /// preconditions. Returns the object if it still waits for its grace period or for finalizers.
+    /// preconditions.
     ///
     /// # Errors
     /// Those that a client would get, except 404.
@@ -124,29 +163,72 @@ impl ControllerClient<'_> {
         &self,
         endpoint: &ResourceEndpoint,
         object: &Value,
-        propagation: &str,
-    ) -> Result<Option<Value>, Status> {
-        let preconditions =
-            Value::from(["uid", "resourceVersion"].map(|key| (key, object["metadata"][key].clone())));
-        let document =
-            Value::from([("preconditions", preconditions), ("propagationPolicy", propagation.into())]);
+        propagation: Option<&str>,
+    ) -> Result<(), Status> {
+        self.delete_in(self.context(endpoint, object)?, object, propagation).await
+    }
+
+    /// Like [`delete`](Self::delete), as a step of the delete of a collection: admission sees no name.
+    ///
+    /// # Errors
+    /// Those that a client would get, except 404.
+    pub async fn delete_in_collection(
+        &self,
+        endpoint: &ResourceEndpoint,
+        object: &Value,
+        propagation: Option<&str>,
+    ) -> Result<(), Status> {
+        let ctx = WriteContext { name: Str::new(), ..self.context(endpoint, object)? };
+        self.delete_in(ctx, object, propagation).await
+    }
+
+    async fn delete_in(
+        &self,
+        mut ctx: WriteContext,
+        object: &Value,
+        propagation: Option<&str>,
+    ) -> Result<(), Status> {
+        let document = ControllerClient::delete_options(object, propagation);
         let (options, invalid) = DeleteOptions::of(&document);
         if let Some(status) = invalid {
             return Err(status);
         }
 
-        let ctx = self.context(endpoint, object)?;
-        match self.write(Box::pin(delete_object(&ctx, object.name(), &options))).await {
-            Ok(Deleted::Pending(object)) => Ok(Some(object)),
+        let audited = AuditedWrite::begin(&mut ctx, &Method::DELETE, object.name()).await?;
+        ctx.record(|audit| audit.record_document(&document));
+        let deleted = self.write(Box::pin(delete_object(&ctx, object.name(), &options))).await;
+        let deleted = deleted.map(|(Deleted::Gone(object) | Deleted::Pending(object))| object);
+        match audited.end(&ctx, deleted).await {
             Err(status) if status.code != 404 => Err(status),
-            Ok(Deleted::Gone(_)) | Err(_) => Ok(None),
+            Ok(_) | Err(_) => Ok(()),
         }
+    }
+
+    /// DeleteOptions whose preconditions are the UID and resourceVersion of `object`, if it has them.
+    pub fn delete_options(object: &Value, propagation: Option<&str>) -> Value {
+        let mut preconditions = Map::new();
+        for key in ["uid", "resourceVersion"] {
+            if !object.meta_text(key).is_empty() {
+                preconditions.insert(key, object.meta_text(key));
+            }
+        }
+
+        let mut options = Map::new();
+        options.insert("kind", "DeleteOptions");
+        options.insert("apiVersion", "v1");
+        if !preconditions.is_empty() {
+            options.insert("preconditions", preconditions);
+        }
+        if let Some(policy) = propagation {
+            options.insert("propagationPolicy", policy);
+        }
+        Value::Map(options)
     }
 
     /// User of the controller's requests to extension servers.
     pub fn extension_user(&self) -> User {
         let extra = vec![(BUILT_IN.to_owned(), vec![self.name.to_owned()])];
-        User { extra, ..service_account::controller(self.name) }
+        User { extra, ..user(self.name) }
     }
 
     fn write<F: Future>(&self, stages: F) -> impl Future<Output = F::Output> + use<F> {
@@ -157,8 +239,16 @@ impl ControllerClient<'_> {
         let mut ctx = WriteContext::loopback(self.server, endpoint, object)?;
         let head = Arc::make_mut(&mut ctx.head);
         head.headers.insert(http::header::USER_AGENT, HeaderValue::from_static(MANAGER));
-        Ok(WriteContext { user: service_account::controller(self.name), origin: Origin::Controller, ..ctx })
+        Ok(WriteContext { user: user(self.name), origin: Origin::Controller, ..ctx })
     }
+}
+
+fn user(controller: &str) -> User {
+    if controller == ControllerClient::TOKENS {
+        let groups = vec![AUTHENTICATED.to_owned()];
+        return User { name: MANAGER_USER.to_owned(), groups, ..User::default() };
+    }
+    service_account::controller(controller)
 }
 
 /// Authorizer that gives a built-in controller the rights of its default ClusterRole, during its own writes.
@@ -203,7 +293,7 @@ pub(super) fn is_allowed_on_extension(server: &Server, attributes: &Attributes<'
 /// Whether the user is this controller, and its default ClusterRole allows the action.
 fn has_default_right(controller: &str, attributes: &Attributes<'_>) -> bool {
     // A policy may check the rights of another user.
-    if attributes.user.name != service_account::controller(controller).name {
+    if attributes.user.name != user(controller).name {
         return false;
     }
 

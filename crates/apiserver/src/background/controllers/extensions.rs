@@ -1,0 +1,100 @@
+//! Resources of extension servers, for the controllers that watch all resources.
+
+use futures_util::future::{AbortHandle, abortable};
+use futures_util::stream::{FuturesUnordered, StreamExt};
+use pintle_catalog::amounts::Amounts;
+use pintle_catalog::quota;
+use pintle_handlers::ControllerClient;
+use pintle_meta::{Object, Status, Str};
+use pintle_resources::{ExtensionClient, ExtensionEvent};
+use std::time::Duration;
+
+/// Verbs of the resources that quotas count. Upstream: resourcequota.GetQuotableResources
+const QUOTA_VERBS: &[&str] = &["create", "delete", "list", "watch"];
+/// Interval at which new and removed resources are noticed.
+const DISCOVERY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The resources that have all these verbs, each in its preferred version.
+pub(super) fn with_verbs(client: ControllerClient<'_>, verbs: &[&str]) -> Vec<ExtensionClient> {
+    let Some(api_services) = client.server.aggregation.api_services() else { return Vec::new() };
+    let mut all = ExtensionClient::preferred(&api_services, &client.extension_user());
+    all.retain(|extension| verbs.iter().all(|verb| extension.resource.has_verb(verb)));
+    all
+}
+
+/// Like [`with_verbs`], without those that this server also stores, in another version.
+pub(super) fn watched(client: ControllerClient<'_>, verbs: &[&str]) -> Vec<ExtensionClient> {
+    let served = client.server.served();
+    let mut all = with_verbs(client, verbs);
+    all.retain(|client| served.preferred(&client.extension.group, client.resource.plural()).is_none());
+    all
+}
+
+/// Runs an informer for each [`watched`] resource. `handle` gets `None` when one is stopped. Never returns.
+pub(super) async fn watch_all(
+    client: ControllerClient<'_>,
+    verbs: &[&str],
+    handle: impl Fn(&ExtensionClient, Option<ExtensionEvent<'_>>),
+) {
+    let handle = &handle;
+    let mut informers = FuturesUnordered::new();
+    let mut running: Vec<(ExtensionClient, AbortHandle)> = Vec::new();
+    loop {
+        let wanted = watched(client, verbs);
+        for (gone, informer) in
+            running.extract_if(.., |(known, _)| !wanted.iter().any(|it| it.is_same(known)))
+        {
+            informer.abort();
+            handle(&gone, None);
+        }
+        for resource in wanted {
+            if !running.iter().any(|(known, _)| known.is_same(&resource)) {
+                let own = resource.clone();
+                let (informer, abort) =
+                    abortable(async move { own.run_informer(|event| handle(&own, Some(event))).await });
+                informers.push(informer);
+                running.push((resource, abort));
+            }
+        }
+
+        tokio::select! {
+            () = tokio::time::sleep(DISCOVERY_INTERVAL) => {}
+            Some(_) = informers.next() => {}
+        }
+    }
+}
+
+/// Calls `recount` with the namespace in which the number of objects has fallen, or with `None` if it may
+/// have changed in all. Never returns.
+pub(super) async fn watch_counts(client: ControllerClient<'_>, recount: impl Fn(Option<&str>)) {
+    watch_all(client, QUOTA_VERBS, |_, event| match event {
+        Some(ExtensionEvent::Deleted(object)) => recount(Some(object.namespace())),
+        Some(ExtensionEvent::Listed) => recount(None),
+        Some(ExtensionEvent::Changed(_) | ExtensionEvent::Failed) | None => {}
+    })
+    .await;
+}
+
+/// Sets the numbers of objects in `used` that a quota limits with `hard`.
+///
+/// # Errors
+/// The last failure of a list. The other resources are counted nevertheless.
+pub(super) async fn count(
+    client: ControllerClient<'_>,
+    namespace: &str,
+    hard: &Amounts,
+    used: &mut Amounts,
+) -> Result<(), Status> {
+    let mut outcome = Ok(());
+    for extension in watched(client, QUOTA_VERBS) {
+        let name = Str::from(format!("count/{}", extension.group_resource()));
+        if !extension.resource.is_namespaced() || !hard.contains_key(&name) {
+            continue;
+        }
+        match extension.list(namespace).await {
+            Ok(list) => drop(used.insert(name, quota::count(list.items.len() as i64))),
+            Err(status) => outcome = Err(status),
+        }
+    }
+    outcome
+}

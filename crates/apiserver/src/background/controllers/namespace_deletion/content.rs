@@ -1,0 +1,114 @@
+//! Deletes the objects of one resource in a namespace, and finds out what remains.
+//!
+//! Upstream: namespacedResourcesDeleter.deleteAllContentForGroupVersionResource
+
+use super::super::garbage_collector::{FOREGROUND, ORPHAN};
+use super::super::lister::Lister;
+use pintle_handlers::ControllerClient;
+use pintle_handlers::loopback::named;
+use pintle_meta::{GroupResource, Object, ObjectMut, Status, Str, Value};
+use pintle_resources::ExtensionClient;
+use pintle_storage::Revision;
+use pintle_watchcache::{Entry, Freshness};
+use std::sync::Arc;
+
+/// It also removes the finalizers of the garbage collector.
+const PROPAGATION: Option<&str> = Some("Background");
+
+/// Outcome of the deletion of the objects of one resource.
+pub(super) struct Content {
+    pub(super) resource: GroupResource,
+    pub(super) version: Str,
+    pub(super) remaining: Result<Vec<Value>, Status>,
+}
+
+/// `revision` is one at which the namespace was terminating.
+pub(super) async fn delete_stored(
+    client: ControllerClient<'_>,
+    lister: &Lister,
+    namespace: &str,
+    revision: Revision,
+) -> Content {
+    Content {
+        resource: lister.endpoint.group_resource(),
+        version: lister.preferred(client.server).version().name.clone(),
+        remaining: delete_collection(client, lister, namespace, revision).await,
+    }
+}
+
+/// Deletes the objects in the order of their names. The first failure ends it.
+async fn delete_collection(
+    client: ControllerClient<'_>,
+    lister: &Lister,
+    namespace: &str,
+    revision: Revision,
+) -> Result<Vec<Value>, Status> {
+    let listed = lister.list(Some(namespace), Freshness::NotOlderThan(revision)).await?;
+    if listed.count() == 0 {
+        return Ok(Vec::new());
+    }
+
+    // Later objects may belong to a new namespace with the same name. If not, they remain for the next pass.
+    let entries: Vec<Arc<Entry>> =
+        listed.iter().filter(|entry| entry.create_revision() <= revision).cloned().collect();
+    let endpoint = lister.preferred(client.server);
+    for entry in entries {
+        if entry.is_terminating() && waits_for_others(&lister.metadata(&entry)?) {
+            continue;
+        }
+        let mut object = named(namespace, entry.name());
+        object.set_meta("uid", entry.uid());
+        client.delete_in_collection(&endpoint, &object, PROPAGATION).await?;
+    }
+
+    let left = lister.list(Some(namespace), Freshness::Latest).await?;
+    left.iter().map(|entry| lister.metadata(entry)).collect()
+}
+
+/// Whether another delete would not change a terminating object.
+fn waits_for_others(object: &Value) -> bool {
+    let has_grace_period = object.deletion_grace_period_seconds().is_some_and(|seconds| seconds > 0);
+    let has_finalizers = object.finalizers().next().is_some();
+    let waits_for_collector = object.finalizers().any(|name| [FOREGROUND, ORPHAN].contains(&name));
+    has_grace_period || (has_finalizers && !waits_for_collector)
+}
+
+pub(super) async fn delete_on_extension(client: &ExtensionClient, namespace: &str) -> Content {
+    Content {
+        resource: client.group_resource(),
+        version: client.extension.version.clone(),
+        remaining: delete_extension_collection(client, namespace).await,
+    }
+}
+
+/// Deletes the objects one by one if the server can't delete a collection.
+async fn delete_extension_collection(
+    client: &ExtensionClient,
+    namespace: &str,
+) -> Result<Vec<Value>, Status> {
+    let options = ControllerClient::delete_options(&Value::Null, PROPAGATION);
+    let is_deleted = client.resource.has_verb("deletecollection")
+        && if_supported(client.delete(namespace, None, &options).await)?.is_some();
+    if !is_deleted {
+        for object in list(client, namespace).await? {
+            if_supported(client.delete(namespace, Some(object.name()), &options).await)?;
+        }
+    }
+    list(client, namespace).await
+}
+
+async fn list(client: &ExtensionClient, namespace: &str) -> Result<Vec<Value>, Status> {
+    if !client.resource.has_verb("list") {
+        return Ok(Vec::new());
+    }
+    Ok(if_supported(client.list(namespace).await)?.unwrap_or_default().items)
+}
+
+/// `None` if the server has no such path or method.
+fn if_supported<T>(outcome: Result<T, Status>) -> Result<Option<T>, Status> {
+    match outcome {
+        Ok(result) => Ok(Some(result)),
+        Err(status) if matches!(status.code, 404 | 405) => Ok(None),
+        Err(status) => Err(status),
+    }
+}

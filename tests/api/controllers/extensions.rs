@@ -1,0 +1,129 @@
+//! Objects of an extension server: as dependents, owners, content, usage and parameters. The extension is a
+//! second server with a CRD, which allows everything to anonymous clients.
+
+use super::{ADMISSION, CONFIG_MAPS, NO_FINALIZERS, create, create_foo, reference, start};
+use pintle_meta::{Object, Value};
+use pintle_tests::Cluster;
+use serde_json::{Value as Json, json};
+
+const FOOS: &str = "/apis/example.com/v1/namespaces/default/foos";
+
+/// Returns the server with the controllers, and its extension, which has the object `foo`.
+async fn start_both() -> (Cluster, Cluster) {
+    let (mut cluster, mut extension) = tokio::join!(start(), Cluster::start());
+    create_foo(&mut extension, "default").await;
+    let binding = json!({
+        "metadata": {"name": "anonymous"},
+        "roleRef": {"kind": "ClusterRole", "name": "cluster-admin"},
+        "subjects": [{"kind": "User", "name": "system:anonymous"}],
+    });
+    extension
+        .ok("POST", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings", &binding.to_string())
+        .await;
+
+    let service = json!({"type": "ExternalName", "externalName": "localhost"});
+    create(&mut cluster, "/api/v1/namespaces/default/services", json!({"name": "extension"}), service).await;
+    let spec = json!({
+        "group": "example.com", "version": "v1", "groupPriorityMinimum": 100, "versionPriority": 1,
+        "insecureSkipTLSVerify": true,
+        "service": {"namespace": "default", "name": "extension", "port": extension.server.address().port()},
+    });
+    let api_services = "/apis/apiregistration.k8s.io/v1/apiservices";
+    create(&mut cluster, api_services, json!({"name": "v1.example.com"}), spec).await;
+    cluster.server.until(FOOS, 200).await;
+    (cluster, extension)
+}
+
+async fn foo(cluster: &mut Cluster, path: &str, metadata: Json) -> Value {
+    let object = json!({"apiVersion": "example.com/v1", "kind": "Foo", "metadata": metadata});
+    cluster.ok("POST", path, &object.to_string()).await
+}
+
+#[tokio::test]
+async fn dependents_and_owners_are_collected() {
+    let (mut cluster, _extension) = start_both().await;
+    let owner = create(&mut cluster, CONFIG_MAPS, json!({"name": "owner"}), Json::Null).await;
+    let other = cluster.ok("GET", &format!("{FOOS}/foo"), "").await;
+    let owners = [reference(&owner), reference(&other)];
+    foo(&mut cluster, FOOS, json!({"name": "shared", "ownerReferences": owners})).await;
+    let held =
+        json!({"name": "held", "ownerReferences": [reference(&other)], "finalizers": ["example.com/hold"]});
+    create(&mut cluster, CONFIG_MAPS, held, Json::Null).await;
+
+    cluster.ok("DELETE", &format!("{CONFIG_MAPS}/owner"), "").await;
+    cluster.until(&format!("{FOOS}/shared"), |shared| shared.owner_references().len() == 1).await;
+
+    cluster.ok("DELETE", &format!("{FOOS}/foo?propagationPolicy=Foreground"), "").await;
+    cluster.server.until(&format!("{FOOS}/shared"), 404).await;
+    cluster.until(&format!("{CONFIG_MAPS}/held"), |held| held.deletion_timestamp().is_some()).await;
+    cluster.ok("GET", &format!("{FOOS}/foo"), "").await;
+    cluster.ok("PATCH", &format!("{CONFIG_MAPS}/held"), NO_FINALIZERS).await;
+    cluster.server.until(&format!("{FOOS}/foo"), 404).await;
+}
+
+#[tokio::test]
+async fn namespace_deletes_an_object_that_waits_for_the_collector() {
+    let (mut cluster, mut extension) = start_both().await;
+    for server in [&mut cluster, &mut extension] {
+        create(server, "/api/v1/namespaces", json!({"name": "shop"}), Json::Null).await;
+    }
+    let foos = "/apis/example.com/v1/namespaces/shop/foos";
+    let owner = foo(&mut cluster, foos, json!({"name": "owner"})).await;
+    let blocking = json!({"name": "blocking", "ownerReferences": [reference(&owner)]});
+    create(&mut cluster, "/apis/rbac.authorization.k8s.io/v1/clusterroles", blocking, Json::Null).await;
+    cluster.ok("DELETE", &format!("{foos}/owner?propagationPolicy=Foreground"), "").await;
+
+    cluster.ok("DELETE", "/api/v1/namespaces/shop", "").await;
+    cluster.server.until("/api/v1/namespaces/shop", 404).await;
+    assert_eq!(extension.names("/apis/example.com/v1/foos").await, ["foo"]);
+}
+
+#[tokio::test]
+async fn quota_counts_them() {
+    let (mut cluster, _extension) = start_both().await;
+    let quotas = "/api/v1/namespaces/default/resourcequotas";
+    let name = "count/foos.example.com";
+    create(&mut cluster, quotas, json!({"name": "q"}), json!({"hard": {name: "5"}})).await;
+    cluster.until(&format!("{quotas}/q"), |quota| quota.text_at(&["status", "used", name]) == "1").await;
+
+    cluster.ok("DELETE", &format!("{FOOS}/foo"), "").await;
+    cluster.until(&format!("{quotas}/q"), |quota| quota.text_at(&["status", "used", name]) == "0").await;
+}
+
+#[tokio::test]
+async fn policy_has_them_as_parameters_even_while_the_extension_is_down() {
+    let (mut cluster, extension) = start_both().await;
+    let rule =
+        json!({"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["secrets"]});
+    let policy = json!({
+        "paramKind": {"apiVersion": "example.com/v1", "kind": "Foo"},
+        "matchConstraints": {"resourceRules": [rule]},
+        "validations": [{"expression": "object.metadata.name != params.metadata.name"}],
+    });
+    create(&mut cluster, &format!("{ADMISSION}/validatingadmissionpolicies"), json!({"name": "p"}), policy)
+        .await;
+    let param_ref =
+        json!({"selector": {"matchLabels": {"banned": "true"}}, "parameterNotFoundAction": "Allow"});
+    let binding = json!({"policyName": "p", "validationActions": ["Deny"], "paramRef": param_ref});
+    let bindings = format!("{ADMISSION}/validatingadmissionpolicybindings");
+    create(&mut cluster, &bindings, json!({"name": "b"}), binding).await;
+
+    let attempt = async |cluster: &mut Cluster, name: &str| {
+        let secret = json!({"metadata": {"name": name}}).to_string();
+        cluster.status("POST", "/api/v1/namespaces/default/secrets?dryRun=All", &secret).await
+    };
+    let until = async |cluster: &mut Cluster, name: &str, status: u16| {
+        let polling = async {
+            while attempt(cluster, name).await != status {
+                tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+            }
+        };
+        tokio::time::timeout(std::time::Duration::from_secs(60), polling).await.unwrap();
+    };
+    until(&mut cluster, "foo", 201).await;
+    foo(&mut cluster, FOOS, json!({"name": "bar", "labels": {"banned": "true"}})).await;
+    until(&mut cluster, "bar", 422).await;
+
+    extension.server.kill();
+    assert_eq!([attempt(&mut cluster, "foo").await, attempt(&mut cluster, "bar").await], [201, 422]);
+}
