@@ -44,8 +44,11 @@ async fn secret_gets_a_valid_token_and_goes_with_its_service_account() {
         account.uid()
     );
     let bearer = format!("Bearer {}", data(&secret, "token"));
-    let reply =
-        cluster.client.send(request("GET", SECRETS, &[("authorization", bearer.as_str())], "")).await.unwrap();
+    let reply = cluster
+        .client
+        .send(request("GET", SECRETS, &[("authorization", bearer.as_str())], ""))
+        .await
+        .unwrap();
     assert!(reply.text().contains("system:serviceaccount:default:app"), "{}", reply.text());
 
     let listed = create_secret(&mut cluster, "listed", "app").await;
