@@ -19,6 +19,7 @@ pub(super) struct Progress {
     finalizers: BTreeMap<String, usize>,
     /// One for each resource that has failed.
     errors: Vec<String>,
+    /// Sorted, and once each.
     undiscovered: Vec<String>,
     waits_for_pods: bool,
 }
@@ -59,7 +60,10 @@ impl Progress {
     }
 
     pub(super) fn undiscovered(&mut self, group: &str, version: &str) {
-        self.undiscovered.push(format!("{group}/{version}: stale GroupVersion discovery: {group}/{version}"));
+        let problem = format!("{group}/{version}: stale GroupVersion discovery: {group}/{version}");
+        if let Err(at) = self.undiscovered.binary_search(&problem) {
+            self.undiscovered.insert(at, problem);
+        }
     }
 
     pub(super) fn has_remaining(&self) -> bool {

@@ -119,8 +119,14 @@ impl Deleter<'_> {
             }
         }
         for client in extensions::with_verbs(self.client, &["delete"]) {
-            if client.resource.is_namespaced() && client.extension.is_available() {
+            if !client.resource.is_namespaced() {
+                continue;
+            }
+            if client.extension.is_available() {
                 progress.add(content::delete_on_extension(&client, name).await);
+            } else {
+                // It may have gone down during this pass, for example with its Service in this namespace.
+                progress.undiscovered(&client.extension.group, &client.extension.version);
             }
         }
         Ok(progress)
