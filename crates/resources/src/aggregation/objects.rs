@@ -94,6 +94,8 @@ impl ExtensionClient {
     /// See [`ExtensionClient`].
     pub async fn get(&self, namespace: &str, name: &str) -> Result<Option<Value>, Status> {
         match self.request(Method::GET, &self.path(namespace, Some(name)), None).await {
+            // The garbage collector would take it for another object, and the owner for deleted.
+            Ok(object) if object.name().is_empty() => Err(self.unavailable("a response is not an object")),
             Ok(object) => Ok(Some(object)),
             Err(status) if status.code == 404 => Ok(None),
             Err(status) => Err(status),
@@ -111,6 +113,10 @@ impl ExtensionClient {
         for _ in 0..PAGES_MAX {
             let path = format!("{}?{query}", self.path(namespace, None));
             let page = self.request(Method::GET, &path, None).await?;
+            // Taken for an empty list, it would let a namespace go with its content.
+            if page.kind() == "Status" {
+                return Err(self.unavailable("a response is not a list"));
+            }
             for item in page.items_at(&["items"]) {
                 // The items of a typed list have no kind.
                 let mut item = item.clone();
