@@ -10,11 +10,22 @@ const FOOS: &str = "/apis/example.com/v1/namespaces/default/foos";
 
 /// Returns the server with the controllers, and its extension, which has the object `foo`.
 async fn start_both() -> (Cluster, Cluster) {
+    start_both_allowing(&["*"]).await
+}
+
+/// Like [`start_both`], with an extension that only allows these verbs.
+async fn start_both_allowing(verbs: &[&str]) -> (Cluster, Cluster) {
     let (mut cluster, mut extension) = tokio::join!(start(), Cluster::start());
     create_foo(&mut extension, "default").await;
+    let rules = json!([
+        {"apiGroups": ["*"], "resources": ["*"], "verbs": verbs},
+        {"nonResourceURLs": ["*"], "verbs": ["get"]},
+    ]);
+    let role = json!({"metadata": {"name": "anonymous"}, "rules": rules});
+    extension.ok("POST", "/apis/rbac.authorization.k8s.io/v1/clusterroles", &role.to_string()).await;
     let binding = json!({
         "metadata": {"name": "anonymous"},
-        "roleRef": {"kind": "ClusterRole", "name": "cluster-admin"},
+        "roleRef": {"kind": "ClusterRole", "name": "anonymous"},
         "subjects": [{"kind": "User", "name": "system:anonymous"}],
     });
     extension
@@ -79,6 +90,48 @@ async fn namespace_deletes_an_object_that_waits_for_the_collector() {
 }
 
 #[tokio::test]
+async fn dependent_that_no_watch_has_seen_is_orphaned() {
+    let (mut cluster, _extension) = start_both_allowing(&["create", "delete", "get", "list", "patch"]).await;
+    // The first round waits for the first list of the collector.
+    for name in ["first", "second"] {
+        let owner = create(&mut cluster, CONFIG_MAPS, json!({"name": name}), Json::Null).await;
+        foo(&mut cluster, FOOS, json!({"name": name, "ownerReferences": [reference(&owner)]})).await;
+
+        cluster.ok("DELETE", &format!("{CONFIG_MAPS}/{name}?propagationPolicy=Orphan"), "").await;
+        cluster.server.until(&format!("{CONFIG_MAPS}/{name}"), 404).await;
+        assert!(cluster.ok("GET", &format!("{FOOS}/{name}"), "").await.owner_references().is_empty());
+    }
+}
+
+#[tokio::test]
+async fn namespace_waits_for_an_extension_whose_service_it_has_deleted() {
+    let (mut cluster, mut extension) = start_both().await;
+    for server in [&mut cluster, &mut extension] {
+        create(server, "/api/v1/namespaces", json!({"name": "shop"}), Json::Null).await;
+    }
+    let shop = "/api/v1/namespaces/shop";
+    let foos = "/apis/example.com/v1/namespaces/shop/foos";
+    foo(&mut extension, foos, json!({"name": "content"})).await;
+
+    // The server notices the loss of the first Service while the others are deleted.
+    let names = ["extension".to_owned()].into_iter().chain((0..200).map(|index| format!("other-{index}")));
+    for name in names {
+        let service = json!({"type": "ExternalName", "externalName": "localhost"});
+        create(&mut cluster, &format!("{shop}/services"), json!({"name": name}), service).await;
+    }
+    let api_service = "/apis/apiregistration.k8s.io/v1/apiservices/v1.example.com";
+    cluster.ok("PATCH", api_service, r#"{"spec":{"service":{"namespace":"shop"}}}"#).await;
+    cluster.server.until(FOOS, 200).await;
+
+    cluster.ok("DELETE", shop, "").await;
+    let is_over =
+        |found: &Value| found.kind() == "Status" || !found.items_at(&["status", "conditions"]).is_empty();
+    let found = cluster.until(shop, is_over).await;
+    let waits = found.items_at(&["status", "conditions"]).iter().any(|it| it.text_at(&["status"]) == "True");
+    assert!(waits || extension.names(foos).await.is_empty(), "{found:?}");
+}
+
+#[tokio::test]
 async fn quota_counts_them() {
     let (mut cluster, _extension) = start_both().await;
     let quotas = "/api/v1/namespaces/default/resourcequotas";
@@ -122,6 +175,9 @@ async fn policy_has_them_as_parameters_even_while_the_extension_is_down() {
     };
     until(&mut cluster, "foo", 201).await;
     foo(&mut cluster, FOOS, json!({"name": "bar", "labels": {"banned": "true"}})).await;
+    until(&mut cluster, "bar", 422).await;
+    // A policy without its first list also rejects, but it rejects everything.
+    until(&mut cluster, "foo", 201).await;
     until(&mut cluster, "bar", 422).await;
 
     extension.server.kill();

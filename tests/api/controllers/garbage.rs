@@ -169,6 +169,19 @@ async fn reference_with_an_unknown_kind_keeps_its_object_even_if_the_uid_was_del
 }
 
 #[tokio::test]
+async fn reference_with_an_invalid_name_keeps_its_object() {
+    let mut cluster = start().await;
+    let owner = config_map(&mut cluster, "owner", &[]).await;
+    let mut invalid = reference(&owner);
+    invalid["name"] = json!("%OWNER%");
+    config_map(&mut cluster, "kept", &[invalid]).await;
+
+    let garbage = create_garbage(&mut cluster, "last").await;
+    cluster.server.until(&garbage, 404).await;
+    cluster.ok("GET", &format!("{CONFIG_MAPS}/kept"), "").await;
+}
+
+#[tokio::test]
 async fn policy_on_the_served_version_sees_the_deletes_of_the_collector() {
     let mut cluster = start().await;
     let schema = json!({"openAPIV3Schema": {"type": "object"}});

@@ -58,8 +58,10 @@ async fn secret_gets_a_valid_token_and_goes_with_its_service_account() {
     cluster.ok("DELETE", &listed, "").await;
     cluster.until(&format!("{ACCOUNTS}/app"), |account| account.items_at(&["secrets"]).len() == 1).await;
 
+    let misspelled = create_secret(&mut cluster, "misspelled", "default/app").await;
     let of_nobody = create_secret(&mut cluster, "of-nobody", "absent").await;
     cluster.server.until(&of_nobody, 404).await;
     cluster.ok("DELETE", &format!("{ACCOUNTS}/app"), "").await;
     cluster.server.until(&path, 404).await;
+    cluster.ok("GET", &misspelled, "").await;
 }

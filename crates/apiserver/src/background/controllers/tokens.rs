@@ -9,7 +9,7 @@ use super::root_ca;
 use parking_lot::Mutex;
 use pintle_auth::TokenIssuer;
 use pintle_handlers::{ControllerClient, Server};
-use pintle_meta::{Object, Status, Str, Value, base64};
+use pintle_meta::{Object, Status, Str, Value, base64, names};
 use pintle_watchcache::{EventKind, Freshness, WatchEvent};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -100,6 +100,11 @@ impl TokensController<'_> {
         let secret = self.secrets.get(&token.namespace, &token.name, Freshness::Any).await?;
         // The event of that change adds another key.
         if secret.as_ref().is_some_and(|secret| Token::of(secret).as_ref() != Some(&token)) {
+            return Ok(None);
+        }
+
+        // kube-controller-manager can't ask for such an account, so it keeps the Secret.
+        if !names::path_segment_name(&token.account).is_empty() {
             return Ok(None);
         }
 

@@ -161,8 +161,12 @@ impl Collector<'_> {
 
     /// A dependent that can't be changed does not hold up the others.
     async fn orphan_dependents(&self, owner: &Value) -> Result<(), Status> {
-        let dependents: Vec<Key> =
+        let mut dependents: Vec<Key> =
             self.graph.lock().dependents(owner.uid()).map(|(key, _)| key.clone()).collect();
+        dependents.extend(self.list_extension_dependents(owner).await?);
+        dependents.sort();
+        dependents.dedup();
+
         let orphan = |key: Key| async move {
             let Some(resource) = ResourceClient::find(self.client, &key) else { return Ok(()) };
             let Some(dependent) = resource.get(&key.namespace, &key.name, Freshness::Any).await? else {
@@ -196,6 +200,10 @@ async fn delete(resource: &ResourceClient<'_>, object: &Value, propagation: &str
     // Another delete would replace the policy that a client has chosen meanwhile.
     if awaited_finalizer(&now).is_some() {
         return Ok(());
+    }
+    // The policy was chosen for a cached object, which may lack the finalizer `orphan`.
+    if own_finalizer(&now) != own_finalizer(object) {
+        return Err(conflict);
     }
     now.remove_meta("resourceVersion");
     resource.delete(&now, propagation).await

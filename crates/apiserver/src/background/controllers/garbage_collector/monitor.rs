@@ -5,7 +5,7 @@
 use super::super::extensions;
 use super::super::lister::{Key, Lister};
 use super::{Collector, VERBS};
-use pintle_meta::{GroupResource, Object, Str, Value};
+use pintle_meta::{GroupResource, Object, Status, Str, Value};
 use pintle_resources::{ExtensionClient, ExtensionEvent};
 use pintle_storage::Revision;
 use pintle_watchcache::{Delivery, Entry, EventKind, WatchEvent};
@@ -21,6 +21,8 @@ pub(super) struct Monitors {
     interrupted: HashSet<Str>,
     /// Resources of extension servers whose first list has succeeded or failed.
     tried: HashSet<GroupResource>,
+    /// Resources of extension servers whose objects the graph has forgotten, and not got again.
+    forgotten: HashSet<GroupResource>,
 }
 
 impl Collector<'_> {
@@ -70,28 +72,59 @@ impl Collector<'_> {
 
     pub(super) fn observe_extension(&self, client: &ExtensionClient, event: Option<ExtensionEvent<'_>>) {
         let resource = client.group_resource();
-        let key = |object: &Value| Key {
-            group: resource.group.clone(),
-            plural: resource.resource.clone(),
-            namespace: object.namespace().into(),
-            name: object.name().into(),
-        };
+        let key = |object: &Value| extension_key(&resource, object);
 
         let affected = match event {
             Some(ExtensionEvent::Changed(object)) => self.graph.lock().update(&key(object), object),
             Some(ExtensionEvent::Deleted(object)) => {
                 self.graph.lock().remove(&key(object), object.uid(), || client.kind())
             }
-            Some(ExtensionEvent::Listed | ExtensionEvent::Failed) => {
+            Some(ExtensionEvent::Listed) => {
+                let mut monitors = self.monitors.lock();
+                monitors.tried.insert(resource.clone());
+                monitors.forgotten.remove(&resource);
+                Vec::new()
+            }
+            Some(ExtensionEvent::Failed) => {
                 self.monitors.lock().tried.insert(resource.clone());
                 Vec::new()
             }
             None => {
-                self.monitors.lock().tried.remove(&resource);
+                let mut monitors = self.monitors.lock();
+                monitors.tried.remove(&resource);
+                monitors.forgotten.insert(resource.clone());
                 self.graph.lock().forget(&resource)
             }
         };
         affected.into_iter().for_each(|key| self.queue.add(key));
+    }
+
+    /// The dependents of an owner that extension servers have now. No revision tells whether their watches
+    /// have caught up, and a dependent that is not orphaned would be deleted.
+    ///
+    /// # Errors
+    /// If a list fails, and the graph has lost the objects of that resource.
+    pub(super) async fn list_extension_dependents(&self, owner: &Value) -> Result<Vec<Key>, Status> {
+        let mut dependents = Vec::new();
+        for client in extensions::watched(self.client, VERBS) {
+            if !client.resource.is_namespaced() && !owner.namespace().is_empty() {
+                continue;
+            }
+
+            let resource = client.group_resource();
+            let list = match client.list(owner.namespace()).await {
+                Ok(list) => list,
+                Err(status) if self.monitors.lock().forgotten.contains(&resource) => return Err(status),
+                // A server that is down only holds up the owners whose dependents the graph has.
+                Err(_) => continue,
+            };
+            for object in &list.items {
+                if object.owner_references().iter().any(|it| it.text_at(&["uid"]) == owner.uid()) {
+                    dependents.push(extension_key(&resource, object));
+                }
+            }
+        }
+        Ok(dependents)
     }
 
     /// Whether the graph has every stored dependent that existed at `revision`. Each resource has its own
@@ -115,5 +148,14 @@ impl Collector<'_> {
             |client: &ExtensionClient| self.monitors.lock().tried.contains(&client.group_resource());
         api_services.extensions().all(|extension| extension.availability().is_some())
             && extensions::watched(self.client, VERBS).iter().all(is_tried)
+    }
+}
+
+fn extension_key(resource: &GroupResource, object: &Value) -> Key {
+    Key {
+        group: resource.group.clone(),
+        plural: resource.resource.clone(),
+        namespace: object.namespace().into(),
+        name: object.name().into(),
     }
 }

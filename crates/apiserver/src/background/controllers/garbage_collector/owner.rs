@@ -5,7 +5,7 @@
 use super::super::lister::Lister;
 use super::FOREGROUND;
 use pintle_handlers::{ControllerClient, Server};
-use pintle_meta::{GroupVersion, GroupVersionKind, Object, Status, Value};
+use pintle_meta::{GroupVersion, GroupVersionKind, Object, Status, Value, names};
 use pintle_resources::ExtensionClient;
 use pintle_watchcache::Freshness;
 
@@ -24,13 +24,17 @@ pub(super) enum OwnerState {
 /// `namespace` is that of the dependent.
 ///
 /// # Errors
-/// If the kind is unknown, or its objects can't be read: the owner may exist.
+/// If the kind is unknown, the name invalid, or the object can't be read: the owner may exist.
 pub(super) async fn state(
     client: ControllerClient<'_>,
     reference: &Value,
     namespace: &str,
 ) -> Result<OwnerState, Status> {
     let kind = kind_of(reference)?;
+    if let Some(problem) = names::path_segment_name(reference.text_at(&["name"])).first() {
+        return Err(Status::bad_request(format!("the name of the owner {problem}")));
+    }
+
     let unknown = || Status::bad_request(format!("the kind of the owner is not served: {kind}"));
     let api_services = client.server.aggregation.api_services().ok_or_else(unknown)?;
 
