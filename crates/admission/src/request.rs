@@ -2,7 +2,9 @@
 
 use super::Attributes;
 use pintle_meta::{Value, names};
-use pintle_resources::{AuditAnnotations, Conversions, ResourceEndpoint, ServedResources, Warnings};
+use pintle_resources::{
+    Aggregation, AuditAnnotations, Conversions, ResourceEndpoint, ServedResources, Warnings,
+};
 use std::sync::Arc;
 use tokio::time::Instant;
 
@@ -26,6 +28,8 @@ pub struct AdmissionRequest<'a> {
     pub served: Arc<ServedResources>,
     /// Converts objects to the version of a policy's or webhook's rule.
     pub conversions: &'a Conversions,
+    /// Extension servers, whose objects may be the parameters of policies.
+    pub aggregation: &'a Aggregation,
 }
 
 /// Options of an operation, which are only turned into a document if a policy or webhook reads them.

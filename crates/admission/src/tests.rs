@@ -18,6 +18,7 @@ struct Cluster {
     storage: Arc<Memory>,
     admission: Arc<Admission>,
     conversions: Arc<Conversions>,
+    aggregation: Arc<pintle_resources::Aggregation>,
 }
 
 impl Cluster {
@@ -30,7 +31,14 @@ impl Cluster {
         let admission = Arc::new(
             Admission::new(&AdmissionConfig::default(), &cache, &Arc::default(), &services).unwrap(),
         );
-        Cluster { storage, admission, conversions: Arc::new(Conversions::new(&cache, &services)) }
+        let aggregation =
+            Arc::new(pintle_resources::Aggregation::new(&Default::default(), &services).unwrap());
+        Cluster {
+            storage,
+            admission,
+            aggregation,
+            conversions: Arc::new(Conversions::new(&cache, &services)),
+        }
     }
 
     /// Writes directly to storage, as another API server would.
@@ -64,6 +72,7 @@ impl Cluster {
             audits_objects: false,
             served: Arc::new(ServedResources::new(&[], &[], Documents::new(std::time::UNIX_EPOCH))),
             conversions: &self.conversions,
+            aggregation: &self.aggregation,
         };
         let mut pod = parse(br#"{"metadata":{"name":"p"},"spec":{"containers":[]}}"#).unwrap();
         self.admission.mutate(&request, &mut pod).await.map_err(|status| status.message)

@@ -103,6 +103,16 @@ pub(crate) struct Call {
     pub(crate) arguments: Vec<ExprId>,
 }
 
+impl Call {
+    /// Regular expression, if the function searches with one.
+    pub(crate) fn pattern(&self) -> Option<ExprId> {
+        if !matches!(self.function.as_str(), "matches" | "find" | "findAll") {
+            return None;
+        }
+        self.arguments.get(usize::from(self.target.is_none())).copied()
+    }
+}
+
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Element {
     pub(crate) value: ExprId,

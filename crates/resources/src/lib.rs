@@ -13,7 +13,7 @@ mod served;
 
 pub use aggregation::{
     API_REGISTRATION_GROUP, Aggregation, ApiServices, Availability, CUSTOM_PRIORITY, Extension,
-    ExtensionResource,
+    ExtensionClient, ExtensionEvent, ExtensionList, ExtensionResource,
 };
 pub use cached_resource::{CachedResource, EntryMemo, ObjectInUse, decode_entry};
 pub use cluster_services::{ClusterServices, ServicePort};
@@ -22,6 +22,6 @@ pub use context::{
     RequestInfo, RequestTrace, Stages, UI_PATH, Warnings, check_object_name, handler_span, path_matches,
     remove_managed_fields,
 };
-pub use conversion::Conversions;
+pub use conversion::{ConversionTable, Conversions};
 pub use crds::{API_EXTENSIONS_GROUP, CRD_PLURAL, Crds, SyncedCrd, read_crd};
 pub use served::{Document, Documents, Encodings, Group, ResourceEndpoint, ServedResources, ServedVersion};

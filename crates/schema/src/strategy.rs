@@ -99,6 +99,11 @@ pub trait Strategy: Debug + Send + Sync {
         false
     }
 
+    /// Whether the first delete of an object ignores the propagation policy, and adds no finalizer for it.
+    fn first_delete_ignores_propagation(&self) -> bool {
+        false
+    }
+
     /// Warning for a delete without a propagation policy.
     fn delete_warning(&self) -> Option<&'static str> {
         None

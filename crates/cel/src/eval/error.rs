@@ -1,11 +1,13 @@
 //! Errors of evaluations.
 
+use std::sync::Arc;
+
 /// Why an expression has no value.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EvalError {
-    /// Error of a function or of the data.
+    /// Error of a function or of the data. It is shared, because a loop passes it on in each turn.
     #[error("{0}")]
-    Failed(Box<str>),
+    Failed(Arc<str>),
     /// A function does not accept the types of its arguments.
     #[error("no such overload")]
     NoOverload,
@@ -15,6 +17,14 @@ pub enum EvalError {
 }
 
 impl EvalError {
+    /// Whether a function does not accept the types of its arguments, with or without their names in the message.
+    pub fn is_no_overload(&self) -> bool {
+        match self {
+            EvalError::Failed(message) => message.starts_with("no such overload"),
+            other => *other == EvalError::NoOverload,
+        }
+    }
+
     pub(crate) fn new(message: impl Into<String>) -> EvalError {
         EvalError::Failed(message.into().into())
     }

@@ -4,16 +4,16 @@
 
 use super::Extension;
 use crate::cluster_services::{ServicePort, ready_endpoints};
+use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::select_ok;
-use http::Method;
+use http::{HeaderMap, HeaderValue, Method, Response, header};
 use pintle_config::{MASTERS, User};
-use pintle_transport::authority;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Timeout of a request for the discovery document.
-const TIMEOUT: Duration = Duration::from_secs(5);
+/// Timeout of a request for a discovery document.
+pub(super) const TIMEOUT: Duration = Duration::from_secs(5);
 /// Parallel requests of a check after the first has failed. Each may reach another endpoint, and one response
 /// is enough.
 const RETRIES: usize = 4;
@@ -26,6 +26,12 @@ pub struct Availability {
     pub reason: &'static str,
     /// Message of the condition.
     pub message: String,
+}
+
+/// Failed request for the path of the version.
+struct ListFailure {
+    message: String,
+    response: Option<Response<Bytes>>,
 }
 
 impl Availability {
@@ -45,7 +51,7 @@ impl Availability {
 }
 
 impl Extension {
-    /// Checks the server, unless a check has ended within `max_age`, and keeps the outcome and its discovery document.
+    /// Checks the server, unless a check has ended within `max_age`, and keeps the outcome and its resources.
     pub async fn check(&self, max_age: Duration) -> Availability {
         let _alone = self.checking.lock().await;
         if let Some((recent, _)) =
@@ -53,14 +59,23 @@ impl Extension {
         {
             return recent.clone();
         }
-        let (reason, message) =
-            self.find_problem().await.err().unwrap_or((PASSED, "all checks passed".to_owned()));
+
+        let (list, (reason, message)) = match self.find_service_problem().await {
+            Err(problem) => (None, problem),
+            Ok(()) => match self.request_list_with_retries().await {
+                Ok(list) => (Some(list), (PASSED, "all checks passed".to_owned())),
+                Err(failure) => (failure.response, ("FailedDiscoveryCheck", failure.message)),
+            },
+        };
+        // Before the outcome is known: a client that has seen the condition expects the resources.
+        self.refresh_discovery(list.as_ref()).await;
+
         let outcome = Availability { reason, message };
         self.state.write().checked = Some((outcome.clone(), Instant::now()));
         outcome
     }
 
-    async fn find_problem(&self) -> Result<(), (&'static str, String)> {
+    async fn find_service_problem(&self) -> Result<(), (&'static str, String)> {
         let ServicePort { namespace, name, port } = &self.service;
         let named = format!("service/{name} in {namespace:?}");
         let unknown = |reason, why| (reason, format!("{named} cannot be checked due to: {why}"));
@@ -87,32 +102,35 @@ impl Extension {
                 ));
             }
         }
-        if self.discover().await.is_ok() {
-            return Ok(());
-        }
-        self.close_idle_connections();
-        select_ok((0..RETRIES).map(|_| self.discover().boxed()))
-            .await
-            .map(drop)
-            .map_err(|why| ("FailedDiscoveryCheck", why))
+        Ok(())
     }
 
-    async fn discover(&self) -> Result<(), String> {
-        let groups = vec![MASTERS.to_owned()];
-        let user = User { name: "system:kube-aggregator".to_owned(), groups, ..User::default() };
-        let why = match self.read(&user, Method::GET, &self.path(), None, TIMEOUT).await {
-            Ok(response) if response.status().is_success() => {
-                self.discovered(response.body());
-                return Ok(());
-            }
-            other => other.map(|response| response.status().as_u16()),
-        };
-        let (host, port) = self.services.address(&self.service).await?;
-        let url = format!("https://{}{}", authority(&host, &port.to_string()), self.path());
-        let why = why.map_or_else(
-            |why| format!("Get {url:?}: {why}"),
-            |code| format!("bad status from {url}: {code}"),
-        );
-        Err(format!("failing or missing response from {url}: {why}"))
+    async fn request_list_with_retries(&self) -> Result<Response<Bytes>, ListFailure> {
+        if let Ok(list) = self.request_list().await {
+            return Ok(list);
+        }
+        self.close_idle_connections();
+        let (list, _others) = select_ok((0..RETRIES).map(|_| self.request_list().boxed())).await?;
+        Ok(list)
     }
+
+    /// Requests the path of the version, which must succeed.
+    async fn request_list(&self) -> Result<Response<Bytes>, ListFailure> {
+        let url = self.url(&self.path()).await.map_err(|message| ListFailure { message, response: None })?;
+        let accept = HeaderMap::from_iter([(header::ACCEPT, HeaderValue::from_static("application/json"))]);
+        let (why, response) = match self.fetch(&aggregator(), Method::GET, url.clone(), accept, TIMEOUT).await
+        {
+            Ok(response) if response.status().is_success() => return Ok(response),
+            Ok(response) => {
+                (format!("bad status from {url}: {}", response.status().as_u16()), Some(response))
+            }
+            Err(why) => (format!("Get \"{url}\": {why}"), None),
+        };
+        Err(ListFailure { message: format!("failing or missing response from {url}: {why}"), response })
+    }
+}
+
+/// The user who requests discovery documents.
+pub(super) fn aggregator() -> User {
+    User { name: "system:kube-aggregator".to_owned(), groups: vec![MASTERS.to_owned()], ..User::default() }
 }

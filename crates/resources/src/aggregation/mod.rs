@@ -5,10 +5,15 @@
 mod availability;
 mod discovery;
 mod extension;
+mod informer;
+mod objects;
 mod openapi;
+mod openapi_conversion;
 
 pub use availability::Availability;
 pub use extension::{Extension, ExtensionResource};
+pub use informer::ExtensionEvent;
+pub use objects::{ExtensionClient, ExtensionList};
 
 use crate::cluster_services::{ClusterServices, ServicePort};
 use parking_lot::RwLock;

@@ -1,13 +1,14 @@
 //! OpenAPI documents of the served resources. Each is generated at its first request, then cached as bytes. A change of
 //! custom resources replaces only the documents that it affects.
 
+use super::merge_v2::merge_v2;
 use super::{Group, ServedVersion};
 use aws_lc_rs::digest::{self, Context, SHA512};
 use bytes::Bytes;
 use pintle_catalog::custom::{WithCustom, published};
 use pintle_catalog::{catalog, described};
+use pintle_meta::Value;
 use pintle_meta::value::to_json;
-use pintle_meta::{Str, Value};
 use pintle_schema::Resource;
 use pintle_schema::openapi::{Api, proto, v2_document, v3_document, v3_index, v3_names};
 use std::collections::BTreeMap;
@@ -126,15 +127,22 @@ impl Documents {
     /// OpenAPI v2 document of all resources. The first call generates it, which is slow.
     pub fn v2(&self) -> &Document {
         self.v2.get_or_init(|| {
-            let mut resources: Vec<Arc<Resource>> = catalog().resources().to_vec();
+            let built_in =
+                Api { resources: catalog().resources(), types: &described(), version: API_VERSION };
+            let mut document = v2_document(&built_in);
+
+            // In a document of their own, so that `deployments.apps.api.k8s.io` can't replace the definition
+            // `io.k8s.api.apps.v1.Deployment`. Upstream: builder.MergeSpecs
+            let mut resources: Vec<Arc<Resource>> = Vec::new();
             for (resource, _) in self.custom.values().flat_map(|version| &version.resources) {
                 if !resources.iter().rev().any(|known| Arc::ptr_eq(known, resource)) {
                     resources.push(Arc::clone(resource));
                 }
             }
             let types = WithCustom::new(resources.iter());
-            let mut document =
-                v2_document(&Api { resources: &resources, types: &types, version: API_VERSION });
+            let custom = v2_document(&Api { resources: &resources, types: &types, version: API_VERSION });
+            merge_v2(&mut document, &custom);
+
             for extension in self.extensions.values().filter_map(|documents| documents.v2.as_deref()) {
                 merge_v2(&mut document, extension);
             }
@@ -175,20 +183,6 @@ impl Documents {
             let all: BTreeMap<&str, &str> = built_in.chain(custom).chain(extensions).collect();
             Document::new(v3_index(all), Bytes::new())
         })
-    }
-}
-
-/// Adds the paths and definitions of an extension server. Each has copies of the common types, and ours stay.
-fn merge_v2(document: &mut Value, extension: &Value) {
-    for section in ["paths", "definitions", "parameters"] {
-        let (Some(Value::Map(own)), Some(more)) =
-            (document.entry_at(&[section]), extension[section].as_map())
-        else {
-            continue;
-        };
-        let mut all: BTreeMap<Str, Value> = BTreeMap::new();
-        all.extend(more.iter().chain(own.iter()).map(|(name, value)| (name.clone(), value.clone())));
-        *own = all.into_iter().collect();
     }
 }
 

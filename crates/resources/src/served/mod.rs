@@ -3,6 +3,7 @@
 
 mod documents;
 mod group;
+mod merge_v2;
 mod resource_endpoint;
 
 pub(crate) use documents::{CustomDocument, ExtensionDocuments};

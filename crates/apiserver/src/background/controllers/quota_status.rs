@@ -2,14 +2,15 @@
 //!
 //! Upstream: resourcequota.Controller
 
+use super::extensions;
 use super::lister::{Key, Lister, watch_all};
 use super::queue::{Queue, Synced};
 use parking_lot::Mutex;
 use pintle_catalog::amounts::{Amounts, quantities};
-use pintle_catalog::quota::{self, Evaluator};
+use pintle_catalog::quota::{self, Evaluator, ExtendedResources};
 use pintle_handlers::{ControllerClient, Server};
-use pintle_meta::{Str, Value};
-use pintle_storage::Compare;
+use pintle_meta::{Object, Status, Str, Value};
+use pintle_storage::{Compare, Revision};
 use pintle_watchcache::{Delivery, EventKind, Freshness};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -19,6 +20,8 @@ use std::time::Duration;
 const BATCH_DELAY: Duration = Duration::from_millis(50);
 /// Interval between counts without a cause. A pod stops counting when its grace period is over, without an event.
 const INTERVAL: Duration = Duration::from_secs(300);
+/// Most resources that one write of the status counts for the first time. Each needs a compare, and etcd allows 128.
+const FIRST_COUNTS_MAX: usize = 100;
 
 struct Counter<'a> {
     client: ControllerClient<'a>,
@@ -37,6 +40,7 @@ pub(super) async fn run(server: Arc<Server>) {
     };
     tokio::join!(
         watch_all(&server, |lister, delivery| counter.observe(lister, delivery)),
+        extensions::watch_counts(counter.client, |namespace| counter.recount(namespace)),
         counter.queue.run(|key| counter.sync(key))
     );
 }
@@ -72,6 +76,16 @@ impl Counter<'_> {
         quotas.iter().filter(|_| can_lower).for_each(|key| self.queue.add_after(key.clone(), BATCH_DELAY));
     }
 
+    /// Counts the quotas of a namespace again, or those of all namespaces.
+    fn recount(&self, namespace: Option<&str>) {
+        let known = self.known.lock();
+        let add = |key: &Key| self.queue.add_after(key.clone(), BATCH_DELAY);
+        match namespace {
+            Some(namespace) => known.get(namespace).into_iter().flatten().for_each(add),
+            None => known.values().flatten().for_each(add),
+        }
+    }
+
     /// Reads the quota, then the objects. A create in between has changed the quota, so that this count is not stored.
     async fn sync(&self, key: Key) -> Synced {
         let server = self.client.server;
@@ -83,41 +97,106 @@ impl Counter<'_> {
             return Ok(Some(BATCH_DELAY));
         }
         let mut quota = self.quotas.decode(&entry)?;
-        let (hard, before) = (quantities(&quota["spec"]["hard"]), quantities(&quota["status"]["used"]));
-        let (mut used, mut conditions, now) = (Amounts::new(), Vec::new(), server.sources.unix_seconds());
+        let hard = quantities(&quota["spec"]["hard"]);
+        let before = quantities(&quota["status"]["used"]);
+
+        // All names first: pods and claims both count toward an extended resource.
+        let mut used = Amounts::new();
+        let mut measured = Vec::new();
+        let mut first_counts = 0;
+        let mut postponed = Vec::new();
         for lister in Lister::namespaced(server) {
-            let Some(evaluator) = Evaluator::of(&lister.endpoint.group_resource()) else { continue };
+            let Some(mut evaluator) = Evaluator::of(&lister.endpoint.group_resource()) else { continue };
+            if let Some(extended) = evaluator.extended_resources() {
+                self.add_device_classes(extended, revision).await?;
+            }
             let names: Vec<&Str> = hard.keys().filter(|name| evaluator.measures(name)).collect();
+            used.extend(names.iter().map(|name| (Str::clone(name), quota::count(0))));
             if names.is_empty() {
                 continue;
             }
-            for name in &names {
-                used.entry(Str::clone(name)).or_insert_with(|| quota::count(0));
+
+            let mut new_names = names;
+            new_names.retain(|name| quota["status"]["hard"].get(name).is_none());
+            if first_counts == FIRST_COUNTS_MAX {
+                postponed.append(&mut new_names);
             }
+            let is_first_count = !new_names.is_empty();
+            first_counts += usize::from(is_first_count);
+            measured.push((lister, evaluator, is_first_count));
+        }
+
+        // A status that lacks a limit of the spec causes the next count.
+        let mut enforced = quota["spec"]["hard"].clone();
+        if let Some(limits) = enforced.as_map_mut() {
+            limits.remove_all(postponed.into_iter().map(Str::as_str));
+        }
+
+        let now = server.sources.unix_seconds();
+        let mut conditions = Vec::new();
+        for (lister, mut evaluator, is_first_count) in measured {
             let listed = lister.list(Some(&key.namespace), Freshness::NotOlderThan(revision)).await?;
+            if let Some(extended) = evaluator.extended_resources() {
+                let claims: Vec<Value> =
+                    listed.iter().map(|entry| lister.decode(entry)).collect::<Result<_, _>>()?;
+                self.add_pods(extended, &claims, revision).await?;
+            }
+
             for entry in listed.iter() {
                 let object = if evaluator.only_counts() { Value::Null } else { lister.decode(entry)? };
                 evaluator.add_usage(&quota, &object, now, &mut used);
                 tokio::task::coop::consume_budget().await;
             }
+
             // Nobody is charged for a limit that is not in the status yet, so a create would not change the quota.
-            if names.iter().any(|name| quota["status"]["hard"].get(name).is_none()) {
-                conditions.push(Compare::not_created_after(
-                    lister.view.range(Some(&key.namespace)),
-                    listed.revision(),
-                ));
+            if is_first_count {
+                let range = lister.view.range(Some(&key.namespace));
+                conditions.push(Compare::not_created_after(range, listed.revision()));
             }
         }
-        // Others count the names that this server can't, such as those of extension servers.
+
+        // Names that can't be counted keep their usage.
         for (name, amount) in before.iter().filter(|(name, _)| hard.contains_key(*name)) {
             used.entry(name.clone()).or_insert_with(|| amount.clone());
         }
+        let counted = extensions::count(self.client, &key.namespace, &hard, &mut used).await;
         if used != before || quota["status"]["hard"] != quota["spec"]["hard"] {
-            let status =
-                Value::from([("hard", quota["spec"]["hard"].clone()), ("used", quota::to_document(&used))]);
+            let status = Value::from([("hard", enforced), ("used", quota::to_document(&used))]);
             quota.entry_at(&["status"]).into_iter().for_each(|slot| *slot = status.clone());
             self.client.update_if(&self.quotas.subresource("status"), quota, conditions).await?;
         }
-        Ok(Some(INTERVAL))
+        counted.map(|()| Some(INTERVAL))
+    }
+
+    async fn add_device_classes(
+        &self,
+        extended: &mut ExtendedResources,
+        revision: Revision,
+    ) -> Result<(), Status> {
+        let Some(classes) = Lister::find(self.client.server, "resource.k8s.io", "deviceclasses") else {
+            return Ok(());
+        };
+        for entry in classes.list(None, Freshness::NotOlderThan(revision)).await?.iter() {
+            extended.add_class(&classes.decode(entry)?);
+        }
+        Ok(())
+    }
+
+    /// Adds the pods for whose extended resources some of `claims` were created.
+    async fn add_pods(
+        &self,
+        extended: &mut ExtendedResources,
+        claims: &[Value],
+        revision: Revision,
+    ) -> Result<(), Status> {
+        let server = self.client.server;
+        let pods = Lister::built_in(server, "", "pods");
+        for claim in claims {
+            let Some(name) = ExtendedResources::pod_of(claim) else { continue };
+            if let Some(pod) = pods.get(claim.namespace(), name, Freshness::NotOlderThan(revision)).await? {
+                extended.add_pod(claim, &pod, claims, server.sources.unix_seconds());
+            }
+        }
+        Ok(())
     }
 }

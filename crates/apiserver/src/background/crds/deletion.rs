@@ -3,15 +3,15 @@
 //! Upstream: finalizer.CRDFinalizer
 
 use super::{endpoint, named};
-use pintle_catalog::custom::{CLEANUP, is_true, set_condition};
+use pintle_catalog::custom::{CLEANUP, set_condition};
 use pintle_config::cache_status;
 use pintle_handlers::{Server, loopback};
-use pintle_meta::{Object, ObjectMut, Status};
+use pintle_meta::{Object, ObjectMut, Status, Str, Value};
 use pintle_resources::ResourceEndpoint;
 use pintle_retry::Outage;
 use pintle_schema::Resource;
 use pintle_storage::Revision;
-use pintle_watchcache::{Freshness, ListRequest, Start, WatchRequest};
+use pintle_watchcache::{Entry, Freshness, ListRequest, Start, WatchRequest};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -20,69 +20,140 @@ use tokio::time::{sleep, timeout};
 const RETRY: Duration = Duration::from_secs(1);
 /// Longest time between two looks at the objects that are left.
 const LOOK: Duration = Duration::from_secs(5);
+/// Time after which the condition `Terminating` reports that objects are left, and the deletion begins again.
+const DELETION_TIMEOUT: Duration = Duration::from_secs(60);
+/// Shortest time for which `Terminating` is true if other finalizers keep the CRD. Clients poll for that condition,
+/// and count on the time that kube-apiserver needs to list the objects.
+const TERMINATING_MIN: Duration = Duration::from_secs(1);
 /// Resources of kube-apiserver whose keys are those of custom resources. A CRD of them does not own their
 /// objects.
 const OVERLAPPING: [&str; 2] =
     ["apiservices.apiregistration.k8s.io", "customresourcedefinitions.apiextensions.k8s.io"];
 
-/// Deletes the objects of `resource` and removes the finalizer. Ends when the CRD is gone.
-pub(super) async fn run(server: &Arc<Server>, name: &str, resource: Option<&Arc<Resource>>) {
+/// The CRD that was deleted. Its name is not enough: another server may finish first, and a client may then create the
+/// CRD and its objects again before this server knows.
+pub(super) struct Target {
+    pub(super) name: Str,
+    pub(super) uid: Str,
+}
+
+/// Deletes the objects of `resource` and removes the finalizer. Ends when that is done.
+pub(super) async fn run(server: Arc<Server>, target: Target, resource: Option<Arc<Resource>>) {
     let mut outage = Outage::default();
-    while let Err(status) = finish(server, name, resource).await {
+    while let Err(status) = finish(&server, &target, resource.as_ref()).await {
         if outage.begin() {
-            tracing::warn!(crd = name, %status, "deletion of the objects of a CRD failed; retrying");
+            tracing::warn!(crd = %target.name, %status, "deletion of the objects of a CRD failed; retrying");
         }
         sleep(RETRY).await;
     }
 }
 
-async fn finish(server: &Arc<Server>, name: &str, resource: Option<&Arc<Resource>>) -> Result<(), Status> {
-    let Some(crds) = endpoint(server) else { return Ok(()) };
-    let Some(mut crd) = loopback::get_stored(server, &crds, &named(name)).await? else {
-        return Ok(());
-    };
-    if crd.deletion_timestamp().is_none() {
-        return Ok(());
-    }
-    let now = server.sources.timestamp();
+async fn finish(
+    server: &Arc<Server>,
+    target: &Target,
+    resource: Option<&Arc<Resource>>,
+) -> Result<(), Status> {
     let progress = ("True", "InstanceDeletionInProgress", "CustomResource deletion is in progress");
-    set_condition(&mut crd, "Terminating", progress, &now);
-    if let Some(status) = crds.clone().with_subresource("status") {
-        crd = match loopback::update(server, &status, crd).await {
-            Ok(crd) => crd,
-            // Another server does the same.
-            Err(status) if status.code == 404 => return Ok(()),
-            Err(status) => return Err(status),
-        };
+    let Some(crd) = report(server, target, progress).await? else { return Ok(()) };
+
+    let outcome = if OVERLAPPING.contains(&target.name.as_str()) {
+        ("False", "OverlappingBuiltInResource", "instances overlap with built-in resources in storage")
+    } else if let Some(resource) = resource {
+        if let Err(failure) = delete_in_time(server, target, resource).await {
+            report(server, target, ("True", failure.reason, &failure.message)).await?;
+            return Err(Status::unclassified(failure.message));
+        }
+        ("False", "InstanceDeletionCompleted", "removed all instances")
+    } else {
+        ("False", "NeverEstablished", "resource was never established")
+    };
+
+    if crd.finalizers().any(|finalizer| finalizer != CLEANUP) {
+        sleep(TERMINATING_MIN).await;
     }
-    if let Some(resource) = resource
-        && is_true(&crd, "Established")
-        && !OVERLAPPING.contains(&name)
-    {
-        delete_objects(server, resource).await?;
-    }
-    remove_finalizer(server, &crds, name).await
+    let released = update_status(server, target, |crd| {
+        set_condition(crd, "Terminating", outcome, &server.sources.timestamp());
+        let kept: Vec<String> = crd.finalizers().filter(|name| *name != CLEANUP).map(str::to_owned).collect();
+        crd.set_finalizers(kept.iter().map(String::as_str));
+    });
+    released.await.map(drop)
 }
 
-/// Removes the finalizer, whatever other clients write meanwhile.
-async fn remove_finalizer(server: &Arc<Server>, crds: &ResourceEndpoint, name: &str) -> Result<(), Status> {
+/// Sets the status, reason and message of the condition `Terminating`.
+async fn report(
+    server: &Arc<Server>,
+    target: &Target,
+    condition: (&str, &str, &str),
+) -> Result<Option<Value>, Status> {
+    update_status(server, target, |crd| {
+        set_condition(crd, "Terminating", condition, &server.sources.timestamp())
+    })
+    .await
+}
+
+/// Changes a CRD that waits for the deletion of its objects, whatever other clients write meanwhile. `None` if it does
+/// not wait any more: every API server does this work.
+async fn update_status(
+    server: &Arc<Server>,
+    target: &Target,
+    change: impl Fn(&mut Value),
+) -> Result<Option<Value>, Status> {
+    let Some(status) = endpoint(server).and_then(|crds| crds.with_subresource("status")) else {
+        return Ok(None);
+    };
     loop {
-        let Some(mut crd) = loopback::get_stored(server, crds, &named(name)).await? else {
-            return Ok(());
-        };
-        let kept: Vec<String> =
-            crd.finalizers().filter(|finalizer| *finalizer != CLEANUP).map(str::to_owned).collect();
-        crd.set_finalizers(kept.iter().map(String::as_str));
-        match loopback::update(server, crds, crd).await {
-            Err(status) if status.code == 409 => {}
-            Err(status) if status.code != 404 => return Err(status),
-            Ok(_) | Err(_) => return Ok(()),
+        let Some(mut crd) = get_pending(server, target).await? else { return Ok(None) };
+        change(&mut crd);
+        match loopback::update(server, &status, crd).await {
+            Err(status) if matches!(status.code, 404 | 409) => {}
+            written => return written.map(Some),
         }
     }
 }
 
-/// Deletes all objects, and waits until their finalizers have let them go.
-async fn delete_objects(server: &Arc<Server>, resource: &Arc<Resource>) -> Result<(), Status> {
+/// The CRD from storage, if it still waits for the deletion of its objects.
+async fn get_pending(server: &Arc<Server>, target: &Target) -> Result<Option<Value>, Status> {
+    let Some(crds) = endpoint(server) else { return Ok(None) };
+    let stored = loopback::get_stored(server, &crds, &named(&target.name)).await?;
+    Ok(stored.filter(|crd| crd.uid() == target.uid.as_str() && is_pending(crd)))
+}
+
+/// Whether the CRD was deleted and still has the finalizer.
+pub(super) fn is_pending(crd: &Value) -> bool {
+    crd.deletion_timestamp().is_some() && crd.finalizers().any(|finalizer| finalizer == CLEANUP)
+}
+
+/// Reason and message of the condition `Terminating` if objects are left.
+struct Failure {
+    reason: &'static str,
+    message: String,
+}
+
+/// Upstream: finalizer.CRDFinalizer.deleteInstances
+async fn delete_in_time(
+    server: &Arc<Server>,
+    target: &Target,
+    resource: &Arc<Resource>,
+) -> Result<(), Failure> {
+    match timeout(DELETION_TIMEOUT, delete_objects(server, target, resource)).await {
+        Ok(Ok(())) => Ok(()),
+        Ok(Err(status)) => Err(Failure {
+            reason: "InstanceDeletionFailed",
+            message: format!("could not issue all deletes: {}", status.message),
+        }),
+        Err(_) => Err(Failure {
+            reason: "InstanceDeletionCheck",
+            message: "could not confirm zero CustomResources remaining: context deadline exceeded".to_owned(),
+        }),
+    }
+}
+
+/// Deletes all objects, and waits until their finalizers have let them go. Stops if the CRD does not wait any more.
+async fn delete_objects(
+    server: &Arc<Server>,
+    target: &Target,
+    resource: &Arc<Resource>,
+) -> Result<(), Status> {
     let Some(storage) = &resource.storage else { return Ok(()) };
     let stored = resource.versions.iter().position(|version| version.kind == storage.kind);
     let endpoint = ResourceEndpoint::new(Arc::clone(resource), stored.unwrap_or_default());
@@ -97,16 +168,31 @@ async fn delete_objects(server: &Arc<Server>, resource: &Arc<Resource>) -> Resul
         if left.count() == 0 {
             return Ok(());
         }
+
+        // All others were deleted in the last round, and wait for their finalizers.
+        let has_new = left.iter().any(|entry| entry.mod_revision() > seen);
+        // After the list, so that it has no objects of a later CRD.
+        if has_new && get_pending(server, target).await?.is_none() {
+            return Ok(());
+        }
         for entry in left.iter() {
-            // All others were deleted in the last round, and wait for their finalizers.
             if entry.mod_revision() > seen {
                 // kube-apiserver deletes them directly in storage.
-                let deletion = loopback::delete_named(server, &endpoint, entry.namespace(), entry.name());
-                loopback::without_webhooks(deletion).await?;
+                loopback::without_webhooks(loopback::delete(server, &endpoint, &identity(entry))).await?;
             }
         }
         seen = left.revision();
         // Also if nothing changes: the watch may have ended.
         let _ = timeout(LOOK, changes.next()).await;
     }
+}
+
+/// Namespace, name and UID of an object.
+fn identity(entry: &Entry) -> Value {
+    let metadata = Value::from([
+        ("name", entry.name().into()),
+        ("namespace", entry.namespace().into()),
+        ("uid", entry.uid().into()),
+    ]);
+    Value::from([("metadata", metadata)])
 }

@@ -40,10 +40,12 @@ impl Strategy for CustomResourceDefinition {
     }
 
     fn prepare_for_create(&self, object: &mut Value, _ctx: &ValidationContext<'_>) {
+        super::nested_schemas::decode_all(object);
         add_stored_version(object);
     }
 
     fn prepare_for_update(&self, object: &mut Value, _old: &Value, _ctx: &ValidationContext<'_>) {
+        super::nested_schemas::decode_all(object);
         add_stored_version(object);
     }
 
@@ -57,6 +59,10 @@ impl Strategy for CustomResourceDefinition {
     }
 
     fn has_custom_delete(&self) -> bool {
+        true
+    }
+
+    fn first_delete_ignores_propagation(&self) -> bool {
         true
     }
 

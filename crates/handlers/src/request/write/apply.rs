@@ -107,7 +107,13 @@ fn applied(
 
 /// Decodes a merged document and sets its defaults.
 fn decode_merged(ctx: &WriteContext, merged: Value, config: &Value) -> Result<Value, Status> {
-    let decoded = decode::unstructured(merged, ctx.endpoint.document_schema()).map_err(|error| {
+    let decoded = match super::decode::nested_schema_error(&ctx.endpoint, &merged) {
+        Some(error) => Err(format!("error decoding from json: {error}")),
+        None => {
+            decode::unstructured(merged, ctx.endpoint.document_schema()).map_err(|error| error.to_string())
+        }
+    };
+    let decoded = decoded.map_err(|error| {
         let kind = ctx.endpoint.document_kind();
         Status::unclassified(format!(
             "failed to convert new object ({}/{}; {kind}) to proper version: unable to convert unstructured \

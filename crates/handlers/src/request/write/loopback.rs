@@ -218,6 +218,7 @@ impl WriteContext {
             annotations: Arc::default(),
             workload: Arc::default(),
             stages: Arc::default(),
+            conversions: Arc::default(),
             server: Arc::clone(server),
             endpoint: endpoint.clone(),
             namespace,

@@ -154,6 +154,8 @@ fn decode_patched(ctx: &WriteContext, patch: &Patch, patched: &Value) -> Result<
     let is_strategic = matches!(patch, Patch::Strategic(_));
     let decoded = if is_strategic {
         decode::unstructured(patched.clone(), schema)
+    } else if let Some(converted) = super::decode::other_version(&ctx.endpoint, patched) {
+        return converted.map_err(|why| invalid_patch(patch, patched, &why));
     } else {
         check_kind(ctx, patched, patch)?;
         decode::value(patched.clone(), schema)
@@ -187,7 +189,7 @@ fn check_kind(ctx: &WriteContext, patched: &Value, patch: &Patch) -> Result<(), 
     if found == *wanted || (is_open && found.group_version() == wanted.group_version()) {
         return Ok(());
     }
-    Err(invalid_patch(patch, patched, &no_conversion(&found, wanted, &wanted.version)))
+    Err(invalid_patch(patch, patched, &no_conversion(&found, wanted)))
 }
 
 /// Reports unknown and duplicate fields: each as a warning, or all in one error.

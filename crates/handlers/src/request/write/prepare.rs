@@ -5,10 +5,10 @@ use super::WriteContext;
 use super::live::LiveObject;
 use super::mutating_admission::Mutated;
 use pintle_meta::{Map, Object, ObjectMut, Str, Value};
+use pintle_schema::decode;
 use pintle_schema::managed_fields::only_times_differ;
 use pintle_schema::object_meta;
 use pintle_schema::resource::View;
-use pintle_schema::{decode, form};
 use std::collections::BTreeSet;
 
 /// Object that is ready for validation. Only this stage makes one.
@@ -25,7 +25,7 @@ pub(super) fn create(ctx: &WriteContext, mutated: Mutated) -> Prepared {
     let mut object = mutated.document;
     object_meta::begin_create(schema, &resource.flags, &mut object, ctx.server.sources.uuid(), &ctx.now());
 
-    let resets_status = resource.flags.resets.iter().any(|field| field == "status");
+    let resets_status = ctx.reset_fields().iter().any(|field| field == "status");
     if resets_status && !resource.strategy.keeps_status_on_create() {
         restore_top_level(ctx, &mut object, &decode::zero(schema), "status");
     }
@@ -51,7 +51,7 @@ pub(super) fn update(ctx: &WriteContext, mutated: Mutated, live: &LiveObject) ->
         restore_for_subresource(ctx, &subresource.resets, &mut object, old);
         resource.strategy.prepare_for_subresource_update(&mut object, old, &ctx.validation_context());
     } else {
-        for field in &resource.flags.resets {
+        for field in ctx.reset_fields() {
             restore(ctx, &mut object, old, field);
         }
         resource.strategy.prepare_for_update(&mut object, old, &ctx.validation_context());
@@ -127,13 +127,11 @@ fn restore_top_level(ctx: &WriteContext, object: &mut Value, source: &Value, fie
     }
 }
 
-/// Restores the canonical form and the defaults of an object that the server has changed.
+/// Restores the canonical form of an object that the server has changed. Defaults follow in the commit:
+/// validating admission must not see them, and a custom object only gets those of its storage version.
 pub(super) fn canonical(ctx: &WriteContext, object: Value) -> Value {
-    let version = ctx.endpoint.version();
-    let mut object = match decode::changed(object.clone(), &version.schema) {
+    match decode::changed(object.clone(), &ctx.endpoint.version().schema) {
         Ok(decoded) => decoded.value,
         Err(_) => object,
-    };
-    form::default(&ctx.endpoint.resource, version, &mut object);
-    object
+    }
 }

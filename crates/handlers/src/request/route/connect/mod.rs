@@ -106,6 +106,7 @@ impl Connect {
             audits_objects: audit.is_some_and(AuditContext::records_objects),
             served: self.server.served(),
             conversions: &self.server.conversions,
+            aggregation: &self.server.aggregation,
         };
         self.options.set_group_version_kind(kind);
         self.server.admission.mutate(&request, &mut self.options).await?;

@@ -40,7 +40,7 @@ async fn delete_listed(
         list_options.limit = PAGE_SIZE;
     }
 
-    let query = ListQuery::new(ctx.view(), &ctx.endpoint, ctx.namespace(), &list_options)?;
+    let query = ListQuery::new(&ctx.server, ctx.view(), &ctx.endpoint, ctx.namespace(), &list_options)?;
     let all = query.read().await?;
     let page = query.page(all.clone()).await?;
     let listed = if is_one_page { page } else { ListPage { objects: all, ..page } };

@@ -124,6 +124,12 @@ fn set_deletion(ctx: &WriteContext, object: &mut Value, until: i64, seconds: i64
 
 /// Sets the finalizers that tell the garbage collector what to do with dependents.
 fn set_propagation(ctx: &WriteContext, object: &mut Value, options: &DeleteOptions) {
+    if ctx.endpoint.resource.strategy.first_delete_ignores_propagation()
+        && object.deletion_timestamp().is_none()
+    {
+        return;
+    }
+
     let policy = propagation(ctx, object, options);
     let orphan = policy == Propagation::Orphan;
     let foreground = policy == Propagation::Foreground;

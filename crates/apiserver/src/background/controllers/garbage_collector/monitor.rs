@@ -1,0 +1,161 @@
+//! Feeds the graph with the events of all resources, and knows how far each watch is.
+//!
+//! Upstream: garbagecollector.GraphBuilder
+
+use super::super::extensions;
+use super::super::lister::{Key, Lister};
+use super::{Collector, VERBS};
+use pintle_meta::{GroupResource, Object, Status, Str, Value};
+use pintle_resources::{ExtensionClient, ExtensionEvent};
+use pintle_storage::Revision;
+use pintle_watchcache::{Delivery, Entry, EventKind, WatchEvent};
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+/// Progress of the watches.
+#[derive(Debug, Default)]
+pub(super) struct Monitors {
+    /// Revision up to which the graph has the changes of each stored resource, by its prefix.
+    seen: HashMap<Str, Revision>,
+    /// Prefixes of the resources whose watches have ended.
+    interrupted: HashSet<Str>,
+    /// Resources of extension servers whose first list has succeeded or failed.
+    tried: HashSet<GroupResource>,
+    /// Resources of extension servers whose objects the graph has forgotten, and not got again.
+    forgotten: HashSet<GroupResource>,
+}
+
+impl Collector<'_> {
+    pub(super) fn observe(&self, lister: &Lister, delivery: &Delivery) {
+        let affected = match delivery {
+            Delivery::Event(event) => {
+                let affected = self.apply(lister, event);
+                if let Some(seen) = self.monitors.lock().seen.get_mut(&lister.prefix) {
+                    *seen = event.revision;
+                }
+                affected
+            }
+            Delivery::InitialEventsEnd(revision) => {
+                let mut monitors = self.monitors.lock();
+                monitors.seen.insert(lister.prefix.clone(), *revision);
+                // Owners may have been deleted since the last watch ended.
+                if monitors.interrupted.remove(&lister.prefix) { self.graph.lock().all() } else { Vec::new() }
+            }
+            Delivery::Ended(_) => {
+                let mut monitors = self.monitors.lock();
+                monitors.seen.remove(&lister.prefix);
+                monitors.interrupted.insert(lister.prefix.clone());
+                self.graph.lock().forget(&lister.endpoint.group_resource())
+            }
+        };
+        affected.into_iter().for_each(|key| self.queue.add(key));
+    }
+
+    /// Returns the objects to check.
+    fn apply(&self, lister: &Lister, event: &WatchEvent) -> Vec<Key> {
+        let entry = &event.entry;
+        if event.kind == EventKind::Deleted {
+            let kind = || lister.preferred(self.client.server).version().kind.clone();
+            return self.graph.lock().remove(&lister.key(entry), &entry.uid(), kind);
+        }
+
+        let is_relevant = |entry: &Arc<Entry>| entry.has_owner_references() || entry.is_terminating();
+        if !is_relevant(entry) && !event.previous.as_ref().is_some_and(is_relevant) {
+            return Vec::new();
+        }
+        match lister.metadata(entry) {
+            Ok(object) => self.graph.lock().update(&lister.key(entry), &object),
+            // Its check fails in the same way, and says so.
+            Err(_) => vec![lister.key(entry)],
+        }
+    }
+
+    pub(super) fn observe_extension(&self, client: &ExtensionClient, event: Option<ExtensionEvent<'_>>) {
+        let resource = client.group_resource();
+        let key = |object: &Value| extension_key(&resource, object);
+
+        let affected = match event {
+            Some(ExtensionEvent::Changed(object)) => self.graph.lock().update(&key(object), object),
+            Some(ExtensionEvent::Deleted(object)) => {
+                self.graph.lock().remove(&key(object), object.uid(), || client.kind())
+            }
+            Some(ExtensionEvent::Listed) => {
+                let mut monitors = self.monitors.lock();
+                monitors.tried.insert(resource.clone());
+                monitors.forgotten.remove(&resource);
+                Vec::new()
+            }
+            Some(ExtensionEvent::Failed) => {
+                self.monitors.lock().tried.insert(resource.clone());
+                Vec::new()
+            }
+            None => {
+                let mut monitors = self.monitors.lock();
+                monitors.tried.remove(&resource);
+                monitors.forgotten.insert(resource.clone());
+                self.graph.lock().forget(&resource)
+            }
+        };
+        affected.into_iter().for_each(|key| self.queue.add(key));
+    }
+
+    /// The dependents of an owner that extension servers have now. No revision tells whether their watches
+    /// have caught up, and a dependent that is not orphaned would be deleted.
+    ///
+    /// # Errors
+    /// If a list fails, and the graph has lost the objects of that resource.
+    pub(super) async fn list_extension_dependents(&self, owner: &Value) -> Result<Vec<Key>, Status> {
+        let mut dependents = Vec::new();
+        for client in extensions::watched(self.client, VERBS) {
+            if !client.resource.is_namespaced() && !owner.namespace().is_empty() {
+                continue;
+            }
+
+            let resource = client.group_resource();
+            let list = match client.list(owner.namespace()).await {
+                Ok(list) => list,
+                Err(status) if self.monitors.lock().forgotten.contains(&resource) => return Err(status),
+                // A server that is down only holds up the owners whose dependents the graph has.
+                Err(_) => continue,
+            };
+            for object in &list.items {
+                if object.owner_references().iter().any(|it| it.text_at(&["uid"]) == owner.uid()) {
+                    dependents.push(extension_key(&resource, object));
+                }
+            }
+        }
+        Ok(dependents)
+    }
+
+    /// Whether the graph has every stored dependent that existed at `revision`. Each resource has its own
+    /// watch, so it may know of the deletion of an owner before the creation of a dependent.
+    pub(super) fn has_seen(&self, revision: Revision) -> bool {
+        let server = self.client.server;
+        let all = Lister::all(server);
+        let has_caught_up = |lister: &Lister| {
+            let seen = self.monitors.lock().seen.get(&lister.prefix).copied();
+            seen.is_some_and(|seen| seen >= revision.min(lister.view.last_event()))
+        };
+        server.crds.is_loaded()
+            && all.iter().filter(|lister| lister.view.is_cached()).all(has_caught_up)
+            && self.has_tried_extensions()
+    }
+
+    /// An extension server that is down must not stop the collector, so a failed list counts too.
+    fn has_tried_extensions(&self) -> bool {
+        let Some(api_services) = self.client.server.aggregation.api_services() else { return false };
+        let is_tried =
+            |client: &ExtensionClient| self.monitors.lock().tried.contains(&client.group_resource());
+        api_services.extensions().all(|extension| extension.availability().is_some())
+            && extensions::watched(self.client, VERBS).iter().all(is_tried)
+    }
+}
+
+fn extension_key(resource: &GroupResource, object: &Value) -> Key {
+    Key {
+        group: resource.group.clone(),
+        plural: resource.resource.clone(),
+        namespace: object.namespace().into(),
+        name: object.name().into(),
+    }
+}
