@@ -140,6 +140,10 @@ async fn deletion_ends_with_its_crd_while_the_status_of_another_is_rejected() {
     // The controller has a status to write, even if it was faster than the policy.
     cluster.ok("PATCH", &zoos, r#"{"spec":{"names":{"shortNames":["z"]}}}"#).await;
 
+    // Its name follows that of the rejected one.
+    cluster.ok("POST", CRDS, &crd("zulus", "Cluster", OPEN, "")).await;
+    cluster.server.until("/apis/example.com/v1/zulus", 200).await;
+
     cluster.ok("PATCH", DEFINITION, RELEASE).await;
     create_foos(&mut cluster, 0).await;
     let new = r#"{"apiVersion":"example.com/v1","kind":"Foos","metadata":{"name":"new"}}"#;

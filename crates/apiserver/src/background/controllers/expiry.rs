@@ -65,7 +65,13 @@ async fn clean_signing_requests(server: &Arc<Server>) {
 
         let mut outcome = Ok(Some(CLEANER_INTERVAL));
         for entry in entries {
-            let request = requests.decode(&entry)?;
+            let request = match requests.decode(&entry) {
+                Ok(request) => request,
+                Err(status) => {
+                    outcome = Err(status);
+                    continue;
+                }
+            };
             let is_expired = signing_request(&request).is_some_and(|end| end < server.sources.unix_seconds());
             if is_expired && let Err(status) = client.delete(&requests.endpoint, &request, None).await {
                 outcome = Err(status);

@@ -105,7 +105,8 @@ async fn update_status(
         let Some(mut crd) = get_pending(server, target).await? else { return Ok(None) };
         change(&mut crd);
         match loopback::update(server, &status, crd).await {
-            Err(status) if matches!(status.code, 404 | 409) => {}
+            // A webhook may respond with these codes each time.
+            Err(status) if matches!(status.code, 404 | 409) => sleep(super::INTERVAL).await,
             written => return written.map(Some),
         }
     }

@@ -154,9 +154,9 @@ impl CrdController {
         self.serve(server, &changed);
         // First, because admission may reject the status of another CRD for a long time.
         self.delete_objects(server);
-        let is_waiting = self.accept_names(server).await?;
+        let naming = self.accept_names(server).await;
         self.api_services.sync(server, &self.groups, edits).await?;
-        Ok(is_waiting)
+        naming
     }
 
     /// Requests that are running keep the old schemas.
@@ -209,11 +209,13 @@ impl CrdController {
         }
     }
 
-    /// Accepts the names of new and changed CRDs, as long as no other CRD of the group uses them.
+    /// Accepts the names of new and changed CRDs, as long as no other CRD of the group uses them. A CRD whose
+    /// status is rejected does not hold up the others.
     async fn accept_names(&mut self, server: &Arc<Server>) -> Result<bool, Status> {
         let unnamed = self.crds.iter().filter(|(_, state)| state.needs_names());
         let names: Vec<Str> = unnamed.map(|(name, _)| name.clone()).collect();
         let mut is_waiting = false;
+        let mut failure = None;
         for name in names {
             let state = &self.crds[&name];
             if !server.crds.is_own_write(state.revision) && state.since.elapsed() < NAMING_TIMEOUT {
@@ -237,7 +239,7 @@ impl CrdController {
             match loopback::update(server, &status, changed).await {
                 // The next event brings the newer version, or the deletion.
                 Err(status) if matches!(status.code, 404 | 409) => {}
-                Err(status) => return Err(status),
+                Err(status) => failure = Some(status),
                 Ok(stored) => {
                     let new = CrdState::stored(&stored, &self.crds[&name]);
                     let mut changed = Changed::default();
@@ -246,7 +248,11 @@ impl CrdController {
                 }
             }
         }
-        Ok(is_waiting)
+
+        match failure {
+            Some(status) => Err(status),
+            None => Ok(is_waiting),
+        }
     }
 
     /// Keeps one task for each CRD that waits for the deletion of its objects, with its current resource. So none
