@@ -62,7 +62,7 @@ pub fn apply(paths: &ScalePaths, schema: &Struct, scale: &Value, object: &Value)
 
 /// Where the number of replicas is, in each version of an object and in its Scale.
 ///
-/// Upstream: managedfields.ResourcePathMappings
+/// See upstream: managedfields.ResourcePathMappings
 #[derive(Debug)]
 pub struct Replicas<'a> {
     /// The resource.

@@ -207,7 +207,7 @@ impl Walker<'_> {
     }
 }
 
-/// Upstream: apiextensions.propertyTypeInfoAccessor
+/// See upstream: apiextensions.propertyTypeInfoAccessor
 fn field_type<'a>(ty: &'a DeclaredType, name: &str) -> Option<&'a DeclaredType> {
     let DeclaredKind::Object(object) = &ty.kind else { return None };
     object.field(name).map(|field| &field.ty)
