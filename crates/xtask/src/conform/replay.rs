@@ -13,7 +13,7 @@ use std::process::Command;
 
 /// Timeout of eventually consistent steps, in seconds.
 const PATIENCE: &str = "3";
-/// Number of times that a case is repeated if only printed ages differ.
+/// Number of times that a case is repeated if its differences may come from the clock.
 const REPETITIONS: usize = 3;
 
 /// Results of one area.
@@ -47,14 +47,15 @@ impl StepCounts {
 
 /// Replays an area against a server.
 ///
-/// A case is repeated if only printed ages differ. Some tables print the age of an object in a column that they do not
-/// name, which the replayer compares with the recording: `0s` becomes `1s` when the clock reaches the next second.
+/// A case is repeated if all its differences may come from a clock that reached the next second, and must then be
+/// exact. Some tables print the age of an object in a column that they do not name, so `0s` becomes `1s`; and managed
+/// fields are sorted by the second of their last change.
 ///
 /// # Errors
 /// If the replayer fails. Differences are not errors.
 pub(super) fn run(setup: &Setup, area: &Area, server: &Server) -> Result<Replayed, Failure> {
     let (mut replayed, document) = replay(setup, area, server, &area.prefix())?;
-    for case in cases_with_other_ages(&document) {
+    for case in cases_that_depend_on_the_clock(&document) {
         for _ in 0..REPETITIONS {
             let (mut again, _) = replay(setup, area, server, &case)?;
             let counts = again.cases.remove(&case).unwrap_or_default();
@@ -97,17 +98,22 @@ fn replay(setup: &Setup, area: &Area, server: &Server, prefix: &str) -> Result<(
     Ok((replayed, document))
 }
 
-/// Cases in which every difference is one between two ages.
-fn cases_with_other_ages(document: &Value) -> BTreeSet<String> {
+/// Cases in which every difference is one between two ages, or in an entry of the managed fields.
+fn cases_that_depend_on_the_clock(document: &Value) -> BTreeSet<String> {
     let mut found: BTreeMap<&str, bool> = BTreeMap::new();
     for step in items(document).filter(|step| text(step, "verdict") != "exact") {
         let reasons = step.get("why").and_then(Value::as_list);
-        let ages = reasons.is_some_and(|reasons| {
-            !reasons.is_empty() && reasons.iter().all(|reason| reason.as_str().is_some_and(is_other_age))
+        let is_clock = reasons.is_some_and(|reasons| {
+            !reasons.is_empty()
+                && reasons.iter().all(|reason| reason.as_str().is_some_and(depends_on_the_clock))
         });
-        *found.entry(text(step, "case")).or_insert(true) &= ages;
+        *found.entry(text(step, "case")).or_insert(true) &= is_clock;
     }
-    found.into_iter().filter(|(_, ages)| *ages).map(|(case, _)| case.to_owned()).collect()
+    found.into_iter().filter(|(_, is_clock)| *is_clock).map(|(case, _)| case.to_owned()).collect()
+}
+
+fn depends_on_the_clock(difference: &str) -> bool {
+    is_other_age(difference) || difference.starts_with("/metadata/managedFields/")
 }
 
 /// Whether a difference has the form `PATH: want "0s", got "1s"`.
@@ -173,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn cases_are_repeated_if_only_ages_differ() {
+    fn cases_are_repeated_if_only_ages_or_entries_of_managed_fields_differ() {
         let step = |case: &str, verdict: &str, why: &str| {
             format!(r#"{{"case":"{case}","step":0,"verdict":"{verdict}","why":[{why}]}}"#)
         };
@@ -185,8 +191,10 @@ mod tests {
             step("a/age-then-status", "wrong", age),
             step("a/age-then-status", "wrong", r#""status: want 200, got 404""#),
             step("a/no-reason", "wrong", ""),
+            step("a/order", "wrong", r#""/metadata/managedFields/0/manager: want \"x\", got \"y\"""#),
+            step("a/unmanaged", "wrong", r#""/metadata/managedFields: missing""#),
         ];
         let document = parse(format!("[{}]", steps.join(",")).as_bytes()).unwrap();
-        assert_eq!(Vec::from_iter(cases_with_other_ages(&document)), ["a/age"]);
+        assert_eq!(Vec::from_iter(cases_that_depend_on_the_clock(&document)), ["a/age", "a/order"]);
     }
 }
