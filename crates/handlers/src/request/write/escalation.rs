@@ -33,9 +33,11 @@ pub(super) async fn check(
     let is_role = matches!(resource.resource.as_str(), "roles" | "clusterroles");
     // A right that was just taken away must not be granted any more.
     let index = ctx.server.rbac.latest().await?;
+    // As in authorization, a POST has no name, so a right for some names does not cover it.
+    let name = if ctx.head.method == http::Method::POST { "" } else { ctx.name.as_str() };
     let escalates = Attributes {
         namespace: &ctx.namespace,
-        name: &ctx.name,
+        name,
         ..Attributes::of_resource(&ctx.user, "escalate", &resource.group, &resource.resource)
     };
     if is_role && is_allowed(ctx, &escalates).await {

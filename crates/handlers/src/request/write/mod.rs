@@ -70,7 +70,7 @@ struct WriteContext {
     head: Arc<http::request::Parts>,
     deadline: Option<Instant>,
     namespace: Str,
-    /// The name in the URL; "" for creates.
+    /// The name in the URL; for a create that in its body, once it is decoded.
     name: Str,
     user: User,
     origin: Origin,
