@@ -133,7 +133,8 @@ fn cluster(fields: &mut Fields<'_>) -> Result<Cluster, String> {
         insecure_skip_tls_verify: fields.flag("insecure-skip-tls-verify")?,
         tls_server_name: fields.text("tls-server-name")?,
         proxy_url: fields.text("proxy-url")?,
-        disable_compression: fields.flag("disable-compression")?,
+        // Files of earlier releases may have any value here, and compression is no matter of security.
+        disable_compression: matches!(fields.flag("disable-compression"), Ok(true)),
         exec_config: of_exec.map_or(Value::Null, |extension| extension["extension"].clone()),
     })
 }
