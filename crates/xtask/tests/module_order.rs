@@ -346,8 +346,8 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
         directory: "meta/src",
         levels: &[
             &["selector"],
-            &["names", "object", "status", "url"],
-            &["field", "group", "quantity", "time"],
+            &["names", "object", "status", "strfmt", "url"],
+            &["field", "group", "netip", "quantity", "time"],
             &["value"],
             &["base64", "go_quote", "net", "regexp", "resource_version"],
         ],
