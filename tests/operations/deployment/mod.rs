@@ -27,7 +27,8 @@ fn read(name: &str) -> String {
 async fn run(program: impl AsRef<Path>, words: &[&str]) -> Ended {
     let mut command = Command::new(program.as_ref());
     command.args(words);
-    program::run(command, "", Duration::from_secs(120)).await
+    // An unoptimized build needs minutes to compress the server on a busy machine.
+    program::run(command, "", Duration::from_secs(600)).await
 }
 
 /// Runs a program that must succeed, and returns its standard output.
