@@ -154,10 +154,8 @@ async fn quota_for_more_resources_than_a_transaction_has_compares_is_counted() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn clients_of_three_servers_create_exactly_as_many_objects_as_the_limit_allows() {
-    // Few in a short run: a server that keeps losing the race for the quota may wait until the limit is reached,
-    // which must take less than the timeout of a request.
-    const CLIENTS: usize = 25;
-    let limit = if pintle_skip::is_long_run() { 1_000 } else { 30 };
+    const CLIENTS: usize = 50;
+    let limit = if pintle_skip::is_long_run() { 1_000 } else { 200 };
     let creates = 10 * limit;
     let directory = Directory::new();
     let (storage, _member) = member::one(&directory).await;
