@@ -94,7 +94,8 @@ impl Search<'_> {
         let bar = progress(candidates.len() as u64, "causes shrunk");
 
         let work = async |pair: &mut Pair<'_>, candidate: Finding| {
-            let (origin, count) = (candidate.case.origin.clone(), candidate.count);
+            let origin = candidate.case.origin.clone();
+            let count = candidate.count;
             let finding = confirm_and_shrink(pair, candidate, deadline).await;
 
             let results = &mut *self.results.lock();

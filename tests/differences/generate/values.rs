@@ -76,7 +76,9 @@ impl Values<'_> {
             Value::List(list) if descends && !list.is_empty() => {
                 let index = self.rng.random_range(0..list.len());
                 match self.rng.random_range(0..12) {
-                    0 => drop(list.remove(index)),
+                    0 => {
+                        list.remove(index);
+                    }
                     1 => list.insert(index, self.valid(&schema["items"], name, 1)),
                     2 if change == Change::Fault => list.push(list[index].clone()),
                     _ => self.change(&mut list.make_mut()[index], &schema["items"], name, change),

@@ -92,7 +92,9 @@ pub(super) async fn count(
             continue;
         }
         match extension.list(namespace).await {
-            Ok(list) => drop(used.insert(name, quota::count(list.items.len() as i64))),
+            Ok(list) => {
+                used.insert(name, quota::count(list.items.len() as i64));
+            }
             Err(status) => outcome = Err(status),
         }
     }

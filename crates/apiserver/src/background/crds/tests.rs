@@ -135,7 +135,8 @@ async fn condition_reports_the_objects_that_are_left() {
     loopback::create(&cluster.server, &tabs, object).await.unwrap();
     cluster.delete_crd("tabs").await;
 
-    let (crds, name) = (endpoint(&cluster.server).unwrap(), named("tabs.example.com"));
+    let crds = endpoint(&cluster.server).unwrap();
+    let name = named("tabs.example.com");
     loop {
         let crd = loopback::get_stored(&cluster.server, &crds, &name).await.unwrap().unwrap();
         if crd.items_at(&["status", "conditions"])[2].text_at(&["reason"]) == "InstanceDeletionCheck" {

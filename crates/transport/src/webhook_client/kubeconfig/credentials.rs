@@ -40,7 +40,7 @@ pub(super) enum Authorization {
 }
 
 impl Credentials {
-    /// Credentials of a user in a file in `directory`. `cluster` is what a plugin is told of the server.
+    /// Credentials of a user in a file in `directory`. `cluster` describes the server to a plugin.
     pub(super) fn of(user: &User, directory: &Path, cluster: Value) -> Result<Credentials, String> {
         if user.has_auth_provider {
             return Err(

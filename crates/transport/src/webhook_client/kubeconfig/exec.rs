@@ -40,7 +40,7 @@ struct Credential {
 }
 
 impl ExecPlugin {
-    /// Plugin of a file in `directory`. `cluster` is what it is told of the server if it asks for that.
+    /// Plugin of a file in `directory`. `cluster` describes the server to it, if it asks for that.
     ///
     /// Upstream: clientcmd.validateAuthInfo
     pub(super) fn new(config: &Exec, directory: &Path, cluster: Value) -> Result<ExecPlugin, String> {

@@ -138,7 +138,7 @@ impl Kubeconfig {
         self.with_user(&users.directory, user, cluster.into())
     }
 
-    /// `cluster` is what a credential plugin is told of the server.
+    /// `cluster` describes the server to a credential plugin.
     fn with_user(mut self, directory: &Path, user: &User, cluster: Value) -> Result<Kubeconfig, String> {
         // client-go ignores a key without a certificate.
         if user.has_certificate() {

@@ -100,7 +100,9 @@ impl Store {
             ExtensionEvent::Changed(object) => {
                 drop(self.objects.insert(key(object), Arc::new(object.clone())))
             }
-            ExtensionEvent::Deleted(object) => drop(self.objects.remove(&key(object))),
+            ExtensionEvent::Deleted(object) => {
+                self.objects.remove(&key(object));
+            }
             ExtensionEvent::Listed => self.is_synced = true,
             ExtensionEvent::Failed => self.has_failed = true,
         }
