@@ -13,8 +13,10 @@ Examples:
 
 /// Inject faults into a storage cluster under load, and check its guarantees
 #[derive(Debug, clap::Parser)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
 pub(crate) struct Args {
+    #[command(subcommand)]
+    pub(crate) command: Option<Command>,
     /// Seed of the random number generator; the same seed injects the same faults in the same order
     #[arg(long)]
     pub(crate) seed: Option<u64>,
@@ -45,6 +47,13 @@ pub(crate) struct Args {
     /// Directory for logs and member data; by default a temporary one, removed after a successful run
     #[arg(long = "folder", value_name = "DIR")]
     pub(crate) directory: Option<PathBuf>,
+}
+
+/// Tests of the Kubernetes API.
+#[derive(Debug, clap::Subcommand)]
+pub(crate) enum Command {
+    ControlPlane(crate::control_plane::Args),
+    Verify(crate::verify::Args),
 }
 
 impl Args {

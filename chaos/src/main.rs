@@ -13,14 +13,17 @@
 mod args;
 mod clients;
 mod cluster;
+mod control_plane;
 mod environment;
 mod failure;
+mod https;
 mod nemesis;
 mod observations;
 mod report;
 mod run;
+mod verify;
 
-use args::Args;
+use args::{Args, Command};
 use clap::Parser;
 use environment::isolate;
 use failure::Failure;
@@ -30,6 +33,15 @@ use tokio::signal::unix::{SignalKind, signal};
 
 fn main() -> ExitCode {
     let args = Args::parse();
+    match &args.command {
+        Some(Command::ControlPlane(args)) => control_plane::main(args),
+        Some(Command::Verify(args)) => verify::main(args),
+        None => test_storage(args),
+    }
+}
+
+/// Runs the test of the storage cluster, and prints its report.
+fn test_storage(args: Args) -> ExitCode {
     let why_not = match isolate::is_inside() {
         true => None,
         false if args.plain => Some("--plain".to_owned()),

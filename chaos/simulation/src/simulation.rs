@@ -80,7 +80,7 @@ pub(crate) struct Simulation {
     watched: Vec<Arc<Mutex<Watched>>>,
     pending: Arc<Mutex<PendingChanges>>,
     agreement: Agreement,
-    broken: Vec<String>,
+    pub(crate) broken: Vec<String>,
     /// Time at which each stopped node is restarted.
     restarts: Vec<Option<u64>>,
     /// Time at which the log of each node failed.
@@ -98,7 +98,8 @@ pub fn simulate(seed: u64, prints_trace: bool) -> Outcome {
     let simulated = executor::simulate(random.number());
     panics::forget();
     let mut world = Simulation::new(random, prints_trace);
-    world.begin();
+    world.start_members();
+    world.start_clients();
     world.inject_faults();
     world.heal();
     let outcome = world.end_of(seed);
@@ -107,7 +108,7 @@ pub fn simulate(seed: u64, prints_trace: bool) -> Outcome {
 }
 
 impl Simulation {
-    fn new(mut random: Random, prints_trace: bool) -> Simulation {
+    pub(crate) fn new(mut random: Random, prints_trace: bool) -> Simulation {
         let net = Network::new(random.fork(), Trace::new(prints_trace));
         let clients = clock(random.number());
         let flags = Flags { members: (0..MEMBERS).collect(), existing: false };
@@ -132,13 +133,17 @@ impl Simulation {
         }
     }
 
-    /// Starts the initial members and all clients.
-    fn begin(&mut self) {
+    /// Starts the initial members.
+    pub(crate) fn start_members(&mut self) {
         set_time(0);
         for host in &mut self.hosts[..MEMBERS] {
             host.pace = self.random.within(970, 1031);
             host.start(&self.net, self.random.number());
         }
+    }
+
+    /// Starts the clients of the storage.
+    fn start_clients(&mut self) {
         let hosts = HOSTS as u64;
         let pause = *self.random.pick(&[20, 80, 200]).unwrap_or(&80);
         for number in 0..4 {
@@ -179,6 +184,12 @@ impl Simulation {
 
     /// Removes all faults, and waits until the cluster has recovered.
     fn heal(&mut self) {
+        self.remove_faults();
+        self.await_recovery();
+    }
+
+    /// Removes all faults. Stopped nodes start in the next step.
+    pub(crate) fn remove_faults(&mut self) {
         self.net.note(format_args!("all faults are removed"));
         self.undo(true);
         self.records.over.store(true, Ordering::Relaxed);
@@ -193,6 +204,9 @@ impl Simulation {
                 *restart = 0;
             }
         }
+    }
+
+    fn await_recovery(&mut self) {
         let until = self.net.now() + RECOVERY_MAX;
         while self.broken.is_empty() {
             self.step();
@@ -207,7 +221,7 @@ impl Simulation {
     }
 
     /// Advances the simulation by one step.
-    fn step(&mut self) {
+    pub(crate) fn step(&mut self) {
         self.net.advance(STEP);
         let now = self.net.now();
         set_time(now);

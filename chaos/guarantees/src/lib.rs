@@ -1,0 +1,23 @@
+//! A workload for the Kubernetes API, and the checks of its guarantees.
+//!
+//! ```text
+//! scenarios --> client --> Connection to each API server
+//!                 '------> history --> check --> violations, with the requests that prove them
+//! ```
+//!
+//! This library knows neither the server nor the faults, and shares no code with Pintle. It takes time only from tokio and
+//! randomness only from its seed, so that a simulation can replay it.
+#![expect(clippy::disallowed_types, reason = "the checks must not depend on Pintle's own document type")]
+
+mod client;
+mod connection;
+mod history;
+mod scenarios;
+mod violation;
+mod workload;
+
+pub use connection::{Body, Connection, SendError};
+pub use history::{Call, CallId, Event, History, Moment, Outcome, Recording, Watch, WatchEnd};
+pub use scenarios::Scenario;
+pub use violation::{Guarantee, Violation};
+pub use workload::{Error, Options, Workload, check};

@@ -1,0 +1,85 @@
+//! Each scenario has clients that provoke the violation of some guarantees, and the checks of what they have recorded.
+
+mod access;
+mod finalizers;
+mod namespaces;
+mod objects;
+mod owners;
+mod quotas;
+mod services;
+
+use crate::client::Client;
+use crate::history::Recording;
+use crate::violation::Violation;
+use crate::workload::Error;
+
+/// A part of the workload.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Scenario {
+    /// Writes, reads, lists and watches of a few objects.
+    Objects,
+    /// Creates and deletes at the limit of a quota.
+    Quotas,
+    /// Services that compete for cluster IPs and node ports.
+    Services,
+    /// Deletes of objects with finalizers.
+    Finalizers,
+    /// Owners and dependents. It needs a garbage collector.
+    Owners,
+    /// Deletes of namespaces with content. It needs a namespace controller.
+    Namespaces,
+    /// RoleBindings that come and go. It needs RBAC.
+    Access,
+}
+
+impl Scenario {
+    /// All scenarios.
+    pub const ALL: [Scenario; 7] = [
+        Scenario::Objects,
+        Scenario::Quotas,
+        Scenario::Services,
+        Scenario::Finalizers,
+        Scenario::Owners,
+        Scenario::Namespaces,
+        Scenario::Access,
+    ];
+
+    /// Its name in flags and reports.
+    pub fn name(self) -> &'static str {
+        match self {
+            Scenario::Objects => "objects",
+            Scenario::Quotas => "quotas",
+            Scenario::Services => "services",
+            Scenario::Finalizers => "finalizers",
+            Scenario::Owners => "owners",
+            Scenario::Namespaces => "namespaces",
+            Scenario::Access => "access",
+        }
+    }
+
+    /// Creates what the scenario needs, sends requests until the load is to stop, and reads the final state.
+    pub(crate) async fn run(self, client: Client) -> Result<(), Error> {
+        match self {
+            Scenario::Objects => objects::run(client).await,
+            Scenario::Quotas => quotas::run(client).await,
+            Scenario::Services => services::run(client).await,
+            Scenario::Finalizers => finalizers::run(client).await,
+            Scenario::Owners => owners::run(client).await,
+            Scenario::Namespaces => namespaces::run(client).await,
+            Scenario::Access => access::run(client).await,
+        }
+    }
+
+    /// Checks the calls and watches of this scenario.
+    pub(crate) fn check(self, recording: &Recording) -> Vec<Violation> {
+        match self {
+            Scenario::Objects => objects::check(recording),
+            Scenario::Quotas => quotas::check(recording),
+            Scenario::Services => services::check(recording),
+            Scenario::Finalizers => finalizers::check(recording),
+            Scenario::Owners => owners::check(recording),
+            Scenario::Namespaces => namespaces::check(recording),
+            Scenario::Access => access::check(recording),
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! The guarantees, and what the checks report.
+
+use crate::history::CallId;
+
+/// A guarantee of the Kubernetes API.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Guarantee {
+    /// Reads and writes of one object are linearizable, and no acknowledged write is lost.
+    LinearizableWrites,
+    /// A write is applied at most once, and one that got a 4xx is not applied.
+    WritesApplyOnce,
+    /// A list is the state at its resourceVersion, across pages too.
+    ConsistentLists,
+    /// A watch delivers every event once and in order.
+    CompleteWatches,
+    /// The objects of a namespace never exceed its quota.
+    ExactQuotas,
+    /// No two Services have the same cluster IP or node port.
+    UniqueAllocations,
+    /// The cluster IP and node port of a Service that does not exist are free at once.
+    NoLostAllocations,
+    /// An object with a finalizer is not removed.
+    Finalizers,
+    /// An object with a live owner is not collected.
+    LiveOwners,
+    /// A namespace is removed only after its content.
+    EmptyNamespaces,
+    /// A deleted RoleBinding stops granting within [`Options::revocation_bound`](crate::Options::revocation_bound).
+    Revocation,
+}
+
+impl Guarantee {
+    /// All guarantees.
+    pub const ALL: [Guarantee; 11] = [
+        Guarantee::LinearizableWrites,
+        Guarantee::WritesApplyOnce,
+        Guarantee::ConsistentLists,
+        Guarantee::CompleteWatches,
+        Guarantee::ExactQuotas,
+        Guarantee::UniqueAllocations,
+        Guarantee::NoLostAllocations,
+        Guarantee::Finalizers,
+        Guarantee::LiveOwners,
+        Guarantee::EmptyNamespaces,
+        Guarantee::Revocation,
+    ];
+
+    /// Whether Pintle gives it, and kube-apiserver does not.
+    pub fn is_only_pintles(self) -> bool {
+        matches!(self, Guarantee::ExactQuotas | Guarantee::NoLostAllocations)
+    }
+
+    /// The guarantee as a sentence for reports.
+    pub fn statement(self) -> &'static str {
+        match self {
+            Guarantee::LinearizableWrites => "reads and writes of an object are linearizable",
+            Guarantee::WritesApplyOnce => "a write is applied at most once, and a rejected one not at all",
+            Guarantee::ConsistentLists => "a list is the state at its resourceVersion",
+            Guarantee::CompleteWatches => "a watch delivers every event once and in order",
+            Guarantee::ExactQuotas => "no quota is exceeded",
+            Guarantee::UniqueAllocations => "no cluster IP or node port is given twice",
+            Guarantee::NoLostAllocations => "no cluster IP or node port is lost",
+            Guarantee::Finalizers => "an object with a finalizer is not removed",
+            Guarantee::LiveOwners => "an object with a live owner is not collected",
+            Guarantee::EmptyNamespaces => "a namespace is removed only after its content",
+            Guarantee::Revocation => "a deleted RoleBinding stops granting in time",
+        }
+    }
+}
+
+/// Observations that contradict a guarantee.
+#[derive(Clone, Debug)]
+pub struct Violation {
+    /// The guarantee.
+    pub guarantee: Guarantee,
+    /// What was observed, in one or two sentences.
+    pub message: String,
+    /// The few requests that prove it, in order.
+    pub calls: Vec<CallId>,
+}
