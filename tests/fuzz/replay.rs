@@ -1,4 +1,4 @@
-//! Runs each fuzz target on its seeds, with stable Rust and without libFuzzer.
+//! Runs each fuzz target on its seeds, without libFuzzer.
 #![allow(unused_attributes, clippy::duplicate_mod, reason = "each target is also the root of a program")]
 
 // The targets import `fuzz_target` from this crate.
@@ -9,13 +9,24 @@ mod targets {
     mod bodies;
     mod cel;
     mod certificates;
+    mod etcd_files;
     mod fields_v1;
     mod front_proxy;
+    mod hpack;
     mod impersonation;
     mod kinds;
     mod patches;
+    mod paths;
+    mod pem;
+    mod protobuf;
+    mod regexps;
     mod requests;
+    mod scalars;
     mod schemas;
+    mod segments;
+    mod selectors;
+    mod snapshots;
+    mod spdy;
     mod tokens;
 }
 
