@@ -6,6 +6,7 @@ use super::objects::{DOCUMENT_MAX, ExtensionClient, escape};
 use http::Method;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Status, Str, Value};
+use pintle_retry::{Backoff, Outage};
 use std::collections::HashMap;
 use std::convert::Infallible;
 use std::time::Duration;
@@ -38,8 +39,8 @@ struct Informer<'a, H> {
     known: HashMap<(Str, Str), Str>,
     /// Version up to which changes are reported.
     resource_version: String,
-    /// Delay after the next failure.
-    delay: Duration,
+    backoff: Backoff,
+    outage: Outage,
 }
 
 impl ExtensionClient {
@@ -50,19 +51,20 @@ impl ExtensionClient {
             handler,
             known: HashMap::new(),
             resource_version: String::new(),
-            delay: RESTART_DELAY,
+            backoff: Backoff::new(RESTART_DELAY, RESTART_DELAY_MAX),
+            outage: Outage::default(),
         };
+
         loop {
             let Err(status) = informer.list_and_watch().await;
             // An expired version is no failure of the server.
-            if status.code != 410 && informer.delay == RESTART_DELAY {
+            if status.code != 410 && informer.outage.begin() {
                 let resource = self.group_resource();
                 tracing::warn!(%resource, %status, "list or watch on an extension server failed; retrying");
             }
 
             (informer.handler)(ExtensionEvent::Failed);
-            sleep(informer.delay).await;
-            informer.delay = RESTART_DELAY_MAX.min(informer.delay * 2);
+            sleep(informer.backoff.next_delay()).await;
         }
     }
 }
@@ -74,7 +76,7 @@ impl<H: FnMut(ExtensionEvent<'_>)> Informer<'_, H> {
             if let Ok(ended) = timeout(WATCH_TIMEOUT, self.watch()).await {
                 ended?;
             }
-            self.delay = RESTART_DELAY;
+            self.recovered();
             sleep(RESTART_DELAY).await;
         }
     }
@@ -144,8 +146,14 @@ impl<H: FnMut(ExtensionEvent<'_>)> Informer<'_, H> {
             _ => return Err(self.client.unavailable("a watch event has an unknown type")),
         }
         self.resource_version = object.resource_version().to_owned();
-        self.delay = RESTART_DELAY;
+        self.recovered();
         Ok(())
+    }
+
+    /// A list alone is no recovery: the watch after it may fail again.
+    fn recovered(&mut self) {
+        self.backoff.reset();
+        self.outage.end();
     }
 
     fn changed(&mut self, object: &Value) {
