@@ -31,6 +31,23 @@ struct Counter<'a> {
     known: Mutex<HashMap<Str, BTreeSet<Key>>>,
 }
 
+/// What one count of a quota covers.
+struct Plan {
+    sources: Vec<Source>,
+    /// Zero for all counted names. They are set first, because pods and claims both count toward an extended resource.
+    used: Amounts,
+    /// The limits for the status.
+    enforced: Value,
+}
+
+/// A resource whose objects count toward a quota.
+struct Source {
+    lister: Lister,
+    evaluator: Evaluator,
+    /// Whether it has a limit that is not in the status yet.
+    is_first_count: bool,
+}
+
 pub(super) async fn run(server: Arc<Server>) {
     let counter = Counter {
         client: ControllerClient { server: &server, name: "resourcequota-controller" },
@@ -96,63 +113,15 @@ impl Counter<'_> {
         if !server.crds.is_loaded() {
             return Ok(Some(BATCH_DELAY));
         }
+
         let mut quota = self.quotas.decode(&entry)?;
         let hard = quantities(&quota["spec"]["hard"]);
         let before = quantities(&quota["status"]["used"]);
 
-        // All names first: pods and claims both count toward an extended resource.
-        let mut used = Amounts::new();
-        let mut measured = Vec::new();
-        let mut first_counts = 0;
-        let mut postponed = Vec::new();
-        for lister in Lister::namespaced(server) {
-            let Some(mut evaluator) = Evaluator::of(&lister.endpoint.group_resource()) else { continue };
-            if let Some(extended) = evaluator.extended_resources() {
-                self.add_device_classes(extended, revision).await?;
-            }
-            let names: Vec<&Str> = hard.keys().filter(|name| evaluator.measures(name)).collect();
-            used.extend(names.iter().map(|name| (Str::clone(name), quota::count(0))));
-            if names.is_empty() {
-                continue;
-            }
-
-            let mut new_names = names;
-            new_names.retain(|name| quota["status"]["hard"].get(name).is_none());
-            if first_counts == FIRST_COUNTS_MAX {
-                postponed.append(&mut new_names);
-            }
-            let is_first_count = !new_names.is_empty();
-            first_counts += usize::from(is_first_count);
-            measured.push((lister, evaluator, is_first_count));
-        }
-
-        // A status that lacks a limit of the spec causes the next count.
-        let mut enforced = quota["spec"]["hard"].clone();
-        if let Some(limits) = enforced.as_map_mut() {
-            limits.remove_all(postponed.into_iter().map(Str::as_str));
-        }
-
-        let now = server.sources.unix_seconds();
+        let Plan { sources, mut used, enforced } = self.plan(&quota, &hard, revision).await?;
         let mut conditions = Vec::new();
-        for (lister, mut evaluator, is_first_count) in measured {
-            let listed = lister.list(Some(&key.namespace), Freshness::NotOlderThan(revision)).await?;
-            if let Some(extended) = evaluator.extended_resources() {
-                let claims: Vec<Value> =
-                    listed.iter().map(|entry| lister.decode(entry)).collect::<Result<_, _>>()?;
-                self.add_pods(extended, &claims, revision).await?;
-            }
-
-            for entry in listed.iter() {
-                let object = if evaluator.only_counts() { Value::Null } else { lister.decode(entry)? };
-                evaluator.add_usage(&quota, &object, now, &mut used);
-                tokio::task::coop::consume_budget().await;
-            }
-
-            // Nobody is charged for a limit that is not in the status yet, so a create would not change the quota.
-            if is_first_count {
-                let range = lister.view.range(Some(&key.namespace));
-                conditions.push(Compare::not_created_after(range, listed.revision()));
-            }
+        for source in sources {
+            conditions.extend(self.count(source, &quota, revision, &mut used).await?);
         }
 
         // Names that can't be counted keep their usage.
@@ -160,12 +129,77 @@ impl Counter<'_> {
             used.entry(name.clone()).or_insert_with(|| amount.clone());
         }
         let counted = extensions::count(self.client, &key.namespace, &hard, &mut used).await;
+
         if used != before || quota["status"]["hard"] != quota["spec"]["hard"] {
-            let status = Value::from([("hard", enforced), ("used", quota::to_document(&used))]);
-            quota.entry_at(&["status"]).into_iter().for_each(|slot| *slot = status.clone());
+            if let Some(status) = quota.entry_at(&["status"]) {
+                *status = Value::from([("hard", enforced), ("used", quota::to_document(&used))]);
+            }
             self.client.update_if(&self.quotas.subresource("status"), quota, conditions).await?;
         }
         counted.map(|()| Some(INTERVAL))
+    }
+
+    /// Selects the resources whose objects count toward the limits `hard` of a quota.
+    async fn plan(&self, quota: &Value, hard: &Amounts, revision: Revision) -> Result<Plan, Status> {
+        let mut plan =
+            Plan { sources: Vec::new(), used: Amounts::new(), enforced: quota["spec"]["hard"].clone() };
+        let mut first_counts = 0;
+
+        for lister in Lister::namespaced(self.client.server) {
+            let Some(mut evaluator) = Evaluator::of(&lister.endpoint.group_resource()) else { continue };
+            if let Some(extended) = evaluator.extended_resources() {
+                self.add_device_classes(extended, revision).await?;
+            }
+
+            let names: Vec<&Str> = hard.keys().filter(|name| evaluator.measures(name)).collect();
+            if names.is_empty() {
+                continue;
+            }
+            plan.used.extend(names.iter().map(|name| (Str::clone(name), quota::count(0))));
+
+            let mut new_names = names;
+            new_names.retain(|name| quota["status"]["hard"].get(name).is_none());
+            if first_counts == FIRST_COUNTS_MAX
+                && let Some(limits) = plan.enforced.as_map_mut()
+            {
+                // A status that lacks a limit of the spec causes the next count.
+                limits.remove_all(new_names.drain(..).map(Str::as_str));
+            }
+
+            let is_first_count = !new_names.is_empty();
+            first_counts += usize::from(is_first_count);
+            plan.sources.push(Source { lister, evaluator, is_first_count });
+        }
+        Ok(plan)
+    }
+
+    /// Adds the objects of one resource to `used`. Returns the condition under which the count may be stored.
+    async fn count(
+        &self,
+        source: Source,
+        quota: &Value,
+        revision: Revision,
+        used: &mut Amounts,
+    ) -> Result<Option<Compare>, Status> {
+        let Source { lister, mut evaluator, is_first_count } = source;
+        let namespace = Some(quota.namespace());
+        let listed = lister.list(namespace, Freshness::NotOlderThan(revision)).await?;
+        if let Some(extended) = evaluator.extended_resources() {
+            let claims: Vec<Value> =
+                listed.iter().map(|entry| lister.decode(entry)).collect::<Result<_, _>>()?;
+            self.add_pods(extended, &claims, revision).await?;
+        }
+
+        let now = self.client.server.sources.unix_seconds();
+        for entry in listed.iter() {
+            let object = if evaluator.only_counts() { Value::Null } else { lister.decode(entry)? };
+            evaluator.add_usage(quota, &object, now, used);
+            tokio::task::coop::consume_budget().await;
+        }
+
+        // Nobody is charged for a limit that is not in the status yet, so a create would not change the quota.
+        Ok(is_first_count
+            .then(|| Compare::not_created_after(lister.view.range(namespace), listed.revision())))
     }
 
     async fn add_device_classes(
