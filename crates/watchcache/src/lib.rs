@@ -23,10 +23,9 @@
 //! Guarantees:
 //! - A list contains the objects as of its revision. A consistent list includes every write acknowledged before it was
 //!   requested.
-//! - A watcher gets every matching change once and in order, without splitting revisions, or its watch expires. The
-//!   exception is an object that was created and deleted while the storage watch was disconnected, if storage compacted
-//!   both.
-//! - A watch expires only if it has undelivered events. A slow watcher holds a position, not events.
+//! - A watcher gets every matching change once and in order, without splitting revisions, or its watch expires.
+//! - A watch expires only if it has undelivered events, or the cache itself has missed revisions. A slow watcher holds a
+//!   position, not events.
 //! - All memory is limited in bytes, or by the number of callers.
 //!
 //! Modules use only those to their right: `cache, informer > read > watch > reflector > resource`.

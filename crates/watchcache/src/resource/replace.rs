@@ -9,7 +9,7 @@ use pintle_storage::{Event, KeyRange, KeyValue, Revision};
 use super::change::Change;
 use super::entry_map::EntryMap;
 use super::publish::change_of;
-use super::resource_cache::{ResourceCache, State, undo};
+use super::resource_cache::{ResourceCache, State};
 use super::watcher_state::WatcherState;
 use crate::entry::{Entry, IndexedField, ValueBuffers};
 use crate::event::EndReason;
@@ -26,19 +26,17 @@ pub(crate) struct LoadedResource {
 }
 
 impl ResourceCache {
-    /// Replaces all objects. If the loaded changes lead from the cached state to the new one, watchers get them and
-    /// continue. Otherwise the ring buffer is reset, and all watches expire. Unchanged objects keep their entries.
+    /// Replaces all objects; unchanged ones keep their entries. All watches expire, even if the objects are the same: one
+    /// may have been created and deleted in the revisions that the cache has missed.
     pub(crate) fn replace(&self, loaded: LoadedResource) {
-        let (known, applied) = self.read(|state| (state.map.clone(), state.applied));
+        let known = self.read(|state| state.map.clone());
         let mut map = EntryMap::indexed(Arc::clone(known.fields()));
         for kv in loaded.entries.into_iter().flatten() {
             let entry = self.loaded_entry(&known, kv);
             drop(self.insert_within_limit(&mut map, entry));
         }
         let (changes, floor) = self.history(loaded.history, &map, loaded.floor);
-        let new_changes: Vec<_> =
-            changes.iter().filter(|change| change.revision > applied).cloned().collect();
-        let continues = self.retention.cached && applied > Revision::ZERO && lead(&known, &new_changes, &map);
+
         self.update(|state, woken| {
             // The indexed fields may have changed since they were read.
             if state.map.fields() != map.fields() {
@@ -46,14 +44,6 @@ impl ResourceCache {
             }
             state.map = map;
             state.applied = loaded.revision;
-            if continues {
-                for change in new_changes {
-                    if let Some(seq) = state.ring.push(Arc::clone(&change)) {
-                        state.watchers.publish(&change, seq, state.map.fields(), woken);
-                    }
-                }
-                return;
-            }
             state.checkpoints.clear();
             state.reset_ring(floor, woken);
             state.ring.extend(changes);
@@ -159,18 +149,6 @@ impl ResourceCache {
             state.ring.extend(changes.into_iter().map(|change| Arc::new(renewed(change))));
         });
     }
-}
-
-/// Whether exactly these changes lead from one state to the other.
-fn lead(from: &EntryMap, changes: &[Arc<Change>], to: &EntryMap) -> bool {
-    let mut before = to.clone();
-    let newest_first: Vec<_> = changes.iter().rev().cloned().collect();
-    undo(&mut before, &newest_first);
-    let all = KeyRange::all();
-    let is_same = |(one, other): (&Arc<Entry>, &Arc<Entry>)| {
-        one.key() == other.key() && one.mod_revision() == other.mod_revision()
-    };
-    before.len() == from.len() && before.range(&all).zip(from.range(&all)).all(is_same)
 }
 
 impl State {

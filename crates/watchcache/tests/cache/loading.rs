@@ -93,8 +93,6 @@ async fn compaction_during_disconnection_expires_watches_and_lists_again() {
     let list = ListRequest::new(fixture.pods().range(None), Freshness::Any);
     let before = fixture.pods().list(list.clone()).await.unwrap();
     let mut quiet = fixture.pods().watch(WatchRequest::new(Start::Live(Freshness::Any))).await.unwrap();
-    let services = fixture.cache.resource("services/specs");
-    let mut other_watch = services.watch(WatchRequest::new(Start::Live(Freshness::Any))).await.unwrap();
     fixture.storage.deliver(false);
     fixture.delete("/registry/pods/ns/gone").await;
     fixture.put("/registry/pods/ns/new", pod("a", "n")).await;
@@ -118,38 +116,32 @@ async fn compaction_during_disconnection_expires_watches_and_lists_again() {
             other => panic!("{other:?}"),
         }
     }
-    assert!(other_watch.try_next().is_none(), "nothing changed there");
-    fixture.put("/registry/services/specs/ns/s", "{}").await;
-    assert_eq!(next_event(&mut other_watch).await.0, EventKind::Added);
     let too_old = fixture.pods().watch(WatchRequest::new(Start::After(Revision::FIRST))).await;
     assert!(matches!(too_old, Err(Error::Expired { .. })), "{too_old:?}");
 }
 
-/// The range is listed again, but the changes of these objects are known.
 #[tokio::test(start_paused = true)]
-async fn watches_continue_after_new_list_if_changes_are_known() {
+async fn watch_expires_if_a_whole_life_of_an_object_was_compacted() {
     let fixture = Fixture::new().await;
     fixture.put("/registry/pods/ns/p", pod("a", "n")).await;
     settle(&fixture.pods()).await;
-    let start = || WatchRequest::new(Start::Live(Freshness::Any));
-    let mut pods = fixture.pods().watch(start()).await.unwrap();
-    let mut changed = fixture.cache.resource("configmaps").watch(start()).await.unwrap();
+    let mut pods = fixture.pods().watch(WatchRequest::new(Start::Live(Freshness::Any))).await.unwrap();
+
+    // The broken watch still delivers the updates that it holds, so those are of another resource.
     fixture.storage.deliver(false);
     for _ in 0..3 {
         fixture.put("/registry/configmaps/ns/c", "{}").await;
         tokio::task::yield_now().await;
     }
     fixture.storage.memory.lose_leader();
+    fixture.put("/registry/pods/ns/brief", pod("a", "n")).await;
+    fixture.delete("/registry/pods/ns/brief").await;
+    fixture.put("/registry/configmaps/ns/c", "{}").await;
     fixture.storage.compact().await;
-    let modified = fixture.put("/registry/pods/ns/p", pod("b", "n")).await;
-    let deleted = fixture.delete("/registry/pods/ns/p").await;
     fixture.storage.deliver(true);
-    assert_eq!(next_event(&mut pods).await, (EventKind::Modified, "ns/p".into(), modified, modified));
-    assert_eq!(next_event(&mut pods).await, (EventKind::Deleted, "ns/p".into(), deleted, modified));
-    let added = fixture.put("/registry/pods/ns/q", pod("a", "n")).await;
-    assert_eq!(next_event(&mut pods).await, (EventKind::Added, "ns/q".into(), added, added));
-    while let Delivery::Event(_) = changed.next().await {}
-    assert!(matches!(changed.next().await, Delivery::Ended(EndReason::Expired)));
+
+    settle(&fixture.pods()).await;
+    assert!(matches!(pods.try_next(), Some(Delivery::Ended(EndReason::Expired))));
 }
 
 #[tokio::test(start_paused = true)]
