@@ -19,5 +19,5 @@ mod workload;
 pub use connection::{Body, Connection, SendError};
 pub use history::{Call, CallId, Event, History, Moment, Outcome, Recording, Watch, WatchEnd};
 pub use scenarios::Scenario;
-pub use violation::{Guarantee, Violation};
+pub use violation::{Evidence, Guarantee, Violation};
 pub use workload::{Error, Options, Workload, check};

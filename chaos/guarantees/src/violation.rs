@@ -78,3 +78,14 @@ pub struct Violation {
     /// The few requests that prove it, in order.
     pub calls: Vec<CallId>,
 }
+
+/// How often a recording has put a guarantee to the test. With a count of 0, the absence of violations means nothing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Evidence {
+    /// The guarantee.
+    pub guarantee: Guarantee,
+    /// Number of observations that could have shown a violation.
+    pub count: usize,
+    /// What was counted, in the plural: "lists".
+    pub unit: &'static str,
+}

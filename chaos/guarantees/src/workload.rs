@@ -1,11 +1,16 @@
 //! Runs the scenarios, and checks what they have recorded.
 
+use crate::client::{Client, Shared};
 use crate::connection::Connection;
-use crate::history::{History, Recording};
+use crate::history::{Call, History, Recording};
 use crate::scenarios::Scenario;
 use crate::violation::Violation;
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
 
 /// Settings of a workload.
 #[derive(Clone, Debug)]
@@ -59,45 +64,117 @@ pub enum Error {
     Timeout(String),
 }
 
+impl Error {
+    /// The error for a response that the workload can't go on with.
+    pub(crate) fn rejected(call: &Call) -> Error {
+        let message = match call.response()["message"].as_str() {
+            Some(message) => message.to_owned(),
+            None => String::from_utf8_lossy(call.response_bytes()).chars().take(200).collect(),
+        };
+        let request = format!("{} {}", call.method, call.target);
+
+        Error::Rejected { request, code: call.code().unwrap_or_default(), message }
+    }
+}
+
 /// Running clients. Dropping it stops them.
 #[derive(Debug)]
 pub struct Workload {
-    history: Arc<History>,
+    shared: Arc<Shared>,
+    tasks: JoinSet<(Scenario, Result<(), Error>)>,
+    /// Scenarios whose task has not been joined.
+    running: Vec<Scenario>,
+    failed: CancellationToken,
 }
 
 impl Workload {
     /// Starts the clients on the current runtime. They create their namespaces first, also during faults.
-    pub fn start(_servers: Vec<Arc<dyn Connection>>, _options: Options) -> Workload {
-        panic!("SKELETON")
+    ///
+    /// # Panics
+    /// If there is no server.
+    pub fn start(servers: Vec<Arc<dyn Connection>>, options: Options) -> Workload {
+        assert!(!servers.is_empty(), "a workload needs a server");
+        let mut seeds = StdRng::seed_from_u64(options.seed);
+        let shared = Arc::new(Shared::new(servers, options));
+        let failed = CancellationToken::new();
+        let mut tasks = JoinSet::new();
+        let mut running = Vec::new();
+
+        for scenario in Scenario::ALL {
+            // Drawn for all, so that the choices of a scenario don't depend on which others run.
+            let seed = seeds.random();
+            if !shared.options.scenarios.contains(&scenario) {
+                continue;
+            }
+
+            let client = Client::new(shared.clone(), scenario, seed);
+            let failure = failed.clone().drop_guard();
+            running.push(scenario);
+            tasks.spawn(async move {
+                let result = scenario.run(client).await;
+                if result.is_ok() {
+                    failure.disarm();
+                }
+                (scenario, result)
+            });
+        }
+        Workload { shared, tasks, running, failed }
     }
 
     /// The record so far.
     pub fn history(&self) -> &Arc<History> {
-        &self.history
+        &self.shared.history
     }
 
     /// Completes when a scenario has given up. [`finish`](Workload::finish) then returns the reason.
     pub async fn failed(&self) {
-        panic!("SKELETON")
+        self.failed.cancelled().await;
     }
 
     /// Stops the load, lets each scenario read its final state, and returns the recording. Call it after the last fault.
     ///
     /// The errors name the scenarios that could not run or settle. The recording can be checked in spite of them.
     pub async fn finish(&mut self) -> (Recording, Vec<Error>) {
-        panic!("SKELETON")
+        // A scenario that is out of time knows best what it was waiting for, so it may end its last request.
+        let deadline = self.shared.stop() + 2 * self.shared.options.request_timeout;
+        let mut errors = Vec::new();
+
+        while let Ok(Some(joined)) = tokio::time::timeout_at(deadline, self.tasks.join_next()).await {
+            match joined {
+                Ok((scenario, result)) => {
+                    self.running.retain(|running| *running != scenario);
+                    errors.extend(result.err());
+                }
+                Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+                // The runtime is shutting down. The scenario is reported below.
+                Err(_) => {}
+            }
+        }
+
+        self.tasks.shutdown().await;
+        for scenario in self.running.drain(..) {
+            errors.push(Error::Timeout(format!("the end of the scenario {}", scenario.name())));
+        }
+        (self.shared.history.recording(self.shared.options.clone()), errors)
     }
 
-    /// Deletes everything that the workload has created, and nothing else.
+    /// Deletes everything that the workload has created, and nothing else. It needs a namespace controller.
     ///
     /// # Errors
     /// If something is left; the error names it.
-    pub async fn clean_up(self) -> Result<(), Error> {
-        panic!("SKELETON")
+    pub async fn clean_up(mut self) -> Result<(), Error> {
+        self.tasks.shutdown().await;
+        self.shared.stop();
+
+        let mut client = Client::new(self.shared.clone(), Scenario::Namespaces, self.shared.options.seed);
+        client.delete_namespaces().await
     }
 }
 
 /// Compares a recording with the guarantees.
-pub fn check(_recording: &Recording) -> Vec<Violation> {
-    panic!("SKELETON")
+pub fn check(recording: &Recording) -> Vec<Violation> {
+    let scenarios =
+        Scenario::ALL.into_iter().filter(|scenario| recording.options.scenarios.contains(scenario));
+
+    scenarios.flat_map(|scenario| scenario.check(recording)).collect()
 }
