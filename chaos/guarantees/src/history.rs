@@ -58,9 +58,16 @@ impl Call {
         }
     }
 
-    /// Whether it is anything but a GET.
+    /// Whether it asks to store something: it is no GET, no review and no dry run.
     pub fn is_write(&self) -> bool {
         self.method != http::Method::GET
+            && !self.path().ends_with("reviews")
+            && self.parameter("dryRun").is_none()
+    }
+
+    /// Time from its start to its end.
+    pub fn latency(&self) -> Duration {
+        self.ended.elapsed.saturating_sub(self.begun.elapsed)
     }
 
     /// Whether it got a 2xx.

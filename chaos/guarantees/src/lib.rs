@@ -12,12 +12,14 @@
 mod client;
 mod connection;
 mod history;
+mod report;
 mod scenarios;
 mod violation;
 mod workload;
 
 pub use connection::{Body, Connection, SendError};
 pub use history::{Call, CallId, Event, History, Moment, Outcome, Recording, Watch, WatchEnd};
+pub use report::{Outage, Outcomes, Second, Summary};
 pub use scenarios::Scenario;
 pub use violation::{Evidence, Guarantee, Violation};
 pub use workload::{Error, Options, Workload, check};

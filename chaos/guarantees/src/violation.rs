@@ -19,10 +19,16 @@ pub enum Guarantee {
     UniqueAllocations,
     /// The cluster IP and node port of a Service that does not exist are free at once.
     NoLostAllocations,
+    /// No cluster IP or node port is given twice after a write with an unknown outcome.
+    AllocationsAfterFailures,
     /// An object with a finalizer is not removed.
     Finalizers,
+    /// A finalizer that is added while a delete is in flight holds.
+    RacingFinalizers,
     /// An object with a live owner is not collected.
     LiveOwners,
+    /// A delete with the policy `Orphan` keeps every dependent.
+    Orphans,
     /// A namespace is removed only after its content.
     EmptyNamespaces,
     /// A deleted RoleBinding stops granting within [`Options::revocation_bound`](crate::Options::revocation_bound).
@@ -31,7 +37,7 @@ pub enum Guarantee {
 
 impl Guarantee {
     /// All guarantees.
-    pub const ALL: [Guarantee; 11] = [
+    pub const ALL: [Guarantee; 14] = [
         Guarantee::LinearizableWrites,
         Guarantee::WritesApplyOnce,
         Guarantee::ConsistentLists,
@@ -39,15 +45,26 @@ impl Guarantee {
         Guarantee::ExactQuotas,
         Guarantee::UniqueAllocations,
         Guarantee::NoLostAllocations,
+        Guarantee::AllocationsAfterFailures,
         Guarantee::Finalizers,
+        Guarantee::RacingFinalizers,
         Guarantee::LiveOwners,
+        Guarantee::Orphans,
         Guarantee::EmptyNamespaces,
         Guarantee::Revocation,
     ];
 
     /// Whether Pintle gives it, and kube-apiserver does not.
     pub fn is_only_pintles(self) -> bool {
-        matches!(self, Guarantee::ExactQuotas | Guarantee::NoLostAllocations)
+        matches!(
+            self,
+            Guarantee::ExactQuotas
+                | Guarantee::NoLostAllocations
+                | Guarantee::AllocationsAfterFailures
+                | Guarantee::RacingFinalizers
+                | Guarantee::Orphans
+                | Guarantee::Revocation
+        )
     }
 
     /// The guarantee as a sentence for reports.
@@ -60,8 +77,13 @@ impl Guarantee {
             Guarantee::ExactQuotas => "no quota is exceeded",
             Guarantee::UniqueAllocations => "no cluster IP or node port is given twice",
             Guarantee::NoLostAllocations => "no cluster IP or node port is lost",
+            Guarantee::AllocationsAfterFailures => {
+                "no cluster IP or node port is given twice after a write with an unknown outcome"
+            }
             Guarantee::Finalizers => "an object with a finalizer is not removed",
+            Guarantee::RacingFinalizers => "a finalizer that is added during a delete holds",
             Guarantee::LiveOwners => "an object with a live owner is not collected",
+            Guarantee::Orphans => "an orphaning delete keeps every dependent",
             Guarantee::EmptyNamespaces => "a namespace is removed only after its content",
             Guarantee::Revocation => "a deleted RoleBinding stops granting in time",
         }

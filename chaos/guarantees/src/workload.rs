@@ -12,6 +12,9 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+/// Number of violations of one guarantee that [`check`] returns.
+const MAX_VIOLATIONS: usize = 100;
+
 /// Settings of a workload.
 #[derive(Clone, Debug)]
 pub struct Options {
@@ -44,6 +47,11 @@ impl Options {
             settle_timeout: Duration::from_secs(120),
         }
     }
+
+    /// The scenarios to run, each once.
+    pub(crate) fn selected(&self) -> impl Iterator<Item = Scenario> {
+        Scenario::ALL.into_iter().filter(|scenario| self.scenarios.contains(scenario))
+    }
 }
 
 /// Reason why a workload could not do its work. It says nothing about the guarantees.
@@ -62,6 +70,9 @@ pub enum Error {
     /// The cluster did not respond or settle in time.
     #[error("timed out waiting for {0}")]
     Timeout(String),
+    /// The cluster lacks something that a scenario needs.
+    #[error("{0}")]
+    Unsupported(String),
 }
 
 impl Error {
@@ -171,10 +182,12 @@ impl Workload {
     }
 }
 
-/// Compares a recording with the guarantees.
+/// Compares a recording with the guarantees. One fault can cause many violations, so it returns at most 100 of each.
 pub fn check(recording: &Recording) -> Vec<Violation> {
-    let scenarios =
-        Scenario::ALL.into_iter().filter(|scenario| recording.options.scenarios.contains(scenario));
+    let mut violations: Vec<Violation> =
+        recording.options.selected().flat_map(|scenario| scenario.check(recording)).collect();
+    violations.sort_by_key(|violation| (violation.guarantee, violation.calls.iter().max().copied()));
 
-    scenarios.flat_map(|scenario| scenario.check(recording)).collect()
+    let by_guarantee = violations.chunk_by(|earlier, later| earlier.guarantee == later.guarantee);
+    by_guarantee.flat_map(|violations| violations.iter().take(MAX_VIOLATIONS)).cloned().collect()
 }

@@ -10,7 +10,7 @@ mod services;
 
 use crate::client::Client;
 use crate::history::Recording;
-use crate::violation::Violation;
+use crate::violation::{Evidence, Guarantee, Violation};
 use crate::workload::Error;
 
 /// A part of the workload.
@@ -57,6 +57,28 @@ impl Scenario {
         }
     }
 
+    /// The guarantees that it checks.
+    pub fn guarantees(self) -> &'static [Guarantee] {
+        match self {
+            Scenario::Objects => &[
+                Guarantee::LinearizableWrites,
+                Guarantee::WritesApplyOnce,
+                Guarantee::ConsistentLists,
+                Guarantee::CompleteWatches,
+            ],
+            Scenario::Quotas => &[Guarantee::ExactQuotas],
+            Scenario::Services => &[
+                Guarantee::UniqueAllocations,
+                Guarantee::NoLostAllocations,
+                Guarantee::AllocationsAfterFailures,
+            ],
+            Scenario::Finalizers => &[Guarantee::Finalizers, Guarantee::RacingFinalizers],
+            Scenario::Owners => &[Guarantee::LiveOwners, Guarantee::Orphans],
+            Scenario::Namespaces => &[Guarantee::EmptyNamespaces],
+            Scenario::Access => &[Guarantee::Revocation],
+        }
+    }
+
     /// Creates what the scenario needs, sends requests until the load is to stop, and reads the final state.
     pub(crate) async fn run(self, client: Client) -> Result<(), Error> {
         match self {
@@ -80,6 +102,14 @@ impl Scenario {
             Scenario::Owners => owners::check(recording),
             Scenario::Namespaces => namespaces::check(recording),
             Scenario::Access => access::check(recording),
+        }
+    }
+
+    /// How often the recording has put each guarantee of this scenario to the test.
+    pub(crate) fn evidence(self, recording: &Recording) -> Vec<Evidence> {
+        match self {
+            Scenario::Objects => objects::evidence(recording),
+            _ => Vec::new(),
         }
     }
 }

@@ -1,0 +1,34 @@
+//! The checks of the scenario. Each reports only what no change that is missing from the timeline can explain.
+
+mod deletes;
+mod ends;
+mod lists;
+mod reads;
+mod watches;
+mod writes;
+
+use super::timeline::Timeline;
+use crate::history::CallId;
+use crate::violation::{Guarantee, Violation};
+use ends::Ends;
+
+pub(super) fn all(timeline: &Timeline<'_>) -> Vec<Violation> {
+    let mut ends = Ends::of(timeline);
+    let mut violations = writes::check(timeline);
+
+    // These two add the ends of objects that were missing from a response. The others need all ends.
+    violations.extend(lists::check(timeline, &mut ends));
+    violations.extend(reads::check(timeline, &mut ends));
+
+    violations.extend(deletes::check(timeline, &ends));
+    violations.extend(watches::check(timeline, &ends));
+    violations
+}
+
+fn violation(guarantee: Guarantee, message: String, calls: impl IntoIterator<Item = CallId>) -> Violation {
+    let mut calls: Vec<CallId> = calls.into_iter().collect();
+    calls.sort();
+    calls.dedup();
+
+    Violation { guarantee, message, calls }
+}

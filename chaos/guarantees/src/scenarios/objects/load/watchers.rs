@@ -1,0 +1,170 @@
+//! The clients that list and watch as a reflector does, but change servers every few seconds.
+
+use super::{Pool, lists};
+use crate::client::{Client, Events, Request};
+use crate::scenarios::objects::object::{
+    COLORS, Object, Requirement, Selector, ends_initial_events, version_of,
+};
+use crate::workload::Error;
+use rand::Rng;
+use serde_json::Value;
+use std::ops::Range;
+use std::time::Duration;
+use tokio::time::{Instant, timeout};
+
+/// `timeoutSeconds` of a watch. kube-apiserver sends a bookmark two seconds earlier.
+const TIMEOUT_SECONDS: Range<u64> = 4..12;
+
+/// Longest wait for an event before the watcher looks whether it has something else to do.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+pub(super) struct Watcher<'a> {
+    client: Client,
+    pool: &'a Pool,
+    has_selector: bool,
+    selector: Selector,
+    /// resourceVersion up to which it has the state; `None` if it has to list.
+    position: Option<u64>,
+    stream: Option<Stream>,
+    may_stream_lists: bool,
+}
+
+struct Stream {
+    events: Events,
+    /// The first event after this time is the last. If the watcher left between events, a lost one would be sent again.
+    leave_after: Instant,
+    /// Time at which the server must have ended the watch.
+    deadline: Instant,
+}
+
+impl<'a> Watcher<'a> {
+    pub(super) fn new(client: Client, pool: &'a Pool, has_selector: bool) -> Watcher<'a> {
+        let selector = Selector::default();
+
+        Watcher { client, pool, has_selector, selector, position: None, stream: None, may_stream_lists: true }
+    }
+
+    /// Watches until the load is to stop. The watch stays open.
+    pub(super) async fn watch(&mut self) {
+        while !self.client.is_stopping() {
+            self.step().await;
+        }
+    }
+
+    /// Writes an object that it selects, and watches until it has passed that write. Only a later event proves a lost one.
+    pub(super) async fn catch_up(&mut self) -> Result<(), Error> {
+        let mut goal = None;
+
+        while !self.client.is_out_of_time() {
+            let written = self.write_selected_object().await;
+            goal = goal.or(written);
+
+            while self.step().await && !self.client.is_out_of_time() {
+                if goal.is_some() && self.position >= goal {
+                    return Ok(());
+                }
+                if goal.is_none() {
+                    break;
+                }
+            }
+        }
+
+        let awaited = if goal.is_some() { "a watch of" } else { "a last write to" };
+        Err(Error::Timeout(format!("{awaited} {}", self.pool.collection)))
+    }
+
+    async fn write_selected_object(&mut self) -> Option<u64> {
+        let name = match &self.selector.name {
+            Some(Requirement::Is(name)) => name.clone(),
+            _ => format!("round{}-last", self.pool.round()),
+        };
+        let color = COLORS.into_iter().find(|color| self.selector.matches_color(color))?;
+        let call = self.client.send(self.pool.draft(name, color).apply()).await;
+
+        Some(Object::parse(&call.response())?.version)
+    }
+
+    /// Connects, or reads one event. Returns whether it has succeeded.
+    async fn step(&mut self) -> bool {
+        let Some(stream) = &mut self.stream else {
+            self.connect().await;
+            if self.stream.is_none() {
+                self.client.back_off().await;
+            }
+            return self.stream.is_some();
+        };
+
+        match timeout(POLL_INTERVAL, stream.events.next()).await {
+            Ok(Some(event)) if event["type"] != "ERROR" && !event.is_null() => {
+                let is_due = Instant::now() >= stream.leave_after;
+                self.advance(&event, is_due);
+                return true;
+            }
+            Ok(Some(error)) if error["object"]["code"] == 410 => self.position = None,
+            Ok(_) => {}
+            Err(_) if Instant::now() < stream.deadline => return false,
+            Err(_) => {}
+        }
+
+        self.stream = None;
+        self.client.back_off().await;
+        false
+    }
+
+    fn advance(&mut self, event: &Value, is_due: bool) {
+        let object = &event["object"];
+        if self.position.is_none() && !ends_initial_events(object) {
+            return;
+        }
+        self.position = version_of(object);
+
+        let resumes_from_bookmark = event["type"] == "BOOKMARK" && self.client.random.random();
+        if self.client.is_stopping() || !(is_due || resumes_from_bookmark) {
+            return;
+        }
+
+        self.stream = None;
+        if self.client.random.random_ratio(1, 3) {
+            self.position = None;
+        }
+    }
+
+    async fn connect(&mut self) {
+        let get = Request::get(&self.pool.collection);
+
+        if self.position.is_none() {
+            if self.has_selector {
+                self.selector = self.pool.random_selector(&mut self.client);
+            }
+            if self.may_stream_lists && self.client.random.random() {
+                let request = get.with_parameter("sendInitialEvents", "true");
+                return self.open(request.with_parameter("resourceVersionMatch", "NotOlderThan")).await;
+            }
+            self.position = lists::list(&mut self.client, self.pool, get.clone(), &self.selector).await;
+        }
+
+        if let Some(position) = self.position {
+            self.open(get.with_parameter("resourceVersion", &position.to_string())).await;
+        }
+    }
+
+    async fn open(&mut self, request: Request) {
+        let seconds = self.client.random.random_range(TIMEOUT_SECONDS);
+        let request = (self.selector.add_to(request))
+            .with_parameter("watch", "true")
+            .with_parameter("allowWatchBookmarks", "true")
+            .with_parameter("timeoutSeconds", &seconds.to_string());
+
+        let (call, events) = self.client.watch(request).await;
+        match call.code() {
+            Some(410) => self.position = None,
+            Some(400 | 422) if self.position.is_none() => self.may_stream_lists = false,
+            _ => {}
+        }
+
+        let lifetime = Duration::from_secs(seconds);
+        let leave_after = Instant::now() + lifetime.mul_f64(self.client.random.random());
+        let deadline = Instant::now() + lifetime + self.client.options().request_timeout;
+        self.stream = events.map(|events| Stream { events, leave_after, deadline });
+    }
+}

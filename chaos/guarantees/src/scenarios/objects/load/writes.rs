@@ -1,0 +1,105 @@
+//! The clients that write and get single objects, and delete collections.
+
+use super::{Pool, random_color};
+use crate::client::{Client, Request};
+use crate::scenarios::objects::draft::Draft;
+use crate::scenarios::objects::object::Object;
+use futures_util::future::join_all;
+use rand::Rng;
+use serde_json::{Value, json};
+
+/// Sends requests to one server.
+pub(super) async fn write(mut client: Client, pool: &Pool, server: usize) {
+    while client.pause().await {
+        let name = pool.random_name(&mut client);
+        send_random_request(&mut client, pool, name, server).await;
+    }
+}
+
+/// Sends several requests for one object at once. Independent clients seldom overlap on a fast cluster.
+pub(super) async fn race(mut clients: Vec<Client>, pool: &Pool) {
+    loop {
+        for client in &mut clients {
+            if !client.pause().await {
+                return;
+            }
+        }
+
+        let name = pool.random_name(&mut clients[0]);
+        let requests = clients.iter_mut().map(|client| {
+            let servers = client.servers();
+            let server = client.random.random_range(0..servers);
+            send_random_request(client, pool, name.clone(), server)
+        });
+        join_all(requests).await;
+    }
+}
+
+/// Deletes the objects of past rounds, and about once in a round some of those that the others are writing.
+pub(super) async fn sweep(mut client: Client, pool: &Pool) {
+    let delete = |selector: String| {
+        Request::delete(&pool.collection, Value::Null).with_parameter("labelSelector", &selector)
+    };
+    let mut swept = 0;
+
+    while client.pause().await {
+        let round = pool.round();
+
+        if swept < round {
+            if client.send(delete(format!("round<{round}"))).await.is_acknowledged() {
+                swept = round;
+            } else {
+                client.back_off().await;
+            }
+        } else if client.random.random_ratio(1, 100) {
+            let color = random_color(&mut client);
+            client.send(delete(format!("round={round},color={color}"))).await;
+        }
+    }
+}
+
+async fn send_random_request(client: &mut Client, pool: &Pool, name: String, server: usize) {
+    let current = pool.last_seen(&name);
+    let draft = pool.draft(name.clone(), random_color(client));
+    let request = random_request(client.random.random_range(0..100), draft, current);
+
+    let call = client.send(request.to_server(server)).await;
+    let is_deleted = call.method == http::Method::DELETE && call.is_acknowledged();
+
+    if is_deleted || call.code() == Some(404) {
+        pool.forget(&name);
+    } else if call.parameter("dryRun").is_none()
+        && let Some(object) = Object::parse(&call.response())
+    {
+        pool.remember(object);
+    }
+}
+
+/// `roll` is below 100.
+fn random_request(roll: u32, draft: Draft<'_>, current: Option<Object>) -> Request {
+    let Some(current) = current else {
+        return match roll {
+            0..50 => draft.create(),
+            50..70 => draft.apply(),
+            70..85 => Request::get(draft.path()),
+            85..95 => draft.json_patch(),
+            _ => draft.delete(Value::Null),
+        };
+    };
+
+    match roll {
+        0..16 => Request::get(draft.path()),
+        16..20 => draft.create(),
+        20..24 => draft.create_with_generated_name(),
+        24..38 => draft.update(&current),
+        38..42 => draft.merge_patch(Some(current.version)),
+        42..50 => draft.merge_patch(None),
+        50..78 => draft.json_patch(),
+        78..86 => draft.apply(),
+        86..90 => draft.delete(Value::Null),
+        90..93 => draft.delete(json!({"uid": current.uid})),
+        93..96 => draft.delete(json!({"resourceVersion": current.version.to_string()})),
+        96..98 => draft.json_patch().with_parameter("dryRun", "All"),
+        _ => Draft { color: "not a label value", ..draft }.json_patch(),
+    }
+}

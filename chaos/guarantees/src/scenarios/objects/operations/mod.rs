@@ -1,0 +1,199 @@
+//! The calls of the scenario, parsed. It judges nothing.
+
+mod reads;
+
+pub(super) use reads::{Event, EventType, Freshness, List, Watch};
+
+use super::object::{Object, text, version_of};
+use crate::history::{Call, Recording};
+use crate::scenarios::Scenario;
+use http::Method;
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::rc::Rc;
+
+#[derive(Debug, Default)]
+pub(super) struct Operations<'a> {
+    /// Creates, updates and patches, by their tokens.
+    pub(super) writes: BTreeMap<String, Write<'a>>,
+    pub(super) deletes: Vec<Delete<'a>>,
+    pub(super) collection_deletes: Vec<CollectionDelete<'a>>,
+    /// Gets that have returned an object.
+    pub(super) gets: Vec<Get<'a>>,
+    /// Requests of any method to which the response was that the object does not exist.
+    pub(super) not_found: Vec<&'a Call>,
+    pub(super) lists: Vec<List<'a>>,
+    pub(super) watches: Vec<Watch<'a>>,
+    /// Most versions are seen many times, but kept once.
+    objects: BTreeSet<Rc<Object>>,
+}
+
+#[derive(Debug)]
+pub(super) struct Write<'a> {
+    pub(super) call: &'a Call,
+    pub(super) verb: Verb,
+    /// Empty if the server generates it.
+    pub(super) name: String,
+    pub(super) color: String,
+    /// The resourceVersion that the object must have.
+    pub(super) precondition: Option<u64>,
+    /// The stored object, if the write was acknowledged.
+    pub(super) result: Option<Rc<Object>>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Verb {
+    Create,
+    Apply,
+    JsonPatch,
+    /// An update or a merge patch.
+    Update,
+}
+
+#[derive(Debug)]
+pub(super) struct Delete<'a> {
+    pub(super) call: &'a Call,
+    pub(super) required_uid: Option<String>,
+    pub(super) required_version: Option<u64>,
+    /// UID in the response, if the delete was acknowledged.
+    pub(super) deleted_uid: Option<String>,
+}
+
+/// It lists, and then deletes by name: so it may delete a newer object than the listed one, and fail after some deletes.
+#[derive(Debug)]
+pub(super) struct CollectionDelete<'a> {
+    pub(super) call: &'a Call,
+    pub(super) rounds: Range<u64>,
+    /// The objects in the response, if it was acknowledged.
+    pub(super) listed: Option<Vec<Rc<Object>>>,
+}
+
+#[derive(Debug)]
+pub(super) struct Get<'a> {
+    pub(super) call: &'a Call,
+    pub(super) object: Rc<Object>,
+}
+
+/// The last segment of the path: the name of an object, or `configmaps`.
+pub(super) fn name_in(call: &Call) -> &str {
+    call.path().rsplit('/').next().unwrap_or_default()
+}
+
+/// Whether the outcome allows that the call has changed something.
+pub(super) fn may_be_applied(call: &Call) -> bool {
+    call.is_write() && (call.is_acknowledged() || call.is_unknown())
+}
+
+impl<'a> Operations<'a> {
+    pub(super) fn of(recording: &'a Recording) -> Operations<'a> {
+        let mut operations = Operations::default();
+        let mut pages = Vec::new();
+
+        for call in recording.calls_of(Scenario::Objects).filter(|call| call.path().contains("/configmaps")) {
+            let is_collection = name_in(call) == "configmaps";
+
+            match call.method {
+                Method::GET if is_collection => pages.push(call),
+                Method::GET => operations.add_get(call),
+                Method::DELETE if is_collection => operations.add_collection_delete(call),
+                Method::DELETE => operations.add_delete(call),
+                _ => operations.add_write(call),
+            }
+            // A missing namespace, and a server that is starting, also give a 404.
+            if call.code() == Some(404) && call.response()["details"]["kind"] == "configmaps" {
+                operations.not_found.push(call);
+            }
+        }
+
+        operations.add_lists(pages);
+        for (call, watch) in recording.watches_of(Scenario::Objects) {
+            operations.add_watch(call, &watch.events);
+        }
+        operations
+    }
+
+    fn object(&mut self, object: &Value) -> Option<Rc<Object>> {
+        let object = Object::parse(object)?;
+        if let Some(known) = self.objects.get(&object) {
+            return Some(known.clone());
+        }
+
+        let object = Rc::new(object);
+        self.objects.insert(object.clone());
+        Some(object)
+    }
+
+    fn items(&mut self, list: &Value) -> Option<Vec<Rc<Object>>> {
+        Some(list["items"].as_array()?.iter().filter_map(|item| self.object(item)).collect())
+    }
+
+    fn add_get(&mut self, call: &'a Call) {
+        if let Some(object) = self.object(&call.response()) {
+            self.gets.push(Get { call, object });
+        }
+    }
+
+    fn add_write(&mut self, call: &'a Call) {
+        let request = call.request();
+        let verb = match call.method {
+            Method::POST => Verb::Create,
+            _ if request.is_array() => Verb::JsonPatch,
+            _ if call.parameter("force").is_some() => Verb::Apply,
+            _ => Verb::Update,
+        };
+
+        let field = |path: &str| match request.as_array() {
+            Some(patch) => patch
+                .iter()
+                .find(|operation| operation["path"] == path)
+                .map(|operation| text(&operation["value"])),
+            None => request.pointer(path).map(text),
+        };
+        let token = field("/data/write").unwrap_or_default();
+        let color = field("/metadata/labels/color").unwrap_or_default();
+        let name =
+            if verb == Verb::Create { text(&request["metadata"]["name"]) } else { name_in(call).to_owned() };
+        let result = if may_be_applied(call) { self.object(&call.response()) } else { None };
+
+        self.writes
+            .insert(token, Write { call, verb, name, color, precondition: version_of(&request), result });
+    }
+
+    fn add_delete(&mut self, call: &'a Call) {
+        let preconditions = &call.request()["preconditions"];
+        let response = call.response();
+        let deleted_uid = if call.is_acknowledged() { response["details"]["uid"].as_str() } else { None };
+
+        self.deletes.push(Delete {
+            call,
+            required_uid: preconditions["uid"].as_str().map(str::to_owned),
+            required_version: preconditions["resourceVersion"]
+                .as_str()
+                .and_then(|version| version.parse().ok()),
+            deleted_uid: deleted_uid.map(str::to_owned),
+        });
+    }
+
+    fn add_collection_delete(&mut self, call: &'a Call) {
+        if call.code().is_none() && !call.is_unknown() {
+            return;
+        }
+
+        let rounds = selected_rounds(call).unwrap_or(0..u64::MAX);
+        let listed = self.items(&call.response());
+        self.collection_deletes.push(CollectionDelete { call, rounds, listed });
+    }
+}
+
+/// Parses the selectors `round<N` and `round=N,color=C`.
+fn selected_rounds(call: &Call) -> Option<Range<u64>> {
+    let selector = call.parameter("labelSelector")?;
+    if let Some(end) = selector.strip_prefix("round<") {
+        return Some(0..end.parse().ok()?);
+    }
+
+    let (round, _) = selector.strip_prefix("round=")?.split_once(',')?;
+    let round: u64 = round.parse().ok()?;
+    Some(round..round + 1)
+}
