@@ -3,6 +3,8 @@
 mod namespaces;
 mod request;
 mod response;
+#[cfg(test)]
+mod tests;
 
 pub(crate) use namespaces::DOMAIN;
 pub(crate) use request::Request;

@@ -1,6 +1,8 @@
 //! Figures and texts for the report of a run. They follow from the recording alone.
 
 mod outages;
+#[cfg(test)]
+mod tests;
 mod text;
 
 pub use outages::Outage;

@@ -109,7 +109,12 @@ impl Scenario {
     pub(crate) fn evidence(self, recording: &Recording) -> Vec<Evidence> {
         match self {
             Scenario::Objects => objects::evidence(recording),
-            _ => Vec::new(),
+            Scenario::Quotas => quotas::evidence(recording),
+            Scenario::Services => services::evidence(recording),
+            Scenario::Finalizers => finalizers::evidence(recording),
+            Scenario::Owners => owners::evidence(recording),
+            Scenario::Namespaces => namespaces::evidence(recording),
+            Scenario::Access => access::evidence(recording),
         }
     }
 }

@@ -1,0 +1,121 @@
+//! The client against a server with prepared responses.
+
+use super::*;
+use crate::history::WatchEnd;
+use futures_util::future::BoxFuture;
+use futures_util::{StreamExt, stream};
+use serde_json::json;
+use std::collections::VecDeque;
+
+/// Status code and body. The code 0 stands for a lost response.
+#[derive(Debug)]
+struct Prepared(Mutex<VecDeque<(u16, String)>>);
+
+impl Connection for Prepared {
+    fn send(&self, request: http::Request<Bytes>) -> BoxFuture<'_, Result<http::Response<Body>, SendError>> {
+        let (code, body) = self.0.lock().pop_front().unwrap_or_else(|| panic!("unexpected {request:?}"));
+
+        Box::pin(async move {
+            if code == 0 {
+                return Err(SendError::NoResponse("lost".to_owned()));
+            }
+            let pieces: Vec<Bytes> = body.as_bytes().chunks(5).map(Bytes::copy_from_slice).collect();
+            Ok(http::Response::builder().status(code).body(stream::iter(pieces).map(Ok).boxed()).unwrap())
+        })
+    }
+}
+
+fn client(responses: &[(u16, &dyn ToString)]) -> Client {
+    let responses = responses.iter().map(|(code, body)| (*code, body.to_string())).collect();
+    let server: Arc<dyn Connection> = Arc::new(Prepared(Mutex::new(responses)));
+    let shared = Shared::new(vec![server], Options::new(7, "test".to_owned()));
+
+    Client::new(Arc::new(shared), Scenario::Objects, 0)
+}
+
+fn writes(client: &Client) -> Vec<Call> {
+    let calls = client.shared.history.recording(client.options().clone()).calls;
+
+    calls.into_iter().filter(Call::is_write).collect()
+}
+
+fn namespace(name: &str, seed: &str) -> Value {
+    json!({"metadata": {"name": name, "uid": format!("uid-{name}"), "labels": {"chaos.pintle.dev/seed": seed}}})
+}
+
+#[tokio::test]
+async fn a_namespace_of_an_earlier_run_is_an_error_and_is_left_alone() {
+    let mut client = client(&[(200, &namespace("test-a", "7"))]);
+
+    let error = client.create_namespace("a").await.unwrap_err();
+    client.delete_namespaces().await.unwrap();
+
+    assert!(error.to_string().contains("test-a exists already"), "{error}");
+    assert!(writes(&client).is_empty());
+}
+
+#[tokio::test]
+async fn the_label_tells_a_lost_response_from_a_lost_race() {
+    let mut lost_response = client(&[(404, &""), (0, &""), (409, &""), (200, &namespace("test-a", "7"))]);
+    assert_eq!(lost_response.create_namespace("a").await.unwrap(), "test-a");
+
+    let mut lost_race = client(&[(404, &""), (409, &""), (200, &namespace("test-a", "8"))]);
+    lost_race.create_namespace("a").await.unwrap_err();
+}
+
+#[tokio::test]
+async fn cleaning_up_removes_only_own_namespaces_and_finalizers() {
+    let namespaces = json!({"items": [namespace("earlier-a", "7"), namespace("test-a", "7")]});
+    let finalizers = [format!("{DOMAIN}hold"), "example.com/hold".to_owned()];
+    let objects =
+        json!({"items": [{"metadata": {"name": "x", "resourceVersion": "5", "finalizers": finalizers}}]});
+    let remaining = json!({"items": [namespace("earlier-a", "7")]});
+    let mut client = client(&[
+        (404, &""),
+        (201, &""),
+        (201, &""),
+        (200, &namespaces),
+        (200, &""),
+        (200, &objects),
+        (200, &""),
+        (200, &remaining),
+    ]);
+
+    client.create_namespace("a").await.unwrap();
+    client.create("/api/v1/namespaces/test-a/configmaps", json!({})).await.unwrap();
+    client.delete_namespaces().await.unwrap();
+
+    let [_, _, delete, patch] = &writes(&client)[..] else { panic!("{:?}", writes(&client)) };
+    assert_eq!(delete.target, "/api/v1/namespaces/test-a");
+    assert_eq!(delete.request(), json!({"preconditions": {"uid": "uid-test-a"}}));
+    assert_eq!(patch.target, "/api/v1/namespaces/test-a/configmaps/x");
+    assert_eq!(
+        patch.request(),
+        json!({"metadata": {"resourceVersion": "5", "finalizers": ["example.com/hold"]}})
+    );
+}
+
+#[tokio::test]
+async fn a_watch_records_whole_events_only() {
+    let mut client = client(&[(200, &"{\"type\":\"ADDED\"}\n{\"type\":\"DELETED\"}\n{\"type\":")]);
+    let mut events = client.watch(Request::get("/")).await.1.unwrap();
+
+    assert_eq!(events.next().await, Some(json!({"type": "ADDED"})));
+    assert_eq!(events.next().await, Some(json!({"type": "DELETED"})));
+    assert_eq!(events.next().await, None);
+
+    let watches = client.shared.history.recording(client.options().clone()).watches;
+    assert_eq!(watches[0].events.len(), 2);
+    assert_eq!(watches[0].end, WatchEnd::Ended);
+}
+
+#[test]
+fn a_call_of_a_stopped_client_is_unknown_until_the_end() {
+    let mut client = client(&[]);
+    drop(client.begin(&Request::create("/", json!({}))));
+    let later = client.shared.history.now();
+
+    let call = &writes(&client)[0];
+    assert!(call.is_unknown());
+    assert!(call.ended > later);
+}

@@ -1,0 +1,129 @@
+//! Summaries of hand-written recordings.
+
+use super::*;
+use crate::history::{CallId, Event, Moment, WatchEnd};
+use crate::scenarios::Scenario;
+use crate::workload::Options;
+use bytes::Bytes;
+use std::ops::Range;
+
+/// A write during these milliseconds. The code 0 stands for no response.
+fn write(server: usize, during: Range<u64>, code: u16) -> Call {
+    let moment = |millis| Moment { order: millis, elapsed: Duration::from_millis(millis) };
+    let outcome = if code == 0 {
+        Outcome::NoResponse(String::new())
+    } else {
+        Outcome::Response { code, body: Bytes::new() }
+    };
+
+    Call {
+        id: CallId(0),
+        scenario: Scenario::Quotas,
+        server,
+        method: http::Method::POST,
+        target: "/api/v1/namespaces".to_owned(),
+        body: Bytes::new(),
+        begun: moment(during.start),
+        ended: moment(during.end),
+        outcome,
+    }
+}
+
+fn recording(calls: Vec<Call>) -> Recording {
+    let options = Options { scenarios: vec![Scenario::Objects], ..Options::new(0, "test".to_owned()) };
+
+    Recording { options, calls, watches: Vec::new() }
+}
+
+fn outage(server: Option<usize>, during: Range<u64>, has_recovered: bool, failed_writes: usize) -> Outage {
+    let begun = Duration::from_millis(during.start);
+    let ended = Duration::from_millis(during.end);
+
+    Outage { server, begun, ended, has_recovered, failed_writes }
+}
+
+#[test]
+fn an_outage_lasts_from_the_first_failure_to_the_next_acknowledgement() {
+    let review = Call {
+        target: "/apis/authorization.k8s.io/v1/subjectaccessreviews".to_owned(),
+        ..write(0, 2100..2110, 201)
+    };
+    let calls = vec![
+        write(0, 0..10, 201),
+        write(0, 1000..1010, 500),
+        write(0, 2000..2010, 409),
+        review,
+        write(0, 2500..3000, 201),
+    ];
+
+    let expected = [outage(None, 1000..3000, true, 1), outage(Some(0), 1000..3000, true, 1)];
+    assert_eq!(Summary::of(&recording(calls)).outages, expected);
+}
+
+#[test]
+fn a_write_that_waits_is_an_outage_and_a_pause_is_none() {
+    let calls = vec![write(0, 0..10, 201), write(0, 5000..5010, 201), write(0, 6000..8000, 201)];
+
+    assert_eq!(Summary::of(&recording(calls)).outages[0], outage(None, 6000..8000, true, 0));
+}
+
+#[test]
+fn a_server_that_hangs_is_no_outage_of_the_cluster() {
+    let mut calls = vec![write(1, 0..2000, 0)];
+    calls.extend((1..20).map(|index| write(0, index * 100..index * 100 + 10, 201)));
+
+    assert_eq!(Summary::of(&recording(calls)).outages, [outage(Some(1), 0..2000, false, 1)]);
+}
+
+#[test]
+fn requests_are_counted_by_outcome_and_second() {
+    let calls = vec![
+        write(0, 0..10, 201),
+        write(0, 100..120, 409),
+        write(0, 200..1200, 429),
+        write(0, 2000..7000, 0),
+    ];
+    let summary = Summary::of(&recording(calls));
+
+    assert_eq!(
+        summary.outcomes,
+        Outcomes { acknowledged: 1, rejected: 1, throttled: 1, no_response: 1, ..Outcomes::default() }
+    );
+    assert_eq!(summary.duration, Duration::from_secs(7));
+    assert_eq!(summary.seconds.iter().map(|second| second.outcomes.errors()).collect::<Vec<_>>(), [1, 0, 1]);
+    assert_eq!(summary.seconds[0].p50, Some(Duration::from_millis(20)));
+    assert_eq!(summary.seconds[0].p99, Some(Duration::from_secs(1)));
+    assert_eq!(summary.seconds[1].p99, None);
+}
+
+#[test]
+fn only_watches_count_as_relists() {
+    let get = |target: &str, code| Call {
+        method: http::Method::GET,
+        target: target.to_owned(),
+        ..write(0, 0..1, code)
+    };
+    let mut recording =
+        recording(vec![get("/?watch=true", 200), get("/?watch=true", 410), get("/?continue=a", 410)]);
+    let error = Event {
+        received: recording.calls[0].ended,
+        line: r#"{"type":"ERROR","object":{"code":410}}"#.into(),
+    };
+    recording.watches.push(Watch { call: CallId(0), events: vec![error], end: WatchEnd::Closed });
+
+    assert_eq!(Summary::of(&recording).relists, 2);
+}
+
+#[test]
+fn an_empty_run_has_checked_nothing() {
+    let mut recording = recording(Vec::new());
+    recording.options.scenarios = Scenario::ALL.to_vec();
+
+    let mut unchecked = Summary::of(&recording).unchecked();
+    unchecked.sort();
+    assert_eq!(unchecked, Guarantee::ALL);
+
+    let guarantees: Vec<Guarantee> =
+        Scenario::ALL.into_iter().flat_map(Scenario::guarantees).copied().collect();
+    assert_eq!(guarantees, Guarantee::ALL);
+}
