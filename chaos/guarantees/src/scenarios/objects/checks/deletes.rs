@@ -146,7 +146,10 @@ impl Name<'_> {
         } else {
             (WritesApplyOnce, "but each delete at that time was rejected, or had deleted another object")
         };
-        let message = format!("{} with the UID {} is gone, {cause}.", object.name, object.uid);
+        let version = life.last.object.version;
+        let when =
+            if life.last.is_deletion { format!(" at resourceVersion {version}") } else { String::new() };
+        let message = format!("{} with the UID {} is gone{when}, {cause}.", object.name, object.uid);
         let last_found = life.exists_after.unwrap_or(life.seen);
 
         violation(guarantee, message, suspects.into_iter().chain([last_found.call, end.call]))

@@ -2,6 +2,8 @@
 
 mod deletes;
 mod lists;
+mod model;
+mod runs;
 mod watches;
 mod writes;
 
