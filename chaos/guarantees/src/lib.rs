@@ -5,8 +5,8 @@
 //!                 '------> history --> check --> violations, with the requests that prove them
 //! ```
 //!
-//! This library knows neither the server nor the faults, and shares no code with Pintle. It takes time only from tokio and
-//! randomness only from its seed, so that a simulation can replay it.
+//! This library knows neither the server nor the faults, and shares no code with Pintle. It takes time only
+//! from tokio and randomness only from its seed, so that a simulation can replay it.
 #![expect(clippy::disallowed_types, reason = "the checks must not depend on Pintle's own document type")]
 
 mod client;

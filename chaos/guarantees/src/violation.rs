@@ -31,7 +31,8 @@ pub enum Guarantee {
     Orphans,
     /// A namespace is removed only after its content.
     EmptyNamespaces,
-    /// A deleted RoleBinding stops granting within [`Options::revocation_bound`](crate::Options::revocation_bound).
+    /// A deleted RoleBinding stops granting within
+    /// [`Options::revocation_bound`](crate::Options::revocation_bound).
     Revocation,
 }
 
@@ -101,7 +102,8 @@ pub struct Violation {
     pub calls: Vec<CallId>,
 }
 
-/// How often a recording has put a guarantee to the test. With a count of 0, the absence of violations means nothing.
+/// How often a recording has put a guarantee to the test. With a count of 0, the absence of violations means
+/// nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Evidence {
     /// The guarantee.

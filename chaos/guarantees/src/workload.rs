@@ -142,9 +142,11 @@ impl Workload {
         self.failed.cancelled().await;
     }
 
-    /// Stops the load, lets each scenario read its final state, and returns the recording. Call it after the last fault.
+    /// Stops the load, lets each scenario read its final state, and returns the recording. Call it after the
+    /// last fault.
     ///
-    /// The errors name the scenarios that could not run or settle. The recording can be checked in spite of them.
+    /// The errors name the scenarios that could not run or settle. The recording can be checked in spite of
+    /// them.
     pub async fn finish(&mut self) -> (Recording, Vec<Error>) {
         // A scenario that is out of time knows best what it was waiting for, so it may end its last request.
         let deadline = self.shared.stop() + 2 * self.shared.options.request_timeout;
@@ -182,7 +184,8 @@ impl Workload {
     }
 }
 
-/// Compares a recording with the guarantees. One fault can cause many violations, so it returns at most 100 of each.
+/// Compares a recording with the guarantees. One fault can cause many violations, so it returns at most 100
+/// of each.
 pub fn check(recording: &Recording) -> Vec<Violation> {
     let mut violations: Vec<Violation> =
         recording.options.selected().flat_map(|scenario| scenario.check(recording)).collect();

@@ -27,7 +27,8 @@ use tokio::time::{Instant, sleep, timeout};
 /// Mean pause before a request is repeated.
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
-/// Number of rejections that [`Client::require`] takes for final. A server that starts rejects requests until it has read RBAC.
+/// Number of rejections that [`Client::require`] takes for final. A server that starts rejects requests until
+/// it has read RBAC.
 const MAX_REJECTIONS: usize = 50;
 
 /// What all clients of a workload share.
@@ -176,7 +177,8 @@ impl Client {
         (id, sending)
     }
 
-    /// Repeats a harmless request until it gets a response other than 429 and 5xx. Fails `settle_timeout` after the load was told to stop.
+    /// Repeats a harmless request until it gets a response other than 429 and 5xx. Fails `settle_timeout`
+    /// after the load was told to stop.
     pub(crate) async fn insist(&mut self, request: Request) -> Result<Call, Error> {
         loop {
             let call = self.send(request.clone()).await;

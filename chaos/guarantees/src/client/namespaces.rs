@@ -1,4 +1,5 @@
-//! Creates the namespaces of a workload, and deletes them. It never writes to a namespace that existed before.
+//! Creates the namespaces of a workload, and deletes them. It never writes to a namespace that existed
+//! before.
 
 use super::{Client, Request};
 use crate::workload::Error;
@@ -13,7 +14,8 @@ const SEED_LABEL: &str = "chaos.pintle.dev/seed";
 
 const NAMESPACES: &str = "/api/v1/namespaces";
 
-/// The namespaces that the workload has tried to create, each with the collections to which it has sent a create.
+/// The namespaces that the workload has tried to create, each with the collections to which it has sent a
+/// create.
 #[derive(Debug, Default)]
 pub(super) struct Created(BTreeMap<String, BTreeSet<String>>);
 
@@ -34,13 +36,15 @@ impl Created {
 }
 
 impl Client {
-    /// Creates the namespace `PREFIX-suffix` through all faults, registers it for `clean_up`, and returns its name.
+    /// Creates the namespace `PREFIX-suffix` through all faults, registers it for `clean_up`, and returns its
+    /// name.
     pub(crate) async fn create_namespace(&mut self, suffix: &str) -> Result<String, Error> {
         let name = format!("{}-{suffix}", self.options().prefix);
         let seed = self.options().seed.to_string();
         let get = Request::get(format!("{NAMESPACES}/{name}"));
 
-        // The label alone would not tell a create with a lost response from an earlier run with the same seed.
+        // The label alone would not tell a create with a lost response from an earlier run with the same
+        // seed.
         if self.require(get.clone(), &[404]).await?.is_acknowledged() {
             return Err(already_exists(&name));
         }

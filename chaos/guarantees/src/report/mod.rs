@@ -85,7 +85,8 @@ impl Summary {
         }
     }
 
-    /// The guarantees whose scenario ran, but never put them to the test. A run with one of them is no success.
+    /// The guarantees whose scenario ran, but never put them to the test. A run with one of them is no
+    /// success.
     pub fn unchecked(&self) -> Vec<Guarantee> {
         self.evidence
             .iter()

@@ -24,7 +24,8 @@ impl fmt::Display for Call {
 }
 
 impl Violation {
-    /// The message and the calls with their bodies, in lines. Of a watch it shows the events that the message names.
+    /// The message and the calls with their bodies, in lines. Of a watch it shows the events that the message
+    /// names.
     pub fn render(&self, recording: &Recording) -> String {
         let mut lines =
             vec![format!("Violated: {}", self.guarantee.statement()), format!("  {}", self.message)];

@@ -1,4 +1,5 @@
-//! Each scenario has clients that provoke the violation of some guarantees, and the checks of what they have recorded.
+//! Each scenario has clients that provoke the violation of some guarantees, and the checks of what they have
+//! recorded.
 
 mod access;
 mod finalizers;

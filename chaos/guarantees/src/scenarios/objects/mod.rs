@@ -4,8 +4,9 @@
 //! load --> recording --> operations --> timeline of the changes that anybody has seen --> checks
 //! ```
 //!
-//! Each write stores a token of its own, so each version of an object names the request that made it. resourceVersions give
-//! the order, so no check searches for one. No single watch is trusted, and the timeline may have gaps.
+//! Each write stores a token of its own, so each version of an object names the request that made it.
+//! resourceVersions give the order, so no check searches for one. No single watch is trusted, and the
+//! timeline may have gaps.
 
 mod checks;
 mod draft;

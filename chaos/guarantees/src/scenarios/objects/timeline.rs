@@ -1,7 +1,7 @@
 //! The changes that any response or event has shown, in the order of their resourceVersions.
 //!
-//! Two kinds of changes can be missing: those of writes with an unknown outcome, and deletions, whose resourceVersion is
-//! only in events.
+//! Two kinds of changes can be missing: those of writes with an unknown outcome, and deletions, whose
+//! resourceVersion is only in events.
 
 use super::object::Object;
 use super::operations::{EventType, Freshness, Operations, may_be_applied};

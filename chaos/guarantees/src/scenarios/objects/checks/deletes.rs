@@ -161,7 +161,8 @@ fn ends_late_enough(call: &Call, life: &Life<'_>) -> bool {
     life.exists_after.is_none_or(|later| later.at < call.ended)
 }
 
-/// Gives the deletion `index` a cause of its own, if necessary by moving others to their other causes (bipartite matching).
+/// Gives the deletion `index` a cause of its own, if necessary by moving others to their other causes
+/// (bipartite matching).
 fn assign(
     index: usize,
     causes: &[Vec<CallId>],

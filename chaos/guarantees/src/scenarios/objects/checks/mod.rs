@@ -1,4 +1,5 @@
-//! The checks of the scenario. Each reports only what no change that is missing from the timeline can explain.
+//! The checks of the scenario. Each reports only what no change that is missing from the timeline can
+//! explain.
 
 mod deletes;
 mod ends;

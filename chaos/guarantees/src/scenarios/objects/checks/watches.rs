@@ -1,7 +1,7 @@
 //! A watch delivers each change that it selects once, in order, and with the right type.
 //!
-//! Each watch is checked alone, from its resourceVersion to its last event or bookmark. The client resumes from there, so a
-//! list and the watches after it rebuild the state if each of them is right.
+//! Each watch is checked alone, from its resourceVersion to its last event or bookmark. The client resumes
+//! from there, so a list and the watches after it rebuild the state if each of them is right.
 
 use super::ends::Ends;
 use super::violation;

@@ -143,7 +143,8 @@ fn check_predecessor(
     let Some(previous) = timeline.previous(change.object) else { return Ok(()) };
     let is_new = timeline.lives[uid.as_str()].first.object.version == *version;
 
-    // A JSON patch sets `before` to the token that it finds. Another write keeps it, perhaps from an unseen JSON patch.
+    // A JSON patch sets `before` to the token that it finds. Another write keeps it, perhaps from an unseen
+    // JSON patch.
     let keeps_before = write.verb != Verb::JsonPatch && *before == previous.object.before;
     let builds_on_previous = keeps_before || *before == previous.object.write || timeline.is_unseen(before);
 

@@ -1,7 +1,7 @@
 //! The clients of the scenario.
 //!
-//! They work in rounds, each with new names. That bounds the history of a name, and a write with an unknown outcome, which
-//! may be applied at any later time, excuses nothing in later rounds.
+//! They work in rounds, each with new names. That bounds the history of a name, and a write with an unknown
+//! outcome, which may be applied at any later time, excuses nothing in later rounds.
 
 mod lists;
 mod watchers;
@@ -23,7 +23,8 @@ const ROUND_LENGTH: u64 = 250;
 /// Number of names in a round, apart from generated ones.
 const NAMES: u64 = 4;
 
-/// Least number of writers. Each stays with one server, so that a server that hangs can't hold up all of them.
+/// Least number of writers. Each stays with one server, so that a server that hangs can't hold up all of
+/// them.
 const MIN_WRITERS: usize = 3;
 
 /// Number of requests that race for one object.

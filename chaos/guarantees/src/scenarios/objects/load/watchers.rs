@@ -31,7 +31,8 @@ pub(super) struct Watcher<'a> {
 
 struct Stream {
     events: Events,
-    /// The first event after this time is the last. If the watcher left between events, a lost one would be sent again.
+    /// The first event after this time is the last. If the watcher left between events, a lost one would be
+    /// sent again.
     leave_after: Instant,
     /// Time at which the server must have ended the watch.
     deadline: Instant,
@@ -51,7 +52,8 @@ impl<'a> Watcher<'a> {
         }
     }
 
-    /// Writes an object that it selects, and watches until it has passed that write. Only a later event proves a lost one.
+    /// Writes an object that it selects, and watches until it has passed that write. Only a later event
+    /// proves a lost one.
     pub(super) async fn catch_up(&mut self) -> Result<(), Error> {
         let mut goal = None;
 

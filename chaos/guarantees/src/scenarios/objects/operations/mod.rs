@@ -60,7 +60,8 @@ pub(super) struct Delete<'a> {
     pub(super) deleted_uid: Option<String>,
 }
 
-/// It lists, and then deletes by name: so it may delete a newer object than the listed one, and fail after some deletes.
+/// It lists, and then deletes by name: so it may delete a newer object than the listed one, and fail after
+/// some deletes.
 #[derive(Debug)]
 pub(super) struct CollectionDelete<'a> {
     pub(super) call: &'a Call,

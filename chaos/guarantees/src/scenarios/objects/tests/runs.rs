@@ -20,7 +20,8 @@ use tokio::time::{Instant, sleep};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fault {
-    /// What happens to a correct cluster: lost requests and responses, late writes, and times without any watch.
+    /// What happens to a correct cluster: lost requests and responses, late writes, and times without any
+    /// watch.
     Failures,
     /// The event with this number is lost.
     DropEvent(usize),

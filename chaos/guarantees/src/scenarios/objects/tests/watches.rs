@@ -34,7 +34,8 @@ fn red_events() -> Vec<Value> {
     ]
 }
 
-/// Changes each event but the bookmark in turn. The watch without a selector has no other watch to be compared with.
+/// Changes each event but the bookmark in turn. The watch without a selector has no other watch to be
+/// compared with.
 fn for_each_mutation(words: &str, mutate: impl Fn(&mut Vec<Value>, usize)) {
     for (selector, correct) in [(Selector::default(), all_events()), (red(), red_events())] {
         for index in 0..correct.len() - 1 {
