@@ -1,14 +1,159 @@
-//! SKELETON
+//! RoleBindings that come and go. Each has a user of its own, whom the client impersonates on every server until it is denied.
 
-use crate::client::Client;
+mod checks;
+
+use super::support::{Collection, Rounds, Wait, race};
+use crate::client::{Client, Request};
 use crate::history::Recording;
-use crate::violation::Violation;
+use crate::violation::{Evidence, Violation};
 use crate::workload::Error;
+use futures_util::future::join_all;
+use serde_json::{Value, json};
+use std::collections::VecDeque;
+use tokio::time::Instant;
 
-pub(super) async fn run(_client: Client) -> Result<(), Error> {
+const RBAC: &str = "rbac.authorization.k8s.io";
+const ROLE: &str = "reader";
+const READYZ: &str = "/readyz";
+const REQUESTS_PER_ROUND: usize = 8;
+
+/// Most deleted bindings that are remembered for a server that does not deny them.
+const MAX_PENDING: usize = 32;
+
+/// The requests of the scenario. A binding, its user and the probes of that user have the same name in them.
+struct Access {
+    namespace: String,
+    bindings: Collection,
+}
+
+/// The deleted bindings that one server has not denied yet, each with a time after its delete. The oldest is first.
+struct Pending {
+    client: Client,
+    server: usize,
+    bindings: VecDeque<(String, Instant)>,
+}
+
+pub(super) async fn run(mut client: Client) -> Result<(), Error> {
+    let access = Access::new(client.create_namespace("access").await?);
+    access.set_up(&mut client).await.map_err(|error| match error {
+        Error::Rejected { .. } => unsupported(&error.to_string()),
+        _ => error,
+    })?;
+
+    let mut servers = Vec::new();
+    for server in 0..client.servers() {
+        servers.push(Pending { client: client.fork(), server, bindings: VecDeque::new() });
+    }
+
+    let mut rounds = Rounds::new(REQUESTS_PER_ROUND, 1);
+    while let Some(round) = rounds.next(&mut client).await {
+        let name = format!("r{round}");
+        if access.grant_and_revoke(&mut client, &name).await? {
+            for pending in servers.iter_mut().filter(|pending| pending.bindings.len() < MAX_PENDING) {
+                pending.bindings.push_back((name.clone(), Instant::now()));
+            }
+        }
+        probe_all(&access, &mut servers).await;
+    }
+
+    let mut wait = Wait::new("all servers to deny the users of deleted RoleBindings".to_owned());
+    while probe_all(&access, &mut servers).await {
+        wait.next(&client).await?;
+    }
     Ok(())
 }
 
-pub(super) fn check(_recording: &Recording) -> Vec<Violation> {
-    Vec::new()
+pub(super) fn check(recording: &Recording) -> Vec<Violation> {
+    checks::examine(recording).violations
+}
+
+pub(super) fn evidence(recording: &Recording) -> Vec<Evidence> {
+    checks::examine(recording).evidence
+}
+
+fn unsupported(reason: &str) -> Error {
+    Error::Unsupported(format!("{reason}; without RBAC and impersonation, leave out the scenario access"))
+}
+
+/// Returns whether a server still grants by a deleted binding.
+async fn probe_all(access: &Access, servers: &mut [Pending]) -> bool {
+    let grants = join_all(servers.iter_mut().map(|pending| pending.probe(access))).await;
+
+    grants.contains(&true)
+}
+
+impl Access {
+    fn new(namespace: String) -> Access {
+        Access { bindings: Collection::of_group(RBAC, &namespace, "rolebindings"), namespace }
+    }
+
+    /// Creates the role, and makes sure that it is a binding that decides.
+    async fn set_up(&self, client: &mut Client) -> Result<(), Error> {
+        let role = json!({"rules": [{"apiGroups": [""], "resources": ["configmaps"], "verbs": ["list"]}]});
+        Collection::of_group(RBAC, &self.namespace, "roles").ensure(client, ROLE, role).await?;
+
+        if client.require(self.probe("unbound"), &[403]).await?.is_acknowledged() {
+            return Err(unsupported("a user without a RoleBinding may list ConfigMaps"));
+        }
+
+        // The first round deletes it. It is not among those that are probed later, as its create may be repeated.
+        self.bindings.ensure(client, "bound", self.binding("bound")).await?;
+        client.require(self.probe("bound"), &[]).await.map(drop)
+    }
+
+    /// Returns whether the binding was certainly created, and so is certainly deleted.
+    async fn grant_and_revoke(&self, client: &mut Client, name: &str) -> Result<bool, Error> {
+        let create = client.send(self.bindings.create(name, self.binding(name))).await;
+
+        if create.is_acknowledged() {
+            // A server that caches decisions gets one to cache.
+            let probes = (0..client.servers()).map(|server| self.probe(name).to_server(server)).collect();
+            race(client, probes).await;
+        }
+
+        self.bindings.sweep(client).await?;
+        Ok(create.is_acknowledged())
+    }
+
+    fn user(&self, name: &str) -> String {
+        format!("{}-{name}", self.namespace)
+    }
+
+    fn binding(&self, name: &str) -> Value {
+        json!({
+            "roleRef": {"apiGroup": RBAC, "kind": "Role", "name": ROLE},
+            "subjects": [{"apiGroup": RBAC, "kind": "User", "name": self.user(name)}],
+        })
+    }
+
+    /// A request that only the binding with this name allows.
+    fn probe(&self, name: &str) -> Request {
+        Collection::core(&self.namespace, "configmaps").cached_list(name).as_user(&self.user(name))
+    }
+}
+
+impl Pending {
+    /// Forgets the bindings that the server denies. Returns whether it grants by the next one.
+    async fn probe(&mut self, access: &Access) -> bool {
+        let bound = self.client.options().revocation_bound;
+
+        while let Some((name, deleted)) = self.bindings.front() {
+            let probe = access.probe(name).to_server(self.server);
+            let is_overdue = deleted.elapsed() > bound;
+
+            let was_ready = is_overdue && self.is_ready().await;
+            let call = self.client.send(probe).await;
+            let is_proven = was_ready && call.is_acknowledged() && self.is_ready().await;
+
+            if !is_proven && call.code() != Some(403) {
+                return call.is_acknowledged();
+            }
+            self.bindings.pop_front();
+        }
+        false
+    }
+
+    async fn is_ready(&mut self) -> bool {
+        self.client.send(Request::get(READYZ).to_server(self.server)).await.is_acknowledged()
+    }
 }

@@ -1,0 +1,206 @@
+//! A dependent that is missing from a list, and that the scenario has not deleted, was collected. None of its owners may be
+//! alive in a later list. The calls are those of one client, which sends nothing else during a list.
+
+use crate::history::{Call, Recording};
+use crate::scenarios::Scenario;
+use crate::scenarios::support::{Findings, finalizers_of, listed, name_of, target_name, uid_of};
+use crate::violation::Guarantee;
+use http::Method;
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+/// A dependent, as the response to its last acknowledged write has it.
+struct Dependent<'a> {
+    write: &'a Call,
+    /// UIDs.
+    owners: Vec<String>,
+    /// Whether a patch was sent that may have given it another owner.
+    may_be_adopted: bool,
+}
+
+struct Collected<'a> {
+    name: String,
+    dependent: Dependent<'a>,
+    /// The list that lacks it.
+    list: &'a Call,
+}
+
+#[derive(Default)]
+struct Examination<'a> {
+    findings: Findings,
+    /// Dependents that were written since their last list, by name.
+    written: BTreeMap<String, Dependent<'a>>,
+    /// Dependents that were collected since the last list of owners.
+    collected: Vec<Collected<'a>>,
+    /// The first delete of each owner whose deletes all have the policy `Orphan`, by UID; `None` for other deleted owners.
+    orphaning: BTreeMap<String, Option<&'a Call>>,
+}
+
+pub(super) fn examine(recording: &Recording) -> Findings {
+    let findings = Findings::default()
+        .counting(Guarantee::LiveOwners, "collected dependents")
+        .counting(Guarantee::Orphans, "orphaned dependents");
+    let mut examination = Examination { findings, ..Examination::default() };
+
+    for call in recording.calls_of(Scenario::Owners) {
+        let is_for_dependents = call.path().contains("/leases");
+
+        match listed(call) {
+            Some(dependents) if is_for_dependents => examination.list_dependents(call, &dependents),
+            Some(owners) => examination.list_owners(call, &owners),
+            None if is_for_dependents && call.is_write() => examination.write_dependent(call),
+            None if call.method == Method::DELETE => examination.delete_owner(call),
+            None => {}
+        }
+    }
+    examination.findings
+}
+
+impl<'a> Examination<'a> {
+    fn write_dependent(&mut self, call: &'a Call) {
+        let name = target_name(call);
+
+        if call.method == Method::DELETE {
+            self.written.remove(&name);
+        } else if call.is_acknowledged() {
+            let object = call.response();
+            let references = object["metadata"]["ownerReferences"].as_array().into_iter().flatten();
+            let owners = references.filter_map(|owner| owner["uid"].as_str()).map(str::to_owned).collect();
+            let may_be_adopted = call.method == Method::PATCH;
+            self.written.insert(name, Dependent { write: call, owners, may_be_adopted });
+        } else if let Some(dependent) = self.written.get_mut(&name) {
+            dependent.may_be_adopted = true;
+        }
+    }
+
+    fn delete_owner(&mut self, call: &'a Call) {
+        let options = call.request();
+        let uid = options["preconditions"]["uid"].as_str().unwrap_or_default();
+
+        let orphaning = self.orphaning.entry(uid.to_owned()).or_insert(Some(call));
+        if options["propagationPolicy"] != "Orphan" {
+            *orphaning = None;
+        }
+    }
+
+    fn list_dependents(&mut self, list: &'a Call, dependents: &[Value]) {
+        for (name, dependent) in std::mem::take(&mut self.written) {
+            let exists = dependents.iter().any(|object| name_of(object) == name);
+
+            if let Some(delete) = self.orphaning_delete(&dependent) {
+                self.findings.count(Guarantee::Orphans);
+                if !exists {
+                    let message =
+                        format!("The Lease {name} is gone, but the delete of its owner was to orphan it.");
+                    self.findings.report(Guarantee::Orphans, message, &[dependent.write, delete, list]);
+                }
+            } else if !exists {
+                self.findings.count(Guarantee::LiveOwners);
+                self.collected.push(Collected { name, dependent, list });
+            }
+        }
+    }
+
+    /// The delete of its only owner, if that must keep the dependent.
+    fn orphaning_delete(&self, dependent: &Dependent<'a>) -> Option<&'a Call> {
+        let [owner] = dependent.owners.as_slice() else { return None };
+        let delete = (*self.orphaning.get(owner)?)?;
+
+        (!dependent.may_be_adopted && dependent.write.ended < delete.begun).then_some(delete)
+    }
+
+    fn list_owners(&mut self, later_list: &'a Call, owners: &[Value]) {
+        for Collected { name, dependent, list } in std::mem::take(&mut self.collected) {
+            let mut own =
+                owners.iter().filter(|owner| dependent.owners.iter().any(|uid| uid == uid_of(owner)));
+            let Some(owner) = own.find(|owner| keeps_dependents(owner)) else { continue };
+
+            let message = format!("The Lease {name} is gone, but its owner {} is alive.", name_of(owner));
+            self.findings.report(Guarantee::LiveOwners, message, &[dependent.write, list, later_list]);
+        }
+    }
+}
+
+/// An owner with a finalizer of the garbage collector has given up its dependents.
+fn keeps_dependents(owner: &Value) -> bool {
+    !finalizers_of(owner).any(|finalizer| matches!(finalizer, "foregroundDeletion" | "orphan"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::history::CallId;
+    use crate::scenarios::support::{Collection, Recorder};
+    use serde_json::json;
+
+    fn owners() -> Collection {
+        Collection::core("n", "configmaps")
+    }
+
+    fn dependents() -> Collection {
+        Collection::leases("n")
+    }
+
+    fn owner(uid: &str) -> Value {
+        json!({"metadata": {"name": "owner", "uid": uid}})
+    }
+
+    fn dependent(owners: &[&str]) -> Value {
+        let references: Vec<Value> = owners.iter().map(|uid| json!({"uid": uid})).collect();
+
+        json!({"metadata": {"ownerReferences": references}})
+    }
+
+    fn create(recorder: &mut Recorder, name: &str, owners: &[&str]) -> CallId {
+        recorder.respond(dependents().create(name, json!({})), 201, dependent(owners))
+    }
+
+    #[test]
+    fn collected_dependents_of_a_live_owner_are_reported() {
+        let mut recorder = Recorder::new(Scenario::Owners);
+
+        create(&mut recorder, "adopted", &["1"]);
+        let shared = create(&mut recorder, "shared", &["1", "2"]);
+        recorder.respond(owners().delete(&owner("1"), "Background"), 200, json!({}));
+        let patch = dependents().patch_metadata("adopted", json!({}));
+        let adoption = recorder.respond(patch, 200, dependent(&["1", "2"]));
+        let first = recorder.list(dependents().list(), &[]);
+        let second = recorder.list(owners().list(), &[owner("2")]);
+
+        let expected = [adoption, shared].map(|write| (Guarantee::LiveOwners, vec![write, first, second]));
+        assert_eq!(recorder.violations(), expected);
+    }
+
+    #[test]
+    fn collected_orphan_is_reported() {
+        let mut recorder = Recorder::new(Scenario::Owners);
+
+        let write = create(&mut recorder, "a", &["1"]);
+        let delete = recorder.lose(owners().delete(&owner("1"), "Orphan"));
+        let list = recorder.list(dependents().list(), &[]);
+
+        assert_eq!(recorder.violations(), [(Guarantee::Orphans, vec![write, delete, list])]);
+    }
+
+    #[test]
+    fn garbage_may_be_collected() {
+        let mut waiting = owner("3");
+        waiting["metadata"]["finalizers"] = json!(["foregroundDeletion"]);
+        let mut recorder = Recorder::new(Scenario::Owners);
+
+        create(&mut recorder, "of-a-replaced-owner", &["1"]);
+        create(&mut recorder, "of-a-waiting-owner", &["3"]);
+        create(&mut recorder, "perhaps-adopted", &["1"]);
+        recorder.lose(dependents().patch_metadata("perhaps-adopted", dependent(&["2"])));
+        recorder.lose(dependents().create("perhaps-created", dependent(&["2"])));
+        create(&mut recorder, "perhaps-deleted", &["2"]);
+        recorder.lose(dependents().delete_selected("perhaps-deleted"));
+        recorder.lose(owners().delete(&owner("4"), "Orphan"));
+        create(&mut recorder, "too-late-for-orphaning", &["4"]);
+        recorder.list(dependents().list(), &[]);
+        recorder.list(owners().list(), &[owner("2"), waiting]);
+
+        assert_eq!(recorder.violations(), []);
+        assert_eq!(examine(&recorder.recording).evidence[0].count, 4);
+    }
+}
