@@ -63,18 +63,11 @@ impl Family<'_> {
         ];
         race(client, creates).await;
 
-        let delete = self.owners.delete(&doomed, policy);
-        let adoption = json!({"ownerReferences": [reference(&keeper)]});
-        let mut requests =
-            vec![delete.clone(), self.dependents.patch_metadata(&self.name("adopted"), adoption)];
         if client.random.random() {
             // An owner that waits for its finalizer is still alive.
-            requests.push(self.owners.delete(&keeper, "Background"));
+            client.send(self.owners.delete(&keeper, "Background")).await;
         }
-        let calls = race(client, requests).await;
-        if !calls.iter().any(|call| call.target == delete.target && call.is_acknowledged()) {
-            client.require(delete, &[404]).await?;
-        }
+        self.delete_and_adopt(client, self.owners.delete(&doomed, policy), &keeper).await?;
         wait_until_gone(client, self.owners.get(name_of(&doomed))).await?;
 
         // A new owner with the old name has other dependents.
@@ -87,6 +80,27 @@ impl Family<'_> {
         }
         // Time for the collector to make a mistake.
         client.pause().await;
+        Ok(())
+    }
+
+    /// The adoption races with the delete, or with the garbage collector after it.
+    async fn delete_and_adopt(
+        &self,
+        client: &mut Client,
+        delete: Request,
+        keeper: &Value,
+    ) -> Result<(), Error> {
+        let references = json!({"ownerReferences": [reference(keeper)]});
+        let adoption = self.dependents.patch_metadata(&self.name("adopted"), references);
+
+        if client.random.random() {
+            race(client, vec![delete.clone(), adoption]).await;
+            // The delete may have failed.
+            client.require(delete, &[404]).await?;
+        } else {
+            client.require(delete, &[404]).await?;
+            race(client, vec![adoption]).await;
+        }
         Ok(())
     }
 
