@@ -10,8 +10,22 @@ use tokio::time::Instant;
 
 const EVERY: Duration = Duration::from_secs(2);
 
-/// Checks storage at each interval.
+/// Checks storage, and that its changes arrive, at each interval.
 pub(super) async fn run(server: Arc<Server>) {
+    tokio::join!(check_reads(&server), check_watches(&server));
+}
+
+async fn check_watches(server: &Server) {
+    loop {
+        // Without progress notifications, each check could time out and make the index load again.
+        if server.storage.reports_progress() {
+            server.rbac.check_freshness().await;
+        }
+        tokio::time::sleep(EVERY).await;
+    }
+}
+
+async fn check_reads(server: &Server) {
     let (healthy, ready) = (server.config.storage_health_timeout, server.config.storage_ready_timeout);
     let mut outage = Outage::default();
     loop {

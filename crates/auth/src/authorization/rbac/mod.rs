@@ -6,6 +6,7 @@
 //! Upstream: rbac.RBACAuthorizer
 
 mod coverage;
+mod freshness;
 mod index;
 mod informer;
 mod policy_rule;
@@ -17,6 +18,7 @@ pub use policy_rule::{PolicyRule, compact};
 
 use super::{Attributes, Authorizer, Evaluation, UserRules};
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 use pintle_config::User;
 use pintle_meta::Status;
 use pintle_resources::CachedResource;
@@ -26,7 +28,7 @@ use pintle_watchcache::WatchCache;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 /// API group of roles and bindings.
 pub const GROUP: &str = "rbac.authorization.k8s.io";
@@ -49,6 +51,8 @@ struct Shared {
     index: watch::Sender<Option<Arc<Index>>>,
     /// Newest revision that somebody waits for.
     wanted: watch::Sender<Revision>,
+    /// The index, once it is loaded, has every write that completed before this time.
+    complete_at: Mutex<Instant>,
 }
 
 /// The index could not catch up with storage in time.
@@ -70,6 +74,7 @@ impl Rbac {
             resources: ["clusterroles", "roles", "clusterrolebindings", "rolebindings"].map(resource),
             index: watch::Sender::new(None),
             wanted: watch::Sender::new(Revision::default()),
+            complete_at: Mutex::new(Instant::now()),
         }))
     }
 

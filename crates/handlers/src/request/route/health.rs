@@ -39,7 +39,7 @@ fn run(server: &Server, path: &str) -> Vec<Check> {
     ];
     if is_readyz {
         checks.push(Check { name: "etcd-readiness", outcome: storage.readiness });
-        checks.push(Check::new("informer-sync", server.cache.is_ready(), "the watch cache is not loaded"));
+        checks.push(informer_sync(server));
     }
     // A restart would only delay a long start.
     let is_starting = path == "livez" && server.started.elapsed() <= server.config.livez_grace_period;
@@ -52,6 +52,19 @@ fn run(server: &Server, path: &str) -> Vec<Check> {
         checks.push(Check::new("shutdown", !is_stopping, "process is shutting down"));
     }
     checks
+}
+
+/// Unlike in kube-apiserver it can fail again, so that a server that is ready does not grant by a long deleted binding.
+fn informer_sync(server: &Server) -> Check {
+    const NAME: &str = "informer-sync";
+
+    if !server.cache.is_ready() {
+        return Check::new(NAME, false, "the watch cache is not loaded");
+    }
+
+    // Without progress notifications, a quiet watch may look like one that is behind.
+    let is_fresh = server.rbac.is_fresh() || !server.storage.reports_progress();
+    Check::new(NAME, is_fresh, "roles and role bindings are behind the storage")
 }
 
 /// Responds to `path`, which is one of [`PATHS`], or to a single check below it.
@@ -131,7 +144,12 @@ fn all(path: &'static str, checks: Vec<Check>, query: &Query, failing: &FailingC
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::test_server::test_server;
     use http_body_util::BodyExt;
+    use pintle_storage::memory::Memory;
+    use std::time::Duration;
+    use tokio_util::sync::CancellationToken;
+    use tokio_util::task::TaskTracker;
 
     async fn response_for(query: &str, log_is_blocked: bool) -> (u16, String) {
         let checks = vec![
@@ -143,6 +161,26 @@ mod tests {
         let status = response.status().as_u16();
         let body = response.into_body().collect().await.unwrap().to_bytes();
         (status, String::from_utf8(body.to_vec()).unwrap())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn server_is_not_ready_while_roles_and_bindings_are_behind() {
+        let tasks = TaskTracker::new();
+        let server = test_server(Arc::new(Memory::new()), &tasks, CancellationToken::new());
+        let is_synced = || {
+            run(&server, "readyz").iter().any(|check| check.name == "informer-sync" && check.outcome.is_ok())
+        };
+        server.cache.wait_ready().await;
+        assert!(is_synced());
+
+        // Without its informers the index does not advance, although storage and the watch cache work.
+        tokio::time::sleep(Duration::from_secs(21)).await;
+        server.rbac.check_freshness().await;
+        assert!(!is_synced());
+
+        tasks.spawn(server.rbac.clone().run_informers());
+        server.rbac.check_freshness().await;
+        assert!(is_synced());
     }
 
     #[tokio::test]
