@@ -1,5 +1,5 @@
-//! A probe must not be allowed between two successes of `/readyz` on its server, if its binding was deleted long enough
-//! before the first of them.
+//! A probe must not be allowed between two successes of `/readyz` on its server, if its binding was deleted
+//! long enough before the first of them.
 
 use super::READYZ;
 use crate::history::{Call, Recording};

@@ -1,4 +1,5 @@
-//! RoleBindings that come and go. Each has a user of its own, whom the client impersonates on every server until it is denied.
+//! RoleBindings that come and go. Each has a user of its own, whom the client impersonates on every server
+//! until it is denied.
 
 mod checks;
 
@@ -26,7 +27,8 @@ struct Access {
     bindings: Collection,
 }
 
-/// The deleted bindings that one server has not denied yet, each with a time after its delete. The oldest is first.
+/// The deleted bindings that one server has not denied yet, each with a time after its delete. The oldest is
+/// first.
 struct Pending {
     client: Client,
     server: usize,
@@ -96,7 +98,8 @@ impl Access {
             return Err(unsupported("a user without a RoleBinding may list ConfigMaps"));
         }
 
-        // The first round deletes it. It is not among those that are probed later, as its create may be repeated.
+        // The first round deletes it. It is not among those that are probed later, as its create may be
+        // repeated.
         self.bindings.ensure(client, "bound", self.binding("bound")).await?;
         client.require(self.probe("bound"), &[]).await.map(drop)
     }

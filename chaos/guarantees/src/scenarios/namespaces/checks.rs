@@ -1,7 +1,8 @@
 //! A list after the removal of a namespace must not have an object that was stored in time.
 //!
-//! A server admits a create by its cached copy of the namespace, and may store it any time later. For that the namespace
-//! controller waits five seconds after the delete. A slower create can outlive its namespace, also on kube-apiserver.
+//! A server admits a create by its cached copy of the namespace, and may store it any time later. For that
+//! the namespace controller waits five seconds after the delete. A slower create can outlive its namespace,
+//! also on kube-apiserver.
 
 use crate::history::{Call, Recording};
 use crate::scenarios::Scenario;
@@ -12,8 +13,8 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Time after the start of the first delete within which a create must be acknowledged to count. It is well below the
-/// controller's wait, which another clock measures.
+/// Time after the start of the first delete within which a create must be acknowledged to count. It is well
+/// below the controller's wait, which another clock measures.
 const IN_TIME: Duration = Duration::from_secs(2);
 
 /// The calls for one namespace.

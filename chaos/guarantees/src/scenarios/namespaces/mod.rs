@@ -1,4 +1,5 @@
-//! Deletes of namespaces, which race with creates in them. In every second namespace a finalizer keeps an object for a while.
+//! Deletes of namespaces, which race with creates in them. In every second namespace a finalizer keeps an
+//! object for a while.
 
 mod checks;
 
@@ -85,7 +86,8 @@ impl Namespace {
         self.write_again(client).await;
     }
 
-    /// A delete or an update removes a terminating object without `metadata.finalizers`, unless it is a namespace.
+    /// A delete or an update removes a terminating object without `metadata.finalizers`, unless it is a
+    /// namespace.
     async fn write_again(&self, client: &mut Client) {
         let annotation = json!({"metadata": {"annotations": {format!("{DOMAIN}touched"): "true"}}});
 

@@ -1,5 +1,6 @@
-//! A dependent that is missing from a list, and that the scenario has not deleted, was collected. None of its owners may be
-//! alive in a later list. The calls are those of one client, which sends nothing else during a list.
+//! A dependent that is missing from a list, and that the scenario has not deleted, was collected. None of its
+//! owners may be alive in a later list. The calls are those of one client, which sends nothing else during a
+//! list.
 
 use crate::history::{Call, Recording};
 use crate::scenarios::Scenario;
@@ -32,7 +33,8 @@ struct Examination<'a> {
     written: BTreeMap<String, Dependent<'a>>,
     /// Dependents that were collected since the last list of owners.
     collected: Vec<Collected<'a>>,
-    /// The first delete of each owner whose deletes all have the policy `Orphan`, by UID; `None` for other deleted owners.
+    /// The first delete of each owner whose deletes all have the policy `Orphan`, by UID; `None` for other
+    /// deleted owners.
     orphaning: BTreeMap<String, Option<&'a Call>>,
 }
 

@@ -1,6 +1,7 @@
 //! Dependents of an owner that is deleted, of one that stays, and of both.
 //!
-//! Owners are ConfigMaps and dependents are Leases, so that a garbage collector learns of them from different watches.
+//! Owners are ConfigMaps and dependents are Leases, so that a garbage collector learns of them from different
+//! watches.
 
 mod checks;
 

@@ -1,6 +1,7 @@
 //! Creates that race for the last room in a quota, while deletes make the controller count again.
 //!
-//! One quota limits the number of Leases, and the storage that claims request. No volume can be bound to the claims.
+//! One quota limits the number of Leases, and the storage that claims request. No volume can be bound to the
+//! claims.
 
 mod checks;
 

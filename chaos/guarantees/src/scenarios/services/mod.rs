@@ -1,7 +1,7 @@
 //! Services that compete for a cluster IP and a node port, and trials of whether both are released.
 //!
-//! Each begins with a Service, the holder, for which the server chooses the address and the port. No request asks for
-//! others, so none takes what another tenant has reserved. No Service selects a Pod.
+//! Each begins with a Service, the holder, for which the server chooses the address and the port. No request
+//! asks for others, so none takes what another tenant has reserved. No Service selects a Pod.
 
 mod checks;
 mod rivals;

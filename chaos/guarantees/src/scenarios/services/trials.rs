@@ -1,7 +1,9 @@
-//! Trials of whether a request releases an address and a port before its response: a probe then asks for both.
+//! Trials of whether a request releases an address and a port before its response: a probe then asks for
+//! both.
 //!
-//! A single leak proves nothing. A release is a write of its own, and the response does not tell if it has failed. Another
-//! tenant may also have taken what was free. So a trial is repeated as long as it leaks, each time with new values.
+//! A single leak proves nothing. A release is a write of its own, and the response does not tell if it has
+//! failed. Another tenant may also have taken what was free. So a trial is repeated as long as it leaks, each
+//! time with new values.
 
 use super::{Holder, node_port};
 use crate::client::{Client, Request};

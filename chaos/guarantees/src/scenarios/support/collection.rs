@@ -6,7 +6,8 @@ use crate::history::Call;
 use crate::workload::Error;
 use serde_json::{Value, json};
 
-/// Label of each object, with its name as the value. Controllers put objects of their own into every namespace.
+/// Label of each object, with its name as the value. Controllers put objects of their own into every
+/// namespace.
 const LABEL: &str = "chaos.pintle.dev/name";
 
 /// Directive of a strategic merge patch that removes finalizers.

@@ -1,7 +1,8 @@
-//! What the scenarios of invariants share. Each repeats a round of a few racing requests, and deletes its objects again.
+//! What the scenarios of invariants share. Each repeats a round of a few racing requests, and deletes its
+//! objects again.
 //!
-//! Each round has new names and sends each create once. So a write with an unknown outcome that lands late can't undo a
-//! delete, nor change an object of another round.
+//! Each round has new names and sends each create once. So a write with an unknown outcome that lands late
+//! can't undo a delete, nor change an object of another round.
 
 mod collection;
 mod findings;

@@ -26,7 +26,8 @@ pub(crate) struct Rounds {
 }
 
 impl Rounds {
-    /// With a final round for each of its cases, a scenario tests them all even if the faults left it no chance.
+    /// With a final round for each of its cases, a scenario tests them all even if the faults left it no
+    /// chance.
     pub(crate) fn new(pauses: usize, final_rounds: usize) -> Rounds {
         Rounds { pauses, final_rounds, begun: 0 }
     }
@@ -54,7 +55,8 @@ impl Rounds {
     }
 }
 
-/// Sends the requests once, at about the same time. Returns their records in the order in which they were started.
+/// Sends the requests once, at about the same time. Returns their records in the order in which they were
+/// started.
 pub(crate) async fn race(client: &mut Client, mut requests: Vec<Request>) -> Vec<Call> {
     requests.shuffle(&mut client.random);
 
@@ -72,8 +74,8 @@ pub(crate) async fn race(client: &mut Client, mut requests: Vec<Request>) -> Vec
     join_all(racers).await
 }
 
-/// A wait for something that the cluster does by itself. Only the time to settle limits it, because a fault may last
-/// as long as the load.
+/// A wait for something that the cluster does by itself. Only the time to settle limits it, because a fault
+/// may last as long as the load.
 #[derive(Debug)]
 pub(crate) struct Wait {
     what: String,
