@@ -8,6 +8,7 @@ mod objects;
 mod owners;
 mod quotas;
 mod services;
+mod support;
 
 use crate::client::Client;
 use crate::history::Recording;
