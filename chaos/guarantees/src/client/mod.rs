@@ -31,6 +31,10 @@ const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// it has read RBAC.
 const MAX_REJECTIONS: usize = 50;
 
+/// Time after a failed request in which no rejection is final. A server that loses its storage while it starts
+/// rejects requests for as long as that fault lasts.
+const RECOVERY: Duration = Duration::from_secs(60);
+
 /// What all clients of a workload share.
 #[derive(Debug)]
 pub(crate) struct Shared {
@@ -40,13 +44,20 @@ pub(crate) struct Shared {
     /// End of the time to settle; set when the load is to stop.
     deadline: Mutex<Option<Instant>>,
     created: Mutex<Created>,
+    /// When a request last got no response, or a 5xx.
+    last_failure: Mutex<Option<Instant>>,
 }
 
 impl Shared {
     pub(crate) fn new(servers: Vec<Arc<dyn Connection>>, options: Options) -> Shared {
-        let history = Arc::new(History::new());
-
-        Shared { options, history, servers, deadline: Mutex::default(), created: Mutex::default() }
+        Shared {
+            options,
+            history: Arc::new(History::new()),
+            servers,
+            deadline: Mutex::default(),
+            created: Mutex::default(),
+            last_failure: Mutex::default(),
+        }
     }
 
     /// Tells the load to stop, starts the time to settle, and returns its end.
@@ -122,7 +133,12 @@ impl Client {
         };
 
         let outcome = timeout(self.options().request_timeout, exchange).await;
-        self.shared.history.end(id, outcome.unwrap_or_else(|_| timed_out()))
+        let call = self.shared.history.end(id, outcome.unwrap_or_else(|_| timed_out()));
+
+        if call.code().is_none_or(|code| code >= 500) {
+            *self.shared.last_failure.lock() = Some(Instant::now());
+        }
+        call
     }
 
     /// Sends a request with `watch=true` once. Returns its record, and its events if it has started.
@@ -207,7 +223,9 @@ impl Client {
                 return Ok(call);
             }
 
-            rejections += 1;
+            let is_recovering = self.shared.last_failure.lock().is_some_and(|at| at.elapsed() < RECOVERY);
+            rejections += usize::from(!is_recovering);
+
             let may_pass = matches!(call.code(), Some(401 | 403 | 404));
             if !may_pass || rejections == MAX_REJECTIONS || self.is_out_of_time() {
                 return Err(Error::rejected(&call));

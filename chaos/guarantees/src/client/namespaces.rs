@@ -79,17 +79,24 @@ impl Client {
                 let names: Vec<&str> = remaining.iter().map(name_of).collect();
                 return Err(Error::Timeout(format!("the removal of the namespaces {}", names.join(", "))));
             }
+
+            // An error in one namespace must not keep the others.
+            let mut result = Ok(());
             for namespace in &remaining {
-                self.delete_namespace(namespace).await?;
+                result = result.and(self.delete_namespace(namespace).await);
             }
+            result?;
+
             tokio::time::sleep(5 * super::RETRY_PAUSE).await;
         }
     }
 
     async fn remaining_namespaces(&mut self) -> Result<Vec<Value>, Error> {
         let selector = format!("{SEED_LABEL}={}", self.options().seed);
+        let list =
+            self.require(Request::get(NAMESPACES).with_parameter("labelSelector", &selector), &[]).await?;
         let mut namespaces =
-            self.items(Request::get(NAMESPACES).with_parameter("labelSelector", &selector)).await?;
+            list.response()["items"].as_array().cloned().ok_or_else(|| Error::rejected(&list))?;
 
         let created = self.shared.created.lock();
         namespaces.retain(|namespace| created.0.contains_key(name_of(namespace)));
@@ -108,8 +115,11 @@ impl Client {
 
         let collections = self.shared.created.lock().0.get(name).cloned().unwrap_or_default();
         for collection in collections {
-            for object in self.items(Request::get(&collection)).await? {
-                self.remove_finalizers(&collection, &object).await?;
+            // A scenario may have failed because the resource is forbidden or not served.
+            let list = self.require(Request::get(&collection), &[403, 404]).await?.response();
+
+            for object in list["items"].as_array().into_iter().flatten() {
+                self.remove_finalizers(&collection, object).await?;
             }
         }
         Ok(())
@@ -128,12 +138,6 @@ impl Client {
         self.require(Request::merge_patch(format!("{collection}/{}", name_of(object)), patch), &[404, 409])
             .await?;
         Ok(())
-    }
-
-    async fn items(&mut self, list: Request) -> Result<Vec<Value>, Error> {
-        let call = self.require(list, &[]).await?;
-
-        call.response()["items"].as_array().cloned().ok_or_else(|| Error::rejected(&call))
     }
 }
 

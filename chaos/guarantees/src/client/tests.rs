@@ -95,6 +95,36 @@ async fn cleaning_up_removes_only_own_namespaces_and_finalizers() {
     );
 }
 
+#[tokio::test(start_paused = true)]
+async fn cleaning_up_goes_on_after_a_forbidden_resource_and_after_an_error() {
+    let namespaces = json!({"items": [namespace("test-a", "7"), namespace("test-b", "7")]});
+    let created: [(u16, &dyn ToString); 5] = [(404, &""), (201, &""), (404, &""), (201, &""), (403, &"")];
+    let forbidden: &[(u16, &dyn ToString)] =
+        &[(200, &namespaces), (200, &""), (403, &""), (200, &""), (200, &r#"{"items": []}"#)];
+    let protected: &[(u16, &dyn ToString)] = &[(200, &namespaces), (422, &""), (200, &"")];
+
+    for (responses, is_clean) in [(forbidden, true), (protected, false)] {
+        let mut client = client(&[&created, responses].concat());
+        client.create_namespace("a").await.unwrap();
+        client.create_namespace("b").await.unwrap();
+        client.send(Request::create("/api/v1/namespaces/test-a/services", json!({}))).await;
+
+        assert_eq!(client.delete_namespaces().await.is_ok(), is_clean);
+        assert_eq!(writes(&client).last().unwrap().target, "/api/v1/namespaces/test-b");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn rejections_are_not_final_soon_after_a_failure() {
+    let rejections: [(u16, &dyn ToString); MAX_REJECTIONS] = [(403, &""); MAX_REJECTIONS];
+    client(&rejections).require(Request::get("/"), &[]).await.unwrap_err();
+
+    let mut responses = Vec::from(rejections);
+    responses.insert(0, (0, &""));
+    responses.push((200, &""));
+    client(&responses).require(Request::get("/"), &[]).await.unwrap();
+}
+
 #[tokio::test]
 async fn a_watch_records_whole_events_only() {
     let mut client = client(&[(200, &"{\"type\":\"ADDED\"}\n{\"type\":\"DELETED\"}\n{\"type\":")]);
