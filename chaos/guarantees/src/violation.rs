@@ -19,7 +19,8 @@ pub enum Guarantee {
     UniqueAllocations,
     /// The cluster IP and node port of a Service that does not exist are free at once.
     NoLostAllocations,
-    /// No cluster IP or node port is given twice after a write with an unknown outcome.
+    /// No cluster IP or node port is given twice after a write with an unknown outcome, and no cluster IP right
+    /// after its release.
     AllocationsAfterFailures,
     /// An object with a finalizer is not removed.
     Finalizers,
@@ -79,7 +80,7 @@ impl Guarantee {
             Guarantee::UniqueAllocations => "no cluster IP or node port is given twice",
             Guarantee::NoLostAllocations => "no cluster IP or node port is lost",
             Guarantee::AllocationsAfterFailures => {
-                "no cluster IP or node port is given twice after a write with an unknown outcome"
+                "no cluster IP or node port is given twice after an unknown outcome or a release"
             }
             Guarantee::Finalizers => "an object with a finalizer is not removed",
             Guarantee::RacingFinalizers => "a finalizer that is added during a delete holds",

@@ -28,7 +28,8 @@ pub struct Options {
     pub pause: Duration,
     /// Time after which a client gives up a request.
     pub request_timeout: Duration,
-    /// Time within which a deleted RoleBinding must stop granting on a server that is ready.
+    /// Time within which a deleted RoleBinding must stop granting on a server that is ready. The default is
+    /// Pintle's bound.
     pub revocation_bound: Duration,
     /// Time that [`Workload::finish`] and [`Workload::clean_up`] each wait for the cluster.
     pub settle_timeout: Duration,
@@ -43,7 +44,7 @@ impl Options {
             scenarios: Scenario::ALL.to_vec(),
             pause: Duration::from_millis(100),
             request_timeout: Duration::from_secs(5),
-            revocation_bound: Duration::from_secs(30),
+            revocation_bound: Duration::from_secs(20),
             settle_timeout: Duration::from_secs(120),
         }
     }

@@ -8,6 +8,8 @@ use crate::violation::Guarantee;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
+const CLUSTER_IP: &str = "cluster IP";
+
 /// The writes of each race or trial, by the start of the names of its Services.
 type Writes<'a> = BTreeMap<String, Vec<&'a Call>>;
 
@@ -75,7 +77,11 @@ fn check_list(list: &Call, services: &[Value], writes: &Writes<'_>, findings: &m
             proof.retain(|write| !is_already_allocated(write));
 
             // kube-apiserver releases what a write has allocated even if the write may be stored.
-            let guarantee = if proof.iter().any(|write| write.is_unknown()) {
+            let has_failed = proof.iter().any(|write| write.is_unknown());
+            // Its repair controller, with a cache that has the previous holder, deletes the record of the next one.
+            let is_reused = allocation.starts_with(CLUSTER_IP) && proof.iter().copied().any(may_release);
+
+            let guarantee = if has_failed || is_reused {
                 Guarantee::AllocationsAfterFailures
             } else {
                 Guarantee::UniqueAllocations
@@ -91,6 +97,11 @@ fn check_list(list: &Call, services: &[Value], writes: &Writes<'_>, findings: &m
     }
 }
 
+/// Whether it is a delete or a patch that was applied.
+fn may_release(write: &Call) -> bool {
+    write.method != http::Method::POST && write.is_acknowledged() && write.request()["dryRun"].is_null()
+}
+
 /// The addresses and ports of a Service, in the words of a report.
 fn allocations(service: &Value) -> BTreeSet<String> {
     let addresses = service["spec"]["clusterIPs"].as_array().into_iter().flatten().filter_map(Value::as_str);
@@ -98,7 +109,7 @@ fn allocations(service: &Value) -> BTreeSet<String> {
     let ports = ports.filter_map(|port| port["nodePort"].as_u64());
 
     let mut allocations: BTreeSet<String> =
-        addresses.map(|address| format!("cluster IP {address}")).collect();
+        addresses.map(|address| format!("{CLUSTER_IP} {address}")).collect();
     allocations.extend(ports.map(|port| format!("node port {port}")));
     allocations
 }
@@ -187,6 +198,24 @@ mod tests {
         let list = recorder.list(services().list(), &listed);
 
         assert_eq!(recorder.violations(), [(Guarantee::AllocationsAfterFailures, vec![first, second, list])]);
+    }
+
+    #[test]
+    fn shared_address_after_a_release_is_reported_apart() {
+        let cases = [
+            ("10.0.0.1", 30_002, Guarantee::AllocationsAfterFailures),
+            ("10.0.0.2", 30_001, Guarantee::UniqueAllocations),
+        ];
+
+        for (address, port, guarantee) in cases {
+            let listed = [service("r1-early", "10.0.0.1", 30_001), service("r1-rival", address, port)];
+            let mut recorder = Recorder::new(Scenario::Services);
+
+            recorder.respond(services().delete_selected("r1-holder"), 200, json!({}));
+            recorder.list(services().list(), &listed);
+
+            assert_eq!(recorder.violations()[0].0, guarantee);
+        }
     }
 
     #[test]
