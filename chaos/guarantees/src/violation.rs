@@ -19,19 +19,27 @@ pub enum Guarantee {
     UniqueAllocations,
     /// The cluster IP and node port of a Service that does not exist are free at once.
     NoLostAllocations,
+    /// No cluster IP or node port is given twice after a write with an unknown outcome, and no cluster IP right
+    /// after its release.
+    AllocationsAfterFailures,
     /// An object with a finalizer is not removed.
     Finalizers,
+    /// A finalizer that is added while a delete is in flight holds.
+    RacingFinalizers,
     /// An object with a live owner is not collected.
     LiveOwners,
+    /// A delete with the policy `Orphan` keeps every dependent.
+    Orphans,
     /// A namespace is removed only after its content.
     EmptyNamespaces,
-    /// A deleted RoleBinding stops granting within [`Options::revocation_bound`](crate::Options::revocation_bound).
+    /// A deleted RoleBinding stops granting within
+    /// [`Options::revocation_bound`](crate::Options::revocation_bound).
     Revocation,
 }
 
 impl Guarantee {
     /// All guarantees.
-    pub const ALL: [Guarantee; 11] = [
+    pub const ALL: [Guarantee; 14] = [
         Guarantee::LinearizableWrites,
         Guarantee::WritesApplyOnce,
         Guarantee::ConsistentLists,
@@ -39,15 +47,26 @@ impl Guarantee {
         Guarantee::ExactQuotas,
         Guarantee::UniqueAllocations,
         Guarantee::NoLostAllocations,
+        Guarantee::AllocationsAfterFailures,
         Guarantee::Finalizers,
+        Guarantee::RacingFinalizers,
         Guarantee::LiveOwners,
+        Guarantee::Orphans,
         Guarantee::EmptyNamespaces,
         Guarantee::Revocation,
     ];
 
     /// Whether Pintle gives it, and kube-apiserver does not.
     pub fn is_only_pintles(self) -> bool {
-        matches!(self, Guarantee::ExactQuotas | Guarantee::NoLostAllocations)
+        matches!(
+            self,
+            Guarantee::ExactQuotas
+                | Guarantee::NoLostAllocations
+                | Guarantee::AllocationsAfterFailures
+                | Guarantee::RacingFinalizers
+                | Guarantee::Orphans
+                | Guarantee::Revocation
+        )
     }
 
     /// The guarantee as a sentence for reports.
@@ -60,8 +79,13 @@ impl Guarantee {
             Guarantee::ExactQuotas => "no quota is exceeded",
             Guarantee::UniqueAllocations => "no cluster IP or node port is given twice",
             Guarantee::NoLostAllocations => "no cluster IP or node port is lost",
+            Guarantee::AllocationsAfterFailures => {
+                "no cluster IP or node port is given twice after an unknown outcome or a release"
+            }
             Guarantee::Finalizers => "an object with a finalizer is not removed",
+            Guarantee::RacingFinalizers => "a finalizer that is added during a delete holds",
             Guarantee::LiveOwners => "an object with a live owner is not collected",
+            Guarantee::Orphans => "an orphaning delete keeps every dependent",
             Guarantee::EmptyNamespaces => "a namespace is removed only after its content",
             Guarantee::Revocation => "a deleted RoleBinding stops granting in time",
         }
@@ -77,4 +101,16 @@ pub struct Violation {
     pub message: String,
     /// The few requests that prove it, in order.
     pub calls: Vec<CallId>,
+}
+
+/// How often a recording has put a guarantee to the test. With a count of 0, the absence of violations means
+/// nothing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Evidence {
+    /// The guarantee.
+    pub guarantee: Guarantee,
+    /// Number of observations that could have shown a violation.
+    pub count: usize,
+    /// What was counted, in the plural: "lists".
+    pub unit: &'static str,
 }

@@ -1,4 +1,5 @@
-//! Each scenario has clients that provoke the violation of some guarantees, and the checks of what they have recorded.
+//! Each scenario has clients that provoke the violation of some guarantees, and the checks of what they have
+//! recorded.
 
 mod access;
 mod finalizers;
@@ -7,10 +8,11 @@ mod objects;
 mod owners;
 mod quotas;
 mod services;
+mod support;
 
 use crate::client::Client;
 use crate::history::Recording;
-use crate::violation::Violation;
+use crate::violation::{Evidence, Guarantee, Violation};
 use crate::workload::Error;
 
 /// A part of the workload.
@@ -57,6 +59,28 @@ impl Scenario {
         }
     }
 
+    /// The guarantees that it checks.
+    pub fn guarantees(self) -> &'static [Guarantee] {
+        match self {
+            Scenario::Objects => &[
+                Guarantee::LinearizableWrites,
+                Guarantee::WritesApplyOnce,
+                Guarantee::ConsistentLists,
+                Guarantee::CompleteWatches,
+            ],
+            Scenario::Quotas => &[Guarantee::ExactQuotas],
+            Scenario::Services => &[
+                Guarantee::UniqueAllocations,
+                Guarantee::NoLostAllocations,
+                Guarantee::AllocationsAfterFailures,
+            ],
+            Scenario::Finalizers => &[Guarantee::Finalizers, Guarantee::RacingFinalizers],
+            Scenario::Owners => &[Guarantee::LiveOwners, Guarantee::Orphans],
+            Scenario::Namespaces => &[Guarantee::EmptyNamespaces],
+            Scenario::Access => &[Guarantee::Revocation],
+        }
+    }
+
     /// Creates what the scenario needs, sends requests until the load is to stop, and reads the final state.
     pub(crate) async fn run(self, client: Client) -> Result<(), Error> {
         match self {
@@ -80,6 +104,19 @@ impl Scenario {
             Scenario::Owners => owners::check(recording),
             Scenario::Namespaces => namespaces::check(recording),
             Scenario::Access => access::check(recording),
+        }
+    }
+
+    /// How often the recording has put each guarantee of this scenario to the test.
+    pub(crate) fn evidence(self, recording: &Recording) -> Vec<Evidence> {
+        match self {
+            Scenario::Objects => objects::evidence(recording),
+            Scenario::Quotas => quotas::evidence(recording),
+            Scenario::Services => services::evidence(recording),
+            Scenario::Finalizers => finalizers::evidence(recording),
+            Scenario::Owners => owners::evidence(recording),
+            Scenario::Namespaces => namespaces::evidence(recording),
+            Scenario::Access => access::evidence(recording),
         }
     }
 }
