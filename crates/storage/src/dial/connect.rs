@@ -48,7 +48,7 @@ pub async fn dial(
     }
 }
 
-pub(super) async fn http2_handshake(
+pub(crate) async fn http2_handshake(
     socket: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
 ) -> Result<(Transport, Driver), DialError> {
     let (requests, connection) = Builder::new(TokioExecutor::new())

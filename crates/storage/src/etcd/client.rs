@@ -11,7 +11,7 @@ use super::keep_alive::KeepAlive;
 use super::options::Options;
 use super::tasks::Tasks;
 use super::watch::WatchStreams;
-use crate::dial::ConfigError;
+use crate::dial::{ConfigError, Connector};
 use crate::{
     KeyRange, Lease, LeaseId, LeaseTimeToLive, RangeRequest, RangeResponse, Result, Revision, ScanStream,
     Status, Storage, StorageFuture, Txn, TxnResponse, WatchRequest, WatchStream,
@@ -37,6 +37,19 @@ impl Etcd {
     /// [`ConfigError`]. It is no error if no member can be reached.
     pub fn new(options: Options) -> std::result::Result<Etcd, ConfigError> {
         let pool = Pool::new(&options)?;
+        Ok(Etcd::start(options, pool))
+    }
+
+    /// Like [`new`](Etcd::new), but all connections come from `connector`.
+    ///
+    /// # Errors
+    /// [`ConfigError`].
+    pub fn with_connector(
+        options: Options,
+        connector: Arc<dyn Connector>,
+    ) -> std::result::Result<Etcd, ConfigError> {
+        let mut pool = Pool::new(&options)?;
+        pool.connector = Some(connector);
         Ok(Etcd::start(options, pool))
     }
 

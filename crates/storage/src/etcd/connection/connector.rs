@@ -14,7 +14,7 @@ use super::lag;
 use super::member::{Member, SUSPECT_TIME};
 use super::pool::Pool;
 use super::session::Session;
-use crate::dial::{Driver, Transport, dial, error_chain};
+use crate::dial::{Driver, Transport, error_chain};
 use crate::etcd::features::progress_is_trusted;
 
 /// Delays between connection attempts. Short, because calls wait for the next one if no member can be reached.
@@ -67,8 +67,7 @@ async fn reconnect(pool: &Pool, index: usize) -> Infallible {
 /// verifies its history.
 async fn connect(pool: &Pool, index: usize) -> Result<(Arc<Session>, Driver), Box<str>> {
     let member = &pool.members[index];
-    let tls = pool.tls.as_ref().filter(|_| member.address.uses_tls());
-    let (transport, mut driver) = dial(&member.address, tls).await.map_err(|error| error_chain(&error))?;
+    let (transport, mut driver) = pool.dial(&member.address).await.map_err(|error| error_chain(&error))?;
     let open = async {
         let version = ask_status(member, &transport).await?;
         let progress = progress_is_trusted(&version);

@@ -9,7 +9,9 @@ use tokio::time::{Instant, timeout_at};
 use super::continuity::Continuity;
 use super::member::{Attempts, Member};
 use super::session::{Session, SessionOptions};
-use crate::dial::{ConfigError, Endpoint, MemberTls};
+use crate::dial::{
+    ConfigError, Connector, DialError, Driver, Endpoint, MemberTls, Transport, dial, http2_handshake,
+};
 use crate::etcd::features::Features;
 use crate::etcd::options::Options;
 use crate::{Error, Reason, Result};
@@ -23,7 +25,9 @@ const CALLS_PER_MEMBER: usize = 64;
 pub(in crate::etcd) struct Pool {
     pub(super) members: Vec<Member>,
     first: usize,
-    pub(super) tls: Option<Arc<MemberTls>>,
+    tls: Option<Arc<MemberTls>>,
+    /// Replaces sockets and TLS.
+    pub(in crate::etcd) connector: Option<Arc<dyn Connector>>,
     pub(super) session_options: SessionOptions,
     /// Incremented when a connection attempt or a connection ends.
     pub(super) changed: watch::Sender<u64>,
@@ -81,6 +85,7 @@ impl Pool {
             first: rand::random_range(0..addresses.len()),
             members: addresses.into_iter().map(Member::new).collect(),
             tls: tls.transpose()?.map(Arc::new),
+            connector: None,
             session_options: SessionOptions::of(options),
             changed: watch::Sender::new(0),
             revision: AtomicI64::new(0),
@@ -95,10 +100,22 @@ impl Pool {
             first: self.first,
             members: self.members.iter().map(|member| Member::new(member.address.clone())).collect(),
             tls: self.tls.clone(),
+            connector: self.connector.clone(),
             session_options: self.session_options,
             changed: watch::Sender::new(0),
             revision: AtomicI64::new(0),
             continuity: self.continuity.successor(),
+        }
+    }
+
+    /// Opens a connection to a member.
+    pub(super) async fn dial(
+        &self,
+        endpoint: &Endpoint,
+    ) -> std::result::Result<(Transport, Driver), DialError> {
+        match &self.connector {
+            Some(connector) => http2_handshake(connector.connect(endpoint).await?).await,
+            None => dial(endpoint, self.tls.as_ref()).await,
         }
     }
 
