@@ -6,4 +6,4 @@
 mod background;
 mod run;
 
-pub use run::{StartError, run};
+pub use run::{ServeConnections, StartError, run, run_without_port};

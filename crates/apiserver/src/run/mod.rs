@@ -2,14 +2,18 @@
 
 mod authentication;
 mod authorization;
+mod frontend;
 mod restart;
 mod scrape;
 mod service_accounts;
 mod shutdown_sequence;
 mod stale_series;
 
+pub use frontend::ServeConnections;
+
 use crate::background;
 use authorization::ConfiguredAuthorizers;
+use frontend::Frontend;
 use futures_util::future::LocalBoxFuture;
 use pintle_admission::{Admission, AdmissionConfigError};
 use pintle_audit::{Audit, AuditError};
@@ -29,8 +33,7 @@ use pintle_storage::Storage;
 use pintle_telemetry::Exporter;
 use pintle_tls::TlsError;
 use pintle_transport::{
-    KubeconfigError, Kubelets, Listener, ServeOptions, ShutdownPhases, UpgradedConnections, serve,
-    server_tls, watch_files,
+    KubeconfigError, Kubelets, ServeOptions, ShutdownPhases, UpgradedConnections, server_tls, watch_files,
 };
 use pintle_watchcache::{Config as CacheConfig, IndexedField, ResourceConfig, WatchCache};
 use std::net::SocketAddr;
@@ -116,7 +119,24 @@ pub fn run<'a>(
     ready: Box<dyn FnOnce(SocketAddr) + 'a>,
     stopping: ShutdownSignals,
 ) -> LocalBoxFuture<'a, Result<(), StartError>> {
-    Box::pin(restart::serve_with_restarts(config, storage, exporter, listening, ready, stopping))
+    let frontend = Frontend::Port { listening };
+    Box::pin(restart::serve_with_restarts(config, storage, exporter, frontend, ready, stopping))
+}
+
+/// Like [`run`], but no port is opened: `serve` accepts the connections. For simulated networks.
+///
+/// # Errors
+/// [`StartError`].
+pub fn run_without_port<'a>(
+    config: Config,
+    storage: Arc<dyn Storage>,
+    exporter: Exporter,
+    serve: &'a ServeConnections<'a>,
+    ready: Box<dyn FnOnce(SocketAddr) + 'a>,
+    stopping: ShutdownSignals,
+) -> LocalBoxFuture<'a, Result<(), StartError>> {
+    let frontend = Frontend::Custom(serve);
+    Box::pin(restart::serve_with_restarts(config, storage, exporter, frontend, ready, stopping))
 }
 
 /// Runs one server from its start to its shutdown. Returns the address on which it has listened.
@@ -125,7 +145,7 @@ async fn start_and_serve(
     storage: Arc<dyn Storage>,
     storage_was_replaced: bool,
     exporter: Exporter,
-    listening: fn(),
+    frontend: Frontend<'_>,
     ready: Box<dyn FnOnce(SocketAddr) + '_>,
     stopping: ShutdownSignals,
 ) -> Result<SocketAddr, StartError> {
@@ -134,8 +154,9 @@ async fn start_and_serve(
     let kubelets = Kubelets::load(&config.kubelets)?;
     let configured = ConfiguredAuthorizers::read(&mut config.authorization)?;
     let audit = Audit::start(&config.audit, Sources)?;
-    let listener = Listener::bind(config.bind_address).await?;
-    tracing::debug!(address = %listener.address, "listening");
+    let frontend = frontend.bind(config.bind_address).await?;
+    let address = frontend.address();
+    tracing::debug!(%address, "listening");
     let tasks = TaskTracker::new();
     // The watch cache stops after the listener: requests in flight read from it.
     let halt = CancellationToken::new();
@@ -145,13 +166,13 @@ async fn start_and_serve(
     let phases = ShutdownPhases { announced: stopping.announced.clone(), ..ShutdownPhases::default() };
     let rbac = Rbac::new(&cache);
     let authorizers = configured.create(&rbac, &cache)?;
-    let advertised = SocketAddr::new(config.advertise_address, listener.address.port());
+    let advertised = SocketAddr::new(config.advertise_address, address.port());
     let service_accounts = service_accounts::service_accounts(&config, &cache, advertised)?;
     let authenticators =
         authentication::authentication(&config.authentication, tls.clone(), service_accounts)?;
     let (authorization, services) =
         (Arc::new(authorizers.authorization), ClusterServices::new(&cache, config.route_to_endpoints));
-    services.set_loopback(listener.address, authenticators.loopback_token);
+    services.set_loopback(address, authenticators.loopback_token);
     let server = Arc::new(Server::new(ServerParts {
         admission: Admission::new(&config.admission, &cache, &authorization, &services)?,
         aggregation: Aggregation::new(&config.aggregation, &services)?,
@@ -168,7 +189,7 @@ async fn start_and_serve(
             catalog().groups(),
             Documents::new(Sources.now()),
         ),
-        address: listener.address,
+        address,
         metrics: ServerMetrics::new(exporter),
         stopping: ShutdownSignals { announced: stopping.announced, begun: phases.drain.clone() },
         config,
@@ -189,15 +210,13 @@ async fn start_and_serve(
         let reloading = background::authentication_config::run(file, authenticators.issuers, reloads);
         tasks.spawn(halt.clone().run_until_cancelled_owned(reloading));
     }
-    let address = listener.address;
     let options = ServeOptions {
         connections: server.config.connections,
         sources: server.sources,
         phases: phases.clone(),
     };
-    let serving = serve(listener, tls, options, RequestHandler(Arc::clone(&server)));
     // Last: no error can follow.
-    listening();
+    let serving = frontend.serve(tls, options, RequestHandler(Arc::clone(&server)));
     let watching = async {
         tokio::select! {
             () = started(&server) => ready(address),

@@ -1,6 +1,7 @@
 //! Restart of the API server after its storage was restored or replaced. The watch cache and all that is
 //! built on it (roles, admission, CRDs, watches) rely on revisions that only increase, so none of it is kept.
 
+use super::frontend::Frontend;
 use super::{StartError, start_and_serve};
 use pintle_config::{Config, ShutdownSignals};
 use pintle_storage::Storage;
@@ -14,7 +15,7 @@ pub(super) async fn serve_with_restarts(
     mut config: Config,
     mut storage: Arc<dyn Storage>,
     exporter: Exporter,
-    listening: fn(),
+    frontend: Frontend<'_>,
     ready: Box<dyn FnOnce(SocketAddr) + '_>,
     stopping: ShutdownSignals,
 ) -> Result<(), StartError> {
@@ -35,7 +36,7 @@ pub(super) async fn serve_with_restarts(
             Arc::clone(&storage),
             storage_was_replaced,
             exporter.clone(),
-            listening,
+            frontend,
             report_ready,
             signals.clone(),
         ));

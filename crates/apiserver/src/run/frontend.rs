@@ -1,0 +1,59 @@
+//! Origin of the connections of clients: a port with TLS, or the caller's own network.
+
+use futures_util::future::LocalBoxFuture;
+use pintle_handlers::RequestHandler;
+use pintle_tls::ServerTls;
+use pintle_transport::{Listener, ServeOptions, serve};
+use std::io;
+use std::net::SocketAddr;
+
+/// Accepts connections in place of a port, and passes each to [`pintle_transport::serve_connection`]. It
+/// follows the shutdown phases in the options, and is called again after a restart on restored storage.
+pub type ServeConnections<'a> = dyn Fn(ServeOptions, RequestHandler) -> LocalBoxFuture<'static, ()> + 'a;
+
+/// Where a server gets its connections.
+#[derive(Clone, Copy)]
+pub(super) enum Frontend<'a> {
+    /// The configured address. `listening` is called when clients can connect.
+    Port {
+        listening: fn(),
+    },
+    Custom(&'a ServeConnections<'a>),
+}
+
+/// Frontend of one start of the server, which is not served yet.
+pub(super) enum BoundFrontend<'a> {
+    Port { listener: Listener, listening: fn() },
+    Custom { address: SocketAddr, serve: &'a ServeConnections<'a> },
+}
+
+impl<'a> Frontend<'a> {
+    pub(super) async fn bind(self, address: SocketAddr) -> io::Result<BoundFrontend<'a>> {
+        Ok(match self {
+            Frontend::Port { listening } => {
+                BoundFrontend::Port { listener: Listener::bind(address).await?, listening }
+            }
+            Frontend::Custom(serve) => BoundFrontend::Custom { address, serve },
+        })
+    }
+}
+
+impl BoundFrontend<'_> {
+    pub(super) fn address(&self) -> SocketAddr {
+        match self {
+            BoundFrontend::Port { listener, .. } => listener.address,
+            BoundFrontend::Custom { address, .. } => *address,
+        }
+    }
+
+    /// Serves connections until the shutdown has ended all of them.
+    pub(super) async fn serve(self, tls: ServerTls, options: ServeOptions, handler: RequestHandler) {
+        match self {
+            BoundFrontend::Port { listener, listening } => {
+                listening();
+                serve(listener, tls, options, handler).await;
+            }
+            BoundFrontend::Custom { serve, .. } => serve(options, handler).await,
+        }
+    }
+}
