@@ -1,7 +1,7 @@
 //! Opens connections to kubelets, pods and webhooks: name resolution, TCP, a proxy, and TLS for https URLs,
 //! within a timeout. Error texts are those of Go's net package.
 
-use super::Proxies;
+use super::{Proxies, black_hole};
 use crate::server::tcp_keepalive;
 use futures_util::future::{BoxFuture, select_ok};
 use futures_util::stream::{FuturesUnordered, StreamExt};
@@ -170,6 +170,8 @@ impl Dialer {
     }
 
     async fn open(&self, to: &Uri, (host, port): (String, u16)) -> io::Result<Stream> {
+        black_hole::pass().await;
+
         let proxy = self.proxies.choose(to);
         if proxy.is_some() && self.reach == AllowedAddresses::Proxyable {
             // The proxy would connect to any address, also to one in a form such as 0177.0.0.1.

@@ -7,11 +7,13 @@
 //! [`HttpClient::send`] never follows a redirect, so it is the one for proxied requests. The timeout of a
 //! request is left to the caller.
 
+mod black_hole;
 mod dialer;
 mod fetch;
 mod proxy;
 mod redirect;
 
+pub use black_hole::black_hole_outgoing_connections;
 pub use dialer::{AllowedAddresses, Dialer, Resolver, authority, is_proxyable};
 pub use fetch::{FetchOptions, Redirects, UnreadableBody};
 pub(crate) use proxy::{Proxies, Proxy, basic_authorization, is_local_host, name_and_password};
