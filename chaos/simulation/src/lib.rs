@@ -1,5 +1,6 @@
 //! Deterministic simulation of a cluster and its clients in one thread and with virtual time, driven by a seed. The
 //! nodes run the production code, including the format of the log; only disks, network and clocks are simulated.
+//! `kubernetes` adds API servers to that cluster.
 //!
 //! Sockets, processes and sled are not simulated; the chaos tests cover them.
 
@@ -9,6 +10,7 @@ mod clients;
 mod disk;
 mod faults;
 mod host;
+mod kubernetes;
 mod network;
 mod observations;
 mod operator;
@@ -19,4 +21,5 @@ mod trace;
 mod watchers;
 
 pub use host::is_repeatable;
+pub use kubernetes::{ApiSeed, is_api_repeatable, run_in_this_process, simulate_api};
 pub use simulation::{Outcome, simulate};

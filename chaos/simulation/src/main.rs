@@ -2,8 +2,11 @@
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
 
 use clap::Parser;
-use pintle_simulation::{Outcome, is_repeatable, simulate};
+use pintle_simulation::{
+    ApiSeed, Outcome, is_api_repeatable, is_repeatable, run_in_this_process, simulate, simulate_api,
+};
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc;
@@ -13,13 +16,16 @@ use std::time::{Duration, Instant, SystemTime};
 /// One out of this many seeds is run twice, to check that the simulation is deterministic.
 const TWICE_EVERY: u64 = 50;
 
-/// Simulate clusters with random faults, and check the guarantees of the storage
+/// Simulate clusters with random faults, and check the guarantees of the storage or of the Kubernetes API
 #[derive(Parser)]
 #[command(
     name = "cargo simulate",
     after_help = "For a seed with violations, the command that replays it is printed."
 )]
 struct Args {
+    /// Also simulate this many API servers, and check the guarantees of the Kubernetes API
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u8).range(1..=5))]
+    api_servers: Option<u8>,
     /// First seed; by default derived from the current time
     #[arg(long)]
     seed: Option<u64>,
@@ -38,21 +44,56 @@ struct Args {
     /// Print all simulated events
     #[arg(long)]
     trace: bool,
-    /// Print the logs of the nodes
+    /// Print the logs of the nodes and API servers
     #[arg(long)]
     logs: bool,
+    /// Be the process of one seed with API servers, and leave its outcome in this directory
+    #[arg(long, hide = true, requires_all = ["api_servers", "seed"])]
+    run_in: Option<PathBuf>,
+}
+
+impl Args {
+    /// `None` if only storage is simulated.
+    fn api_seed(&self, seed: u64) -> Option<ApiSeed> {
+        let api_servers = self.api_servers?.into();
+        Some(ApiSeed { seed, api_servers, prints_trace: self.trace, prints_logs: self.logs })
+    }
+
+    fn is_repeatable(&self) -> bool {
+        if self.api_servers.is_some() { is_api_repeatable() } else { is_repeatable() }
+    }
+
+    fn simulate(&self, seed: u64) -> Outcome {
+        let Some(api_seed) = self.api_seed(seed) else { return simulate(seed, self.trace) };
+        let program = std::env::current_exe().expect("a running program has a path");
+        simulate_api(&program, &api_seed)
+    }
+
+    fn replay_command(&self, seed: u64) -> String {
+        let mode = self.api_servers.map(|count| format!(" --api-servers {count}")).unwrap_or_default();
+        format!("cargo simulate{mode} --seed {seed} --seeds 1 --trace")
+    }
 }
 
 fn main() -> ExitCode {
     let args = Args::parse();
+    let first = args.seed.unwrap_or_else(of_the_clock);
+    if let Some(directory) = &args.run_in
+        && let Some(seed) = args.api_seed(first)
+    {
+        let ran = run_in_this_process(seed, directory).inspect_err(|error| eprintln!("error: {error}"));
+        return if ran.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE };
+    }
+
     if args.logs {
         tracing_subscriber::fmt().with_max_level(tracing::Level::INFO).without_time().init();
     }
-    let first = args.seed.unwrap_or_else(of_the_clock);
     let begun = now();
     println!("simulating from seed {first} on");
     if !is_repeatable() {
         println!("not built with `--cfg tokio_unstable`: replaying a seed may give another result");
+    } else if !args.is_repeatable() {
+        println!("not on Linux with glibc: replaying a seed with API servers may give another result");
     }
     let total = run(&args, first, begun);
     total.print(begun.elapsed());
@@ -77,7 +118,7 @@ fn run(args: &Args, first: u64, begun: Instant) -> Total {
                     if is_over || is_enough.load(Ordering::Relaxed) {
                         return;
                     }
-                    if sender.send(one(first.wrapping_add(number), number, args.trace)).is_err() {
+                    if sender.send(one(args, first.wrapping_add(number), number)).is_err() {
                         return;
                     }
                 }
@@ -86,7 +127,7 @@ fn run(args: &Args, first: u64, begun: Instant) -> Total {
         drop(sender);
         // Also receives the results of seeds that are still running.
         for outcome in outcomes {
-            total.add(outcome);
+            total.add(args, outcome);
             is_enough.store(!total.broken.is_empty() && !args.keep_going, Ordering::Relaxed);
         }
     });
@@ -97,10 +138,10 @@ fn run(args: &Args, first: u64, begun: Instant) -> Total {
 const WAITING_MAX: usize = 64;
 
 /// Runs a seed, and some of them twice.
-fn one(seed: u64, number: u64, prints_trace: bool) -> Outcome {
-    let mut outcome = simulate(seed, prints_trace);
-    if is_repeatable() && number.is_multiple_of(TWICE_EVERY) {
-        let again = simulate(seed, prints_trace);
+fn one(args: &Args, seed: u64, number: u64) -> Outcome {
+    let mut outcome = args.simulate(seed);
+    if args.is_repeatable() && number.is_multiple_of(TWICE_EVERY) {
+        let again = args.simulate(seed);
         if again.trace != outcome.trace {
             outcome.broken.push("a second run of the same seed was different".to_owned());
         }
@@ -120,7 +161,7 @@ struct Total {
 }
 
 impl Total {
-    fn add(&mut self, outcome: Outcome) {
+    fn add(&mut self, args: &Args, outcome: Outcome) {
         self.seeds += 1;
         self.events += outcome.events;
         self.millis += outcome.millis;
@@ -137,7 +178,7 @@ impl Total {
             for broken in outcome.broken.iter().take(10) {
                 eprintln!("  - {}", shortened(broken));
             }
-            eprintln!("replay: cargo simulate --seed {seed} --seeds 1 --trace");
+            eprintln!("replay: {}", args.replay_command(seed));
             self.broken.push((seed, outcome.broken));
         }
     }
@@ -170,7 +211,7 @@ impl Total {
 
 /// Truncates long texts.
 fn shortened(text: &str) -> String {
-    text.chars().take(4000).collect()
+    text.chars().take(20_000).collect()
 }
 
 #[expect(clippy::disallowed_methods, reason = "the duration of a run is measured in real time")]

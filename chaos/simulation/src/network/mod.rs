@@ -3,6 +3,7 @@
 //! ```text
 //! peers.rs   Raft messages and other requests between members
 //! pipe.rs    streams: in order, but possibly delayed or reset
+//! sockets.rs byte streams of the API servers, with faults of their own
 //! mod.rs     messages: functions that run at their destination when they arrive
 //! ```
 //!
@@ -10,9 +11,13 @@
 
 mod peers;
 mod pipe;
+mod socket;
+mod sockets;
 
 pub(crate) use peers::{NodeTransport, url};
 pub(crate) use pipe::{StreamSender, pipe};
+pub(crate) use socket::Socket;
+pub(crate) use sockets::Sockets;
 
 use crate::random::Random;
 use crate::trace::Trace;

@@ -153,8 +153,9 @@ fn by_resource<T>(
     key: impl Fn(&T) -> &bytes::Bytes,
 ) -> Vec<(&Arc<ResourceCache>, Vec<T>)> {
     let mut routed: Vec<_> = all.into_iter().map(|one| (resources.for_key(key(&one)), one)).collect();
-    // Stable. Mostly there is a single item, or the items are in runs of one resource.
-    routed.sort_by_key(|(resource, _)| Arc::as_ptr(resource).addr());
+    // Stable. Mostly there is a single item, or the items are in runs of one resource. Not by address, so
+    // that a simulation wakes the watchers in the same order each time.
+    routed.sort_by_key(|&(resource, _)| &resource.prefix);
     let mut grouped: Vec<(&Arc<ResourceCache>, Vec<T>)> = Vec::new();
     for (resource, one) in routed {
         match grouped.last_mut() {
@@ -167,8 +168,7 @@ fn by_resource<T>(
 
 /// Takes the group of one resource from the result of [`by_resource`].
 fn take_for<T>(grouped: &mut [(&Arc<ResourceCache>, Vec<T>)], resource: &Arc<ResourceCache>) -> Vec<T> {
-    let address = Arc::as_ptr(resource).addr();
-    match grouped.binary_search_by_key(&address, |(resource, _)| Arc::as_ptr(resource).addr()) {
+    match grouped.binary_search_by(|(other, _)| other.prefix.cmp(&resource.prefix)) {
         Ok(at) => std::mem::take(&mut grouped[at].1),
         Err(_) => Vec::new(),
     }

@@ -1,0 +1,100 @@
+//! The last check of a run: each watch cache ends with exactly the objects that storage has. The workload can't
+//! check that, because it does not see storage.
+
+use super::control_plane::ControlPlane;
+use super::settings::STORAGE_PREFIX;
+use crate::simulation::SECOND;
+use http::Method;
+use pintle_wire::etcdserverpb::RangeRequest;
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Time after the last fault within which a cache must equal storage. It covers the time after which a cache
+/// opens a stalled watch again.
+const AGREE_WITHIN: u64 = 40 * SECOND;
+
+/// The resourceVersion of each object, by `namespace/name` or by `name`.
+pub(super) type Versions = BTreeMap<String, String>;
+
+/// A resource that the workload writes.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Resource {
+    path: &'static str,
+    /// Below the storage prefix.
+    key: &'static str,
+}
+
+pub(super) const CONFIG_MAPS: Resource = Resource { path: "/api/v1/configmaps", key: "configmaps" };
+const RESOURCES: [Resource; 5] = [
+    CONFIG_MAPS,
+    Resource { path: "/api/v1/namespaces", key: "namespaces" },
+    Resource { path: "/api/v1/resourcequotas", key: "resourcequotas" },
+    Resource { path: "/api/v1/services", key: "services/specs" },
+    Resource { path: "/apis/rbac.authorization.k8s.io/v1/rolebindings", key: "rolebindings" },
+];
+
+pub(super) fn listed_versions(list: &Value) -> Versions {
+    let version = |item: &Value| {
+        let text = |field: &str| item["metadata"][field].as_str().unwrap_or_default();
+        let name = format!("{}/{}", text("namespace"), text("name"));
+        (name.trim_start_matches('/').to_owned(), text("resourceVersion").to_owned())
+    };
+    list["items"].as_array().into_iter().flatten().map(version).collect()
+}
+
+impl ControlPlane {
+    pub(super) fn check_caches(&mut self) {
+        let deadline = self.net.now() + AGREE_WITHIN;
+        for server in 0..self.servers.len() {
+            for resource in RESOURCES {
+                // Controllers may still write.
+                while let Err(difference) = self.compare_cache(server, resource) {
+                    if self.is_broken() {
+                        return;
+                    }
+                    if self.net.now() > deadline {
+                        let address = self.servers[server].address;
+                        let violation = format!("the cache of API server {address} differs from storage");
+                        self.storage.broken.push(format!("{violation} in {}: {difference}", resource.key));
+                        return;
+                    }
+                    self.step_until(SECOND / 2, |_| false);
+                }
+            }
+        }
+    }
+
+    /// Returns the first difference as the error.
+    fn compare_cache(&mut self, server: usize, resource: Resource) -> Result<(), String> {
+        let connection = Arc::clone(&self.clients.connections[server]);
+        let target = format!("{}?resourceVersion=0", resource.path);
+        let listing = async move { connection.call(Method::GET, &target, &Value::Null).await };
+        let list = self.complete(AGREE_WITHIN, listing).ok_or("the list has not ended")??;
+
+        let cached = listed_versions(&list);
+        let stored = self.stored_versions(resource)?;
+        match cached.keys().chain(stored.keys()).find(|name| cached.get(*name) != stored.get(*name)) {
+            Some(name) => {
+                Err(format!("{name} has version {:?}, not {:?}", cached.get(name), stored.get(name)))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Reads from a node, without its API.
+    pub(super) fn stored_versions(&self, resource: Resource) -> Result<Versions, String> {
+        let prefix = format!("{STORAGE_PREFIX}{}/", resource.key);
+        let request = RangeRequest {
+            key: prefix.clone().into(),
+            range_end: format!("{STORAGE_PREFIX}{}0", resource.key).into(),
+            keys_only: true,
+            ..RangeRequest::default()
+        };
+        let node = self.newest_node().ok_or("no storage node runs")?;
+        let found = node.store().range(&request).map_err(|error| error.to_string())?;
+
+        let name = |key: &[u8]| String::from_utf8_lossy(&key[prefix.len()..]).into_owned();
+        Ok(found.kvs.iter().map(|kv| (name(&kv.key), kv.mod_revision.to_string())).collect())
+    }
+}

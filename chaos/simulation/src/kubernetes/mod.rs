@@ -1,0 +1,30 @@
+//! Simulation of a control plane: API servers on the simulated storage cluster, under the workload of
+//! `pintle-guarantees`.
+//!
+//! ```text
+//! clients     the workload, probes and an administrator; `connection` is their HTTP/2 client
+//!    |        simulated sockets
+//! api_server  the production server, with the `settings` of the seed
+//!    |        simulated sockets
+//! members     etcd's gRPC API of the nodes of the storage simulation
+//! ```
+//! `control_plane` steps all of them, `faults` disturbs them, and `run` has the phases and checks of a seed.
+//! `process` and `machine` make a run repeatable.
+#![expect(clippy::disallowed_types, reason = "the clients must not depend on Pintle's own document type")]
+
+mod api_server;
+mod caches;
+mod clients;
+mod connection;
+mod control_plane;
+mod faults;
+mod machine;
+mod members;
+mod probes;
+mod process;
+mod run;
+mod settings;
+mod valve;
+mod webhook;
+
+pub use process::{ApiSeed, is_api_repeatable, run_in_this_process, simulate_api};

@@ -1,0 +1,119 @@
+//! Each seed runs in a process of its own, on a new thread with a simulated C library. So no static value and
+//! no generator of any library depends on an earlier seed, and a replay starts exactly as the first run did.
+
+use super::machine::{LogPrefix, clocks};
+use super::run::run;
+use super::settings::write_files;
+use crate::host::is_repeatable;
+use crate::panics;
+use crate::random::Random;
+use crate::simulation::Outcome;
+use pintle_raftstore::executor;
+use serde::{Deserialize, Serialize};
+use std::fs;
+use std::io;
+use std::path::Path;
+use std::process::Command;
+use std::thread;
+
+/// File in which the process of a seed leaves its outcome.
+const OUTCOME_FILE: &str = "outcome.json";
+/// All servers share one stack, and their futures are large without optimization.
+const STACK_BYTES: usize = 64 << 20;
+
+/// A seed of the simulation with API servers.
+#[derive(Clone, Copy, Debug)]
+pub struct ApiSeed {
+    /// The seed.
+    pub seed: u64,
+    /// Number of API servers.
+    pub api_servers: usize,
+    /// Whether to print all simulated events.
+    pub prints_trace: bool,
+    /// Whether to print the logs of servers and nodes.
+    pub prints_logs: bool,
+}
+
+#[derive(Deserialize, Serialize)]
+#[serde(remote = "Outcome")]
+struct OutcomeJson {
+    seed: u64,
+    trace: u64,
+    events: u64,
+    broken: Vec<String>,
+    millis: u64,
+    calls: [u64; 3],
+    revisions: u64,
+    faults: Vec<(String, u64)>,
+}
+
+/// Whether a run with API servers is fully determined by its seed. That also needs Linux with glibc.
+pub const fn is_api_repeatable() -> bool {
+    is_repeatable() && pintle_simulated_libc::IS_SUPPORTED
+}
+
+/// Simulates a seed in a new process of `program`, which is `pintle-simulation`. If that process fails, the
+/// outcome has the reason as its violation.
+pub fn simulate_api(program: &Path, seed: &ApiSeed) -> Outcome {
+    run_process(program, seed).unwrap_or_else(|error| Outcome {
+        seed: seed.seed,
+        trace: 0,
+        events: 0,
+        broken: vec![format!("the process of the seed has failed: {error}")],
+        millis: 0,
+        calls: [0; 3],
+        revisions: 0,
+        faults: Vec::new(),
+    })
+}
+
+fn run_process(program: &Path, seed: &ApiSeed) -> io::Result<Outcome> {
+    let directory = tempfile::tempdir()?;
+    let mut command = Command::new(program);
+    command.arg(format!("--seed={}", seed.seed)).arg(format!("--api-servers={}", seed.api_servers));
+    command.arg("--run-in").arg(directory.path());
+    if seed.prints_trace {
+        command.arg("--trace");
+    }
+    if seed.prints_logs {
+        command.arg("--logs");
+    }
+
+    let status = command.status()?;
+    if !status.success() {
+        return Err(io::Error::other(status.to_string()));
+    }
+    let json = fs::read(directory.path().join(OUTCOME_FILE))?;
+    Ok(OutcomeJson::deserialize(&mut serde_json::Deserializer::from_slice(&json))?)
+}
+
+/// The work of the process that [`simulate_api`] starts.
+///
+/// # Errors
+/// If `directory` can't be written, or the simulation has panicked.
+pub fn run_in_this_process(seed: ApiSeed, directory: &Path) -> io::Result<()> {
+    if seed.prints_logs {
+        tracing_subscriber::fmt().with_max_level(tracing::Level::INFO).with_timer(LogPrefix).init();
+    }
+    write_files(directory)?;
+
+    let outcome = thread::scope(|scope| {
+        let builder = thread::Builder::new().stack_size(STACK_BYTES);
+        let simulation = builder.spawn_scoped(scope, || simulate_on_this_thread(&seed, directory))?;
+        simulation.join().map_err(|_| io::Error::other("the simulation has panicked"))?
+    })?;
+
+    let mut json = Vec::new();
+    OutcomeJson::serialize(&outcome, &mut serde_json::Serializer::new(&mut json))?;
+    fs::write(directory.join(OUTCOME_FILE), json)
+}
+
+fn simulate_on_this_thread(seed: &ApiSeed, directory: &Path) -> io::Result<Outcome> {
+    let mut random = Random::new(seed.seed);
+    pintle_simulated_libc::simulate(random.number(), clocks(0, 0));
+    let _simulated = executor::simulate(random.number());
+    pintle_transport::black_hole_outgoing_connections();
+    panics::forget();
+
+    run(seed, directory, random)
+}
