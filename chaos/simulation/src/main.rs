@@ -26,6 +26,9 @@ struct Args {
     /// Also simulate this many API servers, and check the guarantees of the Kubernetes API
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u8).range(1..=5))]
     api_servers: Option<u8>,
+    /// Simulated duration of the faults in a seed with API servers
+    #[arg(long, value_name = "SECONDS", default_value_t = 10, requires = "api_servers")]
+    fault_seconds: u16,
     /// First seed; by default derived from the current time
     #[arg(long)]
     seed: Option<u64>,
@@ -56,7 +59,13 @@ impl Args {
     /// `None` if only storage is simulated.
     fn api_seed(&self, seed: u64) -> Option<ApiSeed> {
         let api_servers = self.api_servers?.into();
-        Some(ApiSeed { seed, api_servers, prints_trace: self.trace, prints_logs: self.logs })
+        Some(ApiSeed {
+            seed,
+            api_servers,
+            fault_seconds: self.fault_seconds.into(),
+            prints_trace: self.trace,
+            prints_logs: self.logs,
+        })
     }
 
     fn is_repeatable(&self) -> bool {
@@ -70,7 +79,10 @@ impl Args {
     }
 
     fn replay_command(&self, seed: u64) -> String {
-        let mode = self.api_servers.map(|count| format!(" --api-servers {count}")).unwrap_or_default();
+        let mode = match self.api_servers {
+            Some(count) => format!(" --api-servers {count} --fault-seconds {}", self.fault_seconds),
+            None => String::new(),
+        };
         format!("cargo simulate{mode} --seed {seed} --seeds 1 --trace")
     }
 }

@@ -6,11 +6,11 @@ use std::path::Path;
 #[test]
 fn same_seed_gives_the_same_trace() {
     let program = Path::new(env!("CARGO_BIN_EXE_pintle-simulation"));
-    let seed = ApiSeed { seed: 1, api_servers: 2, prints_trace: false, prints_logs: false };
+    let seed = ApiSeed { seed: 1, api_servers: 2, fault_seconds: 1, prints_trace: false, prints_logs: false };
 
     let outcome = simulate_api(program, &seed);
     assert_eq!(outcome.broken, Vec::<String>::new());
-    assert!(outcome.revisions > 0 && !outcome.faults.is_empty(), "{outcome:?}");
+    assert!(outcome.revisions > 0 && outcome.calls[0] > 0, "{outcome:?}");
 
     if is_api_repeatable() {
         let again = simulate_api(program, &seed);

@@ -84,7 +84,7 @@ pub(super) struct ApiServer {
     pub(super) restart_at: u64,
     /// Time until which a fault excuses it from making progress.
     pub(super) disturbed_until: u64,
-    config: Config,
+    pub(super) config: Config,
     process: Option<Process>,
 }
 
@@ -97,7 +97,7 @@ struct Process {
 }
 
 impl ApiServer {
-    /// A host whose server starts in its first step.
+    /// A host whose server does not start until `restart_at` is set.
     pub(super) fn new(config: Config, members: MemberConnector) -> ApiServer {
         let address = members.from;
         ApiServer {
@@ -106,7 +106,7 @@ impl ApiServer {
             members,
             clock_offset: 0,
             paused_until: 0,
-            restart_at: 0,
+            restart_at: u64::MAX,
             disturbed_until: 0,
             config,
             process: None,

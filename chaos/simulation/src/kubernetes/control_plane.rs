@@ -10,7 +10,8 @@ use super::process::ApiSeed;
 use super::settings::{self, CERTIFICATE_FILE};
 use super::valve::Valve;
 use super::webhook;
-use crate::network::{Network, Sockets};
+use crate::host::{Flags, set_time};
+use crate::network::{CLIENTS, Network, Sockets};
 use crate::random::Random;
 use crate::simulation::{PROGRESS_WITHIN, SECOND, Simulation};
 use futures_util::FutureExt;
@@ -38,11 +39,23 @@ pub(super) struct ControlPlane {
 }
 
 impl ControlPlane {
-    /// Starts storage and the probes. `directory` has the files of the servers.
-    pub(super) fn start(seed: &ApiSeed, directory: &Path, mut random: Random) -> io::Result<ControlPlane> {
+    /// Starts storage and the probes, but no server. `directory` has the files of the servers.
+    pub(super) fn start(
+        seed: &ApiSeed,
+        directory: &Path,
+        has_one_member: bool,
+        mut random: Random,
+    ) -> io::Result<ControlPlane> {
         let mut storage = Simulation::new(random.fork(), seed.prints_trace);
         storage.scale = STORAGE_SCALE;
-        storage.start_members();
+        if has_one_member {
+            set_time(0);
+            storage.begin_cluster();
+            storage.hosts[0].flags = Flags::initial(vec![0]);
+            storage.start(0);
+        } else {
+            storage.start_members();
+        }
 
         let net = storage.net.clone();
         let sockets = Sockets::new(net.clone(), random.fork());
@@ -119,6 +132,11 @@ impl ControlPlane {
         self.step_until(limit, |_| task.is_finished());
         // A panic is reported by the next step.
         task.now_or_never()?.ok()
+    }
+
+    /// The way from the machine of the clients to storage.
+    pub(super) fn operator(&self) -> MemberConnector {
+        MemberConnector { from: CLIENTS, watches: Valve::default(), ..self.servers[0].members.clone() }
     }
 
     /// The running node with the highest revision.

@@ -18,6 +18,7 @@ mod clients;
 mod connection;
 mod control_plane;
 mod faults;
+mod installation;
 mod machine;
 mod members;
 mod probes;

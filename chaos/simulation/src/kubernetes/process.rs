@@ -28,6 +28,8 @@ pub struct ApiSeed {
     pub seed: u64,
     /// Number of API servers.
     pub api_servers: usize,
+    /// Duration of the faults, in simulated seconds.
+    pub fault_seconds: u64,
     /// Whether to print all simulated events.
     pub prints_trace: bool,
     /// Whether to print the logs of servers and nodes.
@@ -71,6 +73,7 @@ fn run_process(program: &Path, seed: &ApiSeed) -> io::Result<Outcome> {
     let directory = tempfile::tempdir()?;
     let mut command = Command::new(program);
     command.arg(format!("--seed={}", seed.seed)).arg(format!("--api-servers={}", seed.api_servers));
+    command.arg(format!("--fault-seconds={}", seed.fault_seconds));
     command.arg("--run-in").arg(directory.path());
     if seed.prints_trace {
         command.arg("--trace");

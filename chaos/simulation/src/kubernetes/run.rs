@@ -4,17 +4,19 @@ use super::api_server::ApiServer;
 use super::caches::CONFIG_MAPS;
 use super::control_plane::ControlPlane;
 use super::faults::Fault;
+use super::installation;
 use super::process::ApiSeed;
+use super::settings::STORAGE_PREFIX;
 use crate::random::Random;
 use crate::simulation::{Outcome, SECOND};
 use pintle_guarantees::{Call, Options, Recording, Scenario, Workload, check};
 use std::io;
 use std::path::Path;
 
-/// Duration of the faults.
-const FAULTS_DURATION: u64 = 10 * SECOND;
-/// The same in a seed in which the controllers get another leader.
-const LONG_FAULTS_DURATION: u64 = 24 * SECOND;
+/// Additional duration of the faults in a seed in which the controllers get another leader.
+const TAKEOVER_DURATION: u64 = 14 * SECOND;
+/// Shorter runs leave out what takes long whatever their duration: a takeover, and the first start under faults.
+const FULL_RUN_MIN: u64 = 5 * SECOND;
 /// Time without progress after which the faults stay as they are, so that a stall can't go unnoticed because
 /// its fault ends or another one excuses it.
 const SUSPECT_AFTER: u64 = 3 * SECOND;
@@ -28,47 +30,53 @@ struct Plan {
     /// Whether the faults begin before the servers have created their first objects.
     disturbs_the_start: bool,
     first_fault: Option<Fault>,
+    faults_duration: u64,
     /// Mean time between faults.
     fault_interval: u64,
-    /// Share of the faults that storage gets, in percent.
+    /// Share of the faults that storage gets, in percent. Without any it has one member, which costs much less.
     storage_share: u64,
 }
 
 impl Plan {
-    fn draw(random: &mut Random) -> Plan {
+    fn draw(seed: &ApiSeed, random: &mut Random) -> Plan {
         let mut workload = Options::new(random.number(), "simulation".to_owned());
         let first = if random.one_in(3) { Some(&Scenario::Objects) } else { random.pick(&Scenario::ALL) };
         workload.scenarios = first.into_iter().chain(random.pick(&Scenario::ALL)).copied().collect();
         workload.scenarios.dedup();
 
+        let mut faults_duration = seed.fault_seconds * SECOND;
+        let is_full_run = faults_duration >= FULL_RUN_MIN;
         let first_fault = match random.below(8) {
-            0 => Some(Fault::LeaderAway),
+            0 if is_full_run => Some(Fault::LeaderAway),
             1 => Some(Fault::BackupAndRestore),
             _ => None,
         };
         if first_fault == Some(Fault::LeaderAway) {
+            faults_duration += TAKEOVER_DURATION;
             workload.pause *= 2;
         }
+
         Plan {
             workload,
-            disturbs_the_start: random.one_in(6),
+            disturbs_the_start: random.one_in(10) && is_full_run,
             first_fault,
-            fault_interval: random.within(SECOND / 2, 2 * SECOND),
-            storage_share: 20 * random.below(4),
+            faults_duration,
+            fault_interval: random.within(SECOND / 4, 3 * SECOND / 2),
+            storage_share: if random.one_in(2) { 0 } else { random.within(20, 60) },
         }
     }
 }
 
 /// Simulates a seed on this thread, which must have simulated clocks and random numbers.
 pub(super) fn run(seed: &ApiSeed, directory: &Path, mut random: Random) -> io::Result<Outcome> {
-    let plan = Plan::draw(&mut random);
-    let mut plane = ControlPlane::start(seed, directory, random)?;
+    let plan = Plan::draw(seed, &mut random);
+    let mut plane = ControlPlane::start(seed, directory, plan.storage_share == 0, random)?;
     plane.net.note(format_args!("{plan:?}"));
 
-    if !plan.disturbs_the_start {
-        plane.wait_for("the API servers to start", |plane| {
-            plane.servers.iter().all(ApiServer::has_been_ready)
-        });
+    if plan.disturbs_the_start {
+        plane.start_servers();
+    } else {
+        plane.install()?;
     }
     plane.net.note(format_args!("the workload starts"));
     let workload = plane.clients.start_workload(plan.workload.clone());
@@ -84,6 +92,28 @@ pub(super) fn run(seed: &ApiSeed, directory: &Path, mut random: Random) -> io::R
 }
 
 impl ControlPlane {
+    /// Writes the initial objects, starts the servers, and waits until they are ready.
+    fn install(&mut self) -> io::Result<()> {
+        let objects = installation::initial_objects(&self.servers[0].config)?;
+        let operator = self.operator();
+        let copying = async move { installation::copy(objects, operator.client(STORAGE_PREFIX)).await };
+        if self.complete(PHASE_MAX, copying).is_none() {
+            self.report_timeout("storage to start");
+        }
+
+        self.start_servers();
+        self.wait_for("the API servers to start", |plane| {
+            plane.servers.iter().all(ApiServer::has_been_ready)
+        });
+        Ok(())
+    }
+
+    fn start_servers(&mut self) {
+        for server in &mut self.servers {
+            server.restart_at = 0;
+        }
+    }
+
     fn wait_for(&mut self, what: &str, condition: impl FnMut(&Self) -> bool) {
         if !self.step_until(PHASE_MAX, condition) {
             self.report_timeout(what);
@@ -99,11 +129,10 @@ impl ControlPlane {
 
     fn inject_faults(&mut self, plan: &Plan) {
         let mut first = plan.first_fault;
-        let duration = if first == Some(Fault::LeaderAway) { LONG_FAULTS_DURATION } else { FAULTS_DURATION };
-        let end = self.net.now() + duration;
+        let end = self.net.now() + plan.faults_duration;
 
         while self.net.now() < end && !self.is_broken() {
-            let next = self.net.now() + self.random.below(2 * plan.fault_interval);
+            let next = end.min(self.net.now() + self.random.below(2 * plan.fault_interval));
             while (self.net.now() < next || self.is_stalled()) && !self.is_broken() {
                 if !self.is_stalled() {
                     self.storage.undo(false);

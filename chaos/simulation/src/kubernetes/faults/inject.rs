@@ -2,7 +2,7 @@
 
 use super::{AtCommit, Fault, Later};
 use crate::kubernetes::control_plane::ControlPlane;
-use crate::kubernetes::members::{MemberConnector, NODES};
+use crate::kubernetes::members::NODES;
 use crate::kubernetes::settings::{STORAGE_PREFIX, hostname};
 use crate::kubernetes::valve::Valve;
 use crate::kubernetes::webhook::Webhook;
@@ -196,8 +196,7 @@ impl ControlPlane {
 
     /// Compacts all history, as an operator would. No API server is told.
     fn compact(&self) {
-        let operator =
-            MemberConnector { from: CLIENTS, watches: Valve::default(), ..self.servers[0].members.clone() };
+        let operator = self.operator();
         self.clients.spawn(async move {
             let storage = operator.client(STORAGE_PREFIX);
             let compacted = async { storage.compact(storage.revision().await?).await }.await;
