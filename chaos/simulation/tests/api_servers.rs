@@ -6,7 +6,9 @@ use std::path::Path;
 #[test]
 fn same_seed_gives_the_same_trace() {
     let program = Path::new(env!("CARGO_BIN_EXE_pintle-simulation"));
-    let seed = ApiSeed { seed: 1, api_servers: 2, fault_seconds: 1, prints_trace: false, prints_logs: false };
+    // A seed with one storage member, which is the cheapest.
+    let seed =
+        ApiSeed { seed: 12, api_servers: 2, fault_seconds: 1, prints_trace: false, prints_logs: false };
 
     let outcome = simulate_api(program, &seed);
     assert_eq!(outcome.broken, Vec::<String>::new());

@@ -9,7 +9,7 @@
 //! members     etcd's gRPC API of the nodes of the storage simulation
 //! ```
 //! `control_plane` steps all of them, `faults` disturbs them, and `run` has the phases and checks of a seed.
-//! `process` and `machine` make a run repeatable.
+//! `installation` saves the time of the first start. `process` and `machine` make a run repeatable.
 #![expect(clippy::disallowed_types, reason = "the clients must not depend on Pintle's own document type")]
 
 mod api_server;

@@ -131,13 +131,16 @@ impl ControlPlane {
         let mut first = plan.first_fault;
         let end = self.net.now() + plan.faults_duration;
 
-        while self.net.now() < end && !self.is_broken() {
+        loop {
             let next = end.min(self.net.now() + self.random.below(2 * plan.fault_interval));
             while (self.net.now() < next || self.is_stalled()) && !self.is_broken() {
                 if !self.is_stalled() {
                     self.storage.undo(false);
                 }
                 self.step_until(SECOND / 50, |_| false);
+            }
+            if self.net.now() >= end || self.is_broken() {
+                return;
             }
 
             if let Some(fault) = first {
