@@ -1,0 +1,223 @@
+//! The phases of a seed: start, faults under the workload, recovery, and the checks.
+
+use super::api_server::ApiServer;
+use super::caches::CONFIG_MAPS;
+use super::control_plane::ControlPlane;
+use super::faults::Fault;
+use super::installation;
+use super::process::ApiSeed;
+use super::settings::STORAGE_PREFIX;
+use crate::random::Random;
+use crate::simulation::{Outcome, SECOND};
+use pintle_guarantees::{Call, Options, Recording, Scenario, Workload, check};
+use std::io;
+use std::path::Path;
+
+/// Additional duration of the faults in a seed in which the controllers get another leader.
+const TAKEOVER_DURATION: u64 = 14 * SECOND;
+/// Shorter runs leave out what takes long whatever their duration: a takeover, and the first start under faults.
+const FULL_RUN_MIN: u64 = 5 * SECOND;
+/// Time without progress after which the faults stay as they are, so that a stall can't go unnoticed because
+/// its fault ends or another one excuses it.
+const SUSPECT_AFTER: u64 = 3 * SECOND;
+/// Timeout of the start, of the recovery, and of the end of the workload.
+const PHASE_MAX: u64 = 180 * SECOND;
+
+/// What a seed does. Each has few scenarios, so that they get many requests for little CPU time.
+#[derive(Debug)]
+struct Plan {
+    workload: Options,
+    /// Whether the faults begin before the servers have created their first objects.
+    disturbs_the_start: bool,
+    first_fault: Option<Fault>,
+    faults_duration: u64,
+    /// Mean time between faults.
+    fault_interval: u64,
+    /// Share of the faults that storage gets, in percent. Without any it has one member, which costs much less.
+    storage_share: u64,
+}
+
+impl Plan {
+    fn draw(seed: &ApiSeed, random: &mut Random) -> Plan {
+        let mut workload = Options::new(random.number(), "simulation".to_owned());
+        let first = if random.one_in(3) { Some(&Scenario::Objects) } else { random.pick(&Scenario::ALL) };
+        workload.scenarios = first.into_iter().chain(random.pick(&Scenario::ALL)).copied().collect();
+        workload.scenarios.dedup();
+
+        let mut faults_duration = seed.fault_seconds * SECOND;
+        let is_full_run = faults_duration >= FULL_RUN_MIN;
+        let first_fault = match random.below(8) {
+            0 if is_full_run => Some(Fault::LeaderAway),
+            1 => Some(Fault::BackupAndRestore),
+            _ => None,
+        };
+        if first_fault == Some(Fault::LeaderAway) {
+            faults_duration += TAKEOVER_DURATION;
+            workload.pause *= 2;
+        }
+
+        Plan {
+            workload,
+            disturbs_the_start: random.one_in(10) && is_full_run,
+            first_fault,
+            faults_duration,
+            fault_interval: random.within(SECOND / 4, 3 * SECOND / 2),
+            storage_share: if random.one_in(2) { 0 } else { random.within(20, 60) },
+        }
+    }
+}
+
+/// Simulates a seed on this thread, which must have simulated clocks and random numbers.
+pub(super) fn run(seed: &ApiSeed, directory: &Path, mut random: Random) -> io::Result<Outcome> {
+    let plan = Plan::draw(seed, &mut random);
+    let mut plane = ControlPlane::start(seed, directory, plan.storage_share == 0, random)?;
+    plane.net.note(format_args!("{plan:?}"));
+
+    if plan.disturbs_the_start {
+        plane.start_servers();
+    } else {
+        plane.install()?;
+    }
+    plane.net.note(format_args!("the workload starts"));
+    let workload = plane.clients.start_workload(plan.workload.clone());
+    plane.inject_faults(&plan);
+    plane.recover();
+
+    let recording = plane.check_workload(workload);
+    plane.probes.stop();
+    plane.check_caches();
+    plane.check_restore();
+
+    Ok(plane.into_outcome(seed.seed, recording.as_ref()))
+}
+
+impl ControlPlane {
+    /// Writes the initial objects, starts the servers, and waits until they are ready.
+    fn install(&mut self) -> io::Result<()> {
+        let objects = installation::initial_objects(&self.servers[0].config)?;
+        let operator = self.operator();
+        let copying = async move { installation::copy(objects, operator.client(STORAGE_PREFIX)).await };
+        if self.complete(PHASE_MAX, copying).is_none() {
+            self.report_timeout("storage to start");
+        }
+
+        self.start_servers();
+        self.wait_for("the API servers to start", |plane| {
+            plane.servers.iter().all(ApiServer::has_been_ready)
+        });
+        Ok(())
+    }
+
+    fn start_servers(&mut self) {
+        for server in &mut self.servers {
+            server.restart_at = 0;
+        }
+    }
+
+    fn wait_for(&mut self, what: &str, condition: impl FnMut(&Self) -> bool) {
+        if !self.step_until(PHASE_MAX, condition) {
+            self.report_timeout(what);
+        }
+    }
+
+    /// A wait also ends at a violation, which is then the only one to report.
+    fn report_timeout(&mut self, what: &str) {
+        if !self.is_broken() {
+            self.storage.broken.push(format!("timed out waiting for {what}"));
+        }
+    }
+
+    fn inject_faults(&mut self, plan: &Plan) {
+        let mut first = plan.first_fault;
+        let end = self.net.now() + plan.faults_duration;
+
+        loop {
+            let next = end.min(self.net.now() + self.random.below(2 * plan.fault_interval));
+            while (self.net.now() < next || self.is_stalled()) && !self.is_broken() {
+                if !self.is_stalled() {
+                    self.storage.undo(false);
+                }
+                self.step_until(SECOND / 50, |_| false);
+            }
+            if self.net.now() >= end || self.is_broken() {
+                return;
+            }
+
+            if let Some(fault) = first {
+                if self.inject(fault) {
+                    first = None;
+                }
+            } else if self.random.below(100) < plan.storage_share {
+                self.storage.inject_fault();
+            } else {
+                let fault = Fault::draw(&mut self.random);
+                self.inject(fault);
+            }
+        }
+    }
+
+    fn is_stalled(&self) -> bool {
+        (0..self.servers.len()).any(|server| self.time_without_progress(server) > SUSPECT_AFTER)
+    }
+
+    fn recover(&mut self) {
+        self.remove_faults();
+
+        let since = self.net.now();
+        self.wait_for("a write through each API server after the last fault", |plane| {
+            (0..plane.servers.len()).all(|server| plane.probes.last_acknowledged(server) > since)
+        });
+    }
+
+    /// Ends the workload, and checks the guarantees. After a restore they do not apply.
+    fn check_workload(&mut self, mut workload: Workload) -> Option<Recording> {
+        if self.storage.restores() > 0 {
+            return None;
+        }
+        let Some((recording, errors)) = self.complete(PHASE_MAX, async move { workload.finish().await })
+        else {
+            self.report_timeout("the workload to end");
+            return None;
+        };
+
+        let violations = check(&recording).into_iter().map(|violation| violation.render(&recording));
+        self.storage.broken.extend(violations);
+        self.storage.broken.extend(errors.iter().map(|error| format!("a scenario has failed: {error}")));
+        Some(recording)
+    }
+
+    fn check_restore(&mut self) {
+        if self.is_broken() {
+            return;
+        }
+        match self.stored_versions(CONFIG_MAPS) {
+            Ok(stored) => self.storage.broken.extend(self.probes.check_lists(&stored)),
+            Err(error) => self.storage.broken.push(format!("storage can't be read at the end: {error}")),
+        }
+    }
+
+    fn into_outcome(mut self, seed: u64, recording: Option<&Recording>) -> Outcome {
+        let calls = recording.map_or(&[][..], |recording| &recording.calls);
+        let acknowledged = calls.iter().filter(|call| call.is_acknowledged()).count();
+        let is_rejected = |call: &&Call| call.code().is_some_and(|code| (400..500).contains(&code));
+        let rejected = calls.iter().filter(is_rejected).count();
+
+        let of_servers = self.faults.counts.iter().map(|(fault, count)| (format!("{fault:?}"), *count));
+        let of_storage = std::mem::take(&mut self.storage.counts);
+        let (trace, events) = self.net.trace();
+        let outcome = Outcome {
+            seed,
+            trace,
+            events,
+            millis: self.net.now() / 1000,
+            calls: [acknowledged, rejected, calls.len() - acknowledged - rejected].map(|count| count as u64),
+            revisions: self.newest_node().map_or(0, |node| node.revision()),
+            faults: of_servers.chain(of_storage).collect(),
+            broken: std::mem::take(&mut self.storage.broken),
+        };
+
+        // The process ends now, which is faster than the destructors.
+        std::mem::forget(self);
+        outcome
+    }
+}
