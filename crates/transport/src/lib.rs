@@ -1,4 +1,5 @@
-//! Connections of the API server: from clients (`server/`), and to kubelets and webhooks.
+//! Connections of the API server: from clients (`server/`), and to kubelets and webhooks. The command-line
+//! tools reach API servers in the same way (`ApiEndpoint`).
 //!
 //! Nothing here knows of resources, or decides who a user is.
 
@@ -20,7 +21,8 @@ pub use server::{
 };
 pub use spdy::{SPDY_PROTOCOL, SpdyFrame, SpdyReader, SpdyWriter};
 pub use webhook_client::{
-    Kubeconfig, KubeconfigError, KubeconfigUsers, WebhookClient, WebhookError, WebhookRetry,
+    ApiEndpoint, EndpointError, EndpointFlags, Kubeconfig, KubeconfigChoice, KubeconfigError,
+    KubeconfigUsers, WebhookClient, WebhookError, WebhookRetry,
 };
 
 /// Constructors of responses.

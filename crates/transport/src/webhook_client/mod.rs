@@ -7,7 +7,9 @@ mod kubeconfig;
 mod response;
 mod retry;
 
-pub use kubeconfig::{Kubeconfig, KubeconfigError, KubeconfigUsers};
+pub use kubeconfig::{
+    ApiEndpoint, EndpointError, EndpointFlags, Kubeconfig, KubeconfigChoice, KubeconfigError, KubeconfigUsers,
+};
 pub use retry::WebhookRetry;
 
 use crate::http_client::{FetchOptions, HttpClient, HttpOptions, Redirects, innermost_error};

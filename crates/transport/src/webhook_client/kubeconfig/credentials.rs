@@ -5,6 +5,7 @@
 
 use super::exec::ExecPlugin;
 use super::file::User;
+use super::oidc::OidcProvider;
 use crate::http_client::basic_authorization;
 use http::header::AUTHORIZATION;
 use http::{HeaderMap, HeaderName, HeaderValue};
@@ -37,12 +38,13 @@ pub(super) enum Authorization {
         last: Mutex<Option<HeaderValue>>,
     },
     Exec(Box<ExecPlugin>),
+    Oidc(Box<OidcProvider>),
 }
 
 impl Credentials {
     /// Credentials of a user in a file in `directory`. `cluster` describes the server to a plugin.
     pub(super) fn of(user: &User, directory: &Path, cluster: Value) -> Result<Credentials, String> {
-        if user.has_auth_provider {
+        if user.auth_provider.is_some() {
             return Err(
                 "auth-provider is not supported; use exec, a client certificate or a token".to_owned()
             );
@@ -77,6 +79,9 @@ impl Credentials {
             Authorization::Exec(plugin) => {
                 plugin.authenticate(tls).await.map_err(|why| format!("getting credentials: {why}"))?
             }
+            Authorization::Oidc(provider) => {
+                Some(provider.authenticate().await.map_err(|why| format!("auth-provider oidc: {why}"))?)
+            }
         };
 
         let mut headers = self.impersonation.clone();
@@ -102,6 +107,7 @@ impl fmt::Debug for Authorization {
             Authorization::Fixed(_) => "Fixed",
             Authorization::TokenFile { .. } => "TokenFile",
             Authorization::Exec(_) => "Exec",
+            Authorization::Oidc(_) => "Oidc",
         })
     }
 }

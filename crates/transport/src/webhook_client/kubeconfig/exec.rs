@@ -55,6 +55,7 @@ impl ExecPlugin {
         }
         match config.interactive_mode.as_str() {
             "Never" | "IfAvailable" => {}
+            "Always" if config.is_interactive => {}
             "" if config.api_version == V1BETA1 => {}
             _ => return Err("exec.interactiveMode must be Never or IfAvailable".to_owned()),
         }
@@ -63,7 +64,7 @@ impl ExecPlugin {
         if config.provide_cluster_info {
             spec.insert("cluster", cluster);
         }
-        spec.insert("interactive", false);
+        spec.insert("interactive", config.is_interactive);
         let info = Value::from([
             ("kind", "ExecCredential".into()),
             ("apiVersion", config.api_version.as_str().into()),
@@ -113,7 +114,8 @@ impl ExecPlugin {
 
         let mut command = Command::new(&self.program);
         command.args(&self.config.args).envs(self.config.env.clone()).env("KUBERNETES_EXEC_INFO", &self.info);
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).kill_on_drop(true);
+        let stdin = if self.config.is_interactive { Stdio::inherit() } else { Stdio::null() };
+        command.stdin(stdin).stdout(Stdio::piped()).kill_on_drop(true);
         let mut child = command.spawn().map_err(failed)?;
 
         let mut output = Vec::new();

@@ -33,6 +33,7 @@ pub(super) struct File {
     pub(super) users: HashMap<String, User>,
 }
 
+#[derive(Default)]
 pub(super) struct Cluster {
     pub(super) server: String,
     pub(super) certificate_authority: String,
@@ -66,7 +67,7 @@ pub(super) struct User {
     pub(super) as_groups: Vec<String>,
     pub(super) as_user_extra: Vec<(String, Vec<String>)>,
     pub(super) exec: Option<Exec>,
-    pub(super) has_auth_provider: bool,
+    pub(super) auth_provider: Option<Value>,
 }
 
 /// Settings of a credential plugin.
@@ -80,6 +81,8 @@ pub(super) struct Exec {
     pub(super) install_hint: String,
     pub(super) provide_cluster_info: bool,
     pub(super) interactive_mode: String,
+    /// Whether it may read from the terminal. That is never so in a server.
+    pub(super) is_interactive: bool,
 }
 
 impl User {
@@ -163,7 +166,7 @@ fn user(fields: &mut Fields<'_>) -> Result<User, String> {
             .transpose()?
             .unwrap_or_default(),
         exec: fields.child("exec")?.map(exec).transpose()?,
-        has_auth_provider: fields.get("auth-provider").is_some(),
+        auth_provider: fields.get("auth-provider").cloned(),
     })
 }
 
@@ -181,6 +184,7 @@ fn exec(mut fields: Fields<'_>) -> Result<Exec, String> {
         install_hint: fields.text("installHint")?,
         provide_cluster_info: fields.flag("provideClusterInfo")?,
         interactive_mode: fields.text("interactiveMode")?,
+        is_interactive: false,
     })
 }
 

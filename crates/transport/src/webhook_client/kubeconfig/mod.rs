@@ -1,10 +1,16 @@
-//! Kubeconfig files of webhooks. Errors name fields, never their values, except for names and paths.
+//! Kubeconfig files of webhooks and of command-line tools. Errors name fields, never their values, except for
+//! names and paths.
 
 mod credentials;
+mod endpoint;
 mod exec;
 mod file;
+mod merged;
+mod oidc;
 
 pub(super) use credentials::Credentials;
+pub use endpoint::{ApiEndpoint, EndpointError, EndpointFlags};
+pub use merged::KubeconfigChoice;
 
 use crate::http_client::{
     AllowedAddresses, Dialer, Proxies, Proxy, Redirects, Resolver, basic_authorization, clean_path,

@@ -1,0 +1,306 @@
+//! An API server as a command-line tool reaches it. The tool has its own HTTP client, because it measures or
+//! records each attempt; this module gives it connections and credentials.
+
+use super::credentials::{Authorization, Credentials};
+use super::file::{Cluster, User};
+use super::merged::{KubeconfigChoice, Located};
+use super::oidc::OidcProvider;
+use super::{Kubeconfig, described, server};
+use crate::http_client::{Dialer, basic_authorization, name_and_password};
+use http::header::AUTHORIZATION;
+use http::{HeaderMap, Request, Uri};
+use parking_lot::Mutex;
+use pintle_tls::TlsError;
+use std::io::IsTerminal;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Time after which a token file is read again.
+const TOKEN_FILE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// URL of an API server, with the credentials for it. Clones share the credentials.
+#[derive(Clone, Debug)]
+pub struct ApiEndpoint {
+    /// Without a slash at the end.
+    url: Arc<str>,
+    context: Option<Arc<str>>,
+    dialer: Dialer,
+    credentials: Arc<Credentials>,
+    /// Latest headers from a token file, and when it was read.
+    of_token_file: Arc<Mutex<Option<(HeaderMap, Instant)>>>,
+}
+
+/// Server and credentials without a kubeconfig.
+#[derive(Clone, Debug, Default)]
+pub struct EndpointFlags {
+    /// URL of the server.
+    pub server: String,
+    /// CA bundle that verifies the server.
+    pub ca_file: Option<PathBuf>,
+    /// Whether any certificate of the server is accepted.
+    pub insecure_skip_tls_verify: bool,
+    /// Client certificate.
+    pub client_certificate: Option<PathBuf>,
+    /// Private key of the client certificate.
+    pub client_key: Option<PathBuf>,
+    /// File with a bearer token.
+    pub token_file: Option<PathBuf>,
+}
+
+/// Reason why a tool can't send requests. It contains no secret.
+#[derive(Debug, thiserror::Error)]
+pub enum EndpointError {
+    /// No kubeconfig file exists.
+    #[error("no kubeconfig found\nhelp: set --kubeconfig or $KUBECONFIG, or create ~/.kube/config")]
+    NoKubeconfig,
+    /// No context is chosen.
+    #[error("the kubeconfig has no current-context\nhelp: set --context")]
+    NoContext,
+    /// An entry is missing.
+    #[error("the kubeconfig has no {kind} {name:?}\nhelp: `kubectl config get-contexts` lists its contexts")]
+    NoEntry {
+        /// `context`, `cluster` or `user`.
+        kind: &'static str,
+        /// Its name.
+        name: String,
+    },
+    /// A file, a flag or a credential can't be used.
+    #[error("{0}")]
+    Invalid(String),
+    /// A certificate or key can't be used.
+    #[error(transparent)]
+    Tls(#[from] TlsError),
+}
+
+impl EndpointError {
+    /// Names the file, unless the settings are flags.
+    pub(super) fn in_file(path: &Path, reason: String) -> EndpointError {
+        if path.as_os_str().is_empty() {
+            return EndpointError::Invalid(reason);
+        }
+        EndpointError::Invalid(format!("kubeconfig file {}: {reason}", path.display()))
+    }
+}
+
+impl ApiEndpoint {
+    /// The server of a context. Each connection to it must be open within `connect_timeout`.
+    ///
+    /// # Errors
+    /// If there is no such context, or it is invalid.
+    pub fn load(choice: &KubeconfigChoice, connect_timeout: Duration) -> Result<ApiEndpoint, EndpointError> {
+        let selection = choice.select()?;
+        let endpoint = ApiEndpoint::new(selection.cluster, selection.user, connect_timeout)?;
+
+        Ok(ApiEndpoint { context: Some(selection.context.into()), ..endpoint })
+    }
+
+    /// Like [`load`](Self::load), from flags.
+    ///
+    /// # Errors
+    /// If the URL or a file is invalid.
+    pub fn of_flags(flags: &EndpointFlags, connect_timeout: Duration) -> Result<ApiEndpoint, EndpointError> {
+        let text = |path: &Option<PathBuf>| path.clone().unwrap_or_default().to_string_lossy().into_owned();
+        let cluster = Cluster {
+            server: flags.server.clone(),
+            certificate_authority: text(&flags.ca_file),
+            insecure_skip_tls_verify: flags.insecure_skip_tls_verify,
+            ..Cluster::default()
+        };
+        let user = User {
+            client_certificate: text(&flags.client_certificate),
+            client_key: text(&flags.client_key),
+            token_file: text(&flags.token_file),
+            ..User::default()
+        };
+
+        let cluster = Located { entry: cluster, path: PathBuf::new() };
+        ApiEndpoint::new(cluster, Located { entry: user, path: PathBuf::new() }, connect_timeout)
+    }
+
+    fn new(
+        mut cluster: Located<Cluster>,
+        user: Located<User>,
+        connect_timeout: Duration,
+    ) -> Result<ApiEndpoint, EndpointError> {
+        // kubectl rejects this combination, but earlier releases of pintle-load accepted it.
+        if cluster.entry.insecure_skip_tls_verify {
+            cluster.entry.certificate_authority.clear();
+            cluster.entry.certificate_authority_data.clear();
+        }
+
+        let invalid = |reason| EndpointError::in_file(&cluster.path, reason);
+        let (url, user_of_url) = server(&cluster.entry.server).map_err(invalid)?;
+        let config = Kubeconfig::of_cluster(url, &cluster.entry, cluster.directory()).map_err(invalid)?;
+
+        let user_path = user.path.clone();
+        let config = with_user(config, &cluster.entry, user);
+        let mut config = config.map_err(|reason| EndpointError::in_file(&user_path, reason))?;
+        if let Some((name, password)) = user_of_url.as_deref().map(name_and_password) {
+            config.credentials.authorization = Authorization::Fixed(basic_authorization(&name, &password));
+        }
+
+        Ok(ApiEndpoint {
+            url: without_last_slash(&config.server),
+            context: None,
+            dialer: config.dialer(connect_timeout)?,
+            credentials: Arc::new(config.credentials),
+            of_token_file: Arc::default(),
+        })
+    }
+
+    /// Another server of the same cluster.
+    ///
+    /// # Errors
+    /// If the URL is invalid.
+    pub fn with_server(&self, url: &str) -> Result<ApiEndpoint, EndpointError> {
+        let (parsed, user) = server(url).map_err(EndpointError::Invalid)?;
+        if user.is_some() || !url.contains("://") {
+            return Err(EndpointError::Invalid("the server URL must be like https://HOST:PORT".to_owned()));
+        }
+        Ok(ApiEndpoint { url: without_last_slash(&parsed), ..self.clone() })
+    }
+
+    /// URL of the server, without a password.
+    pub fn url(&self) -> &str {
+        &self.url
+    }
+
+    /// Name of the context, if there is a kubeconfig.
+    pub fn context(&self) -> Option<&str> {
+        self.context.as_deref()
+    }
+
+    /// Opens connections, with the client certificate of the latest [`credentials`](Self::credentials).
+    pub fn dialer(&self) -> Dialer {
+        self.dialer.clone()
+    }
+
+    /// Number that grows when the client certificate changes. Connections from before have the old one.
+    pub async fn tls_generation(&self) -> u64 {
+        self.dialer.tls.generation().await
+    }
+
+    /// Headers that authenticate the next request. Renews expired credentials.
+    ///
+    /// # Errors
+    /// If a token file, a plugin or an identity provider gives none.
+    pub async fn credentials(&self) -> Result<HeaderMap, EndpointError> {
+        if let Some((headers, read)) = &*self.of_token_file.lock()
+            && read.elapsed() < TOKEN_FILE_INTERVAL
+        {
+            return Ok(headers.clone());
+        }
+
+        let headers = self.credentials.headers(&self.dialer.tls).await.map_err(EndpointError::Invalid)?;
+        if matches!(self.credentials.authorization, Authorization::TokenFile { .. }) {
+            *self.of_token_file.lock() = Some((headers.clone(), Instant::now()));
+        }
+        Ok(headers)
+    }
+
+    /// Takes note that the server has responded with 401 to these credentials, so that they are renewed.
+    pub async fn rejected(&self, credentials: &HeaderMap) {
+        *self.of_token_file.lock() = None;
+        self.credentials.rejected(credentials.get(AUTHORIZATION)).await;
+    }
+
+    /// Adds the server's URL and the credentials to a request that has only a path and a query.
+    ///
+    /// # Errors
+    /// If the URL becomes too long.
+    pub fn prepare<B>(&self, request: &mut Request<B>, credentials: &HeaderMap) -> Result<(), EndpointError> {
+        let url = Uri::try_from(format!("{}{}", self.url, request.uri()));
+        *request.uri_mut() = url.map_err(|error| EndpointError::Invalid(error.to_string()))?;
+
+        // As in client-go, no secret is sent without TLS, and a request's own impersonation has precedence.
+        let has_tls = self.url.starts_with("https:");
+        let impersonates = request.headers().contains_key("impersonate-user");
+        for (name, value) in credentials {
+            let is_sent = if name == AUTHORIZATION { has_tls } else { !impersonates };
+            if is_sent {
+                request.headers_mut().append(name, value.clone());
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Adds the credentials of a user, also those that only a tool supports: a terminal, and an `auth-provider`.
+fn with_user(config: Kubeconfig, cluster: &Cluster, mut user: Located<User>) -> Result<Kubeconfig, String> {
+    if let Some(exec) = &mut user.entry.exec {
+        exec.is_interactive = exec.interactive_mode != "Never" && std::io::stdin().is_terminal();
+        if exec.interactive_mode == "Always" && !exec.is_interactive {
+            return Err("exec.interactiveMode is Always, but standard input is no terminal".to_owned());
+        }
+    }
+    let provider = user.entry.auth_provider.take();
+
+    let cluster = described(cluster, config.files.ca.as_ref());
+    let mut config = config.with_user(user.directory(), &user.entry, cluster)?;
+
+    let has_header = !matches!(config.credentials.authorization, Authorization::None);
+    match provider {
+        Some(provider) if !has_header && provider.text_at(&["name"]) == "oidc" => {
+            let provider = OidcProvider::new(&provider["config"], &user.path)?;
+            config.credentials.authorization = Authorization::Oidc(Box::new(provider));
+        }
+        Some(_) if !has_header && !user.entry.has_certificate() => {
+            return Err("the only supported auth-provider is oidc, as in kubectl; use exec".to_owned());
+        }
+        _ => {}
+    }
+    Ok(config)
+}
+
+fn without_last_slash(url: &Uri) -> Arc<str> {
+    url.to_string().trim_end_matches('/').into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    async fn prepared(server: &str, request: http::request::Builder) -> Request<()> {
+        let cluster =
+            Cluster { server: server.to_owned(), insecure_skip_tls_verify: true, ..Cluster::default() };
+        let user = User {
+            token: "t".to_owned(),
+            as_user: "bob".to_owned(),
+            as_groups: vec!["a".to_owned(), "b".to_owned()],
+            ..User::default()
+        };
+        let cluster = Located { entry: cluster, path: PathBuf::new() };
+        let user = Located { entry: user, path: PathBuf::new() };
+        let endpoint = ApiEndpoint::new(cluster, user, Duration::MAX).unwrap();
+
+        let mut request = request.uri("/api?limit=1").body(()).unwrap();
+        endpoint.prepare(&mut request, &endpoint.credentials().await.unwrap()).unwrap();
+        request
+    }
+
+    #[tokio::test]
+    async fn request_gets_the_prefix_and_the_credentials() {
+        let request = prepared("https://[::1]:6443/clusters/a/", Request::builder()).await;
+
+        assert_eq!(request.uri(), "https://[::1]:6443/clusters/a/api?limit=1");
+        assert_eq!(request.headers()[AUTHORIZATION], "Bearer t");
+        assert_eq!(request.headers().get_all("impersonate-group").iter().count(), 2);
+    }
+
+    #[tokio::test]
+    async fn token_is_not_sent_without_tls() {
+        let request = prepared("http://a", Request::builder()).await;
+
+        assert!(!request.headers().contains_key(AUTHORIZATION));
+    }
+
+    #[tokio::test]
+    async fn impersonation_of_a_request_replaces_that_of_the_kubeconfig() {
+        let request = prepared("https://a", Request::builder().header("impersonate-user", "eve")).await;
+
+        assert_eq!(request.headers()["impersonate-user"], "eve");
+        assert_eq!(request.headers().len(), 2);
+    }
+}
