@@ -1,10 +1,165 @@
-//! SKELETON
+//! `pintle-chaos verify`: runs the workload of `pintle_guarantees` on any cluster, and checks it. It injects no
+//! faults; the operator of the cluster does.
+//!
+//! ```text
+//! target --> load, with progress --> settle --> report --> terminal, page --> clean up
+//! ```
 
-/// Check the guarantees of the Kubernetes API on any cluster, while you inject faults
-#[derive(Debug, clap::Args)]
-pub(crate) struct Args {}
+mod args;
+mod error;
+mod log;
+mod page;
+mod progress;
+mod report;
+mod signals;
+mod target;
+mod terminal;
+
+pub(crate) use args::Args;
+
+use error::Error;
+use pintle_guarantees::{Options, Workload};
+use progress::Progress;
+use report::{Conclusion, Report};
+use signals::Signals;
+use std::fs::{self, File};
+use std::io::{self, BufWriter, Write};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use target::Target;
 
 /// Runs the test, and prints its report.
-pub(crate) fn main(_args: &Args) -> std::process::ExitCode {
-    std::process::ExitCode::FAILURE
+pub(crate) fn main(args: &Args) -> ExitCode {
+    // Shows warnings about the kubeconfig.
+    tracing_subscriber::fmt().with_writer(io::stderr).with_max_level(tracing::Level::WARN).init();
+
+    let result = tokio::runtime::Runtime::new().map_err(Error::from).and_then(|runtime| {
+        let result = runtime.block_on(run(args));
+        // A check that was skipped may still be running.
+        runtime.shutdown_background();
+        result
+    });
+    ExitCode::from(result.unwrap_or_else(fail) as u8)
+}
+
+async fn run(args: &Args) -> Result<Conclusion, Error> {
+    let options = args.options();
+    let page_path = args.report.clone().unwrap_or_else(|| PathBuf::from(format!("{}.html", options.prefix)));
+    for path in args.log.iter().chain([&page_path]) {
+        check_writable(path).map_err(|source| Error::Output { path: path.clone(), source })?;
+    }
+
+    let target = Target::connect(args).await?;
+    announce(&target, &options);
+
+    // From here on, nothing returns before the cleanup.
+    let mut signals = Signals::new()?;
+    let mut workload = load(args, &target, &options, &mut signals).await;
+    let report = tokio::select! {
+        report = settle_and_check(&mut workload, target) => report,
+        () = signals.repeated() => Err(Error::Interrupted),
+    };
+    let conclusion = match report {
+        Ok(report) => publish(&report, &page_path, args.log.as_deref()),
+        Err(error) => fail(error),
+    };
+
+    let is_clean = clean_up(workload, &options, &mut signals).await;
+    Ok(if is_clean { conclusion } else { conclusion.after_error() })
+}
+
+/// Finds a wrong path before the run, not after it.
+fn check_writable(path: &Path) -> io::Result<()> {
+    match File::create_new(path) {
+        Ok(_) => fs::remove_file(path),
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+            File::options().append(true).open(path).map(drop)
+        }
+        Err(error) => Err(error),
+    }
+}
+
+fn announce(target: &Target, options: &Options) {
+    terminal::note(&format!("context     {}", target.context));
+    for server in &target.servers {
+        terminal::note(&format!("server      {} ({})", server.url, server.version));
+    }
+    terminal::note(&format!("writes to   new namespaces {}-*", options.prefix));
+    terminal::note(&format!("seed        {}", options.seed));
+    terminal::note("the load is running: inject faults now; Ctrl-C ends it early");
+}
+
+/// Runs the clients until the time is over, a scenario gives up, or the user interrupts.
+async fn load(args: &Args, target: &Target, options: &Options, signals: &mut Signals) -> Workload {
+    let progress = Progress::default();
+    let connections = target.servers.iter().map(|server| progress.observe(server.connection.clone()));
+    let workload = Workload::start(connections.collect(), options.clone());
+
+    tokio::select! {
+        () = progress.show(workload.history(), args.duration, options.pause) => {}
+        () = workload.failed() => terminal::note("a scenario has given up; ending the load early"),
+        () = signals.next() => terminal::note("ending the load early; press Ctrl-C again to skip the checks"),
+    }
+    workload
+}
+
+async fn settle_and_check(workload: &mut Workload, target: Target) -> Result<Report, Error> {
+    let step = progress::step("reading the final state: end all faults now");
+    let (recording, errors) = workload.finish().await;
+    drop(step);
+
+    let _step = progress::step("checking the history");
+    let errors = errors.iter().map(ToString::to_string).collect();
+    Ok(tokio::task::spawn_blocking(move || Report::new(target, recording, errors)).await?)
+}
+
+/// Prints the report, and writes its files.
+fn publish(report: &Report, page_path: &Path, log_path: Option<&Path>) -> Conclusion {
+    terminal::print(&report.to_string());
+
+    let mut written = write_file(page_path, |out| write!(out, "{}", page::Page(report)));
+    if written.is_ok() {
+        terminal::print(&format!("Report: {}", page_path.display()));
+    }
+    if let Some(path) = log_path {
+        written = written.and(write_file(path, |out| log::write(&report.recording, out)));
+    }
+
+    if let Err(error) = written {
+        fail(error);
+        return report.conclusion().after_error();
+    }
+    report.conclusion()
+}
+
+fn write_file(path: &Path, write: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> Result<(), Error> {
+    let written = File::create(path).and_then(|file| {
+        let mut out = BufWriter::new(file);
+        write(&mut out)?;
+        out.flush()
+    });
+    written.map_err(|source| Error::Output { path: path.to_owned(), source })
+}
+
+/// Deletes the namespaces of the workload. Returns whether they are gone.
+async fn clean_up(workload: Workload, options: &Options, signals: &mut Signals) -> bool {
+    let step = progress::step("deleting the namespaces");
+    let result = tokio::select! {
+        result = workload.clean_up() => result.map_err(|error| error.to_string()),
+        () = signals.repeated() => Err("interrupted".to_owned()),
+    };
+    drop(step);
+
+    let Err(reason) = result else { return true };
+    terminal::note(&format!(
+        "error: the cleanup is incomplete: {reason}\n\
+         help: delete the namespaces {}-*, and remove the finalizers chaos.pintle.dev/* from their objects",
+        options.prefix
+    ));
+    false
+}
+
+fn fail(error: Error) -> Conclusion {
+    terminal::note(&format!("error: {error}"));
+    Conclusion::Incomplete
 }

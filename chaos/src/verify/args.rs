@@ -1,0 +1,97 @@
+//! Flags of `pintle-chaos verify`.
+
+use clap::builder::{PossibleValuesParser, TypedValueParser};
+use pintle_guarantees::{Options, Scenario};
+use pintle_transport::KubeconfigChoice;
+use std::path::PathBuf;
+use std::time::Duration;
+
+const AFTER_HELP: &str = "\
+The test needs the permissions of cluster-admin. It writes only to new namespaces named pintle-verify-*, and \
+deletes them at the end. Ctrl-C ends the load early; the checks and the cleanup still run.
+
+Exit status: 0 no violation, 1 a guarantee is violated, 2 an error, or nothing was checked.
+
+Examples:
+  pintle-chaos verify --kubeconfig admin.conf --duration 10m
+  pintle-chaos verify --scenarios objects --pause 20ms
+  pintle-chaos verify --server https://10.0.0.1:6443 --server https://10.0.0.2:6443";
+
+/// Check the guarantees of the Kubernetes API on any cluster, while you inject faults
+#[derive(Debug, clap::Args)]
+#[command(after_help = AFTER_HELP)]
+pub(crate) struct Args {
+    /// Path to the kubeconfig file [default: $KUBECONFIG, or ~/.kube/config]
+    #[arg(long, value_name = "FILE")]
+    kubeconfig: Option<PathBuf>,
+    /// Name of the kubeconfig context to use
+    #[arg(long, value_name = "NAME")]
+    context: Option<String>,
+    /// API server to use instead of the context's; repeat it to spread the requests over several
+    #[arg(long = "server", value_name = "URL")]
+    pub(super) servers: Vec<String>,
+    /// Duration of the load, such as 90s or 1h30m
+    #[arg(long, default_value = "1m", value_parser = duration)]
+    pub(super) duration: Duration,
+    /// Parts of the workload to run, separated by commas [default: all]
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = scenario())]
+    scenarios: Vec<Scenario>,
+    /// Mean pause of each client between two requests; a shorter one means more load
+    #[arg(long, value_name = "DURATION", default_value = "100ms", value_parser = duration)]
+    pause: Duration,
+    /// Seed of the clients' random choices [default: random]
+    #[arg(long)]
+    seed: Option<u64>,
+    /// Time after which a client gives up a request
+    #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = duration)]
+    request_timeout: Duration,
+    /// Time that the cluster gets to recover after the load, and again to remove the namespaces
+    #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = duration)]
+    settle_timeout: Duration,
+    /// Time within which a deleted RoleBinding must stop granting
+    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = duration)]
+    revocation_bound: Duration,
+    /// Path of the HTML report [default: pintle-verify-ID.html]
+    #[arg(long, value_name = "FILE")]
+    pub(super) report: Option<PathBuf>,
+    /// Also write all requests, responses and watch events to a text file
+    #[arg(long, value_name = "FILE")]
+    pub(super) log: Option<PathBuf>,
+}
+
+impl Args {
+    pub(super) fn kubeconfig(&self) -> KubeconfigChoice {
+        KubeconfigChoice { path: self.kubeconfig.clone(), context: self.context.clone() }
+    }
+
+    /// Settings of the workload. Its namespaces have new names also if the seed is that of an earlier run.
+    pub(super) fn options(&self) -> Options {
+        let seed = self.seed.unwrap_or_else(|| rand::random::<u32>().into());
+        let prefix = format!("pintle-verify-{:06x}", rand::random_range(0..1 << 24));
+
+        let mut options = Options::new(seed, prefix);
+        options.pause = self.pause;
+        options.request_timeout = self.request_timeout;
+        options.settle_timeout = self.settle_timeout;
+        options.revocation_bound = self.revocation_bound;
+        if !self.scenarios.is_empty() {
+            options.scenarios.retain(|scenario| self.scenarios.contains(scenario));
+        }
+        options
+    }
+}
+
+/// Parses a positive duration in Go's format.
+fn duration(text: &str) -> Result<Duration, &'static str> {
+    match pintle_meta::time::Duration::parse(text) {
+        Ok(duration) if duration.nanos() > 0 => Ok(Duration::from_nanos(duration.nanos().unsigned_abs())),
+        _ => Err("expected a positive duration with a unit, such as 500ms, 90s or 10m"),
+    }
+}
+
+fn scenario() -> impl TypedValueParser<Value = Scenario> {
+    PossibleValuesParser::new(Scenario::ALL.map(Scenario::name)).map(|name| {
+        let found = Scenario::ALL.into_iter().find(|scenario| scenario.name() == name);
+        found.expect("the parser accepts only these names")
+    })
+}

@@ -1,0 +1,247 @@
+//! The results of a run: a verdict for each guarantee, and one for the whole.
+
+use super::target::Target;
+use pintle_guarantees::{Guarantee, Outage, Recording, Summary, Violation, check};
+use std::fmt;
+
+/// Maximum number of violations of one guarantee that are printed.
+const PRINTED_MAX: usize = 2;
+
+/// Everything that the terminal and the page show.
+#[derive(Debug)]
+pub(super) struct Report {
+    pub(super) target: Target,
+    pub(super) recording: Recording,
+    pub(super) summary: Summary,
+    pub(super) violations: Vec<Violation>,
+    /// Why scenarios could not run or settle.
+    pub(super) errors: Vec<String>,
+}
+
+/// Result of a run. Its number is the exit status.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Conclusion {
+    Passed = 0,
+    Violated = 1,
+    Incomplete = 2,
+}
+
+/// Result for one guarantee.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Verdict {
+    Held,
+    Violated,
+    /// Violated by a cluster that does not promise it.
+    NotGiven,
+    /// No observation could have shown a violation.
+    Unchecked,
+}
+
+/// A guarantee of a scenario that has run.
+#[derive(Debug)]
+pub(super) struct Finding {
+    pub(super) guarantee: Guarantee,
+    pub(super) verdict: Verdict,
+    /// Amount of evidence, such as "120 lists".
+    pub(super) evidence: String,
+}
+
+/// Guarantees that are reported together.
+#[derive(Debug)]
+pub(super) struct Section {
+    pub(super) title: &'static str,
+    pub(super) findings: Vec<Finding>,
+}
+
+impl Report {
+    /// Checks the recording.
+    pub(super) fn new(target: Target, recording: Recording, errors: Vec<String>) -> Report {
+        let summary = Summary::of(&recording);
+        let violations = check(&recording);
+
+        Report { target, recording, summary, violations, errors }
+    }
+
+    pub(super) fn conclusion(&self) -> Conclusion {
+        let verdicts: Vec<Verdict> = self.findings().map(|finding| finding.verdict).collect();
+
+        if verdicts.contains(&Verdict::Violated) {
+            Conclusion::Violated
+        } else if self.errors.is_empty() && verdicts.iter().any(|verdict| *verdict != Verdict::Unchecked) {
+            Conclusion::Passed
+        } else {
+            Conclusion::Incomplete
+        }
+    }
+
+    /// The conclusion in a few words.
+    pub(super) fn headline(&self) -> String {
+        let count = |verdict| self.findings().filter(|finding| finding.verdict == verdict).count();
+        let total = self.findings().count();
+
+        match self.conclusion() {
+            Conclusion::Violated => {
+                format!("Failed: {} of {total} guarantees violated", count(Verdict::Violated))
+            }
+            Conclusion::Incomplete if self.errors.is_empty() => "Incomplete: nothing was checked".to_owned(),
+            Conclusion::Incomplete => "Incomplete: a part of the workload could not run".to_owned(),
+            Conclusion::Passed => {
+                let mut headline = format!("Passed: {} of {total} guarantees held", count(Verdict::Held));
+                for verdict in [Verdict::NotGiven, Verdict::Unchecked] {
+                    if count(verdict) > 0 {
+                        headline.push_str(&format!(", {} {}", count(verdict), verdict.label()));
+                    }
+                }
+                headline
+            }
+        }
+    }
+
+    /// Kubernetes' guarantees, then those that only Pintle gives.
+    pub(super) fn sections(&self) -> Vec<Section> {
+        let (of_pintle, of_kubernetes) =
+            self.findings().partition(|finding| finding.guarantee.is_only_pintles());
+        let title = if self.target.is_pintle {
+            "Guarantees that only Pintle gives"
+        } else {
+            "Guarantees that only Pintle gives (they don't fail this cluster)"
+        };
+
+        let mut sections = vec![
+            Section { title: "Guarantees of Kubernetes", findings: of_kubernetes },
+            Section { title, findings: of_pintle },
+        ];
+        sections.retain(|section| !section.findings.is_empty());
+        sections
+    }
+
+    /// Whether a violation of the guarantee fails this cluster.
+    pub(super) fn is_promised(&self, guarantee: Guarantee) -> bool {
+        self.target.is_pintle || !guarantee.is_only_pintles()
+    }
+
+    /// The outages of all servers at once.
+    pub(super) fn cluster_outages(&self) -> impl Iterator<Item = &Outage> {
+        self.summary.outages.iter().filter(|outage| outage.server.is_none())
+    }
+
+    pub(super) fn violations_of(&self, guarantee: Guarantee) -> impl Iterator<Item = &Violation> {
+        self.violations.iter().filter(move |violation| violation.guarantee == guarantee)
+    }
+
+    fn findings(&self) -> impl Iterator<Item = Finding> {
+        Guarantee::ALL.into_iter().filter_map(|guarantee| self.finding(guarantee))
+    }
+
+    /// `None` if no scenario of the guarantee has run.
+    fn finding(&self, guarantee: Guarantee) -> Option<Finding> {
+        let evidence: Vec<_> = self.summary.evidence.iter().filter(|of| of.guarantee == guarantee).collect();
+
+        let verdict = match self.violations_of(guarantee).next() {
+            Some(_) if self.is_promised(guarantee) => Verdict::Violated,
+            Some(_) => Verdict::NotGiven,
+            None if evidence.is_empty() => return None,
+            None if evidence.iter().all(|evidence| evidence.count == 0) => Verdict::Unchecked,
+            None => Verdict::Held,
+        };
+        let amounts: Vec<String> = evidence.iter().map(|of| format!("{} {}", of.count, of.unit)).collect();
+        Some(Finding { guarantee, verdict, evidence: amounts.join(", ") })
+    }
+}
+
+impl Conclusion {
+    /// The conclusion after a later error, which must not hide a violation.
+    pub(super) fn after_error(self) -> Conclusion {
+        if self == Conclusion::Violated { self } else { Conclusion::Incomplete }
+    }
+}
+
+impl Verdict {
+    pub(super) fn label(self) -> &'static str {
+        match self {
+            Verdict::Held => "held",
+            Verdict::Violated => "VIOLATED",
+            Verdict::NotGiven => "not given",
+            Verdict::Unchecked => "not checked",
+        }
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for finding in self.findings().filter(|finding| finding.verdict == Verdict::Violated) {
+            for violation in self.violations_of(finding.guarantee).take(PRINTED_MAX) {
+                writeln!(f, "\n{}", violation.render(&self.recording).trim_end())?;
+            }
+        }
+
+        let Summary { outcomes, events, relists, .. } = &self.summary;
+        writeln!(f, "\nrequests    {}, {} errors", outcomes.total(), outcomes.errors())?;
+        writeln!(f, "watches     {events} events, {relists} relists")?;
+        write!(f, "outages     {}", self.cluster_outages().count())?;
+        if let Some(longest) = self.cluster_outages().map(Outage::duration).max() {
+            write!(f, ", the longest {:.1} s", longest.as_secs_f64())?;
+        }
+        writeln!(f)?;
+
+        for section in self.sections() {
+            writeln!(f, "\n{}", section.title)?;
+            for Finding { guarantee, verdict, evidence } in section.findings {
+                writeln!(f, "  {:<12} {} ({evidence})", verdict.label(), guarantee.statement())?;
+            }
+        }
+        writeln!(f)?;
+
+        for error in &self.errors {
+            writeln!(f, "error: {error}")?;
+        }
+        if !self.errors.is_empty() {
+            writeln!(
+                f,
+                "help: end faults before the load ends, raise --settle-timeout, or choose --scenarios"
+            )?;
+        }
+        write!(f, "{}", self.headline())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::verify::page::Page;
+    use pintle_guarantees::Options;
+    use pintle_meta::time::Time;
+
+    /// Report of a run without requests.
+    fn report(is_pintle: bool, violated: &[Guarantee]) -> Report {
+        let target = Target { context: String::new(), servers: Vec::new(), is_pintle, connected: Time::ZERO };
+        let options = Options::new(1, "test".to_owned());
+        let mut report = Report::new(target, Recording { options, calls: vec![], watches: vec![] }, vec![]);
+
+        let violation = |guarantee| Violation { guarantee, message: "<script>".to_owned(), calls: vec![] };
+        report.violations = violated.iter().copied().map(violation).collect();
+        report
+    }
+
+    #[test]
+    fn run_without_evidence_does_not_pass() {
+        assert_eq!(report(true, &[]).conclusion(), Conclusion::Incomplete);
+    }
+
+    #[test]
+    fn guarantees_of_pintle_fail_only_pintle() {
+        assert_eq!(report(true, &[Guarantee::ExactQuotas]).conclusion(), Conclusion::Violated);
+        assert_eq!(report(false, &[Guarantee::ExactQuotas]).conclusion(), Conclusion::Passed);
+        assert_eq!(report(false, &[Guarantee::CompleteWatches]).conclusion(), Conclusion::Violated);
+    }
+
+    #[test]
+    fn text_of_the_server_is_escaped_in_the_page() {
+        let mut report = report(true, &[Guarantee::CompleteWatches]);
+        report.errors.push("<script>".to_owned());
+
+        let page = Page(&report).to_string();
+        assert_eq!(page.matches("&lt;script&gt;").count(), 2);
+        assert!(!page.contains("<script"));
+    }
+}

@@ -1,0 +1,125 @@
+//! The cluster under test. It is identified before the first write, so that a wrong address or credential ends
+//! the run at once.
+
+use super::args::Args;
+use super::error::Error;
+use crate::https::{CONNECT_TIMEOUT, Https};
+use bytes::Bytes;
+use futures_util::TryStreamExt;
+use http::Request;
+use pintle_config::Sources;
+use pintle_guarantees::Connection;
+use pintle_meta::Value;
+use pintle_meta::time::Time;
+use pintle_transport::ApiEndpoint;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
+
+/// Number of times that each of the first requests is tried.
+const ATTEMPTS: usize = 4;
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// Maximum size of a response, in bytes.
+const RESPONSE_MAX: usize = 1 << 20;
+
+/// API servers of one cluster.
+#[derive(Clone, Debug)]
+pub(super) struct Target {
+    /// Name of the kubeconfig's context.
+    pub(super) context: String,
+    pub(super) servers: Vec<Server>,
+    /// Whether all servers are Pintle, so that its stronger guarantees apply.
+    pub(super) is_pintle: bool,
+    /// Time just before the load.
+    pub(super) connected: Time,
+}
+
+/// API server, or a load balancer in front of several.
+#[derive(Clone, Debug)]
+pub(super) struct Server {
+    pub(super) url: String,
+    /// Its `gitVersion`.
+    pub(super) version: String,
+    /// UID of the namespace `default`, which identifies the cluster.
+    cluster_id: String,
+    pub(super) connection: Arc<dyn Connection>,
+}
+
+impl Target {
+    /// Connects to each server. It only reads.
+    pub(super) async fn connect(args: &Args) -> Result<Target, Error> {
+        let endpoint = ApiEndpoint::load(&args.kubeconfig(), CONNECT_TIMEOUT)?;
+
+        let mut servers = Vec::new();
+        for url in &args.servers {
+            servers.push(Server::connect(endpoint.with_server(url)?).await?);
+        }
+        if servers.is_empty() {
+            servers.push(Server::connect(endpoint.clone()).await?);
+        }
+
+        let first = &servers[0];
+        if let Some(other) = servers.iter().find(|server| server.cluster_id != first.cluster_id) {
+            return Err(Error::DifferentClusters { first: first.url.clone(), other: other.url.clone() });
+        }
+
+        let is_pintle = servers.iter().all(|server| server.version.ends_with("+pintle"));
+        let context = endpoint.context().unwrap_or_default().to_owned();
+        Ok(Target { context, servers, is_pintle, connected: Time::from_unix(Sources.unix_seconds()) })
+    }
+}
+
+impl Server {
+    async fn connect(endpoint: ApiEndpoint) -> Result<Server, Error> {
+        let url = endpoint.url().to_owned();
+        let connection = Https::new(endpoint).await?;
+        let unusable = |reason| Error::Unusable { url: url.clone(), reason };
+
+        let namespace =
+            get_with_retries(&connection, "/api/v1/namespaces/default").await.map_err(unusable)?;
+        let version = get_with_retries(&connection, "/version").await.map_err(unusable)?;
+        Ok(Server {
+            url,
+            version: version.text_at(&["gitVersion"]).to_owned(),
+            cluster_id: namespace.text_at(&["metadata", "uid"]).to_owned(),
+            connection: Arc::new(connection),
+        })
+    }
+}
+
+async fn get_with_retries(connection: &Https, path: &str) -> Result<Value, String> {
+    let attempt = async || {
+        let result = timeout(REQUEST_TIMEOUT, get(connection, path)).await;
+        result.unwrap_or_else(|_late| Err("no response in time".to_owned()))
+    };
+
+    for _ in 1..ATTEMPTS {
+        if let Ok(document) = attempt().await {
+            return Ok(document);
+        }
+        sleep(RETRY_PAUSE).await;
+    }
+    attempt().await
+}
+
+async fn get(connection: &Https, path: &str) -> Result<Value, String> {
+    let request = Request::get(path).body(Bytes::new()).map_err(|error| error.to_string())?;
+    let response = connection.send(request).await.map_err(|error| error.to_string())?;
+    let (head, mut pieces) = response.into_parts();
+
+    let mut body = Vec::new();
+    while let Some(piece) = pieces.try_next().await.map_err(|error| error.to_string())? {
+        body.extend_from_slice(&piece);
+        if body.len() > RESPONSE_MAX {
+            return Err(format!("GET {path}: the response is too large"));
+        }
+    }
+
+    let document = pintle_meta::value::parse(&body);
+    if !head.status.is_success() {
+        let status = document.unwrap_or_default();
+        return Err(format!("GET {path}: {} {}", head.status, status.text_at(&["message"])));
+    }
+    document.map_err(|_| format!("GET {path}: the response is not JSON"))
+}
