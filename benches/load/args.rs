@@ -1,23 +1,29 @@
-//! Flags of `cargo load`.
+//! Flags of `pintle-load`.
 
 use clap::builder::RangedU64ValueParser;
 use clap::{Args, Parser, Subcommand, ValueEnum};
+use pintle_transport::{ApiEndpoint, EndpointError, EndpointFlags, KubeconfigChoice};
 use std::path::PathBuf;
+use std::time::Duration;
+
+/// Timeout of a new connection.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Generate load on any Kubernetes API server, and measure it
 #[derive(Debug, Parser)]
 #[command(
-    name = "cargo load",
+    name = "pintle-load",
+    version,
     after_help = "All objects are created in namespaces named load-* with the label app.kubernetes.io/managed-by=pintle-load.
-`cargo load clean` deletes only namespaces and CRDs with that label.
+`pintle-load clean` deletes only namespaces and CRDs with that label.
 
 Examples with the kubeconfig of `pintle dev`:
   export KUBECONFIG=.pintle/kubeconfig
-  cargo load create --kind pod --count 5000 --pid $(pgrep -x pintle)
-  cargo load list --kind pod --count 5000 --rounds 20 --encoding protobuf --pid ..
-  cargo load lease --clients 64 --seconds 10 --pid ..
-  cargo load watch --all-watchers 300 --narrow-watchers 9700 --connections 112 --rate 100 --stuck 1 --slow 1 --pid ..
-  cargo load idle --watchers 10000 --connections 112 --pid ..
+  pintle-load create --kind pod --count 5000 --pid $(pgrep -x pintle)
+  pintle-load list --kind pod --count 5000 --rounds 20 --encoding protobuf --pid ..
+  pintle-load lease --clients 64 --seconds 10 --pid ..
+  pintle-load watch --all-watchers 300 --narrow-watchers 9700 --connections 112 --rate 100 --stuck 1 --slow 1 --pid ..
+  pintle-load idle --watchers 10000 --connections 112 --pid ..
 
 CPU time and memory are measured for the processes in --pid: the API server, and its storage if that is another process."
 )]
@@ -57,6 +63,26 @@ pub(crate) struct EndpointArgs {
     /// Do not verify the certificate of --server
     #[arg(long, global = true, requires = "server")]
     pub(crate) insecure_skip_tls_verify: bool,
+}
+
+impl EndpointArgs {
+    /// Reads the flags, and a kubeconfig unless --server is set.
+    pub(crate) fn endpoint(&self) -> Result<ApiEndpoint, EndpointError> {
+        let Some(server) = &self.server else {
+            let choice = KubeconfigChoice { path: self.kubeconfig.clone(), context: self.context.clone() };
+            return ApiEndpoint::load(&choice, CONNECT_TIMEOUT);
+        };
+
+        let flags = EndpointFlags {
+            server: server.clone(),
+            ca_file: self.ca_file.clone(),
+            insecure_skip_tls_verify: self.insecure_skip_tls_verify,
+            client_certificate: self.client_certificate.clone(),
+            client_key: self.client_key.clone(),
+            token_file: self.token_file.clone(),
+        };
+        ApiEndpoint::of_flags(&flags, CONNECT_TIMEOUT)
+    }
 }
 
 /// Output of results

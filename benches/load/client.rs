@@ -1,29 +1,46 @@
 //! HTTP/2 connections to the API server.
 
-use crate::endpoint::Endpoint;
 use crate::failure::Failure;
 use bytes::Bytes;
-use http::{Request, StatusCode, header};
+use http::{Request, StatusCode, Uri, header};
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use hyper::client::conn::http2::{self, SendRequest};
-use hyper_util::rt::{TokioExecutor, TokioIo};
+use hyper_util::client::legacy::connect::Connection as _;
+use hyper_util::rt::TokioExecutor;
+use pintle_transport::ApiEndpoint;
 use std::sync::Arc;
-use tokio::net::TcpStream;
+use tokio::sync::Mutex;
 use tokio::task::JoinSet;
-use tokio_rustls::TlsConnector;
+use tower_service::Service;
 
-/// Flow-control windows in bytes: large enough for a list, and small enough that an unread stream soon blocks.
-const STREAM_WINDOW: u32 = 1 << 20;
-const CONNECTION_WINDOW: u32 = 16 << 20;
+/// Large enough for a list, and small enough that an unread stream soon blocks.
+const WIDE: Windows = Windows { stream: 1 << 20, connection: 16 << 20 };
+const NARROW: Windows = Windows { stream: 16 << 10, connection: 64 << 10 };
+
+/// Flow-control windows in bytes.
+#[derive(Clone, Copy, Debug)]
+struct Windows {
+    stream: u32,
+    connection: u32,
+}
 
 /// Client on a connection, which may be shared.
 #[derive(Debug)]
 pub(crate) struct Client {
+    endpoint: ApiEndpoint,
+    connection: Connection,
+    /// The newest connection of all clients that share one. It is replaced with the client certificate.
+    newest: Arc<Mutex<Connection>>,
+}
+
+#[derive(Clone, Debug)]
+struct Connection {
     sender: SendRequest<Full<Bytes>>,
-    endpoint: Endpoint,
-    /// Task that drives the connection; it ends with the last client.
-    _connection: Arc<JoinSet<()>>,
+    windows: Windows,
+    tls_generation: u64,
+    /// Task that drives the connection; it ends with the last clone.
+    _task: Arc<JoinSet<()>>,
 }
 
 /// Request.
@@ -49,44 +66,33 @@ impl Client {
     ///
     /// # Errors
     /// If the server can't be reached, or its certificate is not trusted.
-    pub(crate) async fn connect(endpoint: &Endpoint) -> Result<Client, Failure> {
-        Client::with_windows(endpoint, STREAM_WINDOW, CONNECTION_WINDOW).await
+    pub(crate) async fn connect(endpoint: &ApiEndpoint) -> Result<Client, Failure> {
+        Client::with_windows(endpoint, WIDE).await
     }
 
     /// Opens a connection with small flow-control windows, which soon blocks the server if it is not read.
     ///
     /// # Errors
     /// Same as [`connect`](Client::connect).
-    pub(crate) async fn narrow(endpoint: &Endpoint) -> Result<Client, Failure> {
-        Client::with_windows(endpoint, 16 << 10, 64 << 10).await
+    pub(crate) async fn narrow(endpoint: &ApiEndpoint) -> Result<Client, Failure> {
+        Client::with_windows(endpoint, NARROW).await
     }
 
-    async fn with_windows(endpoint: &Endpoint, stream: u32, connection: u32) -> Result<Client, Failure> {
-        let unreachable = |error: std::io::Error| Failure::Unreachable {
-            server: endpoint.authority.clone(),
-            why: error.to_string(),
-        };
-        let tcp = TcpStream::connect(&endpoint.authority).await.map_err(unreachable)?;
-        tcp.set_nodelay(true)?;
-        let connector = TlsConnector::from(Arc::clone(&endpoint.tls));
-        let tls = connector.connect(endpoint.name.clone(), tcp).await.map_err(unreachable)?;
-        let mut builder = http2::Builder::new(TokioExecutor::new());
-        builder.initial_stream_window_size(stream).initial_connection_window_size(connection);
-        let (sender, connection) = builder.handshake(TokioIo::new(tls)).await?;
-        let mut owner = JoinSet::new();
-        owner.spawn(async move {
-            // Pending requests report the error.
-            let _ended = connection.await;
-        });
-        Ok(Client { sender, endpoint: endpoint.clone(), _connection: Arc::new(owner) })
+    async fn with_windows(endpoint: &ApiEndpoint, windows: Windows) -> Result<Client, Failure> {
+        // A plugin may provide the client certificate.
+        endpoint.credentials().await?;
+        let connection = Connection::open(endpoint, windows).await?;
+
+        let newest = Arc::new(Mutex::new(connection.clone()));
+        Ok(Client { endpoint: endpoint.clone(), connection, newest })
     }
 
     /// Returns another client on the same connection.
     pub(crate) fn share(&self) -> Client {
         Client {
-            sender: self.sender.clone(),
             endpoint: self.endpoint.clone(),
-            _connection: Arc::clone(&self._connection),
+            connection: self.connection.clone(),
+            newest: Arc::clone(&self.newest),
         }
     }
 
@@ -120,8 +126,7 @@ impl Client {
         &mut self,
         options: &RequestOptions<'_>,
     ) -> Result<(StatusCode, Incoming), Failure> {
-        let uri = format!("https://{}{}", self.endpoint.authority, options.path);
-        let mut request = Request::builder().method(options.method).uri(uri);
+        let mut request = Request::builder().method(options.method).uri(options.path);
         for (name, value) in [(header::ACCEPT, options.accept), (header::CONTENT_TYPE, options.content_type)]
         {
             if !value.is_empty() {
@@ -131,12 +136,59 @@ impl Client {
         if options.gzip {
             request = request.header(header::ACCEPT_ENCODING, "gzip");
         }
-        if let Some(token) = &self.endpoint.token {
-            request = request.header(header::AUTHORIZATION, format!("Bearer {token}"));
+        let mut request = request.body(Full::new(options.body.clone()))?;
+
+        let credentials = self.endpoint.credentials().await?;
+        self.endpoint.prepare(&mut request, &credentials)?;
+        self.use_current_certificate().await?;
+
+        self.connection.sender.ready().await?;
+        let (head, body) = self.connection.sender.send_request(request).await?.into_parts();
+        if head.status == StatusCode::UNAUTHORIZED {
+            self.endpoint.rejected(&credentials).await;
         }
-        self.sender.ready().await?;
-        let (head, body) =
-            self.sender.send_request(request.body(Full::new(options.body.clone()))?).await?.into_parts();
         Ok((head.status, body))
+    }
+
+    async fn use_current_certificate(&mut self) -> Result<(), Failure> {
+        let current = self.endpoint.tls_generation().await;
+        if self.connection.tls_generation >= current {
+            return Ok(());
+        }
+
+        let mut newest = self.newest.lock().await;
+        if newest.tls_generation < current {
+            *newest = Connection::open(&self.endpoint, newest.windows).await?;
+        }
+        self.connection = newest.clone();
+        Ok(())
+    }
+}
+
+impl Connection {
+    async fn open(endpoint: &ApiEndpoint, windows: Windows) -> Result<Connection, Failure> {
+        let url: Uri = endpoint.url().parse().map_err(http::Error::from)?;
+        let server = url.authority().map(ToString::to_string).unwrap_or_default();
+        let tls_generation = endpoint.tls_generation().await;
+
+        let stream = match endpoint.dialer().call(url).await {
+            Ok(stream) => stream,
+            Err(error) => return Err(Failure::Unreachable { server, why: error.to_string() }),
+        };
+        if !stream.connected().is_negotiated_h2() {
+            return Err(Failure::Server(format!(
+                "{server} does not offer HTTP/2 over TLS, which the load needs"
+            )));
+        }
+
+        let mut builder = http2::Builder::new(TokioExecutor::new());
+        builder.initial_stream_window_size(windows.stream).initial_connection_window_size(windows.connection);
+        let (sender, connection) = builder.handshake(stream).await?;
+        let mut task = JoinSet::new();
+        task.spawn(async move {
+            // Pending requests report the error.
+            let _ended = connection.await;
+        });
+        Ok(Connection { sender, windows, tls_generation, _task: Arc::new(task) })
     }
 }

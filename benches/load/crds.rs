@@ -2,7 +2,6 @@
 
 use crate::args::Crds;
 use crate::client::{Client, RequestOptions};
-use crate::endpoint::Endpoint;
 use crate::failure::Failure;
 use crate::measure::{Measured, Meter, measure, used};
 use crate::objects::{is_managed, labels};
@@ -13,6 +12,7 @@ use bytes::Bytes;
 use futures_util::future::try_join_all;
 use pintle_meta::value::{parse, to_json};
 use pintle_meta::{Map, Object, Value};
+use pintle_transport::ApiEndpoint;
 use std::cell::Cell;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -32,7 +32,7 @@ const IDLE: Duration = Duration::from_secs(15);
 ///
 /// # Errors
 /// If the server can't be reached, or a CRD is not established in time.
-pub(crate) async fn run(args: &Crds, endpoint: &Endpoint, pids: &[u32]) -> Result<Measured, Failure> {
+pub(crate) async fn run(args: &Crds, endpoint: &ApiEndpoint, pids: &[u32]) -> Result<Measured, Failure> {
     let pool = Pool::open(endpoint, args.clients).await?;
     let (meter, next, bar) = (Meter::new(), Cell::new(0), bar(args.count as u64, "CRDs"));
     let before = used(pids)?;

@@ -17,12 +17,9 @@ pub(crate) enum Failure {
         /// The error.
         why: String,
     },
-    /// No API server is configured.
-    #[error(
-        "no API server is configured\nhelp: set --kubeconfig (`pintle dev` prints the path of its own), or --server with --ca-file \
-         and a client certificate or token"
-    )]
-    NoServer,
+    /// The kubeconfig, the flags or the credentials can't be used.
+    #[error(transparent)]
+    Endpoint(#[from] pintle_transport::EndpointError),
     /// The API server can't be reached.
     #[error("cannot connect to {server}: {why}\nhelp: check that the server is running at this address")]
     Unreachable {
@@ -34,14 +31,6 @@ pub(crate) enum Failure {
     /// The connection was closed during a request.
     #[error("connection failed: {0}")]
     Call(#[from] hyper::Error),
-    /// The TLS configuration is invalid.
-    #[error("{0}\nhelp: check --ca-file")]
-    Tls(#[from] rustls::Error),
-    /// A key or certificate can't be parsed. The parser's error is dropped, as it may quote a private key.
-    #[error(
-        "a certificate or key is not valid PEM\nhelp: check the kubeconfig, or --ca-file, --client-certificate and --client-key"
-    )]
-    Pki,
     /// An invalid request.
     #[error("{0}")]
     Request(#[from] http::Error),
@@ -51,10 +40,4 @@ pub(crate) enum Failure {
     /// Requests have failed.
     #[error("{0}")]
     Wrong(String),
-}
-
-impl From<rustls::pki_types::pem::Error> for Failure {
-    fn from(_: rustls::pki_types::pem::Error) -> Failure {
-        Failure::Pki
-    }
 }

@@ -2,7 +2,6 @@
 
 use crate::args::{By, Encoding, Fanout, Idle, Kind};
 use crate::client::{Client, RequestOptions};
-use crate::endpoint::Endpoint;
 use crate::failure::Failure;
 use crate::frames::Stamp;
 use crate::measure::{Measured, Meter, measure, used};
@@ -16,6 +15,7 @@ use futures_util::future::try_join_all;
 use futures_util::stream;
 use hyper::body::Incoming;
 use pintle_meta::Object;
+use pintle_transport::ApiEndpoint;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -35,7 +35,7 @@ const SETTLE: Duration = Duration::from_secs(3);
 ///
 /// # Errors
 /// If the server can't be reached, or rejects a request.
-pub(crate) async fn run(args: &Fanout, endpoint: &Endpoint, pids: &[u32]) -> Result<Measured, Failure> {
+pub(crate) async fn run(args: &Fanout, endpoint: &ApiEndpoint, pids: &[u32]) -> Result<Measured, Failure> {
     let mut writer = Client::connect(endpoint).await?;
     let objects = objects(args, &mut writer).await?;
     let since = revision(&mut writer, objects[0].kind).await?;
@@ -178,7 +178,7 @@ async fn open_all(
 /// Updates the objects in turn, at the configured rate.
 async fn write_all(
     args: &Fanout,
-    endpoint: &Endpoint,
+    endpoint: &ApiEndpoint,
     objects: &[TestObject],
     sent: &[AtomicU64],
     meter: &Meter,
@@ -262,7 +262,7 @@ async fn drain(meter: &Meter, tally: &Tally, expected: u64) {
 ///
 /// # Errors
 /// If the server can't be reached, or rejects a request.
-pub(crate) async fn idle(args: &Idle, endpoint: &Endpoint, pids: &[u32]) -> Result<Measured, Failure> {
+pub(crate) async fn idle(args: &Idle, endpoint: &ApiEndpoint, pids: &[u32]) -> Result<Measured, Failure> {
     let meter = Meter::new();
     let mut held = Vec::new();
     let mut quiet = None;

@@ -2,7 +2,6 @@
 
 use crate::args::Livez;
 use crate::client::{Client, RequestOptions};
-use crate::endpoint::Endpoint;
 use crate::failure::Failure;
 use crate::measure::{Measured, Meter, measure};
 use crate::progress::bar;
@@ -11,6 +10,7 @@ use bytes::Bytes;
 use futures_util::future::try_join_all;
 use pintle_meta::Value;
 use pintle_meta::value::to_json;
+use pintle_transport::ApiEndpoint;
 use std::cell::Cell;
 use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior, interval};
@@ -44,7 +44,7 @@ struct Work {
 ///
 /// # Errors
 /// If the server can't be reached, rejects an object, or a probe exceeds the maximum latency.
-pub(crate) async fn run(args: &Livez, endpoint: &Endpoint, pids: &[u32]) -> Result<Measured, Failure> {
+pub(crate) async fn run(args: &Livez, endpoint: &ApiEndpoint, pids: &[u32]) -> Result<Measured, Failure> {
     let mut prober = Client::connect(endpoint).await?;
     let namespace = make_namespaces(&mut prober, 1).await?.remove(0);
     let mut works = Vec::new();

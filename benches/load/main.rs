@@ -5,7 +5,6 @@
 mod args;
 mod client;
 mod crds;
-mod endpoint;
 mod failure;
 mod fanout;
 mod frames;
@@ -26,10 +25,10 @@ mod watchers;
 use args::{LoadArgs, OutputArgs, Work};
 use clap::Parser;
 use client::{Client, RequestOptions};
-use endpoint::Endpoint;
 use failure::Failure;
 use machine::Machine;
 use measure::Measured;
+use pintle_transport::ApiEndpoint;
 use requests::Verb;
 use std::fs;
 use std::path::Path;
@@ -41,6 +40,9 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
+    // Shows warnings about the kubeconfig.
+    tracing_subscriber::fmt().with_writer(std::io::stderr).with_max_level(tracing::Level::WARN).init();
+
     match run(&LoadArgs::parse()).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
@@ -51,7 +53,8 @@ async fn main() -> ExitCode {
 }
 
 async fn run(args: &LoadArgs) -> Result<(), Failure> {
-    let (endpoint, pids) = (Endpoint::find(&args.endpoint)?, &args.report.pids);
+    let endpoint = args.endpoint.endpoint()?;
+    let pids = &args.report.pids;
     warn_if_not_optimized(&endpoint).await?;
     let machine = Machine::look();
     let measured = match &args.work {
@@ -77,7 +80,7 @@ async fn run(args: &LoadArgs) -> Result<(), Failure> {
 }
 
 /// Warns about a Pintle server without a build date, which only release builds have.
-async fn warn_if_not_optimized(endpoint: &Endpoint) -> Result<(), Failure> {
+async fn warn_if_not_optimized(endpoint: &ApiEndpoint) -> Result<(), Failure> {
     let options = RequestOptions { method: "GET", path: "/version", ..RequestOptions::default() };
     let response = Client::connect(endpoint).await?.request(&options).await?;
     if let Ok(version) = pintle_meta::value::parse(&response.body)
@@ -85,7 +88,7 @@ async fn warn_if_not_optimized(endpoint: &Endpoint) -> Result<(), Failure> {
         && version.text_at(&["buildDate"]).is_empty()
     {
         eprintln!("warning: the server has no build date, so it is probably not optimized");
-        eprintln!("help: measure the program of `cargo build --release --package pintle`");
+        eprintln!("help: measure a release build of the server");
     }
     Ok(())
 }

@@ -1,8 +1,8 @@
 //! Pool of connections.
 
 use crate::client::Client;
-use crate::endpoint::Endpoint;
 use crate::failure::Failure;
+use pintle_transport::ApiEndpoint;
 
 /// Open connections, evenly shared by the clients.
 #[derive(Debug)]
@@ -13,7 +13,7 @@ impl Pool {
     ///
     /// # Errors
     /// If one of them can't be opened.
-    pub(crate) async fn open(endpoint: &Endpoint, connections: usize) -> Result<Pool, Failure> {
+    pub(crate) async fn open(endpoint: &ApiEndpoint, connections: usize) -> Result<Pool, Failure> {
         let mut clients = Vec::new();
         for _ in 0..connections.max(1) {
             clients.push(Client::connect(endpoint).await?);

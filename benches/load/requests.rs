@@ -3,7 +3,6 @@
 use crate::args::{Encoding, Kind, Lists, Requests};
 use crate::client::{Client, RequestOptions};
 use crate::crds;
-use crate::endpoint::Endpoint;
 use crate::failure::Failure;
 use crate::frames::Stamp;
 use crate::measure::{Measured, Meter, measure};
@@ -14,6 +13,7 @@ use bytes::Bytes;
 use futures_util::future::try_join_all;
 use indicatif::ProgressBar;
 use pintle_meta::{Object, Value};
+use pintle_transport::ApiEndpoint;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -51,7 +51,7 @@ impl Verb {
 pub(crate) async fn run(
     verb: Verb,
     args: &Requests,
-    endpoint: &Endpoint,
+    endpoint: &ApiEndpoint,
     pids: &[u32],
 ) -> Result<Measured, Failure> {
     let pool = Pool::open(endpoint, args.connections).await?;
@@ -307,7 +307,7 @@ async fn post(client: &mut Client, path: &str, encoding: Encoding, body: Bytes) 
 ///
 /// # Errors
 /// If the server can't be reached.
-pub(crate) async fn lists(args: &Lists, endpoint: &Endpoint, pids: &[u32]) -> Result<Measured, Failure> {
+pub(crate) async fn lists(args: &Lists, endpoint: &ApiEndpoint, pids: &[u32]) -> Result<Measured, Failure> {
     let objects = &args.objects;
     let pool = Pool::open(endpoint, objects.connections).await?;
     let (meter, bar) = (Arc::new(Meter::new()), bar(args.rounds, "lists"));
@@ -378,7 +378,7 @@ async fn list(client: &mut Client, args: &Lists) -> Result<Result<usize, String>
 ///
 /// # Errors
 /// If the server rejects a request.
-pub(crate) async fn clean(endpoint: &Endpoint) -> Result<u64, Failure> {
+pub(crate) async fn clean(endpoint: &ApiEndpoint) -> Result<u64, Failure> {
     let mut client = Client::connect(endpoint).await?;
     crds::clean(&mut client).await?;
     let accept = Encoding::Json.media_type();
