@@ -1,6 +1,6 @@
 //! Debian package: contents, lint, installation and removal in a directory of its own.
 
-use super::{is_root, run, succeeds};
+use super::{is_root, run, small_tools, succeeds};
 use pintle_tests::program::exists;
 use pintle_tests::{Directory, xtask};
 use std::fs;
@@ -15,7 +15,8 @@ async fn package(directory: &Directory) -> Option<PathBuf> {
         return None;
     }
     let output = directory.path().to_str().unwrap();
-    succeeds(run(xtask(), &["package", "--binary", "/bin/true", "--output", output]).await);
+    let tools = small_tools(directory);
+    succeeds(run(xtask(), &["package", "--binary", "/bin/true", &tools, "--output", output]).await);
     let files = fs::read_dir(directory.path()).unwrap().map(|entry| entry.unwrap().path());
     Some(files.into_iter().find(|path| path.extension().is_some_and(|end| end == "deb")).unwrap())
 }
@@ -25,9 +26,13 @@ async fn package_has_no_lint() {
     let directory = Directory::new();
     let Some(package) = package(&directory).await else { return };
     let contents = succeeds(run("dpkg-deb", &["--contents", package.to_str().unwrap()]).await);
-    for file in
-        ["./usr/bin/pintle", "./lib/systemd/system/pintle-storage.service", "./etc/pintle/storage.env"]
-    {
+    for file in [
+        "./usr/bin/pintle",
+        "./usr/bin/pintle-chaos",
+        "./usr/bin/pintle-load",
+        "./lib/systemd/system/pintle-storage.service",
+        "./etc/pintle/storage.env",
+    ] {
         let line = contents
             .lines()
             .find(|line| line.ends_with(file))

@@ -1,6 +1,6 @@
 //! Container image: the OCI layout, and its program with nothing but the files of the image.
 
-use super::{is_root, run, succeeds};
+use super::{TOOLS, is_root, run, small_tools, succeeds};
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_tests::member::Member;
@@ -28,7 +28,10 @@ fn json(path: &Path) -> Value {
 async fn program_runs_with_the_files_of_the_image_only() {
     let directory = Directory::new();
     let output = directory.path().to_str().unwrap();
-    succeeds(run(xtask(), &["image", "--binary", pintle().to_str().unwrap(), "--output", output]).await);
+    let tools = small_tools(&directory);
+    succeeds(
+        run(xtask(), &["image", "--binary", pintle().to_str().unwrap(), &tools, "--output", output]).await,
+    );
     let layout = directory.path().join("image");
     assert_eq!(json(&layout.join("oci-layout")).text_at(&["imageLayoutVersion"]), "1.0.0");
     let index = json(&layout.join("index.json"));
@@ -58,6 +61,9 @@ async fn program_runs_with_the_files_of_the_image_only() {
     assert_eq!(succeeds(version("/usr/bin/kube-apiserver").await), "Kubernetes v1.36.2\n");
     assert!(succeeds(version("/usr/bin/etcd").await).starts_with("etcd Version: 3.6."));
     assert!(succeeds(version("/usr/bin/pintle").await).starts_with("pintle "));
+    for name in TOOLS {
+        succeeds(version(name).await);
+    }
     let mut server = Command::new("chroot");
     server.args(user).args(["/usr/bin/pintle", "apiserver", "--embedded-storage=/var/lib/pintle/storage"]);
     server.args(["--cert-dir=/var/lib/pintle/pki", "--bind-address=127.0.0.1", "--secure-port=0"]);
@@ -78,11 +84,16 @@ async fn packages_are_reproducible() {
     let (one, other) = (Directory::new(), Directory::new());
     for directory in [&one, &other] {
         let output = directory.path().to_str().unwrap();
-        succeeds(run(xtask(), &["package", "--binary", "/bin/true", "--output", output]).await);
+        let tools = small_tools(directory);
+        succeeds(run(xtask(), &["package", "--binary", "/bin/true", &tools, "--output", output]).await);
     }
     let sums = |directory: &Directory| std::fs::read_to_string(directory.path().join("SHA256SUMS")).unwrap();
     assert_eq!(sums(&one).lines().count(), 3);
     assert_eq!(sums(&one), sums(&other));
     let check = "cd \"$0\" && sha256sum --check --quiet SHA256SUMS";
     succeeds(run("sh", &["-c", check, one.path().to_str().unwrap()]).await);
+
+    let list = "tar --list --file \"$0\"/pintle-*-linux-*.tar.gz";
+    let files = succeeds(run("sh", &["-c", list, one.path().to_str().unwrap()]).await);
+    assert!(TOOLS.iter().all(|name| files.contains(&format!("/bin/{name}\n"))), "{files}");
 }

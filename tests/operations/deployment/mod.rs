@@ -8,10 +8,23 @@ mod machine;
 mod notifications;
 mod systemd;
 
+use pintle_tests::Directory;
 use pintle_tests::program::{self, Ended};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::process::Command;
+
+/// Programs that are packaged besides the server.
+const TOOLS: [&str; 2] = ["pintle-chaos", "pintle-load"];
+
+/// Writes a small program under the name of each tool, since compressing the real ones takes seconds. Returns the
+/// flag that packages them.
+fn small_tools(directory: &Directory) -> String {
+    for name in TOOLS {
+        std::fs::copy("/bin/true", directory.path().join(name)).unwrap();
+    }
+    format!("--tools={}", directory.path().display())
+}
 
 /// Path of a file in `deploy/`.
 fn deploy(name: &str) -> PathBuf {

@@ -1,4 +1,4 @@
-//! Release archive for systems without a package: program, deployment files and documentation.
+//! Release archive for systems without a package: programs, deployment files and documentation.
 
 use super::compress::gzip;
 use super::file_tree::FileTree;
@@ -15,7 +15,9 @@ use std::path::Path;
 /// If a file can't be read.
 pub(super) fn archive(release: &Release) -> Result<Vec<u8>, Failure> {
     let mut tree = FileTree::default();
-    tree.file("bin/pintle", 0o755, release.program.clone());
+    for program in &release.programs {
+        tree.file(&format!("bin/{}", program.name), 0o755, program.content.clone());
+    }
     for alias in ALIASES {
         tree.link(&format!("bin/{alias}"), "pintle");
     }

@@ -3,7 +3,7 @@
 use super::compress::gzip;
 use super::file_tree::FileTree;
 use super::read;
-use super::release::Release;
+use super::release::{Program, Release};
 use crate::failure::Failure;
 use std::path::Path;
 use time::OffsetDateTime;
@@ -31,12 +31,16 @@ const SCRIPTS: [&str; 3] = ["postinst", "prerm", "postrm"];
 /// If a file can't be read.
 pub(super) fn package(release: &Release) -> Result<Vec<u8>, Failure> {
     let mut data = FileTree::default();
-    data.file("usr/bin/pintle", 0o755, release.program.clone());
+    for Program { name, content, .. } in &release.programs {
+        data.file(&format!("usr/bin/{name}"), 0o755, content.clone());
+
+        let manual = source_of(&format!("{name}.1"))?;
+        data.file(&format!("usr/share/man/man1/{name}.1.gz"), 0o644, gzip(&manual));
+    }
     for (path, source) in FILES {
         data.file(path, 0o644, source_of(source)?);
     }
     data.file("usr/share/doc/pintle/changelog.gz", 0o644, gzip(changelog(release).as_bytes()));
-    data.file("usr/share/man/man1/pintle.1.gz", 0o644, gzip(&source_of("pintle.1")?));
 
     let mut control = FileTree::default();
     control.file("control", 0o644, description(release, &data)?);
@@ -65,11 +69,12 @@ fn source_of(name: &str) -> Result<Vec<u8>, Failure> {
     read(&Path::new("deploy").join(name))
 }
 
-/// The file `control`: `deploy/debian/control`, and the fields that depend on the program.
+/// The file `control`: `deploy/debian/control`, and the fields that depend on the programs.
 fn description(release: &Release, data: &FileTree) -> Result<String, Failure> {
     let fixed = String::from_utf8_lossy(&source_of("debian/control")?).into_owned();
-    let Release { version, architecture, program, .. } = release;
-    let glibc = glibc(program).map(|version| format!("libc6 (>= {version}), ")).unwrap_or_default();
+    let Release { version, architecture, programs, .. } = release;
+    let minor = programs.iter().filter_map(|program| glibc(&program.content)).max();
+    let glibc = minor.map(|minor| format!("libc6 (>= 2.{minor}), ")).unwrap_or_default();
     Ok(fixed
         .replace("${version}", version)
         .replace("${architecture}", architecture)
@@ -77,15 +82,15 @@ fn description(release: &Release, data: &FileTree) -> Result<String, Failure> {
         .replace("${glibc}", &glibc))
 }
 
-/// Newest version of glibc that the program needs, from the names of symbol versions such as `GLIBC_2.34`.
-fn glibc(program: &[u8]) -> Option<String> {
+/// Newest minor version of glibc that the program needs, from the names of symbol versions such as `GLIBC_2.34`.
+fn glibc(program: &[u8]) -> Option<u32> {
     const PREFIX: &[u8] = b"GLIBC_2.";
     let starts = program.windows(PREFIX.len()).enumerate().filter(|(_, window)| *window == PREFIX);
     let minor = |(at, _): (usize, _)| {
         let digits = program[at + PREFIX.len()..].iter().take_while(|byte| byte.is_ascii_digit());
         digits.map(|digit| char::from(*digit)).collect::<String>().parse::<u32>().ok()
     };
-    starts.filter_map(minor).max().map(|minor| format!("2.{minor}"))
+    starts.filter_map(minor).max()
 }
 
 /// Debian requires a changelog; this one only names the release.
@@ -105,7 +110,7 @@ mod tests {
 
     #[test]
     fn newest_required_glibc_is_found() {
-        assert_eq!(glibc(b"..GLIBC_2.2.5\0GLIBC_2.34\0GLIBC_2.4\0").as_deref(), Some("2.34"));
+        assert_eq!(glibc(b"..GLIBC_2.2.5\0GLIBC_2.34\0GLIBC_2.4\0"), Some(34));
         assert_eq!(glibc(b"static"), None);
     }
 }

@@ -1,4 +1,4 @@
-//! Container image without a base image: the program, its libraries, and the files that it needs from a system.
+//! Container image without a base image: the programs, their libraries, and the files that they need from a system.
 
 use super::compress::{gzip, sha256};
 use super::file_tree::FileTree;
@@ -71,13 +71,15 @@ pub(super) fn layout(release: &Release, name: &str) -> Result<FileTree, Failure>
 /// Root file system.
 fn root(release: &Release) -> Result<FileTree, Failure> {
     let mut root = FileTree::default();
-    root.file("usr/bin/pintle", 0o755, release.program.clone());
+    for program in &release.programs {
+        root.file(&format!("usr/bin/{}", program.name), 0o755, program.content.clone());
+        for library in libraries(&program.path)? {
+            let inside = library.to_string_lossy().trim_start_matches('/').to_owned();
+            root.file(&inside, 0o755, read(&library)?);
+        }
+    }
     for alias in ALIASES {
         root.link(&format!("usr/bin/{alias}"), "pintle");
-    }
-    for library in libraries(&release.binary)? {
-        let inside = library.to_string_lossy().trim_start_matches('/').to_owned();
-        root.file(&inside, 0o755, read(&library)?);
     }
     root.file(CA_BUNDLE.trim_start_matches('/'), 0o644, read(Path::new(CA_BUNDLE))?);
     root.file("usr/share/doc/pintle/LICENSE", 0o644, read(Path::new("LICENSE"))?);

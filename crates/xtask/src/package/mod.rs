@@ -1,11 +1,11 @@
 //! `cargo xtask package` and `cargo xtask image`: what users install.
 //!
 //! ```text
-//! program, deploy/, docs/ --> FileTree --> archive    pintle-0.1.0-linux-amd64.tar.gz
+//! programs, deploy/, docs/ -> FileTree --> archive    pintle-0.1.0-linux-amd64.tar.gz
 //!                                      |-> debian     pintle_0.1.0_amd64.deb
-//! program, its libraries  ------------/ '-> image     OCI image layout, as a directory or as a .tar
+//! programs, their libraries ----------/ '-> image     OCI image layout, as a directory or as a .tar
 //! ```
-//! The same program, sources and time give the same bytes on every machine.
+//! The same programs, sources and time give the same bytes on every machine.
 
 mod archive;
 mod compress;
@@ -24,9 +24,12 @@ use std::path::{Path, PathBuf};
 /// Flags of `cargo xtask image` and `cargo xtask package`.
 #[derive(clap::Args)]
 pub(crate) struct Args {
-    /// Program to package; a release build of this work tree if not set
+    /// Server program to package; a release build of this work tree if not set
     #[arg(long, value_name = "FILE")]
     binary: Option<PathBuf>,
+    /// Directory with pintle-chaos and pintle-load; that of the server program if not set
+    #[arg(long, value_name = "DIR")]
+    tools: Option<PathBuf>,
     /// Directory of the results
     #[arg(long, value_name = "DIR", default_value = "target/package")]
     output: PathBuf,
@@ -40,7 +43,7 @@ pub(crate) struct Args {
 /// # Errors
 /// If the build fails, or a file can't be read or written.
 pub(crate) fn image(args: &Args) -> Outcome {
-    let release = Release::load(args.binary.as_deref())?;
+    let release = Release::load(args)?;
     let layout = image::layout(&release, &args.image_name)?;
     let directory = args.output.join("image");
     if directory.exists() {
@@ -56,7 +59,7 @@ pub(crate) fn image(args: &Args) -> Outcome {
 /// # Errors
 /// If the build fails, or a file can't be read or written.
 pub(crate) fn all(args: &Args) -> Outcome {
-    let release = Release::load(args.binary.as_deref())?;
+    let release = Release::load(args)?;
     let image = image::layout(&release, &args.image_name)?.tar("", release.time);
     let Release { version, architecture, .. } = &release;
     let files = [

@@ -1,17 +1,26 @@
-//! The packaged program, and facts that all packages contain.
+//! The packaged programs, and facts that all packages contain.
 
-use super::read;
+use super::{Args, read};
 use crate::failure::Failure;
 use crate::program::{self, cargo};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// The program and its origin.
+/// Programs besides the server.
+const TOOLS: [&str; 2] = ["pintle-chaos", "pintle-load"];
+
+/// One of the packaged programs.
+pub(super) struct Program {
+    /// Its name when it is installed.
+    pub(super) name: &'static str,
+    pub(super) path: PathBuf,
+    pub(super) content: Vec<u8>,
+}
+
+/// The programs and their origin.
 pub(super) struct Release {
-    /// Path of the program.
-    pub(super) binary: PathBuf,
-    /// Content of the program.
-    pub(super) program: Vec<u8>,
+    /// The server, and the tools.
+    pub(super) programs: Vec<Program>,
     /// Version of the workspace.
     pub(super) version: &'static str,
     /// Processor architecture, with the name that Go and Debian use.
@@ -21,18 +30,30 @@ pub(super) struct Release {
 }
 
 impl Release {
-    /// Reads a program, or builds it.
+    /// Reads the programs, or builds them.
     ///
     /// # Errors
-    /// If the build fails, the file can't be read, or the time is invalid.
-    pub(super) fn load(binary: Option<&Path>) -> Result<Release, Failure> {
-        let binary = match binary {
-            Some(binary) => binary.to_owned(),
+    /// If the build fails, a file can't be read, or the time is invalid.
+    pub(super) fn load(args: &Args) -> Result<Release, Failure> {
+        let server = match &args.binary {
+            Some(binary) => binary.clone(),
             None => build()?,
         };
+
+        let mut programs = vec![Program::read("pintle", &server)?];
+        for name in TOOLS {
+            let beside_server = server.with_file_name(name);
+            match &args.tools {
+                Some(directory) => programs.push(Program::read(name, &directory.join(name))?),
+                None if beside_server.exists() => programs.push(Program::read(name, &beside_server)?),
+                None => {
+                    eprintln!("warning: {name} is left out, because it is not beside --binary; set --tools")
+                }
+            }
+        }
+
         Ok(Release {
-            program: read(&binary)?,
-            binary,
+            programs,
             version: env!("CARGO_PKG_VERSION"),
             architecture: match std::env::consts::ARCH {
                 "x86_64" => "amd64",
@@ -44,9 +65,21 @@ impl Release {
     }
 }
 
-/// Builds the program with the profile `release`.
+impl Program {
+    fn read(name: &'static str, path: &Path) -> Result<Program, Failure> {
+        Ok(Program { name, path: path.to_owned(), content: read(path)? })
+    }
+}
+
+/// Builds the programs with the profile `release`, and returns the path of the server.
 fn build() -> Result<PathBuf, Failure> {
     program::run(&mut cargo(&["build", "--release", "--locked", "--package", "pintle"]))?;
+
+    // In a build of their own, so that they add no features to the dependencies of the server.
+    let mut tools = cargo(&["build", "--release", "--locked"]);
+    tools.args(["--package", "pintle-chaos", "--package", "pintle-benches"]);
+    program::run(tools.args(TOOLS.iter().flat_map(|name| ["--bin", name])))?;
+
     // This program is in `target/debug`, or in the directory of another profile.
     Ok(program::built("pintle")?.with_file_name("../release/pintle"))
 }
