@@ -20,6 +20,18 @@ pub fn xtask() -> &'static Path {
     XTASK.get_or_init(|| build("pintle-xtask"))
 }
 
+/// Path of `pintle-chaos`, which is built in the same way.
+pub fn pintle_chaos() -> &'static Path {
+    static CHAOS: OnceLock<PathBuf> = OnceLock::new();
+    CHAOS.get_or_init(|| build("pintle-chaos"))
+}
+
+/// Path of `pintle-load`, which is built in the same way.
+pub fn pintle_load() -> &'static Path {
+    static LOAD: OnceLock<PathBuf> = OnceLock::new();
+    LOAD.get_or_init(|| build("pintle-load"))
+}
+
 fn build(program: &str) -> PathBuf {
     let target = target();
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());

@@ -44,7 +44,7 @@ pub use crate::balancer::Balancer;
 pub use crate::cluster::Cluster;
 pub use crate::etcd::Etcd;
 pub use crate::http::{Connection, Protocol, Reply, request, was_not_processed};
-pub use binary::{pintle, xtask};
+pub use binary::{pintle, pintle_chaos, pintle_load, xtask};
 pub use certificates::{acceptor, issue, issue_clients};
 pub use control_plane::{ControlPlane, ControlPlaneServer, Implementation};
 pub use directory::Directory;

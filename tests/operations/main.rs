@@ -9,3 +9,4 @@ mod helm;
 mod monitoring;
 mod peers;
 mod storage;
+mod tools;

@@ -1,0 +1,255 @@
+//! Both tools log in with each form of credentials that a kubeconfig can have.
+
+use super::{RUN_MAX, start_server, verify, write_kubeconfig};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use pintle_meta::value::parse;
+use pintle_tests::program::{self, Ended};
+use pintle_tests::{Directory, Planned, Protocol, Server, WebhookServer, Who, issue_clients, pintle_load};
+use serde_json::json;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, copy_bidirectional};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::process::Command;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+/// Credential plugin that prints `first.json` once, and then `later.json`.
+const PLUGIN: &str = r#"cd "$DIRECTORY"
+echo "$KUBERNETES_EXEC_INFO" > info.json
+if [ -e first.json ]; then cat first.json; rm first.json; else cat later.json; fi
+"#;
+
+#[derive(Clone, Copy, Debug)]
+enum Tool {
+    Load,
+    Verify,
+}
+
+/// One tool and a directory with the files of a kubeconfig.
+struct Login<'a> {
+    tool: Tool,
+    server: &'a Server,
+    /// Of an administrator.
+    token: &'a str,
+    directory: Directory,
+}
+
+impl Login<'_> {
+    fn read(&self, path: impl AsRef<Path>) -> String {
+        fs::read_to_string(self.directory.path().join(path)).unwrap()
+    }
+
+    /// Writes a kubeconfig with these further fields of the cluster, and these of the user.
+    fn kubeconfig(&self, cluster: &str, user: &str) -> PathBuf {
+        fs::copy(self.server.pki("ca.crt"), self.directory.path().join("server-ca.crt")).unwrap();
+        let address = self.server.address;
+        let cluster = format!("server: 'https://{address}', certificate-authority: server-ca.crt, {cluster}");
+
+        write_kubeconfig(&self.directory, &cluster, user)
+    }
+
+    async fn run(&self, kubeconfigs: &[PathBuf], flags: &[&str]) -> Ended {
+        let mut command = match self.tool {
+            Tool::Verify => verify(&self.directory, "--duration=1ms --scenarios=objects"),
+            Tool::Load => {
+                let mut command = Command::new(pintle_load());
+                command.arg("clean");
+                command
+            }
+        };
+        command.env("KUBECONFIG", std::env::join_paths(kubeconfigs).unwrap()).args(flags);
+        program::run(command, "", RUN_MAX).await
+    }
+
+    async fn succeeds(&self, cluster: &str, user: &str) {
+        let ended = self.run(&[self.kubeconfig(cluster, user)], &[]).await;
+        assert_eq!(ended.code, Some(0), "{:?}: {ended:#?}", self.tool);
+    }
+
+    async fn fails(&self, cluster: &str, user: &str, expected: &str) {
+        let ended = self.run(&[self.kubeconfig(cluster, user)], &[]).await;
+
+        let code = match self.tool {
+            Tool::Load => 1,
+            Tool::Verify => 2,
+        };
+        assert_eq!(ended.code, Some(code), "{ended:#?}");
+        assert!(ended.stderr.contains(expected) && !ended.stderr.contains("s3cret"), "{ended:#?}");
+    }
+
+    async fn with_certificate_files(&self) {
+        for name in ["admin.crt", "admin.key"] {
+            fs::copy(self.server.pki(name), self.directory.path().join(name)).unwrap();
+        }
+        self.succeeds("tls-server-name: localhost", "client-certificate: admin.crt, client-key: admin.key")
+            .await;
+    }
+
+    async fn with_a_context_of_several_files(&self) {
+        let cluster = "insecure-skip-tls-verify: true, tls-server-name: other.invalid";
+        let first = self.kubeconfig(cluster, "token: s3cret");
+        let missing = first.with_file_name("missing");
+        let other = Directory::new();
+        other.write("token", &format!("{}\n", self.token));
+        let second = other.write(
+            "config",
+            "contexts: [{name: other, context: {cluster: a, user: b}}]\n\
+             users: [{name: b, user: {tokenFile: token}}]",
+        );
+
+        let ended = self.run(&[first, missing, second], &["--context=other"]).await;
+        assert_eq!(ended.code, Some(0), "{ended:#?}");
+    }
+
+    async fn through_a_proxy(&self) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let proxy = listener.local_addr().unwrap();
+        let mut task = JoinSet::new();
+        task.spawn(tunnel(listener, self.server.address));
+
+        // Only the proxy can reach this name.
+        let ca = BASE64_STANDARD.encode(self.read(self.server.pki("ca.crt")));
+        let cluster = format!(
+            "server: 'https://cluster.invalid', tls-server-name: localhost, proxy-url: 'http://{proxy}', \
+             certificate-authority-data: {ca}"
+        );
+        let kubeconfig = write_kubeconfig(&self.directory, &cluster, &format!("token: {}", self.token));
+        let ended = self.run(&[kubeconfig], &[]).await;
+        assert_eq!(ended.code, Some(0), "{ended:#?}");
+    }
+
+    /// The plugin first returns a credential that the server rejects.
+    async fn with_a_plugin(&self, first: &str, later: &str) {
+        self.directory.write("first.json", first);
+        self.directory.write("later.json", later);
+        let user = format!(
+            "exec: {{apiVersion: client.authentication.k8s.io/v1, interactiveMode: IfAvailable, command: sh, \
+             args: ['{}'], env: [{{name: DIRECTORY, value: '{}'}}], provideClusterInfo: true}}",
+            self.directory.write("plugin.sh", PLUGIN).display(),
+            self.directory.path().display()
+        );
+
+        self.succeeds("", &user).await;
+        let info = parse(self.read("info.json").as_bytes()).unwrap();
+        assert_eq!(info.text_at(&["spec", "cluster", "server"]), format!("https://{}", self.server.address));
+    }
+
+    async fn with_tokens_of_a_plugin(&self) {
+        let credential = |token: &str| json!({"status": {"token": token}}).to_string();
+
+        self.with_a_plugin(&credential("revoked"), &credential(self.token)).await;
+    }
+
+    async fn with_certificates_of_a_plugin(&self) {
+        issue_clients(self.directory.path(), &[("stranger", "stranger", "system:masters")]);
+        let credential = |certificate: &Path| {
+            let key = self.read(certificate.with_extension("key"));
+            json!({"status": {"clientCertificateData": self.read(certificate), "clientKeyData": key}})
+                .to_string()
+        };
+
+        let first = credential(Path::new("stranger.crt"));
+        self.with_a_plugin(&first, &credential(&self.server.pki("admin.crt"))).await;
+    }
+
+    async fn with_a_refreshed_id_token(&self) {
+        let provider = WebhookServer::start_with_tls(Planned::Never, self.directory.path()).await;
+        let url = format!("https://{}", provider.address());
+        provider.plan(&[
+            Planned::Body(200, json!({"token_endpoint": format!("{url}/token")}).to_string()),
+            Planned::Body(200, json!({"id_token": self.token, "refresh_token": "second"}).to_string()),
+        ]);
+        let user = format!(
+            "auth-provider: {{name: oidc, config: {{idp-issuer-url: '{url}', idp-certificate-authority: ca.crt, \
+             client-id: tool, refresh-token: first+token}}}}"
+        );
+
+        self.succeeds("", &user).await;
+        assert_eq!(provider.received(), ["", "grant_type=refresh_token&refresh_token=first%2Btoken"]);
+        assert!(self.read("kubeconfig").contains("refresh-token: second}"));
+    }
+
+    async fn with_wrong_settings(&self) {
+        let token = format!("token: {}", self.token);
+        let plugin = "exec: {apiVersion: client.authentication.k8s.io/v1, command: sh, args: [-c, 'echo s3cret; false']";
+
+        self.fails("", "token: s3cret", "401").await;
+        self.fails("", &format!("{token}, as: eve"), "eve").await;
+        self.fails("tls-server-name: other.invalid", &token, "other.invalid").await;
+        self.fails("", "token: *s3cret", "invalid YAML").await;
+        self.fails("", &format!("{plugin}, interactiveMode: Never}}"), "exit code 1").await;
+        self.fails("", &format!("{plugin}, interactiveMode: Always}}"), "no terminal").await;
+    }
+}
+
+/// HTTP proxy that connects each client to `server`.
+async fn tunnel(listener: TcpListener, server: std::net::SocketAddr) {
+    let mut connections = JoinSet::new();
+    while let Ok((client, _)) = listener.accept().await {
+        connections.spawn(async move {
+            let mut client = BufReader::new(client);
+            let mut head = String::new();
+            while !head.ends_with("\r\n\r\n") && client.read_line(&mut head).await? > 0 {}
+
+            client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await?;
+            copy_bidirectional(&mut client, &mut TcpStream::connect(server).await?).await
+        });
+    }
+}
+
+/// Token of a new service account that may do everything.
+async fn administrators_token(server: &Server) -> String {
+    const ACCOUNTS: &str = "/api/v1/namespaces/default/serviceaccounts";
+    let mut connection = server.connect(Who::Admin, Protocol::H2).await;
+    let binding = json!({
+        "metadata": {"name": "tool"},
+        "roleRef": {"kind": "ClusterRole", "name": "cluster-admin"},
+        "subjects": [{"kind": "ServiceAccount", "namespace": "default", "name": "tool"}],
+    });
+
+    let bindings = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings";
+    assert_eq!(connection.post(bindings, binding.to_string()).await.status, 201);
+    assert_eq!(connection.post(ACCOUNTS, r#"{"metadata":{"name":"tool"}}"#).await.status, 201);
+    let response = connection.post(&format!("{ACCOUNTS}/tool/token"), "{}").await;
+    let token = parse(&response.body).unwrap().text_at(&["status", "token"]).to_owned();
+
+    // The authorizer learns of the binding a little later.
+    let mut connection = server.connect(Who::Nobody, Protocol::H2).await;
+    let bearer = format!("Bearer {token}");
+    let granted = async {
+        while connection.get(ACCOUNTS, &[("authorization", &bearer)]).await.status != 200 {
+            sleep(Duration::from_millis(50)).await;
+        }
+    };
+    timeout(RUN_MAX, granted).await.unwrap();
+    token
+}
+
+async fn log_in_in_each_way(tool: Tool) {
+    let server = start_server();
+    let token = administrators_token(&server).await;
+    let logins: [Login<'_>; 7] =
+        std::array::from_fn(|_| Login { tool, server: &server, token: &token, directory: Directory::new() });
+
+    tokio::join!(
+        logins[0].with_certificate_files(),
+        logins[1].with_a_context_of_several_files(),
+        logins[2].through_a_proxy(),
+        logins[3].with_tokens_of_a_plugin(),
+        logins[4].with_certificates_of_a_plugin(),
+        logins[5].with_a_refreshed_id_token(),
+        logins[6].with_wrong_settings(),
+    );
+}
+
+#[tokio::test]
+async fn load_reads_each_form_of_credentials() {
+    log_in_in_each_way(Tool::Load).await;
+}
+
+#[tokio::test]
+async fn verify_reads_each_form_of_credentials() {
+    log_in_in_each_way(Tool::Verify).await;
+}

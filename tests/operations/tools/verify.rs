@@ -1,0 +1,68 @@
+//! Verdicts, reports and cleanup of `pintle-chaos verify`.
+
+use super::proxy::{Fault, Proxy};
+use super::{RUN_MAX, start_server, verify, write_kubeconfig};
+use pintle_tests::{Directory, Protocol, Server, Who, program};
+use std::process::{Command, Stdio};
+use std::sync::Arc;
+use tokio::time::timeout;
+
+fn page(directory: &Directory) -> String {
+    std::fs::read_to_string(directory.path().join("report.html")).unwrap()
+}
+
+async fn assert_nothing_is_left(server: &Server) {
+    let mut connection = server.connect(Who::Admin, Protocol::H2).await;
+
+    for path in ["/api/v1/namespaces", "/api/v1/configmaps", "/api/v1/services"] {
+        let list = connection.get(path, &[]).await;
+        assert!(list.status == 200 && !list.text().contains("pintle-verify"), "{}", list.text());
+    }
+}
+
+#[tokio::test]
+async fn correct_server_has_no_violation_and_nothing_is_left() {
+    let server = start_server();
+    let directory = Directory::new();
+    let mut command = verify(&directory, "--duration=2s");
+    command.arg("--kubeconfig").arg(server.kubeconfig());
+
+    let ended = program::run(command, "", RUN_MAX).await;
+
+    assert_eq!(ended.code, Some(0), "{}{}", ended.stdout, ended.stderr);
+    assert!(ended.stderr.contains(&format!("https://{}", server.address)), "{}", ended.stderr);
+    assert!(page(&directory).contains("<h1 class=good>Passed"));
+    assert_nothing_is_left(&server).await;
+}
+
+/// Runs the workload through a proxy until the fault has happened, and ends it with Ctrl-C.
+async fn assert_fault_is_found(fault: Fault, guarantee: &str) {
+    let server = Arc::new(start_server());
+    let proxy = Proxy::start(Arc::clone(&server), fault).await;
+    let directory = Directory::new();
+    let mut command = verify(&directory, "--duration=1h --scenarios=objects");
+    command.env("KUBECONFIG", write_kubeconfig(&directory, &format!("server: '{}'", proxy.url), ""));
+
+    let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
+    timeout(RUN_MAX, proxy.injected()).await.expect("the workload lets the fault happen");
+    let id = child.id().unwrap().to_string();
+    assert!(Command::new("kill").args(["-INT", &id]).status().unwrap().success());
+    let output = timeout(RUN_MAX, child.wait_with_output()).await.unwrap().unwrap();
+
+    let printed = String::from_utf8([output.stderr, output.stdout].concat()).unwrap();
+    assert_eq!(output.status.code(), Some(1), "{printed}");
+    let page = page(&directory);
+    assert!(page.contains(&format!("<h2 id={guarantee}>VIOLATED")), "{printed}");
+    assert!(page.contains("&lt;test&gt;") && !page.contains("<test>"));
+    assert_nothing_is_left(&server).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn dropped_watch_event_is_found() {
+    assert_fault_is_found(Fault::DropEvent, "CompleteWatches").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn repeated_write_is_found() {
+    assert_fault_is_found(Fault::RepeatWrite, "WritesApplyOnce").await;
+}
