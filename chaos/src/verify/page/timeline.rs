@@ -108,7 +108,7 @@ impl Timeline<'_> {
                     f,
                     "<text class=middle x={:.1} y={}>{length}</text>",
                     x + width / 2.0,
-                    REQUESTS_TOP - 22.0
+                    LATENCY_TOP - 4.0
                 )?;
             }
         }
