@@ -1,4 +1,4 @@
-//! Tests of `cargo load` with a server: each type of load executes and counts its requests.
+//! Tests of `pintle-load` with a server: each type of load executes and counts its requests.
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
 use pintle_meta::value::parse;
