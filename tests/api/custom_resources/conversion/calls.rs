@@ -56,3 +56,17 @@ async fn webhook_that_rejects_several_objects_gets_one_at_a_time() {
     let objects = |review: &String| parse(review.as_bytes()).unwrap().items_at(&["request", "objects"]).len();
     assert_eq!(webhook.received().iter().map(objects).collect::<Vec<_>>(), [2, 1, 1]);
 }
+
+#[tokio::test]
+async fn failure_of_the_last_call_for_a_long_list_is_its_status() {
+    let (mut cluster, webhook) = start_with_webhook().await;
+    // The first object fills a call.
+    let long = format!(r#"{{"a":"{}"}}"#, "x".repeat(1024 * 1024));
+    cluster.ok("POST", V1, &tab("v1", "first", &long)).await;
+    cluster.ok("POST", V1, &tab("v1", "last", "{}")).await;
+    webhook.plan(&[Planned::Made(converted), Planned::Body(404, String::new())]);
+
+    let message = cluster.error(500, "GET", V2, "").await;
+    assert!(message.contains("conversion webhook"), "{message}");
+    assert_eq!(webhook.received().len(), 2);
+}

@@ -110,11 +110,10 @@ impl ResponseEncoder {
         Ok(response::bytes(code, self.negotiated.format.content_type(), body))
     }
 
-    /// Whether a webhook has to convert objects before they are encoded. Metadata is the same in all
-    /// versions.
+    /// Whether a webhook has to convert objects before they are encoded. That includes their metadata,
+    /// because it may change labels and annotations.
     pub(crate) fn has_webhook(&self) -> bool {
-        let is_whole = !matches!(self.negotiated.shape, As::Partial(_) | As::PartialList(_));
-        is_whole && self.endpoint.resource.strategy.conversion_webhook().is_some()
+        self.endpoint.resource.strategy.conversion_webhook().is_some()
     }
 
     /// The entry, converted if a webhook has to do that.
@@ -149,7 +148,8 @@ impl ResponseEncoder {
     /// Response with a list.
     ///
     /// # Errors
-    /// If one of the first objects can't be read, and 406 for a representation that only objects have.
+    /// If one of the first objects can't be read, 500 if a webhook fails to convert any of them, and 406 for a
+    /// representation that only objects have.
     pub(crate) async fn list(self, listed: ListPage) -> Result<Response, Status> {
         self.list_of(Objects::Read(listed.objects), listed.meta.to_value()).await
     }
@@ -164,8 +164,8 @@ impl ResponseEncoder {
 
     async fn list_of(self, objects: Objects, meta: Value) -> Result<Response, Status> {
         let empty = self.empty_list(meta)?;
+        let objects = self.converted(objects).await?;
         let objects = self.in_order(objects).await?;
-        let objects = if self.has_webhook() { objects.converted(&self) } else { objects };
         match self.negotiated.format {
             Format::Protobuf => self.list_in_protobuf(objects, &empty).await,
             Format::Json | Format::Yaml => self.list_in_text(objects, &empty).await,

@@ -19,20 +19,10 @@ const BATCH_BYTES: usize = 1024 * 1024;
 pub(super) enum Objects {
     /// Stored objects, in the order of their keys.
     Read(ListReader),
-    /// Stored objects in another order.
-    Sorted(vec::IntoIter<Arc<Entry>>),
-    /// Stored objects that a webhook converts.
-    Converted(Box<ConvertedObjects>),
+    /// Stored objects that were converted or sorted.
+    Collected(vec::IntoIter<Arc<Entry>>),
     /// Objects that are not stored.
     Made(vec::IntoIter<Value>),
-}
-
-/// Objects that a webhook converts, several at a time.
-#[derive(Clone, Debug)]
-pub(super) struct ConvertedObjects {
-    source: Objects,
-    encoder: ResponseEncoder,
-    ready: vec::IntoIter<Arc<Entry>>,
 }
 
 /// Object of a list.
@@ -50,46 +40,48 @@ impl Objects {
     pub(super) async fn next(&mut self) -> Result<Option<Object>, Status> {
         Ok(match self {
             Objects::Read(reader) => reader.next().await.map_err(cache_status)?.map(Object::Stored),
-            Objects::Sorted(entries) => entries.next().map(Object::Stored),
-            Objects::Converted(converted) => return Box::pin(converted.next()).await,
+            Objects::Collected(entries) => entries.next().map(Object::Stored),
             Objects::Made(values) => values.next().map(Object::Made),
         })
     }
-
-    /// The same objects, converted by the webhook of their CRD.
-    pub(super) fn converted(self, encoder: &ResponseEncoder) -> Objects {
-        let ready = Vec::new().into_iter();
-        Objects::Converted(Box::new(ConvertedObjects { source: self, encoder: encoder.clone(), ready }))
-    }
 }
 
-impl ConvertedObjects {
-    async fn next(&mut self) -> Result<Option<Object>, Status> {
-        if let Some(entry) = self.ready.next() {
-            return Ok(Some(Object::Stored(entry)));
-        }
-
-        let mut entries = Vec::new();
-        let mut size = 0;
-        while entries.len() < BATCH_OBJECTS && size < BATCH_BYTES {
-            match self.source.next().await? {
-                Some(Object::Stored(entry)) => {
-                    size += entry.size();
-                    entries.push(entry);
-                }
-                Some(Object::Made(value)) => return Ok(Some(Object::Made(value))),
-                None => break,
-            }
-        }
-
-        let ResponseEncoder { server, endpoint, .. } = &self.encoder;
-        let converted = server.conversions.entries(&endpoint.resource, endpoint.version(), entries).await?;
-        self.ready = converted.into_iter();
-        Ok(self.ready.next().map(Object::Stored))
+/// The next objects that a webhook gets at once; none at the end.
+async fn next_batch(reader: &mut ListReader) -> Result<Vec<Arc<Entry>>, Status> {
+    let mut batch = Vec::new();
+    let mut size = 0;
+    while batch.len() < BATCH_OBJECTS && size < BATCH_BYTES {
+        let Some(entry) = reader.next().await.map_err(cache_status)? else { break };
+        size += entry.size();
+        batch.push(entry);
     }
+    Ok(batch)
 }
 
 impl ResponseEncoder {
+    /// The objects, converted if a webhook has to do that. It converts all of them before the response begins,
+    /// so that its failure becomes the status.
+    pub(super) async fn converted(&self, objects: Objects) -> Result<Objects, Status> {
+        let mut reader = match objects {
+            Objects::Read(reader) if self.has_webhook() => reader,
+            other => return Ok(other),
+        };
+
+        let ResponseEncoder { server, endpoint, .. } = self;
+        let mut converted = Vec::new();
+        loop {
+            let batch = next_batch(&mut reader).await?;
+            if batch.is_empty() {
+                return Ok(Objects::Collected(converted.into_iter()));
+            }
+
+            // Boxed, because this future is a part of every list.
+            let conversion =
+                Box::pin(server.conversions.entries(&endpoint.resource, endpoint.version(), batch));
+            converted.extend(conversion.await?);
+        }
+    }
+
     /// Sorts the objects for the response. Only tables of some kinds are not in the order of keys.
     pub(super) async fn in_order(&self, objects: Objects) -> Result<Objects, Status> {
         if !matches!(self.negotiated.shape, As::Table(_)) {
@@ -109,7 +101,7 @@ impl ResponseEncoder {
 
         sorted.sort_by_key(|(order, _)| *order);
         let entries: Vec<_> = sorted.into_iter().map(|(_, entry)| entry).collect();
-        Ok(Objects::Sorted(entries.into_iter()))
+        Ok(Objects::Collected(entries.into_iter()))
     }
 
     /// The object in the endpoint's version.
