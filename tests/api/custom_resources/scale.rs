@@ -3,7 +3,7 @@
 use super::{CRDS, Cluster, crd_with_versions, text};
 use pintle_meta::Value;
 use pintle_meta::value::parse;
-use pintle_tests::TOKEN;
+use pintle_tests::{TOKEN, request};
 
 const FOO: &str = "/apis/example.com/v1/foos/a";
 const SCALE: &str = "/apis/example.com/v1/foos/a/scale";
@@ -45,6 +45,26 @@ async fn patch_must_set_replicas_that_the_object_lacks() {
     cluster.ok("PATCH", SCALE, r#"{"spec":{"replicas":0}}"#).await;
     assert_eq!(text(&cluster.ok("GET", FOO, "").await["spec"]), r#"{"size":0}"#);
     cluster.server.stop().await;
+}
+
+#[tokio::test]
+async fn apply_can_only_share_replicas_that_have_a_manager() {
+    for (spec, replicas, status, message) in [
+        (r#"{"size":1}"#, 1, 200, ""),
+        (r#"{"size":1}"#, 2, 500, "failed to convert new object (/a; autoscaling/v1, Kind=Scale)"),
+        ("{}", 2, 500, "failed to create manager for existing fields: failed to convert live object"),
+    ] {
+        let mut cluster = with_foo(spec).await;
+        let path = format!("{SCALE}?fieldManager=scaler&force=true");
+        let headers = [("authorization", TOKEN), ("content-type", "application/apply-patch+yaml")];
+        let scale = format!(
+            r#"{{"apiVersion":"autoscaling/v1","kind":"Scale","metadata":{{"name":"a"}},"spec":{{"replicas":{replicas}}}}}"#
+        );
+
+        let reply = cluster.client.send(request("PATCH", &path, &headers, scale)).await.unwrap();
+        assert!(reply.status == status && reply.text().contains(message), "{}", reply.text());
+        assert_eq!(text(&cluster.ok("GET", FOO, "").await["spec"]), spec);
+    }
 }
 
 #[tokio::test]

@@ -45,12 +45,6 @@ impl ConversionTable {
         Err(format!("the conversion from {from} to {to} has not finished"))
     }
 
-    /// Whether a conversion is missing, or has failed.
-    pub fn is_incomplete(&self) -> bool {
-        let state = self.0.lock();
-        state.missing.is_some() || state.finished.iter().any(|(_, result)| result.is_err())
-    }
-
     /// Repeats `compute` until it finds all conversions that it looks up, and returns its last result. It must
     /// look up the same documents each time. The table is empty afterwards.
     ///

@@ -1,6 +1,6 @@
 //! Field managers that use different versions.
 
-use super::{V1, V2, apply, start_with_webhook, start_without_webhook, tab, text, version};
+use super::{CRDS, V1, V2, apply, start_with_webhook, start_without_webhook, tab, text, version};
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_tests::{Planned, Reply};
@@ -65,7 +65,7 @@ async fn update_takes_a_field_from_a_manager_of_another_version() {
 }
 
 #[tokio::test]
-async fn failed_webhook_fails_an_apply_and_costs_an_update_no_managers() {
+async fn failed_webhook_fails_an_apply_and_costs_an_update_all_managers() {
     let (mut cluster, webhook) = start_with_webhook().await;
     spec(&apply(&mut cluster, "v2", "new", r#"{"b":"1"}"#).await);
     webhook.plan(&[Planned::Body(404, String::new())]);
@@ -77,7 +77,7 @@ async fn failed_webhook_fails_an_apply_and_costs_an_update_no_managers() {
 
     let patched = cluster.ok("PATCH", &format!("{V1}/one"), r#"{"spec":{"c":"1"}}"#).await;
     assert_eq!(text(&patched["spec"]), r#"{"a":"1","c":"1"}"#);
-    assert_eq!(owned(&patched, "new"), ["b"]);
+    assert_eq!(patched.at(&["metadata", "managedFields"]), None);
 }
 
 #[tokio::test]
@@ -87,4 +87,21 @@ async fn apply_rejects_a_field_that_the_version_of_a_manager_lacks() {
 
     let rejected = apply(&mut cluster, "v1", "old", r#"{"a":"1"}"#).await;
     assert_eq!(message(&rejected), "failed to convert new object: .spec.a: field not declared in schema");
+}
+
+#[tokio::test]
+async fn manager_of_a_removed_version_fails_applies_until_an_update_drops_all_managers() {
+    let mut cluster = start_without_webhook(&[version("v1", "a", ""), version("v2", "a", "")]).await;
+    spec(&apply(&mut cluster, "v2", "old", r#"{"a":"1"}"#).await);
+    let only_v1 = format!(r#"{{"spec":{{"versions":[{}]}}}}"#, version("v1", "a", ""));
+    cluster.ok("PATCH", &format!("{CRDS}/tabs.example.com"), &only_v1).await;
+    cluster.server.until(V2, 404).await;
+
+    let rejected = apply(&mut cluster, "v1", "new", r#"{"c":"1"}"#).await;
+    let error = "request to convert CR to an invalid group/version: example.com/v2";
+    assert_eq!((rejected.status, message(&rejected).as_str()), (500, error));
+
+    let patched = cluster.ok("PATCH", &format!("{V1}/one"), r#"{"spec":{"c":"1"}}"#).await;
+    assert_eq!(patched.at(&["metadata", "managedFields"]), None);
+    assert_eq!(apply(&mut cluster, "v1", "new", r#"{"a":"2"}"#).await.status, 409);
 }

@@ -33,16 +33,11 @@ pub(super) fn track_create(ctx: &WriteContext, object: &mut Value) {
 pub(super) fn track_update(ctx: &WriteContext, document: &mut Value, live: &Value) {
     if let Some(mut annotated) = with_conversion_annotations(ctx, document) {
         managed_fields::update(&FieldManager::new(ctx).write(), live, &mut annotated);
-        managed_fields::ManagedFields::of(&annotated).write_to(ctx.endpoint.document_schema(), document);
+        ManagedFields::of(&annotated).write_to(ctx.endpoint.document_schema(), document);
         return;
     }
 
     managed_fields::update(&FieldManager::new(ctx).write(), live, document);
-
-    // kube-apiserver drops the managed fields here. Later applies could then remove fields that others own.
-    if ctx.conversions.is_incomplete() {
-        ManagedFields::of(live).write_to(ctx.endpoint.document_schema(), document);
-    }
 }
 
 /// Fields that this request can't change.
@@ -100,33 +95,47 @@ pub(super) struct FieldManager<'a> {
 
 /// Versions that the documents of a request can be converted to.
 enum DocumentVersions<'a> {
-    Resource(&'a Resource),
-    Webhook(WebhookVersions<'a>),
+    BuiltIn(&'a Resource),
+    Custom(CustomVersions<'a>),
     /// A view, such as a Scale, has only one.
     View(OneVersion),
 }
 
-/// Versions of a resource with a conversion webhook.
-struct WebhookVersions<'a> {
+/// Versions of a custom resource.
+struct CustomVersions<'a> {
     resource: &'a Resource,
     table: &'a ConversionTable,
     /// Group and version of the request. All conversions go through it, as in kube-apiserver.
     hub: String,
 }
 
-impl Versions for WebhookVersions<'_> {
+impl Versions for CustomVersions<'_> {
+    /// No version counts as unknown, which would drop only its managers. The conversion to it fails instead.
     fn schema(&self, api_version: &str) -> Option<Arc<Struct>> {
-        self.resource.schema(api_version)
+        self.resource.schema(api_version).or_else(|| self.resource.schema(&self.hub))
     }
 
     fn ignores_reset_fields(&self, api_version: &str, subresource: &str) -> bool {
         self.resource.ignores_reset_fields(api_version, subresource)
     }
 
+    /// Upstream: conversion.crConverter.ConvertToVersion
     fn convert(&self, document: Value, from: &str, to: &str) -> Result<Value, String> {
+        if self.resource.version_of(to).is_none() {
+            return Err(invalid_version(to));
+        }
+        if self.resource.strategy.conversion_webhook().is_none() {
+            return self.resource.convert(document, from, to);
+        }
+
         let in_hub = self.table.get(document, from, &self.hub)?;
         self.table.get(in_hub, &self.hub, to)
     }
+}
+
+/// Error for the conversion of a custom object to a version that its CRD lacks.
+pub(super) fn invalid_version(api_version: &str) -> String {
+    format!("request to convert CR to an invalid group/version: {api_version}")
 }
 
 impl<'a> FieldManager<'a> {
@@ -141,14 +150,14 @@ impl<'a> FieldManager<'a> {
                 api_version: api_version.as_str().into(),
                 schema: schema.clone(),
             })
-        } else if resource.strategy.conversion_webhook().is_some() {
-            DocumentVersions::Webhook(WebhookVersions {
+        } else if resource.is_custom() {
+            DocumentVersions::Custom(CustomVersions {
                 resource,
                 table: &ctx.conversions,
                 hub: api_version.clone(),
             })
         } else {
-            DocumentVersions::Resource(resource)
+            DocumentVersions::BuiltIn(resource)
         };
 
         FieldManager {
@@ -165,8 +174,8 @@ impl<'a> FieldManager<'a> {
     pub(super) fn write(&self) -> managed_fields::Write<'_> {
         managed_fields::Write {
             versions: match &self.versions {
-                DocumentVersions::Resource(resource) => *resource,
-                DocumentVersions::Webhook(versions) => versions,
+                DocumentVersions::BuiltIn(resource) => *resource,
+                DocumentVersions::Custom(versions) => versions,
                 DocumentVersions::View(version) => version,
             },
             schema: self.schema,

@@ -1,6 +1,7 @@
 //! The Scale subresource: clients send and get a Scale, the later stages work on the whole object. For other
 //! resources the document is the object.
 
+use super::field_manager::invalid_version;
 use super::live::LiveObject;
 use super::mutating_admission::Mutated;
 use super::{WriteContext, metadata};
@@ -27,6 +28,18 @@ pub(super) fn live_document(ctx: &WriteContext, live: &LiveObject) -> Value {
     let managers = scale::owners_shown(&replicas(ctx, paths), ManagedFields::of(&live.object));
     managers.write_to(ctx.endpoint.document_schema(), &mut document);
     document
+}
+
+/// The error of every conversion in an apply to the Scale of a custom object; `None` for other documents.
+///
+/// kube-apiserver takes a Scale that its field manager has made for a custom object of an unknown version. So
+/// such an apply only works if the replicas have a manager and keep their value.
+pub(super) fn conversion_error(ctx: &WriteContext) -> Option<String> {
+    let endpoint = &ctx.endpoint;
+    if endpoint.resource.is_custom() && matches!(endpoint.view(), View::Scale(_)) {
+        return Some(invalid_version(&endpoint.document_kind().group_version().to_string()));
+    }
+    None
 }
 
 /// Applies a changed document to the whole object.
