@@ -9,6 +9,7 @@ use pintle_meta::value::parse;
 use pintle_meta::{Object, ObjectMut};
 use pintle_schema::decode;
 use pintle_storage::memory::Memory;
+use pintle_storage::{Op, Storage, Txn};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
 
@@ -16,6 +17,7 @@ const ZONE: &str = "topology.kubernetes.io/zone";
 
 struct Cluster {
     server: Arc<Server>,
+    storage: Arc<Memory>,
     _shutdown: DropGuard,
 }
 
@@ -24,9 +26,10 @@ impl Cluster {
     /// pods.
     async fn start() -> Cluster {
         let halt = CancellationToken::new();
-        let server = test_server(Arc::new(Memory::new()), &TaskTracker::new(), halt.clone());
+        let storage = Arc::new(Memory::new());
+        let server = test_server(storage.clone(), &TaskTracker::new(), halt.clone());
         server.cache.wait_ready().await;
-        let cluster = Cluster { server, _shutdown: halt.drop_guard() };
+        let cluster = Cluster { server, storage, _shutdown: halt.drop_guard() };
         for (plural, object) in [
             ("nodes", format!(r#"{{"metadata":{{"name":"m","labels":{{"{ZONE}":"z"}}}}}}"#)),
             ("namespaces", r#"{"metadata":{"name":"n"}}"#.to_owned()),
@@ -152,4 +155,17 @@ async fn only_the_binding_subresource_of_pods_sets_the_zone_label() {
         assert_eq!(bound.text_at(&["spec", "nodeName"]), "m");
         assert_eq!(bound.labels().and_then(|labels| labels.get(ZONE)?.as_str()), zone, "{name}");
     }
+}
+
+#[tokio::test]
+async fn stored_negative_grace_period_can_be_shortened() {
+    let cluster = Cluster::start().await;
+    let pod = r#"{"apiVersion":"v1","kind":"Pod","metadata":{"name":"p","namespace":"n","uid":"u",
+        "deletionTimestamp":"2020-01-01T00:00:00Z","deletionGracePeriodSeconds":-1},
+        "spec":{"nodeName":"m","containers":[{"name":"c","image":"i"}]}}"#;
+    cluster.storage.txn(Txn::new().then(Op::put("/registry/pods/n/p", pod))).await.unwrap();
+
+    let deleted =
+        cluster.delete("pods", &parse(pod.as_bytes()).unwrap(), r#"{"gracePeriodSeconds":0}"#).await;
+    assert!(matches!(deleted, Deleted::Gone(_)));
 }

@@ -63,11 +63,13 @@ fn set_grace_period(
     if !resource.flags.graceful_deletion {
         return Grace::None;
     }
-    let requested = options.grace_period_seconds.map(|seconds| if seconds < 0 { 1 } else { seconds });
+    // Old versions of kube-apiserver also stored negative periods.
+    let not_negative = |seconds: i64| if seconds < 0 { 1 } else { seconds };
+    let requested = options.grace_period_seconds.map(not_negative);
     let now = ctx.server.sources.unix_seconds();
 
     if let Some(timestamp) = object.deletion_timestamp() {
-        let current = object.deletion_grace_period_seconds().unwrap_or_default();
+        let current = object.deletion_grace_period_seconds().map_or(0, not_negative);
         if current == 0 {
             return Grace::None;
         }
