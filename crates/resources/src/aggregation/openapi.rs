@@ -2,7 +2,8 @@
 //!
 //! Upstream: aggregator.specAggregator.updateServiceLocked, aggregator.specProxier.updateAPIServiceSpecLocked
 
-use super::{Extension, openapi_conversion};
+use super::Extension;
+use super::openapi_conversion::v3_of_v2;
 use crate::served::{Document, ExtensionDocuments};
 use bytes::Bytes;
 use http::{HeaderValue, Method, StatusCode, header};
@@ -55,7 +56,7 @@ impl Extension {
         let mut v2 = None;
         if v2_outcome == Outcome::Changed {
             let prefix = self.path();
-            v2 = self.make(&known.v2, move |document| own_part(document, &prefix)).await;
+            v2 = self.make(&known.v2, move |document| Some(own_part(document, &prefix))).await;
         }
 
         let mut v3 = None;
@@ -63,11 +64,10 @@ impl Extension {
             && !known.v2.body.is_empty()
             && (v2_outcome == Outcome::Changed || !known.is_converted);
         if v3_outcome == Outcome::Changed {
-            v3 = self.make(&known.v3, |document| Document::v3(&document)).await;
+            v3 = self.make(&known.v3, |document| Some(Document::v3(&document))).await;
             known.is_converted = false;
         } else if needs_conversion {
-            v3 =
-                self.make(&known.v2, |document| Document::v3(&openapi_conversion::v3_of_v2(&document))).await;
+            v3 = self.make(&known.v2, |document| Some(Document::v3(&v3_of_v2(&document)?))).await;
             known.v3 = Fetched::default();
             known.is_converted = true;
         }
@@ -99,18 +99,19 @@ impl Extension {
         Outcome::Unchanged
     }
 
-    /// What `make` makes of a document, on a blocking thread; `None` if it is invalid.
+    /// What `make` makes of a document, on a blocking thread; `None` if it is invalid or too large.
     async fn make<T: Send + Sync + 'static>(
         &self,
         fetched: &Fetched,
-        make: impl FnOnce(Value) -> T + Send + 'static,
+        make: impl FnOnce(Value) -> Option<T> + Send + 'static,
     ) -> Option<Arc<T>> {
         let body = fetched.body.clone();
         let made = tokio::task::spawn_blocking(move || {
             parse(&body).ok().filter(|document| document.get("paths").is_some()).map(make)
         });
         let error = match made.await {
-            Ok(Some(made)) => return Some(Arc::new(made)),
+            Ok(Some(Some(made))) => return Some(Arc::new(made)),
+            Ok(Some(None)) => "it would be too large in version 3".to_owned(),
             Ok(None) => "it is no OpenAPI document in JSON".to_owned(),
             Err(error) => error.to_string(),
         };

@@ -2,39 +2,51 @@
 //!
 //! Upstream: openapiconv.ConvertV2ToV3
 
+use pintle_meta::value::to_json;
 use pintle_meta::{Map, Value};
+use std::cell::Cell;
 
 const METHODS: [&str; 7] = ["get", "put", "post", "delete", "options", "head", "patch"];
 
-/// The document in version 3.
-pub(super) fn v3_of_v2(document: &Value) -> Value {
+/// Maximum size of the `content` of all requests and responses, in bytes. Version 3 repeats a schema for each
+/// media type, so a small document could become a huge one.
+const CONTENT_MAX: usize = 32 * 1024 * 1024;
+
+/// Bytes that are left of [`CONTENT_MAX`]; `None` once it is exceeded.
+type Budget = Cell<Option<usize>>;
+
+/// The document in version 3; `None` if it would exceed [`CONTENT_MAX`].
+pub(super) fn v3_of_v2(document: &Value) -> Option<Value> {
+    let budget = &Budget::new(Some(CONTENT_MAX));
     let produces = &document["produces"];
     let mut components = Map::new();
     insert(&mut components, "schemas", each(&document["definitions"], schema));
     insert(&mut components, "securitySchemes", each(&document["securityDefinitions"], security_scheme));
-    insert(&mut components, "responses", each(&document["responses"], |given| response(given, produces)));
+    let responses = each(&document["responses"], |given| response(given, produces, budget));
+    insert(&mut components, "responses", responses);
 
     let mut converted = Map::new();
     converted.insert("openapi", "3.0.0");
     converted.insert("info", document["info"].clone());
-    converted.insert("paths", each(&document["paths"], path));
+    converted.insert("paths", each(&document["paths"], |given| path(given, budget)));
     converted.insert("components", components);
     insert(&mut converted, "externalDocs", document["externalDocs"].clone());
-    converted.into()
+
+    if budget.get().is_some() { Some(converted.into()) } else { None }
 }
 
-fn path(given: &Value) -> Value {
+fn path(given: &Value, budget: &Budget) -> Value {
     let mut converted = copy(given, &["$ref"]);
     for method in METHODS {
         if let Some(given) = given.get(method) {
-            converted.insert(method, operation(given));
+            converted.insert(method, operation(given, budget));
         }
     }
     insert(&mut converted, "parameters", given.items_at(&["parameters"]).iter().map(parameter).collect());
     converted.into()
 }
 
-fn operation(given: &Value) -> Value {
+fn operation(given: &Value, budget: &Budget) -> Value {
     let mut converted =
         copy(given, &["tags", "summary", "description", "externalDocs", "operationId", "deprecated"]);
     let is_body =
@@ -45,27 +57,35 @@ fn operation(given: &Value) -> Value {
     insert(&mut converted, "parameters", others.into_iter().map(parameter).collect());
     if let Some(body) = bodies.last() {
         let mut request = Map::new();
-        insert(&mut request, "content", content(&body["schema"], &given["consumes"]));
+        insert(&mut request, "content", content(&body["schema"], &given["consumes"], budget));
         converted.insert("requestBody", request);
     }
-    converted.insert("responses", each(&given["responses"], |own| response(own, &given["produces"])));
+    converted.insert("responses", each(&given["responses"], |own| response(own, &given["produces"], budget)));
     converted.into()
 }
 
-fn response(given: &Value, produces: &Value) -> Value {
+fn response(given: &Value, produces: &Value, budget: &Budget) -> Value {
     if let Some(reference) = reference(given, "#/responses/", "#/components/responses/") {
         return reference;
     }
     let mut converted = copy(given, &["description"]);
     if let Some(body) = given.get("schema") {
-        insert(&mut converted, "content", content(body, produces));
+        insert(&mut converted, "content", content(body, produces, budget));
     }
     converted.into()
 }
 
-/// The same schema for each of the media types.
-fn content(body: &Value, media_types: &Value) -> Value {
+/// The same schema for each of the media types; nothing if that exceeds the budget.
+fn content(body: &Value, media_types: &Value, budget: &Budget) -> Value {
+    let Some(left) = budget.get() else { return Value::Null };
     let media = Value::from([("schema", schema(body))]);
+
+    let schemas_size = to_json(&media).len().saturating_mul(media_types.items_at(&[]).len());
+    budget.set(left.checked_sub(schemas_size.saturating_add(to_json(media_types).len())));
+    if budget.get().is_none() {
+        return Value::Null;
+    }
+
     let entries = media_types.texts_at(&[]).map(|media_type| (media_type.into(), media.clone()));
     Value::Map(entries.collect())
 }
@@ -180,6 +200,20 @@ mod tests {
                 "content": {"application/json": {"schema": {"$ref": "#/components/schemas/A"}}}}}}}},
             "components": {"schemas": {"A": {"properties":
                 {"items": {"description": "d", "allOf": [{"$ref": "#/components/schemas/A"}]}}}}}}"##;
-        assert_eq!(v3_of_v2(&parse(v2).unwrap()), parse(v3).unwrap());
+        assert_eq!(v3_of_v2(&parse(v2).unwrap()), Some(parse(v3).unwrap()));
+    }
+
+    #[test]
+    fn repeated_schemas_are_bounded() {
+        let media_types: Value = (0..1000).map(|number| Value::from(format!("text/{number}"))).collect();
+        let document = |schema_size: usize| {
+            let schema = Value::from([("description", "x".repeat(schema_size).into())]);
+            let response = Value::from([("schema", schema)]);
+            let responses = Value::from([("a", response.clone()), ("b", response)]);
+            Value::from([("produces", media_types.clone()), ("responses", responses)])
+        };
+
+        assert!(v3_of_v2(&document(10_000)).is_some());
+        assert!(v3_of_v2(&document(20_000)).is_none());
     }
 }
