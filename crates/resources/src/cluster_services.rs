@@ -229,14 +229,22 @@ impl ClusterServices {
         let service = self.service(at).await?.ok_or_else(|| format!("service {:?} not found", at.name))?;
         let cluster_ip = service.text_at(&["spec", "clusterIP"]);
         if service.text_at(&["spec", "type"]) == "ExternalName" {
+            if self.routes_to_endpoints {
+                return Err(r#"unsupported service type "ExternalName""#.to_owned());
+            }
             return Ok(vec![(service.text_at(&["spec", "externalName"]).to_owned(), at.port)]);
         }
+        if cluster_ip == "None" && !self.routes_to_endpoints {
+            return Err(r#"cannot route to service with ClusterIP "None""#.to_owned());
+        }
+
         let port = at
             .find_in(&service)
             .ok_or_else(|| format!("no service port {} found for service {:?}", at.port, at.name))?;
-        if !self.routes_to_endpoints && cluster_ip != "None" {
+        if !self.routes_to_endpoints {
             return Ok(vec![(cluster_ip.to_owned(), at.port)]);
         }
+
         let slices = self.slices(at).await?;
         let primary_family = service.texts_at(&["spec", "ipFamilies"]).next().unwrap_or_default();
         let (primary, others): (Vec<_>, Vec<_>) =

@@ -85,19 +85,21 @@ async fn respond(
             json!({"kind": "PodMetricsList", "apiVersion": "metrics.k8s.io/v1beta1", "items": [pod]})
         }
         ["apis", "example.com", "v1"] => resources(
-            json!([{"name": "widgets", "kind": "Widget", "namespaced": true, "verbs": ["get", "list", "delete"]}]),
+            json!([{"name": "widgets", "kind": "Widget", "namespaced": true, "verbs": ["get", "list", "delete", "deletecollection"]}]),
         ),
-        ["apis", .., "widgets"] => {
+        ["apis", .., "widgets"] if !is_delete => {
             json!({"items": if *has_widget.lock() { vec![widget] } else { Vec::new() }})
         }
         // Only controllers ask for a widget, and they have no privileged group.
         ["apis", .., "widgets", _] if is_master || !is_controller => {
             json!({"kind": "Status", "apiVersion": "v1", "status": "Failure", "code": 403})
         }
-        ["apis", .., "widgets", "w"] if *has_widget.lock() => {
-            *has_widget.lock() = !is_delete;
-            widget
+        // client-go needs no body in the response to a delete.
+        ["apis", .., "widgets"] | ["apis", .., "widgets", "w"] if is_delete => {
+            *has_widget.lock() = false;
+            return Ok(Response::new(Body::default()));
         }
+        ["apis", .., "widgets", "w"] if *has_widget.lock() => widget,
         ["openapi", "v2"] => json!({
             "swagger": "2.0", "paths": {"/apis/example.com/v1/widgets": {}, "/api/v1/foreign": {}},
             "definitions": {"com.example.Widget": {"type": "object"}, "io.k8s.api.core.v1.Pod": {"type": "string"}},

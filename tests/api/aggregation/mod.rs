@@ -211,6 +211,50 @@ async fn condition_says_what_a_service_lacks() {
 }
 
 #[tokio::test]
+async fn services_without_the_needed_addresses_are_not_used() {
+    let external_name = json!({"type": "ExternalName", "externalName": "localhost"});
+    let headless = json!({"clusterIP": "None", "ports": [{"port": 443}]});
+    let slice = json!({
+        "metadata": {"name": "a", "labels": {"kubernetes.io/service-name": "v1"}},
+        "addressType": "FQDN", "ports": [{"port": 443}], "endpoints": [{"addresses": ["extension.localhost"]}],
+    });
+
+    for (routing, spec, message) in [
+        ("--enable-aggregator-routing=true", external_name, r#"unsupported service type "ExternalName""#),
+        ("--enable-aggregator-routing=false", headless, r#"cannot route to service with ClusterIP "None""#),
+    ] {
+        let mut cluster = Cluster::start_with(&["--embedded-storage=memory", routing]).await;
+        let slices = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices";
+        cluster.ok("POST", slices, &slice.to_string()).await;
+        cluster.ok("POST", SERVICES, &json!({"metadata": {"name": "v1"}, "spec": spec}).to_string()).await;
+        cluster.ok("POST", API_SERVICES, &objects(443, "example.com", "v1")[1]).await;
+
+        let has_message = |found: &Value| {
+            let mut conditions = found.items_at(&["status", "conditions"]).iter();
+            conditions.any(|condition| condition.text_at(&["message"]) == message)
+        };
+        cluster.until(&format!("{API_SERVICES}/v1.example.com"), has_message).await;
+    }
+}
+
+#[tokio::test]
+async fn only_aggregated_discovery_sorts_groups_of_one_priority_by_their_names() {
+    let mut cluster = Cluster::start().await;
+    for (group, version) in [("a.example.com", "v2"), ("b.example.com", "v1")] {
+        cluster.ok("POST", API_SERVICES, &objects(443, group, version)[1]).await;
+    }
+    cluster.server.until("/apis/a.example.com", 200).await;
+    cluster.server.until("/apis/b.example.com", 200).await;
+
+    let legacy = cluster.ok("GET", "/apis", "").await;
+    assert_eq!(legacy.items_at(&["groups"])[1].text_at(&["name"]), "b.example.com");
+
+    let accept = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
+    let aggregated = cluster.client.get("/apis", &[("authorization", TOKEN), ("accept", accept)]).await;
+    assert_eq!(parse(&aggregated.body).unwrap().items_at(&["items"])[1].name(), "a.example.com");
+}
+
+#[tokio::test]
 async fn namespace_deletion_includes_extensions_and_only_waits_for_those_with_content() {
     let (mut cluster, extension) = start().await;
     let metrics = Extension::start().await;

@@ -139,7 +139,17 @@ impl ExtensionClient {
     /// # Errors
     /// See [`ExtensionClient`].
     pub async fn delete(&self, namespace: &str, name: Option<&str>, options: &Value) -> Result<(), Status> {
-        self.request(Method::DELETE, &self.path(namespace, name), Some(options)).await.map(drop)
+        let path = self.path(namespace, name);
+        let exchange = async {
+            let response = self.send(Method::DELETE, &path, Some(options)).await?;
+            let is_deleted = response.status().is_success();
+            // The body of a success may be anything, or empty. It is read so that the connection can be used again.
+            match self.read(response).await {
+                Err(status) if !is_deleted => Err(status),
+                Ok(_) | Err(_) => Ok(()),
+            }
+        };
+        self.with_timeout(exchange).await
     }
 
     /// Applies a JSON merge patch.
@@ -158,7 +168,10 @@ impl ExtensionClient {
     }
 
     async fn request(&self, method: Method, path: &str, body: Option<&Value>) -> Result<Value, Status> {
-        let exchange = async { self.read(self.send(method, path, body).await?).await };
+        self.with_timeout(async { self.read(self.send(method, path, body).await?).await }).await
+    }
+
+    async fn with_timeout<T>(&self, exchange: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
         let outcome = tokio::time::timeout(TIMEOUT, exchange).await;
         outcome.unwrap_or_else(|_| Err(self.unavailable("context deadline exceeded")))
     }

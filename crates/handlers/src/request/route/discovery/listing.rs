@@ -18,6 +18,14 @@ pub(super) enum ListedVersion<'a> {
     Remote(&'a Extension),
 }
 
+impl ListedGroup<'_> {
+    fn is_built_in(&self) -> bool {
+        self.versions
+            .iter()
+            .any(|version| matches!(version, ListedVersion::Local(local) if !local.is_custom()))
+    }
+}
+
 impl ListedVersion<'_> {
     pub(super) fn name(&self) -> &Str {
         match self {
@@ -59,6 +67,29 @@ pub(super) fn groups<'a>(served: &'a ServedResources, api_services: &'a ApiServi
             });
             (!group.name.is_empty(), group.name != API_REGISTRATION_GROUP, places.min())
         });
+    }
+    groups
+}
+
+/// Like [`groups`], in the order of aggregated discovery: groups of one priority are sorted by their own names,
+/// and not by those of their APIServices.
+///
+/// Upstream: aggregated.resourceDiscoveryManager.calculateAPIGroupsLocked
+pub(super) fn aggregated_groups<'a>(
+    served: &'a ServedResources,
+    api_services: &'a ApiServices,
+) -> Vec<ListedGroup<'a>> {
+    let priority = |group: &ListedGroup<'_>| {
+        group.versions.iter().map(|version| api_services.priority(group.name, version.name()).group).max()
+    };
+    // Built-in groups are in order, even before their APIServices exist.
+    let have_one_priority = |a: &ListedGroup<'_>, b: &ListedGroup<'_>| {
+        !a.is_built_in() && !b.is_built_in() && priority(a) == priority(b)
+    };
+
+    let mut groups = groups(served, api_services);
+    for equal in groups.chunk_by_mut(have_one_priority) {
+        equal.sort_by_key(|group| group.name);
     }
     groups
 }

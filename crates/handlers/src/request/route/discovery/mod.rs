@@ -48,7 +48,10 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
         DiscoveryPath::Groups => {
             let aggregated = if path.ends_with('/') { None } else { aggregated::wanted(head) };
             return match aggregated {
-                Some(negotiated) => Ok(aggregated::respond(&listed(), false, &negotiated, head)),
+                Some(negotiated) => {
+                    let groups = listing::aggregated_groups(&served, &api_services);
+                    Ok(aggregated::respond(&groups, false, &negotiated, head))
+                }
                 None => document_response(head, &legacy::groups(&listed())),
             };
         }
