@@ -71,14 +71,13 @@ pub(super) fn selectable_fields(
 }
 
 /// Rejects versions with different schemas and the same selectable fields. kube-apiserver moves such fields to the
-/// spec, where it finds no schema for them. A CRD that is already stored with them can be updated.
-pub(super) fn without_common_schema(spec: &FieldValue<'_>, options: &Options<'_>, errors: &mut ErrorList) {
-    let has_same_fields = |spec: &Value| {
-        let mut fields =
-            spec.items_at(&["versions"]).iter().map(|version| version.items_at(&["selectableFields"]));
-        fields.next().is_some_and(|first| !first.is_empty() && fields.all(|other| other == first))
-    };
-    if has_same_fields(spec.value()) && !options.old_spec.is_some_and(has_same_fields) {
+/// spec, where it finds no schema for them.
+pub(super) fn without_common_schema(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+    let versions = spec.value().items_at(&["versions"]).iter();
+    let mut fields = versions.map(|version| version.items_at(&["selectableFields"]));
+    let Some(first) = fields.next() else { return };
+
+    if !first.is_empty() && fields.all(|other| other == first) {
         errors.push(FieldError::invalid(spec.get("selectableFields").path(), &"".into(), NO_COMMON_SCHEMA));
     }
 }

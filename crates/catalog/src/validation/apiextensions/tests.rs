@@ -134,12 +134,11 @@ fn versions_with_different_schemas_cannot_have_the_same_selectable_fields() {
         ))
     };
     check_create(KIND, &versions("string"), &[]);
-    check_create(
-        KIND,
-        &versions("integer"),
-        &[r#"spec.selectableFields: Invalid value: "": may only be set when validations.schema is included"#],
-    );
-    check_update(KIND, "", &versions("integer"), &versions("boolean"), &[]);
+
+    let error =
+        r#"spec.selectableFields: Invalid value: "": may only be set when validations.schema is included"#;
+    check_create(KIND, &versions("integer"), &[error]);
+    check_update(KIND, "", &versions("integer"), &versions("boolean"), &[error]);
 }
 
 #[test]
