@@ -148,3 +148,28 @@ async fn crd_is_served_once_its_ca_bundle_is_valid() {
     assert!(cluster.names(&format!("{OBJECTS}/foos")).await.is_empty());
     cluster.server.stop().await;
 }
+
+#[tokio::test]
+async fn stored_list_is_rejected_by_rules_in_the_items_of_an_object() {
+    let with_type = |ty: &str| {
+        let items = r#"{"type":"integer","x-kubernetes-validations":[{"rule":"self < 10"}]}"#;
+        let schema =
+            format!(r#"{{"type":"object","properties":{{"list":{{"type":"{ty}","items":{items}}}}}}}"#);
+        crd("tabs", "Namespaced", &schema, "")
+    };
+    let mut cluster = Cluster::start().await;
+    cluster.ok("POST", CRDS, &with_type("array")).await;
+    let tab = r#"{"apiVersion":"example.com/v1","kind":"Tabs","metadata":{"name":"a"},"list":[1]}"#;
+    cluster.ok("POST", &format!("{OBJECTS}/tabs"), tab).await;
+
+    cluster.ok("PATCH", &format!("{CRDS}/tabs.example.com"), &with_type("object")).await;
+    // A write by the old CRD gets 503.
+    let rejected = loop {
+        let reply =
+            cluster.send("PATCH", &format!("{OBJECTS}/tabs/a"), r#"{"metadata":{"labels":{"a":"b"}}}"#).await;
+        if reply.status != 503 {
+            break reply;
+        }
+    };
+    assert!(rejected.status == 422 && rejected.text().contains("rule compiler init"), "{}", rejected.text());
+}

@@ -52,6 +52,8 @@ pub struct ValidationRules {
     /// `None` if expressions cannot use the values.
     ty: Option<DeclaredType>,
     rules: Vec<CompiledRule>,
+    /// Whether there are rules that can't be compiled for want of a type, as in the `items` of an object.
+    has_untyped_rules: bool,
     items: Option<Box<ValidationRules>>,
     values: Option<Box<ValidationRules>>,
     properties: Vec<(Str, ValidationRules)>,
@@ -156,6 +158,7 @@ fn new(
         schema: Arc::clone(schema),
         ty: ty.cloned(),
         rules,
+        has_untyped_rules: ty.is_none() && !validation.rules.is_empty(),
         items: below(validation.items.as_ref(), schema.items.as_ref()),
         values: below(validation.values(), schema.values()),
         properties: validation.properties.iter().filter_map(property).collect(),
@@ -307,6 +310,11 @@ impl<'a> Walk<'a, '_> {
         old: Option<&'a Value>,
         correlation: Correlation<'a>,
     ) -> Result<(), Exhausted> {
+        if rules.has_untyped_rules {
+            let detail =
+                "rule compiler initialization error: failed to convert to declType for CEL validation rules";
+            return self.failed(rules, detail.to_owned());
+        }
         if rules.rules.is_empty() {
             return Ok(());
         }
