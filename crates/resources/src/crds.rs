@@ -10,7 +10,7 @@ use pintle_storage::{Compare, Revision};
 use pintle_watchcache::{Entry, Freshness, WatchCache};
 use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout_at};
 
 /// API group of CRDs.
@@ -35,6 +35,7 @@ pub struct Crds {
     synced: watch::Sender<Option<HashMap<Str, SyncedCrd>>>,
     /// Revisions of CRDs that this server wrote. It accepts their names; other servers wait.
     own_writes: Mutex<VecDeque<Revision>>,
+    own_write_noted: Notify,
 }
 
 /// State of a CRD that the served resources include.
@@ -74,6 +75,7 @@ impl Crds {
             cached: CachedResource::new(cache, API_EXTENSIONS_GROUP, CRD_PLURAL),
             synced: watch::Sender::new(None),
             own_writes: Mutex::default(),
+            own_write_noted: Notify::new(),
         }
     }
 
@@ -174,7 +176,14 @@ impl Crds {
             if own.len() > OWN_WRITES {
                 own.pop_front();
             }
+            self.own_write_noted.notify_one();
         }
+    }
+
+    /// Waits until a write of a CRD was noted since the last call. That can be after its watch event. For one
+    /// caller only.
+    pub async fn next_own_write(&self) {
+        self.own_write_noted.notified().await;
     }
 
     /// Whether this server wrote that revision of a CRD.

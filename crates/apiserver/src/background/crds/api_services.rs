@@ -44,6 +44,7 @@ impl Edits {
 
 impl ApiServices {
     /// Creates the missing objects for `groups`, and deletes those of versions that are not served any more.
+    /// Unless `groups` are those of all CRDs, nothing is deleted.
     ///
     /// # Errors
     /// Errors of the writes.
@@ -51,6 +52,7 @@ impl ApiServices {
         &mut self,
         server: &Arc<Server>,
         groups: &BTreeMap<Str, Arc<Group>>,
+        has_all_crds: bool,
         edits: Edits,
     ) -> Result<(), Status> {
         let Some(endpoint) = server.served().preferred(API_REGISTRATION_GROUP, "apiservices") else {
@@ -67,7 +69,8 @@ impl ApiServices {
             Some(known) if !edits.is_relisted => known,
             _ => self.known.insert(existing(server, &endpoint).await?),
         };
-        let gone: Vec<Str> = known.iter().filter(|name| !served.contains_key(*name)).cloned().collect();
+        let is_gone = |name: &&Str| has_all_crds && !served.contains_key(*name);
+        let gone: Vec<Str> = known.iter().filter(is_gone).cloned().collect();
         for name in gone {
             if let Some(object) = loopback::get_stored(server, &endpoint, &named(&name)).await?
                 && is_managed(&object)

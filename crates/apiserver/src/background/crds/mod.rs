@@ -32,7 +32,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until};
 
 /// Wait after a failure.
 const RETRY: Duration = Duration::from_secs(1);
@@ -111,7 +111,11 @@ impl CrdController {
             }
 
             if let Ok(is_waiting) = outcome {
-                let _ = timeout(if is_waiting { NAMING_TIMEOUT } else { IDLE }, changed.notified()).await;
+                tokio::select! {
+                    () = changed.notified() => {}
+                    () = server.crds.next_own_write(), if is_waiting => {}
+                    () = sleep(if is_waiting { NAMING_TIMEOUT } else { IDLE }) => {}
+                }
                 sleep_until(next).await;
             } else {
                 queue.retry();
@@ -128,6 +132,7 @@ impl CrdController {
         let listed = server.crds.cached().list("", Freshness::Any).await?;
         let mut changed = Changed::default();
         let mut gone: BTreeSet<Str> = self.crds.keys().cloned().collect();
+        let mut has_all_crds = true;
         for entry in listed.iter() {
             gone.remove(entry.name());
             let state = self.crds.get(entry.name());
@@ -137,7 +142,10 @@ impl CrdController {
             match CrdState::read(server, entry, state) {
                 Ok(new) => self.replace(entry.name(), new, &mut changed),
                 // Its objects stay as they are, and all others are served.
-                Err(status) => tracing::error!(crd = entry.name(), %status, "CRD decoding failed"),
+                Err(status) => {
+                    has_all_crds = false;
+                    tracing::error!(crd = entry.name(), %status, "CRD decoding failed");
+                }
             }
             // Requests share this thread, and at the start all CRDs are read.
             tokio::task::yield_now().await;
@@ -155,7 +163,7 @@ impl CrdController {
         // First, because admission may reject the status of another CRD for a long time.
         self.delete_objects(server);
         let naming = self.accept_names(server).await;
-        self.api_services.sync(server, &self.groups, edits).await?;
+        self.api_services.sync(server, &self.groups, has_all_crds, edits).await?;
         naming
     }
 

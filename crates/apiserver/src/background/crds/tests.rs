@@ -6,6 +6,7 @@ use pintle_meta::ObjectMut;
 use pintle_meta::value::parse;
 use pintle_storage::memory::Memory;
 use pintle_storage::{Op, Storage, Txn};
+use tokio::time::timeout;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
 
@@ -170,6 +171,50 @@ async fn second_server_serves_the_resource_without_a_wrong_404() {
     for plural in ["as", "bs", "cs"] {
         one.define(plural, &plural.to_uppercase()).await;
         assert!(other.served(plural).await.is_some(), "{plural}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn own_crd_is_named_at_once_if_its_watch_event_comes_before_the_response_of_storage() {
+    let storage = Arc::new(Memory::new());
+    let cluster = Cluster::start(storage.clone()).await;
+    let crd = r#"{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition",
+        "metadata":{"name":"tabs.example.com","uid":"u"},"spec":{"group":"example.com","scope":"Cluster",
+        "names":{"plural":"tabs","kind":"Tab"},"versions":[{"name":"v1","served":true,"storage":true,
+        "schema":{"openAPIV3Schema":{"type":"object"}}}]},"status":{"storedVersions":["v1"]}}"#;
+    let put = Op::put("/registry/apiextensions.k8s.io/customresourcedefinitions/tabs.example.com", crd);
+    let response = storage.txn(Txn::new().then(put)).await.unwrap();
+    sleep(NAMING_TIMEOUT / 4).await;
+    assert!(cluster.server.served().preferred("example.com", "tabs").is_none());
+
+    cluster.server.crds.wrote(&endpoint(&cluster.server).unwrap().resource, response.revision);
+    sleep(NAMING_TIMEOUT / 4).await;
+    assert!(cluster.server.served().preferred("example.com", "tabs").is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn api_services_stay_while_a_crd_cannot_be_decoded() {
+    const INVALID: &str = "/registry/apiextensions.k8s.io/customresourcedefinitions/others.example.com";
+    let storage = Arc::new(Memory::new());
+    let cluster = Cluster::start(storage.clone()).await;
+    let api_services = cluster.server.served().preferred(API_REGISTRATION_GROUP, "apiservices").unwrap();
+    let name = named("v1.example.com");
+    let exists =
+        async || loopback::get_stored(&cluster.server, &api_services, &name).await.unwrap().is_some();
+    cluster.define("tabs", "Tab").await;
+    while !exists().await {
+        sleep(RETRY).await;
+    }
+
+    storage.txn(Txn::new().then(Op::put(INVALID, "invalid"))).await.unwrap();
+    cluster.delete_crd("tabs").await;
+    cluster.until_deleted("tabs").await;
+    sleep(10 * RETRY).await;
+    assert!(exists().await);
+
+    storage.txn(Txn::new().then(Op::delete(INVALID))).await.unwrap();
+    while exists().await {
+        sleep(RETRY).await;
     }
 }
 
