@@ -23,7 +23,7 @@ use pintle_resources::Received;
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
 
-/// Maximum number of clients whose last mode is remembered. When it is reached, all are forgotten.
+/// Maximum number of clients whose last mode is remembered. When it is exceeded, all are forgotten.
 const CLIENTS_MAX: usize = 10_000;
 
 /// Request with the user as whom it acts. Only [`impersonate`] creates it.
@@ -44,20 +44,24 @@ pub struct LastModes {
 }
 
 impl LastModes {
-    /// Members of `system:masters` always use the legacy mode: docs/decisions/impersonation-by-masters.md.
-    fn get(&self, client: &User) -> Option<Mode> {
+    /// The modes to try for a client, in their order.
+    fn order(&self, client: &User) -> Vec<Mode> {
+        // Their results must not depend on earlier requests: docs/decisions/impersonation-by-masters.md.
         if client.is_in(MASTERS) {
-            return Some(Mode::Legacy);
+            return vec![Mode::ServiceAccount, Mode::UserInfo, Mode::Legacy];
         }
-        self.modes.lock().get(&self.hasher.hash_one(&client.name)).copied()
+
+        let last = self.modes.lock().get(&self.hasher.hash_one(&client.name)).copied();
+        let others = MODES.into_iter().filter(|mode| Some(*mode) != last);
+        last.into_iter().chain(others).collect()
     }
 
     fn set(&self, client: &User, mode: Mode) {
         let mut modes = self.modes.lock();
-        if modes.len() >= CLIENTS_MAX {
+        modes.insert(self.hasher.hash_one(&client.name), mode);
+        if modes.len() > CLIENTS_MAX {
             modes.clear();
         }
-        modes.insert(self.hasher.hash_one(&client.name), mode);
     }
 }
 
@@ -75,15 +79,11 @@ pub async fn impersonate(
         return Ok(Acting { received, user: client, _proof: () });
     };
     let attributes = Attributes::of_request(&client, &received.info);
-    let last = last_modes.get(&client);
-    let others = MODES.into_iter().filter(|mode| Some(*mode) != last);
     let mut rejected = None;
-    for mode in last.into_iter().chain(others) {
+    for mode in last_modes.order(&client) {
         match mode.impersonate(authorization, &attributes, &wanted).await {
             Ok(Some(user)) => {
-                if last != Some(mode) {
-                    last_modes.set(&client, mode);
-                }
+                last_modes.set(&client, mode);
                 drop(attributes);
                 if let Some(audit) = &received.audit {
                     audit.record_impersonation(&user, mode.constraint());

@@ -78,3 +78,12 @@ async fn service_accounts_get_their_groups() {
         mode(&user("bob", &[]), &user("system:serviceaccount:a:b", &[]), &rights).await.unwrap();
     assert_eq!(groups, ["system:serviceaccounts", "system:serviceaccounts:a", "system:authenticated"]);
 }
+
+#[test]
+fn masters_try_constrained_modes_first_but_not_those_for_nodes() {
+    let last_modes = LastModes::default();
+    let admin = user("admin", &[MASTERS]);
+    last_modes.set(&admin, Mode::Legacy);
+
+    assert_eq!(last_modes.order(&admin), [Mode::ServiceAccount, Mode::UserInfo, Mode::Legacy]);
+}
