@@ -17,7 +17,7 @@ pub(super) async fn run(server: Arc<Server>) {
 
 async fn check_watches(server: &Server) {
     loop {
-        // Without progress notifications, each check could time out and make the index load again.
+        // Without progress notifications, a quiet watch looks like one that is behind.
         if server.storage.reports_progress() {
             server.rbac.check_freshness().await;
         }
