@@ -11,7 +11,7 @@ use std::process::Command;
 pub(crate) struct Args {
     /// Runs to start; by default all
     runs: Vec<Run>,
-    /// Duration of the simulation, of the chaos test, of the search for differences, and of each fuzz target
+    /// Duration of each simulation and chaos test, of the search for differences, and of each fuzz target
     #[arg(long, default_value_t = 10)]
     minutes: u16,
 }
@@ -41,13 +41,18 @@ pub(crate) fn run(args: &Args) -> Outcome {
         }),
         Run::Simulation => {
             stages.run("simulation", "run the printed command, which replays the seed", || {
-                program::run(&mut cargo(&["simulate", "--minutes", &minutes, "--threads", &threads]))
+                let simulate = || cargo(&["simulate", "--minutes", &minutes, "--threads", &threads]);
+
+                program::run(&mut simulate())?;
+                program::run(simulate().args(["--api-servers", "2"]))
             })
         }
-        Run::Chaos => stages.run("chaos", "run `cargo chaos --seed SEED` with the printed seed", || {
+        Run::Chaos => stages.run("chaos", "run the printed command again with the printed `--seed`", || {
             build()?;
             let server = program::server()?.with_file_name("../release/pintle");
-            program::run(cargo(&["chaos", "--minutes", &minutes, "--binary"]).arg(server))
+
+            program::run(cargo(&["chaos", "--minutes", &minutes, "--binary"]).arg(&server))?;
+            program::run(cargo(&["chaos", "control-plane", "--minutes", &minutes, "--binary"]).arg(&server))
         }),
         Run::Differences => {
             stages.run("differences", "run the printed command, which replays the case", || {

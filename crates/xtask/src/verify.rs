@@ -56,15 +56,23 @@ fn verify(args: &Args, stages: &mut Stages) -> Outcome {
     })?;
     // Short runs with new seeds each time, which are printed. `cargo xtask long` runs longer.
     stages.run("simulate", "run the printed command, which replays the seed", || {
-        program::run(Command::new(program::built("pintle-simulation")?).args([
-            "--minutes",
-            "0.33",
-            "--threads",
+        let simulation = program::built("pintle-simulation")?;
+        let short = ["--minutes", "0.25", "--threads", "2"];
+
+        program::run(Command::new(&simulation).args(short))?;
+        program::run(Command::new(&simulation).args(short).args([
+            "--api-servers",
             "2",
+            "--fault-seconds",
+            "4",
         ]))
     })?;
-    stages.run("chaos", "run `cargo chaos --seed SEED` with the printed seed", || {
-        program::run(Command::new(program::built("pintle-chaos")?).args(["--minutes", "0.33"]))
+    stages.run("chaos", "run the printed command again with the printed `--seed`", || {
+        let chaos = program::built("pintle-chaos")?;
+        let short = ["--minutes", "0.25"];
+
+        program::run(Command::new(&chaos).args(short))?;
+        program::run(Command::new(&chaos).args(["control-plane", "--apiservers", "2"]).args(short))
     })?;
     stages.run("benchmarks", "run the printed command", || {
         let mut command = Command::new(program::built("api-bench")?);
