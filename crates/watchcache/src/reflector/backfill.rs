@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 
 use futures_util::StreamExt;
 use pintle_storage::{Error, Event, KeyRange, KeyValue, Result, Revision, WatchRequest, WatchUpdate};
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::Reflector;
 use crate::context::CacheContext;
@@ -36,6 +36,10 @@ pub(super) async fn read(
         match timeout_at(deadline, replay(reflector, context, history, loaded)).await {
             Ok(Ok(history)) => return (history.events.into(), history.floor),
             Ok(Err(Error::Compacted { revision })) if revision > floor => floor = revision,
+            // The member has failed or has no leader. Giving up would make every client of this server list again.
+            Ok(Err(Error::LeaderLost | Error::NotApplied(_))) if Instant::now() < deadline => {
+                sleep(context.timing.progress_interval).await;
+            }
             Ok(Err(error)) => {
                 tracing::warn!(%error, "watch history backfill failed; clients have to list again");
                 break;

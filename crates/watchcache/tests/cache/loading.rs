@@ -167,6 +167,26 @@ async fn watch_can_start_before_the_cache() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn backfill_is_repeated_after_its_member_fails() {
+    let storage = TestStorage::new();
+    let start = storage.put("/registry/pods/ns/p", pod("a", "n1")).await;
+    let changed = storage.put("/registry/pods/ns/p", pod("a", "n2")).await;
+    // The events alone do not complete the backfill.
+    storage.put("/other", "{}").await;
+    storage.deliver(false);
+
+    let fail_member = async {
+        sleep(Duration::from_secs(1)).await;
+        storage.memory.lose_leader();
+        storage.deliver(true);
+    };
+    let (fixture, ()) = tokio::join!(Fixture::on(Arc::clone(&storage), config()), fail_member);
+
+    let mut watcher = fixture.pods().watch(WatchRequest::new(Start::After(start))).await.unwrap();
+    assert_eq!(next_event(&mut watcher).await, (EventKind::Modified, "ns/p".into(), changed, changed));
+}
+
+#[tokio::test(start_paused = true)]
 async fn backfill_reaches_back_to_compacted_revision() {
     let storage = TestStorage::new();
     let first = storage.put("/registry/pods/ns/p", pod("a", "n1")).await;
