@@ -18,13 +18,22 @@ pub(crate) enum Failure {
         why: String,
     },
     /// The program of the members does not exist.
-    #[error("{} does not exist\nhelp: build it with `cargo build --package pintle`, or set --binary", .0.display())]
+    #[error("{} does not exist\nhelp: set --binary to the path of `pintle`, or build it beside this program", .0.display())]
     NoBinary(PathBuf),
     /// A client can't be created.
     #[error("{0}")]
     Client(#[from] pintle_storage::dial::ConfigError),
+    /// Certificates can't be generated.
+    #[error("can't generate certificates: {0}")]
+    Certificates(#[from] rcgen::Error),
+    /// The generated certificates are not accepted.
+    #[error("can't set up TLS: {0}")]
+    Tls(#[from] rustls::Error),
+    /// A client of an API server can't be created.
+    #[error("can't create a client of an API server: {0}")]
+    Connection(Box<dyn std::error::Error + Send + Sync>),
     /// The cluster did not recover.
-    #[error("{what}; the logs of the members are in {}", directory.display())]
+    #[error("{what}; the logs are in {}", directory.display())]
     Unhealthy {
         /// The awaited condition.
         what: String,
@@ -43,8 +52,13 @@ pub(crate) enum Failure {
         source: Box<Failure>,
     },
     /// Unknown name in --only.
-    #[error("unknown fault {0:?}\nhelp: `cargo chaos --help` lists the faults")]
+    #[error("unknown fault {0:?}\nhelp: `pintle-chaos --help` lists the faults")]
     UnknownFault(String),
+    /// This machine or cluster supports none of the selected faults.
+    #[error(
+        "none of the selected faults is possible\nhelp: see what was skipped; some faults need three members"
+    )]
+    NoFault,
     /// Interrupted by a signal.
     #[error("interrupted")]
     Stopped,

@@ -3,6 +3,7 @@
 use crate::clients::{Outages, Rejections, Watched};
 use crate::cluster::Cluster;
 use crate::failure::Failure;
+use crate::nemesis::Statistics;
 use bytes::Bytes;
 use pintle_chaos::checks::{self, FinalState, KeyRead, LeasedKey, Step};
 use pintle_chaos::history::Call;
@@ -15,9 +16,6 @@ use tokio::time::Instant;
 
 /// Timeout for members to converge after the last write.
 const SAME_MAX: Duration = Duration::from_secs(30);
-
-/// Log text of a leader when a follower lacks entries that it has acknowledged.
-const REVERTED: &str = "follower log is reverted";
 
 /// Everything that the clients observed.
 #[derive(Debug)]
@@ -73,20 +71,15 @@ impl Observations {
     }
 }
 
-/// A member must not lose log entries that it has acknowledged, whatever the fault. A leader detects and logs
-/// this.
-pub(crate) fn reversions(cluster: &Cluster, broken: &mut Vec<String>) -> Result<(), Failure> {
-    for member in &cluster.members {
-        let log = std::fs::read(&member.log)?;
-        let times = String::from_utf8_lossy(&log).matches(REVERTED).count();
-        if times > 0 {
-            let name = &member.name;
-            broken.push(format!(
-                "{name} detected {times} times that another member lost acknowledged log entries"
-            ));
-        }
+/// A member must not lose log entries that it has acknowledged, unless a fault has removed them. A leader detects
+/// and logs this.
+pub(crate) fn reversions(cluster: &Cluster, statistics: &mut Statistics) {
+    let times = cluster.reversions().saturating_sub(statistics.explained_reversions);
+    if times > 0 {
+        statistics
+            .broken
+            .push(format!("leaders logged {times} times that a member lost acknowledged log entries"));
     }
-    Ok(())
 }
 
 /// Checks that all members have the same contents at the last revision.

@@ -1,6 +1,6 @@
 //! Report of a run, printed to the terminal.
 
-use crate::nemesis::{NO_FAULT, Statistics};
+use crate::nemesis::Statistics;
 use crate::observations::Observations;
 use pintle_chaos::checks::Step;
 use pintle_chaos::history::{CallOutcome, KeyRequest};
@@ -26,25 +26,6 @@ pub(crate) struct Report {
 impl Report {
     pub(crate) fn is_good(&self) -> bool {
         self.violations.is_empty() && self.statistics.broken.is_empty()
-    }
-
-    fn faults(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let outages = &self.evidence.outages;
-        let seconds = |fault| {
-            let (write, read) = outages.longest(fault);
-            format!("{:8.1} {:8.1}", write.as_secs_f64(), read.as_secs_f64())
-        };
-        writeln!(f, "\n{:18} {:>5} {:>5} {:>17}  outcome", "fault", "times", "kills", "longest outage, s")?;
-        writeln!(f, "{:18} {:5} {:5} {:>8} {:>8}", "", "", "", "writes", "reads")?;
-        for (fault, count) in &self.statistics.faults {
-            let outcomes = count.outcomes.iter().map(|(what, times)| format!("{what} {times}"));
-            let outcomes = outcomes.collect::<Vec<_>>().join(", ");
-            let name = fault.name();
-            writeln!(f, "{name:18} {:5} {:5} {}  {outcomes}", count.times, count.kills, seconds(name))?;
-        }
-        let (times, kills) = (self.statistics.times(), self.statistics.kills());
-        writeln!(f, "{NO_FAULT:18} {:5} {:5} {}", "", "", seconds(NO_FAULT))?;
-        writeln!(f, "{:18} {times:5} {kills:5}", "all")
     }
 
     fn calls(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -110,7 +91,7 @@ impl Report {
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.faults(f)?;
+        self.statistics.write_table(f, &self.evidence.outages)?;
         self.calls(f)?;
         self.others(f)?;
         for left_out in &self.left_out {

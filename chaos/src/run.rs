@@ -2,11 +2,11 @@
 
 use crate::args::Args;
 use crate::clients::{
-    Holders, Outages, Readers, SlowWatchers, Watcher, Workload, compact, put_until_acknowledged,
+    Holders, Outages, Readers, SlowWatchers, Watcher, Workload, compact, compactable, put_until_acknowledged,
 };
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Settings, find_binary};
 use crate::failure::Failure;
-use crate::nemesis::{NO_FAULT, Nemesis};
+use crate::nemesis::{FAULTS, NO_FAULT, Nemesis, should_grow};
 use crate::observations::{Observations, hashes, reversions};
 use crate::report::Report;
 use indicatif::{ProgressBar, ProgressStyle};
@@ -31,12 +31,22 @@ struct Clients {
 
 /// Runs the test, and returns its report.
 pub(crate) async fn run(args: &Args, why_not: Option<String>) -> Result<Report, Failure> {
-    let faults = args.faults()?;
+    let mut faults = args.faults()?;
+    if faults.is_empty() {
+        faults = FAULTS.iter().map(|(fault, ..)| *fault).collect();
+    }
     let seed = args.seed.unwrap_or_else(rand::random);
     let (nodes, clients, minutes) = (args.nodes, args.clients, args.minutes);
     println!("chaos: seed {seed}, {nodes} members, {clients} clients, {minutes} minutes");
-    let (binary, directory) = (args.binary.as_deref(), args.directory.as_deref());
-    let mut cluster = Cluster::start(nodes.into(), binary, directory, why_not).await?;
+    let mut cluster = Cluster::start(Settings {
+        members: nodes.into(),
+        apiservers: 0,
+        binary: &find_binary(args.binary.as_deref())?,
+        directory: args.directory.as_deref(),
+        grows: should_grow(seed, &faults),
+        why_not,
+    })
+    .await?;
     for left_out in &cluster.environment.left_out {
         println!("skipped: {left_out}");
     }
@@ -89,7 +99,8 @@ async fn inject(
     let mut compacted = Revision::ZERO;
     while begun.elapsed() < time || nemesis.statistics.kills() < args.kills {
         nemesis.inject(cluster).await?;
-        compacted = compact(&storage, clients.delivered(), compacted).await.map_err(Failure::Ended)?;
+        nemesis.compactable = compactable(clients.delivered());
+        compacted = compact(&storage, nemesis.compactable, compacted).await.map_err(Failure::Ended)?;
         progress.set_position(begun.elapsed().as_secs().min(time.as_secs()));
         let statistics = &nemesis.statistics;
         let calls = clients.history.len();
@@ -146,7 +157,7 @@ impl Clients {
         }
         let slow = self.slow.stop().await;
         hashes(cluster, last, &mut nemesis.statistics.broken).await?;
-        reversions(cluster, &mut nemesis.statistics.broken)?;
+        reversions(cluster, &mut nemesis.statistics);
         let calls = self.history.take();
         let outages = self.outages;
         Ok(Observations {
@@ -164,7 +175,8 @@ impl Clients {
     }
 }
 
-fn progress(time: Duration) -> ProgressBar {
+/// Progress bar of a run with this duration.
+pub(crate) fn progress(time: Duration) -> ProgressBar {
     let bar = ProgressBar::new(time.as_secs());
     if let Ok(style) = ProgressStyle::with_template("{bar:30} {pos}/{len} s  {msg}") {
         bar.set_style(style);

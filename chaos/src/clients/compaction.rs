@@ -8,10 +8,13 @@ const KEPT: u64 = 500;
 /// Minimum number of revisions to compact.
 const WORTH: u64 = 1500;
 
-/// Compacts up to slightly below `delivered`, if enough revisions were written since `last`. Returns the last known compact
-/// revision.
-pub(crate) async fn compact(storage: &Etcd, delivered: Revision, last: Revision) -> Result<Revision, Error> {
-    let to = Revision::new(delivered.get().saturating_sub(KEPT));
+/// Revision up to which a compaction disturbs no regular watcher, if all have received `delivered`.
+pub(crate) fn compactable(delivered: Revision) -> Revision {
+    Revision::new(delivered.get().saturating_sub(KEPT))
+}
+
+/// Compacts up to `to`, if enough revisions were written since `last`. Returns the last known compact revision.
+pub(crate) async fn compact(storage: &Etcd, to: Revision, last: Revision) -> Result<Revision, Error> {
     if to.get() < last.get() + WORTH {
         return Ok(last);
     }

@@ -8,7 +8,7 @@ mod slow;
 mod watcher;
 mod workload;
 
-pub(crate) use compaction::compact;
+pub(crate) use compaction::{compact, compactable};
 pub(crate) use holders::Holders;
 pub(crate) use outages::Outages;
 pub(crate) use readers::Readers;

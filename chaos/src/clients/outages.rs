@@ -12,6 +12,8 @@ pub(crate) struct Outages(Mutex<OutageState>);
 #[derive(Debug)]
 struct OutageState {
     fault: &'static str,
+    /// Latest time at which a write was sent that has been acknowledged.
+    last_sent: Option<Instant>,
     writes: Gap,
     reads: Gap,
 }
@@ -27,7 +29,7 @@ struct Gap {
 impl Outages {
     pub(crate) fn new(fault: &'static str) -> Outages {
         let gap = || Gap { since: Instant::now(), fault, longest: BTreeMap::new() };
-        Outages(Mutex::new(OutageState { fault, writes: gap(), reads: gap() }))
+        Outages(Mutex::new(OutageState { fault, last_sent: None, writes: gap(), reads: gap() }))
     }
 
     /// Attributes outages to this fault from now on.
@@ -35,9 +37,15 @@ impl Outages {
         self.0.lock().fault = fault;
     }
 
-    /// Records an acknowledged write.
-    pub(crate) fn written(&self) {
+    /// Whether a write that was sent after this time has been acknowledged.
+    pub(crate) fn has_write_sent_after(&self, time: Instant) -> bool {
+        self.0.lock().last_sent > Some(time)
+    }
+
+    /// Records an acknowledged write, which was sent at this time.
+    pub(crate) fn written(&self, sent: Instant) {
         let mut state = self.0.lock();
+        state.last_sent = state.last_sent.max(Some(sent));
         let fault = state.fault;
         state.writes.end(fault);
     }

@@ -47,7 +47,7 @@ impl Readers {
             let mut reader = Reader {
                 member: index,
                 storage: cluster.client_of(index)?,
-                incarnation: Arc::clone(&cluster.members[index].incarnation),
+                incarnation: Arc::clone(&cluster.members[index].process.incarnation),
                 keys,
                 history: Arc::clone(history),
                 readings: Arc::clone(&started.readings),

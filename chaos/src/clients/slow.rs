@@ -18,6 +18,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::task::JoinSet;
+use tokio_rustls::TlsConnector;
 use tonic::transport::Endpoint;
 
 /// Number of bytes that the proxy forwards at a time.
@@ -47,11 +48,12 @@ impl SlowWatchers {
     /// Starts two watchers per member.
     pub(crate) async fn start(cluster: &Cluster) -> Result<SlowWatchers, Failure> {
         let mut started = SlowWatchers { watching: JoinSet::new(), steps: Vec::new() };
+        let tls = TlsConnector::from(Arc::clone(&cluster.environment.certificates.client));
         for member in cluster.members.iter().chain(&cluster.members) {
             let listener = TcpListener::bind("127.0.0.1:0").await?;
             let url = format!("http://{}", listener.local_addr()?);
             let target = SocketAddr::new(member.address, member.client_port);
-            started.watching.spawn(pipes(listener, target));
+            started.watching.spawn(pipes(listener, target, tls.clone()));
             let steps = Steps::default();
             started.steps.push(Arc::clone(&steps));
             started.watching.spawn(async move {
@@ -125,22 +127,24 @@ fn revision(number: i64) -> Revision {
     Revision::new(u64::try_from(number).unwrap_or_default())
 }
 
-/// Forwards connections to a member.
-async fn pipes(listener: TcpListener, target: SocketAddr) {
+/// Forwards connections to a member. TLS begins here, because a whole record would take half a minute.
+async fn pipes(listener: TcpListener, target: SocketAddr, tls: TlsConnector) {
     let mut carrying = JoinSet::new();
     while let Ok((client, _)) = listener.accept().await {
         while carrying.try_join_next().is_some() {}
+        let tls = tls.clone();
         carrying.spawn(async move {
             // It ends when either side closes the connection.
-            let _ = carry(client, target).await;
+            let _ = carry(client, target, tls).await;
         });
     }
 }
 
-async fn carry(client: TcpStream, target: SocketAddr) -> io::Result<()> {
+async fn carry(client: TcpStream, target: SocketAddr, tls: TlsConnector) -> io::Result<()> {
     let socket = if target.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
     socket.set_recv_buffer_size(HELD)?;
-    let (mut from_member, mut to_member) = socket.connect(target).await?.into_split();
+    let member = tls.connect(target.ip().into(), socket.connect(target).await?).await?;
+    let (mut from_member, mut to_member) = tokio::io::split(member);
     let (mut from_client, mut to_client) = client.into_split();
     let questions = tokio::io::copy(&mut from_client, &mut to_member);
     let responses = async {

@@ -153,12 +153,13 @@ impl Client {
     }
 
     async fn write(&self, key: u32, request: KeyRequest) -> Option<CallOutcome> {
+        let sent = Instant::now();
         match self.storage.txn(txn(key, request)).await {
             Ok(response) if !response.succeeded => Some(CallOutcome::Rejected),
             Ok(response) => match response.responses.first() {
                 Some(OpResponse::Delete { deleted: 0 }) => Some(CallOutcome::Rejected),
                 _ => {
-                    self.outages.written();
+                    self.outages.written(sent);
                     self.acknowledged.lock().push((response.revision, Instant::now()));
                     Some(CallOutcome::Written(response.revision))
                 }

@@ -7,7 +7,7 @@ use pintle_wire::etcdserverpb::maintenance_client::MaintenanceClient;
 use std::path::PathBuf;
 use std::time::Duration;
 use tokio::time::Instant;
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::{Channel, ClientTlsConfig, Endpoint};
 
 /// Timeout of a request; a membership change waits for other members.
 const ASK_MAX: Duration = Duration::from_secs(20);
@@ -25,21 +25,77 @@ pub(crate) struct Admin {
     pub(super) client_urls: Vec<String>,
     /// Peer URL of each member.
     pub(super) peer_urls: Vec<String>,
+    pub(super) tls: ClientTlsConfig,
     pub(super) directory: PathBuf,
 }
 
+/// A leader and its term.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Leadership {
+    pub(crate) index: usize,
+    term: u64,
+}
+
 impl Admin {
-    /// Index of the leader, according to its own status.
-    pub(crate) async fn leader(&self) -> Option<usize> {
+    /// The leader, according to its own status.
+    pub(crate) async fn leadership(&self) -> Option<Leadership> {
         for index in 0..self.client_urls.len() {
-            let Ok(channel) = self.channel(index) else { continue };
-            let status = MaintenanceClient::new(channel).status(wire::StatusRequest {}).await;
-            let Ok(status) = status.map(tonic::Response::into_inner) else { continue };
+            let Some(status) = self.status(index).await else { continue };
             if status.header.is_some_and(|header| header.member_id == status.leader) {
-                return Some(index);
+                return Some(Leadership { index, term: status.raft_term });
             }
         }
         None
+    }
+
+    async fn status(&self, index: usize) -> Option<wire::StatusResponse> {
+        let mut member = MaintenanceClient::new(self.channel(index).ok()?);
+        member.status(wire::StatusRequest {}).await.ok().map(tonic::Response::into_inner)
+    }
+
+    /// Requests a transfer of the leadership to a member once. Returns whether it leads.
+    pub(crate) async fn try_move_leader(&self, index: usize) -> bool {
+        let transfer = async {
+            let target_id = self.status(index).await?.header?.member_id;
+            let mut leader = MaintenanceClient::new(self.channel(self.leadership().await?.index).ok()?);
+            leader.move_leader(wire::MoveLeaderRequest { target_id }).await.ok()
+        };
+
+        transfer.await.is_some()
+    }
+
+    /// Defragments the state database of a member.
+    pub(crate) async fn defragment(&self, index: usize) -> Result<(), Failure> {
+        let mut member = MaintenanceClient::new(self.channel(index)?);
+        let response = member.defragment(wire::DefragmentRequest {}).await;
+
+        response
+            .map(drop)
+            .map_err(|status| self.unhealthy(format!("m{index} was not defragmented: {status}")))
+    }
+
+    /// Adds a learner. Retries until it is listed.
+    pub(crate) async fn add_learner(&self, index: usize) -> Result<(), Failure> {
+        self.change(index, "added as a learner", async |contact, known| {
+            if known.is_some() {
+                return Ok(true);
+            }
+            let request =
+                wire::MemberAddRequest { peer_ur_ls: vec![self.peer_urls[index].clone()], is_learner: true };
+            contact.member_add(request).await.map(|_| true)
+        })
+        .await
+    }
+
+    /// Promotes a learner. Retries until it has caught up.
+    pub(crate) async fn promote(&self, index: usize) -> Result<(), Failure> {
+        self.change(index, "promoted", async |contact, known| match known {
+            Some(known) if known.is_learner => {
+                contact.member_promote(wire::MemberPromoteRequest { id: known.id }).await.map(|_| true)
+            }
+            known => Ok(known.is_some()),
+        })
+        .await
     }
 
     /// Removes a member, whatever its current ID is. Retries until it is no longer listed.
@@ -159,6 +215,7 @@ impl Admin {
 
     fn channel(&self, index: usize) -> Result<Channel, Failure> {
         let endpoint = Endpoint::from_shared(self.client_urls[index].clone());
+        let endpoint = endpoint.and_then(|endpoint| endpoint.tls_config(self.tls.clone()));
         let endpoint = endpoint.map_err(|error| self.unhealthy(format!("m{index}: {error}")))?;
         Ok(endpoint.timeout(ASK_MAX).connect_timeout(CONNECT_MAX).connect_lazy())
     }

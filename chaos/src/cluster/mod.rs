@@ -1,23 +1,28 @@
 //! Cluster of processes, each with its own data directory, disk and network namespace.
 
 mod admin;
+mod backup;
 mod member;
+mod process;
+mod start;
 
 pub(crate) use admin::Admin;
-pub(crate) use member::{Member, RESERVE_BYTES};
+pub(crate) use member::{Bootstrap, Member, RESERVE_BYTES};
+pub(crate) use process::{Log, Process};
+pub(crate) use start::{Settings, find_binary};
 
 use crate::environment::{Disk, Environment};
 use crate::failure::Failure;
 use pintle_storage::Storage;
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::suite::free_ports;
-use rustix::process::Signal;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 use tokio::time::Instant;
 
+/// Log text of a leader when a follower lacks entries that it has acknowledged.
+const REVERTED: &str = "follower log is reverted";
 /// Timeout for the cluster to recover when no fault is active.
 pub(crate) const HEAL_MAX: Duration = Duration::from_secs(90);
 /// Interval of health checks.
@@ -26,71 +31,37 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// Cluster of processes.
 #[derive(Debug)]
 pub(crate) struct Cluster {
-    binary: PathBuf,
     /// Directory of the logs, and of the data directories of a failed run.
-    directory: PathBuf,
+    pub(crate) directory: PathBuf,
     is_temporary: bool,
+    /// Value of --initial-cluster-token.
+    token: String,
+    /// Peer URL with which the first member has initialized the cluster, if it did so alone.
+    pub(crate) founder_url: Option<String>,
     pub(crate) environment: Environment,
     pub(crate) members: Vec<Member>,
 }
 
 impl Cluster {
-    /// Starts a new cluster, and waits until it is healthy. `why_not` is the reason if there are no namespaces.
-    pub(crate) async fn start(
-        count: usize,
-        binary: Option<&Path>,
-        directory: Option<&Path>,
-        why_not: Option<String>,
-    ) -> Result<Cluster, Failure> {
-        let binary = binary.map_or_else(sibling_binary, |binary| Ok(binary.to_owned()))?;
-        if !binary.is_file() {
-            return Err(Failure::NoBinary(binary));
-        }
-        // Process IDs are not unique across PID namespaces.
-        let temporary = || std::env::temp_dir().join(format!("pintle-chaos-{:08x}", rand::random::<u32>()));
-        let is_temporary = directory.is_none();
-        let directory = directory.map_or_else(temporary, Path::to_owned);
-        std::fs::create_dir_all(&directory)?;
-        let environment = Environment::prepare(count, &directory, why_not)?;
-        let ports = if environment.network.supports_faults() {
-            [2379, 2380].repeat(count)
-        } else {
-            free_ports(2 * count)?
-        };
-        let member = |(index, ports): (usize, &[u16])| Member {
-            name: format!("m{index}"),
-            address: environment.network.address(index),
-            client_port: ports[0],
-            peer_port: ports[1],
-            disk: environment.disks[index].path(),
-            directories: 0,
-            added: false,
-            log: directory.join(format!("m{index}.log")),
-            enter: environment.network.enter(index),
-            incarnation: Arc::new(AtomicU64::new(0)),
-            process: None,
-        };
-        let members = ports.chunks(2).enumerate().map(member).collect();
-        let mut cluster = Cluster { binary, directory, is_temporary, environment, members };
-        for index in 0..count {
-            cluster.run(index)?;
-        }
-        cluster.heal().await?;
-        Ok(cluster)
-    }
-
     pub(crate) fn len(&self) -> usize {
         self.members.len()
     }
 
     /// Client of all members.
     pub(crate) fn client(&self) -> Result<Arc<Etcd>, Failure> {
-        Ok(Arc::new(Etcd::new(Options::new(self.members.iter().map(Member::client_url)))?))
+        self.client_for(&self.members)
     }
 
     /// Client of one member.
     pub(crate) fn client_of(&self, index: usize) -> Result<Arc<Etcd>, Failure> {
-        Ok(Arc::new(Etcd::new(Options::new([self.members[index].client_url()]))?))
+        self.client_for(&self.members[index..=index])
+    }
+
+    fn client_for(&self, members: &[Member]) -> Result<Arc<Etcd>, Failure> {
+        let mut options = Options::new(members.iter().map(Member::client_url));
+        options.tls = self.environment.certificates.files();
+
+        Ok(Arc::new(Etcd::new(options)?))
     }
 
     /// Administration client.
@@ -98,6 +69,7 @@ impl Cluster {
         Admin {
             client_urls: self.members.iter().map(Member::client_url).collect(),
             peer_urls: self.members.iter().map(Member::peer_url).collect(),
+            tls: self.environment.certificates.grpc_client.clone(),
             directory: self.directory.clone(),
         }
     }
@@ -113,40 +85,35 @@ impl Cluster {
     }
 
     pub(crate) fn is_running(&self, index: usize) -> bool {
-        self.members[index].process.is_some()
+        self.members[index].process.is_running()
     }
 
     /// Starts a member unless it is running.
     pub(crate) fn run(&mut self, index: usize) -> Result<(), Failure> {
-        if self.is_running(index) {
-            return Ok(());
-        }
-        let name = |member: &Member| format!("{}={}", member.name, member.peer_url());
-        let members: Vec<String> = self.members.iter().map(name).collect();
-        self.members[index].run(&self.binary, &members.join(","))
+        let arguments =
+            self.members[index].arguments(&self.members, &self.token, &self.environment.certificates);
+        self.members[index].process.arguments = arguments;
+        self.members[index].process.start()
     }
 
     /// Kills a member.
     pub(crate) async fn kill(&mut self, index: usize) -> Result<(), Failure> {
-        self.members[index].kill().await
+        self.members[index].process.kill().await
     }
 
     /// Pauses or resumes a member.
     pub(crate) fn hold(&self, index: usize, still: bool) -> Result<(), Failure> {
-        self.members[index].signal(if still { Signal::STOP } else { Signal::CONT })
+        self.members[index].process.hold(still)
     }
 
     /// Waits until a member has ended by itself. Returns false after the timeout.
     pub(crate) async fn await_end(&mut self, index: usize, timeout: Duration) -> Result<bool, Failure> {
-        let deadline = Instant::now() + timeout;
-        while !self.members[index].has_exited() {
-            if Instant::now() > deadline {
-                return Ok(false);
-            }
-            tokio::time::sleep(PAUSE / 2).await;
-        }
-        self.kill(index).await?;
-        Ok(true)
+        self.members[index].process.await_end(timeout).await
+    }
+
+    /// Number of times that a leader has logged that a follower lacks entries which it has acknowledged.
+    pub(crate) fn reversions(&self) -> usize {
+        self.members.iter().map(|member| member.process.log.since(0).matches(REVERTED).count()).sum()
     }
 
     /// Removes the data directory of a stopped member; it will start with an empty one.
@@ -163,7 +130,7 @@ impl Cluster {
         admin.remove(index).await?;
         self.lose_directory(index)?;
         admin.add(index).await?;
-        self.members[index].added = true;
+        self.members[index].bootstrap = Bootstrap::Added;
         self.run(index)
     }
 
@@ -181,8 +148,8 @@ impl Cluster {
         for index in 0..self.len() {
             let client = self.client_of(index)?;
             while let Err(error) = client.revision().await {
-                if self.members[index].has_exited() {
-                    let log = self.members[index].log_tail();
+                if self.members[index].process.has_exited() {
+                    let log = self.members[index].process.log.tail();
                     return Err(self.unhealthy(format!("m{index} ended during recovery:\n{log}")));
                 }
                 if Instant::now() > deadline {
@@ -215,25 +182,20 @@ impl Cluster {
             return;
         }
         self.keep_files();
-        println!("logs and data directories of the members: {}", self.directory.display());
+        println!("logs and data directories: {}", self.directory.display());
     }
 
     /// Copies data directories from devices that are unmounted when this process ends.
     fn keep_files(&self) {
         let disks = self.members.iter().zip(&self.environment.disks);
         for (member, _) in disks.filter(|(_, disk)| disk.is_device()) {
-            let copy = self.directory.join(format!("files-of-{}", member.name));
+            let copy = self.directory.join(format!("files-of-{}", member.process.name));
             let argv = ["cp", "-a", "--sparse=always"].map(str::to_owned);
             let paths = [&member.disk, &copy].map(|path| path.display().to_string());
             let argv: Vec<&str> = argv.iter().chain(&paths).map(String::as_str).collect();
             if let Err(failure) = crate::environment::tool::run(&argv) {
-                println!("can't copy the data directory of {}: {failure}", member.name);
+                println!("can't copy the data directory of {}: {failure}", member.process.name);
             }
         }
     }
-}
-
-/// Path of `pintle` in the directory of this program.
-fn sibling_binary() -> Result<PathBuf, Failure> {
-    Ok(std::env::current_exe()?.with_file_name("pintle"))
 }

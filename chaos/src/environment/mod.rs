@@ -1,21 +1,32 @@
-//! Environment of the members: networks and disks with fault injection.
+//! Environment of the members: certificates, and networks, disks and clocks with fault injection.
 
+mod certificates;
+mod clock;
 mod disk;
 pub(crate) mod isolate;
 mod network;
+mod syscalls;
 pub(crate) mod tool;
 
+pub(crate) use certificates::Certificates;
+pub(crate) use clock::Clock;
 pub(crate) use disk::Disk;
 pub(crate) use network::{LinkFault, Network};
+pub(crate) use syscalls::{Injection, SyscallFault};
 
 use crate::failure::Failure;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-/// Networks and disks.
+/// Everything around the processes.
 #[derive(Debug)]
 pub(crate) struct Environment {
     pub(crate) network: Network,
     pub(crate) disks: Vec<Disk>,
+    pub(crate) certificates: Certificates,
+    /// Path of libfaketime, if clocks can jump.
+    pub(crate) faketime: Option<PathBuf>,
+    /// Whether system calls can be delayed, or made to fail.
+    pub(crate) has_strace: bool,
     /// Faults that can't be injected on this machine, with the reason.
     pub(crate) left_out: Vec<String>,
 }
@@ -26,41 +37,62 @@ impl Environment {
     /// # Errors
     /// If not even directories can be created.
     pub(crate) fn prepare(
-        count: usize,
+        members: usize,
+        apiservers: usize,
         directory: &Path,
         why_not: Option<String>,
     ) -> Result<Environment, Failure> {
         let mut left_out = Vec::new();
-        if let Some(why) = why_not {
-            left_out.push(format!(
-                "network partitions, slow and lossy links, full and failing disks, power losses: {why}"
-            ));
-            return Ok(Environment {
-                network: Network::Loopback,
-                disks: directories(count, directory)?,
-                left_out,
-            });
-        }
-        let network = match Network::namespaces(count) {
-            Ok(network) => network,
-            Err(failure) => {
-                left_out.push(format!("network partitions, slow and lossy links: {failure}"));
-                Network::Loopback
+        let (network, disks) = match why_not {
+            Some(why) => {
+                left_out.push(format!(
+                    "network partitions, slow and lossy links, full and failing disks, power losses: {why}"
+                ));
+                (Network::Loopback, directories(members, directory)?)
             }
+            None => (network(members, apiservers, &mut left_out), disks(members, directory, &mut left_out)?),
         };
-        let devices: Result<Vec<Disk>, Failure> =
-            (0..count).map(|index| Disk::device(directory, index)).collect();
-        let disks = match devices {
-            Ok(devices) => devices,
-            Err(failure) => {
-                left_out.push(format!("full and failing disks, power losses: {failure}"));
-                directories(count, directory)?
-            }
-        };
-        if disks.iter().all(Disk::is_device) && !disks.iter().all(Disk::can_lose_power) {
-            left_out.push("power losses: the program `python3` is not installed".to_owned());
+
+        let faketime = Clock::library();
+        if faketime.is_none() {
+            left_out.push("clock jumps: libfaketime is not installed".to_owned());
         }
-        Ok(Environment { network, disks, left_out })
+        let has_strace = tool::exists("strace");
+        if !has_strace {
+            left_out
+                .push("slow and hung disks, read errors: the program `strace` is not installed".to_owned());
+        }
+
+        let mut addresses: Vec<_> = (0..members + apiservers).map(|index| network.address(index)).collect();
+        addresses.push(network.own_address());
+        addresses.dedup();
+        let certificates = Certificates::create(directory, &addresses)?;
+
+        Ok(Environment { network, disks, certificates, faketime, has_strace, left_out })
+    }
+}
+
+fn network(members: usize, apiservers: usize, left_out: &mut Vec<String>) -> Network {
+    Network::namespaces(members, apiservers).unwrap_or_else(|failure| {
+        left_out.push(format!("network partitions, slow and lossy links: {failure}"));
+        Network::Loopback
+    })
+}
+
+fn disks(count: usize, directory: &Path, left_out: &mut Vec<String>) -> Result<Vec<Disk>, Failure> {
+    let devices: Result<Vec<Disk>, Failure> =
+        (0..count).map(|index| Disk::device(directory, index)).collect();
+    match devices {
+        Ok(devices) => {
+            if !devices.iter().all(Disk::can_lose_power) {
+                left_out.push("power losses: the program `python3` is not installed".to_owned());
+            }
+            Ok(devices)
+        }
+        Err(failure) => {
+            left_out.push(format!("full and failing disks, power losses: {failure}"));
+            directories(count, directory)
+        }
     }
 }
 

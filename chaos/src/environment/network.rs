@@ -7,11 +7,13 @@
 //! ```
 //!
 //! A partition is a routing rule that drops the packets from one member to another. Clients can still connect to both.
+//! API servers have the namespaces after those of the members.
 
 use super::tool::run;
 use crate::failure::Failure;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
+use std::ops::Range;
 use std::path::Path;
 
 /// Preference of the routing rules, by which they are deleted.
@@ -24,6 +26,8 @@ pub(crate) enum Network {
     Loopback,
     /// Each member has its own network namespace.
     Namespaces {
+        /// Indexes of the namespaces of API servers.
+        apiservers: Range<usize>,
         /// Pairs of members (sender, receiver) whose packets are dropped.
         cut: BTreeSet<(usize, usize)>,
         /// Members whose responses to clients are dropped.
@@ -43,14 +47,14 @@ pub(crate) enum LinkFault {
 }
 
 impl Network {
-    /// Creates a namespace for each member. Requires separate namespaces of this process.
-    pub(crate) fn namespaces(count: usize) -> Result<Network, Failure> {
+    /// Creates a namespace for each process. Requires separate namespaces of this process.
+    pub(crate) fn namespaces(members: usize, apiservers: usize) -> Result<Network, Failure> {
         // Named namespaces are mounts, which are removed with this process.
         std::fs::create_dir_all("/run/netns")?;
         run(&["mount", "-t", "tmpfs", "pintle-chaos", "/run/netns"])?;
         run(&["ip", "link", "set", "lo", "up"])?;
         std::fs::write("/proc/sys/net/ipv4/ip_forward", "1")?;
-        for index in 0..count {
+        for index in 0..members + apiservers {
             let (name, router) = (name(index), interface(index));
             let (gateway, address) = (format!("10.213.{index}.1"), format!("10.213.{index}.2"));
             run(&["ip", "netns", "add", &name])?;
@@ -62,7 +66,12 @@ impl Network {
             run(&["ip", "-n", &name, "link", "set", "eth0", "up"])?;
             run(&["ip", "-n", &name, "route", "add", "default", "via", &gateway])?;
         }
-        Ok(Network::Namespaces { cut: BTreeSet::new(), mute: BTreeSet::new(), bad: BTreeSet::new() })
+        Ok(Network::Namespaces {
+            apiservers: members..members + apiservers,
+            cut: BTreeSet::new(),
+            mute: BTreeSet::new(),
+            bad: BTreeSet::new(),
+        })
     }
 
     /// Whether network faults can be injected.
@@ -75,6 +84,14 @@ impl Network {
         match self {
             Network::Loopback => Ipv4Addr::LOCALHOST.into(),
             Network::Namespaces { .. } => Ipv4Addr::new(10, 213, octet(index), 2).into(),
+        }
+    }
+
+    /// IP address at which all processes reach this one.
+    pub(crate) fn own_address(&self) -> IpAddr {
+        match self {
+            Network::Loopback => Ipv4Addr::LOCALHOST.into(),
+            Network::Namespaces { .. } => Ipv4Addr::new(10, 213, 0, 1).into(),
         }
     }
 
@@ -98,14 +115,23 @@ impl Network {
         Ok(())
     }
 
+    /// Drops all packets between one process and some others until [`heal`](Self::heal).
+    pub(crate) fn isolate(&mut self, index: usize, others: Range<usize>) -> Result<(), Failure> {
+        for other in others.filter(|other| *other != index) {
+            self.cut(index, other)?;
+            self.cut(other, index)?;
+        }
+        Ok(())
+    }
+
     /// Drops all packets from a member to clients until [`heal`](Self::heal): requests are executed, but
     /// their responses are lost.
     pub(crate) fn mute(&mut self, index: usize) -> Result<(), Failure> {
-        let Network::Namespaces { mute, .. } = self else { return Ok(()) };
+        let Network::Namespaces { mute, apiservers, .. } = self else { return Ok(()) };
         if mute.insert(index) {
             silence("add", index)?;
         }
-        Ok(())
+        apiservers.clone().try_for_each(|apiserver| self.cut(index, apiserver))
     }
 
     /// Makes the link to a member slow or lossy until [`heal`](Self::heal).
@@ -132,7 +158,7 @@ impl Network {
 
     /// Removes all faults.
     pub(crate) fn heal(&mut self) -> Result<(), Failure> {
-        let Network::Namespaces { cut, mute, bad } = self else { return Ok(()) };
+        let Network::Namespaces { cut, mute, bad, .. } = self else { return Ok(()) };
         for (from, to) in std::mem::take(cut) {
             rule("del", from, to)?;
         }

@@ -1,4 +1,4 @@
-//! Faults of stored data: bit flips, and lost data directories.
+//! Faults of stored data: bit flips.
 
 use super::Nemesis;
 use crate::cluster::Cluster;
@@ -12,7 +12,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Timeout for a member to reject its data directory.
-const EXIT_TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const EXIT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Timeout until another member has a suitable snapshot.
 const FETCH_MAX: Duration = Duration::from_secs(90);
 /// A member that is still running after this time has started successfully.
@@ -50,18 +50,10 @@ impl Nemesis {
             flip(path, self.random.random_range(0..(*size).max(1)))?;
         }
         std::fs::remove_dir_all(directory.join("state"))?;
-        let length = cluster.members[index].log_length();
-        let deadline = Instant::now() + FETCH_MAX;
-        loop {
-            cluster.run(index)?;
-            let has_ended = cluster.await_end(index, SETTLE).await?;
-            let says_why = cluster.members[index].log_since(length).contains("hands out a snapshot");
-            if !has_ended || !says_why || Instant::now() > deadline {
-                break;
-            }
-        }
+        let length = cluster.members[index].process.log.length();
+        self.start_with_snapshot(cluster, index).await?;
         cluster.heal().await?;
-        let log = cluster.members[index].log_since(length);
+        let log = cluster.members[index].process.log.since(length);
         if !snapshots.is_empty() && !log.contains("a snapshot can't be used") {
             self.broken(format!("m{index} did not detect a bit flip in its latest snapshot"));
         }
@@ -90,28 +82,32 @@ impl Nemesis {
         }
         let (path, at, length) = records[self.random.random_range(0..records.len())];
         flip(path, at + self.random.random_range(0..length))?;
-        let expected = "is damaged at byte";
-        self.expect_failed_start(cluster, index, expected).await?;
+        self.expect_failed_start(cluster, index, &["is damaged at byte"]).await?;
         cluster.replace(index).await?;
         self.note("rejected, member replaced");
         cluster.heal().await
     }
 
-    /// The member has lost its votes, so it must not rejoin with its old ID. It is then replaced.
-    pub(super) async fn lose_directory(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
-        cluster.heal().await?;
-        let index = self.any(cluster);
-        cluster.admin().is_announced(index).await?;
-        self.kill(cluster, index).await?;
-        cluster.lose_directory(index)?;
-        self.expect_failed_start(cluster, index, "can't come back under its old id").await?;
-        cluster.replace(index).await?;
-        self.note("rejected, member replaced");
-        cluster.heal().await
+    /// Starts a member that may need the snapshot of another one, until there is one that is recent enough.
+    pub(super) async fn start_with_snapshot(
+        &mut self,
+        cluster: &mut Cluster,
+        index: usize,
+    ) -> Result<(), Failure> {
+        let deadline = Instant::now() + FETCH_MAX;
+        loop {
+            let length = cluster.members[index].process.log.length();
+            cluster.run(index)?;
+            let has_ended = cluster.await_end(index, SETTLE).await?;
+            let says_why = cluster.members[index].process.log.since(length).contains("hands out a snapshot");
+            if !has_ended || !says_why || Instant::now() > deadline {
+                return Ok(());
+            }
+        }
     }
 
     /// Kills a member of a healthy cluster.
-    async fn down(&mut self, cluster: &mut Cluster) -> Result<usize, Failure> {
+    pub(super) async fn down(&mut self, cluster: &mut Cluster) -> Result<usize, Failure> {
         cluster.heal().await?;
         let index = self.any(cluster);
         self.kill(cluster, index).await?;
@@ -120,34 +116,35 @@ impl Nemesis {
 
     /// Restarts a member, and waits until the cluster is healthy. Returns the log output of the member.
     async fn up(&mut self, cluster: &mut Cluster, index: usize) -> Result<String, Failure> {
-        let length = cluster.members[index].log_length();
+        let length = cluster.members[index].process.log.length();
         cluster.run(index)?;
         cluster.heal().await?;
-        Ok(cluster.members[index].log_since(length))
+        Ok(cluster.members[index].process.log.since(length))
     }
 
-    async fn expect_failed_start(
+    /// Starts a member, which must end with one of these messages.
+    pub(super) async fn expect_failed_start(
         &mut self,
         cluster: &mut Cluster,
         index: usize,
-        message: &str,
+        messages: &[&str],
     ) -> Result<(), Failure> {
-        let length = cluster.members[index].log_length();
+        let length = cluster.members[index].process.log.length();
         cluster.run(index)?;
         if !cluster.await_end(index, EXIT_TIMEOUT).await? {
-            self.broken(format!("m{index} started, but must be rejected: {message}"));
+            self.broken(format!("m{index} started, but must be rejected: {messages:?}"));
             return cluster.kill(index).await;
         }
-        let output = cluster.members[index].log_since(length);
-        if !output.contains(message) {
-            self.broken(format!("m{index} was rejected without the message {message:?}:\n{output}"));
+        let output = cluster.members[index].process.log.since(length);
+        if !messages.iter().any(|message| output.contains(message)) {
+            self.broken(format!("m{index} was rejected without one of the messages {messages:?}:\n{output}"));
         }
         Ok(())
     }
 }
 
 /// All files in a directory and its subdirectories, with their sizes.
-fn files(directory: &Path) -> io::Result<Vec<(PathBuf, u64)>> {
+pub(super) fn files(directory: &Path) -> io::Result<Vec<(PathBuf, u64)>> {
     let mut found = Vec::new();
     for entry in std::fs::read_dir(directory)? {
         let entry = entry?;

@@ -31,6 +31,7 @@ impl Nemesis {
         if !within(NOTICE_MAX, async || put(&client).await.is_ok()).await {
             self.broken(format!("the disk of m{index} was full, and writes to it failed"));
         }
+        self.expect_progress_without_one(cluster).await;
         self.check_for_exits(cluster).await?;
         cluster.environment.disks[index].free()?;
         cluster.heal().await
@@ -72,7 +73,8 @@ impl Nemesis {
         let index = self.any(cluster);
         cluster.environment.disks[index].fill(0)?;
         self.rest(1500..5000).await;
-        let has_ended = cluster.members[index].has_exited();
+        self.expect_progress_without_one(cluster).await;
+        let has_ended = cluster.members[index].process.has_exited();
         self.note(if has_ended { "member stopped" } else { "member continued" });
         cluster.environment.disks[index].free()?;
         if has_ended {
@@ -93,6 +95,7 @@ impl Nemesis {
             self.note("no write failed");
             self.kill(cluster, index).await?;
         }
+        self.expect_progress_without_one(cluster).await;
         cluster.environment.disks[index].repair()?;
         cluster.run(index)?;
         cluster.heal().await
@@ -103,7 +106,7 @@ impl Nemesis {
         cluster.heal().await?;
         let index = self.any(cluster);
         let bytes = self.random.random_range(20_000..200_000);
-        cluster.members[index].limit_files(bytes)?;
+        cluster.members[index].process.limit_files(bytes)?;
         if cluster.await_end(index, END_MAX).await? {
             self.note("member stopped");
         } else {
@@ -139,7 +142,7 @@ impl Nemesis {
     }
 }
 
-async fn put(client: &Etcd) -> Result<(), Error> {
+pub(super) async fn put(client: &Etcd) -> Result<(), Error> {
     write(client, Op::put(PROBE, "probe")).await
 }
 
@@ -152,7 +155,7 @@ async fn write(client: &Etcd, op: Op) -> Result<(), Error> {
 }
 
 /// Whether a condition becomes true before the timeout.
-async fn within(timeout: Duration, is_true: impl AsyncFn() -> bool) -> bool {
+pub(super) async fn within(timeout: Duration, is_true: impl AsyncFn() -> bool) -> bool {
     let deadline = Instant::now() + timeout;
     while !is_true().await {
         if Instant::now() > deadline {

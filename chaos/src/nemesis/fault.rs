@@ -8,12 +8,18 @@ use crate::environment::Disk;
 pub(crate) enum Fault {
     /// SIGKILL of one member, sometimes of a second one while the first is down.
     Kill,
+    /// SIGKILL of the leader of a healthy cluster, until writes continue.
+    KillLeader,
     /// SIGKILL of all members at once.
     KillAll,
     /// SIGKILL of a member while it writes a snapshot.
     KillSnapshotting,
     /// SIGSTOP of a member until the others have continued without it.
     Hold,
+    /// A member kills itself at a named point in its code.
+    CrashPoint,
+    /// The wall clock of a member jumps forwards and backwards.
+    ClockJump,
     /// Network partition between the leader and all other members.
     CutLeader,
     /// Network partition between any member and all others.
@@ -40,6 +46,12 @@ pub(crate) enum Fault {
     BrokenDisk,
     /// Writes to the log of a member are truncated.
     ShortWrite,
+    /// Syncs of a member are slow.
+    SlowDisk,
+    /// Syncs of a member do not complete.
+    HungDisk,
+    /// Reads from the disk of a member fail with EIO.
+    ReadErrors,
     /// Power loss of one machine: data that was not synced is lost.
     PowerLoss,
     /// Power loss of all machines at once.
@@ -52,6 +64,10 @@ pub(crate) enum Fault {
     FlipLog,
     /// The data directory of a member is lost.
     LoseDirectory,
+    /// The same for the first member of a cluster that has grown, which starts with its original flags.
+    WipeFirst,
+    /// A member starts with an earlier copy of its data directory.
+    OldDisk,
     /// A member is replaced while others are killed.
     Replace,
     /// The peer URL of a member changes.
@@ -63,11 +79,14 @@ pub(crate) enum Fault {
 }
 
 /// All kinds of faults, with their names and relative frequencies.
-pub(crate) const FAULTS: [(Fault, &str, u32); 27] = [
-    (Fault::Kill, "kill", 44),
+pub(crate) const FAULTS: [(Fault, &str, u32); 35] = [
+    (Fault::Kill, "kill", 32),
+    (Fault::KillLeader, "kill-leader", 16),
     (Fault::KillAll, "kill-all", 12),
     (Fault::KillSnapshotting, "kill-snapshotting", 6),
     (Fault::Hold, "hold", 6),
+    (Fault::CrashPoint, "crash-point", 10),
+    (Fault::ClockJump, "clock-jump", 2),
     (Fault::CutLeader, "cut-leader", 6),
     (Fault::CutMember, "cut-member", 4),
     (Fault::CutOneWay, "cut-one-way", 4),
@@ -81,12 +100,17 @@ pub(crate) const FAULTS: [(Fault, &str, u32); 27] = [
     (Fault::Brimful, "brimful-disk", 2),
     (Fault::BrokenDisk, "broken-disk", 2),
     (Fault::ShortWrite, "short-write", 3),
+    (Fault::SlowDisk, "slow-disk", 3),
+    (Fault::HungDisk, "hung-disk", 3),
+    (Fault::ReadErrors, "read-errors", 3),
     (Fault::PowerLoss, "power-loss", 4),
     (Fault::PowerLossAll, "power-loss-all", 3),
     (Fault::FlipState, "flip-state", 3),
     (Fault::FlipSnapshot, "flip-snapshot", 2),
     (Fault::FlipLog, "flip-log", 2),
     (Fault::LoseDirectory, "lose-folder", 2),
+    (Fault::WipeFirst, "wipe-first", 2),
+    (Fault::OldDisk, "old-disk", 2),
     (Fault::Replace, "replace", 3),
     (Fault::Move, "move", 3),
     (Fault::Reconfigure, "reconfigure", 3),
@@ -106,6 +130,12 @@ impl Fault {
         let (network, disks) = (&cluster.environment.network, &cluster.environment.disks);
         match self {
             Fault::Kill | Fault::KillAll | Fault::KillSnapshotting | Fault::Hold => true,
+            Fault::KillLeader => cluster.len() > 2,
+            Fault::CrashPoint => true,
+            Fault::ClockJump => cluster.environment.faketime.is_some(),
+            Fault::SlowDisk | Fault::HungDisk | Fault::ReadErrors => cluster.environment.has_strace,
+            Fault::WipeFirst => cluster.founder_url.is_some() && cluster.len() > 2,
+            Fault::OldDisk => cluster.len() > 2,
             Fault::FlipState | Fault::FlipSnapshot | Fault::ShortWrite => true,
             Fault::CutLeader | Fault::CutMember | Fault::CutOneWay | Fault::CutPair | Fault::Flap => {
                 network.supports_faults() && cluster.len() > 2
@@ -117,8 +147,19 @@ impl Fault {
             Fault::PowerLoss | Fault::PowerLossAll => disks.iter().all(Disk::can_lose_power),
             Fault::FlipLog | Fault::LoseDirectory | Fault::Replace | Fault::Move => cluster.len() > 2,
             // A larger cluster would keep its quorum.
-            Fault::Reconfigure | Fault::Unmount => cluster.len() == 3,
+            Fault::Reconfigure => cluster.len() == 3,
+            Fault::Unmount => cluster.len() == 3 && cluster.founder_url.is_none(),
         }
+    }
+}
+
+/// Whether the cluster for these faults grows from one member. One fault needs that, and one excludes it. In all
+/// other cases the seed decides.
+pub(crate) fn should_grow(seed: u64, faults: &[Fault]) -> bool {
+    match (faults.contains(&Fault::WipeFirst), faults.contains(&Fault::Unmount)) {
+        (true, false) => true,
+        (false, true) => false,
+        _ => !seed.is_multiple_of(2),
     }
 }
 

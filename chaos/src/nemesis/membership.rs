@@ -1,7 +1,7 @@
 //! Membership changes while other members are killed.
 
 use super::Nemesis;
-use crate::cluster::Cluster;
+use crate::cluster::{Bootstrap, Cluster};
 use crate::failure::Failure;
 use pintle_storage::Storage;
 use rand::Rng;
@@ -24,7 +24,7 @@ impl Nemesis {
         cluster.lose_directory(index)?;
         let (added, hurt) = tokio::join!(admin.add(index), self.hurt_other(cluster, index));
         added.and(hurt)?;
-        cluster.members[index].added = true;
+        cluster.members[index].bootstrap = Bootstrap::Added;
         cluster.run(index)?;
         self.rest(0..800).await;
         self.kill(cluster, index).await?;
@@ -39,6 +39,10 @@ impl Nemesis {
         self.kill(cluster, index).await?;
         let before = cluster.admin();
         cluster.members[index].peer_port = cluster.free_peer_port(index)?;
+        if cluster.members[index].bootstrap == Bootstrap::Alone {
+            // With its original flags and another URL, it would be a stranger to the others after a loss of data.
+            cluster.members[index].bootstrap = Bootstrap::Added;
+        }
         before.update(index, &cluster.members[index].peer_url()).await?;
         cluster.run(index)?;
         // The member publishes its URLs when it starts, and must not publish the old one.
@@ -59,7 +63,7 @@ impl Nemesis {
         if admin.try_remove(contact, healthy).await? {
             self.broken(format!("m{healthy} was removed while m{down} was down, which causes quorum loss"));
         }
-        if admin.try_add(contact, "http://127.0.0.1:1").await? {
+        if admin.try_add(contact, "https://127.0.0.1:1").await? {
             self.broken(format!("an unreachable member was added while m{down} was down"));
         }
         if let Err(error) = cluster.client_of(contact)?.revision().await {
@@ -71,7 +75,7 @@ impl Nemesis {
     /// Starts two members with empty data directories, as if their disks were not mounted.
     pub(super) async fn unmount(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
         cluster.heal().await?;
-        if cluster.members.iter().any(|member| member.added) {
+        if cluster.members.iter().any(|member| member.bootstrap != Bootstrap::Together) {
             // Only initial members can bootstrap a cluster.
             self.note("skipped: not all members are initial ones");
             return Ok(());

@@ -2,80 +2,111 @@
 //!
 //! ```text
 //! fault      all kinds of faults
-//! processes  kills, pauses            network  partitions, lossy and slow links
-//! disks      full, failing, off       damage   bit flips, lost data             membership   replaced and moved members
+//! processes  kills, pauses, clock jumps    crash_points  crashes at named points
+//! network    partitions, bad links         membership    replaced and moved members
+//! disks      full, failing, off            syscalls      slow and hanging syncs, read errors
+//! damage     bit flips                     data_loss     lost and outdated data directories
 //! ```
 //!
 //! Faults with a specific expected outcome wait for a healthy cluster before and after. The others are injected in
-//! whatever state the previous one left.
+//! whatever state the previous one left. A fault that leaves a healthy majority lasts until a write is acknowledged.
 
+mod crash_points;
 mod damage;
+mod data_loss;
 mod disks;
 mod fault;
 mod membership;
 mod network;
 mod processes;
 mod statistics;
+mod syscalls;
 
-pub(crate) use fault::{FAULTS, Fault, NO_FAULT};
+pub(crate) use fault::{FAULTS, Fault, NO_FAULT, should_grow};
 pub(crate) use statistics::Statistics;
 
 use crate::clients::Outages;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Process};
 use crate::failure::Failure;
+use pintle_storage::Revision;
 use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::Instant;
+
+/// Timeout for the next acknowledged write while a healthy majority exists. A client can lose 10 seconds to each
+/// member that does not respond, and the machine may be busy.
+const PROGRESS_TIMEOUT: Duration = Duration::from_secs(60);
+/// Interval at which progress is checked, and so the precision of the time of a failover.
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Injects one fault after the other.
 #[derive(Debug)]
 pub(crate) struct Nemesis {
-    random: StdRng,
+    pub(crate) random: StdRng,
     choice: Vec<(Fault, u32)>,
     outages: Arc<Outages>,
-    now: Fault,
+    /// Name of the current fault.
+    now: &'static str,
+    /// Crash points take turns, so that few faults cover all of them. The seed chooses the first.
+    next_crash_point: usize,
+    /// Revision up to which a fault may compact, because no client needs an earlier one.
+    pub(crate) compactable: Revision,
     pub(crate) statistics: Statistics,
 }
 
 impl Nemesis {
-    /// Selects the faults in `wanted`, or all, as far as the cluster supports them.
+    /// Selects the faults in `wanted`, as far as the cluster supports them.
     pub(crate) fn new(seed: u64, cluster: &Cluster, wanted: &[Fault], outages: &Arc<Outages>) -> Nemesis {
-        let is_wanted = |fault: Fault| wanted.is_empty() || wanted.contains(&fault);
         let choice = FAULTS
             .iter()
-            .filter(|(fault, ..)| is_wanted(*fault) && fault.is_possible(cluster))
+            .filter(|(fault, ..)| wanted.contains(fault) && fault.is_possible(cluster))
             .map(|(fault, _, weight)| (*fault, *weight))
             .collect();
         Nemesis {
             random: StdRng::seed_from_u64(seed),
             choice,
             outages: Arc::clone(outages),
-            now: Fault::Kill,
+            now: NO_FAULT,
+            next_crash_point: usize::from(seed.to_le_bytes()[0]),
+            compactable: Revision::ZERO,
             statistics: Statistics::default(),
         }
     }
 
+    /// Sum of the relative frequencies of the selected faults.
+    pub(crate) fn weight(&self) -> u32 {
+        self.choice.iter().map(|(_, weight)| weight).sum()
+    }
+
     /// Injects a random fault, followed by a pause for a partial recovery.
     pub(crate) async fn inject(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
-        let Some(fault) = self.choose() else {
+        let Ok(&(fault, _)) = self.choice.choose_weighted(&mut self.random, |(_, weight)| *weight) else {
             self.rest(500..1000).await;
             return Ok(());
         };
-        self.now = fault;
-        self.outages.begin(fault.name());
-        self.statistics.faults.entry(fault).or_default().times += 1;
+        self.begin(fault.name());
         let injected = match fault {
             Fault::Kill => self.kill_one(cluster).await,
+            Fault::KillLeader => self.kill_leader(cluster).await,
+            Fault::CrashPoint => self.crash_at_point(cluster).await,
+            Fault::ClockJump => self.jump_clock_of_member(cluster).await,
+            Fault::SlowDisk => self.slow_disk(cluster).await,
+            Fault::HungDisk => self.hang_disk(cluster).await,
+            Fault::ReadErrors => self.fail_reads(cluster).await,
+            Fault::WipeFirst => self.wipe_first(cluster).await,
+            Fault::OldDisk => self.use_old_disk(cluster).await,
             Fault::KillAll => self.kill_all(cluster).await,
             Fault::KillSnapshotting => self.kill_snapshotting(cluster).await,
             Fault::Hold => self.hold(cluster).await,
-            Fault::CutLeader | Fault::CutMember => self.cut_off(cluster).await,
+            Fault::CutLeader | Fault::CutMember => self.cut_off(cluster, fault).await,
             Fault::CutOneWay => self.cut_one_way(cluster).await,
             Fault::CutPair => self.cut_pair(cluster).await,
             Fault::Mute => self.mute(cluster).await,
-            Fault::Lossy | Fault::Slow => self.spoil(cluster).await,
+            Fault::Lossy | Fault::Slow => self.spoil(cluster, fault).await,
             Fault::Flap => self.flap(cluster).await,
             Fault::FullOne => self.fill_one(cluster).await,
             Fault::FullAll => self.fill_all(cluster).await,
@@ -98,49 +129,88 @@ impl Nemesis {
         self.check_for_exits(cluster).await
     }
 
-    fn choose(&mut self) -> Option<Fault> {
-        let total: u32 = self.choice.iter().map(|(_, weight)| weight).sum();
-        if total == 0 {
-            return None;
+    /// Counts a fault, and attributes everything to it until the next one.
+    pub(crate) fn begin(&mut self, name: &'static str) {
+        self.now = name;
+        self.outages.begin(name);
+        self.statistics.faults.entry(name).or_default().times += 1;
+    }
+
+    /// Attributes everything to no fault.
+    pub(crate) fn end(&mut self) {
+        self.now = NO_FAULT;
+        self.outages.begin(NO_FAULT);
+    }
+
+    /// Waits until a write is acknowledged that is sent from now on. It is a violation if none is.
+    pub(crate) async fn expect_progress(&mut self) {
+        let begun = Instant::now();
+        while !self.outages.has_write_sent_after(begun) {
+            if begun.elapsed() > PROGRESS_TIMEOUT {
+                let seconds = PROGRESS_TIMEOUT.as_secs();
+                return self.broken(format!(
+                    "no write was acknowledged for {seconds} s in spite of a healthy majority"
+                ));
+            }
+            tokio::time::sleep(PROGRESS_INTERVAL).await;
         }
-        let mut at = self.random.random_range(0..total);
-        self.choice.iter().find_map(|(fault, weight)| {
-            let is_it = at < *weight;
-            at = at.saturating_sub(*weight);
-            is_it.then_some(*fault)
-        })
+    }
+
+    /// The same while one member has a fault, if the others are a majority.
+    pub(crate) async fn expect_progress_without_one(&mut self, cluster: &Cluster) {
+        if cluster.len() > 2 {
+            self.expect_progress().await;
+        }
     }
 
     /// Members must not stop by themselves, except during faults that check this on their own.
     async fn check_for_exits(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
-        for index in 0..cluster.len() {
-            if cluster.members[index].has_exited() {
-                let log = cluster.members[index].log_tail();
-                self.broken(format!("m{index} stopped by itself; end of its log:\n{log}"));
-                cluster.kill(index).await?;
-                cluster.run(index)?;
-            }
+        for member in &mut cluster.members {
+            self.check_for_exit(&mut member.process).await?;
+        }
+        Ok(())
+    }
+
+    /// Records a violation if the process has stopped by itself, and starts it again.
+    pub(crate) async fn check_for_exit(&mut self, process: &mut Process) -> Result<(), Failure> {
+        if process.has_exited() {
+            self.broken(format!(
+                "{} stopped by itself; end of its log:\n{}",
+                process.name,
+                process.log.tail()
+            ));
+            process.kill().await?;
+            process.start()?;
         }
         Ok(())
     }
 
     /// Records a violation.
-    fn broken(&mut self, what: String) {
-        self.statistics.broken.push(format!("{}: {what}", self.now.name()));
+    pub(crate) fn broken(&mut self, what: String) {
+        self.statistics.broken.push(format!("{}: {what}", self.now));
     }
 
     /// Records the outcome of the current fault.
-    fn note(&mut self, outcome: &'static str) {
-        *self.statistics.faults.entry(self.now).or_default().outcomes.entry(outcome).or_default() += 1;
+    pub(crate) fn note(&mut self, outcome: impl Into<String>) {
+        *self.statistics.faults.entry(self.now).or_default().outcomes.entry(outcome.into()).or_default() += 1;
     }
 
     /// Kills a member if it is running, and counts it.
-    async fn kill(&mut self, cluster: &mut Cluster, index: usize) -> Result<(), Failure> {
-        if cluster.is_running(index) {
-            cluster.kill(index).await?;
-            self.statistics.faults.entry(self.now).or_default().kills += 1;
+    pub(crate) async fn kill(&mut self, cluster: &mut Cluster, index: usize) -> Result<(), Failure> {
+        self.kill_process(&mut cluster.members[index].process).await
+    }
+
+    /// Kills a process if it is running, and counts it.
+    pub(crate) async fn kill_process(&mut self, process: &mut Process) -> Result<(), Failure> {
+        if process.is_running() {
+            process.kill().await?;
+            self.count_kill();
         }
         Ok(())
+    }
+
+    fn count_kill(&mut self) {
+        self.statistics.faults.entry(self.now).or_default().kills += 1;
     }
 
     fn any(&mut self, cluster: &Cluster) -> usize {
@@ -149,13 +219,14 @@ impl Nemesis {
 
     /// The leader, or any member if there is none.
     async fn leader(&mut self, cluster: &Cluster) -> usize {
-        match cluster.admin().leader().await {
-            Some(index) => index,
+        match cluster.admin().leadership().await {
+            Some(leadership) => leadership.index,
             None => self.any(cluster),
         }
     }
 
-    async fn rest(&mut self, millis: Range<u64>) {
+    /// Waits for a random time.
+    pub(crate) async fn rest(&mut self, millis: Range<u64>) {
         let millis = self.random.random_range(millis);
         tokio::time::sleep(Duration::from_millis(millis)).await;
     }

@@ -8,16 +8,14 @@ use rand::Rng;
 
 impl Nemesis {
     /// Partitions a member from all others. Clients can still connect to it, and must not get new data.
-    pub(super) async fn cut_off(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
-        let index = match self.now {
+    pub(super) async fn cut_off(&mut self, cluster: &mut Cluster, fault: Fault) -> Result<(), Failure> {
+        let index = match fault {
             Fault::CutLeader => self.leader(cluster).await,
             _ => self.any(cluster),
         };
-        for other in (0..cluster.len()).filter(|other| *other != index) {
-            cluster.environment.network.cut(index, other)?;
-            cluster.environment.network.cut(other, index)?;
-        }
+        cluster.environment.network.isolate(index, 0..cluster.members.len())?;
         self.rest(1000..7000).await;
+        self.expect_progress_without_one(cluster).await;
         cluster.environment.network.heal()
     }
 
@@ -30,6 +28,7 @@ impl Nemesis {
         }
         self.note(if outwards { "from the leader" } else { "to the leader" });
         self.rest(1000..7000).await;
+        self.expect_progress_without_one(cluster).await;
         cluster.environment.network.heal()
     }
 
@@ -39,6 +38,7 @@ impl Nemesis {
         cluster.environment.network.cut(one, other)?;
         cluster.environment.network.cut(other, one)?;
         self.rest(1000..7000).await;
+        self.expect_progress_without_one(cluster).await;
         cluster.environment.network.heal()
     }
 
@@ -46,27 +46,26 @@ impl Nemesis {
         let index = self.any(cluster);
         cluster.environment.network.mute(index)?;
         self.rest(500..6000).await;
+        self.expect_progress_without_one(cluster).await;
         cluster.environment.network.heal()
     }
 
-    pub(super) async fn spoil(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
+    pub(super) async fn spoil(&mut self, cluster: &mut Cluster, fault: Fault) -> Result<(), Failure> {
         let index = self.any(cluster);
-        let line = match self.now {
+        let line = match fault {
             Fault::Lossy => LinkFault::Lossy(self.random.random_range(2..30)),
             _ => LinkFault::Slow(self.random.random_range(200..2000)),
         };
         cluster.environment.network.spoil(index, line)?;
         self.rest(2000..6000).await;
+        self.expect_progress_without_one(cluster).await;
         cluster.environment.network.heal()
     }
 
     pub(super) async fn flap(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
         let index = self.leader(cluster).await;
         for _ in 0..self.random.random_range(3..12) {
-            for other in (0..cluster.len()).filter(|other| *other != index) {
-                cluster.environment.network.cut(index, other)?;
-                cluster.environment.network.cut(other, index)?;
-            }
+            cluster.environment.network.isolate(index, 0..cluster.members.len())?;
             self.rest(50..800).await;
             cluster.environment.network.heal()?;
             self.rest(20..600).await;

@@ -1,7 +1,8 @@
-//! Faults of processes: kills and pauses.
+//! Faults of processes: kills, pauses and clock jumps.
 
 use super::Nemesis;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Process};
+use crate::environment::Clock;
 use crate::failure::Failure;
 use rand::Rng;
 use std::path::Path;
@@ -12,6 +13,8 @@ use tokio::time::Instant;
 const SNAPSHOT_MAX: Duration = Duration::from_secs(8);
 /// Polling interval; writing a snapshot takes milliseconds.
 const LOOK: Duration = Duration::from_micros(300);
+/// Offsets of a clock that has jumped, in seconds.
+const JUMPS: [i64; 6] = [-400 * 86_400, -7200, -30, 30, 7200, 400 * 86_400];
 
 impl Nemesis {
     /// Kills one member, sometimes a second one as well, and restarts them after random delays.
@@ -26,6 +29,23 @@ impl Nemesis {
             cluster.run(second)?;
         }
         cluster.run(first)
+    }
+
+    /// Kills the leader of a healthy cluster, and measures the time until writes continue.
+    pub(super) async fn kill_leader(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
+        cluster.heal().await?;
+        self.expect_progress().await;
+        let Some(leader) = cluster.admin().leadership().await else {
+            self.note("there was no leader");
+            return Ok(());
+        };
+
+        let killed = Instant::now();
+        self.kill(cluster, leader.index).await?;
+        self.expect_progress().await;
+        self.statistics.failovers.push(killed.elapsed());
+
+        cluster.run(leader.index)
     }
 
     pub(super) async fn kill_all(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
@@ -62,7 +82,45 @@ impl Nemesis {
         let index = self.any(cluster);
         cluster.hold(index, true)?;
         self.rest(500..5000).await;
+        self.expect_progress_without_one(cluster).await;
         cluster.hold(index, false)
+    }
+
+    /// Lets the clock of one member jump. Half of the time it is made the leader, whose clock counts for leases.
+    pub(super) async fn jump_clock_of_member(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
+        let Some(library) = cluster.environment.faketime.clone() else { return Ok(()) };
+        let index = self.any(cluster);
+        let clock = self.restart_with_clock(&mut cluster.members[index].process, &library).await?;
+        cluster.heal().await?;
+
+        if self.random.random_bool(0.5) && cluster.admin().try_move_leader(index).await {
+            self.note("leader");
+        }
+        self.jump(&clock).await
+    }
+
+    /// Restarts a process with a clock that can be set.
+    pub(crate) async fn restart_with_clock(
+        &mut self,
+        process: &mut Process,
+        library: &Path,
+    ) -> Result<Clock, Failure> {
+        let clock = Clock::create(library, process.log.path().with_extension("clock"))?;
+        self.kill_process(process).await?;
+        process.next_variables = clock.variables();
+        process.start()?;
+
+        Ok(clock)
+    }
+
+    /// Lets a clock jump a few times, and sets it right again. Writes must continue.
+    pub(crate) async fn jump(&mut self, clock: &Clock) -> Result<(), Failure> {
+        for _ in 0..3 {
+            clock.set_offset(JUMPS[self.random.random_range(0..JUMPS.len())])?;
+            self.rest(1500..2500).await;
+            self.expect_progress().await;
+        }
+        clock.set_offset(0)
     }
 }
 

@@ -1,14 +1,21 @@
-//! Statistics of injected faults.
+//! Statistics of injected faults, and their table in reports.
 
-use super::fault::Fault;
+use super::NO_FAULT;
+use crate::clients::Outages;
 use std::collections::BTreeMap;
+use std::fmt;
+use std::time::Duration;
 
-/// Statistics by fault.
+/// Statistics by the name of a fault.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Statistics {
-    pub(crate) faults: BTreeMap<Fault, Count>,
+    pub(crate) faults: BTreeMap<&'static str, Count>,
     /// Violations that were detected during faults.
     pub(crate) broken: Vec<String>,
+    /// For each `kill-leader`, the time until a write was acknowledged that was sent after the kill.
+    pub(crate) failovers: Vec<Duration>,
+    /// Number of times that a leader has rightly logged the loss of entries, because a fault removed them.
+    pub(crate) explained_reversions: usize,
 }
 
 /// Statistics of one kind of fault.
@@ -18,7 +25,7 @@ pub(crate) struct Count {
     /// Number of killed processes.
     pub(crate) kills: usize,
     /// Number of occurrences by outcome.
-    pub(crate) outcomes: BTreeMap<&'static str, usize>,
+    pub(crate) outcomes: BTreeMap<String, usize>,
 }
 
 impl Statistics {
@@ -28,5 +35,63 @@ impl Statistics {
 
     pub(crate) fn times(&self) -> usize {
         self.faults.values().map(|count| count.times).sum()
+    }
+
+    /// Writes the table of faults, and the times of failovers.
+    pub(crate) fn write_table(&self, f: &mut fmt::Formatter<'_>, outages: &Outages) -> fmt::Result {
+        let seconds = |fault| {
+            let (write, read) = outages.longest(fault);
+            format!("{:8.1} {:8.1}", write.as_secs_f64(), read.as_secs_f64())
+        };
+
+        writeln!(f, "\n{:20} {:>5} {:>5} {:>17}  outcome", "fault", "times", "kills", "longest outage, s")?;
+        writeln!(f, "{:20} {:5} {:5} {:>8} {:>8}", "", "", "", "writes", "reads")?;
+        for (name, count) in &self.faults {
+            let outcomes = count.outcomes.iter().map(|(what, times)| format!("{what} {times}"));
+            let outcomes = outcomes.collect::<Vec<_>>().join(", ");
+            writeln!(f, "{name:20} {:5} {:5} {}  {outcomes}", count.times, count.kills, seconds(name))?;
+        }
+        writeln!(f, "{NO_FAULT:20} {:5} {:5} {}", "", "", seconds(NO_FAULT))?;
+        writeln!(f, "{:20} {:5} {:5}", "all", self.times(), self.kills())?;
+
+        let [Some(median), Some(p99), Some(max)] = [50, 99, 100].map(|percent| self.failover(percent)) else {
+            return Ok(());
+        };
+        writeln!(
+            f,
+            "\nfrom the kill of the storage leader to the next acknowledged write: p50 {:.2} s, p99 {:.2} s, \
+             max {:.2} s ({} kills)",
+            median.as_secs_f64(),
+            p99.as_secs_f64(),
+            max.as_secs_f64(),
+            self.failovers.len()
+        )
+    }
+
+    /// The shortest time within which this percentage of the failovers has ended.
+    fn failover(&self, percent: usize) -> Option<Duration> {
+        let mut sorted = self.failovers.clone();
+        sorted.sort_unstable();
+
+        let rank = (sorted.len() * percent).div_ceil(100);
+        sorted.get(rank.checked_sub(1)?).copied()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn percentiles_of_failovers_use_the_nearest_rank() {
+        let percentiles = |count: u64| {
+            let failovers = (1..=count).rev().map(Duration::from_secs).collect();
+            let statistics = Statistics { failovers, ..Statistics::default() };
+            [50, 99, 100].map(|percent| statistics.failover(percent).map(|time| time.as_secs()))
+        };
+
+        assert_eq!(percentiles(0), [None; 3]);
+        assert_eq!(percentiles(3), [2, 3, 3].map(Some));
+        assert_eq!(percentiles(200), [100, 198, 200].map(Some));
     }
 }

@@ -1,0 +1,97 @@
+//! Start of a new cluster: all members at once, or one that the others join.
+
+use super::{Bootstrap, Cluster, Member, Process};
+use crate::environment::Environment;
+use crate::failure::Failure;
+use pintle_storage::suite::free_ports;
+use std::path::{Path, PathBuf};
+
+/// Settings of a new cluster.
+#[derive(Debug)]
+pub(crate) struct Settings<'a> {
+    pub(crate) members: usize,
+    /// Number of further network namespaces, for API servers.
+    pub(crate) apiservers: usize,
+    pub(crate) binary: &'a Path,
+    /// Directory for logs and data; by default a temporary one.
+    pub(crate) directory: Option<&'a Path>,
+    /// Whether the first member starts alone.
+    pub(crate) grows: bool,
+    /// The reason if there are no namespaces.
+    pub(crate) why_not: Option<String>,
+}
+
+impl Cluster {
+    /// Starts a new cluster, and waits until it is healthy.
+    pub(crate) async fn start(settings: Settings<'_>) -> Result<Cluster, Failure> {
+        // Process IDs are not unique across PID namespaces.
+        let temporary = || std::env::temp_dir().join(format!("pintle-chaos-{:08x}", rand::random::<u32>()));
+        let directory = std::path::absolute(settings.directory.map_or_else(temporary, Path::to_owned))?;
+        std::fs::create_dir_all(&directory)?;
+
+        let why_not = settings.why_not.clone();
+        let mut cluster = Cluster {
+            environment: Environment::prepare(settings.members, settings.apiservers, &directory, why_not)?,
+            directory,
+            is_temporary: settings.directory.is_none(),
+            token: "chaos".to_owned(),
+            founder_url: None,
+            members: Vec::new(),
+        };
+
+        for index in 0..settings.members {
+            let member = cluster.new_member(index, &settings)?;
+            cluster.members.push(member);
+            if settings.grows {
+                cluster.grow(index).await?;
+            }
+        }
+        cluster.heal().await?;
+        Ok(cluster)
+    }
+
+    fn new_member(&self, index: usize, settings: &Settings<'_>) -> Result<Member, Failure> {
+        let network = &self.environment.network;
+        let ports = if network.supports_faults() { vec![2379, 2380] } else { free_ports(2)? };
+
+        let mut process =
+            Process::new(format!("m{index}"), settings.binary, &self.directory, network.enter(index));
+        // On a small machine a member has a single thread. The test of storage alone covers that too.
+        process.is_multi_threaded = settings.apiservers > 0 || index.is_multiple_of(2);
+
+        Ok(Member {
+            process,
+            address: network.address(index),
+            client_port: ports[0],
+            peer_port: ports[1],
+            disk: self.environment.disks[index].path(),
+            directories: 0,
+            bootstrap: Bootstrap::Together,
+        })
+    }
+
+    /// Starts the latest member as kubeadm does: the first one alone, and each other one as a learner.
+    async fn grow(&mut self, index: usize) -> Result<(), Failure> {
+        if index == 0 {
+            self.members[index].bootstrap = Bootstrap::Alone;
+            self.founder_url = Some(self.members[index].peer_url());
+            return self.heal().await;
+        }
+
+        let admin = self.admin();
+        self.members[index].bootstrap = Bootstrap::Added;
+        admin.add_learner(index).await?;
+        self.run(index)?;
+        admin.promote(index).await
+    }
+}
+
+/// The program to test: the chosen one, or `pintle` in the directory of this program.
+pub(crate) fn find_binary(chosen: Option<&Path>) -> Result<PathBuf, Failure> {
+    let binary = match chosen {
+        Some(chosen) => std::path::absolute(chosen)?,
+        None => std::env::current_exe()?.with_file_name("pintle"),
+    };
+
+    if binary.is_file() { Ok(binary) } else { Err(Failure::NoBinary(binary)) }
+}

@@ -1,0 +1,99 @@
+//! A member loses its data directory, or gets an old copy of it. It has forgotten votes and acknowledged entries, so
+//! it must not rejoin with its old ID. It is then replaced.
+
+use super::Nemesis;
+use super::damage::EXIT_TIMEOUT;
+use super::disks::{put, within};
+use crate::cluster::{Bootstrap, Cluster, HEAL_MAX};
+use crate::environment::tool;
+use crate::failure::Failure;
+
+/// What a member logs about its loss.
+const REJECTED: &str = "can't come back under its old id";
+/// What a first member logs if the others have contacted it too late.
+const CONTESTED: &str = "it has probably lost its data directory";
+
+impl Nemesis {
+    /// Any member starts with an empty data directory.
+    pub(super) async fn lose_directory(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
+        let index = self.any(cluster);
+        self.wipe(cluster, index).await
+    }
+
+    /// The first member of a cluster that has grown starts with an empty data directory and its original flags,
+    /// which name no other member.
+    pub(super) async fn wipe_first(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
+        if cluster.founder_url != Some(cluster.members[0].peer_url()) {
+            self.note("skipped: the first member has moved, or the cluster was restored");
+            return Ok(());
+        }
+
+        cluster.members[0].bootstrap = Bootstrap::Alone;
+        self.wipe(cluster, 0).await
+    }
+
+    async fn wipe(&mut self, cluster: &mut Cluster, index: usize) -> Result<(), Failure> {
+        cluster.heal().await?;
+        cluster.admin().is_announced(index).await?;
+        let reversions = cluster.reversions();
+
+        self.kill(cluster, index).await?;
+        cluster.lose_directory(index)?;
+        self.expect_failed_start(cluster, index, &[REJECTED, CONTESTED]).await?;
+        self.note("rejected, member replaced");
+
+        self.replace_after_loss(cluster, index, reversions).await
+    }
+
+    /// A follower starts with an earlier copy of its data directory.
+    pub(super) async fn use_old_disk(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
+        cluster.heal().await?;
+        let index = (self.leader(cluster).await + 1) % cluster.len();
+        let directory = cluster.members[index].directory();
+        let copy = directory.with_file_name("copy");
+        let reversions = cluster.reversions();
+
+        self.kill(cluster, index).await?;
+        tool::run(&["cp", "-a", "--sparse=always", &directory.to_string_lossy(), &copy.to_string_lossy()])?;
+        cluster.heal().await?;
+
+        // The member acknowledges entries that the copy lacks. Only the leader of this term knows that.
+        let admin = cluster.admin();
+        let leadership = admin.leadership().await.filter(|leadership| leadership.index != index);
+        let client = cluster.client_of(index)?;
+        if !within(HEAL_MAX, async || put(&client).await.is_ok()).await {
+            return Err(cluster.unhealthy(format!("writes through m{index} fail after its restart")));
+        }
+        self.rest(500..1500).await;
+
+        self.kill(cluster, index).await?;
+        std::fs::remove_dir_all(&directory)?;
+        std::fs::rename(&copy, &directory)?;
+        cluster.run(index)?;
+        if cluster.await_end(index, EXIT_TIMEOUT).await? {
+            self.note("rejected, member replaced");
+        } else if leadership.is_some() && leadership == admin.leadership().await {
+            self.broken(format!("m{index} runs with an old copy of its data directory"));
+        } else {
+            self.note("not detected, because the leader has changed");
+        }
+
+        self.kill(cluster, index).await?;
+        self.replace_after_loss(cluster, index, reversions).await
+    }
+
+    /// `reversions` is the number of losses that leaders had logged before the fault.
+    async fn replace_after_loss(
+        &mut self,
+        cluster: &mut Cluster,
+        index: usize,
+        reversions: usize,
+    ) -> Result<(), Failure> {
+        self.expect_progress_without_one(cluster).await;
+        cluster.replace(index).await?;
+        cluster.heal().await?;
+
+        self.statistics.explained_reversions += cluster.reversions().saturating_sub(reversions);
+        Ok(())
+    }
+}
