@@ -1,10 +1,33 @@
-//! SKELETON
+//! Chaos test of the whole control plane: API servers on a storage cluster, as real processes with TLS.
+//!
+//! ```text
+//! rounds    workload of pintle-guarantees --> each API server --> storage cluster
+//! probes    one write after the other     -->      '--> relay (first server only) --^
+//! faults    of API servers; those of storage come from the nemesis
+//! restore, upgrade    replace the storage or the binaries, and compare markers
+//! ```
+#![expect(clippy::disallowed_types, reason = "the test must not depend on Pintle's own document type")]
 
-/// Inject faults into API servers and their storage cluster under load, and check the guarantees of the Kubernetes API
-#[derive(Debug, clap::Args)]
-pub(crate) struct Args {}
+mod api;
+mod args;
+mod controllers;
+mod faults;
+mod markers;
+mod plane;
+mod probes;
+mod relay;
+mod report;
+mod restore;
+mod rounds;
+mod upgrade;
+mod webhook;
+
+pub(crate) use args::Args;
+
+use crate::environment::isolate;
+use std::process::ExitCode;
 
 /// Runs the test, and prints its report.
-pub(crate) fn main(_args: &Args) -> std::process::ExitCode {
-    std::process::ExitCode::FAILURE
+pub(crate) fn main(args: &Args) -> ExitCode {
+    isolate::run(args.plain, async |why_not| rounds::run(args, why_not).await)
 }

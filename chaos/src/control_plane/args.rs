@@ -1,0 +1,113 @@
+//! Flags of `pintle-chaos control-plane`.
+
+use super::faults::API_FAULTS;
+use crate::nemesis::FAULTS;
+use clap::builder::PossibleValuesParser;
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// The faults of --kills: they need little time for each kill.
+const KILL_FAULTS: [&str; 6] =
+    ["kill", "kill-leader", "kill-all", "kill-apiserver", "kill-apiservers", "kill-everything"];
+
+/// Examples in the help text.
+const EXAMPLES: &str = "\
+Examples:
+  pintle-chaos control-plane --minutes 10
+  pintle-chaos control-plane --kills 1000
+  pintle-chaos control-plane --seed 42 --only hung-disk,lose-responses
+  pintle-chaos control-plane --upgrade-from /usr/bin/pintle --binary target/release/pintle";
+
+/// Inject faults into API servers and their storage cluster under load, and check the guarantees of the Kubernetes API
+#[derive(Debug, clap::Args)]
+#[command(after_help = EXAMPLES)]
+pub(crate) struct Args {
+    /// Seed of the faults and of the workload; by default a random one
+    #[arg(long)]
+    pub(super) seed: Option<u64>,
+    /// Time during which faults are injected
+    #[arg(long = "minutes", value_name = "MINUTES", default_value = "1", value_parser = minutes)]
+    pub(super) duration: Duration,
+    /// Minimum number of processes to kill, even if it takes longer; without --only, kills are the only faults
+    #[arg(long, default_value_t = 0)]
+    pub(super) kills: usize,
+    /// Faults to choose from; all possible ones by default
+    #[arg(long, value_name = "FAULTS", value_delimiter = ',', value_parser = PossibleValuesParser::new(names()))]
+    pub(super) only: Vec<String>,
+    /// Number of storage members
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=7))]
+    pub(super) nodes: u8,
+    /// Number of API servers
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(2..=7))]
+    pub(super) apiservers: u8,
+    /// Time after which the history is checked and dropped, and a new workload starts
+    #[arg(long = "round-minutes", value_name = "MINUTES", default_value = "2", value_parser = minutes)]
+    pub(super) round: Duration,
+    /// Program to test; by default the `pintle` beside this command
+    #[arg(long, value_name = "FILE")]
+    pub(super) binary: Option<PathBuf>,
+    /// Start with this older program, and upgrade one process after the other under load before the faults begin
+    #[arg(long, value_name = "FILE")]
+    pub(super) upgrade_from: Option<PathBuf>,
+    /// Do not create namespaces; disables faults of networks and devices
+    #[arg(long)]
+    pub(super) plain: bool,
+    /// Directory for logs and data; by default a temporary one, removed after a successful run
+    #[arg(long = "folder", value_name = "DIR")]
+    pub(super) directory: Option<PathBuf>,
+}
+
+impl Args {
+    /// Whether the fault with this name is selected.
+    pub(super) fn wants(&self, fault: &str) -> bool {
+        if !self.only.is_empty() {
+            return self.only.iter().any(|name| name == fault);
+        }
+        self.kills == 0 || KILL_FAULTS.contains(&fault)
+    }
+}
+
+/// Names of the faults of both tiers.
+fn names() -> impl Iterator<Item = &'static str> {
+    API_FAULTS.iter().map(|(_, name, _)| *name).chain(FAULTS.iter().map(|(_, name, _)| *name))
+}
+
+fn minutes(text: &str) -> Result<Duration, String> {
+    let duration =
+        text.parse().ok().and_then(|minutes: f64| Duration::try_from_secs_f64(minutes * 60.0).ok());
+
+    duration.ok_or_else(|| "expected a number of minutes, such as 10 or 0.5".to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::Parser;
+    use std::collections::BTreeSet;
+
+    #[derive(Parser)]
+    struct Command {
+        #[command(flatten)]
+        args: Args,
+    }
+
+    fn selected(flags: &str) -> Result<BTreeSet<&'static str>, clap::Error> {
+        let command = Command::try_parse_from(["control-plane"].into_iter().chain(flags.split_whitespace()))?;
+
+        Ok(names().filter(|name| command.args.wants(name)).collect())
+    }
+
+    #[test]
+    fn flags_select_faults_of_both_tiers() {
+        assert_eq!(selected("").unwrap().len(), FAULTS.len() + API_FAULTS.len());
+        assert_eq!(selected("--kills 5").unwrap(), KILL_FAULTS.into());
+        assert_eq!(selected("--kills 5 --only hold,restore").unwrap(), ["hold", "restore"].into());
+    }
+
+    #[test]
+    fn invalid_flags_are_rejected() {
+        for flags in ["--only flood", "--minutes=-1", "--minutes NaN", "--apiservers 1"] {
+            assert!(selected(flags).is_err(), "{flags}");
+        }
+    }
+}

@@ -1,0 +1,156 @@
+//! Faults of API servers, and of their connections to storage.
+
+use super::plane::ControlPlane;
+use crate::cluster::Cluster;
+use crate::failure::Failure;
+use rand::Rng;
+
+/// Kind of fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ApiFault {
+    /// SIGKILL of one API server.
+    Kill,
+    /// SIGKILL of all API servers.
+    KillAll,
+    /// SIGKILL of all API servers and members.
+    KillEverything,
+    /// SIGSTOP of one API server.
+    Hold,
+    /// Network partition between an API server and all members.
+    Cut,
+    /// Storage applies the requests of an API server, and its responses are lost.
+    LoseResponses,
+    /// The wall clock of an API server jumps.
+    ClockJump,
+    /// The API server that runs the controllers is killed or paused until another one has taken over.
+    DeadControllers,
+    /// An admission webhook does not respond.
+    HangingWebhook,
+    /// The storage is restored from a backup. It ends a round, because it loses acknowledged writes.
+    Restore,
+}
+
+/// All kinds of faults, with their names and frequencies relative to the faults of storage.
+pub(super) const API_FAULTS: [(ApiFault, &str, u32); 10] = [
+    (ApiFault::Kill, "kill-apiserver", 44),
+    (ApiFault::KillAll, "kill-apiservers", 8),
+    (ApiFault::KillEverything, "kill-everything", 4),
+    (ApiFault::Hold, "hold-apiserver", 10),
+    (ApiFault::Cut, "cut-apiserver", 10),
+    (ApiFault::LoseResponses, "lose-responses", 24),
+    (ApiFault::ClockJump, "clock-jump-apiserver", 3),
+    (ApiFault::DeadControllers, "dead-controllers", 4),
+    (ApiFault::HangingWebhook, "hanging-webhook", 4),
+    (ApiFault::Restore, "restore", 2),
+];
+
+impl ApiFault {
+    pub(super) fn name(self) -> &'static str {
+        API_FAULTS.iter().find(|(fault, ..)| *fault == self).map_or("", |(_, name, _)| name)
+    }
+
+    /// Whether the fault can be injected into this cluster.
+    pub(super) fn is_possible(self, cluster: &Cluster) -> bool {
+        match self {
+            ApiFault::Cut => cluster.environment.network.supports_faults(),
+            ApiFault::ClockJump => cluster.environment.faketime.is_some(),
+            _ => true,
+        }
+    }
+}
+
+impl ControlPlane {
+    /// Injects a fault, and waits until writes continue.
+    pub(super) async fn inject(&mut self, fault: ApiFault) -> Result<(), Failure> {
+        self.nemesis.begin(fault.name());
+        let injected = match fault {
+            ApiFault::Kill => self.kill_one().await,
+            ApiFault::KillAll => self.kill_all(0).await,
+            ApiFault::KillEverything => self.kill_all(self.cluster.len()).await,
+            ApiFault::Hold => self.hold().await,
+            ApiFault::Cut => self.cut_off().await,
+            ApiFault::LoseResponses => self.lose_responses().await,
+            ApiFault::ClockJump => self.jump_clock().await,
+            ApiFault::DeadControllers => self.stop_controllers().await,
+            ApiFault::HangingWebhook => self.hang_webhook().await,
+            ApiFault::Restore => self.restore().await,
+        };
+        injected.map_err(|failure| failure.under(fault.name()))?;
+
+        self.nemesis.expect_progress().await;
+        self.nemesis.rest(100..700).await;
+        Ok(())
+    }
+
+    async fn kill_one(&mut self) -> Result<(), Failure> {
+        let index = self.any_server();
+        self.nemesis.kill_process(&mut self.servers[index].process).await?;
+        self.nemesis.rest(10..400).await;
+        self.nemesis.expect_progress().await;
+
+        self.servers[index].process.start()
+    }
+
+    /// Kills all API servers, and this number of members.
+    async fn kill_all(&mut self, members: usize) -> Result<(), Failure> {
+        for index in 0..members {
+            self.nemesis.kill(&mut self.cluster, index).await?;
+        }
+        for server in &mut self.servers {
+            self.nemesis.kill_process(&mut server.process).await?;
+        }
+
+        for server in &mut self.servers {
+            server.process.start()?;
+        }
+        (0..members).try_for_each(|index| self.cluster.run(index))
+    }
+
+    /// The server continues with an outdated cache, and with requests that its clients have given up.
+    async fn hold(&mut self) -> Result<(), Failure> {
+        let index = self.any_server();
+        self.servers[index].process.hold(true)?;
+        self.nemesis.rest(500..7000).await;
+        self.nemesis.expect_progress().await;
+
+        self.servers[index].process.hold(false)
+    }
+
+    /// Clients still reach the server, and must not get outdated responses.
+    async fn cut_off(&mut self) -> Result<(), Failure> {
+        // The first server would reach the members through the relay.
+        let index = self.nemesis.random.random_range(1..self.servers.len());
+        let members = self.cluster.len();
+        self.cluster.environment.network.isolate(members + index, 0..members)?;
+        self.nemesis.rest(1000..12_000).await;
+        self.nemesis.expect_progress().await;
+
+        self.cluster.environment.network.heal()
+    }
+
+    /// The server can't know whether its writes are applied, and must not repeat them.
+    async fn lose_responses(&mut self) -> Result<(), Failure> {
+        for _ in 0..4 {
+            self.insist(0, "reach storage", async |api| api.get("/api/v1/namespaces/default").await).await?;
+            self.nemesis.rest(100..300).await;
+
+            self.relay.lose_responses();
+            self.nemesis.rest(200..700).await;
+            self.relay.reset();
+        }
+        Ok(())
+    }
+
+    async fn jump_clock(&mut self) -> Result<(), Failure> {
+        let Some(library) = self.cluster.environment.faketime.clone() else { return Ok(()) };
+        let index = self.any_server();
+        let clock = self.nemesis.restart_with_clock(&mut self.servers[index].process, &library).await?;
+        self.heal().await?;
+
+        self.nemesis.jump(&clock).await
+    }
+
+    fn any_server(&mut self) -> usize {
+        self.nemesis.random.random_range(0..self.servers.len())
+    }
+}

@@ -1,0 +1,39 @@
+//! Clients that show whether the control plane makes progress. Unlike the workload, they run all the time.
+
+use super::api::{Api, CONFIG_MAPS, config_map};
+use crate::clients::Outages;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
+
+/// Pause between two writes of a probe.
+const PAUSE: Duration = Duration::from_millis(100);
+/// Number of writes for each read.
+const WRITES_PER_READ: u64 = 3;
+
+/// Starts one probe for each server. Dropping the result stops them.
+pub(super) fn start(servers: impl Iterator<Item = Api>, outages: &Arc<Outages>) -> JoinSet<()> {
+    servers
+        .enumerate()
+        .map(|(index, api)| probe(api, format!("probe-{index}"), Arc::clone(outages)))
+        .collect()
+}
+
+async fn probe(api: Api, name: String, outages: Arc<Outages>) {
+    for number in 0_u64.. {
+        // Each value is new, so no write is acknowledged without storage.
+        let sent = Instant::now();
+        let is_written = api.apply(CONFIG_MAPS, &config_map(&name, &number.to_string())).await.is_success();
+        if is_written {
+            outages.written(sent);
+        }
+
+        // Reads may work while writes don't, as on full disks.
+        let is_read_due = !is_written || number.is_multiple_of(WRITES_PER_READ);
+        if is_read_due && api.get(&format!("{CONFIG_MAPS}/{name}")).await.is_success() {
+            outages.read();
+        }
+        sleep(PAUSE).await;
+    }
+}
