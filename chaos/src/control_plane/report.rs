@@ -53,9 +53,9 @@ impl fmt::Display for Findings {
         writeln!(f, "\nrequests: {acknowledged} acknowledged, {rejected} rejected, {failed} failed")?;
         writeln!(f, "watches: {watches}, with {events} events; forced relists: {relists}")?;
 
-        writeln!(f, "\n{:64} checked on", "guarantee")?;
+        writeln!(f, "\n{:44} guarantee", "checked on")?;
         for ((guarantee, unit), count) in &self.evidence {
-            writeln!(f, "{:64} {count} {unit}", guarantee.statement())?;
+            writeln!(f, "{count:7} {unit:36} {}", guarantee.statement())?;
         }
         Ok(())
     }

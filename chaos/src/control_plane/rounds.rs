@@ -68,8 +68,8 @@ struct Run<'a> {
     args: &'a Args,
     seed: u64,
     plane: ControlPlane,
-    /// Faults with their weights. `None` stands for those of storage.
-    choice: Vec<(Option<ApiFault>, u32)>,
+    /// Faults of API servers, with their usual weights.
+    choice: Vec<(ApiFault, u32)>,
     /// Time spent on faults.
     elapsed: Duration,
     findings: Findings,
@@ -78,19 +78,17 @@ struct Run<'a> {
 
 impl Run<'_> {
     fn new(args: &Args, seed: u64, plane: ControlPlane) -> Run<'_> {
-        let mut choice = vec![(None, plane.nemesis.weight())];
-        for (fault, name, weight) in API_FAULTS {
-            if args.wants(name) && fault.is_possible(&plane.cluster) {
-                choice.push((Some(fault), weight));
-            }
-        }
+        let possible = API_FAULTS
+            .iter()
+            .filter(|(fault, name, _)| args.wants(name) && fault.is_possible(&plane.cluster));
+        let choice = possible.map(|(fault, _, weight)| (*fault, *weight)).collect();
 
         let progress = progress(args.duration);
         Run { args, seed, plane, choice, elapsed: Duration::ZERO, findings: Findings::default(), progress }
     }
 
     async fn all_rounds(&mut self, binary: &Path) -> Result<(), Failure> {
-        if self.choice.iter().all(|(_, weight)| *weight == 0) {
+        if self.choice.is_empty() && self.plane.nemesis.weight() == 0 {
             return Err(Failure::NoFault);
         }
         self.plane.heal().await?;
@@ -163,8 +161,7 @@ impl Run<'_> {
         let end = self.elapsed.saturating_add(self.args.round);
         loop {
             let begun = Instant::now();
-            let chosen = self.choice.choose_weighted(&mut self.plane.nemesis.random, |(_, weight)| *weight);
-            match chosen.ok().and_then(|(fault, _)| *fault) {
+            match self.choose() {
                 Some(ApiFault::Restore) => return Ok(true),
                 Some(fault) => self.plane.inject(fault).await?,
                 None => self.plane.nemesis.inject(&mut self.plane.cluster).await?,
@@ -177,6 +174,17 @@ impl Run<'_> {
                 return Ok(false);
             }
         }
+    }
+
+    /// The next fault. `None` stands for one of storage.
+    fn choose(&mut self) -> Option<ApiFault> {
+        let nemesis = &mut self.plane.nemesis;
+        let mut weights = vec![(None, nemesis.weight())];
+        for (fault, usual) in &self.choice {
+            weights.push((Some(*fault), nemesis.statistics.weight(fault.name(), *usual)));
+        }
+
+        weights.choose_weighted(&mut nemesis.random, |(_, weight)| *weight).ok()?.0
     }
 
     /// Heals the control plane, ends the workload, and returns its violations.

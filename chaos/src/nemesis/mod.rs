@@ -79,12 +79,13 @@ impl Nemesis {
 
     /// Sum of the relative frequencies of the selected faults.
     pub(crate) fn weight(&self) -> u32 {
-        self.choice.iter().map(|(_, weight)| weight).sum()
+        self.choice.iter().map(|(fault, usual)| self.statistics.weight(fault.name(), *usual)).sum()
     }
 
     /// Injects a random fault, followed by a pause for a partial recovery.
     pub(crate) async fn inject(&mut self, cluster: &mut Cluster) -> Result<(), Failure> {
-        let Ok(&(fault, _)) = self.choice.choose_weighted(&mut self.random, |(_, weight)| *weight) else {
+        let weight = |(fault, usual): &(Fault, u32)| self.statistics.weight(fault.name(), *usual);
+        let Ok(&(fault, _)) = self.choice.choose_weighted(&mut self.random, weight) else {
             self.rest(500..1000).await;
             return Ok(());
         };

@@ -6,6 +6,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+/// Lowest relative frequency of a fault that has not occurred yet.
+const NEW_FAULT_WEIGHT: u32 = 20;
+
 /// Statistics by the name of a fault.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Statistics {
@@ -35,6 +38,12 @@ impl Statistics {
 
     pub(crate) fn times(&self) -> usize {
         self.faults.values().map(|count| count.times).sum()
+    }
+
+    /// Current relative frequency of a fault. A rare one is frequent until it has occurred, so that a run of some
+    /// minutes has all of them.
+    pub(crate) fn weight(&self, name: &str, usual: u32) -> u32 {
+        if self.faults.contains_key(name) { usual } else { usual.max(NEW_FAULT_WEIGHT) }
     }
 
     /// Writes the table of faults, and the times of failovers.
