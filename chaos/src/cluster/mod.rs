@@ -23,6 +23,8 @@ use tokio::time::Instant;
 
 /// Log text of a leader when a follower lacks entries that it has acknowledged.
 const REVERTED: &str = "follower log is reverted";
+/// Error of a new member that has not reached the others in time.
+const NO_RESPONSE: &str = "no member of the cluster at --initial-cluster responds";
 /// Timeout for the cluster to recover when no fault is active.
 pub(crate) const HEAL_MAX: Duration = Duration::from_secs(90);
 /// Interval of health checks.
@@ -111,6 +113,20 @@ impl Cluster {
         self.members[index].process.await_end(timeout).await
     }
 
+    /// Starts a new member again that has ended because the others did not respond, as a service manager would.
+    /// On a busy machine its first connections can time out. Returns whether it did so.
+    pub(crate) async fn restart_if_unanswered(&mut self, index: usize) -> Result<bool, Failure> {
+        let process = &mut self.members[index].process;
+        let has_ended = !process.is_running() || process.has_exited();
+        if !has_ended || !process.log.tail().lines().last().is_some_and(|line| line.contains(NO_RESPONSE)) {
+            return Ok(false);
+        }
+
+        process.kill().await?;
+        process.start()?;
+        Ok(true)
+    }
+
     /// Number of times that a leader has logged that a follower lacks entries which it has acknowledged.
     pub(crate) fn reversions(&self) -> usize {
         self.members.iter().map(|member| member.process.log.since(0).matches(REVERTED).count()).sum()
@@ -148,7 +164,7 @@ impl Cluster {
         for index in 0..self.len() {
             let client = self.client_of(index)?;
             while let Err(error) = client.revision().await {
-                if self.members[index].process.has_exited() {
+                if self.members[index].process.has_exited() && !self.restart_if_unanswered(index).await? {
                     let log = self.members[index].process.log.tail();
                     return Err(self.unhealthy(format!("m{index} ended during recovery:\n{log}")));
                 }

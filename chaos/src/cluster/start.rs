@@ -1,10 +1,12 @@
 //! Start of a new cluster: all members at once, or one that the others join.
 
-use super::{Bootstrap, Cluster, Member, Process};
+use super::{Bootstrap, Cluster, Member, PAUSE, Process};
 use crate::environment::Environment;
 use crate::failure::Failure;
 use pintle_storage::suite::free_ports;
 use std::path::{Path, PathBuf};
+use std::pin::pin;
+use tokio::time::timeout;
 
 /// Settings of a new cluster.
 #[derive(Debug)]
@@ -82,7 +84,14 @@ impl Cluster {
         self.members[index].bootstrap = Bootstrap::Added;
         admin.add_learner(index).await?;
         self.run(index)?;
-        admin.promote(index).await
+
+        let mut promoted = pin!(admin.promote(index));
+        loop {
+            if let Ok(promoted) = timeout(PAUSE, &mut promoted).await {
+                return promoted;
+            }
+            self.restart_if_unanswered(index).await?;
+        }
     }
 }
 

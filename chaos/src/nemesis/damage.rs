@@ -131,10 +131,17 @@ impl Nemesis {
     ) -> Result<(), Failure> {
         let length = cluster.members[index].process.log.length();
         cluster.run(index)?;
-        if !cluster.await_end(index, EXIT_TIMEOUT).await? {
-            self.broken(format!("m{index} started, but must be rejected: {messages:?}"));
-            return cluster.kill(index).await;
+        let deadline = Instant::now() + EXIT_TIMEOUT;
+        loop {
+            if !cluster.await_end(index, EXIT_TIMEOUT).await? {
+                self.broken(format!("m{index} started, but must be rejected: {messages:?}"));
+                return cluster.kill(index).await;
+            }
+            if Instant::now() > deadline || !cluster.restart_if_unanswered(index).await? {
+                break;
+            }
         }
+
         let output = cluster.members[index].process.log.since(length);
         if !messages.iter().any(|message| output.contains(message)) {
             self.broken(format!("m{index} was rejected without one of the messages {messages:?}:\n{output}"));

@@ -12,6 +12,9 @@ use crate::failure::Failure;
 const REJECTED: &str = "can't come back under its old id";
 /// What a first member logs if the others have contacted it too late.
 const CONTESTED: &str = "it has probably lost its data directory";
+/// A first member waits 1.5 election timeouts for the others to contact it, and then serves an empty cluster. That
+/// is a known limit, which a busy machine must not reach.
+const LONG_ELECTION_TIMEOUT: &str = "ETCD_ELECTION_TIMEOUT=10000";
 
 impl Nemesis {
     /// Any member starts with an empty data directory.
@@ -39,6 +42,7 @@ impl Nemesis {
 
         self.kill(cluster, index).await?;
         cluster.lose_directory(index)?;
+        cluster.members[index].process.next_variables = vec![LONG_ELECTION_TIMEOUT.to_owned()];
         self.expect_failed_start(cluster, index, &[REJECTED, CONTESTED]).await?;
         self.note("rejected, member replaced");
 
