@@ -11,6 +11,8 @@ const LIBRARY: &str = "faketime/libfaketimeMT.so.1";
 pub(crate) struct Clock {
     library: PathBuf,
     file: PathBuf,
+    /// The process that uses the clock.
+    pub(crate) pid: Option<u32>,
 }
 
 impl Clock {
@@ -26,7 +28,7 @@ impl Clock {
 
     /// Creates a clock with the correct time.
     pub(crate) fn create(library: &Path, file: PathBuf) -> Result<Clock, Failure> {
-        let clock = Clock { library: library.to_owned(), file };
+        let clock = Clock { library: library.to_owned(), file, pid: None };
         clock.set_offset(0)?;
 
         Ok(clock)
@@ -39,8 +41,6 @@ impl Clock {
             format!("FAKETIME_TIMESTAMP_FILE={}", self.file.display()),
             "FAKETIME_CACHE_DURATION=1".to_owned(),
             "FAKETIME_DONT_FAKE_MONOTONIC=1".to_owned(),
-            // A killed process would leave its shared memory behind.
-            "FAKETIME_DISABLE_SHM=1".to_owned(),
         ]
     }
 
@@ -50,5 +50,16 @@ impl Clock {
         std::fs::write(&unfinished, format!("{seconds:+}\n"))?;
 
         Ok(std::fs::rename(unfinished, &self.file)?)
+    }
+}
+
+/// Removes the shared memory of libfaketime, which a killed process would leave behind.
+impl Drop for Clock {
+    fn drop(&mut self) {
+        let Some(pid) = self.pid else { return };
+        for name in ["faketime_shm", "sem.faketime_sem"] {
+            // Not every version creates these files.
+            let _ = std::fs::remove_file(format!("/dev/shm/{name}_{pid}"));
+        }
     }
 }

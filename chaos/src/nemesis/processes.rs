@@ -105,10 +105,11 @@ impl Nemesis {
         process: &mut Process,
         library: &Path,
     ) -> Result<Clock, Failure> {
-        let clock = Clock::create(library, process.log.path().with_extension("clock"))?;
+        let mut clock = Clock::create(library, process.log.path().with_extension("clock"))?;
         self.kill_process(process).await?;
         process.next_variables = clock.variables();
         process.start()?;
+        clock.pid = process.pid();
 
         Ok(clock)
     }
