@@ -26,10 +26,7 @@ mod verify;
 use args::{Args, Command};
 use clap::Parser;
 use environment::isolate;
-use failure::Failure;
-use report::Report;
 use std::process::ExitCode;
-use tokio::signal::unix::{SignalKind, signal};
 
 fn main() -> ExitCode {
     let args = Args::parse();
@@ -42,36 +39,9 @@ fn main() -> ExitCode {
 
 /// Runs the test of the storage cluster, and prints its report.
 fn test_storage(args: Args) -> ExitCode {
-    let why_not = match isolate::is_inside() {
-        true => None,
-        false if args.plain => Some("--plain".to_owned()),
-        false => isolate::obstacle(),
-    };
-    if why_not.is_none() && !isolate::is_inside() {
-        eprintln!("error: {}", isolate::enter());
-        return ExitCode::FAILURE;
-    }
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
-    let outcome =
-        runtime.map_err(Failure::from).and_then(|runtime| runtime.block_on(run_until_signal(&args, why_not)));
-    match outcome {
-        Ok(report) => {
-            print!("{report}");
-            if report.is_good() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
-        }
-        Err(failure) => {
-            eprintln!("error: {failure}");
-            ExitCode::FAILURE
-        }
-    }
-}
-
-/// Runs until the end or a signal. Member processes end with this one in any case.
-async fn run_until_signal(args: &Args, why_not: Option<String>) -> Result<Report, Failure> {
-    let mut terminate = signal(SignalKind::terminate())?;
-    tokio::select! {
-        report = run::run(args, why_not) => report,
-        _ = tokio::signal::ctrl_c() => Err(Failure::Stopped),
-        _ = terminate.recv() => Err(Failure::Stopped),
-    }
+    isolate::run(args.plain, async |why_not| {
+        let report = run::run(&args, why_not).await?;
+        print!("{report}");
+        Ok(report.is_good())
+    })
 }
