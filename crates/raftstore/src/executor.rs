@@ -4,6 +4,11 @@
 //! Simulation is a property of the thread: what is started on it is simulated, too. Other threads are not affected, so
 //! simulations can run in parallel.
 
+mod disk_speed;
+
+pub use disk_speed::{Device, DiskSpeeds, Speed, set_disk_speeds};
+pub(crate) use disk_speed::{is_hung, wait_for};
+
 use std::cell::Cell;
 use std::time::Duration;
 
@@ -33,6 +38,7 @@ pub fn simulate(seed: u64) -> SimulationGuard {
 impl Drop for SimulationGuard {
     fn drop(&mut self) {
         RANDOM_STATE.set(None);
+        set_disk_speeds(DiskSpeeds::NORMAL);
     }
 }
 

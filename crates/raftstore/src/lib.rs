@@ -15,6 +15,7 @@
 pub mod backup;
 mod counted_body;
 mod counters;
+pub mod crash_point;
 pub mod disk;
 pub mod embedded;
 pub mod etcd_api;

@@ -3,6 +3,7 @@
 
 mod compaction;
 mod configuration;
+mod crash_points;
 mod health;
 mod metrics;
 mod migration;

@@ -3,6 +3,7 @@
 mod args;
 mod auto_compaction;
 pub(crate) mod config;
+mod crash_at;
 pub(crate) mod etcd_data_dir;
 pub(crate) mod health;
 pub(crate) mod metrics;
@@ -47,6 +48,7 @@ pub(crate) fn run(args: &StorageArgs) -> Result<(), Failure> {
     let spans = args.tracing.options()?.as_ref().map(SpanExport::start).transpose()?;
     logging::start_at(args.log_format == "json", args.level(), spans.as_ref());
     args.log_lines.iter().for_each(config::LogLine::log);
+    crash_at::arm()?;
     let served = threads::block_on(async {
         let shutdown = ShutdownListener::listen(std::time::Duration::ZERO)?;
         Member::start(args).await?.until(shutdown.signals().begun).await

@@ -23,7 +23,7 @@ pub use crate::etcd_snapshot::EtcdAuth;
 pub use check::{CheckReport, CheckedFile, ExpectedStart, FileCondition, check};
 pub use error::BackupError;
 pub use export::{Exported, export};
-pub use restore::{RestoreOptions, Restored, restore};
+pub use restore::{RestoreOptions, Restored, restore, restore_at};
 pub use status::{Status, status};
 
 /// Progress of an operation, for display.

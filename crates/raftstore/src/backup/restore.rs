@@ -9,11 +9,10 @@ use super::backup_file::BackupFile;
 use super::status::damaged;
 use super::{BackupError, Progress, Stage};
 use crate::etcd_snapshot::EtcdAuth;
-use crate::files::SystemFiles;
 use crate::key_index::{ChangeId, LeaseRecord, Record};
 use crate::log::{self, Log, LogError};
 use crate::node::local_data_dir::{BootstrapState, LocalDataDir};
-use crate::node::{DataDirError, Identity, member_id, restored_cluster_id};
+use crate::node::{DataDir, Identity, member_id, restored_cluster_id};
 use crate::raft::{InitialRaftState, Member, members};
 use crate::records::StateMetadata;
 use crate::snapshots::{self, SnapshotError, SnapshotHeader};
@@ -22,7 +21,6 @@ use std::collections::{BTreeMap, HashMap};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::mpsc::sync_channel;
 
 /// Options of a restore. All except the data directory and the name must be the same for every member.
@@ -71,41 +69,118 @@ pub struct Restored {
 /// # Errors
 /// [`BackupError`]; the directory is unchanged then.
 pub fn restore(options: &RestoreOptions, progress: Progress<'_>) -> Result<Restored, BackupError> {
-    if (options.bump > 0) != options.mark_compacted {
-        return Err(BackupError::BumpWithoutMark);
-    }
-
-    let content = BackupFile::open(&options.backup, progress)?;
-    let auth = content.etcd_auth();
-    if auth.is_enabled && !options.discard_auth {
-        return Err(BackupError::AuthEnabled(auth));
-    }
-
-    let (header, kept) = select_records(&content, options.mark_compacted, progress)?;
-    let InitialMembers { member, token, members } = InitialMembers::of(options, &content, &header.metadata)?;
-    let ids: Vec<u64> = members.keys().copied().collect();
-    let begins =
-        InitialRaftState::of(members).map_err(|error| damaged(&options.backup, &error.to_string()))?;
-    let metadata = metadata(&header.metadata, options, &begins)?;
-    let cluster = restored_cluster_id(&ids, metadata.revision, metadata.compacted);
-    let restored = Restored {
-        identity: Identity { cluster, member, token },
-        revision: metadata.revision,
-        compacted: metadata.compacted,
-        backed_up: header.metadata.revision,
-        records: kept.count,
-        leases: header.leases.len() as u64,
-        discarded_auth: auth,
-    };
-    // The time since the backup is unknown, so each lease gets its whole TTL again.
-    let leases = header.leases.iter().map(|lease| LeaseRecord::new(lease.id, lease.ttl)).collect();
-    let new = SnapshotHeader { metadata, leases };
+    let member = NewMember::read(options, progress)?;
     let data_dir = NewDataDir::begin(&options.directory)?;
-    data_dir.log(&begins.log)?;
-    data_dir.directory.write_identity(&restored.identity, BootstrapState::Complete)?;
-    data_dir.snapshot(&content, &kept, &new, progress)?;
+    let restored = member.write(&data_dir.directory, progress)?;
     data_dir.finish();
     Ok(restored)
+}
+
+/// Restores into this empty data directory. The one in `options` is ignored.
+///
+/// # Errors
+/// [`BackupError`]; what was written is not removed.
+pub fn restore_at(
+    data_dir: &dyn DataDir,
+    options: &RestoreOptions,
+    progress: Progress<'_>,
+) -> Result<Restored, BackupError> {
+    NewMember::read(options, progress)?.write(data_dir, progress)
+}
+
+/// What is written to the data directory.
+struct NewMember {
+    content: BackupFile,
+    kept: RecordFilter,
+    header: SnapshotHeader,
+    log: log::HardState,
+    restored: Restored,
+}
+
+impl NewMember {
+    /// Checks the options and the backup.
+    fn read(options: &RestoreOptions, progress: Progress<'_>) -> Result<NewMember, BackupError> {
+        if (options.bump > 0) != options.mark_compacted {
+            return Err(BackupError::BumpWithoutMark);
+        }
+
+        let content = BackupFile::open(&options.backup, progress)?;
+        let auth = content.etcd_auth();
+        if auth.is_enabled && !options.discard_auth {
+            return Err(BackupError::AuthEnabled(auth));
+        }
+
+        let (header, kept) = select_records(&content, options.mark_compacted, progress)?;
+        let InitialMembers { member, token, members } =
+            InitialMembers::of(options, &content, &header.metadata)?;
+        let ids: Vec<u64> = members.keys().copied().collect();
+        let begins =
+            InitialRaftState::of(members).map_err(|error| damaged(&options.backup, &error.to_string()))?;
+        let metadata = metadata(&header.metadata, options, &begins)?;
+        let cluster = restored_cluster_id(&ids, metadata.revision, metadata.compacted);
+        let restored = Restored {
+            identity: Identity { cluster, member, token },
+            revision: metadata.revision,
+            compacted: metadata.compacted,
+            backed_up: header.metadata.revision,
+            records: kept.count,
+            leases: header.leases.len() as u64,
+            discarded_auth: auth,
+        };
+        // The time since the backup is unknown, so each lease gets its whole TTL again.
+        let leases = header.leases.iter().map(|lease| LeaseRecord::new(lease.id, lease.ttl)).collect();
+        let header = SnapshotHeader { metadata, leases };
+        Ok(NewMember { content, kept, header, log: begins.log, restored })
+    }
+
+    /// Writes the snapshot last, because a node can't start before it exists.
+    fn write(self, data_dir: &dyn DataDir, progress: Progress<'_>) -> Result<Restored, BackupError> {
+        self.write_log(data_dir)?;
+        data_dir.write_identity(&self.restored.identity, BootstrapState::Complete)?;
+        self.write_snapshot(data_dir, progress)?;
+        Ok(self.restored)
+    }
+
+    /// Creates a log without entries that begins after the state.
+    fn write_log(&self, data_dir: &dyn DataDir) -> Result<(), BackupError> {
+        let options = log::Options { segment_bytes: SEGMENT_BYTES, ..log::Options::default() };
+        let mut log = Log::open(data_dir.log_files()?, options)?;
+        let (sender, receiver) = sync_channel::<Result<(), LogError>>(2);
+        let done = || {
+            let sender = sender.clone();
+            // The channel has space for both results, so the writer never waits.
+            Box::new(move |outcome| drop(sender.send(outcome)))
+        };
+
+        if let Some(committed) = self.log.committed.clone() {
+            log.save_committed(committed);
+        }
+        if let Some(vote) = self.log.vote.clone() {
+            log.save_vote(vote, done());
+        }
+        if let Some(purged) = self.log.purged.clone() {
+            log.purge(purged, done());
+        }
+
+        // Closing the log writes what is queued.
+        drop(log);
+        drop(sender);
+        receiver.into_iter().try_for_each(|outcome| Ok(outcome?))
+    }
+
+    fn write_snapshot(&self, data_dir: &dyn DataDir, progress: Progress<'_>) -> Result<(), BackupError> {
+        let size = self.content.size;
+        let mut written = 0;
+        snapshots::write::<SnapshotError>(&*data_dir.snapshot_files()?, &self.header, |add| {
+            let visited = self.content.visit::<SnapshotError>(&mut |record| {
+                written += record.encoded_len() as u64;
+                progress(Stage::Writing, written.min(size), size);
+                if self.kept.has(&record) { add(&record) } else { Ok(()) }
+            });
+            visited.map(drop)
+        })?;
+        Ok(())
+    }
 }
 
 /// Metadata of the restored state.
@@ -242,57 +317,6 @@ impl NewDataDir {
         let synced = fs::File::open(parent).and_then(|parent| parent.sync_all());
         synced.map_err(|source| BackupError::Io { path: parent.to_owned(), source })?;
         Ok(NewDataDir { path: path.to_owned(), directory, existed, finished: false })
-    }
-
-    /// Creates a log without entries that begins after the state. A node can't start before the snapshot exists, which
-    /// is written last.
-    fn log(&self, state: &log::HardState) -> Result<(), BackupError> {
-        let files = self.files(&self.directory.log())?;
-        let mut log =
-            Log::open(files, log::Options { segment_bytes: SEGMENT_BYTES, ..log::Options::default() })?;
-        let (sender, receiver) = sync_channel::<Result<(), LogError>>(2);
-        let done = || {
-            let sender = sender.clone();
-            // The channel has space for both results, so the writer never waits.
-            Box::new(move |outcome| drop(sender.send(outcome)))
-        };
-        if let Some(committed) = state.committed.clone() {
-            log.save_committed(committed);
-        }
-        if let Some(vote) = state.vote.clone() {
-            log.save_vote(vote, done());
-        }
-        if let Some(purged) = state.purged.clone() {
-            log.purge(purged, done());
-        }
-        drop(sender);
-        receiver.into_iter().try_for_each(|outcome| Ok(outcome?))
-    }
-
-    fn snapshot(
-        &self,
-        content: &BackupFile,
-        kept: &RecordFilter,
-        header: &SnapshotHeader,
-        progress: Progress<'_>,
-    ) -> Result<(), BackupError> {
-        let files = self.files(&self.directory.snapshots())?;
-        let mut written = 0;
-        snapshots::write::<SnapshotError>(&*files, header, |add| {
-            let visited = content.visit::<SnapshotError>(&mut |record| {
-                written += record.encoded_len() as u64;
-                progress(Stage::Writing, written.min(content.size), content.size);
-                if kept.has(&record) { add(&record) } else { Ok(()) }
-            });
-            visited.map(drop)
-        })?;
-        Ok(())
-    }
-
-    fn files(&self, path: &Path) -> Result<Arc<SystemFiles>, BackupError> {
-        let opened =
-            SystemFiles::open(path).map_err(|source| DataDirError::Io { path: path.to_owned(), source });
-        Ok(Arc::new(opened?))
     }
 
     fn finish(mut self) {

@@ -2,6 +2,7 @@
 
 use super::format::{FRAME, RecordBuilder, RecordKind};
 use super::{Backlog, HardState, Options};
+use crate::crash_point::CrashPoint;
 use crate::files::{File, Files};
 use crate::histograms::timed;
 use metrics::Histogram;
@@ -129,6 +130,7 @@ impl Segments {
     ) -> io::Result<()> {
         while let Some(full) = self.sealed.front().filter(|full| full.last <= purged) {
             files.remove(&name(full.number))?;
+            CrashPoint::LogSegmentRemoved.reach();
             files.sync()?;
             backlog.note_sync();
             self.size.fetch_sub(full.size, Ordering::Relaxed);

@@ -5,7 +5,8 @@ use super::format::{RecordBuilder, RecordKind};
 use super::index::{EntryLocation, Index};
 use super::segment::Segments;
 use super::{Backlog, Callback, Entry, HardState, LogError, LogSize, Options, Purged};
-use crate::executor;
+use crate::crash_point::CrashPoint;
+use crate::executor::{self, Device};
 use crate::files::Files;
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
@@ -146,6 +147,7 @@ impl SimulatedWriter {
             loop {
                 rung.notified().await;
                 tokio::time::sleep(executor::latency()).await;
+                executor::wait_for(Device::Log).await;
                 writing.lock().take_all();
             }
         });
@@ -284,6 +286,9 @@ impl WriterState {
         }
         index.trim();
         drop(index);
+        if self.durable.purged != batch.after.purged {
+            CrashPoint::LogPurgeRecorded.reach();
+        }
         self.durable = batch.after;
         match &self.durable.purged {
             Some(purged) => self.segments.remove_up_to(&*self.files, purged.index, &self.backlog),

@@ -1,7 +1,7 @@
 //! Background tasks: writing snapshots, purging the log, and watching leadership and disk space.
 
 use super::{Inner, NodeError, Result};
-use crate::executor;
+use crate::executor::{self, Device};
 use crate::log::LogReader;
 use crate::raft::ReservedSpace;
 use pintle_storage::{Error, Reason};
@@ -135,6 +135,8 @@ impl Inner {
     /// Writes a snapshot and then passes it to consensus, which would stop if it could not write one. Returns the index
     /// of its last entry.
     pub(super) async fn write_snapshot(&self) -> Result<u64> {
+        executor::wait_for(Device::State).await;
+        executor::wait_for(Device::Snapshots).await;
         let store = Arc::clone(&self.store);
         let failed = |why: String| NodeError::from(Error::NotApplied(Reason::Unavailable(why.into())));
         let written = executor::blocking(move || store.snapshot()).await;

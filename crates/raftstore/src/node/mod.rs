@@ -70,6 +70,7 @@ use pintle_storage::Limits;
 use pintle_wire::etcdserverpb::ResponseHeader;
 use read::LinearizableReads;
 use reconfigure::ReconfigureOptions;
+use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use telemetry::NodeCounters;
@@ -216,6 +217,12 @@ impl Node {
     /// Whether this is the ID of a member of the cluster.
     pub(crate) fn has_member(&self, id: u64) -> bool {
         self.inner.member(id).is_some()
+    }
+
+    /// IDs of the voters as this member knows them. A quorum is a majority of each set; there are two while
+    /// the voters change.
+    pub fn voter_sets(&self) -> Vec<BTreeSet<u64>> {
+        self.inner.consensus.voter_sets()
     }
 
     /// Log indexes of this member.

@@ -6,6 +6,7 @@ use super::members::{CHANGE_TIMEOUT, check_peer_urls};
 use super::peer_url::is_same_peer_url;
 use super::quorum::{MemberHealth, Role, check_add, check_remove, check_voters};
 use super::{Inner, NodeError, Result};
+use crate::crash_point::CrashPoint;
 use crate::raft::{Member, MemberStatus, PeerError, Rejection, read_member};
 use pintle_storage::Error;
 use pintle_wire::pintle::peer as wire;
@@ -87,7 +88,9 @@ impl Inner {
         }
         let joins_as_voter = role == Role::JoiningVoter;
         let added = Member { joins_as_voter, ..read_member(member.clone()) };
-        self.consensus.add_learner(member.id, added).await.map_err(NodeError::from_write)
+        self.consensus.add_learner(member.id, added).await.map_err(NodeError::from_write)?;
+        CrashPoint::MemberAdded.reach();
+        Ok(())
     }
 
     async fn remove(&self, members: &[MemberStatus], id: u64, options: &ReconfigureOptions) -> Result<()> {
@@ -102,7 +105,9 @@ impl Inner {
             })
             .await?;
         }
-        self.consensus.remove(id).await.map_err(NodeError::from_write)
+        self.consensus.remove(id).await.map_err(NodeError::from_write)?;
+        CrashPoint::MemberRemoved.reach();
+        Ok(())
     }
 
     /// Promotes a learner that has caught up.

@@ -6,7 +6,7 @@ use super::messages::vote;
 use super::peers::{PeerError, Rejection};
 use super::snapshot_sender::read_head;
 use super::types::Vote;
-use crate::executor;
+use crate::executor::{self, Device};
 use crate::snapshots::{IncomingSnapshot, SnapshotError, SnapshotFile};
 use crate::store::Store;
 use futures_util::StreamExt;
@@ -136,6 +136,7 @@ impl PartialSnapshot {
         if crc32c::crc32c(&part.data) != part.crc32c {
             return Err(invalid_snapshot("the part of the snapshot was damaged during the transfer").into());
         }
+        executor::wait_for(Device::Snapshots).await;
         let writing = executor::blocking(move || {
             let written: Result<(), SnapshotError> = self.receiving.write_chunk(&part.data);
             written.map(|()| self)

@@ -6,7 +6,7 @@ use super::codec::{
 use super::peers::{Peer, PeerError};
 use super::state_machine::{entry_id, log_id};
 use super::types::{Snapshot, Vote};
-use crate::executor;
+use crate::executor::{self, Device};
 use crate::log::EntryId;
 use crate::snapshots::SnapshotFile;
 use bytes::Bytes;
@@ -96,6 +96,7 @@ pub(super) fn parts(file: SnapshotFile, offset: u64) -> BoxStream<'static, Snaps
             if length == 0 {
                 return None;
             }
+            executor::wait_for(Device::Snapshots).await;
             let reading = executor::blocking(move || read(&file, offset, length)).await;
             match reading.map_err(io::Error::other).and_then(|read| read) {
                 Ok(data) => {

@@ -2,7 +2,8 @@
 
 use super::codec::{decode_membership, encode_membership};
 use super::types::{Config, Entry, LogId, Snapshot, SnapshotMeta, StoredMembership};
-use crate::executor;
+use crate::crash_point::CrashPoint;
+use crate::executor::{self, Device};
 use crate::log::EntryId;
 use crate::snapshots::SnapshotFile;
 use crate::store::{CommittedEntry, EntryContent, Store};
@@ -64,6 +65,7 @@ impl Applier {
 
     async fn apply_batch_with_capacity(&self, entries: Vec<EntryResponder<Config>>) -> io::Result<()> {
         if !self.store.has_capacity() {
+            executor::wait_for(Device::State).await;
             let store = Arc::clone(&self.store);
             blocking(move || store.wait_for_capacity().map_err(io::Error::other)).await?;
         }
@@ -119,6 +121,8 @@ impl RaftStateMachine<Config> for Applier {
     }
 
     async fn install_snapshot(&mut self, _: &SnapshotMeta, file: SnapshotFile) -> Result<(), io::Error> {
+        executor::wait_for(Device::Snapshots).await;
+        executor::wait_for(Device::State).await;
         let store = Arc::clone(&self.store);
         blocking(move || store.install(&file).map_err(io::Error::other)).await?;
         self.note_applied();
@@ -172,7 +176,12 @@ fn committed(entry: Entry, is_awaited: bool) -> CommittedEntry {
     let content = match entry.payload {
         EntryPayload::Blank => EntryContent::Blank,
         EntryPayload::Normal(proposal) => EntryContent::Command(proposal.0),
-        EntryPayload::Membership(membership) => EntryContent::Membership(encode_membership(&membership)),
+        EntryPayload::Membership(membership) => {
+            if membership.get_joint_config().len() > 1 {
+                CrashPoint::MembershipJoint.reach();
+            }
+            EntryContent::Membership(encode_membership(&membership))
+        }
     };
     CommittedEntry { entry_id, content, is_awaited }
 }

@@ -2,7 +2,7 @@
 
 use super::queue::Queue;
 use super::writer::Writer;
-use crate::executor;
+use crate::executor::{self, Device};
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -31,6 +31,7 @@ impl Driver {
         task.spawn(async move {
             loop {
                 tokio::time::sleep(write_after + executor::latency()).await;
+                executor::wait_for(Device::State).await;
                 writing.lock().write_all();
             }
         });

@@ -37,6 +37,7 @@ pub(crate) use set_checksum::{SetChecksum, mix, of_record};
 
 use crate::counters::Counters;
 use crate::disk::{Disk, DiskError};
+use crate::executor::{self, Device};
 use crate::histograms::STATE_WRITE;
 use crate::key_index::{Change, ChangeId, LeaseRecord};
 use block_index::BlockIndex;
@@ -152,6 +153,10 @@ impl Records {
     /// # Errors
     /// The error that stopped the writer.
     pub(crate) fn wait_for_capacity(&self) -> Result<(), DiskError> {
+        // The only thread of a simulation can't wait here. The applier waits before its next batch.
+        if executor::is_hung(Device::State) {
+            return Ok(());
+        }
         self.driver.write_if_full(&self.shared.queue);
         if self.shared.queue.wait_for_capacity()? {
             self.shared.counters.waits_for_disk.fetch_add(1, Ordering::Relaxed);

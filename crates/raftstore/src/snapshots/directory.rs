@@ -3,6 +3,7 @@
 use super::format::SnapshotHeader;
 use super::write::SnapshotWriter;
 use super::{SnapshotError, SnapshotFile, read};
+use crate::crash_point::CrashPoint;
 use crate::files::{File, Files};
 use crate::log::EntryId;
 use crate::state_machine::CLUSTER_VERSION_MAX;
@@ -66,6 +67,7 @@ pub(crate) fn write<E: From<SnapshotError>>(
         let _ = files.remove(&unfinished);
     }
     outcome?;
+    CrashPoint::SnapshotWritten.reach();
     Ok(finish(files, &unfinished)?)
 }
 
@@ -88,6 +90,7 @@ fn write_unfinished<E: From<SnapshotError>>(
 fn finish(files: &dyn Files, unfinished: &str) -> Result<SnapshotFile, SnapshotError> {
     let verified = verify(files, unfinished)?;
     let name = rename(files, unfinished, verified.entry_id)?;
+    CrashPoint::SnapshotRenamed.reach();
     sync_and_prune(files)?;
     Ok(SnapshotFile { name, ..verified })
 }

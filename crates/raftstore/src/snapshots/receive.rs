@@ -3,6 +3,7 @@
 
 use super::directory::{self, UNFINISHED};
 use super::{SnapshotError, SnapshotFile, read};
+use crate::crash_point::CrashPoint;
 use crate::executor;
 use crate::files::{File, Files};
 use std::sync::Arc;
@@ -57,6 +58,7 @@ impl IncomingSnapshot {
     pub fn write_chunk(&mut self, bytes: &[u8]) -> Result<(), SnapshotError> {
         self.file.write_at(bytes, self.received).map_err(|source| self.io(source))?;
         self.received += bytes.len() as u64;
+        CrashPoint::SnapshotPartReceived.reach();
         if !self.version_checked {
             // An error means that the header is incomplete or damaged. The verification at the end reports damage.
             if let Ok(header) = read::read_head(&self.temporary.name, &*self.file) {
@@ -75,6 +77,7 @@ impl IncomingSnapshot {
     pub fn verify(self) -> Result<SnapshotFile, SnapshotError> {
         self.file.sync().map_err(|source| self.io(source))?;
         let verified = directory::verify(&*self.temporary.directory, &self.temporary.name)?;
+        CrashPoint::SnapshotReceived.reach();
         Ok(SnapshotFile { temporary: Some(Arc::new(self.temporary)), ..verified })
     }
 

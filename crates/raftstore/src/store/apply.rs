@@ -3,6 +3,7 @@
 use super::batch::{CommittedEntry, DecodedEntry, EntryBatch};
 use super::shared::{Shared, StoreState};
 use super::{ApplyResult, EntryContent, Store};
+use crate::crash_point::CrashPoint;
 use crate::key_index::Change;
 use crate::log::EntryId;
 use crate::records::{LeaseChange, Records};
@@ -54,6 +55,7 @@ impl Store {
                     self.shared.watcher_groups.publish(&done.revisions, revision);
                 }
                 if done.compacted {
+                    CrashPoint::CompactionApplied.reach();
                     self.compaction_gc.wake();
                 }
                 Ok(done.replies)

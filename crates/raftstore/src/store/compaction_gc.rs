@@ -4,7 +4,8 @@
 
 use super::defragment;
 use super::shared::Shared;
-use crate::executor;
+use crate::crash_point::CrashPoint;
+use crate::executor::{self, Device};
 use crate::key_index::ChangeId;
 use crate::records::Records;
 use bytes::Bytes;
@@ -145,6 +146,7 @@ impl GcQueue {
     async fn run_task(self: Arc<Self>, shared: Arc<Shared>) {
         loop {
             self.notifier.notified().await;
+            executor::wait_for(Device::State).await;
             let round = self.progress.lock().requested;
             if executor::random().is_some_and(|drawn| drawn % SIMULATED_DEFRAGMENTATION == 0)
                 && let Err(error) = defragment::defragment(&shared, &|| true)
@@ -251,6 +253,7 @@ impl Step {
         let part = self.removed.split_off(left);
         if !part.is_empty() {
             self.records.clear(part);
+            CrashPoint::CompactionRemoving.reach();
         }
         left > 0
     }

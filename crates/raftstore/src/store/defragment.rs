@@ -9,6 +9,7 @@
 use super::Store;
 use super::read::for_each_visible;
 use super::shared::Shared;
+use crate::crash_point::CrashPoint;
 use crate::disk::{Disk, DiskError};
 use crate::key_index::Damaged;
 use crate::records::{DiskBuilder, Records, Revision};
@@ -131,6 +132,8 @@ pub(super) fn defragment(shared: &Shared, is_running: &dyn Fn() -> bool) -> Resu
             return Err(error);
         }
     };
+    CrashPoint::DefragmentSwitched.reach();
+
     // Remove the old database only when the new one is complete.
     disk.flush()?;
     volume.retire()?;
@@ -158,6 +161,8 @@ fn copy(
         check()?;
         Ok::<(), DefragmentError>(copy.fill.add(record)?)
     })?;
+    CrashPoint::DefragmentCopied.reach();
+
     // Snapshots and hashes select records by the index, and the new database has no compacted revisions.
     let _no_other_pins = loop {
         check()?;

@@ -2,6 +2,7 @@
 
 use super::read::for_each_visible;
 use super::{InstallError, Store, open};
+use crate::crash_point::CrashPoint;
 use crate::records::{Records, StateMetadata};
 use crate::snapshots::{
     self, IncomingSnapshot, Sink, SnapshotError, SnapshotFile, SnapshotHeader, SnapshotWriter,
@@ -129,8 +130,12 @@ impl Store {
             return Ok(());
         }
         let installed = received.keep()?;
+        CrashPoint::SnapshotInstallBegun.reach();
+
         let shared = &self.shared;
         let inner = open::from_snapshot(&shared.options, &shared.counters, &installed)?;
+        CrashPoint::SnapshotInstallWritten.reach();
+
         let revision = inner.state.revision;
         let before = {
             let mut now = shared.state.write();

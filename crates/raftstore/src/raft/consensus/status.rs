@@ -147,6 +147,11 @@ impl Consensus {
             .collect()
     }
 
+    /// Returns the IDs of the voters: one set, or the old and the new one during a joint consensus.
+    pub fn voter_sets(&self) -> Vec<BTreeSet<u64>> {
+        self.metrics.borrow_watched().membership_config.membership().get_joint_config().clone()
+    }
+
     /// Returns the log indexes of this member.
     pub fn progress(&self) -> Progress {
         let metrics = self.metrics.borrow_watched();
