@@ -10,6 +10,8 @@ use pintle_chaos::watch_history::{KeyEvent, WatchHistory};
 use pintle_storage::Revision;
 use std::collections::BTreeMap;
 
+/// Revision of a new cluster.
+pub(crate) const FIRST_REVISION: u64 = 1;
 /// Minimum duration of a lease in thousandths of its TTL, considering the speed of the leader's clock.
 const LEASE_LEFT: u64 = 850;
 
@@ -21,11 +23,31 @@ pub(crate) struct FinalState {
     pub(crate) keys: Keys,
 }
 
-/// Checks all guarantees, and returns the violations.
-pub(crate) fn check(records: &Records, watches: &[Watched], rest: &FinalState) -> Vec<String> {
-    let Some((all, others)) = watches.split_first() else { return vec!["there is no watch".to_owned()] };
+/// Result of the checks.
+#[derive(Default)]
+pub(crate) struct Checked {
+    /// Violations.
+    pub(crate) broken: Vec<String>,
+    pub(crate) history: History,
+}
+
+/// State after each revision.
+#[derive(Default)]
+pub(crate) struct History(BTreeMap<u64, RevisionState>);
+
+impl History {
+    pub(crate) fn keys_at(&self, revision: u64) -> Option<&Keys> {
+        self.0.get(&revision).map(|state| &state.keys)
+    }
+}
+
+/// Checks all guarantees. The storage had no keys at revision `first`, when the clients started.
+pub(crate) fn check(records: &Records, watches: &[Watched], first: u64, rest: &FinalState) -> Checked {
+    let Some((all, others)) = watches.split_first() else {
+        return Checked { broken: vec!["there is no watch".to_owned()], ..Checked::default() };
+    };
     let mut broken = Vec::new();
-    let by_revision = revisions(all, rest, &mut broken);
+    let by_revision = revisions(all, first, rest, &mut broken);
     reads(records, &by_revision, rest, &mut broken);
     written(records, &by_revision, &mut broken);
     leases(records, all, rest, &mut broken);
@@ -33,7 +55,7 @@ pub(crate) fn check(records: &Records, watches: &[Watched], rest: &FinalState) -
         watch(watched, &by_revision, rest, &mut broken);
     }
     calls(records, all, rest, &mut broken);
-    broken
+    Checked { broken, history: History(by_revision) }
 }
 
 /// Events of a revision, and the state after it.
@@ -43,11 +65,16 @@ struct RevisionState {
 }
 
 /// Replays the events of the complete watch: there are no gaps, and each event matches the previous state.
-fn revisions(all: &Watched, rest: &FinalState, broken: &mut Vec<String>) -> BTreeMap<u64, RevisionState> {
+fn revisions(
+    all: &Watched,
+    first: u64,
+    rest: &FinalState,
+    broken: &mut Vec<String>,
+) -> BTreeMap<u64, RevisionState> {
     let mut made: BTreeMap<u64, RevisionState> = BTreeMap::new();
-    made.insert(1, RevisionState { events: Vec::new(), keys: Keys::new() });
+    made.insert(first, RevisionState { events: Vec::new(), keys: Keys::new() });
     let mut keys = Keys::new();
-    let mut last = 1;
+    let mut last = first;
     for (_, event) in &all.events {
         let revision = event.revision;
         if revision != last && revision != last + 1 {
@@ -236,7 +263,8 @@ mod tests {
     }
 
     fn verdict(records: &Records, watches: &[Watched]) -> Vec<String> {
-        check(records, watches, &FinalState { revision: 4, compacted: 0, keys: Keys::new() })
+        check(records, watches, FIRST_REVISION, &FinalState { revision: 4, compacted: 0, keys: Keys::new() })
+            .broken
     }
 
     fn read(floor: u64, revision: u64, found: Option<Version>) -> Records {

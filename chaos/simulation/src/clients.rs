@@ -1,5 +1,7 @@
 //! Simulated clients: each sends one request after the other to random nodes, and records the outcome.
 
+mod probe;
+
 use crate::host::MEMBERS;
 use crate::network::{Address, CLIENTS, Network, RequestOptions};
 use crate::observations::{Keys, Leased, Read, Version, Written};
@@ -45,6 +47,8 @@ pub(crate) struct Records {
     acknowledged: AtomicU64,
     /// Revision up to which the complete watch has received all events; later revisions must not be compacted.
     pub(crate) watched: AtomicU64,
+    /// Time at which the last put was acknowledged.
+    pub(crate) last_write: AtomicU64,
     values: AtomicU64,
     pub(crate) over: AtomicBool,
     /// Number of running clients; their last operations are not recorded yet.
@@ -54,9 +58,16 @@ pub(crate) struct Records {
 /// Number of requests by outcome.
 #[derive(Debug, Default)]
 pub(crate) struct Counts {
-    pub(crate) done: AtomicU64,
-    pub(crate) rejected: AtomicU64,
-    pub(crate) unknown: AtomicU64,
+    done: AtomicU64,
+    rejected: AtomicU64,
+    unknown: AtomicU64,
+}
+
+impl Counts {
+    /// Number of successful, rejected and unknown requests.
+    pub(crate) fn all(&self) -> [u64; 3] {
+        [&self.done, &self.rejected, &self.unknown].map(|count| count.load(Ordering::Relaxed))
+    }
 }
 
 /// Simulated client.
@@ -304,9 +315,16 @@ impl Client {
 
     async fn txn(&mut self, txn: Txn) -> Result<TxnResponse, Error> {
         let host = self.host();
+        self.txn_on(host, txn).await
+    }
+
+    async fn txn_on(&self, host: Address, txn: Txn) -> Result<TxnResponse, Error> {
         let outcome = self.call(host, "txn", move |storage| storage.txn(txn)).await;
         if let Ok(response) = &outcome {
             self.acknowledge(response.revision);
+            if matches!(response.responses.first(), Some(OpResponse::Put)) {
+                self.records.last_write.store(self.net.now(), Ordering::Relaxed);
+            }
         }
         self.count(outcome.clone());
         outcome

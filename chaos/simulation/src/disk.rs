@@ -1,10 +1,14 @@
 //! Simulated disk: it loses data that was not synced, returns errors, and can be full.
 
+mod read_errors;
+
 use crate::random::Random;
 use parking_lot::Mutex;
 use pintle_raftstore::disk::{MemoryVolume, Volume};
+use pintle_raftstore::executor::Device;
 use pintle_raftstore::files::{Files, MemoryFiles};
 use pintle_raftstore::node::{BootstrapState, DataDir, DataDirError, Identity};
+use read_errors::ReadErrors;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -19,6 +23,7 @@ pub(crate) struct Disk {
     pub(crate) log: MemoryFiles,
     pub(crate) snapshots: MemoryFiles,
     pub(crate) volume: MemoryVolume,
+    pub(crate) read_errors: ReadErrors,
     /// Written once, and synced before any other write.
     identity: Arc<Mutex<Option<(Identity, BootstrapState)>>>,
     has_log: Arc<AtomicBool>,
@@ -48,6 +53,23 @@ impl Disk {
             volume: self.volume.left_behind(Some(&mut keeps)),
             ..self.same()
         }
+    }
+
+    /// ID of the member that it belongs to.
+    pub(crate) fn member(&self) -> Option<u64> {
+        self.identity.lock().as_ref().map(|(identity, _)| identity.member)
+    }
+
+    /// Whether an operation has failed since the process started.
+    pub(crate) fn has_failed(&self) -> bool {
+        self.log.failures() + self.snapshots.failures() + self.read_errors.failures() > 0
+    }
+
+    /// Whether it works, and its member may vote.
+    pub(crate) fn is_healthy(&self) -> bool {
+        let may_vote = matches!(self.bootstrap_state(), Ok(BootstrapState::Complete | BootstrapState::Alone));
+        let is_full = self.full.load(Ordering::Relaxed);
+        may_vote && !is_full && self.log.failures() == 0 && !self.read_errors.are_pending()
     }
 
     /// Makes the disk full, or frees its space.
@@ -156,15 +178,15 @@ impl DataDir for Disk {
     }
 
     fn log_files(&self) -> Result<Arc<dyn Files>, DataDirError> {
-        Ok(Arc::new(self.log.clone()))
+        Ok(self.read_errors.wrap(Device::Log, Arc::new(self.log.clone())))
     }
 
     fn snapshot_files(&self) -> Result<Arc<dyn Files>, DataDirError> {
-        Ok(Arc::new(self.snapshots.clone()))
+        Ok(self.read_errors.wrap(Device::Snapshots, Arc::new(self.snapshots.clone())))
     }
 
     fn volume(&self, _: u64) -> Result<Arc<dyn Volume>, DataDirError> {
-        Ok(Arc::new(self.volume.clone()))
+        Ok(self.read_errors.wrap(Device::State, Arc::new(self.volume.clone())))
     }
 
     fn free(&self) -> io::Result<u64> {

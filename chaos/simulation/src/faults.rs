@@ -1,22 +1,49 @@
-//! Injected faults, which may overlap.
+//! Injected faults, which may overlap. A few last so long that progress can be checked; no other fault begins
+//! meanwhile.
+//!
+//! ```text
+//! disks      errors, damage, and full, slow or hung disks      partitions   faults of the network
+//! data_loss  a member with an empty or an old disk             restore      all members from a backup
+//! ```
+
+mod data_loss;
+mod disks;
+mod partitions;
+mod restore;
 
 use crate::network::{Address, NetworkQuality};
-use crate::simulation::Simulation;
-use futures_util::FutureExt;
-use pintle_raftstore::node::Node;
-use std::collections::BTreeMap;
+use crate::simulation::{PROGRESS_WITHIN, SECOND, Simulation};
+use data_loss::DataLoss;
+use pintle_raftstore::crash_point::CrashPoint;
+use pintle_raftstore::executor::DiskSpeeds;
+use std::collections::BTreeSet;
+
+/// Duration of a long fault. A hung state database delays writes only after some of them.
+const LONG_FAULT: u64 = PROGRESS_WITHIN + 4 * SECOND;
+/// One out of this many faults is a long one, if its kind allows it.
+const LONG_RARITY: u64 = 16;
+/// Number of crash points that one fault arms.
+const ARMED_AT_ONCE: usize = 3;
+/// Maximum offset of a wall clock, in seconds.
+const YEAR: u64 = 365 * 24 * 60 * 60;
 
 /// Kind of fault.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) enum Fault {
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Fault {
     /// The process of a node is killed.
     Kill,
     /// One machine loses power.
     Power,
     /// All machines lose power.
     Blackout,
+    /// The next node that reaches one of a few crash points is killed there.
+    CrashPoints,
+    /// A process does not run for some time.
+    Pause,
     /// Network partition of one or two nodes, in one or both directions.
     Cut,
+    /// A node executes requests, but its responses to the storage's clients are lost.
+    Mute,
     /// Messages are delayed, lost and duplicated, and streams are reset.
     NetworkQuality,
     /// Writes to the log fail, permanently or once.
@@ -25,59 +52,106 @@ pub(crate) enum Fault {
     LogMissing,
     /// One write of a snapshot fails.
     SnapshotsFail,
+    /// Reads of the log, the snapshots or the state fail, sometimes during a start.
+    ReadsFail,
     /// The disk is temporarily full.
     Full,
-    /// A snapshot is written.
-    Snapshot,
-    /// Leadership is transferred.
-    Transfer,
+    /// Operations on the log, the snapshots, the state or all of them take longer.
+    SlowDisk,
+    /// They do not complete.
+    HungDisk,
     /// Power loss with a bit flip in the latest snapshot.
     SnapshotDamaged,
     /// Power loss with a bit flip in the state.
     StateDamaged,
-    /// The clock of a node runs faster or slower.
+    /// A member restarts with an empty disk and its original flags.
+    Wipe,
+    /// A member restarts with an old copy of its disk.
+    OldDisk,
+    /// A snapshot is written.
+    Snapshot,
+    /// Leadership is transferred.
+    Transfer,
+    /// The monotonic clock of a node runs faster or slower.
     Clock,
+    /// The wall clock of a node jumps.
+    ClockJump,
 }
 
-/// Relative frequencies, in percent.
-const WEIGHTS: [(Fault, u64); 14] = [
-    (Fault::Kill, 10),
-    (Fault::Power, 14),
+/// Relative frequencies.
+const WEIGHTS: [(Fault, u64); 23] = [
+    (Fault::Kill, 8),
+    (Fault::Power, 12),
     (Fault::Blackout, 4),
-    (Fault::Cut, 20),
-    (Fault::NetworkQuality, 8),
-    (Fault::LogFails, 8),
-    (Fault::LogMissing, 3),
-    (Fault::SnapshotsFail, 4),
-    (Fault::Full, 5),
-    (Fault::Snapshot, 10),
-    (Fault::Transfer, 6),
+    (Fault::CrashPoints, 14),
+    (Fault::Pause, 6),
+    (Fault::Cut, 18),
+    (Fault::Mute, 3),
+    (Fault::NetworkQuality, 7),
+    (Fault::LogFails, 6),
+    (Fault::LogMissing, 2),
+    (Fault::SnapshotsFail, 3),
+    (Fault::ReadsFail, 7),
+    (Fault::Full, 4),
+    (Fault::SlowDisk, 5),
+    (Fault::HungDisk, 7),
     (Fault::SnapshotDamaged, 4),
     (Fault::StateDamaged, 4),
-    (Fault::Clock, 3),
+    (Fault::Wipe, 8),
+    (Fault::OldDisk, 8),
+    (Fault::Snapshot, 9),
+    (Fault::Transfer, 5),
+    (Fault::Clock, 2),
+    (Fault::ClockJump, 3),
 ];
 
-/// Number of injected faults.
-pub(crate) type Counts = BTreeMap<Fault, u64>;
+/// Faults that have begun and not ended.
+#[derive(Debug, Default)]
+pub(crate) struct ActiveFaults {
+    /// Temporary faults, with the times at which they end.
+    undo: Vec<(u64, Undo)>,
+    /// Time until which no further fault begins.
+    calm_until: u64,
+    /// Whether there was a long fault. A run has at most one.
+    has_had_long_fault: bool,
+    /// The smaller side of each partition.
+    pub(crate) isolated: Vec<Vec<Address>>,
+    pub(crate) muted: Vec<Address>,
+    pub(crate) is_network_poor: bool,
+    /// Time at which the last fault of the network ended.
+    network_healed_at: Option<u64>,
+    pub(crate) crash_points: BTreeSet<CrashPoint>,
+    /// The only machine that may lose stored data: a cluster of three can't always recover if two do.
+    pub(crate) fragile: Option<Address>,
+    pub(crate) data_loss: DataLoss,
+    restores: u64,
+}
 
 /// Temporary fault that will be removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Undo {
+enum Undo {
     Cut,
     NetworkQuality,
+    Pause(Address),
     Full(Address),
+    DiskSpeeds(Address),
+    ReadErrors(Address),
 }
 
 impl Simulation {
-    /// Injects a random fault.
+    /// Injects a random fault, unless the cluster must be left alone now.
     pub(crate) fn inject_fault(&mut self) {
+        if self.is_calm() {
+            return;
+        }
+
         let total = WEIGHTS.iter().map(|(_, weight)| weight).sum();
         let mut drawn = self.random.below(total);
         for (fault, weight) in WEIGHTS {
             if drawn < weight {
                 self.net.note(format_args!("{fault:?}"));
                 if self.carry_out(fault) {
-                    *self.faults.entry(fault).or_default() += 1;
+                    self.count(format!("{fault:?}"));
                 }
                 return;
             }
@@ -85,62 +159,75 @@ impl Simulation {
         }
     }
 
+    /// Whether no further fault may begin.
+    pub(crate) fn is_calm(&self) -> bool {
+        self.net.now() < self.active.calm_until || self.active.data_loss.needs_calm()
+    }
+
     /// Returns whether the fault was possible.
     fn carry_out(&mut self, fault: Fault) -> bool {
         let Some(victim) = self.victim() else { return false };
         match fault {
-            Fault::Kill => self.end(victim, false),
+            Fault::Kill => self.kill(victim),
             Fault::Power => self.end(victim, true),
             Fault::Blackout => {
                 for address in self.running() {
                     self.end(address, true);
                 }
             }
+            Fault::CrashPoints => {
+                for _ in 0..ARMED_AT_ONCE {
+                    self.active.crash_points.extend(self.random.pick(&CrashPoint::ALL));
+                }
+            }
+            Fault::Pause => {
+                self.schedule_end(3 * SECOND, LONG_RARITY, Undo::Pause(victim));
+                self.hosts[victim].pause(self.random.one_in(4));
+            }
             Fault::Cut => self.cut(victim),
+            Fault::Mute => self.mute(victim),
             Fault::NetworkQuality => {
                 self.net.set_quality(NetworkQuality::POOR);
+                self.active.is_network_poor = true;
                 self.undo_within(2_500_000, Undo::NetworkQuality);
             }
-            Fault::LogFails => {
-                let after = self.random.below(30);
-                let log = &self.hosts[victim].disk.log;
-                if self.random.one_in(2) { log.fail_after(after) } else { log.fail_once_after(after) }
-            }
+            Fault::LogFails => self.fail_log(victim),
             Fault::LogMissing => {
                 self.end(victim, false);
                 return self.hosts[victim].disk.unmount_log();
             }
-            Fault::SnapshotsFail => {
-                let after = self.random.below(12);
-                self.hosts[victim].disk.snapshots.fail_once_after(after);
-            }
+            Fault::SnapshotsFail => self.hosts[victim].disk.snapshots.fail_once_after(self.random.below(12)),
+            Fault::ReadsFail => self.fail_reads(victim),
             Fault::Full => {
+                self.schedule_end(2 * SECOND, LONG_RARITY, Undo::Full(victim));
                 self.hosts[victim].disk.set_full(true);
-                self.undo_within(2_000_000, Undo::Full(victim));
             }
-            Fault::Snapshot => {
-                self.run_on(victim, |node| async move { drop(node.snapshot_now().await) }.boxed());
-            }
-            Fault::Transfer => {
-                let to = self.hosts[victim].node().map(|node| node.identity().member);
-                let (Some(leader), Some(to)) = (self.leader(), to) else { return false };
-                self.run_on(leader, move |node| async move { drop(node.move_leader(to).await) }.boxed());
-            }
+            Fault::SlowDisk => self.slow_down_disk(victim),
+            Fault::HungDisk => self.hang_disk(victim),
             Fault::SnapshotDamaged => {
-                if !self.may_damage(victim) {
-                    return false;
-                }
-                self.end(victim, true);
-                return self.hosts[victim].disk.damage_newest_snapshot(&mut self.random).is_some();
+                return self.cut_power_for_damage(victim)
+                    && self.hosts[victim].disk.damage_newest_snapshot(&mut self.random).is_some();
             }
             Fault::StateDamaged => {
-                if !self.may_damage(victim) {
-                    return false;
-                }
-                self.end(victim, true);
-                return self.hosts[victim].disk.damage_state(&mut self.random);
+                return self.cut_power_for_damage(victim)
+                    && self.hosts[victim].disk.damage_state(&mut self.random);
+            }
+            Fault::Wipe => return self.wipe_member(victim),
+            Fault::OldDisk => return self.revert_disk(victim),
+            Fault::Snapshot => {
+                let Some(up) = self.net.up(victim) else { return false };
+                up.runtime.spawn(async move { up.node.snapshot_now().await });
+            }
+            Fault::Transfer => {
+                let Some(leader) = self.leader().and_then(|leader| self.net.up(leader)) else { return false };
+                let Some(to) = self.hosts[victim].disk.member() else { return false };
+                leader.runtime.spawn(async move { leader.node.move_leader(to).await });
             }
             Fault::Clock => self.hosts[victim].pace = self.random.within(900, 1101),
+            Fault::ClockJump => {
+                self.hosts[victim].wall_offset =
+                    self.random.below(2 * YEAR).cast_signed() - YEAR.cast_signed();
+            }
         }
         true
     }
@@ -156,60 +243,79 @@ impl Simulation {
         self.random.pick(&running).copied()
     }
 
-    fn cut(&mut self, victim: Address) {
-        let others: Vec<Address> = (0..self.hosts.len()).filter(|address| *address != victim).collect();
-        let (out, back) = match self.random.below(4) {
-            0 => (true, false),
-            1 => (false, true),
-            _ => (true, true),
-        };
-        // Another node may be on the same side of the partition.
-        let mut with = vec![victim];
-        if self.random.one_in(3) {
-            with.extend(self.random.pick(&others).copied());
+    fn kill(&mut self, victim: Address) {
+        self.end(victim, false);
+        if let Some(end) = self.begin_long_fault(LONG_RARITY) {
+            self.hosts[victim].restart_at = Some(end);
         }
-        for one in &with {
-            for other in others.iter().filter(|other| !with.contains(other)) {
-                if out {
-                    self.net.cut(*one, *other);
-                }
-                if back {
-                    self.net.cut(*other, *one);
-                }
-            }
+    }
+
+    /// Makes one fault out of `rarity` a long one, and returns its end.
+    fn begin_long_fault(&mut self, rarity: u64) -> Option<u64> {
+        if self.active.has_had_long_fault || !self.random.one_in(rarity) {
+            return None;
         }
-        self.undo_within(3_000_000, Undo::Cut);
+        self.net.note(format_args!("the fault is a long one"));
+        self.count("LongFaults");
+
+        // An earlier fault that ends could end this one, too.
+        self.undo(true);
+        self.active.has_had_long_fault = true;
+        self.active.calm_until = self.net.now() + LONG_FAULT;
+        Some(self.active.calm_until)
+    }
+
+    /// Schedules the end of a fault that is about to begin, and may be a long one.
+    fn schedule_end(&mut self, most: u64, rarity: u64, undo: Undo) {
+        match self.begin_long_fault(rarity) {
+            Some(end) => self.active.undo.push((end, undo)),
+            None => self.undo_within(most, undo),
+        }
     }
 
     fn undo_within(&mut self, most: u64, undo: Undo) {
         let due = self.net.now() + self.random.within(200_000, most);
-        self.undo.push((due, undo));
+        self.active.undo.push((due, undo));
     }
 
     /// Removes faults that are due, or all.
     pub(crate) fn undo(&mut self, everything: bool) {
         let now = self.net.now();
-        let (due, later): (Vec<_>, Vec<_>) =
-            std::mem::take(&mut self.undo).into_iter().partition(|(due, _)| everything || *due <= now);
-        self.undo = later;
+        let due: Vec<_> = self.active.undo.extract_if(.., |(due, _)| everything || *due <= now).collect();
         for (_, undo) in due {
             self.net.note(format_args!("{undo:?} ends"));
             match undo {
-                Undo::Cut => self.net.heal(),
-                Undo::NetworkQuality => self.net.set_quality(NetworkQuality::GOOD),
+                Undo::Cut => self.heal_network(),
+                Undo::NetworkQuality => {
+                    self.net.set_quality(NetworkQuality::GOOD);
+                    self.active.is_network_poor = false;
+                    self.active.network_healed_at = Some(now);
+                }
+                Undo::Pause(address) => self.hosts[address].resume(),
                 Undo::Full(address) => self.hosts[address].disk.set_full(false),
+                Undo::DiskSpeeds(address) => {
+                    self.hosts[address].speeds = DiskSpeeds::NORMAL;
+                    self.hosts[address].hung_since = None;
+                }
+                Undo::ReadErrors(address) => self.hosts[address].disk.read_errors.cancel(),
             }
         }
     }
 
-    /// Runs a function on a node in the background.
-    fn run_on(
-        &self,
-        address: Address,
-        work: impl FnOnce(Node) -> futures_util::future::BoxFuture<'static, ()>,
-    ) {
-        if let Some(up) = self.net.up(address) {
-            up.runtime.spawn(work(up.node));
+    /// Removes all faults. Stopped nodes start in the next step; one that has lost data is replaced.
+    pub(crate) fn remove_faults(&mut self) {
+        self.net.note(format_args!("all faults are removed"));
+        self.undo(true);
+        self.active.calm_until = 0;
+        self.active.crash_points.clear();
+
+        for host in &mut self.hosts {
+            // Cancel errors that have not occurred yet.
+            host.disk.log.fail_after(u64::MAX);
+            host.disk.snapshots.fail_after(u64::MAX);
+            if let Some(restart_at) = &mut host.restart_at {
+                *restart_at = 0;
+            }
         }
     }
 }

@@ -1,38 +1,45 @@
-//! Simulated machine: starts and kills its node, loses power, and has its own clock.
+//! Simulated machine: starts, pauses and kills its node, loses power, and has its own clocks.
+
+mod crash_points;
+mod options;
+
+pub(crate) use options::{BATCH_BYTES, Flags};
 
 use crate::disk::Disk;
-use crate::network::{Address, Network, NodeTransport, ReachableNode, url};
+use crate::network::{Address, Network, NodeTransport, ReachableNode};
 use crate::random::Random;
+use crash_points::Crash;
 use parking_lot::Mutex;
-use pintle_raftstore::log;
-use pintle_raftstore::node::{Node, Options, ResourceLimits, StartError};
-use pintle_raftstore::raft::RaftTimeouts;
-use pintle_raftstore::store;
-use pintle_storage::Limits;
+use pintle_raftstore::crash_point::CrashPoint;
+use pintle_raftstore::executor::{DiskSpeeds, set_disk_speeds};
+use pintle_raftstore::node::{Node, StartError};
 use std::cell::Cell;
-use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::{Builder, Handle, Runtime};
 
-/// Number of initial members, which are the first machines.
+/// Number of members that a cluster has at first, or grows to. They are on the first machines.
 pub(crate) const MEMBERS: usize = 3;
-/// Raft timeouts, shorter than in production so that a run contains more elections.
-pub(crate) const SETTINGS: RaftTimeouts =
-    RaftTimeouts { heartbeat: Duration::from_millis(50), election: Duration::from_millis(300) };
 
-/// Maximum size of a log record: so small that one command often needs several records.
-pub(crate) const BATCH_BYTES: usize = 1000;
+/// Wall time at which a simulation begins, in seconds since 1970.
+const EPOCH: u64 = 1_700_000_000;
 
 thread_local! {
-    /// Simulated wall time, from which new IDs are derived.
-    static SINCE_EPOCH: Cell<Duration> = const { Cell::new(Duration::ZERO) };
+    /// Simulated time.
+    static ELAPSED: Cell<Duration> = const { Cell::new(Duration::ZERO) };
+    /// [`Host::wall_offset`] of the machine that runs.
+    static WALL_OFFSET: Cell<i64> = const { Cell::new(0) };
 }
 
-/// Sets the simulated wall time.
+/// Sets the simulated time, in microseconds.
 pub(crate) fn set_time(micros: u64) {
-    SINCE_EPOCH.set(Duration::from_secs(1_700_000_000) + Duration::from_micros(micros));
+    ELAPSED.set(Duration::from_micros(micros));
+}
+
+/// Wall time of the machine that runs, from which its node derives new IDs.
+fn wall_time() -> Duration {
+    Duration::from_secs(EPOCH.saturating_add_signed(WALL_OFFSET.get())) + ELAPSED.get()
 }
 
 /// Simulated machine.
@@ -40,21 +47,21 @@ pub(crate) fn set_time(micros: u64) {
 pub(crate) struct Host {
     pub(crate) address: Address,
     pub(crate) disk: Disk,
-    /// Speed of its clock, in thousandths.
+    pub(crate) speeds: DiskSpeeds,
+    /// Time at which a disk began to hang.
+    pub(crate) hung_since: Option<u64>,
+    /// Speed of its monotonic clock, in thousandths.
     pub(crate) pace: u64,
-    /// Initial members, and whether the node joins an existing cluster.
+    /// Error of its wall clock, in seconds.
+    pub(crate) wall_offset: i64,
     pub(crate) flags: Flags,
     pub(crate) running: Option<Running>,
-    /// Number of starts.
-    pub(crate) starts: u64,
+    /// ID of its member, if that has lost data on this machine.
+    pub(crate) lost_member: Option<u64>,
+    /// Time at which its stopped node is restarted.
+    pub(crate) restart_at: Option<u64>,
+    /// Time that its monotonic clock has yet to advance, in nanoseconds.
     behind: u64,
-}
-
-/// Flags of a node.
-#[derive(Clone, Debug)]
-pub(crate) struct Flags {
-    pub(crate) members: Vec<Address>,
-    pub(crate) existing: bool,
 }
 
 /// Running process.
@@ -62,8 +69,20 @@ pub(crate) struct Flags {
 pub(crate) struct Running {
     runtime: Runtime,
     pub(crate) node: Option<Node>,
+    /// Time by which it must have stopped, because its log has failed.
+    pub(crate) must_stop_by: Option<u64>,
     results: Arc<Mutex<ProcessResults>>,
-    pub(crate) since: u64,
+    pause: Option<Pause>,
+    crash: Option<Crash>,
+}
+
+/// Why a process does not run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Pause {
+    /// As by SIGSTOP: its clock has jumped when it continues.
+    Process,
+    /// As a suspended virtual machine: its monotonic clock stands still.
+    Machine,
 }
 
 /// Results that a process has reported.
@@ -82,55 +101,127 @@ pub(crate) enum ProcessEvent {
     StartFailed(StartError),
     /// The node stopped by itself.
     Ended(String),
+    /// The node has reached an armed crash point, and must be killed.
+    Crashed(CrashPoint),
 }
 
 impl Host {
-    pub(crate) fn new(address: Address, pace: u64, flags: Flags) -> Host {
-        Host { address, disk: Disk::default(), pace, flags, running: None, starts: 0, behind: 0 }
+    pub(crate) fn new(address: Address) -> Host {
+        Host {
+            address,
+            disk: Disk::default(),
+            speeds: DiskSpeeds::NORMAL,
+            hung_since: None,
+            pace: 1000,
+            wall_offset: 0,
+            flags: Flags::default(),
+            running: None,
+            lost_member: None,
+            restart_at: None,
+            behind: 0,
+        }
     }
 
     pub(crate) fn node(&self) -> Option<&Node> {
         self.running.as_ref()?.node.as_ref()
     }
 
-    /// Starts the node.
-    pub(crate) fn start(&mut self, net: &Network, seed: u64) {
+    /// ID of the leader that its node is in contact with.
+    pub(crate) fn leader_in_contact(&self) -> Option<u64> {
+        // Outside of its runtime, the node would read the real clock.
+        let _clock = self.running.as_ref()?.runtime.enter();
+        let node = self.node()?;
+        if node.has_leader() { node.leadership().leader } else { None }
+    }
+
+    /// Whether the process is paused, or a disk is slow or hangs.
+    pub(crate) fn is_delayed(&self) -> bool {
+        self.speeds != DiskSpeeds::NORMAL
+            || self.running.as_ref().is_some_and(|running| running.pause.is_some())
+    }
+
+    /// Whether the node runs, may vote, and is not affected by a fault of this machine.
+    pub(crate) fn is_healthy(&self) -> bool {
+        self.node().is_some() && !self.is_delayed() && self.disk.is_healthy()
+    }
+
+    /// Starts the node. `scale` multiplies its limits.
+    pub(crate) fn start(&mut self, net: &Network, seed: u64, scale: u64) {
         net.note(format_args!("{} starts", self.address));
-        let runtime = clock(seed);
-        let results = Arc::new(Mutex::new(ProcessResults::default()));
-        let (reported, data_dir, options) =
-            (Arc::clone(&results), Arc::new(self.disk.clone()), self.options());
+        let options = self.flags.options(self.address, scale);
+        let data_dir = Arc::new(self.disk.clone());
         let transport = NodeTransport { net: net.clone(), address: self.address };
-        let name = options.name.clone();
+        let results = Arc::new(Mutex::new(ProcessResults::default()));
+        let reported = Arc::clone(&results);
+
+        let runtime = clock(seed);
         runtime.spawn(async move {
+            let name = options.name.clone();
             let started = Node::start_at(data_dir, options, &transport).await;
             let node = started.as_ref().ok().cloned();
             reported.lock().started = Some(started);
             if let Some(node) = node {
                 let announced = node.clone();
                 Handle::current().spawn(async move { announce(&announced, &name).await });
-                reported.lock().failed = Some(node.failure().await);
+                let failure = node.failure().await;
+                reported.lock().failed = Some(failure);
             }
         });
-        self.starts += 1;
-        self.running = Some(Running { runtime, node: None, results, since: net.now() });
+
+        self.restart_at = None;
+        self.behind = 0;
+        self.running =
+            Some(Running { runtime, node: None, must_stop_by: None, results, pause: None, crash: None });
     }
 
-    /// Advances the node's clock by a duration of simulated time, in microseconds.
-    pub(crate) fn work(&mut self, time: u64) {
-        let Some(running) = &self.running else { return };
-        // tokio timers have a resolution of one millisecond.
-        let owed = self.behind + time * self.pace;
-        self.behind = owed % 1_000_000;
-        let millis = owed / 1_000_000;
-        if millis > 0 {
-            running.runtime.block_on(async { tokio::time::sleep(Duration::from_millis(millis)).await });
+    /// Pauses the process, or the whole machine with its monotonic clock.
+    pub(crate) fn pause(&mut self, whole_machine: bool) {
+        if let Some(running) = &mut self.running {
+            running.pause = Some(if whole_machine { Pause::Machine } else { Pause::Process });
         }
+    }
+
+    pub(crate) fn resume(&mut self) {
+        if let Some(running) = &mut self.running {
+            running.pause = None;
+        }
+    }
+
+    /// Runs the node for a duration of simulated time, in microseconds.
+    pub(crate) fn work(&mut self, time: u64, crash_points: &mut BTreeSet<CrashPoint>) {
+        let Some(running) = &mut self.running else { return };
+        if running.pause != Some(Pause::Machine) {
+            self.behind += time * self.pace;
+        }
+        // tokio timers have a resolution of one millisecond.
+        let millis = self.behind / 1_000_000;
+        if running.pause.is_some() || millis == 0 {
+            return;
+        }
+        self.behind %= 1_000_000;
+
+        WALL_OFFSET.set(self.wall_offset);
+        set_disk_speeds(self.speeds);
+        running.crash = crash_points::run(crash_points, &self.disk, || {
+            running.runtime.block_on(async {
+                // More than a millisecond is a jump: no task runs in between.
+                if millis > 1 {
+                    tokio::time::advance(Duration::from_millis(millis - 1)).await;
+                }
+                tokio::time::sleep(Duration::from_millis(1)).await;
+            });
+        });
+        set_disk_speeds(DiskSpeeds::NORMAL);
     }
 
     /// Returns what has changed since the last call.
     pub(crate) fn news(&mut self, net: &Network) -> ProcessEvent {
         let Some(running) = &mut self.running else { return ProcessEvent::None };
+        if let Some(crash) = running.crash.take() {
+            self.disk = crash.disk;
+            return ProcessEvent::Crashed(crash.point);
+        }
+
         let ProcessResults { started, failed } = std::mem::take(&mut *running.results.lock());
         if let Some(failed) = failed {
             return ProcessEvent::Ended(failed);
@@ -139,10 +230,8 @@ impl Host {
             None => ProcessEvent::None,
             Some(Err(error)) => ProcessEvent::StartFailed(error),
             Some(Ok(node)) => {
-                net.join(
-                    self.address,
-                    ReachableNode { node: node.clone(), runtime: running.runtime.handle().clone() },
-                );
+                let runtime = running.runtime.handle().clone();
+                net.join(self.address, ReachableNode { node: node.clone(), runtime });
                 running.node = Some(node);
                 ProcessEvent::Started
             }
@@ -158,41 +247,6 @@ impl Host {
         };
         // Writes during the shutdown of the runtime go to the old disk, which is not used anymore.
         self.running = None;
-    }
-
-    fn options(&self) -> Options {
-        let member = |address: &Address| (address.to_string(), vec![url(*address)]);
-        Options {
-            directory: PathBuf::new(),
-            name: self.address.to_string(),
-            members: self.flags.members.iter().map(member).collect::<BTreeMap<_, _>>(),
-            existing: self.flags.existing,
-            token: "simulation".to_owned(),
-            settings: SETTINGS,
-            limits: Limits::default(),
-            bounds: ResourceLimits {
-                store: store::MemoryLimits {
-                    recent_bytes: 6000,
-                    unwritten_bytes: 20_000,
-                    cached_bytes: 8000,
-                    write_after: Duration::from_millis(100),
-                    write_bytes: 1500,
-                },
-                log: log::Options {
-                    segment_bytes: 8000,
-                    cached_bytes: 4000,
-                    batch_bytes: BATCH_BYTES,
-                    queue: 1024,
-                },
-                cache_bytes: 0,
-                log_bytes: Some(8000),
-                reserve_bytes: 1,
-                quota_bytes: 0,
-                compare_every: Some(Duration::from_secs(10)),
-                lease_checkpoint_interval: Duration::from_millis(400),
-            },
-            since_epoch: || SINCE_EPOCH.get(),
-        }
     }
 }
 

@@ -88,7 +88,7 @@ impl Version {
         }
     }
 
-    fn of_wire(kv: &mvccpb::KeyValue) -> Version {
+    pub(crate) fn of_wire(kv: &mvccpb::KeyValue) -> Version {
         let number = |number: i64| u64::try_from(number).unwrap_or_default();
         Version {
             value: kv.value.clone(),

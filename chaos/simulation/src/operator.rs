@@ -1,23 +1,23 @@
-//! Simulated operator that adds members as learners, promotes them, and removes members.
+//! Simulated operator: grows a cluster, replaces members that have lost data, and changes members at random.
 
-use crate::clients::Records;
+mod random_changes;
+
 use crate::network::{Address, CLIENTS, Network, RequestOptions, url};
 use crate::random::Random;
+use crate::simulation::{HOSTS, SECOND};
 use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use pintle_raftstore::node::{Node, NodeError};
-use pintle_raftstore::raft::{MemberStatus, PeerError};
-use std::collections::BTreeSet;
+use pintle_raftstore::raft::MemberStatus;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
+use tokio::time::sleep;
 
 /// Timeout of a membership change.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(20);
-
-/// Number of addresses without a machine: if all of them became voting members, the others would lose their quorum.
-const TYPOS: usize = 3;
+/// Interval between attempts.
+const RETRY: Duration = Duration::from_millis(200);
 
 /// Change of a machine.
 #[derive(Clone, Debug)]
@@ -28,149 +28,151 @@ pub(crate) enum MachineChange {
     Retire(Address),
 }
 
-/// Pending changes, and whether the operator is busy.
+/// Work that the operator repeats until it is done.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Job {
+    /// Add a voter on this machine.
+    Add(Address),
+    /// Remove a member, and add a new voter on its machine.
+    Replace { address: Address, member: u64 },
+}
+
+/// State that the operator shares with the simulation.
 #[derive(Debug, Default)]
 pub(crate) struct PendingChanges {
     pub(crate) machines: Vec<MachineChange>,
-    pub(crate) is_busy: bool,
-    /// Number of completed membership changes.
-    pub(crate) changes: u64,
+    /// The first one is in progress.
+    pub(crate) jobs: VecDeque<Job>,
+    pub(crate) makes_random_changes: bool,
+    /// Whether random changes have to wait.
+    pub(crate) is_held: bool,
+    /// Whether a random change is in progress.
+    is_busy: bool,
     /// IDs of members whose removal was requested, regardless of the response.
     pub(crate) unwanted: BTreeSet<u64>,
+}
+
+impl PendingChanges {
+    pub(crate) fn is_idle(&self) -> bool {
+        !self.is_busy && self.jobs.is_empty()
+    }
+
+    fn begin_random_change(&mut self) -> bool {
+        self.is_busy = self.makes_random_changes && !self.is_held;
+        self.is_busy
+    }
 }
 
 pub(crate) struct Operator {
     pub(crate) net: Network,
     pub(crate) random: Random,
-    pub(crate) records: Arc<Records>,
     pub(crate) pending: Arc<Mutex<PendingChanges>>,
-    pub(crate) hosts: u64,
 }
 
-type Outcome<T> = Result<T, NodeError>;
-
 impl Operator {
-    /// Changes members until the run is over; a started change is completed.
+    /// Does one thing at a time, jobs first.
     pub(crate) async fn work(mut self) {
+        let mut next_change = 0;
         loop {
-            tokio::time::sleep(Duration::from_millis(self.random.within(500, 4000))).await;
-            if self.records.over.load(Ordering::Relaxed) {
-                return;
+            sleep(RETRY).await;
+            let job = self.pending.lock().jobs.front().copied();
+            if let Some(job) = job {
+                self.complete(job).await;
+                self.pending.lock().jobs.pop_front();
+            } else if self.net.now() < next_change {
+                continue;
+            } else if next_change > 0 && self.pending.lock().begin_random_change() {
+                self.change_at_random().await;
+                self.pending.lock().is_busy = false;
             }
-            self.pending.lock().is_busy = true;
-            if let Some(members) = self.members().await {
-                let voters = members.iter().filter(|member| !member.is_learner).count();
-                let spare = (0..self.address()).find(|address| !is_at(&members, *address));
-                match spare {
-                    _ if self.random.one_in(8) => self.mistype(&members).await,
-                    Some(spare) if voters <= 3 || self.random.one_in(2) => self.grow(spare).await,
-                    _ if voters > 3 => self.shrink(&members).await,
-                    _ => {}
+            next_change = self.net.now() + self.random.within(SECOND / 2, 4 * SECOND);
+        }
+    }
+
+    async fn complete(&mut self, job: Job) {
+        match job {
+            Job::Add(address) => {
+                let is_learner = self.random.one_in(2);
+                self.add_voter(address, is_learner).await;
+            }
+            Job::Replace { address, member } => {
+                // Learners that never start would make the cluster reject the changes.
+                let is_in_the_way = |other: &MemberStatus| other.id == member || other.is_learner;
+                while let Some(other) = self.members().await.into_iter().find(is_in_the_way) {
+                    self.remove(&other).await;
+                    sleep(RETRY).await;
                 }
-            }
-            self.pending.lock().is_busy = false;
-        }
-    }
-
-    async fn grow(&mut self, spare: Address) {
-        let urls = vec![url(spare)];
-        let (added, learner) = (urls.clone(), self.random.below(4) > 0);
-        let outcome =
-            self.call(move |node| async move { node.add_member(added, learner).await }.boxed()).await;
-        self.net
-            .note(format_args!("the operator adds {spare}: {}", outcome.is_some_and(|added| added.is_ok())));
-        // The outcome is determined by the member list, not by the response.
-        let Some(members) = self.members_for_sure().await else { return };
-        let Some(own) = members.iter().find(|member| member.member.peer_urls == urls) else { return };
-        let id = own.id;
-        let addresses: Vec<Address> =
-            (0..self.address()).filter(|address| is_at(&members, *address)).collect();
-        {
-            let mut pending = self.pending.lock();
-            pending.machines.push(MachineChange::Start(spare, addresses));
-            pending.changes += 1;
-        }
-        if !own.is_learner || self.random.one_in(4) {
-            return;
-        }
-        for _ in 0..20 {
-            tokio::time::sleep(Duration::from_millis(300)).await;
-            let promoted = self.call(move |node| async move { node.promote_member(id).await }.boxed()).await;
-            if matches!(promoted, Some(Ok(()) | Err(NodeError::MemberNotLearner | NodeError::MemberNotFound)))
-            {
-                return;
+                self.add_voter(address, false).await;
             }
         }
     }
 
-    /// Adds voting members with unreachable addresses, as many as the cluster accepts, or removes them again. The
-    /// cluster must keep its quorum.
-    async fn mistype(&mut self, members: &[MemberStatus]) {
-        let addresses = self.address()..self.address() + TYPOS;
-        for address in addresses {
-            let known = members.iter().find(|member| member.member.peer_urls == [url(address)]);
-            let outcome = match known.map(|member| member.id) {
-                Some(id) => self.call(move |node| async move { node.remove_member(id).await }.boxed()).await,
-                None => {
-                    let urls = vec![url(address)];
-                    let adding =
-                        move |node: Node| async move { node.add_member(urls, false).await.map(drop) }.boxed();
-                    self.call(adding).await
-                }
-            };
-            self.net
-                .note(format_args!("the operator adds or removes the unreachable {address}: {outcome:?}"));
+    /// Adds a member, and waits until it votes.
+    async fn add_voter(&mut self, address: Address, is_learner: bool) {
+        let id = loop {
+            if let Some(added) = self.add(address, is_learner).await {
+                break added.id;
+            }
+            sleep(RETRY).await;
+        };
+
+        while self.members().await.iter().any(|member| member.id == id && member.is_learner) {
+            sleep(RETRY).await;
+            if is_learner {
+                self.call(move |node| async move { node.promote_member(id).await }).await;
+            }
         }
     }
 
-    async fn shrink(&mut self, members: &[MemberStatus]) {
-        let Some(member) = self.random.pick(members).cloned() else { return };
+    /// Tries to add a member, and starts its machine. The member list decides, because a response may be lost.
+    async fn add(&mut self, address: Address, is_learner: bool) -> Option<MemberStatus> {
+        let urls = vec![url(address)];
+        let outcome = self.call(move |node| async move { node.add_member(urls, is_learner).await }).await;
+        self.net.note(format_args!("the operator adds {address}: {outcome:x?}"));
+
+        let members = self.members().await;
+        let added = members.iter().find(|member| machine(member) == Some(address))?;
+        let addresses = members.iter().filter_map(machine).collect();
+        self.pending.lock().machines.push(MachineChange::Start(address, addresses));
+        Some(added.clone())
+    }
+
+    /// Tries to remove a member, and retires its machine.
+    async fn remove(&mut self, member: &MemberStatus) {
         let id = member.id;
         self.pending.lock().unwanted.insert(id);
-        let outcome = self.call(move |node| async move { node.remove_member(id).await }.boxed()).await;
-        let done = outcome.is_some_and(|removed| removed.is_ok());
-        self.net.note(format_args!("the operator removes {:?}: {done}", member.member.peer_urls));
-        let Some(left) = self.members_for_sure().await else { return };
-        if left.iter().all(|left| left.id != id) {
-            let address = (0..self.address()).find(|address| member.member.peer_urls == [url(*address)]);
-            let mut pending = self.pending.lock();
-            pending.machines.extend(address.map(MachineChange::Retire));
-            pending.changes += 1;
-        }
-    }
+        let outcome = self.call(move |node| async move { node.remove_member(id).await }).await;
+        self.net.note(format_args!("the operator removes {:?}: {outcome:?}", member.member.peer_urls));
 
-    async fn members(&mut self) -> Option<Vec<MemberStatus>> {
-        self.call(|node| async move { node.members(true).await }.boxed()).await?.ok()
+        if self.members().await.iter().all(|left| left.id != id) {
+            self.pending.lock().machines.extend(machine(member).map(MachineChange::Retire));
+        }
     }
 
     /// Retries until a node returns the members. The read is linearizable, so earlier changes are included.
-    async fn members_for_sure(&mut self) -> Option<Vec<MemberStatus>> {
-        for _ in 0..200 {
-            if let Some(members) = self.members().await {
-                return Some(members);
+    async fn members(&mut self) -> Vec<MemberStatus> {
+        loop {
+            if let Some(Ok(members)) = self.call(|node| async move { node.members(true).await }).await {
+                return members;
             }
-            tokio::time::sleep(Duration::from_millis(300)).await;
+            sleep(RETRY).await;
         }
-        None
     }
 
-    async fn call<T: Send + 'static>(
+    /// Sends a request to a random running node. Returns `None` if there is no response.
+    async fn call<T: Send + 'static, F: Future<Output = Result<T, NodeError>> + Send + 'static>(
         &mut self,
-        work: impl FnOnce(Node) -> BoxFuture<'static, Outcome<T>> + Send + 'static,
-    ) -> Option<Outcome<T>> {
-        let to = usize::try_from(self.random.below(self.hosts)).unwrap_or_default();
+        work: impl FnOnce(Node) -> F + Send + 'static,
+    ) -> Option<Result<T, NodeError>> {
+        let running: Vec<Address> = (0..HOSTS).filter(|address| self.net.up(*address).is_some()).collect();
+        let to = *self.random.pick(&running)?;
         let options =
             RequestOptions { from: CLIENTS, to, member: None, time: CHANGE_TIMEOUT, kind: "operate" };
-        let response: Result<Outcome<T>, PeerError> =
-            self.net.call(options, move |node| async move { Ok(work(node).await) }.boxed()).await;
-        response.ok()
-    }
-
-    fn address(&self) -> Address {
-        usize::try_from(self.hosts).unwrap_or_default()
+        self.net.call(options, move |node| work(node).map(Ok).boxed()).await.ok()
     }
 }
 
-fn is_at(members: &[MemberStatus], address: Address) -> bool {
-    members.iter().any(|member| member.member.peer_urls == [url(address)])
+/// Machine of a member; `None` if its address is wrong.
+fn machine(member: &MemberStatus) -> Option<Address> {
+    (0..HOSTS).find(|address| member.member.peer_urls == [url(*address)])
 }

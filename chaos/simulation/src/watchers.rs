@@ -36,9 +36,8 @@ pub(crate) struct Watcher {
 type Updates = BoxStream<'static, Result<Update, End>>;
 
 impl Watcher {
-    /// Watches until the end of the run.
-    pub(crate) async fn work(mut self) {
-        let mut next = Revision::FIRST.next();
+    /// Watches from this revision until the end of the run.
+    pub(crate) async fn work(mut self, mut next: Revision) {
         loop {
             let host = usize::try_from(self.random.below(self.hosts)).unwrap_or_default();
             if let Some(updates) = self.begin(host, next).await {

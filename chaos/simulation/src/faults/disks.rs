@@ -1,0 +1,69 @@
+//! Faults of one machine's disks.
+
+use super::Undo;
+use crate::host::MEMBERS;
+use crate::network::Address;
+use crate::simulation::{SECOND, Simulation};
+use pintle_raftstore::executor::{Device, Speed};
+use std::time::Duration;
+
+const DEVICES: [Device; 3] = [Device::Log, Device::Snapshots, Device::State];
+
+impl Simulation {
+    pub(super) fn fail_log(&mut self, victim: Address) {
+        let after = self.random.below(30);
+        let log = &self.hosts[victim].disk.log;
+        if self.random.one_in(2) { log.fail_after(after) } else { log.fail_once_after(after) }
+    }
+
+    pub(super) fn fail_reads(&mut self, victim: Address) {
+        // A running node reads little, and a start reads everything.
+        if self.random.one_in(2) {
+            self.end(victim, false);
+        }
+
+        let device = *self.random.pick(&DEVICES).unwrap_or(&Device::Log);
+        let after = self.random.below(8);
+        let count = *self.random.pick(&[1, 3, u64::MAX]).unwrap_or(&1);
+        self.net.note(format_args!("{count} reads of {device:?} of {victim} fail after {after}"));
+        self.hosts[victim].disk.read_errors.begin(device, after, count);
+        self.undo_within(3 * SECOND, Undo::ReadErrors(victim));
+    }
+
+    pub(super) fn slow_down_disk(&mut self, victim: Address) {
+        self.undo_within(4 * SECOND, Undo::DiskSpeeds(victim));
+        let delay = Duration::from_millis(self.random.within(20, 600));
+        self.set_speed(victim, Speed::Slow(delay));
+    }
+
+    /// Only a long hang is detected as a stall, and only that of the leader can stop the cluster.
+    pub(super) fn hang_disk(&mut self, victim: Address) {
+        let victim = if self.random.one_in(2) { self.leader().unwrap_or(victim) } else { victim };
+        self.schedule_end(3 * SECOND, 2, Undo::DiskSpeeds(victim));
+        self.set_speed(victim, Speed::Hung);
+        self.hosts[victim].hung_since = Some(self.net.now());
+    }
+
+    /// Sets the speed of one device, or of all.
+    fn set_speed(&mut self, victim: Address, speed: Speed) {
+        let one = *self.random.pick(&DEVICES).unwrap_or(&Device::Log);
+        let devices = if self.random.one_in(4) { DEVICES.to_vec() } else { vec![one] };
+        self.net.note(format_args!("{devices:?} of {victim}: {speed:?}"));
+        for device in devices {
+            self.hosts[victim].speeds.set(device, speed);
+        }
+    }
+
+    /// Cuts the power of a machine if its files may then be damaged: the other members must be a majority
+    /// without it, from which it can fetch a snapshot.
+    pub(super) fn cut_power_for_damage(&mut self, victim: Address) -> bool {
+        let sets = self.hosts[victim].node().map(|node| node.voter_sets()).unwrap_or_default();
+        let is_redundant = !sets.is_empty() && sets.iter().all(|voters| voters.len() >= MEMBERS);
+        let is_repaired = self.active.data_loss.is_in_progress() || !self.pending.lock().jobs.is_empty();
+        if !is_redundant || is_repaired || *self.active.fragile.get_or_insert(victim) != victim {
+            return false;
+        }
+        self.end(victim, true);
+        true
+    }
+}

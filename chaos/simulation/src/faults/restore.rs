@@ -1,0 +1,95 @@
+//! Restore of all members from a backup. Writes after the backup are legitimately lost.
+
+use super::DataLoss;
+use crate::host::{Flags, MEMBERS, clock};
+use crate::simulation::{HOSTS, Simulation};
+use bytes::Bytes;
+use pintle_raftstore::backup::{RestoreOptions, Restored, restore_at};
+use std::error::Error;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// Number by which a restore increases the revision: more than a run writes.
+const BUMP: u64 = 1_000_000;
+
+/// Number of backup files that this process has written.
+static FILES: AtomicU64 = AtomicU64::new(0);
+
+impl Simulation {
+    /// Number of restores so far.
+    pub(crate) fn restores(&self) -> u64 {
+        self.active.restores
+    }
+
+    /// Replaces the cluster by three members that are restored from the newest snapshot of a random node.
+    /// Returns `None` if that node has none, or after a violation.
+    pub(crate) fn restore(&mut self) -> Option<Restored> {
+        self.restore_with(BUMP)
+    }
+
+    /// Like [`restore`](Self::restore). With a `bump` of 0 the revision goes back, and nothing is compacted.
+    pub(crate) fn restore_with(&mut self, bump: u64) -> Option<Restored> {
+        let backup = self.backup()?;
+        self.net.note(format_args!("all members are restored"));
+        self.count("Restored");
+        self.active.restores += 1;
+
+        for address in 0..HOSTS {
+            self.wipe(address);
+        }
+        self.active.data_loss = DataLoss::default();
+        self.active.fragile = None;
+        self.begin_cluster();
+
+        // A backup is read by its path.
+        let name =
+            format!("pintle-simulation-{}-{}", std::process::id(), FILES.fetch_add(1, Ordering::Relaxed));
+        let path = std::env::temp_dir().join(name);
+        let restored = self.restore_members(&backup, &path, bump);
+        let _ = std::fs::remove_file(&path);
+        restored.unwrap_or_else(|error| {
+            self.broken.push(format!("the restore failed: {error}"));
+            None
+        })
+    }
+
+    fn backup(&mut self) -> Option<Bytes> {
+        let address = self.victim()?;
+        let snapshot = self.hosts[address].node()?.store().newest_snapshot()?;
+        snapshot.verify().ok()?;
+        snapshot.read(0, usize::MAX).ok()
+    }
+
+    fn restore_members(
+        &mut self,
+        backup: &[u8],
+        path: &Path,
+        bump: u64,
+    ) -> Result<Option<Restored>, Box<dyn Error>> {
+        std::fs::write(path, backup)?;
+
+        let mut last = None;
+        for address in 0..MEMBERS {
+            let flags = Flags::initial((0..MEMBERS).collect());
+            let options = RestoreOptions {
+                backup: path.to_owned(),
+                directory: PathBuf::new(),
+                name: address.to_string(),
+                members: flags.peer_urls(),
+                token: None,
+                bump,
+                mark_compacted: bump > 0,
+                discard_auth: false,
+            };
+            let host = &mut self.hosts[address];
+            // The writer of a simulated log is a task.
+            let restored =
+                clock(0).block_on(async { restore_at(&host.disk, &options, &mut |_, _, _| ()) })?;
+
+            host.flags = Flags { token: restored.identity.token.clone(), ..flags };
+            host.restart_at = Some(self.net.now() + self.random.within(50_000, 500_000));
+            last = Some(restored);
+        }
+        Ok(last)
+    }
+}

@@ -1,0 +1,174 @@
+//! Processes of the nodes: starts, kills, and whether a fault explains it when one stops or fails to start.
+
+use super::{HOSTS, SECOND, Simulation};
+use crate::host::{BATCH_BYTES, Flags, Host, ProcessEvent};
+use crate::network::Address;
+use crate::operator::MachineChange;
+use pintle_raftstore::node::StartError;
+use pintle_raftstore::{log, store};
+
+/// Timeout for a node to stop after its log has failed.
+const STOPS_WITHIN: u64 = 3 * SECOND;
+
+impl Simulation {
+    /// Starts the node of a machine.
+    pub(crate) fn start(&mut self, address: Address) {
+        self.hosts[address].start(&self.net, self.random.number(), self.scale);
+    }
+
+    /// Kills a node, which is restarted after a random delay.
+    pub(crate) fn end(&mut self, address: Address, power: bool) {
+        let host = &mut self.hosts[address];
+        if host.running.is_none() {
+            return;
+        }
+
+        self.net.note(format_args!("{address} is killed, power loss: {power}"));
+        if let Some(length) = host.disk.oversized_record(BATCH_BYTES * self.scale as usize) {
+            self.broken.push(format!("node {address} wrote a log record of {length} bytes"));
+        }
+
+        host.crash(&self.net, power.then_some(&mut self.random));
+        host.restart_at = Some(self.net.now() + self.random.within(50_000, 1_200_000));
+        self.agreement.forget(address);
+    }
+
+    /// Kills a node, which stays down until it is started.
+    pub(crate) fn shut_down(&mut self, address: Address) {
+        self.end(address, false);
+        self.hosts[address].restart_at = None;
+    }
+
+    /// Replaces a machine by a new one with an empty disk and the same flags. Its node is not started.
+    pub(crate) fn wipe(&mut self, address: Address) {
+        self.shut_down(address);
+        let flags = self.hosts[address].flags.clone();
+        self.hosts[address] = Host::new(address);
+        self.hosts[address].flags = flags;
+    }
+
+    pub(super) fn restart_due_nodes(&mut self) {
+        let now = self.net.now();
+        for address in 0..HOSTS {
+            if self.hosts[address].restart_at.is_some_and(|due| due <= now) {
+                self.start(address);
+            }
+        }
+    }
+
+    /// Does to the machines what the operator has decided.
+    pub(super) fn change_machines(&mut self) {
+        let changes = std::mem::take(&mut self.pending.lock().machines);
+        for change in changes {
+            self.net.note(format_args!("{change:?}"));
+            self.count("MembersChanged");
+            match change {
+                MachineChange::Retire(address) => self.wipe(address),
+                MachineChange::Start(address, members) => {
+                    // A node that still runs there has been removed.
+                    self.wipe(address);
+                    self.hosts[address].flags = Flags::added(members);
+                    self.start(address);
+                }
+            }
+        }
+    }
+
+    /// Handles started, failed and stopped nodes.
+    pub(super) fn handle_process_events(&mut self) {
+        for address in 0..HOSTS {
+            match self.hosts[address].news(&self.net) {
+                ProcessEvent::None => {}
+                ProcessEvent::Started => {
+                    self.net.note(format_args!("{address} has started"));
+                    if !self.hosts[address].disk.has_all_mounted() {
+                        self.broken.push(format!("node {address} started without its log"));
+                    }
+                }
+                ProcessEvent::StartFailed(error) => self.handle_failed_start(address, &error),
+                ProcessEvent::Ended(why) => self.handle_stop(address, &why),
+                ProcessEvent::Crashed(point) => {
+                    self.net.note(format_args!("{address} has reached the crash point {point}"));
+                    self.count(point.name());
+                    let power = self.random.one_in(2);
+                    self.end(address, power);
+                }
+            }
+        }
+    }
+
+    fn handle_failed_start(&mut self, address: Address, error: &StartError) {
+        self.net.note(format_args!("{address} failed to start: {error}"));
+        self.count("FailedStarts");
+        if matches!(error, StartError::LostDataDir { .. }) && self.replace_if_lost(address) {
+            return;
+        }
+
+        if !self.may_fail_to_start(address, error) {
+            self.broken.push(format!("node {address} failed to start: {error}"));
+        }
+        self.end(address, false);
+    }
+
+    /// Whether the error is a consequence of an injected fault.
+    fn may_fail_to_start(&mut self, address: Address, error: &StartError) -> bool {
+        let may_be_damaged = self.active.fragile == Some(address);
+        let Host { disk, flags, .. } = &mut self.hosts[address];
+        match error {
+            // The log is mounted again for the next start.
+            StartError::LostLog { .. } => disk.mount_log(),
+            _ if disk.read_errors.failures() > 0 => !error.is_permanent(),
+            StartError::Log(log::OpenError::Io { .. }) => disk.log.failures() > 0,
+            StartError::Store(store::OpenError::Snapshot(_)) | StartError::DataDir(_) => {
+                disk.snapshots.failures() > 0
+            }
+            StartError::NoSnapshot { .. } => may_be_damaged,
+            // The member will be added again, or the other nodes do not respond yet.
+            StartError::NoResponse(_) | StartError::NotAdded(_) => flags.existing,
+            // The log failed during the start.
+            StartError::Consensus(_) => disk.has_failed(),
+            _ => false,
+        }
+    }
+
+    fn handle_stop(&mut self, address: Address, why: &str) {
+        self.net.note(format_args!("{address} ended: {why}"));
+        if let Some(member) = self.hosts[address].disk.member() {
+            // It may detect its removal before the operator gets a response, or without one. The removal is
+            // verified at the end.
+            if why.contains("was removed from the cluster") && self.pending.lock().unwanted.contains(&member)
+            {
+                self.removed_members.insert(member);
+                return self.wipe(address);
+            }
+            if why == (StartError::LostDataDir { member }).to_string() && self.replace_if_lost(address) {
+                return;
+            }
+        }
+
+        if !self.hosts[address].disk.has_failed() {
+            self.broken.push(format!("node {address} stopped by itself: {why}"));
+        }
+        let power = self.random.one_in(2);
+        self.end(address, power);
+    }
+
+    /// Checks the invariants of a node, and that it stops after errors of its log.
+    pub(super) fn check_node(&mut self, address: Address, hash: bool) {
+        let host = &mut self.hosts[address];
+        let is_delayed = host.is_delayed();
+        let Some(running) = &mut host.running else { return };
+        if let Some(node) = &running.node {
+            self.broken.extend(self.agreement.look(address, node, hash));
+        }
+
+        if is_delayed || host.disk.log.failures() == 0 {
+            running.must_stop_by = None;
+            return;
+        }
+        let now = self.net.now();
+        if now > *running.must_stop_by.get_or_insert(now + STOPS_WITHIN) {
+            self.broken.push(format!("node {address} continues although its log has failed"));
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! Phases of a seed: faults under a workload, recovery and checks. Sometimes the cluster is then restored from
+//! a backup, and the phases are repeated.
+
+use super::workload::Workload;
+use super::{SECOND, Simulation};
+use crate::checks::{FIRST_REVISION, History, check};
+use crate::panics;
+use crate::random::Random;
+use pintle_raftstore::executor;
+
+/// Duration of fault injection. A long fault extends it.
+const FAULTS_DURATION: u64 = 12 * SECOND;
+/// Duration of fault injection after a restore.
+const RESTORED_FAULTS_DURATION: u64 = 5 * SECOND;
+
+/// Result of a simulated seed.
+#[derive(Debug, Default)]
+pub struct Outcome {
+    /// The seed.
+    pub seed: u64,
+    /// Hash of the trace.
+    pub trace: u64,
+    /// Number of events in the trace.
+    pub events: u64,
+    /// Violations.
+    pub broken: Vec<String>,
+    /// Simulated time, in milliseconds.
+    pub millis: u64,
+    /// Number of successful, rejected and unknown requests.
+    pub calls: [u64; 3],
+    /// Number of revisions.
+    pub revisions: u64,
+    /// Number of injected faults by kind.
+    pub faults: Vec<(String, u64)>,
+}
+
+/// Simulates a seed. With `prints_trace`, the trace is printed.
+pub fn simulate(seed: u64, prints_trace: bool) -> Outcome {
+    let mut random = Random::new(seed);
+    let _simulated = executor::simulate(random.number());
+    panics::forget();
+
+    let mut outcome = Outcome { seed, ..Outcome::default() };
+    let mut simulation = Simulation::new(random, prints_trace);
+    simulation.start_members();
+    let history = simulation.run_workload(FIRST_REVISION, FAULTS_DURATION, &mut outcome);
+
+    if let Some(history) = history
+        && simulation.random.one_in(6)
+        && let Some(revision) = simulation.restore_and_clear(&history)
+    {
+        simulation.run_workload(revision, RESTORED_FAULTS_DURATION, &mut outcome);
+    }
+    simulation.finish(outcome)
+}
+
+impl Simulation {
+    /// Runs clients and faults on a cluster that has no keys at `revision`. Returns the history if there was no
+    /// violation.
+    fn run_workload(&mut self, revision: u64, duration: u64, outcome: &mut Outcome) -> Option<History> {
+        let workload = self.start_workload(revision);
+        self.pending.lock().makes_random_changes = !self.random.one_in(3);
+        self.inject_faults(&workload, duration);
+
+        workload.stop_clients();
+        self.remove_faults();
+        self.await_recovery(&workload);
+
+        for (sum, calls) in outcome.calls.iter_mut().zip(workload.records.counts.all()) {
+            *sum += calls;
+        }
+        if !self.broken.is_empty() {
+            return None;
+        }
+
+        self.check_members();
+        let rest = self.final_state();
+        outcome.revisions += rest.revision - revision;
+        let checked = check(&workload.records, &workload.watched(), revision, &rest);
+        self.broken.extend(checked.broken);
+        self.broken.is_empty().then_some(checked.history)
+    }
+
+    fn inject_faults(&mut self, workload: &Workload, duration: u64) {
+        let begun = self.net.now();
+        let interval = *self.random.pick(&[700_000, 1_500_000, 3_000_000]).unwrap_or(&1_500_000);
+        // Some runs have faults before the first election.
+        let delay = if self.random.one_in(4) { 0 } else { 1_500_000 };
+        let mut next = begun + delay + self.random.below(interval);
+
+        while (self.net.now() < begun + duration || self.is_calm()) && self.broken.is_empty() {
+            if self.net.now() >= next {
+                self.inject_fault();
+                next = self.net.now() + self.random.below(interval) + 1;
+            }
+            self.undo(false);
+            self.step();
+            self.check_progress(&workload.records);
+        }
+    }
+
+    fn finish(mut self, outcome: Outcome) -> Outcome {
+        let (trace, events) = self.net.trace();
+        let millis = self.net.now() / 1000;
+
+        for host in &mut self.hosts {
+            host.crash(&self.net, None);
+        }
+        drop(self.operator);
+        drop(self.clients);
+        self.net.close();
+
+        let faults = self.counts.into_iter().collect();
+        Outcome { trace, events, broken: self.broken, millis, faults, ..outcome }
+    }
+}

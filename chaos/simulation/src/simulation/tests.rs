@@ -1,0 +1,78 @@
+//! Single faults that random runs hit only now and then, and the checks of progress.
+
+use super::{HOSTS, PROGRESS_WITHIN, SECOND, Simulation};
+use crate::checks::FIRST_REVISION;
+use crate::host::MEMBERS;
+use crate::random::Random;
+use pintle_raftstore::executor::{self, Device, SimulationGuard, Speed};
+
+/// A cluster of three that has begun with this many members.
+fn settled(initial: usize) -> (SimulationGuard, Simulation) {
+    let simulated = executor::simulate(1);
+    let mut simulation = Simulation::new(Random::new(1), false);
+    simulation.start_initial_members(initial);
+    simulation.run_until("the cluster did not start", |simulation| {
+        simulation.is_settled() && simulation.healthy_members().len() == MEMBERS
+    });
+    assert_eq!(simulation.broken, Vec::<String>::new());
+    (simulated, simulation)
+}
+
+#[test]
+fn leader_resigns_when_its_state_database_hangs() {
+    let (_simulated, mut simulation) = settled(MEMBERS);
+    let _workload = simulation.start_workload(FIRST_REVISION);
+    let hung = simulation.leader().unwrap();
+
+    simulation.hosts[hung].speeds.set(Device::State, Speed::Hung);
+    simulation.run_until("the leader stays", |simulation| simulation.leader().is_some_and(|now| now != hung));
+
+    assert_eq!(simulation.broken, Vec::<String>::new());
+    assert!(simulation.hosts[hung].node().unwrap().disk_stall().is_some());
+}
+
+#[test]
+fn wiped_founder_stops_and_is_replaced() {
+    let (_simulated, mut simulation) = settled(1);
+    let founder = simulation.hosts[0].disk.member();
+
+    // It is possible as soon as all members have announced themselves.
+    simulation.active.fragile = Some(0);
+    while !simulation.wipe_member(0) {
+        assert!(simulation.net.now() < 10 * SECOND);
+        simulation.step();
+    }
+    simulation.run_until("the founder was not replaced", Simulation::is_settled);
+
+    assert_eq!(simulation.broken, Vec::<String>::new());
+    assert_eq!(simulation.nodes().count(), MEMBERS);
+    assert_ne!(simulation.hosts[0].disk.member(), founder);
+}
+
+#[test]
+fn outage_is_a_violation_only_if_no_fault_explains_it() {
+    let (_simulated, mut simulation) = settled(MEMBERS);
+    let workload = simulation.start_workload(FIRST_REVISION);
+    let deadline = simulation.net.now() + PROGRESS_WITHIN + SECOND;
+
+    // The simulation does not know of these partitions.
+    for from in 0..HOSTS {
+        for to in 0..HOSTS {
+            simulation.net.cut(from, to);
+        }
+    }
+    while simulation.broken.is_empty() && simulation.net.now() < deadline {
+        simulation.step();
+        simulation.check_progress(&workload.records);
+    }
+    assert!(simulation.broken.concat().contains("no write was acknowledged"), "{:?}", simulation.broken);
+
+    simulation.broken.clear();
+    simulation.active.isolated = vec![vec![0]];
+    simulation.run_until("node 0 counts", |simulation| simulation.healthy_members() == [1, 2]);
+    assert!(simulation.has_healthy_majority());
+
+    simulation.hosts[1].pause(false);
+    simulation.run_until("node 1 counts", |simulation| simulation.healthy_since().is_none());
+    assert_eq!(simulation.broken, Vec::<String>::new());
+}
