@@ -258,8 +258,9 @@ impl Simulation {
         self.net.note(format_args!("the fault is a long one"));
         self.count("LongFaults");
 
-        // An earlier fault that ends could end this one, too.
+        // An earlier fault that ends could end this one, too, and a crash could end the healthy majority.
         self.undo(true);
+        self.active.crash_points.clear();
         self.active.has_had_long_fault = true;
         self.active.calm_until = self.net.now() + LONG_FAULT;
         Some(self.active.calm_until)

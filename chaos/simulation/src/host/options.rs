@@ -54,7 +54,7 @@ impl Flags {
         let factor = scale as usize;
         let store = store::MemoryLimits {
             recent_bytes: 6000 * factor,
-            unwritten_bytes: 20_000 * factor,
+            unwritten_bytes: 6000 * factor,
             cached_bytes: 8000 * factor,
             write_after: Duration::from_millis(100),
             write_bytes: 1500 * factor,
