@@ -286,7 +286,7 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
             &["records", "state_machine"],
             &["key_index", "log"],
             &["disk", "files"],
-            &["counted_body", "counters", "executor", "histograms"],
+            &["counted_body", "counters", "crash_point", "executor", "histograms"],
         ],
     },
     ModuleOrder {

@@ -303,6 +303,11 @@ impl Network {
             state.broken.push(format!("two leaders in term {term}: {known:x} and {leader:x}"));
         }
     }
+
+    /// Forgets the leaders of a cluster that was replaced: the terms of a restored one begin again.
+    pub(crate) fn forget_leaders(&self) {
+        self.0.lock().leaders.clear();
+    }
 }
 
 /// Addressing of a request.

@@ -4,7 +4,7 @@ use super::{Address, Network, RequestOptions, StreamSender, pipe};
 use futures_util::stream::{self, BoxStream};
 use futures_util::{FutureExt, StreamExt};
 use pintle_raftstore::node::{Node, PeerAccess, PeerCall};
-use pintle_raftstore::raft::{Member, Peer, PeerError, PeerFuture, Peers, Transport};
+use pintle_raftstore::raft::{Member, Peer, PeerError, PeerFuture, Peers, Rejection, Transport};
 use pintle_wire::pintle::peer as wire;
 use prost::Message;
 use std::sync::Arc;
@@ -54,8 +54,8 @@ impl Transport for NodeTransport {
         })
     }
 
-    fn peers(&self, _: u64, member: u64) -> Arc<dyn Peers> {
-        Arc::new(PeerConnections { from: self.clone(), member })
+    fn peers(&self, cluster: u64, member: u64) -> Arc<dyn Peers> {
+        Arc::new(PeerConnections { from: self.clone(), cluster, member })
     }
 }
 
@@ -63,13 +63,20 @@ impl Transport for NodeTransport {
 #[derive(Clone, Debug)]
 struct PeerConnections {
     from: NodeTransport,
+    cluster: u64,
     member: u64,
 }
 
 impl Peers for PeerConnections {
     fn peer(&self, id: u64, member: &Member) -> Arc<dyn Peer> {
         let address = address(&member.peer_urls);
-        Arc::new(PeerConnection { from: self.from.clone(), member: self.member, id, address })
+        Arc::new(PeerConnection {
+            from: self.from.clone(),
+            cluster: self.cluster,
+            member: self.member,
+            id,
+            address,
+        })
     }
 }
 
@@ -77,6 +84,7 @@ impl Peers for PeerConnections {
 #[derive(Clone, Debug)]
 struct PeerConnection {
     from: NodeTransport,
+    cluster: u64,
     /// ID of the sender.
     member: u64,
     id: u64,
@@ -101,8 +109,12 @@ impl PeerConnection {
             kind,
         };
         let (member, call) = (self.member, call(kind));
+        let cluster = self.cluster;
         let admitted = move |node: Node| {
             async move {
+                if kind != "introduce" {
+                    check_recipient(&node, cluster)?;
+                }
                 if let Some(call) = call {
                     PeerAccess::new(node.clone()).admit(member, call).await?;
                 }
@@ -145,10 +157,14 @@ impl PeerConnection {
         let net = &self.from.net;
         let due = net.now() + net.draw(TWICE_WITHIN);
         let id = self.id;
+        let cluster = self.cluster;
         net.at(
             due,
             Box::new(move |net| {
                 let Some(up) = net.up(to).filter(|up| up.node.identity().member == id) else { return };
+                if check_recipient(&up.node, cluster).is_err() {
+                    return;
+                }
                 net.note(format_args!("{to} receives a duplicate"));
                 up.runtime.spawn(async move {
                     let once = stream::iter([Ok(request)]).boxed();
@@ -157,6 +173,15 @@ impl PeerConnection {
             }),
         );
     }
+}
+
+/// Checks the cluster that a request for this node names, as over gRPC.
+fn check_recipient(node: &Node, cluster: u64) -> Result<(), PeerError> {
+    node.check_recipient(cluster, node.identity().member)?;
+    if cluster != node.identity().cluster {
+        return Err(PeerError::Rejected(Rejection::PermissionDenied("another cluster".to_owned())));
+    }
+    Ok(())
 }
 
 /// Access check of a request, same as over gRPC; `None` if it is always allowed.
