@@ -16,11 +16,8 @@ impl Simulation {
             others.retain(|other| !side.contains(other));
         }
 
-        // Over TCP, nothing arrives for long in one direction only. A leader whose heartbeats did would stay
-        // the leader without a quorum.
-        let is_long = self.is_calm();
         let direction = self.random.below(4);
-        let cuts_outgoing = direction != 0 || is_long;
+        let cuts_outgoing = direction != 0;
         let cuts_incoming = direction != 1;
         self.net
             .note(format_args!("{side:?} is cut off, outgoing: {cuts_outgoing}, incoming: {cuts_incoming}"));

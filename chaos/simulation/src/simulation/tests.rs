@@ -76,3 +76,22 @@ fn outage_is_a_violation_only_if_no_fault_explains_it() {
     simulation.run_until("node 1 counts", |simulation| simulation.healthy_since().is_none());
     assert_eq!(simulation.broken, Vec::<String>::new());
 }
+
+#[test]
+fn leader_that_reaches_only_one_follower_is_replaced() {
+    let (_simulated, mut simulation) = settled(MEMBERS);
+    simulation.pending.lock().jobs.push_back(crate::operator::Job::Add(MEMBERS));
+    simulation.run_until("no member was added", Simulation::is_settled);
+
+    let old = simulation.leader().unwrap();
+    let followers: Vec<_> = (0..=MEMBERS).filter(|address| *address != old).collect();
+    for follower in &followers[1..] {
+        simulation.net.cut(old, *follower);
+        simulation.net.cut(*follower, old);
+    }
+    simulation.run_until("the followers elect no leader", |simulation| {
+        let mut nodes = followers.iter().filter_map(|address| simulation.hosts[*address].node());
+        nodes.any(|node| node.leadership().is_leader)
+    });
+    assert_eq!(simulation.broken, Vec::<String>::new());
+}

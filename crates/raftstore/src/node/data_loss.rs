@@ -35,14 +35,16 @@ impl Node {
 
 /// Contacts the other members twice per election timeout while no leader is heard. One of them may be a
 /// founder with an empty data directory, which would found a second cluster before a vote request reaches it.
+/// A leader contacts those that do not respond, because it pauses its heartbeats when it has no quorum.
 pub(super) async fn contact_members_without_leader(inner: Arc<Inner>) {
     let interval = inner.settings.election / 2;
+    let responds = |id: u64| inner.consensus.last_ack_age(id).is_some_and(|age| age < interval);
     loop {
         let next = Instant::now() + interval;
-        if !inner.consensus.leadership().is_leader && !inner.consensus.has_heard_leader_within(interval) {
-            let others =
-                inner.consensus.members().into_iter().filter(|other| other.id != inner.identity.member);
-            let requests = others.map(|other| {
+        if !inner.consensus.has_heard_leader_within(interval) {
+            let mut others = inner.consensus.members();
+            others.retain(|other| other.id != inner.identity.member && !responds(other.id));
+            let requests = others.into_iter().map(|other| {
                 let peer = inner.peers.peer(other.id, &other.member);
                 async move { peer.members().await }
             });

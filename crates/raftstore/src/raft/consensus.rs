@@ -306,6 +306,9 @@ fn config(settings: RaftTimeouts) -> Result<openraft::Config, ConsensusError> {
         max_in_snapshot_log_to_keep: u64::MAX,
         enable_pre_vote: Some(true),
         enable_leader_restore: Some(false),
+        // etcd's CheckQuorum. A leader without a quorum pauses its heartbeats: the followers that it still
+        // reaches would never vote for another member. This is the shortest pause that openraft accepts.
+        quorum_loss_probe_interval: Some(election_max.saturating_mul(2)),
         ..openraft::Config::default()
     };
     config.validate().map_err(|error| ConsensusError::Stopped(error.to_string()))
