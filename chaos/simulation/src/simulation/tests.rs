@@ -95,3 +95,23 @@ fn leader_that_reaches_only_one_follower_is_replaced() {
     });
     assert_eq!(simulation.broken, Vec::<String>::new());
 }
+
+#[test]
+fn leader_that_has_removed_itself_makes_no_further_change() {
+    let (_simulated, mut simulation) = settled(MEMBERS);
+    simulation.pending.lock().jobs.push_back(crate::operator::Job::Add(MEMBERS));
+    simulation.run_until("no member was added", Simulation::is_settled);
+
+    let old = simulation.leader().unwrap();
+    let leader = simulation.net.up(old).unwrap();
+    let id = leader.node.identity().member;
+    let other = simulation.hosts[(old + 1) % MEMBERS].disk.member().unwrap();
+    simulation.pending.lock().unwanted.extend([id, other]);
+    leader.runtime.spawn(async move {
+        // The second change waits for the first.
+        let _ = tokio::join!(biased; leader.node.remove_member(id), leader.node.remove_member(other));
+    });
+
+    simulation.run_until("the leader stays", |simulation| simulation.hosts[old].running.is_none());
+    assert_eq!(simulation.broken, Vec::<String>::new());
+}

@@ -62,6 +62,12 @@ impl Consensus {
     /// Changing voters takes two entries. If the second is rejected for any reason, the first was written,
     /// and the next leader completes the change.
     async fn change(&self, change: ChangeMembers<u64, Member>) -> Result<(), ConsensusError> {
+        // A leader that has removed itself steps down a moment later. openraft would accept a change until
+        // then, and asserts that it does not.
+        if self.members().iter().all(|member| member.id != self.id) {
+            return Err(ConsensusError::NotLeader(None));
+        }
+
         let at = || *self.metrics.borrow_watched().membership_config.log_id();
         let before = at();
         match self.raft.change_membership(change, false).await.map_err(not_written) {
