@@ -49,18 +49,27 @@ pub fn parse_prefix(text: &str) -> Result<Cidr, String> {
 
 /// Why a text that was rejected is no address, and the rest of it from where that was found.
 fn ipv4(text: &str) -> (&'static str, &str) {
-    let (mut value, mut digits, mut dots) = (0, 0, 0);
+    let mut value = 0;
+    let mut digits = 0;
+    let mut dots = 0;
     for (at, c) in text.char_indices() {
         match c.to_digit(10) {
             Some(_) if digits == 1 && value == 0 => return ("IPv4 field has octet with leading zero", ""),
             Some(digit) if value * 10 + digit > 255 => return ("IPv4 field has value >255", ""),
-            Some(digit) => (value, digits) = (value * 10 + digit, digits + 1),
+            Some(digit) => {
+                value = value * 10 + digit;
+                digits += 1;
+            }
             None if c != '.' => return ("unexpected character", &text[at..]),
             None if digits == 0 || at + 1 == text.len() => {
                 return ("IPv4 field must have at least one digit", &text[at..]);
             }
             None if dots == 3 => return ("IPv4 address too long", ""),
-            None => (value, digits, dots) = (0, 0, dots + 1),
+            None => {
+                value = 0;
+                digits = 0;
+                dots += 1;
+            }
         }
     }
     ("IPv4 address too short", "")
@@ -68,7 +77,8 @@ fn ipv4(text: &str) -> (&'static str, &str) {
 
 fn ipv6(text: &str) -> (&'static str, &str) {
     let mut has_gap = text.starts_with("::");
-    let (mut rest, mut groups) = (text.strip_prefix("::").unwrap_or(text), 0);
+    let mut rest = text.strip_prefix("::").unwrap_or(text);
+    let mut groups = 0;
     while groups < 8 && !rest.is_empty() {
         let (digits, after) =
             rest.split_at(rest.find(|c: char| !c.is_ascii_hexdigit()).unwrap_or(rest.len()));

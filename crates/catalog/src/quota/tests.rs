@@ -87,7 +87,8 @@ fn usage_of(evaluator: &Evaluator, object: &Value, name: &str) -> String {
 fn status_counts_only_for_containers_that_can_be_resized() {
     let cpu = |amount: u8| format!(r#""resources":{{"requests":{{"cpu":"{amount}"}}}}"#);
     let infeasible = r#""conditions":[{"type":"PodResizePending","reason":"Infeasible"}]"#;
-    let (wanted, actual) = (cpu(9), cpu(1));
+    let wanted = cpu(9);
+    let actual = cpu(1);
     let init_status = format!(r#""initContainerStatuses":[{{"name":"c",{actual}}}]"#);
 
     for (spec, status, usage) in [

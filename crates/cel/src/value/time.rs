@@ -99,7 +99,8 @@ fn parse_offset(text: &str) -> Result<i32, EvalError> {
         digits.parse::<i16>().map(i32::from).map_err(|_| invalid())
     };
     let (hours, minutes) = text.split_once(':').unwrap_or((text, ""));
-    let (hours, minutes) = (number(hours)?, number(minutes)?);
+    let hours = number(hours)?;
+    let minutes = number(minutes)?;
     let minutes = if text.starts_with('-') { -minutes } else { minutes };
     Ok(hours * 3600 + minutes * 60)
 }
@@ -155,7 +156,8 @@ mod tests {
         for text in ["2009-02-13T23:31:30Z", "2009-02-13T23:31:30.05+01:30", "0001-01-01T00:00:00Z"] {
             assert_eq!(Timestamp::parse(text).unwrap().to_string(), text);
         }
-        let (first, second) = ("2009-02-13T23:31:30+01:00", "2009-02-13T22:31:30Z");
+        let first = "2009-02-13T23:31:30+01:00";
+        let second = "2009-02-13T22:31:30Z";
         assert_eq!(Timestamp::parse(first), Timestamp::parse(second));
         assert_eq!(Timestamp::parse("0000-12-31T23:59:59Z"), None);
     }

@@ -25,7 +25,8 @@ impl Strategy for EndpointSlice {
 
     fn prepare_for_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
         let ty = definition("io.k8s.api.discovery.v1.EndpointSlice");
-        let (after, before) = (FieldValue::root(object, ty), FieldValue::root(old, ty));
+        let after = FieldValue::root(object, ty);
+        let before = FieldValue::root(old, ty);
         if !after.get("endpoints").is_equal(&before.get("endpoints")) {
             // The dropped field counts as a change too.
             bump_when_unequal(ty, object, old, "endpoints");
@@ -59,7 +60,9 @@ fn drop_topology(object: &mut Value, old: &[Value]) {
         let Some(topology) = endpoint.take_at(&["deprecatedTopology"]) else { continue };
         let node = topology.as_map().and_then(host);
         let node = node.filter(|node| hosts.contains(node) && dns1123_subdomain(node).is_empty());
-        if let (Some(node), true) = (node, endpoint.get("nodeName").is_none_or(Value::is_null)) {
+        if let Some(node) = node
+            && endpoint.get("nodeName").is_none_or(Value::is_null)
+        {
             fields::set(ty, endpoint, "nodeName", node);
         }
     }

@@ -67,7 +67,8 @@ fn slice(
         _ => errors.push(ty.not_supported(&["FQDN", "IPv4", "IPv6"])),
     }
     ports(&object.get("ports"), errors);
-    let (before, list) = (errors.len(), object.get("endpoints"));
+    let before = errors.len();
+    let list = object.get("endpoints");
     endpoints(&list, ty.text(), errors);
     if errors.len() > before && old.is_some_and(|old| list.is_equal(&old.get("endpoints"))) {
         errors.truncate(before);
@@ -82,7 +83,8 @@ fn ports(ports: &FieldValue<'_>, errors: &mut ErrorList) {
     }
     let mut seen = Lookup::new();
     for port in ports.items() {
-        let (name, protocol) = (port.get("name"), port.get("protocol"));
+        let name = port.get("name");
+        let protocol = port.get("protocol");
         if !name.text().is_empty() {
             errors.extend(name.each_invalid(names::dns1123_label(name.text())));
         }
