@@ -77,8 +77,8 @@ impl Val<'_> {
             ));
         }
         match self {
-            Val::List(crate::List::Items { items, .. }) => {
-                items.iter().for_each(|item| item.check_names(expected, errors));
+            Val::List(list @ (crate::List::Items { .. } | crate::List::Sum { .. })) => {
+                list.iter().flatten().for_each(|item| item.check_names(expected, errors));
             }
             Val::Map(crate::Map::Entries { entries, .. }) => {
                 for (key, value) in entries.iter() {

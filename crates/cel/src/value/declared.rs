@@ -266,7 +266,7 @@ impl SizeOf for DeclaredType {
 
 impl DeclaredKind {
     /// Error of a value that has the type `found` in Go.
-    fn mismatch(&self, found: &str) -> EvalError {
+    pub(super) fn mismatch(&self, found: &str) -> EvalError {
         let expected = match self {
             DeclaredKind::IntOrString => "XIntOrString value to be either a string or integer".to_owned(),
             DeclaredKind::List(..) => "an array for the provided schema with type=array".to_owned(),
@@ -287,7 +287,7 @@ pub(crate) fn take_parsed_bytes() -> usize {
     PARSED_BYTES.take()
 }
 
-fn read_text<'a>(kind: &DeclaredKind, text: &Str) -> Result<Val<'a>, EvalError> {
+pub(super) fn read_text<'a>(kind: &DeclaredKind, text: &Str) -> Result<Val<'a>, EvalError> {
     PARSED_BYTES.set(PARSED_BYTES.get().saturating_add(text.len()));
     match kind {
         DeclaredKind::Bytes => strfmt::parse_bytes(text)

@@ -49,7 +49,9 @@ impl Index {
         context.copy(list.len())?;
         let mut index = Index { keys, positions: BTreeMap::new() };
         for (at, item) in plain.iter().enumerate() {
-            let identity = index.identity(&item?, context)?;
+            // Only a sum has items that can't be read.
+            let Ok(item) = item else { continue };
+            let identity = index.identity(&item, context)?;
             index.positions.insert(identity, at);
         }
         Ok(index)
@@ -101,25 +103,29 @@ pub(crate) fn join<'a>(
     second: &List<'a>,
 ) -> Result<List<'a>, EvalError> {
     context.copy(first.len() + second.len())?;
-    let mut items = first.iter().collect::<Result<Vec<_>, _>>()?;
-    let added = second.iter().collect::<Result<Vec<_>, _>>()?;
+    let read = |item: Result<Val<'a>, EvalError>| item.and_then(|item| first.read_added(item));
+    let mut items: Vec<_> = first.iter().collect();
     if *first.kind() == ListKind::Atomic {
-        items.extend(added);
-        return Ok(List::new(items, first.kind()));
+        items.extend(second.iter().map(read));
+        return Ok(List::sum(items, first.ty()));
     }
 
     let mut index = Index::new(first, context)?;
-    for item in added {
-        let identity = index.identity(&item, context)?;
+    for item in second.iter() {
+        let Ok(value) = &item else {
+            items.push(item);
+            continue;
+        };
+        let identity = index.identity(value, context)?;
         match (index.positions.get(&identity).copied(), index.keys.is_some()) {
-            (Some(at), true) => items[at] = item,
+            (Some(at), true) => items[at] = read(item),
             (Some(_), false) => {}
-            (None, true) => items.push(item),
+            (None, true) => items.push(read(item)),
             (None, false) => {
                 index.positions.insert(identity, items.len());
-                items.push(item);
+                items.push(read(item));
             }
         }
     }
-    Ok(List::new(items, first.kind()))
+    Ok(List::sum(items, first.ty()))
 }

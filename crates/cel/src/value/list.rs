@@ -1,6 +1,7 @@
 //! Lists.
 
-use super::{DeclaredKind, DeclaredType, ListKind, Val};
+use super::declared::read_text;
+use super::{DeclaredKind, DeclaredType, ListKind, Map, Val};
 use crate::eval::EvalError;
 use pintle_meta::{Value, value};
 use std::sync::Arc;
@@ -19,8 +20,15 @@ pub enum List<'a> {
     Items {
         /// Items.
         items: Arc<Vec<Val<'a>>>,
-        /// Kind of the declared list that it was made from.
-        kind: &'a ListKind,
+        /// Levels of lists and maps, this one included.
+        depth: u32,
+    },
+    /// Result of `+`: values or their errors, which only an expression that reads them gets.
+    Sum {
+        /// Items.
+        items: Arc<Vec<Result<Val<'a>, EvalError>>>,
+        /// Type of the first operand.
+        ty: Option<&'a DeclaredType>,
         /// Levels of lists and maps, this one included.
         depth: u32,
     },
@@ -28,9 +36,15 @@ pub enum List<'a> {
 
 impl<'a> List<'a> {
     /// List of these values.
-    pub(crate) fn new(items: Vec<Val<'a>>, kind: &'a ListKind) -> List<'a> {
+    pub(crate) fn new(items: Vec<Val<'a>>) -> List<'a> {
         let depth = items.iter().map(Val::depth).max().unwrap_or_default() + 1;
-        List::Items { items: Arc::new(items), kind, depth }
+        List::Items { items: Arc::new(items), depth }
+    }
+
+    /// Sum of a list of this type and another one.
+    pub(super) fn sum(items: Vec<Result<Val<'a>, EvalError>>, ty: Option<&'a DeclaredType>) -> List<'a> {
+        let depth = items.iter().flatten().map(Val::depth).max().unwrap_or_default() + 1;
+        List::Sum { items: Arc::new(items), ty, depth }
     }
 
     /// Number of items.
@@ -38,6 +52,7 @@ impl<'a> List<'a> {
         match self {
             List::Json { items, .. } => items.len(),
             List::Items { items, .. } => items.len(),
+            List::Sum { items, .. } => items.len(),
         }
     }
 
@@ -57,6 +72,7 @@ impl<'a> List<'a> {
                 None => Ok(None),
             },
             List::Items { items, .. } => Ok(items.get(index).cloned()),
+            List::Sum { items, .. } => items.get(index).cloned().transpose(),
         }
     }
 
@@ -65,13 +81,59 @@ impl<'a> List<'a> {
         (0..self.len()).map(|index| self.get(index).map(|item| item.unwrap_or(Val::Null)))
     }
 
+    /// Declared type of the list.
+    pub(super) fn ty(&self) -> Option<&'a DeclaredType> {
+        match self {
+            List::Json { ty, .. } | List::Sum { ty, .. } => *ty,
+            List::Items { .. } => None,
+        }
+    }
+
     /// Kind of the declared list.
     pub(crate) fn kind(&self) -> &'a ListKind {
-        match self {
-            List::Json { ty: Some(DeclaredType { kind: DeclaredKind::List(_, kind), .. }), .. } => kind,
-            List::Items { kind, .. } => kind,
+        match self.ty() {
+            Some(DeclaredType { kind: DeclaredKind::List(_, kind), .. }) => kind,
             _ => &ListKind::Atomic,
         }
+    }
+
+    /// Reads an item that `+` adds to this list. Kubernetes takes its value in Go for JSON, so it can't read durations,
+    /// times, bytes, nulls, or lists and maps that an expression made.
+    ///
+    /// Upstream: common.unstructuredList.Add
+    pub(super) fn read_added(&self, item: Val<'a>) -> Result<Val<'a>, EvalError> {
+        let Some(DeclaredType { kind: DeclaredKind::List(item_type, _), .. }) = self.ty() else {
+            return Ok(item);
+        };
+        match (&item_type.kind, &item) {
+            (DeclaredKind::Any | DeclaredKind::Untyped, _)
+            | (DeclaredKind::Bool, Val::Bool(_))
+            | (DeclaredKind::Int | DeclaredKind::IntOrString, Val::Int(_))
+            | (DeclaredKind::Double, Val::Double(_))
+            | (DeclaredKind::String | DeclaredKind::IntOrString, Val::String(_))
+            | (DeclaredKind::List(..), Val::List(List::Json { .. } | List::Sum { ty: Some(_), .. }))
+            | (DeclaredKind::Map(_) | DeclaredKind::Object(_), Val::Map(Map::Json { .. })) => Ok(item),
+            (DeclaredKind::Double, Val::Int(number)) => Ok(Val::Double(*number as f64)),
+            (kind, Val::String(text)) => read_text(kind, text),
+            (kind, other) => Err(kind.mismatch(native_type(other))),
+        }
+    }
+}
+
+/// Type in Go of the value that cel-go wraps.
+fn native_type(value: &Val<'_>) -> &'static str {
+    match value {
+        Val::Null => "structpb.NullValue",
+        Val::Bool(_) => "bool",
+        Val::Int(_) => "int64",
+        Val::Uint(_) => "uint64",
+        Val::Double(_) => "float64",
+        Val::Bytes(_) => "[]uint8",
+        Val::Duration(_) => "time.Duration",
+        Val::Timestamp(_) => "time.Time",
+        Val::List(_) => "[]ref.Val",
+        Val::Map(_) => "map[ref.Val]ref.Val",
+        other => other.go_type(),
     }
 }
 

@@ -88,7 +88,7 @@ impl<'a> Val<'a> {
 
     /// List of values.
     pub fn list(items: Vec<Val<'a>>) -> Val<'a> {
-        Val::List(List::new(items, &ListKind::Atomic))
+        Val::List(List::new(items))
     }
 
     /// Map from texts to values.
@@ -108,7 +108,7 @@ impl<'a> Val<'a> {
     /// Levels of lists and maps that an expression made. Parts of objects have none.
     pub(crate) fn depth(&self) -> u32 {
         match self {
-            Val::List(List::Items { depth, .. })
+            Val::List(List::Items { depth, .. } | List::Sum { depth, .. })
             | Val::Map(Map::Entries { depth, .. } | Map::Results { depth, .. }) => *depth,
             Val::Optional(Some(value)) => value.depth(),
             _ => 0,

@@ -115,6 +115,17 @@ fn durations_have_days_and_weeks() {
 }
 
 #[test]
+fn durations_that_are_added_to_a_declared_list_can_be_counted_but_not_read() {
+    let errors = |rule: &str| errors_of_rule(&format!(r#"{{"rule":"{rule}"}}"#)).concat();
+
+    assert_eq!(errors("size(self.pauses + [self.keep]) == 1"), "");
+    assert_eq!(errors("([self.keep] + self.pauses)[0] == self.keep"), "");
+    assert!(
+        errors("(self.pauses + [self.keep])[0] == self.keep").contains("expected string, got time.Duration")
+    );
+}
+
+#[test]
 fn items_are_found_by_keys_that_expressions_cannot_write() {
     let schema = schema(
         r#"{"type":"object","properties":{"list":{"type":"array","x-kubernetes-validations":[{"rule":"self == oldSelf"}],
