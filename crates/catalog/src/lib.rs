@@ -10,6 +10,7 @@
 //! data/overlay/*.facts --> their defaults ---------+
 //! data/outdated.facts --> kinds that are not served any more
 //! data/resources.facts --> Resource ---------------+ <-- strategy/GROUP/KIND.rs, validation/GROUP/KIND.rs
+//! data/columns.texts --> descriptions of its columns
 //! data/removed/*.facts --> types of removed versions <-- strategy/removed_versions/
 //! data/bootstrap.facts --> objects that a new server creates
 //! data/configuration.facts --> types of configuration files

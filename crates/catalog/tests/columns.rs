@@ -43,6 +43,20 @@ fn columns_match_kube_apiserver() {
 }
 
 #[test]
+fn all_columns_have_descriptions() {
+    let mut missing = Vec::new();
+    for version in catalog().resources().iter().flat_map(|resource| &resource.versions) {
+        let of_subresources = version.subresources.iter().flat_map(|subresource| &subresource.columns);
+        for column in version.columns.iter().chain(of_subresources) {
+            if column.description.is_empty() {
+                missing.push(format!("{}: {}", version.kind, column.name));
+            }
+        }
+    }
+    assert!(missing.is_empty(), "{}", missing.join("\n"));
+}
+
+#[test]
 fn cell_paths_exist_in_schema() {
     let mut problems = Vec::new();
     for resource in catalog().resources() {

@@ -11,9 +11,9 @@
 //!     sub NAME GROUP/VERSION/KIND VERB,... [resets=MEMBER,...] [connect[=subpath] | text=GROUP/VERSION/KIND]
 //! ```
 
+use super::column_descriptions::ColumnDescriptions;
 use super::flags::names;
 use super::types::Definitions;
-use crate::openapi::{CREATION_DESCRIPTION, NAME_DESCRIPTION};
 use crate::{strategy, validation};
 use pintle_meta::{GroupVersionKind, Str};
 use pintle_schema::resource::{
@@ -28,7 +28,9 @@ type Groups = Vec<(Str, Vec<Str>)>;
 
 /// Groups in order, and all resources.
 pub(crate) fn read(text: &str, definitions: &Definitions) -> (Groups, Vec<Arc<Resource>>) {
-    let (mut groups, mut resources) = (Vec::new(), Vec::new());
+    let descriptions = ColumnDescriptions::read();
+    let mut groups = Vec::new();
+    let mut resources = Vec::new();
     let mut lines = text.lines().peekable();
     while let Some(line) = lines.next() {
         if let Some(rest) = line.strip_prefix("group ") {
@@ -39,13 +41,18 @@ pub(crate) fn read(text: &str, definitions: &Definitions) -> (Groups, Vec<Arc<Re
             while let Some(line) = lines.next_if(|line| line.starts_with("  ")) {
                 body.push(line);
             }
-            resources.push(Arc::new(resource(rest, &body, definitions)));
+            resources.push(Arc::new(resource(rest, &body, definitions, &descriptions)));
         }
     }
     (groups, resources)
 }
 
-fn resource(heading: &str, body: &[&str], definitions: &Definitions) -> Resource {
+fn resource(
+    heading: &str,
+    body: &[&str],
+    definitions: &Definitions,
+    descriptions: &ColumnDescriptions,
+) -> Resource {
     let words: Vec<&str> = heading.split(' ').collect();
     let [group_word, plural, singular, kind, scope] = words[..] else {
         panic!("a resource has five words: {heading}")
@@ -86,7 +93,10 @@ fn resource(heading: &str, body: &[&str], definitions: &Definitions) -> Resource
             }
             "sub" => {
                 let version = last(&mut made.versions);
-                let sub = subresource(rest, &version.kind, definitions);
+                let mut sub = subresource(rest, &version.kind, definitions);
+                if let Some(schema) = &sub.schema {
+                    descriptions.fill(&mut sub.columns, &sub.kind.kind, schema);
+                }
                 version.subresources.push(sub);
             }
             other => panic!("unknown line {other:?}"),
@@ -95,6 +105,7 @@ fn resource(heading: &str, body: &[&str], definitions: &Definitions) -> Resource
     if columns.is_empty() {
         columns = default_columns();
     }
+    descriptions.fill(&mut columns, kind, &made.versions[0].schema);
     made.versions.iter_mut().for_each(|version| version.columns.clone_from(&columns));
     made
 }
@@ -250,11 +261,7 @@ fn column(text: &str) -> Column {
         name: name.into(),
         ty: ty.into(),
         format: format.into(),
-        description: match source {
-            ".metadata.name" => NAME_DESCRIPTION.clone(),
-            ".metadata.creationTimestamp" | "age:.metadata.creationTimestamp" => CREATION_DESCRIPTION.clone(),
-            _ => Str::new(),
-        },
+        description: Str::new(),
         priority: priority.parse().expect("a priority is a number"),
         cell: cell(source),
     }
