@@ -18,6 +18,27 @@ fn spec_of(ty: &Struct, spec: &str) -> String {
 }
 
 #[test]
+fn errors_name_embedded_structs() {
+    let pod = schema("", "v1", "Pod");
+    let error =
+        decode::json(br#"{"spec":{"volumes":[{"configMap":{"name":1}}]}}"#, pod).unwrap_err().to_string();
+
+    let path = "ConfigMapVolumeSource.spec.volumes.VolumeSource.configMap.LocalObjectReference.name";
+    assert!(error.contains(path), "{error}");
+}
+
+#[test]
+fn negative_zero_is_a_port_unless_it_has_a_fraction() {
+    let service = schema("", "v1", "Service");
+    let decode_port = |port: &str| {
+        decode::json(format!(r#"{{"spec":{{"ports":[{{"targetPort":{port}}}]}}}}"#).as_bytes(), service)
+    };
+
+    assert_eq!(decode_port("-0").unwrap().value, decode_port("0").unwrap().value);
+    assert!(decode_port("-0.0").is_err());
+}
+
+#[test]
 fn zero_time_is_null() {
     let lease = schema("coordination.k8s.io", "v1", "Lease");
     let sent = br#"{"spec":{"acquireTime":null,"renewTime":"0001-01-01T00:00:00.000000Z"}}"#;

@@ -101,9 +101,15 @@ impl<'a> DecodeErrors<'a> {
             Step::Field(owner, field) => Some((owner, field)),
             _ => None,
         });
-        let (mut path, mut innermost) = (String::new(), None);
+        let mut path = String::new();
+        let mut innermost = None;
         for (owner, field) in fields {
             if !path.is_empty() {
+                path.push('.');
+            }
+            // Go also names the embedded structs that a field comes from.
+            if let Some((embedded, _)) = field.go_name.rsplit_once('.') {
+                path.push_str(embedded);
                 path.push('.');
             }
             path.push_str(&field.name);

@@ -86,6 +86,10 @@ fn int_or_string(value: Value) -> Result<Option<Value>, UnmarshalError> {
     let found = match &value {
         Value::String(_) => return Ok(Some(value)),
         Value::Int(number) if i32::try_from(*number).is_ok() => return Ok(Some(value)),
+        // JSON's `-0` is an integer for Go.
+        Value::Float(number) if *number == 0.0 && number.is_sign_negative() => {
+            return Ok(Some(Value::Int(0)));
+        }
         Value::Int(number) => format!("number {number}"),
         Value::Float(number) => format!("number {}", pintle_meta::value::float_text(*number)),
         Value::Number(text) => format!("number {text}"),
