@@ -38,6 +38,12 @@ fn decode_below(ty: &Struct, schema: &mut Value, levels: usize) {
         _ => return,
     };
 
+    // Go ignores `items` unless it has at least one schema.
+    let has_schema = |items: &Value| items.as_map().is_some() || !items.items_at(&[]).is_empty();
+    if members.get("items").is_some_and(|items| !has_schema(items)) {
+        members.remove("items");
+    }
+
     for (name, member) in members.iter_mut() {
         match (name.as_str(), member) {
             ("items" | "additionalProperties" | "additionalItems", nested)
