@@ -29,10 +29,9 @@ const DELETE_PRIMITIVES: &str = "$deleteFromPrimitiveList";
 /// # Errors
 /// [`PatchError::Malformed`] if it is not a JSON object.
 pub fn parse(bytes: &[u8]) -> Result<Value, PatchError> {
-    match parse_object(bytes) {
-        Ok(map) => Ok(Value::Map(map.unwrap_or_default())),
-        Err(text) => Err(PatchError::Malformed(text)),
-    }
+    let patch = Value::Map(parse_object(bytes).map_err(PatchError::Malformed)?.unwrap_or_default());
+    // Go reads it into maps, so the raw JSON that it sets is stored with sorted keys.
+    Ok(crate::decode::sorted(&patch).unwrap_or(patch))
 }
 
 /// Applies `patch` to `target`, which has the type `ty`.
