@@ -110,7 +110,8 @@ async fn allocate_ports(
     let choose = |ports: &mut service_allocation::NodePortRange| {
         let mut chosen = before.clone();
         let free = ports.clone();
-        let mut choice = NodePortAllocation { ports, chance: &mut chance, dry_run };
+        let mut choice =
+            NodePortAllocation { ports, chance: &mut chance, dry_run: dry_run.then(Default::default) };
         let left = service_allocation::allocate_node_ports(&mut chosen, old, &mut choice)
             .map_err(|error| to_status(before.name(), error))?;
         let taken: Vec<i64> = ports.iter().filter(|port| !free.has(*port)).collect();

@@ -6,7 +6,10 @@ use crate::cells::count_at;
 use crate::fields::{definition, items_mut, set, set_at};
 use crate::strategy::core::service::{ServiceType, ty};
 use pintle_meta::{FieldError, Value};
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+/// First port that a dry run makes up. It is above the default range.
+const FIRST_DUMMY_PORT: i64 = 32_769;
 
 /// Parameters of a node port allocation.
 pub struct NodePortAllocation<'a> {
@@ -14,8 +17,8 @@ pub struct NodePortAllocation<'a> {
     pub ports: &'a mut NodePortRange,
     /// Random number below its argument.
     pub chance: &'a mut dyn FnMut(u64) -> u64,
-    /// Nothing is stored. kube-apiserver does not check the range then.
-    pub dry_run: bool,
+    /// Ports that a dry run has taken; `None` for other writes. kube-apiserver does not check their range.
+    pub dry_run: Option<BTreeSet<i64>>,
 }
 
 /// Allocates the node ports that a Service needs in addition to those of `old`, and returns the ones to release once it
@@ -60,13 +63,21 @@ pub fn allocated_node_ports(service: &Value) -> Vec<i64> {
 
 impl NodePortAllocation<'_> {
     fn take(&mut self, port: i64) -> Result<(), NodePortError> {
-        match self.ports.allocate(port) {
-            Err(NodePortError::OutOfRange(_)) if self.dry_run => Ok(()),
-            taken => taken,
+        let Some(taken) = &mut self.dry_run else { return self.ports.allocate(port) };
+        if self.ports.has(port) || !taken.insert(port) {
+            return Err(NodePortError::Taken);
         }
+        Ok(())
     }
 
+    /// Upstream: portallocator.PortAllocationOperation.AllocateNext
     fn take_any(&mut self) -> Result<i64, AllocationError> {
+        if let Some(taken) = &mut self.dry_run {
+            let port = taken.last().map_or(FIRST_DUMMY_PORT, |highest| (highest + 1).max(1));
+            taken.insert(port);
+            return Ok(port);
+        }
+
         let any = self.ports.allocate_next(self.chance);
         any.map_err(|why| AllocationError::Internal(format!("failed to allocate a nodePort: {why}")))
     }

@@ -161,7 +161,8 @@ fn node_ports(old: Option<&str>, spec: &str, dry_run: bool) -> String {
     let mut ports = NodePortRange::new(30_000, 30_019);
     [30_000, 30_001].into_iter().for_each(|port| ports.allocate(port).unwrap());
     let (mut made, old) = (service(spec), old.map(service));
-    let mut choice = NodePortAllocation { ports: &mut ports, chance: &mut |_| 0, dry_run };
+    let mut choice =
+        NodePortAllocation { ports: &mut ports, chance: &mut |_| 0, dry_run: dry_run.then(Default::default) };
     match allocate_node_ports(&mut made, old.as_ref(), &mut choice) {
         Ok(left) => {
             let ports: Vec<i64> = made
@@ -239,11 +240,19 @@ fn node_ports_are_allocated_and_released() {
     ] {
         assert_eq!(node_ports(old, spec, false), wanted, "{spec}");
     }
-    assert_eq!(
-        node_ports(None, r#"{"type":"NodePort","ports":[{"port":81,"nodePort":99}]}"#, true),
-        "[99] 0 -[]"
-    );
     assert_eq!(allocated_node_ports(&service(LOCAL)), [30_000, 30_001]);
+}
+
+#[test]
+fn dry_run_makes_up_node_ports_outside_of_the_range() {
+    let dry_run = |ports: &str| node_ports(None, &format!(r#"{{"type":"NodePort","ports":{ports}}}"#), true);
+
+    assert_eq!(dry_run(r#"[{"port":80},{"port":81}]"#), "[32769, 32770] 0 -[]");
+    assert_eq!(dry_run(r#"[{"port":80,"nodePort":99},{"port":81}]"#), "[99, 100] 0 -[]");
+    assert!(dry_run(r#"[{"port":80,"nodePort":30000}]"#).contains("already allocated"));
+    assert!(
+        dry_run(r#"[{"port":80,"nodePort":99},{"port":81,"nodePort":99}]"#).contains("already allocated")
+    );
 }
 
 #[test]
