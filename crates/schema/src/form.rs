@@ -80,6 +80,22 @@ pub fn from_stored(
     bytes: &[u8],
     revision: u64,
 ) -> Result<Value, StoredError> {
+    let mut object = from_stored_with_hidden_fields(resource, storage, version, bytes, revision)?;
+    resource.strategy.hide_fields(&mut object);
+    Ok(object)
+}
+
+/// [`from_stored`] for a write, which must keep the fields that responses lack.
+///
+/// # Errors
+/// Those of [`from_stored`].
+pub fn from_stored_with_hidden_fields(
+    resource: &Resource,
+    storage: &Storage,
+    version: &Version,
+    bytes: &[u8],
+    revision: u64,
+) -> Result<Value, StoredError> {
     if storage.schema.is_open()
         && let Some(json) = bytes.strip_suffix(CONVERTED)
     {
@@ -221,7 +237,7 @@ pub fn converted_bytes(object: &Value) -> Bytes {
     Bytes::from(bytes)
 }
 
-/// Converts an object from its stored form to `version`, with the resourceVersion `revision`.
+/// Converts an object from its stored form to `version`, with the resourceVersion `revision` and its hidden fields.
 pub fn serve(
     resource: &Resource,
     storage: &Storage,

@@ -61,5 +61,6 @@ fn is_changed_by_defaults(resource: &Resource, version: &Version, message: &[u8]
     let mut whole = part.clone();
     resource.strategy.set_defaults(&version.name, &mut whole);
     resource.strategy.default_on_read(&mut whole);
+    resource.strategy.hide_fields(&mut whole);
     Some(whole != part)
 }

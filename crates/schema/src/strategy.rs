@@ -55,8 +55,11 @@ pub trait Strategy: Debug + Send + Sync {
     /// the same fields.
     fn default_on_read(&self, _object: &mut Value) {}
 
-    /// Fields that [`Strategy::set_defaults`] and [`Strategy::default_on_read`] read. Required for strategies with
-    /// either.
+    /// Removes stored fields that responses lack. Patches and applies start from the object with them.
+    fn hide_fields(&self, _object: &mut Value) {}
+
+    /// Fields that [`Strategy::set_defaults`], [`Strategy::default_on_read`] and [`Strategy::hide_fields`] read. Required
+    /// for strategies with any of them.
     fn defaulting_inputs(&self) -> FieldMask {
         FieldMask::PRESENCE
     }

@@ -52,10 +52,12 @@ impl Strategy for Service {
     ) {
     }
 
-    /// kube-apiserver may have stored an ExternalName service with an internal traffic policy, which it does not
-    /// return.
     fn default_on_read(&self, object: &mut Value) {
         allocation::complete(object, None);
+    }
+
+    /// An ExternalName Service keeps its internal traffic policy, which applies again after a change of the type.
+    fn hide_fields(&self, object: &mut Value) {
         if object.text_at(&["spec", "type"]) == "ExternalName" && is_set(object, &INTERNAL_POLICY) {
             object.take_at(&INTERNAL_POLICY);
         }

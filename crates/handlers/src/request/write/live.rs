@@ -101,8 +101,15 @@ pub(super) async fn refresh(
 }
 
 fn read_object(ctx: &WriteContext, key: &[u8], bytes: &[u8], revision: Revision) -> Result<Value, Status> {
-    form::from_stored(&ctx.endpoint.resource, ctx.storage()?, ctx.endpoint.version(), bytes, revision.get())
-        .map_err(|error| undecodable_status(key, &error))
+    let endpoint = &ctx.endpoint;
+    form::from_stored_with_hidden_fields(
+        &endpoint.resource,
+        ctx.storage()?,
+        endpoint.version(),
+        bytes,
+        revision.get(),
+    )
+    .map_err(|error| undecodable_status(key, &error))
 }
 
 /// Outcome of [`refresh`].

@@ -218,7 +218,15 @@ impl WriteContext {
 
     /// Response with the object in the negotiated format.
     fn respond(&self, code: u16, object: Value) -> Result<Response, Status> {
-        self.encoder()?.object(code, self.endpoint.document_of(object))
+        self.encoder()?.object(code, self.visible_document(object))
+    }
+
+    /// Document of an object without its hidden fields. kube-apiserver's subresources do not hide them.
+    fn visible_document(&self, mut object: Value) -> Value {
+        if self.subresource().is_empty() {
+            self.endpoint.resource.strategy.hide_fields(&mut object);
+        }
+        self.endpoint.document_of(object)
     }
 
     fn not_found(&self) -> Status {

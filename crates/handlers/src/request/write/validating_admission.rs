@@ -61,7 +61,7 @@ pub(super) async fn update(
     is_dry_run: bool,
 ) -> Result<Admitted, Status> {
     // Unlike mutating admission, it gets a Scale without managed fields.
-    let old = ctx.endpoint.document_of(live.object.clone());
+    let old = ctx.visible_document(live.object.clone());
     validate(ctx, Operation::Update { old: &old }, valid, is_dry_run).await
 }
 
