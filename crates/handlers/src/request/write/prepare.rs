@@ -100,8 +100,9 @@ fn restore(ctx: &WriteContext, object: &mut Value, old: &Value, field: &str) {
             let managed = object.metadata().and_then(|meta| meta.get("managedFields")).cloned();
             restore_top_level(ctx, object, old, field);
             object_meta::set_meta(schema, object, "resourceVersion", version);
-            if let Some(managed) = managed {
-                object_meta::set_meta(schema, object, "managedFields", managed);
+            match managed {
+                Some(managed) => object_meta::set_meta(schema, object, "managedFields", managed),
+                None => drop(object.remove_meta("managedFields")),
             }
         }
         None => restore_top_level(ctx, object, old, field),
