@@ -54,7 +54,7 @@ pub(crate) async fn route(
     }
 
     let served = custom::served(&server, info).await?;
-    let Some((endpoint, verb)) = find(&served, &request)? else { return Ok(not_found()) };
+    let Some((endpoint, verb)) = find(&served, &request, &warnings)? else { return Ok(not_found()) };
     measure::resource(&server, &request, &endpoint, verb);
     if let Some(warning) = &endpoint.version().deprecated {
         warnings.add(warning.clone());
@@ -92,7 +92,11 @@ async fn dispatch(
 
 /// Returns the endpoint and verb of a resource request. `None` where kube-apiserver has no such API group, or
 /// does not recognize the path as one of a resource.
-fn find(served: &ServedResources, request: &Authorized) -> Result<Option<(ResourceEndpoint, Verb)>, Status> {
+fn find(
+    served: &ServedResources,
+    request: &Authorized,
+    warnings: &Warnings,
+) -> Result<Option<(ResourceEndpoint, Verb)>, Status> {
     let info = &request.received.info;
     if info.path.starts_with("//") {
         return Ok(None);
@@ -104,7 +108,13 @@ fn find(served: &ServedResources, request: &Authorized) -> Result<Option<(Resour
 
     let endpoint = ResourceEndpoint::new(Arc::clone(resource), at);
     if endpoint.resource.is_custom() {
-        return custom::locate(endpoint, info);
+        // kube-apiserver warns of a deprecated version before it checks the subresource and the verb.
+        let deprecated = endpoint.version().deprecated.clone();
+        return custom::locate(endpoint, info).inspect_err(|_| {
+            if let Some(warning) = deprecated {
+                warnings.add(warning);
+            }
+        });
     }
     let endpoint = endpoint_of_path(endpoint, info).ok_or_else(Status::no_such_path)?;
     let verb = supported_verb(&endpoint, &request.received.head.method, info)?;
