@@ -51,8 +51,8 @@ fn each(all: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
 
 fn families(all: &FieldValue<'_>, errors: &mut ErrorList) {
     let texts = || all.list().iter().map(|item| item.text_at(&["ip"]));
-    if let Some(bad) = texts().position(|text| parse_ip(text).is_none()) {
-        let detail = format!("failed to check for dual stack with error:invalid IP[{bad}]: <nil>");
+    if let Some((index, bad)) = texts().enumerate().find(|(_, text)| parse_ip(text).is_none()) {
+        let detail = format!("failed to check for dual stack with error:invalid IP[{index}]: {bad}");
         errors.push(FieldError::new(FieldErrorKind::Internal, all.path(), detail));
     }
     let count = |six: bool| texts().filter(|text| parse_ip(text).is_some() && is_ipv6(text) == six).count();
