@@ -31,7 +31,7 @@ pub(crate) struct Args {
     /// Files with cases of an earlier run, to send instead of generated ones; with --seed, before them
     #[arg(long, value_name = "FILE", num_args = 1..)]
     pub(crate) replay: Vec<PathBuf>,
-    /// Time limit for shrinking all cases
+    /// Time limit for confirming and shrinking all cases, after the search
     #[arg(long, value_name = "SECONDS", default_value_t = 60)]
     shrink_seconds: u64,
     /// Directory for the smallest cases

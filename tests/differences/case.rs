@@ -9,6 +9,8 @@ use std::path::Path;
 pub(crate) const NAME: &str = "case00000";
 /// Stands for the resourceVersion of the last object that the same server returned.
 pub(crate) const RESOURCE_VERSION: &str = "$resourceVersion";
+/// Stands for the continue token of the last list that the same server returned.
+pub(crate) const CONTINUE: &str = "$continue";
 
 pub(crate) const APPLY: &str = "application/apply-patch+yaml";
 pub(crate) const JSON: &str = "application/json";
@@ -29,6 +31,7 @@ pub(crate) struct Step {
     pub(crate) method: String,
     /// Path and query.
     pub(crate) path: String,
+    /// Media type of the body; for a GET, of the response.
     pub(crate) content_type: String,
     /// Null for a request without a body.
     pub(crate) body: Value,
@@ -68,6 +71,10 @@ impl Step {
 
     pub(crate) fn patch(content_type: &str, path: impl Into<String>, body: Value) -> Step {
         Step { content_type: content_type.to_owned(), ..Step::new("PATCH", path, body) }
+    }
+
+    pub(crate) fn get(accept: &str, path: impl Into<String>) -> Step {
+        Step { content_type: accept.to_owned(), ..Step::new("GET", path, Value::Null) }
     }
 
     /// Steps in a document: a map with `method`, `path`, and optionally `type` and `body`, or lists of those.

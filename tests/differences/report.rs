@@ -2,7 +2,7 @@
 
 use crate::Fallible;
 use crate::args::Args;
-use crate::search::{Counts, Finding, Results};
+use crate::search::{CONFIRMATIONS, Counts, Finding, Results};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// Differing lines that are printed for each server.
@@ -23,6 +23,10 @@ pub(crate) fn print(results: &Results, args: &Args) -> Fallible<()> {
         println!("  replay: cargo differences{} --replay {}", args.server_flags(), file.display());
     }
 
+    for cause in &results.unconfirmed {
+        println!("\nunconfirmed: {cause}");
+    }
+
     println!("\ngenerator       cases  requests  accepted     known  unconfirmed  different");
     for (generator, counts) in &results.counts {
         let Counts { cases, requests, accepted, known, unconfirmed, different } = counts;
@@ -41,6 +45,12 @@ pub(crate) fn print(results: &Results, args: &Args) -> Fallible<()> {
 fn print_finding(finding: &Finding) {
     let difference = &finding.difference;
     println!("\n=== {} (cases: {})", difference.cause, finding.count);
+    if finding.confirmations < CONFIRMATIONS {
+        println!(
+            "  time was up after {} of {CONFIRMATIONS} runs; replay it to rule out chance",
+            finding.confirmations
+        );
+    }
     for step in &finding.case.steps {
         println!("  {step}");
     }

@@ -7,7 +7,7 @@ use crate::shrink::shrink;
 use futures_util::future::try_join_all;
 use indicatif::{ProgressBar, ProgressStyle};
 use parking_lot::Mutex;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -16,7 +16,7 @@ const CONCURRENCY: usize = 12;
 
 /// Runs in a row in which a case must differ. If a new second begins between two writes on only one server, responses
 /// differ by chance; on a slow machine in up to half of the runs.
-const CONFIRMATIONS: usize = 20;
+pub(crate) const CONFIRMATIONS: usize = 20;
 
 /// End of a search.
 #[derive(Clone, Copy)]
@@ -31,6 +31,8 @@ pub(crate) struct Finding {
     pub(crate) difference: Difference,
     /// Number of cases with this cause.
     pub(crate) count: usize,
+    /// Runs in a row in which the case has differed again; fewer than [`CONFIRMATIONS`] if the time was up.
+    pub(crate) confirmations: usize,
 }
 
 /// Counts of one generator.
@@ -53,6 +55,14 @@ pub(crate) struct Results {
     pub(crate) counts: BTreeMap<String, Counts>,
     /// By cause.
     pub(crate) findings: BTreeMap<String, Finding>,
+    /// Causes that did not appear again.
+    pub(crate) unconfirmed: BTreeSet<String>,
+}
+
+#[derive(Clone, Copy)]
+struct Deadlines {
+    shrink: Instant,
+    confirm: Instant,
 }
 
 pub(crate) struct Search<'a> {
@@ -87,25 +97,33 @@ impl Search<'_> {
         outcome
     }
 
-    /// Confirms and shrinks all findings. After `time`, they stay as large as they are.
+    /// Confirms and shrinks all findings. After `time`, each gets only one more run.
     pub(crate) async fn finish(self, time: Duration) -> Fallible<Results> {
-        let deadline = Instant::now() + time;
+        // The last third is left for confirming the shrunk cases.
+        let deadlines = Deadlines { shrink: Instant::now() + time * 2 / 3, confirm: Instant::now() + time };
         let candidates = std::mem::take(&mut self.results.lock().findings);
-        let bar = progress(candidates.len() as u64, "causes shrunk");
+        if !candidates.is_empty() {
+            println!("confirming and shrinking {} causes for up to {} s", candidates.len(), time.as_secs());
+        }
+        let bar = progress(candidates.len() as u64, "causes");
 
         let work = async |pair: &mut Pair<'_>, candidate: Finding| {
             let origin = candidate.case.origin.clone();
+            let cause = candidate.difference.cause.clone();
             let count = candidate.count;
-            let finding = confirm_and_shrink(pair, candidate, deadline).await;
+            let finding = confirm_and_shrink(pair, candidate, deadlines).await;
 
             let results = &mut *self.results.lock();
             let counts = results.counts.entry(origin).or_default();
             match finding {
                 Some(finding) => {
                     counts.different += count;
-                    results.findings.insert(finding.difference.cause.clone(), finding);
+                    results.findings.insert(cause, finding);
                 }
-                None => counts.unconfirmed += count,
+                None => {
+                    counts.unconfirmed += count;
+                    results.unconfirmed.insert(cause);
+                }
             }
             bar.inc(1);
         };
@@ -127,7 +145,7 @@ impl Search<'_> {
         let Some(difference) = run.difference else { return };
         case.steps.truncate(run.requests);
         let cause = difference.cause.clone();
-        let mut finding = Finding { case, difference, count: 1 };
+        let mut finding = Finding { case, difference, count: 1, confirmations: 0 };
         if let Some(earlier) = results.findings.remove(&cause) {
             let count = earlier.count + 1;
             // The text decides between equal sizes, so that it does not matter which case ends first.
@@ -161,29 +179,35 @@ impl Search<'_> {
 }
 
 /// `None` if the case does not differ in each run: a concurrent case or the clock has disturbed it.
-async fn confirm_and_shrink(pair: &mut Pair<'_>, found: Finding, deadline: Instant) -> Option<Finding> {
-    let cause = &found.difference.cause;
-    let difference = confirm(pair, &found.case, cause).await?;
+async fn confirm_and_shrink(
+    pair: &mut Pair<'_>,
+    candidate: Finding,
+    deadlines: Deadlines,
+) -> Option<Finding> {
+    let found = confirm(pair, candidate.case.clone(), &candidate, deadlines.confirm).await?;
 
+    let cause = &found.difference.cause;
     let still_differs = async |case: &Case| {
-        Instant::now() < deadline && difference_of(pair, case, cause, Effort::Quick).await.is_some()
+        Instant::now() < deadlines.shrink && difference_of(pair, case, cause, Effort::Quick).await.is_some()
     };
     let case = shrink(found.case.clone(), still_differs).await;
-
-    if case.size() < found.case.size()
-        && let Some(difference) = confirm(pair, &case, cause).await
-    {
-        return Some(Finding { case, difference, count: found.count });
+    if case.size() == found.case.size() {
+        return Some(found);
     }
-    Some(Finding { difference, ..found })
+    confirm(pair, case, &found, deadlines.confirm).await.or(Some(found))
 }
 
-/// Difference in the last step, if it has this cause in each of [`CONFIRMATIONS`] runs.
-async fn confirm(pair: &mut Pair<'_>, case: &Case, cause: &str) -> Option<Difference> {
-    for _ in 1..CONFIRMATIONS {
-        difference_of(pair, case, cause, Effort::Quick).await?;
+/// Finding for `case`, if it has the cause of `found` in each of [`CONFIRMATIONS`] runs, or in all until the deadline.
+async fn confirm(pair: &mut Pair<'_>, case: Case, found: &Finding, deadline: Instant) -> Option<Finding> {
+    let cause = &found.difference.cause;
+    let difference = difference_of(pair, &case, cause, Effort::Thorough).await?;
+
+    let mut confirmations = 1;
+    while confirmations < CONFIRMATIONS && Instant::now() < deadline {
+        difference_of(pair, &case, cause, Effort::Quick).await?;
+        confirmations += 1;
     }
-    difference_of(pair, case, cause, Effort::Thorough).await
+    Some(Finding { case, difference, count: found.count, confirmations })
 }
 
 /// Difference in the last step, if it has this cause.
@@ -195,6 +219,9 @@ async fn difference_of(pair: &mut Pair<'_>, case: &Case, cause: &str, effort: Ef
 
 /// Progress bar on standard error, if that is a terminal.
 fn progress(length: u64, unit: &str) -> ProgressBar {
-    let template = format!("{{bar:30}} {{pos}}/{{len}} {unit}  {{msg}}");
-    ProgressBar::new(length).with_style(ProgressStyle::with_template(&template).expect("a valid template"))
+    let template = format!("{{bar:30}} {{pos}}/{{len}} {unit}  {{elapsed}}  {{msg}}");
+    let style = ProgressStyle::with_template(&template).expect("a valid template");
+    let bar = ProgressBar::new(length).with_style(style);
+    bar.enable_steady_tick(Duration::from_secs(1));
+    bar
 }

@@ -29,7 +29,9 @@ async fn fixed_and_generated_cases_get_the_responses_of_kube_apiserver() {
     let files = std::fs::read_dir("differences/data/fixed").unwrap();
     let files: Vec<String> = files.map(|file| file.unwrap().path().display().to_string()).collect();
     let output = Directory::new();
-    let ended = differences(&format!("--seed=1 --cases=200 --replay {}", files.join(" ")), &output).await;
+    // A slow machine must not cut short the runs that rule out chance.
+    let line = format!("--seed=1 --cases=200 --shrink-seconds=600 --replay {}", files.join(" "));
+    let ended = differences(&line, &output).await;
 
     assert_eq!(ended.code, Some(0), "{}{}", ended.stdout, ended.stderr);
     assert!(ended.stdout.ends_with("no differences\n"), "{}", ended.stdout);

@@ -1,7 +1,7 @@
 //! Runs the steps of a case on one server: waits until CRDs and policies are in effect, and deletes all objects
 //! at the end.
 
-use crate::case::{MERGE_PATCH, NAME, RESOURCE_VERSION, Step};
+use crate::case::{CONTINUE, MERGE_PATCH, NAME, RESOURCE_VERSION, Step};
 use crate::{data, tree};
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
@@ -44,13 +44,20 @@ pub(super) struct Client {
     /// Replaces [`NAME`] in this run.
     pub(super) name: String,
     resource_version: String,
+    continue_token: String,
     /// Paths of the objects that this run has created.
     created: Vec<String>,
 }
 
 impl Client {
     pub(super) fn new(connection: Connection) -> Client {
-        Client { connection, name: NAME.to_owned(), resource_version: String::new(), created: Vec::new() }
+        Client {
+            connection,
+            name: NAME.to_owned(),
+            resource_version: String::new(),
+            continue_token: String::new(),
+            created: Vec::new(),
+        }
     }
 
     /// Sends a step, and waits for its effect on the following ones.
@@ -61,7 +68,10 @@ impl Client {
         }
 
         let object = reply.document();
-        if !object.resource_version().is_empty() && step.method != "DELETE" {
+        if object.get("items").is_some() || object.get("rows").is_some() {
+            // The resourceVersion of a list also counts the writes of other cases.
+            self.continue_token = object.text_at(&["metadata", "continue"]).to_owned();
+        } else if !object.resource_version().is_empty() && step.method != "DELETE" {
             reply.is_unchanged = object.resource_version() == self.resource_version;
             self.resource_version = object.resource_version().to_owned();
         }
@@ -75,6 +85,7 @@ impl Client {
     /// Deletes the objects of this run, whatever their finalizers.
     pub(super) async fn clean_up(&mut self) {
         self.resource_version.clear();
+        self.continue_token.clear();
         while let Some(path) = self.created.pop() {
             let delete = Step::new("DELETE", format!("{path}?gracePeriodSeconds=0"), Value::Null);
             let object = self.request(&delete).await.document();
@@ -90,9 +101,10 @@ impl Client {
     pub(super) async fn request(&mut self, step: &Step) -> Reply {
         let body = if step.body.is_null() { String::new() } else { tree::json(&step.body) };
         let body = body.replace(NAME, &self.name).replace(RESOURCE_VERSION, &self.resource_version);
-        let path = step.path.replace(NAME, &self.name);
+        let path = step.path.replace(NAME, &self.name).replace(CONTINUE, &self.continue_token);
+        let type_header = if step.method == "GET" { "accept" } else { "content-type" };
         let headers =
-            [("authorization", TOKEN), ("content-type", step.content_type.as_str()), ("user-agent", "test")];
+            [("authorization", TOKEN), (type_header, step.content_type.as_str()), ("user-agent", "test")];
 
         let reply = match self.connection.send(request(&step.method, &path, &headers, body)).await {
             Ok(reply) => reply,

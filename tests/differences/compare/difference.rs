@@ -4,6 +4,7 @@ use super::response::Response;
 use crate::case::Step;
 use crate::{Fallible, data};
 use regex::{Regex, RegexSet};
+use std::collections::HashSet;
 use std::sync::LazyLock;
 
 /// Kinds of lines, from the one that says most about a cause to those that follow from it.
@@ -40,13 +41,38 @@ impl Known {
         Ok(Known(RegexSet::new(patterns)?))
     }
 
-    /// Whether a pattern is found in one of the differing lines, in the form that the file describes.
-    fn matches(&self, step: &Step, expected: &Response, actual: &Response) -> bool {
-        let exchange = format!("{} {} {}:{}", step.method, step.path, expected.status, actual.status);
-        let missing = expected.lines.iter().map(|line| format!("{exchange} -{line}"));
-        let additional = actual.lines.iter().map(|line| format!("{exchange} +{line}"));
-        missing.chain(additional).any(|line| self.0.is_match(&line))
+    /// The lines of a response that a pattern is found in, in the form that the file describes.
+    fn listed<'a>(&self, prefix: &str, response: &'a Response) -> Vec<&'a String> {
+        response.lines.iter().filter(|line| self.0.is_match(&format!("{prefix}{line}"))).collect()
     }
+
+    /// The differing lines of both servers that no row explains; `None` if no row applies.
+    fn unexplained(&self, step: &Step, expected: &Response, actual: &Response) -> Option<[Response; 2]> {
+        let exchange = format!("{} {} {}:{}", step.method, step.path, expected.status, actual.status);
+        let missing = self.listed(&format!("{exchange} -"), expected);
+        let additional = self.listed(&format!("{exchange} +"), actual);
+        if missing.is_empty() && additional.is_empty() {
+            return None;
+        }
+
+        // A row also explains what the other server says instead: about the same field, or with another status.
+        let has_same_status = expected.status == actual.status;
+        let rest = |response: &Response, own: &[&String], others: &[&String]| {
+            let is_explained = |line: &&String| {
+                own.contains(line)
+                    || others.iter().any(|other| !has_same_status || subject(other) == subject(line))
+                    || (!has_same_status && line.starts_with("warning"))
+            };
+            let lines = response.lines.iter().filter(|line| !is_explained(line)).cloned().collect();
+            Response { status: response.status, lines }
+        };
+        Some([rest(expected, &missing, &additional), rest(actual, &additional, &missing)])
+    }
+}
+
+/// Kind of a line, with its field.
+fn subject(line: &str) -> &str {
+    line.split_once(": ").map_or(line, |(subject, _)| subject)
 }
 
 pub(crate) struct Difference {
@@ -66,9 +92,17 @@ impl Difference {
         let mut actual = without(pintle, upstream);
         if expected.lines.is_empty() && actual.lines.is_empty() {
             // The order differs, or the number of equal lines.
+            let label = if distinct(upstream) == distinct(pintle) { "repeated" } else { "order" };
             let common = upstream.lines.iter().zip(&pintle.lines).take_while(|(a, b)| a == b).count();
-            expected.lines.extend(upstream.lines.get(common).map(|line| format!("order: {line}")));
-            actual.lines.extend(pintle.lines.get(common).map(|line| format!("order: {line}")));
+            expected.lines.extend(upstream.lines.get(common).map(|line| format!("{label}: {line}")));
+            actual.lines.extend(pintle.lines.get(common).map(|line| format!("{label}: {line}")));
+        }
+
+        let mut is_known = false;
+        match known.unexplained(step, &expected, &actual) {
+            Some(rest) if rest.iter().all(|response| response.lines.is_empty()) => is_known = true,
+            Some(rest) => [expected, actual] = rest,
+            None => {}
         }
 
         let lines = expected.lines.iter().chain(&actual.lines);
@@ -76,7 +110,6 @@ impl Difference {
         let line = telling.map(|line| generalize(line)).unwrap_or_default();
         let cause = format!("{} for {}, {line}", pintle.status, upstream.status);
 
-        let is_known = known.matches(step, &expected, &actual);
         Difference { cause, is_known, expected, actual }
     }
 
@@ -101,6 +134,12 @@ fn without(response: &Response, other: &Response) -> Response {
         lines.retain(|line| !line.starts_with("field") && !line.starts_with("managed"));
     }
     Response { status: response.status, lines }
+}
+
+/// The lines without repetitions, in order.
+fn distinct(response: &Response) -> Vec<&String> {
+    let mut seen = HashSet::new();
+    response.lines.iter().filter(|line| seen.insert(*line)).collect()
 }
 
 fn causes(response: &Response) -> impl Iterator<Item = &String> {

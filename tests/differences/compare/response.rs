@@ -53,13 +53,18 @@ impl Response {
         }
         lines.extend(reply.warnings.iter().map(|warning| format!("warning: {}", masks.apply(warning))));
 
-        // The servers sort these entries by their times, in whole seconds.
-        let managed_fields = body.take_at(&["metadata", "managedFields"]).unwrap_or_default();
-        let mut entries = managed_fields.items_at(&[]).to_vec();
-        entries.sort_by_key(manager);
+        let mut entries = body.take_at(&["metadata", "managedFields"]).unwrap_or_default();
+        sort_entries(&mut entries);
+        for path in
+            tree::paths(&body).iter().filter(|path| path.last().is_some_and(|key| key == "managedFields"))
+        {
+            if let Some(entries) = tree::get_mut(&mut body, path) {
+                sort_entries(entries);
+            }
+        }
 
         flatten("field ", &body, &mut lines);
-        for entry in &entries {
+        for entry in entries.items_at(&[]) {
             flatten(&format!("managed {}", manager(entry)), entry, &mut lines);
         }
         if reply.is_unchanged {
@@ -78,6 +83,13 @@ impl Response {
             counts
         };
         self.status == other.status && histogram(self) == histogram(other)
+    }
+}
+
+/// Sorts `managedFields` by manager. The servers sort them by their times, in whole seconds.
+fn sort_entries(entries: &mut Value) {
+    if let Value::List(entries) = entries {
+        entries.make_mut().sort_by_key(manager);
     }
 }
 

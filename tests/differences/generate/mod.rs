@@ -31,10 +31,14 @@ pub(crate) enum Generator {
     Applies,
     /// Life cycles that need matching values: resizes, evictions, Service types, Job status
     Scenarios,
+    /// Lists with selectors, pages and tables, and deletions of collections
+    Reads,
     /// CRDs with generated schemas and CEL rules, created in a dry run
     Schemas,
     /// CRDs, and applies, updates and patches of their objects
     Crds,
+    /// CRDs with two versions, and writes and reads of their objects in both
+    Versions,
     /// Validating admission policies, and requests that they match
     Validations,
     /// Mutating admission policies, and requests that they match; needs kube-apiserver 1.36
@@ -48,8 +52,8 @@ impl Generator {
             Generator::Objects => 50,
             Generator::Schemas => 12,
             Generator::Updates | Generator::Patches | Generator::Applies => 8,
-            Generator::Scenarios => 4,
-            Generator::Crds => 2,
+            Generator::Scenarios | Generator::Reads => 4,
+            Generator::Crds | Generator::Versions => 2,
             Generator::Validations | Generator::Mutations => 1,
         }
     }
@@ -95,8 +99,10 @@ impl Generators {
             Generator::Patches => self.sequence(values, "storedObject").patches(),
             Generator::Applies => self.sequence(values, "storedObject").applies(),
             Generator::Scenarios => Step::all_in(&values.expand("scenario")),
+            Generator::Reads => self.sequence(values, "storedObject").reads(),
             Generator::Schemas => Step::all_in(&values.expand("schemaCase")),
             Generator::Crds => custom_resource(values),
+            Generator::Versions => Step::all_in(&values.expand("versionsCase")),
             Generator::Validations => Step::all_in(&values.expand("validationCase")),
             Generator::Mutations => Step::all_in(&values.expand("mutationCase")),
         };

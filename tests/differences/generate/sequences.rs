@@ -4,7 +4,9 @@
 use super::openapi::Resource;
 use super::patches;
 use super::values::{Change, Values};
-use crate::case::{APPLY, JSON_PATCH, MERGE_PATCH, NAME, RESOURCE_VERSION, STRATEGIC_PATCH, Step};
+use crate::case::{
+    APPLY, CONTINUE, JSON, JSON_PATCH, MERGE_PATCH, NAME, RESOURCE_VERSION, STRATEGIC_PATCH, Step,
+};
 use crate::tree;
 use pintle_meta::{Object, Value};
 use rand::Rng;
@@ -55,6 +57,31 @@ impl<'a> Sequence<'a> {
         let first = if self.values.rng.random_bool(0.7) { self.first_apply() } else { self.create() };
         let mut steps = vec![first];
         steps.extend((0..WRITES).map(|_| self.any_write()));
+        steps
+    }
+
+    /// Three objects, and reads of their collection. A label keeps them apart from those of other cases.
+    pub(super) fn reads(mut self) -> Vec<Step> {
+        tree::set(&mut self.object, &["metadata", "labels", "case"], NAME);
+        let mut steps = vec![self.create(), self.update(), self.update()];
+        for suffix in ["b", "c"] {
+            let mut object = self.variant("", 0.0);
+            tree::set(&mut object, &["metadata", "name"], format!("{}-{suffix}", self.object.name()));
+            tree::set(&mut object, &["metadata", "labels"], self.values.expand("caseLabels"));
+            steps.push(Step::new("POST", self.collection.as_str(), object));
+        }
+
+        let all = format!("{}?labelSelector=case={NAME}", self.collection);
+        steps.push(Step::get(&self.text("accept"), format!("{all}&limit=2")));
+        steps.push(Step::get(&self.text("accept"), format!("{all}&limit=2&continue={CONTINUE}")));
+        for _ in 0..3 {
+            let path = format!("{all}{}{}", self.selectors(), self.text("listOptions"));
+            steps.push(Step::get(&self.text("accept"), path));
+        }
+
+        let selected = format!("{all}{}", self.selectors());
+        steps.push(Step::new("DELETE", selected, self.values.expand("deleteOptions")));
+        steps.push(Step::get(JSON, all));
         steps
     }
 
@@ -122,6 +149,24 @@ impl<'a> Sequence<'a> {
     fn delete(&mut self) -> Step {
         let path = format!("{}/{}", self.collection, self.object.name());
         Step::new("DELETE", path, self.values.expand("deleteOptions"))
+    }
+
+    /// The end of a label selector, and often a field selector with the value that the object has.
+    fn selectors(&mut self) -> String {
+        let labels = self.text("labelRequirements");
+        if self.values.rng.random_bool(0.4) {
+            return labels;
+        }
+
+        let of_kind = format!("selectable.{}", self.object.kind());
+        let field = self.values.grammar.expand(&of_kind, &mut self.values.rng);
+        let field = field.unwrap_or_else(|| self.values.expand("selectable")).text_at(&[]).to_owned();
+        let keys: Vec<&str> = field.split('.').collect();
+        let value = match self.object.text_at(&keys).to_owned() {
+            own if !own.is_empty() && self.values.rng.random_bool(0.7) => own,
+            _ => self.text("selectedValue"),
+        };
+        format!("{labels}&fieldSelector={field}{}{value}", self.text("fieldOperator"))
     }
 
     /// The object with a few plausible changes and, with this probability, one fault.

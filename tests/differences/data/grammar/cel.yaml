@@ -38,6 +38,11 @@ celString:
   - self.absent
   - self.?absent.orValue($celText)
   - self.m[$celText]
+  - self.m[?$celText].optMap(x, x + x).orValue('')
+  - $celStrings[$celSmall]
+  - $celStrings.max()
+  - "($celBool ? $celString : $celString)"
+  - string(bytes($celString))
   - ($celString + $celString)
   - $celString.$celTransform()
   - $celString.substring($celSmall)
@@ -78,7 +83,8 @@ celInts:
   - "[$celInts, [1]].flatten()"
 celListFunction: [sort, distinct, reverse]
 celStrings: [self.t, "['b', 'a']", $celString.split($celText), $celString.findAll($celPattern), "self.m.map(k, k)",
-  ($celStrings + $celStrings), "$celStrings.sortBy(x, x.size())", "[?self.?absent]"]
+  ($celStrings + $celStrings), "$celStrings.sortBy(x, x.size())", "[?self.?absent]", "$celString.split($celText, 2)",
+  "$celStrings.map(x, x + $celString)", "self.m.transformMap(k, v, v + k).transformList(k, v, v)", $celStrings.$celListFunction()]
 celComparison: ["==", "!=", "<", ">="]
 celBool:
   - has(self.absent)
@@ -105,6 +111,10 @@ celBool:
   - ip.isCanonical($celAddress)
   - ip($celAddress).isGlobalUnicast()
   - cidr($celAddress).containsIP($celAddress)
+  - cidr($celAddress).containsCIDR($celAddress)
+  - (url($celUrl) == url($celString))
+  - ($celQuantity == $celQuantity)
+  - matches($celString, $celPattern)
   - $celQuantity.isInteger()
   - (type($celAny) == int)
 celQuantifier: [all, exists, exists_one]

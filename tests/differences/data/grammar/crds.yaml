@@ -97,6 +97,21 @@ ruleSchema:
   - {type: object, properties: $typedFields, default: $typedValue, x-kubernetes-validations: [{rule: $celBool}]}
   - {type: array, items: {type: object, properties: $unboundedFields, x-kubernetes-validations: [$rule]}}
   - $misplacedKeyword
+  - {type: array, maxItems: 10, items: {type: object, properties: $sizedFields, x-kubernetes-validations: [{rule: $estimatedRule}]}}
+  - {type: array, maxItems: 10, items: {type: object, properties: $sizedFields, x-kubernetes-validations: [{rule: $estimatedRule}]}}
+# The padding alone costs the limit, so the six digits of the factor in the error are the estimate of the rest.
+estimatedRule: [0 in self.padding || $celBool, 0 in self.padding || $celShown == self.s, 0 in self.padding || $celShown == self.s,
+  0 in self.padding || self.any == self.any]
+sizedFields:
+  - padding: {type: array, maxItems: 1000000, items: {type: integer}}
+    any: $schema
+    i: {type: integer}
+    d: {type: number}
+    s: {type: string, maxLength: 130}
+    absent: {type: string, maxLength: 70}
+    l: {type: array, maxItems: 11, items: {type: integer}}
+    t: {type: array, maxItems: 7, items: {type: string, maxLength: 50}}
+    m: {type: object, maxProperties: 13, additionalProperties: {type: string, maxLength: 30}}
 shownRule: [{rule: "false", messageExpression: $celShown}]
 misplacedKeyword:
   - {type~: $schemaType, $keyword: $keywordValue, properties~: {a: $schema}, items~: $schema, default~: $any}
