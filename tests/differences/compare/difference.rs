@@ -28,29 +28,43 @@ static VARIABLE_PARTS: LazyLock<Vec<(Regex, &str)>> = LazyLock::new(|| {
 });
 
 /// Patterns of data/known.txt for one version of kube-apiserver.
-pub(super) struct Known(RegexSet);
+pub(super) struct Known {
+    patterns: RegexSet,
+    /// Those of the rows that explain the whole response.
+    whole: RegexSet,
+}
 
 impl Known {
     pub(super) fn read(version: &str) -> Fallible<Known> {
         let mut patterns = Vec::new();
-        for [versions, pattern, _reason] in data::table("known.txt")? {
-            if versions == "all" || versions.split(',').any(|listed| listed == version) {
-                patterns.push(pattern);
+        let mut whole = Vec::new();
+        for [scope, pattern, _reason] in data::table("known.txt")? {
+            let versions = scope.trim_end_matches(" whole");
+            if versions != "all" && !versions.split(',').any(|listed| listed == version) {
+                continue;
             }
+            if versions != scope {
+                whole.push(pattern.clone());
+            }
+            patterns.push(pattern);
         }
-        Ok(Known(RegexSet::new(patterns)?))
-    }
-
-    /// The lines of a response that a pattern is found in, in the form that the file describes.
-    fn listed<'a>(&self, prefix: &str, response: &'a Response) -> Vec<&'a String> {
-        response.lines.iter().filter(|line| self.0.is_match(&format!("{prefix}{line}"))).collect()
+        Ok(Known { patterns: RegexSet::new(patterns)?, whole: RegexSet::new(whole)? })
     }
 
     /// The differing lines of both servers that no row explains; `None` if no row applies.
     fn unexplained(&self, step: &Step, expected: &Response, actual: &Response) -> Option<[Response; 2]> {
         let exchange = format!("{} {} {}:{}", step.method, step.path, expected.status, actual.status);
-        let missing = self.listed(&format!("{exchange} -"), expected);
-        let additional = self.listed(&format!("{exchange} +"), actual);
+        let listed_in = |patterns: &RegexSet| {
+            [
+                listed(patterns, &format!("{exchange} -"), expected),
+                listed(patterns, &format!("{exchange} +"), actual),
+            ]
+        };
+        if listed_in(&self.whole).iter().any(|lines| !lines.is_empty()) {
+            return Some([expected, actual].map(|side| Response { status: side.status, lines: Vec::new() }));
+        }
+
+        let [missing, additional] = listed_in(&self.patterns);
         if missing.is_empty() && additional.is_empty() {
             return None;
         }
@@ -68,6 +82,11 @@ impl Known {
         };
         Some([rest(expected, &missing, &additional), rest(actual, &additional, &missing)])
     }
+}
+
+/// The lines of a response in which, after `prefix`, one of the patterns is found.
+fn listed<'a>(patterns: &RegexSet, prefix: &str, response: &'a Response) -> Vec<&'a String> {
+    response.lines.iter().filter(|line| patterns.is_match(&format!("{prefix}{line}"))).collect()
 }
 
 /// Kind of a line, with its field.
