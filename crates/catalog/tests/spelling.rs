@@ -28,6 +28,16 @@ fn errors_name_embedded_structs() {
 }
 
 #[test]
+fn bytes_may_be_a_list_of_small_numbers_only() {
+    let secret = schema("", "v1", "Secret");
+    let decode_data = |list: &str| decode::json(format!(r#"{{"data":{{"a":{list}}}}}"#).as_bytes(), secret);
+
+    assert_eq!(decode_data("[97]").unwrap().value["data"]["a"].as_str(), Some("YQ=="));
+    assert!(decode_data(r#"["a"]"#).is_err());
+    assert!(decode_data("[256]").is_err());
+}
+
+#[test]
 fn negative_zero_is_a_port_unless_it_has_a_fraction() {
     let service = schema("", "v1", "Service");
     let decode_port = |port: &str| {

@@ -4,7 +4,7 @@ use super::errors::{DecodeErrors, ErrorStyle, Step};
 use super::normal::{Slots, assemble, nil_item};
 use super::raw;
 use super::special;
-use crate::types::{Field, IntType, ListType, MapType, Special, Struct, Type};
+use crate::types::{Field, IntType, ListMarker, ListType, MapType, Special, Struct, Type};
 use pintle_meta::value::{DEPTH_MAX, float_text};
 use pintle_meta::{List, Map, Str, Value};
 use serde::de::{
@@ -13,6 +13,7 @@ use serde::de::{
 use serde_json::value::RawValue;
 use smallvec::SmallVec;
 use std::fmt;
+use std::sync::LazyLock;
 
 /// Lowest float above the range of int64.
 const I64_END: f64 = 9_223_372_036_854_775_808.0;
@@ -323,8 +324,10 @@ impl<'de, 'a> Visitor<'de> for Walk<'a, '_> {
         match self.want {
             Want::Type(Type::List(list)) => self.list(list, seq),
             Want::Type(Type::Bytes) => {
-                let numbers: Option<Vec<u8>> = collect_bytes(&mut seq)?;
-                Ok(numbers.map(|bytes| special::encoded(&bytes)))
+                let numbers = self.list(&BYTE_LIST, seq)?.unwrap_or_default();
+                let numbers = numbers.items_at(&[]).iter().filter_map(Value::as_int);
+                let bytes: Vec<u8> = numbers.filter_map(|number| u8::try_from(number).ok()).collect();
+                Ok(Some(special::encoded(&bytes)))
             }
             Want::Type(Type::Special(special)) => {
                 let mut list = List::new();
@@ -478,17 +481,13 @@ fn item_go_type<'a>(container: &'a str, item: &'a Type) -> &'a str {
     }
 }
 
-fn collect_bytes<'de, A: SeqAccess<'de>>(seq: &mut A) -> Result<Option<Vec<u8>>, A::Error> {
-    let mut bytes = Some(Vec::new());
-    while let Some(item) = seq.next_element::<Value>()? {
-        let byte = item.as_int().and_then(|number| u8::try_from(number).ok());
-        bytes = bytes.zip(byte).map(|(mut bytes, byte)| {
-            bytes.push(byte);
-            bytes
-        });
-    }
-    Ok(bytes)
-}
+/// Go also decodes `[]byte` from a list of numbers.
+static BYTE_LIST: LazyLock<ListType> = LazyLock::new(|| ListType {
+    item: Type::Int(IntType::U8),
+    pointer_items: false,
+    list_marker: ListMarker::default(),
+    boxed: false,
+});
 
 /// Field lookup without a copy of the key.
 struct FieldKey<'a>(&'a Struct);
