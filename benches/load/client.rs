@@ -6,7 +6,6 @@ use http::{Request, StatusCode, Uri, header};
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use hyper::client::conn::http2::{self, SendRequest};
-use hyper_util::client::legacy::connect::Connection as _;
 use hyper_util::rt::TokioExecutor;
 use pintle_transport::ApiEndpoint;
 use std::sync::Arc;
@@ -169,17 +168,15 @@ impl Connection {
     async fn open(endpoint: &ApiEndpoint, windows: Windows) -> Result<Connection, Failure> {
         let url: Uri = endpoint.url().parse().map_err(http::Error::from)?;
         let server = url.authority().map(ToString::to_string).unwrap_or_default();
-        let tls_generation = endpoint.tls_generation().await;
+        if url.scheme_str() != Some("https") {
+            return Err(Failure::Server("invalid URL of the server: expected https://HOST:PORT".to_owned()));
+        }
 
-        let stream = match endpoint.dialer().call(url).await {
+        let tls_generation = endpoint.tls_generation().await;
+        let stream = match endpoint.http2_dialer().call(url).await {
             Ok(stream) => stream,
             Err(error) => return Err(Failure::Unreachable { server, why: error.to_string() }),
         };
-        if !stream.connected().is_negotiated_h2() {
-            return Err(Failure::Server(format!(
-                "{server} does not offer HTTP/2 over TLS, which the load needs"
-            )));
-        }
 
         let mut builder = http2::Builder::new(TokioExecutor::new());
         builder.initial_stream_window_size(windows.stream).initial_connection_window_size(windows.connection);

@@ -7,10 +7,11 @@ use pintle_tests::program::{self, Ended};
 use pintle_tests::{Directory, Planned, Protocol, Server, WebhookServer, Who, issue_clients, pintle_load};
 use serde_json::json;
 use std::fs;
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, copy_bidirectional};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::process::Command;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -99,7 +100,9 @@ impl Login<'_> {
              users: [{name: b, user: {tokenFile: token}}]",
         );
 
-        let ended = self.run(&[first, missing, second], &["--context=other"]).await;
+        let invalid = other.write("invalid", "users: 1");
+
+        let ended = self.run(&[first, missing, second, invalid], &["--context=other"]).await;
         assert_eq!(ended.code, Some(0), "{ended:#?}");
     }
 
@@ -154,21 +157,34 @@ impl Login<'_> {
         self.with_a_plugin(&first, &credential(&self.server.pki("admin.crt"))).await;
     }
 
+    /// Two processes share one refresh, and change nothing else in the file.
     async fn with_a_refreshed_id_token(&self) {
         let provider = WebhookServer::start_with_tls(Planned::Never, self.directory.path()).await;
         let url = format!("https://{}", provider.address());
         provider.plan(&[
             Planned::Body(200, json!({"token_endpoint": format!("{url}/token")}).to_string()),
-            Planned::Body(200, json!({"id_token": self.token, "refresh_token": "second"}).to_string()),
+            Planned::Body(200, json!({"id_token": self.token, "refresh_token": "*second!"}).to_string()),
         ]);
         let user = format!(
             "auth-provider: {{name: oidc, config: {{idp-issuer-url: '{url}', idp-certificate-authority: ca.crt, \
-             client-id: tool, refresh-token: first+token}}}}"
+             client-id: tool, id-token: expired-token, refresh-token: first+token}}}}"
         );
+        let file = self.kubeconfig("", &format!("{user}}}}}, {{name: twin, user: {{{user}"));
+        let before = format!("# A comment.\n{}", self.read(&file));
+        fs::write(&file, &before).unwrap();
+        fs::set_permissions(&file, fs::Permissions::from_mode(0o640)).unwrap();
+        let link = [file.with_file_name("link")];
+        symlink(&file, &link[0]).unwrap();
 
-        self.succeeds("", &user).await;
+        let rival = Login { directory: Directory::new(), ..*self };
+        let (one, other) = tokio::join!(self.run(&link, &[]), rival.run(&link, &[]));
+
+        assert_eq!([one.code, other.code], [Some(0); 2], "{one:#?} {other:#?}");
         assert_eq!(provider.received(), ["", "grant_type=refresh_token&refresh_token=first%2Btoken"]);
-        assert!(self.read("kubeconfig").contains("refresh-token: second}"));
+        let expected = before.replace("first+token", "\"*second!\"").replace("expired-token", self.token);
+        assert_eq!(self.read(&file), expected);
+        assert_eq!(file.metadata().unwrap().permissions().mode() & 0o777, 0o640);
+        assert!(link[0].is_symlink());
     }
 
     async fn with_wrong_settings(&self) {
@@ -247,6 +263,42 @@ async fn log_in_in_each_way(tool: Tool) {
 #[tokio::test]
 async fn load_reads_each_form_of_credentials() {
     log_in_in_each_way(Tool::Load).await;
+}
+
+#[tokio::test]
+async fn load_accepts_the_settings_of_earlier_releases() {
+    let server = start_server();
+    let token = administrators_token(&server).await;
+    let login = Login { tool: Tool::Load, server: &server, token: &token, directory: Directory::new() };
+
+    let plugin = "apiVersion: client.authentication.k8s.io/v1, command: 'false', interactiveMode: Always";
+    let user = format!("token: {token}, client-certificate: server-ca.crt, exec: {{{plugin}}}");
+    login.succeeds("", &user).await;
+
+    let script = r#""$0" clean --server "$1" --ca-file <(cat "$2") --token-file <(echo "$3")"#;
+    let mut command = Command::new("bash");
+    command.args(["-c", script]).arg(pintle_load()).arg(format!("https://name:password@{}", server.address));
+    command.arg(server.pki("ca.crt")).arg(&token).env("DISABLE_HTTP2", "1");
+    let ended = program::run(command, "", RUN_MAX).await;
+    assert_eq!(ended.code, Some(0), "{ended:#?}");
+
+    // This name of 127.0.0.1 is not exempt from proxies.
+    let proxy = TcpSocket::new_v4().unwrap();
+    proxy.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let cluster = format!(
+        "server: 'https://127.1:{}', tls-server-name: localhost, insecure-skip-tls-verify: true",
+        server.address.port()
+    );
+    let mut command = Command::new(pintle_load());
+    command
+        .arg("clean")
+        .env("KUBECONFIG", write_kubeconfig(&login.directory, &cluster, &format!("token: {token}")));
+    command
+        .env("HTTPS_PROXY", proxy.local_addr().unwrap().to_string())
+        .env_remove("NO_PROXY")
+        .env_remove("no_proxy");
+    let ended = program::run(command, "", RUN_MAX).await;
+    assert_eq!(ended.code, Some(0), "{ended:#?}");
 }
 
 #[tokio::test]

@@ -10,6 +10,7 @@ use crate::http_client::{Dialer, basic_authorization, name_and_password};
 use http::header::AUTHORIZATION;
 use http::{HeaderMap, Request, Uri};
 use parking_lot::Mutex;
+use pintle_meta::base64;
 use pintle_tls::TlsError;
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
@@ -27,6 +28,7 @@ pub struct ApiEndpoint {
     url: Arc<str>,
     context: Option<Arc<str>>,
     dialer: Dialer,
+    has_proxy_url: bool,
     credentials: Arc<Credentials>,
     /// Latest headers from a token file, and when it was read.
     of_token_file: Arc<Mutex<Option<(HeaderMap, Instant)>>>,
@@ -45,7 +47,7 @@ pub struct EndpointFlags {
     pub client_certificate: Option<PathBuf>,
     /// Private key of the client certificate.
     pub client_key: Option<PathBuf>,
-    /// File with a bearer token.
+    /// File with a bearer token, which is read once.
     pub token_file: Option<PathBuf>,
 }
 
@@ -108,12 +110,18 @@ impl ApiEndpoint {
             insecure_skip_tls_verify: flags.insecure_skip_tls_verify,
             ..Cluster::default()
         };
-        let user = User {
+        let mut user = User {
             client_certificate: text(&flags.client_certificate),
             client_key: text(&flags.client_key),
-            token_file: text(&flags.token_file),
             ..User::default()
         };
+        if let Some(path) = &flags.token_file {
+            // The path is not shown, as it may be the token itself.
+            let token = std::fs::read_to_string(path);
+            let token = token.map_err(|error| EndpointError::Invalid(format!("--token-file: {error}")))?;
+
+            user.token = token.trim().to_owned();
+        }
 
         let cluster = Located { entry: cluster, path: PathBuf::new() };
         ApiEndpoint::new(cluster, Located { entry: user, path: PathBuf::new() }, connect_timeout)
@@ -121,7 +129,7 @@ impl ApiEndpoint {
 
     fn new(
         mut cluster: Located<Cluster>,
-        user: Located<User>,
+        mut user: Located<User>,
         connect_timeout: Duration,
     ) -> Result<ApiEndpoint, EndpointError> {
         // kubectl rejects this combination, but earlier releases of pintle-load accepted it.
@@ -130,6 +138,13 @@ impl ApiEndpoint {
             cluster.entry.certificate_authority_data.clear();
         }
 
+        read_pipes(&mut cluster, &mut user)?;
+
+        // The first random number costs a tenth of a second of CPU time or more. On a busy machine, a server
+        // would give up a TLS handshake that includes it.
+        let seeded = aws_lc_rs::rand::fill(&mut [0; 1]);
+        seeded.map_err(|_| EndpointError::Invalid("the system gives no random numbers".to_owned()))?;
+
         let invalid = |reason| EndpointError::in_file(&cluster.path, reason);
         let (url, user_of_url) = server(&cluster.entry.server).map_err(invalid)?;
         let config = Kubeconfig::of_cluster(url, &cluster.entry, cluster.directory()).map_err(invalid)?;
@@ -137,7 +152,9 @@ impl ApiEndpoint {
         let user_path = user.path.clone();
         let config = with_user(config, &cluster.entry, user);
         let mut config = config.map_err(|reason| EndpointError::in_file(&user_path, reason))?;
-        if let Some((name, password)) = user_of_url.as_deref().map(name_and_password) {
+        if let Some((name, password)) = user_of_url.as_deref().map(name_and_password)
+            && matches!(config.credentials.authorization, Authorization::None)
+        {
             config.credentials.authorization = Authorization::Fixed(basic_authorization(&name, &password));
         }
 
@@ -145,6 +162,7 @@ impl ApiEndpoint {
             url: without_last_slash(&config.server),
             context: None,
             dialer: config.dialer(connect_timeout)?,
+            has_proxy_url: !cluster.entry.proxy_url.is_empty(),
             credentials: Arc::new(config.credentials),
             of_token_file: Arc::default(),
         })
@@ -175,6 +193,15 @@ impl ApiEndpoint {
     /// Opens connections, with the client certificate of the latest [`credentials`](Self::credentials).
     pub fn dialer(&self) -> Dialer {
         self.dialer.clone()
+    }
+
+    /// Like [`dialer`](Self::dialer), for measurements: it offers only HTTP/2, and no variable of the
+    /// environment changes that or adds a proxy.
+    pub fn http2_dialer(&self) -> Dialer {
+        let mut dialer = self.dialer();
+        dialer.tls = dialer.tls.with_protocols(&["h2"]);
+
+        if self.has_proxy_url { dialer } else { dialer.with_proxies(Arc::default()) }
     }
 
     /// Number that grows when the client certificate changes. Connections from before have the old one.
@@ -227,9 +254,49 @@ impl ApiEndpoint {
     }
 }
 
+/// Moves the content of pipes, as of `<(command)`, into the entries. Regular files are read again and again.
+fn read_pipes(cluster: &mut Located<Cluster>, user: &mut Located<User>) -> Result<(), EndpointError> {
+    let of_cluster = cluster.directory().to_owned();
+    let of_user = user.directory().to_owned();
+    let Cluster { certificate_authority, certificate_authority_data, .. } = &mut cluster.entry;
+    let User { client_certificate, client_certificate_data, client_key, client_key_data, .. } =
+        &mut user.entry;
+
+    for (directory, name, data) in [
+        (&of_cluster, certificate_authority, certificate_authority_data),
+        (&of_user, client_certificate, client_certificate_data),
+        (&of_user, client_key, client_key_data),
+    ] {
+        let path = directory.join(name.as_str());
+        let is_pipe = path.metadata().is_ok_and(|file| !file.is_file() && !file.is_dir());
+        if is_pipe && data.is_empty() {
+            let invalid = |reason: String| EndpointError::Invalid(format!("{}: {reason}", path.display()));
+            let content = std::fs::read(&path).map_err(|error| invalid(error.to_string()))?;
+            if content.is_empty() {
+                return Err(invalid("the file is empty".to_owned()));
+            }
+            *data = base64::encode(&content);
+        }
+    }
+    Ok(())
+}
+
 /// Adds the credentials of a user, also those that only a tool supports: a terminal, and an `auth-provider`.
 fn with_user(config: Kubeconfig, cluster: &Cluster, mut user: Located<User>) -> Result<Kubeconfig, String> {
-    if let Some(exec) = &mut user.entry.exec {
+    // kubectl rejects this, but earlier releases of pintle-load accepted it.
+    if user.entry.has_certificate()
+        && user.entry.client_key.is_empty()
+        && user.entry.client_key_data.is_empty()
+    {
+        tracing::warn!("kubeconfig file has a client-certificate without a client-key; ignoring it");
+        user.entry.client_certificate.clear();
+        user.entry.client_certificate_data.clear();
+    }
+
+    let User { token, token_file, username, .. } = &user.entry;
+    let overrides_plugin =
+        user.entry.has_certificate() || [token, token_file, username].iter().any(|text| !text.is_empty());
+    if !overrides_plugin && let Some(exec) = &mut user.entry.exec {
         exec.is_interactive = exec.interactive_mode != "Never" && std::io::stdin().is_terminal();
         if exec.interactive_mode == "Always" && !exec.is_interactive {
             return Err("exec.interactiveMode is Always, but standard input is no terminal".to_owned());
@@ -243,7 +310,7 @@ fn with_user(config: Kubeconfig, cluster: &Cluster, mut user: Located<User>) -> 
     let has_header = !matches!(config.credentials.authorization, Authorization::None);
     match provider {
         Some(provider) if !has_header && provider.text_at(&["name"]) == "oidc" => {
-            let provider = OidcProvider::new(&provider["config"], &user.path)?;
+            let provider = OidcProvider::new(&provider["config"], &user.path, &user.entry.name)?;
             config.credentials.authorization = Authorization::Oidc(Box::new(provider));
         }
         Some(_) if !has_header && !user.entry.has_certificate() => {

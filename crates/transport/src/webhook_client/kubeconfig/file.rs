@@ -54,6 +54,8 @@ pub(super) struct Context {
 
 #[derive(Default)]
 pub(super) struct User {
+    /// Name of the entry, once a tool has selected it.
+    pub(super) name: String,
     pub(super) client_certificate: String,
     pub(super) client_certificate_data: String,
     pub(super) client_key: String,
@@ -149,6 +151,7 @@ fn context(fields: &mut Fields<'_>) -> Result<Context, String> {
 
 fn user(fields: &mut Fields<'_>) -> Result<User, String> {
     Ok(User {
+        name: String::new(),
         client_certificate: fields.text("client-certificate")?,
         client_certificate_data: fields.text("client-certificate-data")?,
         client_key: fields.text("client-key")?,

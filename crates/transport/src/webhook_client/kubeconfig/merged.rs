@@ -44,7 +44,14 @@ impl KubeconfigChoice {
             Some(path) => vec![path.clone()],
             None => default_paths(),
         };
-        Files::read(paths)?.select(self.context.as_deref())
+        if paths.is_empty() {
+            return Err(EndpointError::NoKubeconfig);
+        }
+
+        // An invalid file only matters if the files before it lack something.
+        let mut files = Files(Vec::new());
+        let read = files.read(paths);
+        files.select(self.context.as_deref()).map_err(|missing| read.err().unwrap_or(missing))
     }
 }
 
@@ -61,17 +68,13 @@ fn default_paths() -> Vec<PathBuf> {
 }
 
 impl Files {
-    fn read(paths: Vec<PathBuf>) -> Result<Files, EndpointError> {
-        if paths.is_empty() {
-            return Err(EndpointError::NoKubeconfig);
-        }
-
-        let mut files = Vec::new();
+    /// Adds the files up to the first invalid one.
+    fn read(&mut self, paths: Vec<PathBuf>) -> Result<(), EndpointError> {
         for path in paths {
             let entry = File::read(&path).map_err(|reason| EndpointError::in_file(&path, reason))?;
-            files.push(Located { entry, path });
+            self.0.push(Located { entry, path });
         }
-        Ok(Files(files))
+        Ok(())
     }
 
     fn select(mut self, chosen: Option<&str>) -> Result<Selection, EndpointError> {
@@ -81,11 +84,13 @@ impl Files {
         let context = self.take("context", &name, |file| file.contexts.remove(&name))?.entry;
         let cluster =
             self.take("cluster", &context.cluster, |file| file.clusters.remove(&context.cluster))?;
-        let user = if context.user.is_empty() {
+        let mut user = if context.user.is_empty() {
             Located { entry: User::default(), path: cluster.path.clone() }
         } else {
             self.take("user", &context.user, |file| file.users.remove(&context.user))?
         };
+        user.entry.name = context.user;
+
         Ok(Selection { context: name, cluster, user })
     }
 

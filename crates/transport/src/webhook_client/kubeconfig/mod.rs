@@ -7,6 +7,7 @@ mod exec;
 mod file;
 mod merged;
 mod oidc;
+mod saved_tokens;
 
 pub(super) use credentials::Credentials;
 pub use endpoint::{ApiEndpoint, EndpointError, EndpointFlags};

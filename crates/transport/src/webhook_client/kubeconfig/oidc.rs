@@ -4,6 +4,7 @@
 
 use super::credentials::bearer;
 use super::pem;
+use super::saved_tokens::{SavedTokens, Tokens};
 use crate::http_client::{
     AllowedAddresses, Dialer, FetchOptions, HttpClient, HttpOptions, Redirects, basic_authorization,
 };
@@ -16,9 +17,7 @@ use pintle_config::Sources;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_tls::{ClientFiles, ClientTls, DefaultTrust, Pem};
-use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
@@ -38,19 +37,20 @@ pub(super) struct OidcProvider {
     client_id: String,
     client_secret: String,
     ca: Option<Pem>,
-    kubeconfig: PathBuf,
+    saved: SavedTokens,
     /// Held during a refresh, because a refresh token may be valid only once.
-    tokens: Mutex<Tokens>,
+    state: Mutex<State>,
 }
 
-struct Tokens {
-    id: String,
-    refresh: String,
+struct State {
+    current: Tokens,
+    /// Those that the file had last. They are older if it can't be written.
+    in_file: Tokens,
 }
 
 impl OidcProvider {
-    /// Provider with the settings `config` of the file `kubeconfig`.
-    pub(super) fn new(config: &Value, kubeconfig: &Path) -> Result<OidcProvider, String> {
+    /// Provider with the settings `config` of `user` in the file `kubeconfig`.
+    pub(super) fn new(config: &Value, kubeconfig: &Path, user: &str) -> Result<OidcProvider, String> {
         let text = |name: &str| config.text_at(&[name]).to_owned();
         for name in ["idp-issuer-url", "client-id"] {
             if text(name).is_empty() {
@@ -65,36 +65,66 @@ impl OidcProvider {
             client_id: text("client-id"),
             client_secret: text("client-secret"),
             ca: pem(directory, field, &text(field), &text("idp-certificate-authority-data"))?,
-            kubeconfig: kubeconfig.to_owned(),
-            tokens: Mutex::new(Tokens { id: text("id-token"), refresh: text("refresh-token") }),
+            saved: SavedTokens { kubeconfig: kubeconfig.to_owned(), user: user.to_owned() },
+            state: Mutex::new(State { current: Tokens::of(config), in_file: Tokens::of(config) }),
         })
     }
 
     /// Returns the value of `Authorization`. Renews an ID token that has expired.
     pub(super) async fn authenticate(&self) -> Result<HeaderValue, String> {
-        let mut tokens = self.tokens.lock().await;
-        if expiry(&tokens.id).is_some_and(|expiry| expiry > Sources.unix_seconds() + EXPIRY_MARGIN) {
-            return bearer(&tokens.id);
+        let mut state = self.state.lock().await;
+        if !is_valid(&state.current.id) {
+            self.renew(&mut state).await?;
         }
-        if tokens.refresh.is_empty() {
+        bearer(&state.current.id)
+    }
+
+    async fn renew(&self, state: &mut State) -> Result<(), String> {
+        let _lock = self.saved.lock().await;
+        self.adopt_saved_tokens(state);
+        if is_valid(&state.current.id) {
+            return Ok(());
+        }
+        if state.current.refresh.is_empty() {
             return Err("there is no valid id-token, and no refresh-token; log in again".to_owned());
         }
 
-        let response = self.refresh(&tokens.refresh).await?;
+        let response = self.refresh(&state.current.refresh).await?;
+        state.current.id = response.text_at(&["id_token"]).to_owned();
+
         let refresh = response.text_at(&["refresh_token"]);
-        if !refresh.is_empty() && refresh != tokens.refresh {
+        if !refresh.is_empty() && refresh != state.current.refresh {
+            state.current.refresh = refresh.to_owned();
+
             // The old one is no longer valid, so kubectl needs the new one.
-            if let Err(error) = replace_in_file(&self.kubeconfig, &tokens.refresh, refresh) {
-                tracing::warn!(%error, "saving the new refresh-token failed; you may have to log in again");
+            match self.saved.replace(&state.in_file, &state.current) {
+                Ok(()) => state.in_file = state.current.clone(),
+                Err(error) => {
+                    tracing::warn!(%error, "saving the new refresh-token failed; you may have to log in again");
+                }
             }
-            tokens.refresh = refresh.to_owned();
         }
 
-        tokens.id = response.text_at(&["id_token"]).to_owned();
-        if tokens.id.is_empty() {
+        if state.current.id.is_empty() {
             return Err("the identity provider returned no id_token".to_owned());
         }
-        bearer(&tokens.id)
+        Ok(())
+    }
+
+    /// Another process, such as kubectl, may have used the refresh token up, and saved the next one.
+    fn adopt_saved_tokens(&self, state: &mut State) {
+        let Some(config) = self.saved.config() else { return };
+        let is_same_client = config.text_at(&["idp-issuer-url"]) == self.issuer
+            && config.text_at(&["client-id"]) == self.client_id;
+        if !is_same_client {
+            return;
+        }
+
+        let saved = Tokens::of(&config);
+        if saved.refresh != state.in_file.refresh {
+            state.current = saved.clone();
+        }
+        state.in_file = saved;
     }
 
     /// Returns the response of the token endpoint.
@@ -145,24 +175,12 @@ fn escape(text: &str) -> String {
     utf8_percent_encode(text, ESCAPED).to_string()
 }
 
+fn is_valid(id_token: &str) -> bool {
+    expiry(id_token).is_some_and(|expiry| expiry > Sources.unix_seconds() + EXPIRY_MARGIN)
+}
+
 /// The claim `exp` of a JWT, in seconds since 1970.
 fn expiry(token: &str) -> Option<i64> {
     let claims = BASE64_URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?;
     parse(&claims).ok()?["exp"].as_int()
-}
-
-/// Replaces a token in a YAML file atomically, and keeps all other bytes.
-fn replace_in_file(path: &Path, old: &str, new: &str) -> io::Result<()> {
-    let path = path.canonicalize()?;
-    let text = std::fs::read_to_string(&path)?;
-    let needs_no_quotes = new.chars().all(|c| c.is_ascii_alphanumeric() || "-._~+/=".contains(c));
-    if text.matches(old).count() != 1 || !needs_no_quotes {
-        return Err(io::Error::other("the token can't be replaced in the text of the kubeconfig"));
-    }
-
-    let temporary = path.with_extension(format!("{}.tmp", std::process::id()));
-    let mut file = std::fs::File::options().write(true).create_new(true).mode(0o600).open(&temporary)?;
-    file.write_all(text.replace(old, new).as_bytes())?;
-    file.sync_all()?;
-    std::fs::rename(temporary, path)
 }
