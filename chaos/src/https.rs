@@ -17,13 +17,16 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-/// Time for a new connection, and for new credentials. It is shorter than the timeout of a request, so that the
-/// request is known not to be sent.
-pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
+/// Shortest result of [`patience`].
+const PATIENCE_MIN: Duration = Duration::from_secs(4);
 /// Silence after which an HTTP/2 connection is checked.
 const PING_INTERVAL: Duration = Duration::from_secs(1);
-/// Time after which a connection that does not respond to that check is closed.
-const PING_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// Time for a new connection, for new credentials, and for the check of a silent connection. It is shorter than
+/// the timeout of a request, so that the request is known not to be sent.
+pub(crate) fn patience(request_timeout: Duration) -> Duration {
+    (request_timeout / 5 * 4).max(PATIENCE_MIN)
+}
 
 /// Connection to the server of the kubeconfig's current context, or to `server` (a URL) in its place. It
 /// connects on demand.
@@ -32,17 +35,18 @@ pub(crate) async fn connection(
     server: Option<&str>,
 ) -> Result<Arc<dyn Connection>, Box<dyn std::error::Error + Send + Sync>> {
     let choice = KubeconfigChoice { path: Some(kubeconfig.to_owned()), context: None };
-    let mut endpoint = ApiEndpoint::load(&choice, CONNECT_TIMEOUT)?;
+    let mut endpoint = ApiEndpoint::load(&choice, PATIENCE_MIN)?;
     if let Some(url) = server {
         endpoint = endpoint.with_server(url)?;
     }
-    Ok(Arc::new(Https::new(endpoint).await?))
+    Ok(Arc::new(Https::new(endpoint, PATIENCE_MIN).await?))
 }
 
 /// Client of one API server. It uses HTTP/2 if the server offers it.
 #[derive(Debug)]
 pub(crate) struct Https {
     endpoint: ApiEndpoint,
+    patience: Duration,
     /// `None` until a request needs it.
     pool: parking_lot::Mutex<Option<Pool>>,
     /// At most one task that gets credentials. A slow plugin goes on when the request that started it gives up.
@@ -58,10 +62,10 @@ struct Pool {
 
 impl Https {
     /// Gets the first credentials, without a timeout: a plugin may ask the user to log in.
-    pub(crate) async fn new(endpoint: ApiEndpoint) -> Result<Https, EndpointError> {
+    pub(crate) async fn new(endpoint: ApiEndpoint, patience: Duration) -> Result<Https, EndpointError> {
         endpoint.credentials().await?;
 
-        Ok(Https { endpoint, pool: Default::default(), authentication: Default::default() })
+        Ok(Https { endpoint, patience, pool: Default::default(), authentication: Default::default() })
     }
 
     async fn exchange(&self, mut request: Request<Bytes>) -> Result<Response<Body>, SendError> {
@@ -94,7 +98,7 @@ impl Https {
             running.join_next().await.expect("the set has a task")
         };
 
-        match timeout(CONNECT_TIMEOUT, get).await {
+        match timeout(self.patience, get).await {
             Ok(Ok(credentials)) => credentials.map_err(|error| error.to_string()),
             Ok(Err(_panic)) => Err("getting credentials failed".to_owned()),
             Err(_late) => Err("waiting for new credentials".to_owned()),
@@ -116,7 +120,7 @@ impl Https {
             .timer(TokioTimer::new())
             .pool_timer(TokioTimer::new())
             .http2_keep_alive_interval(PING_INTERVAL)
-            .http2_keep_alive_timeout(PING_TIMEOUT)
+            .http2_keep_alive_timeout(self.patience)
             .http2_keep_alive_while_idle(true)
             .build(self.endpoint.dialer())
     }
@@ -148,8 +152,9 @@ mod tests {
         let server = format!("http://{}", socket.local_addr().unwrap());
         let flags = EndpointFlags { server, insecure_skip_tls_verify: true, ..EndpointFlags::default() };
 
-        let endpoint = ApiEndpoint::of_flags(&flags, Duration::from_secs(60)).unwrap();
-        (socket, Https::new(endpoint).await.unwrap())
+        let patience = Duration::from_secs(60);
+        let endpoint = ApiEndpoint::of_flags(&flags, patience).unwrap();
+        (socket, Https::new(endpoint, patience).await.unwrap())
     }
 
     async fn get(client: &Https, path: &str) -> Result<StatusCode, SendError> {

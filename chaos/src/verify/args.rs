@@ -44,12 +44,12 @@ pub(crate) struct Args {
     seed: Option<u64>,
     /// Time after which a client gives up a request
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = duration)]
-    request_timeout: Duration,
+    pub(super) request_timeout: Duration,
     /// Time that the cluster gets to recover after the load, and again to remove the namespaces
     #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = duration)]
     settle_timeout: Duration,
     /// Time within which a deleted RoleBinding must stop granting
-    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = duration)]
+    #[arg(long, value_name = "DURATION", default_value = "20s", value_parser = duration)]
     revocation_bound: Duration,
     /// Path of the HTML report [default: pintle-verify-ID.html]
     #[arg(long, value_name = "FILE")]

@@ -3,7 +3,7 @@
 
 use super::args::Args;
 use super::error::Error;
-use crate::https::{CONNECT_TIMEOUT, Https};
+use crate::https::{self, Https};
 use bytes::Bytes;
 use futures_util::TryStreamExt;
 use http::Request;
@@ -19,7 +19,8 @@ use tokio::time::{sleep, timeout};
 /// Number of times that each of the first requests is tried.
 const ATTEMPTS: usize = 4;
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// Time for a response, besides that for the connection.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(6);
 /// Maximum size of a response, in bytes.
 const RESPONSE_MAX: usize = 1 << 20;
 
@@ -49,14 +50,15 @@ pub(super) struct Server {
 impl Target {
     /// Connects to each server. It only reads.
     pub(super) async fn connect(args: &Args) -> Result<Target, Error> {
-        let endpoint = ApiEndpoint::load(&args.kubeconfig(), CONNECT_TIMEOUT)?;
+        let patience = https::patience(args.request_timeout);
+        let endpoint = ApiEndpoint::load(&args.kubeconfig(), patience)?;
 
         let mut servers = Vec::new();
         for url in &args.servers {
-            servers.push(Server::connect(endpoint.with_server(url)?).await?);
+            servers.push(Server::connect(endpoint.with_server(url)?, patience).await?);
         }
         if servers.is_empty() {
-            servers.push(Server::connect(endpoint.clone()).await?);
+            servers.push(Server::connect(endpoint.clone(), patience).await?);
         }
 
         let first = &servers[0];
@@ -71,14 +73,15 @@ impl Target {
 }
 
 impl Server {
-    async fn connect(endpoint: ApiEndpoint) -> Result<Server, Error> {
+    async fn connect(endpoint: ApiEndpoint, patience: Duration) -> Result<Server, Error> {
         let url = endpoint.url().to_owned();
-        let connection = Https::new(endpoint).await?;
+        let connection = Https::new(endpoint, patience).await?;
         let unusable = |reason| Error::Unusable { url: url.clone(), reason };
+        let limit = patience + RESPONSE_TIMEOUT;
 
         let namespace =
-            get_with_retries(&connection, "/api/v1/namespaces/default").await.map_err(unusable)?;
-        let version = get_with_retries(&connection, "/version").await.map_err(unusable)?;
+            get_with_retries(&connection, "/api/v1/namespaces/default", limit).await.map_err(unusable)?;
+        let version = get_with_retries(&connection, "/version", limit).await.map_err(unusable)?;
         Ok(Server {
             url,
             version: version.text_at(&["gitVersion"]).to_owned(),
@@ -88,9 +91,9 @@ impl Server {
     }
 }
 
-async fn get_with_retries(connection: &Https, path: &str) -> Result<Value, String> {
+async fn get_with_retries(connection: &Https, path: &str, limit: Duration) -> Result<Value, String> {
     let attempt = async || {
-        let result = timeout(REQUEST_TIMEOUT, get(connection, path)).await;
+        let result = timeout(limit, get(connection, path)).await;
         result.unwrap_or_else(|_late| Err("no response in time".to_owned()))
     };
 

@@ -24,7 +24,7 @@ async fn assert_nothing_is_left(server: &Server) {
 async fn correct_server_has_no_violation_and_nothing_is_left() {
     let server = start_server();
     let directory = Directory::new();
-    let mut command = verify(&directory, "--duration=2s");
+    let mut command = verify(&directory, "--duration=2s --revocation-bound=5m");
     command.arg("--kubeconfig").arg(server.kubeconfig());
 
     let ended = program::run(command, "", RUN_MAX).await;
