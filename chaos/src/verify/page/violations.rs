@@ -56,7 +56,9 @@ fn write_violation(f: &mut Formatter<'_>, violation: &Violation, recording: &Rec
             write_body(f, "response body", body)?;
         }
         if let Some(watch) = recording.watches.iter().find(|watch| watch.call == call.id) {
-            write_events(f, &watch.events, time(violation, recording).unwrap_or_default())?;
+            let named = watch.events.iter().rfind(|event| is_named(event, &violation.message));
+            let moment = named.map(|event| event.received.elapsed).or_else(|| time(violation, recording));
+            write_events(f, &watch.events, moment.unwrap_or_default())?;
         }
         writeln!(f, "<td>{}", Escaped(&call.outcome))?;
     }
@@ -68,6 +70,14 @@ fn write_body(f: &mut Formatter<'_>, title: &str, body: &[u8]) -> fmt::Result {
         return Ok(());
     }
     write!(f, "<details><summary>{title}</summary><pre>{}</pre></details>", Escaped(excerpt(body)))
+}
+
+/// Whether the message has the resourceVersion of the event.
+fn is_named(event: &Event, message: &str) -> bool {
+    let event = pintle_meta::value::parse(&event.line).unwrap_or_default();
+    let version = event.text_at(&["object", "metadata", "resourceVersion"]);
+
+    !version.is_empty() && message.split([' ', ',', '.', ':']).any(|word| word == version)
 }
 
 /// Writes the events that arrived around `time`.
