@@ -173,3 +173,16 @@ async fn stored_list_is_rejected_by_rules_in_the_items_of_an_object() {
     };
     assert!(rejected.status == 422 && rejected.text().contains("rule compiler init"), "{}", rejected.text());
 }
+
+#[tokio::test]
+async fn rules_in_a_field_without_a_type_are_skipped_whatever_its_name() {
+    let untyped = r#"{"x-kubernetes-preserve-unknown-fields":true,
+        "items":{"type":"integer","x-kubernetes-validations":[{"rule":"self < 10"}]}}"#;
+    let schema = format!(r#"{{"type":"object","properties":{{"1st":{untyped},"second":{untyped}}}}}"#);
+    let mut cluster = Cluster::start().await;
+    cluster.ok("POST", CRDS, &crd("tabs", "Namespaced", &schema, "")).await;
+
+    let tab =
+        r#"{"apiVersion":"example.com/v1","kind":"Tabs","metadata":{"name":"a"},"1st":[11],"second":[11]}"#;
+    cluster.ok("POST", &format!("{OBJECTS}/tabs"), tab).await;
+}

@@ -140,16 +140,14 @@ fn new(
     };
     let property = |(name, validation): &(Str, Arc<Structural>)| {
         let schema = schema.property(name)?;
-        let known = match ty.map(|ty| &ty.kind) {
-            Some(DeclaredKind::Object(object)) => {
-                escape(name).map(|name| object.field(&name).map(|field| &field.ty))
+        // The rules in a field without a type are never evaluated.
+        let rules = match (escape(name), ty.map(|ty| &ty.kind)) {
+            (Some(escaped), Some(DeclaredKind::Object(object))) => {
+                new(validation, schema, Some(&object.field(&escaped)?.ty))
             }
-            _ => Some(None),
-        };
-        let rules = match known {
-            Some(ty) => new(validation, schema, Some(ty?)),
+            (Some(_), _) => None,
             // Other rules cannot name the field, but its own rules know its type.
-            None => new(validation, schema, declared_type(schema, schema.embedded_resource).as_ref()),
+            (None, _) => new(validation, schema, Some(&declared_type(schema, schema.embedded_resource)?)),
         };
         rules.map(|rules| (name.clone(), rules))
     };
