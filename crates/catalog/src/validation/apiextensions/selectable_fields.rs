@@ -72,9 +72,14 @@ pub(super) fn selectable_fields(
 
 /// Rejects versions with different schemas and the same selectable fields. kube-apiserver moves such fields to the
 /// spec, where it finds no schema for them.
-pub(super) fn without_common_schema(spec: &FieldValue<'_>, errors: &mut ErrorList) {
-    let versions = spec.value().items_at(&["versions"]).iter();
-    let mut fields = versions.map(|version| version.items_at(&["selectableFields"]));
+pub(super) fn without_common_schema(spec: &FieldValue<'_>, options: &Options<'_>, errors: &mut ErrorList) {
+    let versions = spec.value().items_at(&["versions"]);
+    // Earlier releases stored such CRDs. Without updates, their finalizers could never be removed.
+    if options.old_spec.is_some_and(|old| old.items_at(&["versions"]) == versions) {
+        return;
+    }
+
+    let mut fields = versions.iter().map(|version| version.items_at(&["selectableFields"]));
     let Some(first) = fields.next() else { return };
 
     if !first.is_empty() && fields.all(|other| other == first) {

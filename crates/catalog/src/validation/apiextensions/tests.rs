@@ -139,6 +139,7 @@ fn versions_with_different_schemas_cannot_have_the_same_selectable_fields() {
         r#"spec.selectableFields: Invalid value: "": may only be set when validations.schema is included"#;
     check_create(KIND, &versions("integer"), &[error]);
     check_update(KIND, "", &versions("integer"), &versions("boolean"), &[error]);
+    check_update(KIND, "", &versions("integer"), &versions("integer"), &[]);
 }
 
 #[test]
