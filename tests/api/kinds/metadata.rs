@@ -141,3 +141,32 @@ async fn create_with_resource_version_succeeds_only_as_dry_run() {
     assert!(rejected.text().contains("resourceVersion should not be set on objects to be created"));
     server.stop().await;
 }
+
+#[tokio::test]
+async fn claim_templates_cannot_have_empty_lists_in_their_metadata() {
+    let server = Server::in_memory();
+    let mut connection = server.connect(Who::Admin, Protocol::H2).await;
+    let of_devices = r#"{"metadata":{"name":"t"},"spec":{"metadata":METADATA,"spec":{}}}"#;
+    let of_volume = r#"{"metadata":{"name":"t"},"template":{"spec":{"containers":[{"name":"c","image":"i"}],
+        "volumes":[{"name":"v","ephemeral":{"volumeClaimTemplate":{"metadata":METADATA,
+        "spec":{"accessModes":["ReadWriteOnce"],"resources":{"requests":{"storage":"1Gi"}}}}}}]}}}"#;
+
+    for (path, object) in [
+        ("/apis/resource.k8s.io/v1/namespaces/default/resourceclaimtemplates", of_devices),
+        ("/api/v1/namespaces/default/podtemplates", of_volume),
+    ] {
+        for field in ["ownerReferences", "finalizers", "managedFields"] {
+            let body = object.replace("METADATA", &format!(r#"{{"{field}":[]}}"#));
+            let rejected = connection.post(path, body).await;
+            let expected = format!(".metadata.{field}: Forbidden: cannot be set");
+            assert!(rejected.status == 422 && rejected.text().contains(&expected), "{}", rejected.text());
+        }
+
+        let body = object.replace("METADATA", r#"{"labels":{},"finalizers":null}"#);
+        let created = connection.post(path, body).await;
+        assert_eq!(created.status, 201, "{}", created.text());
+        let labelled = r#"{"metadata":{"labels":{"a":"b"}}}"#;
+        assert_eq!(patch(&mut connection, &format!("{path}/t"), labelled).await.0, 200, "{path}");
+    }
+    server.stop().await;
+}

@@ -24,6 +24,9 @@ use std::sync::Arc;
 const RESOURCE_LIST: &str = "v1.ResourceList";
 const CORE: &str = "io.k8s.api.core.v1";
 
+/// Types whose metadata must have no lists, not even empty ones.
+const CLAIM_TEMPLATES: [&str; 2] = ["PersistentVolumeClaimTemplate", "ResourceClaimTemplateSpec"];
+
 /// All types by OpenAPI name, and the kinds among them.
 pub(crate) struct Definitions {
     pub(crate) structs: HashMap<Str, Arc<Struct>>,
@@ -51,7 +54,9 @@ impl Definitions {
         overlay: &str,
     ) -> Definitions {
         let mut overlay = Overlay::read(overlay);
-        let all = split(text);
+        let mut all = split(text);
+        // First, because claim templates copy its fields.
+        all.sort_by_key(|lines| lines.name != "ObjectMeta");
         structs.extend(all.iter().map(|lines| {
             let openapi_name = Str::from(format!("{}.{}", lines.package, lines.name));
             let go_type = format!("{}.{}", go_package(lines.package), lines.name);
@@ -111,10 +116,27 @@ fn lay_out(ty: &Struct, lines: &Lines<'_>, structs: &HashMap<Str, Arc<Struct>>, 
                 assert_eq!(made.omit, Omit::Empty, "{}.{name} is printed when it is empty", lines.name);
                 made.omit = Omit::Nil;
             }
+            if name == "metadata" && CLAIM_TEMPLATES.contains(&lines.name) {
+                made.ty = with_empty_lists(made.ty.as_struct().expect("metadata is a struct"));
+            }
             fields.push(made);
         }
     }
     ty.lay_out(fields, inlines);
+}
+
+/// Copy of a type in which empty and missing lists differ until they are stored.
+fn with_empty_lists(ty: &Struct) -> Type {
+    let mut fields = ty.fields().to_vec();
+    for field in &mut fields {
+        if matches!(field.ty, Type::List(_)) {
+            field.omit = Omit::Nil;
+        }
+    }
+
+    let copy = Struct::new(ty.go_name.clone(), ty.go_type.clone(), ty.openapi_name.clone(), ty.atomic);
+    copy.lay_out(fields, Vec::new());
+    Type::Struct(Arc::new(copy))
 }
 
 /// Field name, and the value if no version has the field.

@@ -69,8 +69,12 @@ pub(in crate::validation) fn template_metadata(metadata: &FieldValue<'_>, errors
     labels(&metadata.get("labels"), errors);
     let others = metadata.value().as_map().into_iter().flat_map(|map| map.iter());
     let others = others.map(|(name, value)| (name.as_str(), value));
-    // `deletionTimestamp` and `deletionGracePeriodSeconds` are pointers, which may be set to zero.
-    for (name, _) in others.filter(|(name, value)| !value.is_empty() || name.starts_with("deletion")) {
+    // `deletionTimestamp` and `deletionGracePeriodSeconds` are pointers, which may be set to zero. An empty list
+    // is not nil either.
+    let is_set = |name: &str, value: &Value| {
+        !value.is_empty() || name.starts_with("deletion") || value.as_list().is_some()
+    };
+    for (name, _) in others.filter(|(name, value)| is_set(name, value)) {
         match name {
             "annotations" | "labels" => {}
             // kube-apiserver lowers the first letter of the Go name.
