@@ -8,6 +8,7 @@
 //! This library knows neither the server nor the faults, and shares no code with Pintle. It takes time only
 //! from tokio and randomness only from its seed, so that a simulation can replay it.
 #![expect(clippy::disallowed_types, reason = "the checks must not depend on Pintle's own document type")]
+#![expect(clippy::disallowed_methods, reason = "`json!` calls `serde_json::to_value`")]
 
 mod client;
 mod connection;

@@ -7,6 +7,7 @@
 //! restore, upgrade    replace the storage or the binaries, and compare markers
 //! ```
 #![expect(clippy::disallowed_types, reason = "the test must not depend on Pintle's own document type")]
+#![expect(clippy::disallowed_methods, reason = "`json!` calls `serde_json::to_value`")]
 
 mod api;
 mod args;

@@ -1,4 +1,5 @@
 //! Both tools log in with each form of credentials that a kubeconfig can have.
+#![expect(clippy::disallowed_methods, reason = "`json!` calls `serde_json::to_value`")]
 
 use super::{RUN_MAX, start_server, verify, write_kubeconfig};
 use base64::prelude::{BASE64_STANDARD, Engine};

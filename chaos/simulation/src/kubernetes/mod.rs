@@ -11,6 +11,7 @@
 //! `control_plane` steps all of them, `faults` disturbs them, and `run` has the phases and checks of a seed.
 //! `installation` saves the time of the first start. `process` and `machine` make a run repeatable.
 #![expect(clippy::disallowed_types, reason = "the clients must not depend on Pintle's own document type")]
+#![expect(clippy::disallowed_methods, reason = "`json!` calls `serde_json::to_value`")]
 
 mod api_server;
 mod caches;
