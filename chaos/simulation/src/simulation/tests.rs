@@ -5,6 +5,10 @@ use crate::checks::FIRST_REVISION;
 use crate::host::MEMBERS;
 use crate::random::Random;
 use pintle_raftstore::executor::{self, Device, SimulationGuard, Speed};
+use std::time::Duration;
+
+/// Election timeout of the simulated nodes.
+const ELECTION: u64 = 3 * SECOND / 10;
 
 /// A cluster of three that has begun with this many members.
 fn settled(initial: usize) -> (SimulationGuard, Simulation) {
@@ -16,6 +20,53 @@ fn settled(initial: usize) -> (SimulationGuard, Simulation) {
     });
     assert_eq!(simulation.broken, Vec::<String>::new());
     (simulated, simulation)
+}
+
+fn run_for(simulation: &mut Simulation, time: u64) {
+    let end = simulation.net.now() + time;
+    while simulation.net.now() < end {
+        simulation.step();
+    }
+}
+
+#[test]
+fn dead_leader_is_replaced_soon_after_an_election_timeout() {
+    let (_simulated, mut simulation) = settled(MEMBERS);
+
+    simulation.shut_down(simulation.leader().unwrap());
+    run_for(&mut simulation, ELECTION * 14 / 10);
+
+    assert!(simulation.leader().is_some());
+    assert_eq!(simulation.broken, Vec::<String>::new());
+}
+
+#[test]
+fn leader_stays_after_a_pause_shorter_than_the_election_timeout() {
+    let (_simulated, mut simulation) = settled(MEMBERS);
+    let leader = simulation.leader().unwrap();
+    let before = simulation.hosts[leader].node().unwrap().leadership();
+
+    simulation.hosts[leader].pause(false);
+    run_for(&mut simulation, ELECTION * 7 / 10);
+    simulation.hosts[leader].resume();
+    run_for(&mut simulation, 3 * ELECTION);
+
+    assert_eq!(simulation.hosts[leader].node().unwrap().leadership(), before);
+    assert_eq!(simulation.broken, Vec::<String>::new());
+}
+
+#[test]
+fn members_with_slow_logs_elect_a_leader() {
+    let (_simulated, mut simulation) = settled(MEMBERS);
+    let sync = Duration::from_micros(ELECTION * 4 / 10);
+    for host in &mut simulation.hosts {
+        host.speeds.set(Device::Log, Speed::Slow(sync));
+    }
+
+    simulation.shut_down(simulation.leader().unwrap());
+    simulation.run_until("no leader was elected", |simulation| simulation.leader().is_some());
+
+    assert_eq!(simulation.broken, Vec::<String>::new());
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Consensus as the other modules use it: proposals, reads, membership changes and requests of peers.
 
 mod append_window;
+mod early_election;
 mod error;
 mod leader_change;
 mod membership;
@@ -288,12 +289,12 @@ impl Consensus {
 
 fn config(settings: RaftTimeouts) -> Result<openraft::Config, ConsensusError> {
     let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-    // openraft starts an election after `election_timeout_max` without a leader, in which nobody would vote, plus a
-    // random time between the two values: after 1 to 1.33 election timeouts in total, and within 2 if a split vote
-    // needs a second round. etcd waits 1 to 2 for each round.
+    // A vote request times out after `election_timeout_min`, which has to include a sync of the voter's log.
+    // `election_timeout_max` is the lease of a leader: nobody votes during it, and the leader pauses its heartbeats
+    // after it. So neither can be shortened for a faster failover; `start_elections_early` provides that.
     let heartbeat = millis(settings.heartbeat);
-    let election_min = (millis(settings.election) / 3).max(heartbeat.saturating_add(1));
-    let election_max = election_min.saturating_mul(2);
+    let election_min = (millis(settings.election) / 2).max(heartbeat.saturating_add(1));
+    let election_max = millis(settings.election).max(election_min.saturating_add(1));
     let config = openraft::Config {
         cluster_name: "pintle".to_owned(),
         heartbeat_interval: heartbeat,
