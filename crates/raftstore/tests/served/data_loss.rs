@@ -3,7 +3,7 @@
 use super::backups::put;
 use super::disk_space::until;
 use super::members::{Members, options};
-use pintle_raftstore::node::{Node, Options, StartError};
+use pintle_raftstore::node::{Node, NodeError, Options, StartError};
 use pintle_raftstore::peers::{GrpcTransport, PeerTls};
 use pintle_raftstore::serve::Listener;
 use pintle_wire::pintle::peer::VoteRequest;
@@ -31,7 +31,7 @@ async fn grown(count: usize) -> Members {
     announce(&members, 0).await;
     for _ in 1..count {
         let socket = Listener::bind("http://127.0.0.1:0").await.unwrap();
-        members.node(0).add_member(vec![socket.url.clone()], false).await.unwrap();
+        add_member(&members, &socket, false).await;
         let index = members.join(socket).await;
         announce(&members, index).await;
         let all_vote =
@@ -40,6 +40,15 @@ async fn grown(count: usize) -> Members {
     }
     members.node(0).put(put("key", "old")).await.unwrap();
     members
+}
+
+/// On a busy machine, the leader may take a member for unreachable, and reject the change.
+async fn add_member(members: &Members, socket: &Listener, is_learner: bool) {
+    let is_added = async || match members.node(0).add_member(vec![socket.url.clone()], is_learner).await {
+        Err(NodeError::Unhealthy) => false,
+        result => result.map(|_| true).unwrap(),
+    };
+    until("the member is added", is_added).await;
 }
 
 async fn wipe(members: &mut Members, index: usize) {
@@ -159,7 +168,7 @@ async fn an_unproven_member_does_not_vote_when_its_flags_say_that_it_was_added()
 async fn a_wiped_member_does_not_take_its_old_id_from_a_member_that_is_behind() {
     let mut members = grown(3).await;
     let socket = Listener::bind("http://127.0.0.1:0").await.unwrap();
-    members.node(0).add_member(vec![socket.url.clone()], true).await.unwrap();
+    add_member(&members, &socket, true).await;
     members.node(2).linearize().await.unwrap();
     members.stop(2).await;
     let added = members.join(socket).await;

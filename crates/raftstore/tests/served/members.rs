@@ -77,7 +77,7 @@ const SINGLE: RaftTimeouts =
 /// Timeouts for quick elections. The heartbeat interval is also the timeout of a heartbeat: with a shorter
 /// one, a busy machine spends its time on heartbeats that come too late.
 pub(crate) fn settings() -> RaftTimeouts {
-    RaftTimeouts { heartbeat: Duration::from_millis(100), election: Duration::from_millis(500) }
+    RaftTimeouts { heartbeat: Duration::from_millis(100), election: Duration::from_millis(750) }
 }
 
 impl Members {

@@ -63,10 +63,11 @@ async fn sync_fails_unless_it_has_passed_all_changes_up_to_the_revision() {
 
 /// The garbage collector waits until its informers have reached the last event.
 #[tokio::test(start_paused = true)]
-async fn last_event_stays_when_a_new_list_finds_no_change() {
+async fn informer_reaches_the_last_event_after_a_new_list_without_a_change() {
     let fixture = Fixture::new().await;
-    let written = fixture.put("/registry/pods/n/a", pod("a", "n")).await;
+    fixture.put("/registry/pods/n/a", pod("a", "n")).await;
     settle(&fixture.pods()).await;
+    let mut first = Informer::list(&fixture.pods(), |_| {}).await.unwrap();
 
     fixture.storage.deliver(false);
     for _ in 0..3 {
@@ -78,6 +79,7 @@ async fn last_event_stays_when_a_new_list_finds_no_change() {
     fixture.storage.deliver(true);
     settle(&fixture.pods()).await;
 
-    assert!(fixture.pods().last_change() > written);
-    assert_eq!(fixture.pods().last_event(), written);
+    assert!(first.next().await.is_err());
+    let second = Informer::list(&fixture.pods(), |_| {}).await.unwrap();
+    assert!(second.revision() >= fixture.pods().last_event());
 }
