@@ -21,6 +21,8 @@ struct WriterObject {
     namespace: &'static str,
     name: String,
     exists: bool,
+    /// Whether a delete got no response. It may still be applied, also after a read that has found the object.
+    may_be_deleted: bool,
 }
 
 /// Writes at least `least` times, and until `end`; returns the acknowledged writes.
@@ -50,12 +52,19 @@ pub(crate) async fn write(
                     written.push(acknowledged(&world, one.resource, &object));
                 }
             }
+            Ok((404, _)) if one.may_be_deleted => {
+                one.exists = false;
+                one.may_be_deleted = false;
+            }
             Ok((status, document)) => {
                 let text = String::from_utf8(pintle_meta::value::to_json(&document)).unwrap();
                 world.fault(format!("{method} {path}: {status} {text}"));
             }
             // No other client writes this object, so a read shows its state.
-            Err(_) => one.exists = client.read(&one.path()).await.0 == 200,
+            Err(_) => {
+                one.exists = client.read(&one.path()).await.0 == 200;
+                one.may_be_deleted |= one.exists && method == "DELETE";
+            }
         }
     }
     written
@@ -70,6 +79,7 @@ fn objects(writer: usize) -> Vec<WriterObject> {
                 namespace,
                 name: format!("writer-{writer}-{name}"),
                 exists: false,
+                may_be_deleted: false,
             };
             objects.extend((0..NAMES).map(named));
         }
