@@ -9,6 +9,7 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use tokio_util::sync::CancellationToken;
 
 /// Number of objects per writer, resource and namespace.
@@ -21,8 +22,6 @@ struct WriterObject {
     namespace: &'static str,
     name: String,
     exists: bool,
-    /// Whether a delete got no response. It may still be applied, also after a read that has found the object.
-    may_be_deleted: bool,
 }
 
 /// Writes at least `least` times, and until `end`; returns the acknowledged writes.
@@ -43,6 +42,8 @@ pub(crate) async fn write(
         let index = rng.random_range(0..objects.len());
         let one = &mut objects[index];
         let (method, path, body) = one.next(&format!("{writer}-{time}"), &mut rng);
+        let storage_restarts = || world.storage_restarts.load(Ordering::SeqCst);
+        let began_during_restart = storage_restarts();
         match client.ask(method, &path, &body).await {
             Ok((200 | 201, object)) => {
                 // A killed server may leave a Pod that is marked for deletion. The next write then completes
@@ -52,19 +53,18 @@ pub(crate) async fn write(
                     written.push(acknowledged(&world, one.resource, &object));
                 }
             }
-            Ok((404, _)) if one.may_be_deleted => {
+            // While storage is upgraded, the API servers are those of the first release. They repeat a delete whose
+            // outcome is unknown, and then don't find the object.
+            Ok((404, _)) if method == "DELETE" && (began_during_restart || storage_restarts()) => {
+                println!("DELETE {path} got 404 from the first release");
                 one.exists = false;
-                one.may_be_deleted = false;
             }
             Ok((status, document)) => {
                 let text = String::from_utf8(pintle_meta::value::to_json(&document)).unwrap();
                 world.fault(format!("{method} {path}: {status} {text}"));
             }
             // No other client writes this object, so a read shows its state.
-            Err(_) => {
-                one.exists = client.read(&one.path()).await.0 == 200;
-                one.may_be_deleted |= one.exists && method == "DELETE";
-            }
+            Err(_) => one.exists = client.read(&one.path()).await.0 == 200,
         }
     }
     written
@@ -79,7 +79,6 @@ fn objects(writer: usize) -> Vec<WriterObject> {
                 namespace,
                 name: format!("writer-{writer}-{name}"),
                 exists: false,
-                may_be_deleted: false,
             };
             objects.extend((0..NAMES).map(named));
         }
