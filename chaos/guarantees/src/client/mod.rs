@@ -112,12 +112,12 @@ impl Client {
         sleep(pause).await;
     }
 
-    /// Whether the load was told to stop.
+    /// Whether the stop of the load was requested.
     pub(crate) fn is_stopping(&self) -> bool {
         self.shared.deadline.lock().is_some()
     }
 
-    /// Whether `settle_timeout` has passed since the load was told to stop.
+    /// Whether `settle_timeout` has passed since the stop of the load was requested.
     pub(crate) fn is_out_of_time(&self) -> bool {
         self.shared.deadline.lock().is_some_and(|deadline| Instant::now() >= deadline)
     }
@@ -194,7 +194,7 @@ impl Client {
     }
 
     /// Repeats a harmless request until it gets a response other than 429 and 5xx. Fails `settle_timeout`
-    /// after the load was told to stop.
+    /// after the stop of the load was requested.
     pub(crate) async fn insist(&mut self, request: Request) -> Result<Call, Error> {
         loop {
             let call = self.send(request.clone()).await;

@@ -4,7 +4,7 @@ use crate::history::{Call, Recording};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// Shorter spans are no outages: they can't be told from a slow write.
+/// Shorter spans are no outages: they look like a slow write.
 const MIN_OUTAGE: Duration = Duration::from_millis(500);
 
 /// Nor are spans of fewer than this many mean pauses: the clients of healthy servers may all have paused.

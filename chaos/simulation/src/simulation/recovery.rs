@@ -59,7 +59,11 @@ impl Simulation {
         self.run_until("the restored cluster accepts no write", |simulation| {
             deleting.is_finished() && simulation.is_settled()
         });
-        self.nodes().next().map(Node::revision).filter(|_| self.broken.is_empty())
+        if !self.broken.is_empty() {
+            return None;
+        }
+
+        self.nodes().next().map(Node::revision)
     }
 
     pub(super) fn run_until(&mut self, failure: &str, is_done: impl Fn(&Simulation) -> bool) {

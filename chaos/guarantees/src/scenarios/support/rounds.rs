@@ -20,7 +20,7 @@ const SLOWEST_POLL: Duration = Duration::from_secs(1);
 pub(crate) struct Rounds {
     /// Pauses between two rounds; one for each request of a round.
     pauses: usize,
-    /// Rounds that still run after the load was told to stop.
+    /// Rounds that still run after the stop of the load was requested.
     final_rounds: usize,
     begun: usize,
 }

@@ -194,7 +194,7 @@ impl ControlPlane {
         }
     }
 
-    /// Compacts all history, as an operator would. No API server is told.
+    /// Compacts all history, as an operator would. No API server is notified.
     fn compact(&self) {
         let operator = self.operator();
         self.clients.spawn(async move {

@@ -68,7 +68,9 @@ fn a_watch_may_start_and_end_anywhere() {
 
 #[test]
 fn each_lost_event_is_found() {
-    for_each_mutation("A watch from", |events, index| drop(events.remove(index)));
+    for_each_mutation("A watch from", |events, index| {
+        events.remove(index);
+    });
 }
 
 #[test]
