@@ -24,9 +24,11 @@ async fn count(node: &Node, key: &str, range_end: &str) -> i64 {
 }
 
 /// Waits without keep-alives until a lease can't be renewed any more.
-async fn is_over(node: &Node, id: i64) {
+async fn is_over(node: &Node, id: i64, ttl: i64) {
+    // Each attempt that succeeds renews the lease, so a pause must be longer than the TTL.
+    let pause = Duration::from_secs(ttl.unsigned_abs()) + Duration::from_millis(500);
     loop {
-        tokio::time::sleep(Duration::from_millis(1500)).await;
+        tokio::time::sleep(pause).await;
         match node.lease_keep_alive(id).await {
             Ok(_) => {}
             Err(error) => return assert_eq!(error, NodeError::Storage(Error::LeaseNotFound)),
@@ -92,13 +94,18 @@ async fn an_expired_lease_has_no_keys() {
     let ids: Vec<i64> = (1..=300).collect();
     let granted = ids.iter().map(|id| async move {
         let node = members.node(leader);
-        node.lease_grant(1, *id).await.unwrap();
-        node.put(put(&format!("lease-{id}"), *id)).await
+        // The member raises the TTL to its minimum.
+        let (_, ttl, ..) = node.lease_grant(1, *id).await.unwrap();
+        // On a slow machine the lease may have expired.
+        let written = node.put(put(&format!("lease-{id}"), *id)).await;
+        assert!(matches!(written, Ok(_) | Err(NodeError::Storage(Error::LeaseNotFound))), "{written:?}");
+        ttl
     });
-    join_all(granted).await;
-    let ends = ids.iter().map(|id| async move {
+    let ttls = join_all(granted).await;
+
+    let ends = ids.iter().zip(ttls).map(|(id, ttl)| async move {
         let node = members.node(asked);
-        is_over(node, *id).await;
+        is_over(node, *id, ttl).await;
         // A client that is notified of the expiry may rely on it.
         assert_eq!(count(node, &format!("lease-{id}"), "").await, 0, "lease {id}");
     });
