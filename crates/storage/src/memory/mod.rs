@@ -95,6 +95,16 @@ impl Memory {
     pub fn lose_leader(&self) {
         self.shared.signal.send_modify(|signal| signal.epoch += 1);
     }
+
+    /// Holds back the updates of the watches that include `key`, to test clients whose cache is behind.
+    pub fn pause_watches(&self, key: &str) {
+        self.shared.paused_key.send_replace(Some(key.into()));
+    }
+
+    /// Ends [`pause_watches`](Self::pause_watches).
+    pub fn resume_watches(&self) {
+        self.shared.paused_key.send_replace(None);
+    }
 }
 
 impl Default for Memory {
@@ -106,6 +116,7 @@ impl Default for Memory {
 impl Drop for Memory {
     /// Ends all watches.
     fn drop(&mut self) {
+        self.resume_watches();
         self.lose_leader();
     }
 }

@@ -12,6 +12,8 @@ use crate::{Limits, Revision};
 pub(super) struct Shared {
     pub(super) state: RwLock<State>,
     pub(super) signal: watch::Sender<Signal>,
+    /// Watches that include this key deliver nothing.
+    pub(super) paused_key: watch::Sender<Option<Vec<u8>>>,
     pub(super) limits: Limits,
 }
 
@@ -28,7 +30,12 @@ pub(super) struct Signal {
 
 impl Shared {
     pub(super) fn new(state: State, limits: Limits) -> Shared {
-        Shared { state: RwLock::new(state), signal: watch::Sender::new(Signal::default()), limits }
+        Shared {
+            state: RwLock::new(state),
+            signal: watch::Sender::default(),
+            paused_key: watch::Sender::default(),
+            limits,
+        }
     }
 
     /// Revokes expired leases, changes the state with `act`, and wakes watchers.

@@ -22,6 +22,7 @@ const CHANGES_PER_SCAN: usize = 4096;
 pub(super) struct Watcher {
     shared: Arc<Shared>,
     signal: watch::Receiver<Signal>,
+    paused_key: watch::Receiver<Option<Vec<u8>>>,
     range: KeyRange,
     prev: bool,
     /// Next revision to read.
@@ -47,9 +48,10 @@ impl Watcher {
         }
         let signal = shared.signal.subscribe();
         let seen = *signal.borrow();
+        let paused_key = shared.paused_key.subscribe();
         let position = request.from.unwrap_or_else(|| shared.state.read().revision().next());
         let WatchRequest { range, prev, .. } = request;
-        Ok(Watcher { shared, signal, range, prev, position, seen, ended: false })
+        Ok(Watcher { shared, signal, paused_key, range, prev, position, seen, ended: false })
     }
 
     pub(super) fn into_stream(self) -> impl Stream<Item = Result<WatchUpdate>> + Send {
@@ -67,6 +69,10 @@ impl Watcher {
         // Yield during a long replay, which never waits.
         consume_budget().await;
         loop {
+            let is_delivering =
+                |key: &Option<Vec<u8>>| !key.as_ref().is_some_and(|key| self.range.contains(key));
+            self.paused_key.wait_for(is_delivering).await.map_err(|_| Error::LeaderLost)?;
+
             // Read before the history, so that a later change wakes the wait below.
             let signal = *self.signal.borrow_and_update();
             if signal.epoch != self.seen.epoch {
