@@ -138,6 +138,7 @@ impl WatchCache {
         let Some(resource) = resources.get(&key) else { return };
         resource.close_watchers();
         if resource.read(|state| state.map.len() == 0) {
+            resources.unregistered().note_removal(resource);
             resources.remove(&key);
             self.context.budget.remove_unused();
         }

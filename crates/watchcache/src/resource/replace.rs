@@ -103,15 +103,23 @@ impl ResourceCache {
             let (map, changes) = state.extract(registered);
             (map, changes, state.ring.floor(), state.applied)
         });
+        let history_dropped_at = self.read(|state| state.history_dropped_at);
         let complete = map.not_loaded() == 0;
         registered.all_loaded.send_replace(complete);
         registered.update(|state, _| {
             state.map = map;
             state.applied = applied;
+            state.history_dropped_at = history_dropped_at;
             state.ring.reset(floor);
             state.ring.extend(changes);
         });
         complete
+    }
+
+    /// Notes in the unregistered keys that an empty resource is removed, and its history with it.
+    pub(crate) fn note_removal(&self, removed: &ResourceCache) {
+        let last_change = removed.read(|state| state.applied);
+        self.update(|state, _| state.history_dropped_at = state.history_dropped_at.max(last_change));
     }
 
     /// Adds missing values, read from storage at a revision that the cache has reached since. Entries that were changed

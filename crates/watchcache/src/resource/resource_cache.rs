@@ -50,6 +50,8 @@ pub(crate) struct State {
     /// The map and the ring buffer contain every change up to this revision, and none after it.
     pub(crate) applied: Revision,
     pub(crate) ring: Ring,
+    /// Before this revision, the keys may have belonged to a resource that was removed with its history.
+    pub(crate) history_dropped_at: Revision,
     pub(crate) checkpoints: Checkpoints,
     pub(crate) watchers: WatcherIndex,
     /// Incremented when all watches end.
@@ -66,6 +68,7 @@ impl ResourceCache {
             map: EntryMap::indexed(fields.into()),
             applied: Revision::ZERO,
             ring: Ring::new(retention.cached),
+            history_dropped_at: Revision::ZERO,
             checkpoints: Checkpoints::new(),
             watchers: WatcherIndex::default(),
             epoch: 0,
@@ -239,6 +242,9 @@ impl State {
     /// The map as of a past revision: a clone of a later map, and the changes to [undo] in it, newest first. The caller
     /// undoes them without the lock. `None` if the ring buffer no longer covers the revision.
     pub(crate) fn at(&self, revision: Revision) -> Option<(EntryMap, Vec<Arc<Change>>)> {
+        if revision < self.history_dropped_at {
+            return None;
+        }
         if revision >= self.applied {
             return Some((self.map.clone(), Vec::new()));
         }

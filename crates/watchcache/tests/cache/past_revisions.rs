@@ -83,3 +83,19 @@ async fn memory_limits_trim_the_busiest_resource_first() {
     assert_eq!(configmaps.list(exact).await.unwrap().count(), 1);
     assert_eq!(fixture.storage.ranges.load(Ordering::SeqCst), ranges, "the quiet keep their past");
 }
+
+/// As when a CRD is deleted and created again between two pages of a list.
+#[tokio::test(start_paused = true)]
+async fn resource_that_is_registered_again_lists_its_earlier_objects() {
+    let fixture = Fixture::new().await;
+    let removed = fixture.cache.resource("example.com/tabs");
+    let created = fixture.put("/registry/example.com/tabs/ns/a", "{}").await;
+    fixture.delete("/registry/example.com/tabs/ns/a").await;
+    settle(&removed).await;
+    fixture.cache.remove_prefix("example.com/tabs");
+
+    let tabs = fixture.cache.resource("example.com/tabs");
+    let listed = tabs.list(ListRequest::new(tabs.range(None), Freshness::Exact(created))).await.unwrap();
+
+    assert_eq!(names(&listed), ["ns/a"]);
+}
