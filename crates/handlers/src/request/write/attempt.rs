@@ -126,7 +126,7 @@ pub(super) async fn update(
     let commit_options =
         CommitOptions { dry_run: options.dry_run, may_drop_managed_fields: info.may_drop_managed_fields() };
 
-    retry(ctx, &ctx.name, |live| async move {
+    retry(ctx, &ctx.name, options.dry_run, |live| async move {
         let (mutated, base) = match &live {
             Some(live) => (mutate_existing(ctx, info, live, options).await?, Base::Update(live)),
             None => (mutate_new(ctx, info, options).await?, Base::CreateOnUpdate),
@@ -179,12 +179,14 @@ async fn mutate_new(
 pub(super) async fn retry<T, F>(
     ctx: &WriteContext,
     name: &str,
+    is_dry_run: bool,
     attempt: impl Fn(Option<LiveObject>) -> F,
 ) -> Result<T, Status>
 where
     F: Future<Output = Result<CommitOutcome<T>, Status>>,
 {
-    let mut live = live::get(ctx, name).await?;
+    // A dry run has no transaction that would find a cached object outdated.
+    let mut live = if is_dry_run { live::get_stored(ctx, name).await? } else { live::get(ctx, name).await? };
     loop {
         let version = live.as_ref().map(LiveObject::version);
         live = match attempt(live).await {

@@ -43,7 +43,7 @@ pub(super) async fn bind(
     check_object_name(&pods.name)?;
 
     let commit_options = CommitOptions { dry_run: options.dry_run, may_drop_managed_fields: true };
-    let bound = retry(pods, &pods.name, |live| async move {
+    let bound = retry(pods, &pods.name, options.dry_run, |live| async move {
         let live = live.ok_or_else(|| pods.not_found())?;
         let pod = bound(pods, binding, &live.object)?;
         // Straight to the commit: the validation of updates forbids to change spec.nodeName.

@@ -148,7 +148,7 @@ async fn delete_pod(
 
 /// Sets the condition `DisruptionTarget`, if the pod fulfils the preconditions of its deletion.
 async fn mark(ctx: &WriteContext, options: &DeleteOptions, permit: AdmissionPermit) -> Result<Value, Status> {
-    attempt::retry(ctx, &ctx.name, |live| async move {
+    attempt::retry(ctx, &ctx.name, options.dry_run, |live| async move {
         let live = live.ok_or_else(|| ctx.not_found())?;
         metadata::check_preconditions(ctx, &live.object, &options.preconditions)?;
 

@@ -83,6 +83,27 @@ async fn delete_whose_response_is_lost_is_not_reported_as_missing() {
 }
 
 #[tokio::test]
+async fn dry_run_does_not_succeed_on_an_outdated_cache() {
+    let cluster = Cluster::start().await;
+    let map = cluster.create("configmaps", r#"{"metadata":{"name":"a","namespace":"n"}}"#).await.unwrap();
+    let ctx = cluster.context(&cluster.endpoint("configmaps"), &map);
+    assert_eq!(cluster.list("configmaps").await.len(), 1);
+
+    let key = "/registry/configmaps/n/a";
+    cluster.storage.memory.pause_watches(key);
+    cluster.storage.memory.txn(Txn::new().then(Op::delete(key))).await.unwrap();
+
+    let options = WriteOptions { dry_run: true, ..WriteOptions::default() };
+    let updated = attempt::update(&ctx, &RemoveFirstFinalizer, &options).await;
+    assert_eq!(updated.err().map(|status| status.code), Some(404));
+
+    let mut options = DeleteOptions::default();
+    options.dry_run = true;
+    let deleted = delete::delete_object(&ctx, "a", &options).await;
+    assert_eq!(deleted.err().map(|status| status.code), Some(404));
+}
+
+#[tokio::test]
 async fn binding_whose_response_is_lost_does_not_conflict_with_itself() {
     let cluster = Cluster::start().await;
     cluster.create("pods", POD).await.unwrap();

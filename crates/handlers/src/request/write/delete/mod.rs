@@ -105,7 +105,7 @@ struct Deletion<'a> {
 
 impl Deletion<'_> {
     async fn run(&self) -> Result<Deleted, Status> {
-        retry(self.ctx, self.name, |live| async move {
+        retry(self.ctx, self.name, self.options.dry_run, |live| async move {
             let live = live.ok_or_else(|| Status::not_found(&self.ctx.group_resource(), self.name))?;
             self.attempt(&live).await
         })
