@@ -11,7 +11,7 @@ use pintle_watchcache::{Entry, Freshness, WatchCache};
 use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 /// API group of CRDs.
 pub const API_EXTENSIONS_GROUP: &str = "apiextensions.k8s.io";
@@ -33,6 +33,8 @@ pub struct Crds {
     cached: CachedResource,
     /// The CRDs that the served resources include; `None` until all are loaded.
     synced: watch::Sender<Option<HashMap<Str, SyncedCrd>>>,
+    /// Revision up to which the served resources include all changes of CRDs; `None` until all are loaded.
+    synced_revision: watch::Sender<Option<Revision>>,
     /// Revisions of CRDs that this server wrote. It accepts their names; other servers wait.
     own_writes: Mutex<VecDeque<Revision>>,
     own_write_noted: Notify,
@@ -74,14 +76,26 @@ impl Crds {
         Crds {
             cached: CachedResource::new(cache, API_EXTENSIONS_GROUP, CRD_PLURAL),
             synced: watch::Sender::new(None),
+            synced_revision: watch::Sender::new(None),
             own_writes: Mutex::default(),
             own_write_noted: Notify::new(),
         }
     }
 
-    /// Whether the served resources include the CRDs that existed at the start.
-    pub fn is_loaded(&self) -> bool {
-        self.synced.borrow().is_some()
+    /// Waits until the served resources include every CRD that existed at `revision`. Whoever goes through all
+    /// resources needs that: another server may have stored objects of a CRD that this one does not serve yet.
+    ///
+    /// # Errors
+    /// 503 or 504 if that takes some seconds.
+    pub async fn wait_for_revision(&self, revision: Revision) -> Result<(), Status> {
+        let view = self.cached.view();
+        view.wait_for_revision(revision).await.map_err(cache_status)?;
+
+        // The served resources are only synced after a change.
+        let needed = revision.min(view.last_event());
+        let mut synced = self.synced_revision.subscribe();
+        let reached = timeout(WAIT, synced.wait_for(|synced| *synced >= Some(needed))).await;
+        reached.map(drop).map_err(|_| not_loaded())
     }
 
     /// CRDs in the watch cache.
@@ -104,13 +118,9 @@ impl Crds {
     /// 503 until the CRDs are loaded, 500 if an invalid CA bundle keeps the CRD from being established, and errors of
     /// storage.
     pub async fn wait_for(&self, group: &str, plural: &str) -> Result<bool, Status> {
-        let unavailable = || {
-            let text = "the definitions of custom resources are not loaded yet";
-            Status::service_unavailable(text).retry_after(RETRY_AFTER)
-        };
         let mut synced = self.synced.subscribe();
         if synced.borrow().is_none() {
-            return Err(unavailable());
+            return Err(not_loaded());
         }
         let name = Str::from(format!("{plural}.{group}"));
         if name.contains('/') {
@@ -135,7 +145,7 @@ impl Crds {
                 }
             }
             if timeout_at(deadline, synced.changed()).await.is_err() {
-                return Err(unavailable());
+                return Err(not_loaded());
             }
         }
     }
@@ -168,6 +178,11 @@ impl Crds {
         self.synced.send_replace(Some(crds));
     }
 
+    /// Notes that the served resources include all changes of CRDs up to `revision`.
+    pub fn set_synced_revision(&self, revision: Revision) {
+        self.synced_revision.send_replace(Some(revision));
+    }
+
     /// Notes that this server has written an object of `resource`.
     pub fn wrote(&self, resource: &Resource, revision: Revision) {
         if resource.group == API_EXTENSIONS_GROUP && resource.names.plural == CRD_PLURAL {
@@ -190,6 +205,11 @@ impl Crds {
     pub fn is_own_write(&self, revision: Revision) -> bool {
         self.own_writes.lock().contains(&revision)
     }
+}
+
+fn not_loaded() -> Status {
+    let text = "the definitions of custom resources are not loaded yet";
+    Status::service_unavailable(text).retry_after(RETRY_AFTER)
 }
 
 fn crd_name(resource: &Resource) -> Str {

@@ -83,3 +83,6 @@ fn all(server: &Arc<Server>) -> Vec<BoxFuture<'static, ()>> {
     );
     all
 }
+
+#[cfg(test)]
+mod tests;

@@ -110,9 +110,7 @@ impl Counter<'_> {
         else {
             return Ok(None);
         };
-        if !server.crds.is_loaded() {
-            return Ok(Some(BATCH_DELAY));
-        }
+        server.crds.wait_for_revision(revision).await?;
 
         let mut quota = self.quotas.decode(&entry)?;
         let hard = quantities(&quota["spec"]["hard"]);

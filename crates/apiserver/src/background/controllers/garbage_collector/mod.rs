@@ -68,10 +68,11 @@ impl Collector<'_> {
         }
 
         let Some(finalizer) = awaited_finalizer(object) else { return Ok(None) };
+        let has_all_dependents = self.has_seen(found.changed).await?;
         if finalizer == FOREGROUND && self.graph.lock().dependents(object.uid()).any(|(_, blocks)| blocks) {
             return Ok(None);
         }
-        if !self.has_seen(found.changed) {
+        if !has_all_dependents {
             return Ok(Some(CATCH_UP));
         }
 
@@ -110,7 +111,7 @@ impl Collector<'_> {
         };
         if states.contains(&OwnerState::WaitsForDependents) {
             // Not by returning: deletes of other dependents would raise the revision that it has to see.
-            while !self.has_seen(found.read) {
+            while !self.has_seen(found.read).await? {
                 tokio::time::sleep(CATCH_UP).await;
             }
             if self.graph.lock().has_waiting_dependent(object.uid()) {

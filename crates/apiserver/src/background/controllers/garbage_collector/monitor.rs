@@ -5,6 +5,7 @@
 use super::super::extensions;
 use super::super::lister::{Key, Lister};
 use super::{Collector, VERBS};
+use pintle_config::cache_status;
 use pintle_meta::{GroupResource, Object, Status, Str, Value};
 use pintle_resources::{ExtensionClient, ExtensionEvent};
 use pintle_storage::Revision;
@@ -129,16 +130,25 @@ impl Collector<'_> {
 
     /// Whether the graph has every stored dependent that existed at `revision`. Each resource has its own
     /// watch, so it may know of the deletion of an owner before the creation of a dependent.
-    pub(super) fn has_seen(&self, revision: Revision) -> bool {
+    ///
+    /// # Errors
+    /// If the watch cache or the served resources stay behind `revision`.
+    pub(super) async fn has_seen(&self, revision: Revision) -> Result<bool, Status> {
         let server = self.client.server;
-        let all = Lister::all(server);
+        server.crds.wait_for_revision(revision).await?;
+
+        let mut cached = Lister::all(server);
+        cached.retain(|lister| lister.view.is_cached());
+        // The cache has several storage watches, and one can be behind the others.
+        for lister in &cached {
+            lister.view.wait_for_revision(revision).await.map_err(cache_status)?;
+        }
+
         let has_caught_up = |lister: &Lister| {
             let seen = self.monitors.lock().seen.get(&lister.prefix).copied();
             seen.is_some_and(|seen| seen >= revision.min(lister.view.last_event()))
         };
-        server.crds.is_loaded()
-            && all.iter().filter(|lister| lister.view.is_cached()).all(has_caught_up)
-            && self.has_tried_extensions()
+        Ok(cached.iter().all(has_caught_up) && self.has_tried_extensions())
     }
 
     /// An extension server that is down must not stop the collector, so a failed list counts too.

@@ -78,9 +78,7 @@ impl Deleter<'_> {
             self.begun.lock().remove(&name);
             return Ok(None);
         };
-        if !self.client.server.crds.is_loaded() {
-            return Ok(Some(BATCH_DELAY));
-        }
+        self.client.server.crds.wait_for_revision(revision).await?;
         self.begun.lock().insert(name.clone());
 
         let progress = self.delete_content(&namespace, revision).await?;
