@@ -69,6 +69,11 @@ impl Guarantee {
         )
     }
 
+    /// Whether Pintle gives it only with its own controllers, and not with kube-controller-manager.
+    pub fn needs_pintles_controllers(self) -> bool {
+        matches!(self, Guarantee::ExactQuotas | Guarantee::Orphans)
+    }
+
     /// The guarantee as a sentence for reports.
     pub fn statement(self) -> &'static str {
         match self {

@@ -1,6 +1,6 @@
 //! The results of a run: a verdict for each guarantee, and one for the whole.
 
-use super::target::Target;
+use super::target::{Product, Target};
 use pintle_guarantees::{Guarantee, Outage, Recording, Summary, Violation, check};
 use std::fmt;
 
@@ -97,19 +97,23 @@ impl Report {
         }
     }
 
-    /// Kubernetes' guarantees, then those that only Pintle gives.
+    /// Kubernetes' guarantees, then those that only Pintle gives, then those that this cluster does not promise.
     pub(super) fn sections(&self) -> Vec<Section> {
+        let (promised, others): (Vec<_>, _) =
+            self.findings().partition(|finding| self.is_promised(finding.guarantee));
         let (of_pintle, of_kubernetes) =
-            self.findings().partition(|finding| finding.guarantee.is_only_pintles());
-        let title = if self.target.is_pintle {
-            "Guarantees that only Pintle gives"
-        } else {
-            "Guarantees that only Pintle gives (they don't fail this cluster)"
+            promised.into_iter().partition(|finding| finding.guarantee.is_only_pintles());
+        let title_of_others = match self.target.product {
+            Product::Kubernetes => "Guarantees that only Pintle gives (they don't fail this cluster)",
+            Product::Pintle | Product::PintleWithControllers => {
+                "Guarantees that need Pintle's own controllers (they don't fail this cluster)"
+            }
         };
 
         let mut sections = vec![
             Section { title: "Guarantees of Kubernetes", findings: of_kubernetes },
-            Section { title, findings: of_pintle },
+            Section { title: "Guarantees that only Pintle gives", findings: of_pintle },
+            Section { title: title_of_others, findings: others },
         ];
         sections.retain(|section| !section.findings.is_empty());
         sections
@@ -117,7 +121,7 @@ impl Report {
 
     /// Whether a violation of the guarantee fails this cluster.
     pub(super) fn is_promised(&self, guarantee: Guarantee) -> bool {
-        self.target.is_pintle || !guarantee.is_only_pintles()
+        self.target.product.promises(guarantee)
     }
 
     /// The outages of all servers at once.
@@ -213,8 +217,8 @@ mod tests {
     use pintle_meta::time::Time;
 
     /// Report of a run without requests.
-    fn report(is_pintle: bool, violated: &[Guarantee]) -> Report {
-        let target = Target { context: String::new(), servers: Vec::new(), is_pintle, connected: Time::ZERO };
+    fn report(product: Product, violated: &[Guarantee]) -> Report {
+        let target = Target { context: String::new(), servers: Vec::new(), product, connected: Time::ZERO };
         let options = Options::new(1, "test".to_owned());
         let mut report = Report::new(target, Recording { options, calls: vec![], watches: vec![] }, vec![]);
 
@@ -225,19 +229,31 @@ mod tests {
 
     #[test]
     fn run_without_evidence_does_not_pass() {
-        assert_eq!(report(true, &[]).conclusion(), Conclusion::Incomplete);
+        assert_eq!(report(Product::Pintle, &[]).conclusion(), Conclusion::Incomplete);
     }
 
     #[test]
     fn guarantees_of_pintle_fail_only_pintle() {
-        assert_eq!(report(true, &[Guarantee::ExactQuotas]).conclusion(), Conclusion::Violated);
-        assert_eq!(report(false, &[Guarantee::ExactQuotas]).conclusion(), Conclusion::Passed);
-        assert_eq!(report(false, &[Guarantee::CompleteWatches]).conclusion(), Conclusion::Violated);
+        assert_eq!(report(Product::Pintle, &[Guarantee::Revocation]).conclusion(), Conclusion::Violated);
+        assert_eq!(report(Product::Kubernetes, &[Guarantee::Revocation]).conclusion(), Conclusion::Passed);
+        assert_eq!(
+            report(Product::Kubernetes, &[Guarantee::CompleteWatches]).conclusion(),
+            Conclusion::Violated
+        );
+    }
+
+    #[test]
+    fn exact_quotas_fail_only_pintles_own_controllers() {
+        let conclusion = |product| report(product, &[Guarantee::ExactQuotas]).conclusion();
+
+        assert_eq!(conclusion(Product::PintleWithControllers), Conclusion::Violated);
+        assert_eq!(conclusion(Product::Pintle), Conclusion::Passed);
+        assert_eq!(conclusion(Product::Kubernetes), Conclusion::Passed);
     }
 
     #[test]
     fn text_of_the_server_is_escaped_in_the_page() {
-        let mut report = report(true, &[Guarantee::CompleteWatches]);
+        let mut report = report(Product::Pintle, &[Guarantee::CompleteWatches]);
         report.errors.push("<script>".to_owned());
 
         let page = Page(&report).to_string();

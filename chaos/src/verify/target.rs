@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures_util::TryStreamExt;
 use http::Request;
 use pintle_config::Sources;
-use pintle_guarantees::Connection;
+use pintle_guarantees::{Connection, Guarantee};
 use pintle_meta::Value;
 use pintle_meta::time::Time;
 use pintle_transport::ApiEndpoint;
@@ -23,6 +23,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(500);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(6);
 /// Maximum size of a response, in bytes.
 const RESPONSE_MAX: usize = 1 << 20;
+const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases";
 
 /// API servers of one cluster.
 #[derive(Clone, Debug)]
@@ -30,10 +31,20 @@ pub(super) struct Target {
     /// Name of the kubeconfig's context.
     pub(super) context: String,
     pub(super) servers: Vec<Server>,
-    /// Whether all servers are Pintle, so that its stronger guarantees apply.
-    pub(super) is_pintle: bool,
+    pub(super) product: Product,
     /// Time just before the load.
     pub(super) connected: Time,
+}
+
+/// What the cluster runs, which decides on the guarantees that it must give.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Product {
+    /// At least one API server is not Pintle.
+    Kubernetes,
+    /// Pintle, with kube-controller-manager or without controllers.
+    Pintle,
+    /// Pintle with its own controllers.
+    PintleWithControllers,
 }
 
 /// API server, or a load balancer in front of several.
@@ -66,9 +77,34 @@ impl Target {
             return Err(Error::DifferentClusters { first: first.url.clone(), other: other.url.clone() });
         }
 
-        let is_pintle = servers.iter().all(|server| server.version.ends_with("+pintle"));
+        let product = Product::identify(&servers, patience).await?;
         let context = endpoint.context().unwrap_or_default().to_owned();
-        Ok(Target { context, servers, is_pintle, connected: Time::from_unix(Sources.unix_seconds()) })
+        Ok(Target { context, servers, product, connected: Time::from_unix(Sources.unix_seconds()) })
+    }
+}
+
+impl Product {
+    /// Whether a violation of the guarantee fails the cluster.
+    pub(super) fn promises(self, guarantee: Guarantee) -> bool {
+        match self {
+            Product::Kubernetes => !guarantee.is_only_pintles(),
+            Product::Pintle => !guarantee.needs_pintles_controllers(),
+            Product::PintleWithControllers => true,
+        }
+    }
+
+    async fn identify(servers: &[Server], patience: Duration) -> Result<Product, Error> {
+        if !servers.iter().all(|server| server.version.ends_with("+pintle")) {
+            return Ok(Product::Kubernetes);
+        }
+
+        // Pintle's controllers stop whenever a controller manager renews its Lease, which may begin during the run.
+        let has_own_controllers = servers[0].has_lease("pintle-controllers", patience).await?;
+        let has_controller_manager = servers[0].has_lease("kube-controller-manager", patience).await?;
+        if has_own_controllers && !has_controller_manager {
+            return Ok(Product::PintleWithControllers);
+        }
+        Ok(Product::Pintle)
     }
 }
 
@@ -89,9 +125,17 @@ impl Server {
             connection: Arc::new(connection),
         })
     }
+
+    async fn has_lease(&self, name: &str, patience: Duration) -> Result<bool, Error> {
+        let path = format!("{LEASES}?fieldSelector=metadata.name%3D{name}");
+        let list = get_with_retries(&*self.connection, &path, patience + RESPONSE_TIMEOUT).await;
+        let list = list.map_err(|reason| Error::Unusable { url: self.url.clone(), reason })?;
+
+        Ok(!list.items_at(&["items"]).is_empty())
+    }
 }
 
-async fn get_with_retries(connection: &Https, path: &str, limit: Duration) -> Result<Value, String> {
+async fn get_with_retries(connection: &dyn Connection, path: &str, limit: Duration) -> Result<Value, String> {
     let attempt = async || {
         let result = timeout(limit, get(connection, path)).await;
         result.unwrap_or_else(|_late| Err("no response in time".to_owned()))
@@ -106,7 +150,7 @@ async fn get_with_retries(connection: &Https, path: &str, limit: Duration) -> Re
     attempt().await
 }
 
-async fn get(connection: &Https, path: &str) -> Result<Value, String> {
+async fn get(connection: &dyn Connection, path: &str) -> Result<Value, String> {
     let request = Request::get(path).body(Bytes::new()).map_err(|error| error.to_string())?;
     let response = connection.send(request).await.map_err(|error| error.to_string())?;
     let (head, mut pieces) = response.into_parts();
