@@ -106,8 +106,12 @@ impl Nemesis {
         let compactable = self.compactable;
         let step = async || match work {
             Work::WriteSnapshot => grow_log(&storage).await,
-            Work::Compact => drop(storage.compact(compactable).await),
-            Work::Defragment => drop(admin.defragment(index).await),
+            Work::Compact => {
+                let _may_fail = storage.compact(compactable).await;
+            }
+            Work::Defragment => {
+                let _may_fail = admin.defragment(index).await;
+            }
             Work::ReceiveSnapshot | Work::ChangeMembers => {}
         };
         match work {

@@ -9,14 +9,14 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 /// Timeout for a member to reject its data directory.
 pub(super) const EXIT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Timeout until another member has a suitable snapshot.
 const FETCH_MAX: Duration = Duration::from_secs(90);
-/// A member that is still running after this time has started successfully.
-const SETTLE: Duration = Duration::from_secs(4);
+/// Interval at which a starting member is looked at, and at which its start is repeated.
+const START_POLL: Duration = Duration::from_millis(500);
 /// Size of the header of a log record: length and checksum.
 const FRAME: usize = 8;
 
@@ -95,15 +95,23 @@ impl Nemesis {
         index: usize,
     ) -> Result<(), Failure> {
         let deadline = Instant::now() + FETCH_MAX;
-        loop {
-            let length = cluster.members[index].process.log.length();
-            cluster.run(index)?;
-            let has_ended = cluster.await_end(index, SETTLE).await?;
-            let says_why = cluster.members[index].process.log.since(length).contains("hands out a snapshot");
-            if !has_ended || !says_why || Instant::now() > deadline {
-                return Ok(());
+        let log = cluster.members[index].process.log.clone();
+        let mut length = log.length();
+        cluster.run(index)?;
+
+        while Instant::now() < deadline && !log.since(length).contains("serving clients") {
+            if !cluster.await_end(index, START_POLL).await? {
+                continue;
             }
+            if !log.since(length).contains("hands out a snapshot") {
+                break;
+            }
+
+            sleep(START_POLL).await;
+            length = log.length();
+            cluster.run(index)?;
         }
+        Ok(())
     }
 
     /// Kills a member of a healthy cluster.
