@@ -58,11 +58,17 @@ impl Call {
         }
     }
 
-    /// Whether it asks to store something: it is no GET, no review and no dry run.
+    /// Whether it asks to store something: it is no GET, no review, no dry run and no empty patch.
     pub fn is_write(&self) -> bool {
         self.method != http::Method::GET
             && !self.path().ends_with("reviews")
             && self.parameter("dryRun").is_none()
+            && !self.is_empty_patch()
+    }
+
+    /// Whether it is a patch that changes nothing, and so reads the object as a get does.
+    pub(crate) fn is_empty_patch(&self) -> bool {
+        self.method == http::Method::PATCH && self.body == "{}"
     }
 
     /// Time from its start to its end.

@@ -6,7 +6,7 @@ mod response;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use namespaces::DOMAIN;
+pub(crate) use namespaces::{DOMAIN, name_of};
 pub(crate) use request::Request;
 pub(crate) use response::Events;
 

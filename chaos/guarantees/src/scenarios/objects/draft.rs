@@ -57,6 +57,11 @@ impl Draft<'_> {
         Request::merge_patch(self.path(), patch)
     }
 
+    /// A server that finds nothing to store must still not respond from an outdated cache.
+    pub(super) fn empty_patch(&self) -> Request {
+        Request::merge_patch(self.path(), json!({}))
+    }
+
     /// Its result names the version that it was applied to. Applied twice, it changes the object twice.
     pub(super) fn json_patch(&self) -> Request {
         let patch = json!([

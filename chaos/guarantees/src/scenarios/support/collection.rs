@@ -1,7 +1,7 @@
 //! Requests for the objects of one resource in one namespace, and the fields of their metadata.
 
 use super::race;
-use crate::client::{Client, DOMAIN, Request};
+use crate::client::{Client, DOMAIN, Request, name_of};
 use crate::history::Call;
 use crate::workload::Error;
 use serde_json::{Value, json};
@@ -155,10 +155,6 @@ pub(crate) fn listed(call: &Call) -> Option<Vec<Value>> {
         Value::Array(items) => Some(items),
         _ => None,
     }
-}
-
-pub(crate) fn name_of(object: &Value) -> &str {
-    object["metadata"]["name"].as_str().unwrap_or_default()
 }
 
 pub(crate) fn uid_of(object: &Value) -> &str {

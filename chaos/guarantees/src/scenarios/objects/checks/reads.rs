@@ -24,7 +24,7 @@ fn check_get(timeline: &Timeline<'_>, get: &Get<'_>) -> Option<Violation> {
     let newer = timeline.later(&get.object).iter().find(|change| change.seen.at < get.call.begun)?;
 
     let message = format!(
-        "A get of {} returned resourceVersion {}, although its change at {} had been seen before.",
+        "A read of {} returned resourceVersion {}, although its change at {} had been seen before.",
         get.object.name, get.object.version, newer.object.version
     );
     Some(violation(LinearizableWrites, message, [newer.seen.call, get.call.id]))

@@ -88,7 +88,9 @@ fn random_request(roll: u32, draft: Draft<'_>, current: Option<Object>) -> Reque
     };
 
     match roll {
-        0..16 => Request::get(draft.path()),
+        0..8 => Request::get(draft.path()),
+        8..12 => draft.empty_patch(),
+        12..16 => draft.empty_patch().with_parameter("dryRun", "All"),
         16..20 => draft.create(),
         20..24 => draft.create_with_generated_name(),
         24..38 => draft.update(&current),

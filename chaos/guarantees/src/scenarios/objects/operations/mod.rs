@@ -19,7 +19,7 @@ pub(super) struct Operations<'a> {
     pub(super) writes: BTreeMap<String, Write<'a>>,
     pub(super) deletes: Vec<Delete<'a>>,
     pub(super) collection_deletes: Vec<CollectionDelete<'a>>,
-    /// Gets that have returned an object.
+    /// Gets and empty patches that have returned an object.
     pub(super) gets: Vec<Get<'a>>,
     /// Requests of any method to which the response was that the object does not exist.
     pub(super) not_found: Vec<&'a Call>,
@@ -97,6 +97,7 @@ impl<'a> Operations<'a> {
             match call.method {
                 Method::GET if is_collection => pages.push(call),
                 Method::GET => operations.add_get(call),
+                Method::PATCH if call.is_empty_patch() => operations.add_get(call),
                 Method::DELETE if is_collection => operations.add_collection_delete(call),
                 Method::DELETE => operations.add_delete(call),
                 _ => operations.add_write(call),

@@ -31,7 +31,8 @@ impl Model {
 
         match call.method {
             Method::GET if name == "configmaps" => self.list(call),
-            Method::GET => self.objects.get(name).map_or_else(|| failure(404, "NotFound"), stored),
+            Method::GET => self.get(name),
+            Method::PATCH if call.is_empty_patch() => self.get(name),
             Method::DELETE => self.delete(name, &call.request()["preconditions"]),
             _ => self.write(call),
         }
@@ -85,6 +86,10 @@ impl Model {
                 (Some(old), None) => Some(event("DELETED", old.again_at(version))),
             });
         events.collect()
+    }
+
+    fn get(&self, name: &str) -> Outcome {
+        self.objects.get(name).map_or_else(|| failure(404, "NotFound"), stored)
     }
 
     fn write(&mut self, call: &Call) -> Outcome {
