@@ -346,6 +346,8 @@ impl Client {
             .boxed()
         });
         match response.await {
+            // etcd returns this text only where nothing was written, and its clients rely on that.
+            Ok(Err(Error::Unknown(Reason::LeaderChanged))) => Err(Error::NotApplied(Reason::LeaderChanged)),
             Ok(outcome) => outcome,
             Err(PeerError::Unreachable(_) | PeerError::Rejected(_)) => {
                 Err(Error::NotApplied(Reason::Unavailable("node not reachable".into())))

@@ -15,7 +15,10 @@ use std::path::Path;
 
 /// Additional duration of the faults in a seed in which the controllers get another leader.
 const TAKEOVER_DURATION: u64 = 14 * SECOND;
-/// Shorter runs leave out what takes long whatever their duration: a takeover, and the first start under faults.
+/// Additional duration of the faults in a seed in which a watch cache stalls for long.
+const LONG_STALL_DURATION: u64 = 26 * SECOND;
+/// Shorter runs leave out what takes long whatever their duration: a takeover, a long stall, and the first start
+/// under faults.
 const FULL_RUN_MIN: u64 = 5 * SECOND;
 /// Time without progress after which the faults stay as they are, so that a stall can't go unnoticed because
 /// its fault ends or another one excuses it.
@@ -46,14 +49,22 @@ impl Plan {
 
         let mut faults_duration = seed.fault_seconds * SECOND;
         let is_full_run = faults_duration >= FULL_RUN_MIN;
-        let first_fault = match random.below(8) {
-            0 if is_full_run => Some(Fault::LeaderAway),
-            1 => Some(Fault::BackupAndRestore),
+        let mut fault_interval = random.within(SECOND / 4, 3 * SECOND / 2);
+        let first_fault = match random.below(16) {
+            0 | 1 if is_full_run => Some(Fault::LeaderAway),
+            2 | 3 => Some(Fault::BackupAndRestore),
+            4 if is_full_run => Some(Fault::LongWatchStall),
             _ => None,
         };
         if first_fault == Some(Fault::LeaderAway) {
             faults_duration += TAKEOVER_DURATION;
             workload.pause *= 2;
+        }
+        if first_fault == Some(Fault::LongWatchStall) {
+            faults_duration += LONG_STALL_DURATION;
+            workload.scenarios = vec![Scenario::Access];
+            // A shorter stall or a restart of the same server ends the long one.
+            fault_interval = 4 * SECOND;
         }
 
         Plan {
@@ -61,8 +72,15 @@ impl Plan {
             disturbs_the_start: random.one_in(10) && is_full_run,
             first_fault,
             faults_duration,
-            fault_interval: random.within(SECOND / 4, 3 * SECOND / 2),
+            fault_interval,
             storage_share: if random.one_in(2) { 0 } else { random.within(20, 60) },
+        }
+    }
+
+    fn draw_fault(&self, random: &mut Random) -> Fault {
+        match random.pick(&self.workload.scenarios) {
+            Some(scenario) if random.one_in(4) => Fault::aimed_at(*scenario),
+            _ => Fault::draw(random),
         }
     }
 }
@@ -150,7 +168,7 @@ impl ControlPlane {
             } else if self.random.below(100) < plan.storage_share {
                 self.storage.inject_fault();
             } else {
-                let fault = Fault::draw(&mut self.random);
+                let fault = plan.draw_fault(&mut self.random);
                 self.inject(fault);
             }
         }

@@ -5,21 +5,33 @@ use futures_util::{Stream, StreamExt};
 use parking_lot::Mutex;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-/// Stalls or resets all streams that pass through it.
+/// Stalls or resets the streams that pass through it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Valve {
-    is_stalled: watch::Sender<bool>,
+    /// The streams take turns with these bits, and are stalled while theirs is set.
+    stalled: watch::Sender<u64>,
+    streams: Arc<AtomicU32>,
     /// Replaced at each reset.
     reset: Arc<Mutex<CancellationToken>>,
 }
 
 impl Valve {
-    /// While it is stalled, nobody reads from the streams, so their senders run into flow control.
-    pub(super) fn set_stalled(&self, is_stalled: bool) {
-        self.is_stalled.send_replace(is_stalled);
+    /// Nobody reads from the streams anymore, so their senders run into flow control.
+    pub(super) fn stall_all(&self) {
+        self.stall_some(u64::MAX);
+    }
+
+    /// Stalls the streams that the bits of a random number select.
+    pub(super) fn stall_some(&self, bits: u64) {
+        self.stalled.send_replace(bits);
+    }
+
+    pub(super) fn resume(&self) {
+        self.stalled.send_replace(0);
     }
 
     /// Ends the open streams with an error.
@@ -33,7 +45,8 @@ impl Valve {
     ) -> BoxStream<'static, io::Result<T>> {
         let passage = Passage {
             items: items.boxed(),
-            is_stalled: self.is_stalled.subscribe(),
+            bit: 1_u64.rotate_left(self.streams.fetch_add(1, Ordering::Relaxed)),
+            stalled: self.stalled.subscribe(),
             reset: self.reset.lock().clone(),
         };
         stream::try_unfold(passage, Passage::next).boxed()
@@ -42,7 +55,8 @@ impl Valve {
 
 struct Passage<T> {
     items: BoxStream<'static, io::Result<T>>,
-    is_stalled: watch::Receiver<bool>,
+    bit: u64,
+    stalled: watch::Receiver<u64>,
     reset: CancellationToken,
 }
 
@@ -50,7 +64,7 @@ impl<T> Passage<T> {
     async fn next(mut self) -> io::Result<Option<(T, Self)>> {
         let passing = async {
             let item = self.items.next().await;
-            self.is_stalled.wait_for(|is_stalled| !is_stalled).await.map_err(io::Error::other)?;
+            self.stalled.wait_for(|stalled| stalled & self.bit == 0).await.map_err(io::Error::other)?;
             item.transpose()
         };
         let item = self.reset.run_until_cancelled(passing).await.ok_or(io::ErrorKind::ConnectionReset)??;

@@ -15,6 +15,8 @@ use pintle_wire::etcdserverpb::RangeRequest;
 const CONTROLLERS_LEASE: &str = "leases/kube-system/pintle-controllers";
 /// Time for which their leader is away: longer than that Lease lasts.
 const LEADER_AWAY: u64 = 17 * SECOND;
+/// Duration of a long stall of the storage watches: the bound of revocations, and time to check it.
+const LONG_STALL: u64 = 25 * SECOND;
 /// Longest usual duration of a fault.
 const DURATION_MAX: u64 = 4 * SECOND;
 /// What some restores add to the revision. After the others it goes back.
@@ -39,8 +41,10 @@ impl ControlPlane {
         ) {
             let is_repeated = matches!(fault, Fault::ResetAtCommit | Fault::ClientResetAtCommit);
             let times = if is_repeated { self.random.within(1, 6) } else { 1 };
+            let skips = self.random.below(4);
+            let revision = self.newest_node().map(|node| node.revision());
             self.faults.at_commit =
-                self.newest_node().map(|node| AtCommit { fault, server, revision: node.revision(), times });
+                revision.map(|revision| AtCommit { fault, server, revision, skips, times });
         } else {
             self.carry_out(fault, server);
         }
@@ -55,6 +59,11 @@ impl ControlPlane {
             return;
         }
 
+        if waiting.skips > 0 {
+            self.faults.at_commit = Some(AtCommit { revision, skips: waiting.skips - 1, ..waiting });
+            return;
+        }
+
         let times = waiting.times - 1;
         self.faults.at_commit = if times > 0 { Some(AtCommit { revision, times, ..waiting }) } else { None };
         self.carry_out(waiting.fault, waiting.server);
@@ -64,6 +73,7 @@ impl ControlPlane {
         let now = self.net.now();
         let duration = match fault {
             Fault::LeaderAway => LEADER_AWAY,
+            Fault::LongWatchStall => LONG_STALL,
             Fault::ServerClock | Fault::WatchReset | Fault::ResetAtCommit | Fault::ClientResetAtCommit => 0,
             _ => self.random.within(SECOND / 10, DURATION_MAX),
         };
@@ -125,9 +135,13 @@ impl ControlPlane {
                 self.faults.later.push((until, Later::ResetStorageConnections { server: index }));
             }
             Fault::WatchReset => storage_watches.reset(),
-            Fault::WatchStall => self.stall(storage_watches, until),
+            Fault::WatchStall | Fault::LongWatchStall => self.stall(storage_watches, until),
+            Fault::PartialWatchStall => {
+                storage_watches.stall_some(self.random.number());
+                self.faults.later.push((until, Later::Resume(storage_watches)));
+            }
             Fault::CompactionOvertakes => {
-                storage_watches.set_stalled(true);
+                storage_watches.stall_all();
                 self.faults.later.push((now + duration * 3 / 4, Later::Compact));
                 self.faults.later.push((until, Later::ResetAndResume(storage_watches)));
             }
@@ -150,10 +164,10 @@ impl ControlPlane {
 
     pub(super) fn carry_out_later(&mut self, later: Later) {
         match later {
-            Later::Resume(valve) => valve.set_stalled(false),
+            Later::Resume(valve) => valve.resume(),
             Later::ResetAndResume(valve) => {
                 valve.reset();
-                valve.set_stalled(false);
+                valve.resume();
             }
             Later::Compact => self.compact(),
             Later::ResetStorageConnections { server } => {
@@ -170,7 +184,7 @@ impl ControlPlane {
     }
 
     fn stall(&mut self, valve: Valve, until: u64) {
-        valve.set_stalled(true);
+        valve.stall_all();
         self.faults.later.push((until, Later::Resume(valve)));
     }
 

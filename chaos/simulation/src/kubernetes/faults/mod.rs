@@ -6,6 +6,7 @@ use super::control_plane::ControlPlane;
 use super::valve::Valve;
 use super::webhook::Webhook;
 use crate::random::Random;
+use pintle_guarantees::Scenario;
 use std::collections::BTreeMap;
 use tokio::sync::watch;
 
@@ -40,8 +41,12 @@ pub(super) enum Fault {
     WatchReset,
     /// The storage watches of a server deliver nothing, while its other calls work.
     WatchStall,
-    /// The same, but storage is then compacted, and the watches are reset.
+    /// Only some of them deliver nothing, so a part of the watch cache is behind the rest.
+    PartialWatchStall,
+    /// All of them deliver nothing, storage is then compacted, and the watches are reset.
     CompactionOvertakes,
+    /// The storage watches of a server deliver nothing for longer than a deleted RoleBinding may grant.
+    LongWatchStall,
     /// The clients of a server do not read their watches.
     SlowClients,
     /// A webhook is registered that never responds.
@@ -51,7 +56,7 @@ pub(super) enum Fault {
 }
 
 /// Relative frequencies. The other faults change a whole run, so its plan decides on them.
-const WEIGHTS: [(Fault, u64); 16] = [
+const WEIGHTS: [(Fault, u64); 17] = [
     (Fault::ServerKill, 3),
     (Fault::ServerRestart, 2),
     (Fault::ServerPause, 6),
@@ -64,13 +69,24 @@ const WEIGHTS: [(Fault, u64); 16] = [
     (Fault::KillAtCommit, 3),
     (Fault::ClientResetAtCommit, 8),
     (Fault::WatchReset, 6),
-    (Fault::WatchStall, 12),
+    (Fault::WatchStall, 10),
+    (Fault::PartialWatchStall, 10),
     (Fault::CompactionOvertakes, 7),
     (Fault::SlowClients, 5),
     (Fault::WebhookHangs, 3),
 ];
 
 impl Fault {
+    /// A fault to which the guarantees of a scenario are more exposed than to most others.
+    pub(super) fn aimed_at(scenario: Scenario) -> Fault {
+        match scenario {
+            // Their controllers compare objects that come through different storage watches.
+            Scenario::Owners | Scenario::Namespaces => Fault::PartialWatchStall,
+            Scenario::Services | Scenario::Quotas => Fault::ResetAtCommit,
+            Scenario::Objects | Scenario::Finalizers | Scenario::Access => Fault::WatchStall,
+        }
+    }
+
     pub(super) fn draw(random: &mut Random) -> Fault {
         let mut drawn = random.below(WEIGHTS.iter().map(|(_, weight)| weight).sum());
         for (fault, weight) in WEIGHTS {
@@ -101,6 +117,8 @@ struct AtCommit {
     server: usize,
     /// The last revision that is not new.
     revision: u64,
+    /// Number of commits that it still lets pass. A request can make several, and the first is rarely the last.
+    skips: u64,
     /// Number of commits that it still follows.
     times: u64,
 }
