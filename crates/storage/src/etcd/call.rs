@@ -62,6 +62,10 @@ where
             let _under_way = pool.member(&session).call();
             timeout_at(until, send(&session, request)).await
         };
+        if result.is_ok() {
+            pool.member(&session).responded();
+        }
+
         let failed = match result {
             Ok(Ok(response)) => return Ok(response.into_inner()),
             Ok(Err(status)) => options.effect.call_error(&status),

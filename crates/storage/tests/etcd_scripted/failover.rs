@@ -6,9 +6,10 @@ use std::time::Duration;
 use futures_util::{FutureExt, StreamExt};
 use pintle_storage::etcd::{Etcd, Features, Options};
 use pintle_storage::{Error, KeyRange, Op, RangeRequest, Reason, Revision, Storage, Txn, WatchRequest};
+use pintle_wire::etcdserverpb::TxnResponse;
 use tonic::Status;
 
-use super::fake::{Fake, two, until};
+use super::fake::{Fake, header, two, until};
 
 fn write() -> Txn {
     Txn::new().then(Op::put("/a", "1"))
@@ -85,6 +86,30 @@ async fn read_is_retried_before_timeout_of_silent_member() {
     assert_eq!(other.ranges(), 1);
 }
 
+/// As when its machine has lost power: the connection stays open.
+#[tokio::test]
+async fn new_writes_avoid_a_silent_member() {
+    let (one, other, client) = two(|options| options).await;
+    one.on_txn(|_| None);
+    other.on_txn(|_| None);
+
+    let next_write = async {
+        until(|| one.txns() + other.txns() == 1).await;
+        let (silent, idle) = if one.txns() == 1 { (&one, &other) } else { (&other, &one) };
+        idle.on_txn(|_| {
+            Some(Ok(TxnResponse { header: header(9), succeeded: true, ..TxnResponse::default() }))
+        });
+        tokio::time::sleep(Duration::from_secs(1)).await;
+
+        client.txn(write()).await.expect("the other member applies it");
+        assert_eq!((silent.txns(), idle.txns()), (1, 1));
+    };
+    tokio::select! {
+        result = client.txn(write()) => panic!("the member does not respond: {result:?}"),
+        () = next_write => {}
+    }
+}
+
 #[tokio::test]
 async fn read_is_retried_on_other_member_after_connection_loss() {
     let (one, other, client) = two(|options| options).await;
@@ -95,7 +120,7 @@ async fn read_is_retried_on_other_member_after_connection_loss() {
         until(|| one.ranges() + other.ranges() == 1).await;
         let (asked, idle) = if one.ranges() == 1 { (one, other) } else { (other, one) };
         idle.on_range(|_| {
-            let header = super::fake::header(9);
+            let header = header(9);
             Some(Ok(pintle_wire::etcdserverpb::RangeResponse { header, ..Default::default() }))
         });
         drop(asked);

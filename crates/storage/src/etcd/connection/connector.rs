@@ -39,6 +39,7 @@ async fn reconnect(pool: &Pool, index: usize) -> Infallible {
         match timeout(pool.session_options.connect_timeout, connect(pool, index)).await {
             Ok(Ok((session, driver))) => {
                 backoff.reset();
+                member.responded();
                 member.state.lock().session = Some(Arc::clone(&session));
                 pool.changed.send_modify(|count| *count += 1);
                 let ended = tokio::select! {

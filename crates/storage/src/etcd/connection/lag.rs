@@ -22,7 +22,12 @@ pub(super) async fn compare(pool: &Pool, session: &Session) -> Infallible {
     loop {
         sleep(pause).await;
         let mut maintenance = session.maintenance.clone();
-        if let Ok(Ok(status)) = timeout(pause, maintenance.status(StatusRequest {})).await {
+        let response = timeout(pause, maintenance.status(StatusRequest {})).await;
+        if response.is_ok() {
+            // A member that was silent gets no calls by which it could show that it is back.
+            pool.member(session).responded();
+        }
+        if let Ok(Ok(status)) = response {
             applied = status.into_inner().header.map_or(applied, |header| header.revision.max(applied));
         }
         reached.push_back(pool.note_revision(applied));

@@ -12,6 +12,9 @@ use crate::dial::Endpoint;
 
 /// How long other members are preferred after a failed call.
 pub(super) const SUSPECT_TIME: Duration = Duration::from_secs(2);
+/// Time without any response to calls after which other members are preferred. A machine that loses its power or
+/// its network closes no connection, and keepalives notice that only after many seconds.
+const SILENCE_MAX: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
 pub(in crate::etcd) struct Member {
@@ -29,6 +32,8 @@ pub(super) struct State {
     attempts: Attempts,
     pub(super) failure: Option<Box<str>>,
     pub(super) suspect_until: Option<Instant>,
+    /// Start of the first call after the last response.
+    silent_since: Option<Instant>,
     /// A learner only serves serializable reads.
     pub(super) learner: bool,
     pub(super) progress: Option<bool>,
@@ -65,8 +70,14 @@ impl Member {
 
     /// Counts a call until the result is dropped.
     pub(in crate::etcd) fn call(&self) -> Use<'_> {
+        self.state.lock().silent_since.get_or_insert_with(Instant::now);
         self.calls.fetch_add(1, Ordering::Relaxed);
         Use(&self.calls)
+    }
+
+    /// Notes that the member has responded to any call.
+    pub(in crate::etcd) fn responded(&self) {
+        self.state.lock().silent_since = None;
     }
 
     /// Counts a stream until the result is dropped.
@@ -97,6 +108,12 @@ impl Member {
     /// Whether its progress notifications are reliable. Remembered while the member is disconnected.
     pub(super) fn progress(&self) -> Option<bool> {
         self.state.lock().progress
+    }
+
+    /// For how long it has not responded, beyond [`SILENCE_MAX`].
+    pub(super) fn overdue(&self) -> Duration {
+        let silence = self.state.lock().silent_since.map(|since| since.elapsed());
+        silence.unwrap_or_default().saturating_sub(SILENCE_MAX)
     }
 
     pub(super) fn is_suspect(&self) -> bool {

@@ -162,7 +162,8 @@ impl Pool {
                     Purpose::Call => member.calls.load(Ordering::Relaxed) / CALLS_PER_MEMBER,
                     Purpose::Stream => member.streams.load(Ordering::Relaxed),
                 };
-                Some(((member.is_suspect(), load), session))
+                // During an election the others fail or wait too, but the lost leader was silent first.
+                Some(((member.overdue(), member.is_suspect(), load), session))
             })
             .min_by_key(|(rank, _)| *rank)
             .map(|(_, session)| session)
