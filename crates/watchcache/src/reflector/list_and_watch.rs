@@ -94,15 +94,18 @@ impl WatchLoop<'_> {
         }
     }
 
-    /// Opens a watch of the reflector's range. Without progress notifications it watches all keys, if allowed, because
-    /// then every write shows how far the watch is.
+    /// Opens a watch of the reflector's range. Without progress notifications it watches all keys, because then every
+    /// write shows how far the watch is. If that is not allowed, the writes of API servers must suffice.
     async fn open(&self, from: Revision) -> Result<StorageWatch, Error> {
-        if !self.context.storage.reports_progress()
-            && let Ok(changes) = self.watch(KeyRange::all(), from).await
-        {
+        let range = if self.context.storage.reports_progress() {
+            self.reflector.range.clone()
+        } else if let Ok(changes) = self.watch(KeyRange::all(), from).await {
             return Ok(StorageWatch { changes, reports_progress: true });
-        }
-        let changes = self.watch(self.reflector.range.clone(), from).await?;
+        } else {
+            self.reflector.storage_range()
+        };
+
+        let changes = self.watch(range, from).await?;
         Ok(StorageWatch { changes, reports_progress: self.context.storage.reports_progress() })
     }
 

@@ -78,6 +78,11 @@ impl Reflector {
         self.resources.read().get(prefix).cloned()
     }
 
+    /// All keys below the storage prefix, also those of other reflectors.
+    fn storage_range(&self) -> KeyRange {
+        KeyRange::prefix(self.resources.read().unregistered().prefix.to_vec())
+    }
+
     /// Locks the resources. No event is published while the lock is held.
     pub(crate) fn resources(&self) -> RwLockWriteGuard<'_, ResourcesByPrefix> {
         self.resources.write()

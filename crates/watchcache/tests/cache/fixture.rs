@@ -8,8 +8,8 @@ use futures_util::StreamExt;
 use parking_lot::Mutex;
 use pintle_storage::memory::{Memory, Options};
 use pintle_storage::{
-    Error, KeyRange, Lease, LeaseId, LeaseTimeToLive, Op, RangeRequest, RangeResponse, Revision, ScanStream,
-    Status, Storage, StorageFuture, Txn, TxnResponse, WatchRequest, WatchStream,
+    Error, KeyRange, Lease, LeaseId, LeaseTimeToLive, Op, RangeRequest, RangeResponse, Reason, Revision,
+    ScanStream, Status, Storage, StorageFuture, Txn, TxnResponse, WatchRequest, WatchStream,
 };
 use pintle_watchcache::{
     Config, Delivery, Entry, EventKind, IndexedField, ResourceConfig, ResourceView, WatchCache, WatchEvent,
@@ -28,6 +28,8 @@ pub(crate) struct TestStorage {
     pub(crate) sends_progress: AtomicBool,
     /// Whether it ignores progress requests between the opening of a watch and the next write, like etcd 3.6.
     pub(crate) progress_needs_write: AtomicBool,
+    /// Whether it rejects a watch of all keys, like etcd for a user with fewer permissions.
+    pub(crate) denies_all_keys: AtomicBool,
     delivering: watch::Sender<bool>,
     pub(crate) ranges: AtomicU64,
     pub(crate) revisions: AtomicU64,
@@ -48,6 +50,7 @@ impl TestStorage {
             scans: AtomicBool::new(false),
             sends_progress: AtomicBool::new(true),
             progress_needs_write: AtomicBool::new(false),
+            denies_all_keys: AtomicBool::new(false),
             delivering: watch::Sender::new(true),
             ranges: AtomicU64::new(0),
             revisions: AtomicU64::new(0),
@@ -111,6 +114,10 @@ impl Storage for TestStorage {
 
     fn watch(&self, request: WatchRequest) -> StorageFuture<'_, WatchStream> {
         Box::pin(async move {
+            if self.denies_all_keys.load(Ordering::SeqCst) && request.range == KeyRange::all() {
+                return Err(Error::NotApplied(Reason::Unavailable("permission denied".into())));
+            }
+
             self.watches.lock().push(request.clone());
             let stream = self.memory.watch(request).await?;
             let delivering = self.delivering.subscribe();

@@ -101,3 +101,15 @@ async fn cache_is_ready_after_outage_without_events() {
         assert!(matches!(watcher.next().await, Delivery::Event(_)));
     }
 }
+
+/// Controllers wait until the cache of every resource has reached a revision.
+#[tokio::test(start_paused = true)]
+async fn quiet_resource_advances_without_permission_for_all_keys() {
+    let (storage, _) = silent().await;
+    storage.denies_all_keys.store(true, Ordering::SeqCst);
+    let fixture = Fixture::on(storage, config()).await;
+
+    let other = fixture.put("/registry/events/ns/e", "{}").await;
+
+    fixture.pods().wait_for_revision(other).await.unwrap();
+}
