@@ -1,6 +1,7 @@
 //! CustomResourceDefinitions in the watch cache, and how far the served resources are synced with them.
 
 use crate::cached_resource::{CachedResource, decode_entry};
+use crate::synced_revision::SyncedRevision;
 use parking_lot::Mutex;
 use pintle_catalog::custom::{has_condition, has_current_spec_conditions, is_true};
 use pintle_config::cache_status;
@@ -11,7 +12,7 @@ use pintle_watchcache::{Entry, Freshness, WatchCache};
 use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, timeout_at};
 
 /// API group of CRDs.
 pub const API_EXTENSIONS_GROUP: &str = "apiextensions.k8s.io";
@@ -33,8 +34,7 @@ pub struct Crds {
     cached: CachedResource,
     /// The CRDs that the served resources include; `None` until all are loaded.
     synced: watch::Sender<Option<HashMap<Str, SyncedCrd>>>,
-    /// Revision up to which the served resources include all changes of CRDs; `None` until all are loaded.
-    synced_revision: watch::Sender<Option<Revision>>,
+    synced_revision: SyncedRevision,
     /// Revisions of CRDs that this server wrote. It accepts their names; other servers wait.
     own_writes: Mutex<VecDeque<Revision>>,
     own_write_noted: Notify,
@@ -76,26 +76,20 @@ impl Crds {
         Crds {
             cached: CachedResource::new(cache, API_EXTENSIONS_GROUP, CRD_PLURAL),
             synced: watch::Sender::new(None),
-            synced_revision: watch::Sender::new(None),
+            synced_revision: SyncedRevision::default(),
             own_writes: Mutex::default(),
             own_write_noted: Notify::new(),
         }
     }
 
-    /// Waits until the served resources include every CRD that existed at `revision`. Whoever goes through all
-    /// resources needs that: another server may have stored objects of a CRD that this one does not serve yet.
-    ///
-    /// # Errors
-    /// 503 or 504 if that takes some seconds.
-    pub async fn wait_for_revision(&self, revision: Revision) -> Result<(), Status> {
-        let view = self.cached.view();
-        view.wait_for_revision(revision).await.map_err(cache_status)?;
+    /// Whether the served resources include the CRDs that existed at the start.
+    pub fn is_loaded(&self) -> bool {
+        self.synced.borrow().is_some()
+    }
 
-        // The served resources are only synced after a change.
-        let needed = revision.min(view.last_event());
-        let mut synced = self.synced_revision.subscribe();
-        let reached = timeout(WAIT, synced.wait_for(|synced| *synced >= Some(needed))).await;
-        reached.map(drop).map_err(|_| not_loaded())
+    /// Revision up to which the served resources include all changes of CRDs.
+    pub fn synced_revision(&self) -> &SyncedRevision {
+        &self.synced_revision
     }
 
     /// CRDs in the watch cache.
@@ -118,9 +112,13 @@ impl Crds {
     /// 503 until the CRDs are loaded, 500 if an invalid CA bundle keeps the CRD from being established, and errors of
     /// storage.
     pub async fn wait_for(&self, group: &str, plural: &str) -> Result<bool, Status> {
+        let unavailable = || {
+            let text = "the definitions of custom resources are not loaded yet";
+            Status::service_unavailable(text).retry_after(RETRY_AFTER)
+        };
         let mut synced = self.synced.subscribe();
         if synced.borrow().is_none() {
-            return Err(not_loaded());
+            return Err(unavailable());
         }
         let name = Str::from(format!("{plural}.{group}"));
         if name.contains('/') {
@@ -145,7 +143,7 @@ impl Crds {
                 }
             }
             if timeout_at(deadline, synced.changed()).await.is_err() {
-                return Err(not_loaded());
+                return Err(unavailable());
             }
         }
     }
@@ -178,11 +176,6 @@ impl Crds {
         self.synced.send_replace(Some(crds));
     }
 
-    /// Notes that the served resources include all changes of CRDs up to `revision`.
-    pub fn set_synced_revision(&self, revision: Revision) {
-        self.synced_revision.send_replace(Some(revision));
-    }
-
     /// Notes that this server has written an object of `resource`.
     pub fn wrote(&self, resource: &Resource, revision: Revision) {
         if resource.group == API_EXTENSIONS_GROUP && resource.names.plural == CRD_PLURAL {
@@ -205,11 +198,6 @@ impl Crds {
     pub fn is_own_write(&self, revision: Revision) -> bool {
         self.own_writes.lock().contains(&revision)
     }
-}
-
-fn not_loaded() -> Status {
-    let text = "the definitions of custom resources are not loaded yet";
-    Status::service_unavailable(text).retry_after(RETRY_AFTER)
 }
 
 fn crd_name(resource: &Resource) -> Str {

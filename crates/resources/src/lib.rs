@@ -10,6 +10,7 @@ mod context;
 mod conversion;
 mod crds;
 mod served;
+mod synced_revision;
 
 pub use aggregation::{
     API_REGISTRATION_GROUP, Aggregation, ApiServices, Availability, CUSTOM_PRIORITY, Extension,
@@ -25,3 +26,4 @@ pub use context::{
 pub use conversion::{ConversionTable, Conversions};
 pub use crds::{API_EXTENSIONS_GROUP, CRD_PLURAL, Crds, SyncedCrd, read_crd};
 pub use served::{Document, Documents, Encodings, Group, ResourceEndpoint, ServedResources, ServedVersion};
+pub use synced_revision::SyncedRevision;

@@ -245,7 +245,7 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
         levels: &[
             &["aggregation", "conversion", "crds"],
             &["cluster_services"],
-            &["served", "cached_resource"],
+            &["served", "cached_resource", "synced_revision"],
             &["context"],
         ],
     },

@@ -72,6 +72,7 @@ async fn sync(server: &Server, api_services: &CachedResource) -> Result<(), Stat
     let entries = api_services.list("", Freshness::Any).await?;
     let objects = entries.iter().map(|entry| api_services.object(entry)).collect::<Result<Vec<_>, _>>()?;
     server.aggregation.sync(&objects);
+    server.aggregation.synced_revision().set(entries.revision());
     Ok(())
 }
 

@@ -16,6 +16,7 @@ pub use informer::ExtensionEvent;
 pub use objects::{ExtensionClient, ExtensionList};
 
 use crate::cluster_services::{ClusterServices, ServicePort};
+use crate::synced_revision::SyncedRevision;
 use parking_lot::RwLock;
 use pintle_config::AggregationConfig;
 use pintle_meta::{Object, Str, Value};
@@ -35,6 +36,7 @@ pub struct Aggregation {
     services: Arc<ClusterServices>,
     /// `None` until they are read.
     known: RwLock<Option<Arc<ApiServices>>>,
+    synced_revision: SyncedRevision,
 }
 
 /// The APIServices at one moment, by their names: `VERSION.GROUP`.
@@ -61,7 +63,17 @@ impl Aggregation {
     /// If the certificate or its key is unusable.
     pub fn new(config: &AggregationConfig, services: &Arc<ClusterServices>) -> Result<Aggregation, TlsError> {
         extension::client_tls(config, None, true)?;
-        Ok(Aggregation { config: config.clone(), services: Arc::clone(services), known: RwLock::default() })
+        Ok(Aggregation {
+            config: config.clone(),
+            services: Arc::clone(services),
+            known: RwLock::default(),
+            synced_revision: SyncedRevision::default(),
+        })
+    }
+
+    /// Revision up to which [`api_services`](Self::api_services) has all changes.
+    pub fn synced_revision(&self) -> &SyncedRevision {
+        &self.synced_revision
     }
 
     /// The Services behind which extension servers run.

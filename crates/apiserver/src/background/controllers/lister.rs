@@ -6,7 +6,7 @@ use pintle_config::cache_status;
 use pintle_handlers::Server;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, ObjectMut, Status, Str, Value};
-use pintle_resources::{ResourceEndpoint, decode_entry};
+use pintle_resources::{API_REGISTRATION_GROUP, ResourceEndpoint, decode_entry};
 use pintle_schema::Resource;
 use pintle_storage::Revision;
 use pintle_watchcache::{
@@ -187,6 +187,15 @@ impl Lister {
             queue.run(sync_active),
         );
     }
+}
+
+/// Waits until this server knows every resource that existed at `revision`. Another server may have stored
+/// objects for a CRD or an APIService that this one has not read yet.
+pub(super) async fn wait_for_resources(server: &Server, revision: Revision) -> Result<(), Status> {
+    server.crds.synced_revision().wait_for(server.crds.cached().view(), revision).await?;
+
+    let api_services = Lister::built_in(server, API_REGISTRATION_GROUP, "apiservices");
+    server.aggregation.synced_revision().wait_for(&api_services.view, revision).await
 }
 
 /// Removes a finalizer from an object.

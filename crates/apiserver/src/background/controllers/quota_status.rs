@@ -110,7 +110,9 @@ impl Counter<'_> {
         else {
             return Ok(None);
         };
-        server.crds.wait_for_revision(revision).await?;
+        if !server.crds.is_loaded() {
+            return Ok(Some(BATCH_DELAY));
+        }
 
         let mut quota = self.quotas.decode(&entry)?;
         let hard = quantities(&quota["spec"]["hard"]);

@@ -160,7 +160,9 @@ impl CrdController {
         let last_events = changed.deleted.iter();
         join_all(last_events.map(|resource| wait_for_deletions(server, resource, listed.revision()))).await;
         self.serve(server, &changed);
-        server.crds.set_synced_revision(listed.revision());
+        if has_all_crds {
+            server.crds.synced_revision().set(listed.revision());
+        }
 
         // First, because admission may reject the status of another CRD for a long time.
         self.delete_objects(server);

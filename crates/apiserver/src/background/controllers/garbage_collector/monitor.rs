@@ -3,7 +3,7 @@
 //! Upstream: garbagecollector.GraphBuilder
 
 use super::super::extensions;
-use super::super::lister::{Key, Lister};
+use super::super::lister::{Key, Lister, wait_for_resources};
 use super::{Collector, VERBS};
 use pintle_config::cache_status;
 use pintle_meta::{GroupResource, Object, Status, Str, Value};
@@ -135,7 +135,7 @@ impl Collector<'_> {
     /// If the watch cache or the served resources stay behind `revision`.
     pub(super) async fn has_seen(&self, revision: Revision) -> Result<bool, Status> {
         let server = self.client.server;
-        server.crds.wait_for_revision(revision).await?;
+        wait_for_resources(server, revision).await?;
 
         let mut cached = Lister::all(server);
         cached.retain(|lister| lister.view.is_cached());

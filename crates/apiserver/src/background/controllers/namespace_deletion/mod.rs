@@ -6,7 +6,7 @@ mod conditions;
 mod content;
 
 use super::extensions;
-use super::lister::{Lister, watch_all};
+use super::lister::{Lister, wait_for_resources, watch_all};
 use super::queue::{Queue, Synced};
 use conditions::Progress;
 use parking_lot::Mutex;
@@ -78,7 +78,7 @@ impl Deleter<'_> {
             self.begun.lock().remove(&name);
             return Ok(None);
         };
-        self.client.server.crds.wait_for_revision(revision).await?;
+        wait_for_resources(self.client.server, revision).await?;
         self.begun.lock().insert(name.clone());
 
         let progress = self.delete_content(&namespace, revision).await?;

@@ -1,0 +1,39 @@
+//! How far a loop that follows a resource of the watch cache has got.
+
+use pintle_config::cache_status;
+use pintle_meta::Status;
+use pintle_storage::Revision;
+use pintle_watchcache::ResourceView;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::timeout;
+
+/// Time that the loop gets after the watch cache has reached a revision.
+const WAIT: Duration = Duration::from_secs(5);
+
+/// Revision up to which the server has acted on all changes of a resource.
+#[derive(Debug, Default)]
+pub struct SyncedRevision(watch::Sender<Option<Revision>>);
+
+impl SyncedRevision {
+    /// Notes that the loop has processed a list with this revision.
+    pub fn set(&self, revision: Revision) {
+        self.0.send_replace(Some(revision));
+    }
+
+    /// Waits until the loop has processed every change of `view` up to `revision`.
+    ///
+    /// # Errors
+    /// 503 or 504 if that takes some seconds.
+    pub async fn wait_for(&self, view: &ResourceView, revision: Revision) -> Result<(), Status> {
+        view.wait_for_revision(revision).await.map_err(cache_status)?;
+
+        // The loop only runs after a change.
+        let needed = revision.min(view.last_event());
+        let mut synced = self.0.subscribe();
+        if timeout(WAIT, synced.wait_for(|synced| *synced >= Some(needed))).await.is_err() {
+            return Err(Status::service_unavailable("the server has not read all CRDs and APIServices yet"));
+        }
+        Ok(())
+    }
+}
