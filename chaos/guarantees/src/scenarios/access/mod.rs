@@ -48,15 +48,15 @@ pub(super) async fn run(mut client: Client) -> Result<(), Error> {
     }
 
     let mut rounds = Rounds::new(REQUESTS_PER_ROUND, 1);
+    let mut granted = None;
     while let Some(round) = rounds.next(&mut client).await {
-        let name = format!("r{round}");
-        if access.grant_and_revoke(&mut client, &name).await? {
-            for pending in servers.iter_mut().filter(|pending| pending.bindings.len() < MAX_PENDING) {
-                pending.bindings.push_back((name.clone(), Instant::now()));
-            }
-        }
+        access.revoke(&mut client, granted, &mut servers).await?;
+
+        // It stays until the next round, so a server that stops following the changes has a binding to keep.
+        granted = access.grant(&mut client, format!("r{round}")).await;
         probe_all(&access, &mut servers).await;
     }
+    access.revoke(&mut client, granted, &mut servers).await?;
 
     let mut wait = Wait::new("all servers to deny the users of deleted RoleBindings".to_owned());
     while probe_all(&access, &mut servers).await {
@@ -104,18 +104,33 @@ impl Access {
         client.require(self.probe("bound"), &[]).await.map(drop)
     }
 
-    /// Returns whether the binding was certainly created, and so is certainly deleted.
-    async fn grant_and_revoke(&self, client: &mut Client, name: &str) -> Result<bool, Error> {
-        let create = client.send(self.bindings.create(name, self.binding(name))).await;
-
-        if create.is_acknowledged() {
-            // A server that caches decisions gets one to cache.
-            let probes = (0..client.servers()).map(|server| self.probe(name).to_server(server)).collect();
-            race(client, probes).await;
+    /// Creates a binding. Returns its name if it was certainly created.
+    async fn grant(&self, client: &mut Client, name: String) -> Option<String> {
+        let create = client.send(self.bindings.create(&name, self.binding(&name))).await;
+        if !create.is_acknowledged() {
+            return None;
         }
 
+        // A server that caches decisions gets one to cache.
+        let probes = (0..client.servers()).map(|server| self.probe(&name).to_server(server)).collect();
+        race(client, probes).await;
+        Some(name)
+    }
+
+    /// Deletes all bindings. From then on, each server must deny the user of the `granted` one.
+    async fn revoke(
+        &self,
+        client: &mut Client,
+        granted: Option<String>,
+        servers: &mut [Pending],
+    ) -> Result<(), Error> {
         self.bindings.sweep(client).await?;
-        Ok(create.is_acknowledged())
+
+        let Some(name) = granted else { return Ok(()) };
+        for pending in servers.iter_mut().filter(|pending| pending.bindings.len() < MAX_PENDING) {
+            pending.bindings.push_back((name.clone(), Instant::now()));
+        }
+        Ok(())
     }
 
     fn user(&self, name: &str) -> String {

@@ -36,6 +36,8 @@ struct Examination<'a> {
     /// The first delete of each owner whose deletes all have the policy `Orphan`, by UID; `None` for other
     /// deleted owners.
     orphaning: BTreeMap<String, Option<&'a Call>>,
+    /// The last get that has not found an owner, by name.
+    absences: BTreeMap<String, &'a Call>,
 }
 
 pub(super) fn examine(recording: &Recording) -> Findings {
@@ -52,6 +54,9 @@ pub(super) fn examine(recording: &Recording) -> Findings {
             Some(owners) => examination.list_owners(call, &owners),
             None if is_for_dependents && call.is_write() => examination.write_dependent(call),
             None if call.method == Method::DELETE => examination.delete_owner(call),
+            None if call.method == Method::GET && call.code() == Some(404) => {
+                examination.absences.insert(target_name(call), call);
+            }
             None => {}
         }
     }
@@ -87,20 +92,34 @@ impl<'a> Examination<'a> {
 
     fn list_dependents(&mut self, list: &'a Call, dependents: &[Value]) {
         for (name, dependent) in std::mem::take(&mut self.written) {
-            let exists = dependents.iter().any(|object| name_of(object) == name);
+            let listed = dependents.iter().find(|object| name_of(object) == name);
 
             if let Some(delete) = self.orphaning_delete(&dependent) {
                 self.findings.count(Guarantee::Orphans);
-                if !exists {
-                    let message =
-                        format!("The Lease {name} is gone, but the delete of its owner was to orphan it.");
+                if let Some(message) = self.orphaning_failure(&name, listed, delete) {
                     self.findings.report(Guarantee::Orphans, message, &[dependent.write, delete, list]);
                 }
-            } else if !exists {
+            } else if listed.is_none() {
                 self.findings.count(Guarantee::LiveOwners);
                 self.collected.push(Collected { name, dependent, list });
             }
         }
+    }
+
+    /// A dependent that still refers to an owner that is gone will be collected, if perhaps after the list.
+    fn orphaning_failure(&self, name: &str, listed: Option<&Value>, delete: &Call) -> Option<String> {
+        let Some(listed) = listed else {
+            return Some(format!("The Lease {name} is gone, but the delete of its owner was to orphan it."));
+        };
+
+        let absence = self.absences.get(&target_name(delete))?;
+        let has_owner = listed["metadata"]["ownerReferences"].get(0).is_some();
+        if has_owner && absence.begun > delete.begun {
+            return Some(format!(
+                "The Lease {name} still refers to its owner, which is gone and was to orphan it."
+            ));
+        }
+        None
     }
 
     /// The delete of its only owner, if that must keep the dependent.
@@ -182,6 +201,22 @@ mod tests {
         let list = recorder.list(dependents().list(), &[]);
 
         assert_eq!(recorder.violations(), [(Guarantee::Orphans, vec![write, delete, list])]);
+    }
+
+    #[test]
+    fn reference_to_an_owner_that_was_to_orphan_is_reported_once_the_owner_is_gone() {
+        for (code, is_reported) in [(200, false), (404, true)] {
+            let mut recorder = Recorder::new(Scenario::Owners);
+            let mut listed = dependent(&["1"]);
+            listed["metadata"]["name"] = "a".into();
+
+            create(&mut recorder, "a", &["1"]);
+            recorder.respond(owners().delete(&owner("1"), "Orphan"), 200, json!({}));
+            recorder.respond(owners().get("owner"), code, json!({}));
+            recorder.list(dependents().list(), &[listed]);
+
+            assert_eq!(recorder.violations().len(), usize::from(is_reported));
+        }
     }
 
     #[test]
