@@ -317,7 +317,7 @@ async fn a_full_disk_rejects_only_writes_that_grow_the_data() {
     for key in ["a", "b", "c"] {
         node.put(put(key, 10)).await.unwrap();
     }
-    let (short, ..) = node.lease_grant(1, 0).await.unwrap();
+    let (short, ..) = node.lease_grant(4, 0).await.unwrap();
     let (long, ..) = node.lease_grant(3600, 0).await.unwrap();
     for (key, lease) in [("short", short), ("long", long)] {
         node.put(PutRequest { lease, ..put(key, 10) }).await.unwrap();

@@ -97,8 +97,7 @@ async fn dry_run_does_not_succeed_on_an_outdated_cache() {
     let updated = attempt::update(&ctx, &RemoveFirstFinalizer, &options).await;
     assert_eq!(updated.err().map(|status| status.code), Some(404));
 
-    let mut options = DeleteOptions::default();
-    options.dry_run = true;
+    let options = DeleteOptions { dry_run: true, ..DeleteOptions::default() };
     let deleted = delete::delete_object(&ctx, "a", &options).await;
     assert_eq!(deleted.err().map(|status| status.code), Some(404));
 }
