@@ -105,8 +105,15 @@ impl EtcdSnapshot {
     pub(crate) fn open(file: &dyn File) -> Result<Option<EtcdSnapshot>, EtcdSnapshotError> {
         let Some(bolt) = BoltFile::open(file)? else { return Ok(None) };
         let (mut last, mut revision) = (HashMap::new(), 1);
+        let mut previous = None;
         bolt.bucket(KEYS, &mut |key, value| {
             let (at, is_deletion) = decode_revision(key)?;
+            // Otherwise an older change of a key would be taken for its last one.
+            if previous >= Some(at) {
+                return Err(damaged("its revisions are not in order"));
+            }
+            previous = Some(at);
+
             revision = revision.max(at.revision);
             let change = decode(value)?;
             if is_deletion {

@@ -46,13 +46,16 @@ pub(super) fn recover(files: &dyn Files, options: &Options) -> Result<Recovered,
             tracing::info!(segment = number, read = at, total = numbers.len(), "recovering the log");
         }
         let found = read_segment(files, number, newest, buffer, &mut progress)?;
+        // All checks come before the first change, so a log that is rejected stays as it was.
         let Some(found) = found else {
+            check_beginning(&index, numbers[0])?;
             discard(files, number)?;
             break;
         };
         let last = replay(&mut index, &found)?;
         total += found.size;
         if newest {
+            check_beginning(&index, numbers[0])?;
             make_end_durable(&found, last)?;
         }
         if found.sealed {
@@ -63,7 +66,6 @@ pub(super) fn recover(files: &dyn Files, options: &Options) -> Result<Recovered,
         drop(found.records);
         buffer = found.bytes.try_into_mut().unwrap_or_default();
     }
-    check_beginning(&index, numbers.first().copied())?;
     files.sync().map_err(|source| OpenError::Io { file: DIRECTORY.to_owned(), source })?;
     let size = Arc::new(AtomicU64::new(total));
     let sync_seconds = metrics::histogram!(LOG_SYNC);
@@ -216,8 +218,8 @@ fn copied(bytes: &Bytes) -> Bytes {
 }
 
 /// Checks that only purged entries are missing.
-fn check_beginning(index: &Index, oldest: Option<u64>) -> Result<(), OpenError> {
-    let Some(((first, _), oldest)) = index.range().zip(oldest) else { return Ok(()) };
+fn check_beginning(index: &Index, oldest: u64) -> Result<(), OpenError> {
+    let Some((first, _)) = index.range() else { return Ok(()) };
     let begins = index.state().purged.as_ref().map_or(0, |purged| purged.index + 1);
     let fits = first == begins || (index.state().purged.is_none() && first <= 1);
     if fits { Ok(()) } else { Err(damaged(oldest, 0, "entries before its first one are missing")) }

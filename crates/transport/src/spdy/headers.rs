@@ -89,9 +89,11 @@ impl Unpacker {
             packed = &packed[taken(self.0.total_in() - before.0, packed.len())..];
             match outcome {
                 Err(error) if error.needs_dictionary().is_some() => {
-                    self.0.set_dictionary(&DICTIONARY).map_err(io::Error::other)?;
+                    self.0
+                        .set_dictionary(&DICTIONARY)
+                        .map_err(|_| broken("SPDY header block has another dictionary"))?;
                 }
-                Err(error) => return Err(io::Error::other(error)),
+                Err(_) => return Err(broken("SPDY header block can't be decompressed")),
                 Ok(_) if packed.is_empty() && block.len() < block.capacity() => return read(&block),
                 Ok(_) if (self.0.total_in(), block.len()) != before => {}
                 Ok(_) => return Err(broken("SPDY header block makes no progress")),

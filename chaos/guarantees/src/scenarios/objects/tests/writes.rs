@@ -98,7 +98,7 @@ fn a_stale_get() {
     let slow = script.begin(Request::get(at(1).draft().path()));
     script.merge(at(2)).end(slow, stored(&at(1))).is_correct();
 
-    assert_eq!(script.get(at(1)).violates(LinearizableWrites, "A get").calls, [CallId(2), CallId(3)]);
+    assert_eq!(script.get(at(1)).violates(LinearizableWrites, "A read").calls, [CallId(2), CallId(3)]);
 }
 
 #[test]
