@@ -16,7 +16,7 @@ use std::path::Path;
 /// Additional duration of the faults in a seed in which the controllers get another leader.
 const TAKEOVER_DURATION: u64 = 14 * SECOND;
 /// Additional duration of the faults in a seed in which a watch cache stalls for long.
-const LONG_STALL_DURATION: u64 = 26 * SECOND;
+const LONG_STALL_DURATION: u64 = 41 * SECOND;
 /// Shorter runs leave out what takes long whatever their duration: a takeover, a long stall, and the first start
 /// under faults.
 const FULL_RUN_MIN: u64 = 5 * SECOND;
@@ -64,7 +64,7 @@ impl Plan {
             faults_duration += LONG_STALL_DURATION;
             workload.scenarios = vec![Scenario::Access];
             // A shorter stall or a restart of the same server ends the long one.
-            fault_interval = 4 * SECOND;
+            fault_interval = 8 * SECOND;
         }
 
         Plan {

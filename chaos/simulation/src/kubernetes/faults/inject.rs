@@ -15,8 +15,9 @@ use pintle_wire::etcdserverpb::RangeRequest;
 const CONTROLLERS_LEASE: &str = "leases/kube-system/pintle-controllers";
 /// Time for which their leader is away: longer than that Lease lasts.
 const LEADER_AWAY: u64 = 17 * SECOND;
-/// Duration of a long stall of the storage watches: the bound of revocations, and time to check it.
-const LONG_STALL: u64 = 25 * SECOND;
+/// Duration of a long stall of the storage watches: the bound of revocations, and time for some rounds of
+/// requests, which are slow meanwhile.
+const LONG_STALL: u64 = 40 * SECOND;
 /// Longest usual duration of a fault.
 const DURATION_MAX: u64 = 4 * SECOND;
 /// What some restores add to the revision. After the others it goes back.
