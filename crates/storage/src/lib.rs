@@ -12,6 +12,7 @@ pub mod memory;
 pub mod suite;
 pub mod trace;
 
+mod clusters;
 mod error;
 mod lease;
 mod limits;
@@ -23,6 +24,7 @@ mod txn;
 mod value;
 mod watch;
 
+pub use clusters::{ClusterIndex, ClusterRevision, StorageClusters};
 pub use error::{Error, Reason, Result};
 pub use key::KeyRange;
 pub use lease::{Lease, LeaseId, LeaseTimeToLive};

@@ -1,0 +1,172 @@
+//! The storage clusters of an API server: the main one, and those of `--etcd-servers-overrides`.
+//!
+//! Each cluster has its own revisions, leases and transactions. A [`Revision`] says nothing about another
+//! cluster, so one that is passed from one resource to another is a [`ClusterRevision`].
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use futures_util::future::select_all;
+
+use crate::revision::Revision;
+use crate::storage::Storage;
+
+/// Position of a cluster in [`StorageClusters`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct ClusterIndex(usize);
+
+impl ClusterIndex {
+    /// The cluster of all keys that no override names.
+    pub const MAIN: ClusterIndex = ClusterIndex(0);
+
+    /// The position as a number. The overrides follow the main cluster, from 1.
+    pub const fn get(self) -> usize {
+        self.0
+    }
+}
+
+/// Name of the cluster in metrics and logs: `etcd-0`.
+impl fmt::Display for ClusterIndex {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "etcd-{}", self.0)
+    }
+}
+
+/// Revision of one cluster. It has no order, and only gives its number to a caller that names the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClusterRevision {
+    cluster: ClusterIndex,
+    revision: Revision,
+}
+
+impl ClusterRevision {
+    /// A revision that was read from `cluster`.
+    pub const fn new(cluster: ClusterIndex, revision: Revision) -> ClusterRevision {
+        ClusterRevision { cluster, revision }
+    }
+
+    /// The cluster that it was read from.
+    pub const fn cluster(self) -> ClusterIndex {
+        self.cluster
+    }
+
+    /// The revision; `None` if it is one of another cluster.
+    pub fn in_cluster(self, cluster: ClusterIndex) -> Option<Revision> {
+        (self.cluster == cluster).then_some(self.revision)
+    }
+}
+
+/// Storage clusters, and which of them has the keys of each resource.
+#[derive(Clone)]
+pub struct StorageClusters {
+    clusters: Vec<Cluster>,
+    /// Key prefixes that are not in the main cluster.
+    overrides: BTreeMap<String, ClusterIndex>,
+}
+
+#[derive(Clone)]
+struct Cluster {
+    storage: Arc<dyn Storage>,
+    was_replaced: bool,
+}
+
+impl StorageClusters {
+    /// Adds a cluster for the keys below `prefixes`. These are the prefixes of whole resources: below the
+    /// storage prefix, and without leading or trailing slash.
+    #[must_use]
+    pub fn with_override(
+        mut self,
+        storage: Arc<dyn Storage>,
+        prefixes: &[impl AsRef<str>],
+    ) -> StorageClusters {
+        let cluster = ClusterIndex(self.clusters.len());
+        self.clusters.push(Cluster { storage, was_replaced: false });
+        self.overrides.extend(prefixes.iter().map(|prefix| (prefix.as_ref().to_owned(), cluster)));
+        self
+    }
+
+    /// The main cluster.
+    pub fn main(&self) -> &Arc<dyn Storage> {
+        self.get(ClusterIndex::MAIN)
+    }
+
+    /// The cluster at an index that came from these clusters.
+    pub fn get(&self, cluster: ClusterIndex) -> &Arc<dyn Storage> {
+        &self.clusters[cluster.0].storage
+    }
+
+    /// Index of the cluster that has the resource with this prefix.
+    pub fn index_of(&self, prefix: &str) -> ClusterIndex {
+        self.overrides.get(prefix).copied().unwrap_or(ClusterIndex::MAIN)
+    }
+
+    /// The cluster that has the resource with this prefix.
+    pub fn for_prefix(&self, prefix: &str) -> &Arc<dyn Storage> {
+        self.get(self.index_of(prefix))
+    }
+
+    /// Whether any resource is stored in the cluster. That of an override without effect has none.
+    pub fn is_used(&self, cluster: ClusterIndex) -> bool {
+        cluster == ClusterIndex::MAIN || self.overrides.values().any(|used| *used == cluster)
+    }
+
+    /// All clusters, the main one first.
+    pub fn iter(&self) -> impl Iterator<Item = (ClusterIndex, &Arc<dyn Storage>)> {
+        self.clusters.iter().enumerate().map(|(at, cluster)| (ClusterIndex(at), &cluster.storage))
+    }
+
+    /// Indexes of all clusters, the main one first.
+    pub fn indexes(&self) -> impl Iterator<Item = ClusterIndex> + use<> {
+        (0..self.clusters.len()).map(ClusterIndex)
+    }
+
+    /// Puts a layer, such as encryption, in front of each cluster.
+    #[must_use]
+    pub fn map(mut self, mut wrap: impl FnMut(Arc<dyn Storage>) -> Arc<dyn Storage>) -> StorageClusters {
+        for cluster in &mut self.clusters {
+            cluster.storage = wrap(Arc::clone(&cluster.storage));
+        }
+        self
+    }
+
+    /// Waits until one of the clusters is [replaced](Storage::replaced). Returns the clusters as they are
+    /// now.
+    pub async fn replaced(&self) -> StorageClusters {
+        let each = self.clusters.iter().map(|cluster| cluster.storage.replaced());
+        let (storage, at, _) = select_all(each).await;
+
+        let mut successors = self.clone();
+        successors.clusters[at] = Cluster { storage, was_replaced: true };
+        successors
+    }
+
+    /// Whether the cluster was [replaced](Self::replaced), so that clients may have revisions of another
+    /// history.
+    pub fn was_replaced(&self, cluster: ClusterIndex) -> bool {
+        self.clusters[cluster.0].was_replaced
+    }
+}
+
+/// A main cluster without overrides.
+impl From<Arc<dyn Storage>> for StorageClusters {
+    fn from(storage: Arc<dyn Storage>) -> StorageClusters {
+        StorageClusters {
+            clusters: vec![Cluster { storage, was_replaced: false }],
+            overrides: BTreeMap::new(),
+        }
+    }
+}
+
+/// A main cluster without overrides.
+impl<S: Storage> From<Arc<S>> for StorageClusters {
+    fn from(storage: Arc<S>) -> StorageClusters {
+        StorageClusters::from(storage as Arc<dyn Storage>)
+    }
+}
+
+impl fmt::Debug for StorageClusters {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("StorageClusters").field("overrides", &self.overrides).finish_non_exhaustive()
+    }
+}
