@@ -34,9 +34,6 @@ pub struct Config {
     /// Number of past revisions that are read from storage before the cache is ready, so that clients can resume their
     /// watches after a restart instead of listing again.
     pub backfill_revisions: u64,
-    /// Whether clients may have revisions of another history, because storage was restored or replaced. Their
-    /// watches then expire: no past revisions are read, and a watch can't start at a future one.
-    pub storage_was_replaced: bool,
     /// Whether storage returns each value in a buffer of its own, as an embedded node does. Slices of larger buffers,
     /// as a client of a remote node returns them, are copied.
     pub values_own_their_buffers: bool,
@@ -103,7 +100,6 @@ impl Default for Config {
             encodings_bytes: 64 << 20,
             unregistered_bytes: 64 << 20,
             backfill_revisions: 20_000,
-            storage_was_replaced: false,
             values_own_their_buffers: false,
             timing: Timing::default(),
             storage_lists: 4,

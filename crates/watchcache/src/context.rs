@@ -1,9 +1,9 @@
-//! Storage client, limits and counters that all reflectors and readers of a cache use.
+//! Storage client, limits and counters that all reflectors and readers of one storage cluster use.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use pintle_storage::{Revision, Storage};
+use pintle_storage::{ClusterIndex, Revision, Storage, StorageClusters};
 use tokio::sync::Semaphore;
 
 use crate::budget::Budget;
@@ -12,18 +12,22 @@ use crate::current_revision::CurrentRevision;
 use crate::entry::ValueBuffers;
 use crate::outage::Outage;
 
-/// Shared by the reflectors and readers of a cache.
+/// Shared by the reflectors and readers of one storage cluster.
 pub(crate) struct CacheContext {
+    pub(crate) cluster: ClusterIndex,
     pub(crate) storage: Arc<dyn Storage>,
     pub(crate) current_revision: CurrentRevision,
     pub(crate) outage: Outage,
-    pub(crate) budget: Budget,
+    /// Shared by all clusters.
+    pub(crate) budget: Arc<Budget>,
     pub(crate) storage_lists: Semaphore,
     pub(crate) timing: Timing,
     pub(crate) page_size: u64,
     pub(crate) pages_in_flight: usize,
     pub(crate) ring_bytes: usize,
     pub(crate) backfill_revisions: u64,
+    /// Whether clients may have revisions of another history. Their watches then expire: no past revisions
+    /// are read, and a watch can't start at a future one.
     pub(crate) storage_was_replaced: bool,
     pub(crate) buffers: ValueBuffers,
     /// Revision up to which storage is known to be compacted.
@@ -31,19 +35,26 @@ pub(crate) struct CacheContext {
 }
 
 impl CacheContext {
-    pub(crate) fn new(storage: Arc<dyn Storage>, config: &Config) -> CacheContext {
+    pub(crate) fn new(
+        clusters: &StorageClusters,
+        cluster: ClusterIndex,
+        budget: &Arc<Budget>,
+        config: &Config,
+    ) -> CacheContext {
+        let storage_was_replaced = clusters.was_replaced(cluster);
         CacheContext {
-            storage,
+            cluster,
+            storage: Arc::clone(clusters.get(cluster)),
             current_revision: CurrentRevision::new(),
             outage: Outage::default(),
-            budget: Budget::new(config.ring_bytes, config.checkpoint_bytes),
+            budget: Arc::clone(budget),
             storage_lists: Semaphore::new(config.storage_lists),
             timing: config.timing,
             page_size: config.page_size,
             pages_in_flight: config.pages_in_flight,
             ring_bytes: config.ring_bytes,
-            backfill_revisions: if config.storage_was_replaced { 0 } else { config.backfill_revisions },
-            storage_was_replaced: config.storage_was_replaced,
+            backfill_revisions: if storage_was_replaced { 0 } else { config.backfill_revisions },
+            storage_was_replaced,
             buffers: if config.values_own_their_buffers {
                 ValueBuffers::Shared
             } else {

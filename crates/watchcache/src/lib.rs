@@ -1,5 +1,5 @@
 //! Watch cache: an in-memory copy of everything below the storage prefix. It serves gets, lists and watches of one API
-//! server, and syncs with `storage` through one watch per key range.
+//! server, and syncs with `storage` through one watch per key range and storage cluster.
 //!
 //! ```text
 //!   storage             initial list, then one watch
@@ -26,6 +26,7 @@
 //! - A watcher gets every matching change once and in order, without splitting revisions, or its watch expires.
 //! - A watch expires only if it has undelivered events, or the cache itself has missed revisions. A slow watcher holds a
 //!   position, not events.
+//! - Revisions are those of a resource's storage cluster, whose outage holds up only its own resources.
 //! - All memory is limited in bytes, or by the number of callers.
 //!
 //! Modules use only those to their right: `cache, informer > read > watch > reflector > resource`.
@@ -52,7 +53,7 @@ mod resource;
 mod stats;
 mod watch;
 
-pub use cache::WatchCache;
+pub use cache::{ClusterCache, WatchCache};
 pub use config::{Config, ResourceConfig, SeparatePrefix, Timing};
 pub use encodings::{EncodingKey, Encodings};
 pub use entry::{Entry, IndexedField, Labels, SelectableFieldsId};

@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
-use pintle_storage::{KeyRange, Revision};
+use pintle_storage::{ClusterIndex, ClusterRevision, KeyRange, Revision, Storage};
 
 use crate::context::CacheContext;
 use crate::entry::IndexedField;
+use crate::error::Result;
+use crate::freshness::Freshness;
 use crate::reflector::Reflector;
 use crate::resource::ResourceCache;
 use crate::stats::ResourceStats;
@@ -25,6 +27,34 @@ impl ResourceView {
         resource: Arc<ResourceCache>,
     ) -> ResourceView {
         ResourceView { context, reflector, resource }
+    }
+
+    /// Index of the storage cluster that has the resource. All revisions of the view are those of that
+    /// cluster.
+    pub fn cluster(&self) -> ClusterIndex {
+        self.context.cluster
+    }
+
+    /// The storage cluster that has the resource.
+    pub fn storage(&self) -> &dyn Storage {
+        &*self.context.storage
+    }
+
+    /// Freshness of a read that must not be older than an earlier read, of any resource, at `revision`.
+    pub fn freshness_after(&self, revision: ClusterRevision) -> Freshness {
+        revision.in_cluster(self.cluster()).map_or(Freshness::Latest, Freshness::NotOlderThan)
+    }
+
+    /// A revision of this resource's cluster that is not older than `revision`: the same one, or the current
+    /// one.
+    ///
+    /// # Errors
+    /// [`Storage`](crate::Error::Storage).
+    pub async fn revision_after(&self, revision: ClusterRevision) -> Result<Revision> {
+        match revision.in_cluster(self.cluster()) {
+            Some(revision) => Ok(revision),
+            None => self.current_revision().await,
+        }
     }
 
     /// Key of an object. Cluster-scoped objects have no namespace.
