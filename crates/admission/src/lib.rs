@@ -36,7 +36,7 @@ pub use dynamic::{WebhookState, type_warnings};
 pub use lister::{Call, Finding, Lister};
 pub use plugin::{Mutates, PluginPhases, Rejection, Retry, Validates};
 pub use plugin_registry::{PLUGINS, PluginEntry};
-pub use quota::{EncodedQuota, QuotaCharge, QuotaReservation, StoredQuota};
+pub use quota::{CountLimits, EncodedQuota, QuotaCharge, QuotaReservation, StoredQuota};
 pub use request::{AdmissionRequest, OperationOptions};
 pub use watched_resources::WatchedResource;
 

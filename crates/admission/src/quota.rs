@@ -5,6 +5,12 @@
 //! validating admission: QuotaCharge > commit: reserve > QuotaReservation > transaction > committed
 //!                                                             ^------ conflict: recharge
 //! ```
+//!
+//! An object in another storage cluster than the quotas needs two transactions, and [`CountLimits`].
+
+mod count_limits;
+
+pub use count_limits::CountLimits;
 
 use super::configuration_file::PluginSettings;
 use super::{AdmissionRequest, Operation};
@@ -17,7 +23,7 @@ use pintle_meta::{GroupResource, Object, Status, Str, Value};
 use pintle_resources::CachedResource;
 use pintle_schema::{Resource, form};
 use pintle_storage::{Compare, Revision};
-use pintle_watchcache::{Freshness, WatchCache};
+use pintle_watchcache::{Freshness, ResourceView, WatchCache};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -254,6 +260,11 @@ impl QuotaCharge {
             Box::pin(reservation.check_in_order(false)).await?;
         }
         Ok(reservation)
+    }
+
+    /// The quotas in the watch cache.
+    pub fn quotas(&self) -> &ResourceView {
+        self.quotas.cached.view()
     }
 
     fn rejection(&self, error: ChargeError) -> Status {

@@ -8,7 +8,7 @@ use pintle_meta::Status;
 use pintle_resources::CachedResource;
 use pintle_schema::Resource;
 use pintle_storage::Revision;
-use pintle_watchcache::{Error as CacheError, WatchCache};
+use pintle_watchcache::{Error as CacheError, ResourceView, WatchCache};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Resource that admission plugins look up.
@@ -68,8 +68,17 @@ const RESOURCES: [(WatchedResource, &str, &str); 12] = [
 #[derive(Debug)]
 pub(super) struct WatchedResources {
     resources: Vec<CachedResource>,
-    /// Newest revision at which this server wrote an object of one of them, except [`NOT_AWAITED`].
-    written: AtomicU64,
+    /// One for each storage cluster that has any of them.
+    writes: Vec<ClusterWrites>,
+}
+
+/// Writes of this server to the watched resources of one storage cluster, except [`NOT_AWAITED`].
+#[derive(Debug)]
+struct ClusterWrites {
+    /// The first watched resource of the cluster.
+    view: ResourceView,
+    /// Revision of the newest write.
+    newest: AtomicU64,
 }
 
 impl WatchedResources {
@@ -78,16 +87,30 @@ impl WatchedResources {
             assert_eq!(kind as usize, at, "RESOURCES is in the order of WatchedResource");
             CachedResource::new(cache, group, plural)
         };
-        let resources = RESOURCES.into_iter().enumerate().map(resource).collect();
-        WatchedResources { resources, written: AtomicU64::new(0) }
+        let resources: Vec<CachedResource> = RESOURCES.into_iter().enumerate().map(resource).collect();
+
+        let mut writes: Vec<ClusterWrites> = Vec::new();
+        for view in resources.iter().map(CachedResource::view) {
+            if writes.iter().all(|known| known.view.cluster() != view.cluster()) {
+                writes.push(ClusterWrites { view: view.clone(), newest: AtomicU64::new(0) });
+            }
+        }
+        WatchedResources { resources, writes }
     }
 
     /// Records a write of this server.
     pub(super) fn wrote(&self, resource: &Resource, revision: Revision) {
-        let is_it = |watched: &CachedResource| std::ptr::eq(watched.resource(), resource);
-        let found = self.resources.iter().position(is_it);
-        if found.is_some_and(|at| !NOT_AWAITED.iter().any(|kind| *kind as usize == at)) {
-            self.written.fetch_max(revision.get(), Ordering::Relaxed);
+        let is_it = |(_, group, plural): &&(WatchedResource, &str, &str)| {
+            resource.names.plural == *plural && resource.group == *group
+        };
+        let Some((kind, ..)) = RESOURCES.iter().find(is_it) else { return };
+        if NOT_AWAITED.contains(kind) {
+            return;
+        }
+
+        let cluster = self.resource(*kind).view().cluster();
+        if let Some(writes) = self.writes.iter().find(|writes| writes.view.cluster() == cluster) {
+            writes.newest.fetch_max(revision.get(), Ordering::Relaxed);
         }
     }
 
@@ -100,15 +123,22 @@ impl WatchedResources {
         request: &'a AdmissionRequest<'a>,
         authorization: &'a Authorization,
     ) -> Result<ListerSnapshot<'a>, Status> {
-        let written = Revision::new(self.written.load(Ordering::Relaxed));
-        let view = self.resource(WatchedResource::Namespaces).view();
-        match view.wait_for_revision(written).await {
-            // A stale cache can still be used: before a rejection is returned, plugins run again with current objects.
-            Ok(()) | Err(CacheError::TooLargeRevision { .. }) => {
-                Ok(ListerSnapshot::new(self, request, authorization))
+        let namespaces = self.resource(WatchedResource::Namespaces).view();
+        for ClusterWrites { view, newest } in &self.writes {
+            let written = Revision::new(newest.load(Ordering::Relaxed));
+            // Almost all requests need their namespace. Other clusters may be down since the start.
+            if written == Revision::ZERO && view.cluster() != namespaces.cluster() {
+                continue;
             }
-            Err(error) => Err(cache_status(error)),
+
+            match view.wait_for_revision(written).await {
+                // A stale cache can still be used: before a rejection is returned, plugins run again with
+                // current objects.
+                Ok(()) | Err(CacheError::TooLargeRevision { .. }) => {}
+                Err(error) => return Err(cache_status(error)),
+            }
         }
+        Ok(ListerSnapshot::new(self, request, authorization))
     }
 
     pub(super) fn resource(&self, kind: WatchedResource) -> &CachedResource {

@@ -195,7 +195,7 @@ impl DynamicAdmission {
 
     pub(super) fn wrote(&self, resource: &Resource, revision: Revision) {
         if resource.group == GROUP {
-            self.source.wrote(revision);
+            self.source.wrote(&resource.names.plural, revision);
         }
     }
 }

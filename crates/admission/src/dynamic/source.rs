@@ -28,15 +28,15 @@ pub(super) struct Source {
     current: RwLock<(Option<Inputs>, Arc<Configurations>)>,
     /// Locked by the request that compiles, for which the others wait.
     compiled: tokio::sync::Mutex<Compiled>,
-    /// Newest revision at which this server wrote a configuration.
-    written: AtomicU64,
+    /// Newest revision at which this server wrote an object of each of `resources`.
+    written: [AtomicU64; 3],
 }
 
 /// State of the watch cache. Configurations are current as long as it stays the same.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Inputs {
     last_changes: [Revision; 3],
-    written: Revision,
+    written: [Revision; 3],
 }
 
 #[derive(Debug, Default)]
@@ -64,7 +64,7 @@ impl Source {
             clients,
             current: RwLock::default(),
             compiled: tokio::sync::Mutex::default(),
-            written: AtomicU64::new(0),
+            written: Default::default(),
         }
     }
 
@@ -81,14 +81,16 @@ impl Source {
         Arc::clone(&self.current.read().1)
     }
 
-    pub(super) fn wrote(&self, revision: Revision) {
-        self.written.fetch_max(revision.get(), Ordering::Relaxed);
+    pub(super) fn wrote(&self, plural: &str, revision: Revision) {
+        if let Some(at) = self.resources.iter().position(|own| own.resource().names.plural == plural) {
+            self.written[at].fetch_max(revision.get(), Ordering::Relaxed);
+        }
     }
 
     fn inputs(&self) -> Inputs {
         Inputs {
             last_changes: self.resources.each_ref().map(|resource| resource.view().last_change()),
-            written: Revision::new(self.written.load(Ordering::Relaxed)),
+            written: self.written.each_ref().map(|written| Revision::new(written.load(Ordering::Relaxed))),
         }
     }
 
@@ -105,13 +107,14 @@ impl Source {
             return Ok(current);
         }
         let [policies, bindings, webhooks] = &self.resources;
+        let [policy_written, binding_written, webhook_written] = inputs.written;
         if self.has_policies {
-            compiled.policies = compile(policies, inputs.written, &compiled.policies, Policy::new).await?;
-            compiled.bindings = compile(bindings, inputs.written, &compiled.bindings, Binding::new).await?;
+            compiled.policies = compile(policies, policy_written, &compiled.policies, Policy::new).await?;
+            compiled.bindings = compile(bindings, binding_written, &compiled.bindings, Binding::new).await?;
         }
         if let Some(clients) = &self.clients {
             let read = |configuration: &Value| Webhook::all_of(configuration, self.phase, clients);
-            compiled.webhooks = compile(webhooks, inputs.written, &compiled.webhooks, read).await?;
+            compiled.webhooks = compile(webhooks, webhook_written, &compiled.webhooks, read).await?;
         }
         let configurations = Arc::new(compiled.configurations(self.phase));
         *self.current.write() = (Some(inputs), Arc::clone(&configurations));
