@@ -16,7 +16,8 @@ const OBJECTS_MAX: u32 = 1000;
 /// The time of reuse is at most the time to live divided by this.
 const REUSE_DIVISOR: u32 = 20;
 
-/// Storage leases for writes of objects that expire.
+/// Storage leases for writes of objects that expire. Only Events do, so all leases are of one storage
+/// cluster.
 #[derive(Debug)]
 pub struct SharedLeases {
     ttl: Duration,

@@ -1,5 +1,7 @@
 //! `Server`: the state that all requests share. Built once; only the parts with their own locks change.
 
+pub mod key_prefixes;
+
 use futures_util::future::BoxFuture;
 use parking_lot::{Mutex, RwLock};
 use pintle_admission::Admission;
@@ -12,7 +14,7 @@ use pintle_meta::{Status, Value};
 use pintle_resources::{
     Aggregation, ClusterServices, Conversions, Crds, RecentRequests, ResourceEndpoint, ServedResources,
 };
-use pintle_storage::Storage;
+use pintle_storage::{ClusterIndex, StorageClusters};
 use pintle_transport::{Kubelets, UpgradedConnections};
 use pintle_watchcache::WatchCache;
 use std::collections::BTreeSet;
@@ -40,9 +42,9 @@ pub struct Server {
     pub audit: Audit,
     /// Admission plugins.
     pub admission: Admission,
-    /// Storage cluster.
-    pub storage: Arc<dyn Storage>,
-    /// Watch cache of the storage cluster.
+    /// Storage clusters.
+    pub storage: StorageClusters,
+    /// Watch cache of all storage clusters.
     pub cache: Arc<WatchCache>,
     /// CustomResourceDefinitions.
     pub crds: Crds,
@@ -68,7 +70,8 @@ pub struct Server {
     /// Tells of changes of `served`. Its lock lets one writer at a time make the next state, while readers go
     /// on.
     served_changes: watch::Sender<()>,
-    storage_health: RwLock<StorageHealth>,
+    /// In the order of `storage`.
+    storage_health: Vec<RwLock<StorageHealth>>,
     /// Health checks whose failure is logged already.
     pub(crate) failing_checks: FailingChecks,
     /// Work that this server does once after its start.
@@ -89,7 +92,7 @@ pub struct Server {
 }
 
 /// Health checks that failed when they last ran, by path and name.
-pub(crate) type FailingChecks = Mutex<BTreeSet<(&'static str, &'static str)>>;
+pub(crate) type FailingChecks = Mutex<BTreeSet<(&'static str, String)>>;
 
 /// Results of a storage health check. Errors have the reason.
 #[derive(Clone, Debug)]
@@ -154,9 +157,9 @@ pub struct ServerParts {
     pub rbac: Rbac,
     /// Audit logging.
     pub audit: Audit,
-    /// Storage cluster.
-    pub storage: Arc<dyn Storage>,
-    /// Watch cache of the storage cluster.
+    /// Storage clusters.
+    pub storage: StorageClusters,
+    /// Watch cache of all storage clusters.
     pub cache: Arc<WatchCache>,
     /// Extension API servers.
     pub aggregation: Aggregation,
@@ -193,6 +196,7 @@ impl Server {
             impersonation_modes: LastModes::default(),
             rbac: parts.rbac,
             audit: parts.audit,
+            storage_health: parts.storage.indexes().map(|_| RwLock::default()).collect(),
             storage: parts.storage,
             cache: parts.cache,
             aggregation: parts.aggregation,
@@ -204,7 +208,6 @@ impl Server {
             possible_leak: Notify::new(),
             served: RwLock::new(Arc::new(parts.served)),
             served_changes: watch::Sender::new(()),
-            storage_health: RwLock::default(),
             failing_checks: FailingChecks::default(),
             start_hooks: StartHooks::default(),
             started: Instant::now(),
@@ -239,14 +242,14 @@ impl Server {
         SocketAddr::new(self.config.advertise_address, self.address.port())
     }
 
-    /// Results of the last storage health check.
-    pub fn storage_health(&self) -> StorageHealth {
-        self.storage_health.read().clone()
+    /// Results of the last health check of a storage cluster.
+    pub fn storage_health(&self, cluster: ClusterIndex) -> StorageHealth {
+        self.storage_health[cluster.get()].read().clone()
     }
 
-    /// Sets the results of the last storage health check.
-    pub fn set_storage_health(&self, health: StorageHealth) {
-        *self.storage_health.write() = health;
+    /// Sets the results of the last health check of a storage cluster.
+    pub fn set_storage_health(&self, cluster: ClusterIndex, health: StorageHealth) {
+        *self.storage_health[cluster.get()].write() = health;
     }
 
     /// Whether all bootstrap objects exist.

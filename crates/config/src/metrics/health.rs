@@ -5,9 +5,9 @@
 use metrics::{counter, gauge};
 
 /// Records the run of a check. `path` is `healthz`, `livez` or `readyz`.
-pub fn record_health_check(name: &'static str, path: &'static str, passed: bool) {
+pub fn record_health_check(name: &str, path: &'static str, passed: bool) {
     let status = if passed { "success" } else { "error" };
-    gauge!("kubernetes_healthcheck", "name" => name, "type" => path).set(u8::from(passed));
-    counter!("kubernetes_healthchecks_total", "name" => name, "type" => path, "status" => status)
+    gauge!("kubernetes_healthcheck", "name" => name.to_owned(), "type" => path).set(u8::from(passed));
+    counter!("kubernetes_healthchecks_total", "name" => name.to_owned(), "type" => path, "status" => status)
         .increment(1);
 }

@@ -11,6 +11,7 @@ use http_body_util::{BodyExt, Limited};
 use pintle_auth::Authorized;
 use pintle_meta::{GroupResource, Map, Object, Status, Value};
 use pintle_resources::ResourceEndpoint;
+use pintle_storage::ClusterIndex;
 use pintle_transport::{Backend, Response, response};
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,20 +22,13 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Size limit of the response to a health probe, in bytes.
 const RESPONSE_MAX: usize = 10 * 1024;
 
-/// Components by name, with the source of their health.
-const COMPONENTS: [(&str, HealthSource); 3] = [
-    ("controller-manager", HealthSource::Port(10257)),
-    ("etcd-0", HealthSource::Storage),
-    ("scheduler", HealthSource::Port(10259)),
-];
-
 /// Source of a component's health.
 #[derive(Clone, Copy, Debug)]
 enum HealthSource {
     /// `/healthz` at this port of the local host.
     Port(u16),
-    /// The storage of this server.
-    Storage,
+    /// A storage cluster of this server.
+    Storage(ClusterIndex),
 }
 
 /// Health of a component.
@@ -54,7 +48,7 @@ pub(super) async fn get(
     negotiated: Negotiated,
 ) -> Result<Response, Status> {
     let name = request.received.info.name.as_str();
-    let Some((name, source)) = COMPONENTS.into_iter().find(|(component, _)| *component == name) else {
+    let Some((_, source)) = components(server).into_iter().find(|(component, _)| component == name) else {
         // kube-apiserver uses the singular here.
         return Err(Status::not_found(&GroupResource::new("", "componentstatus"), name));
     };
@@ -73,10 +67,18 @@ pub(super) async fn list(
     let options = ListOptions::read(query, endpoint, false)?;
     let encoder = ResponseEncoder::new(server, endpoint, negotiated, query)?;
 
-    let components = COMPONENTS.into_iter().map(|(name, source)| component(server, name, source));
-    let mut components = join_all(components).await;
+    let all = components(server);
+    let mut components = join_all(all.iter().map(|(name, source)| component(server, name, *source))).await;
     components.retain(|component| is_selected(component, &options));
     encoder.made(components).await
+}
+
+/// Components by name, with the source of their health.
+fn components(server: &Server) -> Vec<(String, HealthSource)> {
+    let mut all = vec![("controller-manager".to_owned(), HealthSource::Port(10257))];
+    all.extend(server.storage.indexes().map(|cluster| (cluster.to_string(), HealthSource::Storage(cluster))));
+    all.push(("scheduler".to_owned(), HealthSource::Port(10259)));
+    all
 }
 
 /// Whether the selectors match. Components have a name and no labels.
@@ -88,7 +90,7 @@ fn is_selected(component: &Value, options: &ListOptions) -> bool {
 async fn component(server: &Server, name: &str, source: HealthSource) -> Value {
     let health = match source {
         HealthSource::Port(port) => probe(server, port).await,
-        HealthSource::Storage => match server.storage_health().health {
+        HealthSource::Storage(cluster) => match server.storage_health(cluster).health {
             Ok(()) => Health::healthy("ok".to_owned()),
             Err(error) => Health { status: "False", error, ..Health::default() },
         },

@@ -64,7 +64,7 @@ pub(super) async fn watch(
         Ok(watcher) => {
             let draining = request.received.client.draining.clone();
             let open = server.watches.open();
-            let metrics = WatchMetrics::new(&server, &request.received);
+            let metrics = WatchMetrics::new(&server, &request.received, view.cluster());
             WatchEvents::new(watcher, encoder, &options, timeout, draining, open, metrics)
                 .selected_by(converting_selection)
                 .boxed_unsync()

@@ -3,6 +3,7 @@
 use crate::server::Server;
 use pintle_config::{ChangeOrigin, CommitTimes, Scope, UnsentChanges};
 use pintle_resources::{MeasuredRequest, Received};
+use pintle_storage::ClusterIndex;
 use pintle_watchcache::WatchEvent;
 use std::sync::Arc;
 use tokio::time::Instant;
@@ -14,13 +15,15 @@ pub(super) struct WatchMetrics {
     scope: Scope,
     /// Earlier changes are those that the client requested, and not late.
     begun: Instant,
+    /// Storage cluster of the resource.
+    cluster: ClusterIndex,
     commits: Arc<CommitTimes>,
     unsent: Arc<UnsentChanges>,
 }
 
 impl WatchMetrics {
     /// Metrics of a watch that starts now.
-    pub(super) fn new(server: &Server, received: &Received) -> WatchMetrics {
+    pub(super) fn new(server: &Server, received: &Received, cluster: ClusterIndex) -> WatchMetrics {
         let info = &received.info;
         let scope = if !info.name.is_empty() {
             Scope::Object
@@ -33,6 +36,7 @@ impl WatchMetrics {
             request: Arc::clone(&received.measured),
             scope,
             begun: Instant::now(),
+            cluster,
             commits: Arc::clone(&server.metrics.commits),
             unsent: Arc::clone(&received.client.unsent_changes),
         }
@@ -47,7 +51,7 @@ impl WatchMetrics {
             sizes.record(size as f64);
         }
         let Some(received) = event.received.filter(|received| *received >= self.begun) else { return };
-        match self.commits.get(event.revision.get()) {
+        match self.commits.get(self.cluster, event.revision) {
             Some(committed) => self.unsent.add(ChangeOrigin::Commit, committed),
             None => self.unsent.add(ChangeOrigin::Cache, received),
         }

@@ -9,7 +9,9 @@ use pintle_auth::Authorized;
 use pintle_config::{StartHook, record_health_check};
 use pintle_meta::Status;
 use pintle_resources::Query;
+use pintle_storage::ClusterIndex;
 use pintle_transport::{Response, response};
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::sync::Arc;
@@ -18,27 +20,41 @@ pub(super) const PATHS: [&str; 3] = ["/healthz", "/livez", "/readyz"];
 
 /// Health check that was run.
 struct Check {
-    name: &'static str,
+    name: Cow<'static, str>,
+    /// Name by which it is excluded together with other checks.
+    group: Option<&'static str>,
     /// An error has the reason.
     outcome: Result<(), String>,
 }
 
 impl Check {
     fn new(name: &'static str, holds: bool, reason: &str) -> Check {
-        Check { name, outcome: if holds { Ok(()) } else { Err(reason.to_owned()) } }
+        Check::with_outcome(name, if holds { Ok(()) } else { Err(reason.to_owned()) })
+    }
+
+    fn with_outcome(name: impl Into<Cow<'static, str>>, outcome: Result<(), String>) -> Check {
+        Check { name: name.into(), group: None, outcome }
+    }
+
+    fn in_group(self, group: &'static str) -> Check {
+        Check { group: Some(group), ..self }
     }
 }
 
 /// Runs all checks of `path`, in kube-apiserver's order. As there, `livez` includes storage.
 fn run(server: &Server, path: &str) -> Vec<Check> {
-    let (is_readyz, storage) = (path == "readyz", server.storage_health());
+    let is_readyz = path == "readyz";
     let mut checks = vec![
         Check::new("ping", true, ""),
         Check::new("log", !(server.config.log_is_blocked)(), "logging blocked"),
-        Check { name: "etcd", outcome: storage.health },
     ];
+    for cluster in server.storage.indexes() {
+        checks.push(storage_health(server, cluster));
+        if is_readyz {
+            checks.push(storage_readiness(server, cluster));
+        }
+    }
     if is_readyz {
-        checks.push(Check { name: "etcd-readiness", outcome: storage.readiness });
         checks.push(informer_sync(server));
     }
     // A restart would only delay a long start.
@@ -54,6 +70,33 @@ fn run(server: &Server, path: &str) -> Vec<Check> {
     checks
 }
 
+/// Upstream: options.EtcdOptions.addEtcdHealthEndpoint
+fn storage_health(server: &Server, cluster: ClusterIndex) -> Check {
+    const NAME: &str = "etcd";
+
+    let outcome = server.storage_health(cluster).health;
+    if cluster == ClusterIndex::MAIN {
+        return Check::with_outcome(NAME, outcome);
+    }
+    Check::with_outcome(format!("etcd-override-{}", cluster.get() - 1), outcome).in_group(NAME)
+}
+
+/// That of an override also covers its part of the watch cache, so that no other check depends on its
+/// cluster.
+fn storage_readiness(server: &Server, cluster: ClusterIndex) -> Check {
+    const NAME: &str = "etcd-readiness";
+
+    let mut outcome = server.storage_health(cluster).readiness;
+    if cluster == ClusterIndex::MAIN {
+        return Check::with_outcome(NAME, outcome);
+    }
+
+    if outcome.is_ok() && server.storage.is_used(cluster) && !server.cache.cluster(cluster).is_ready() {
+        outcome = Err("the watch cache is not loaded".to_owned());
+    }
+    Check::with_outcome(format!("etcd-override-readiness-{}", cluster.get() - 1), outcome).in_group(NAME)
+}
+
 /// Unlike in kube-apiserver it can fail again, so that a server that is ready does not grant by a long deleted binding.
 fn informer_sync(server: &Server) -> Check {
     const NAME: &str = "informer-sync";
@@ -63,7 +106,7 @@ fn informer_sync(server: &Server) -> Check {
     }
 
     // Without progress notifications, a quiet watch may look like one that is behind.
-    let is_fresh = server.rbac.is_fresh() || !server.storage.reports_progress();
+    let is_fresh = server.rbac.is_fresh() || !server.storage.for_prefix("roles").reports_progress();
     Check::new(NAME, is_fresh, "roles and role bindings are behind the storage")
 }
 
@@ -99,30 +142,30 @@ pub(super) fn paths(server: &Server) -> Vec<String> {
 ///
 /// Upstream: healthz.handleRootHealth
 fn all(path: &'static str, checks: Vec<Check>, query: &Query, failing: &FailingChecks) -> Response {
-    let mut excluded: BTreeSet<&str> = query.all("exclude").collect();
+    let excluded: BTreeSet<&str> = query.all("exclude").collect();
+    let mut unmatched = excluded.clone();
     let (mut output, mut failed) = (String::new(), Vec::new());
     let mut has_new_failure = false;
-    for Check { name, outcome } in checks {
-        if !excluded.contains(name) {
-            record_health_check(name, path, outcome.is_ok());
-            if outcome.is_ok() {
-                failing.lock().remove(&(path, name));
-            } else {
-                has_new_failure |= failing.lock().insert((path, name));
-            }
-        }
-        let line = match outcome {
-            _ if excluded.remove(name) => format!("[+]{name} excluded: ok"),
-            Ok(()) => format!("[+]{name} ok"),
-            Err(reason) => {
-                failed.push(format!("{name}: {reason}"));
-                format!("[-]{name} failed: reason withheld")
-            }
+    for Check { name, group, outcome } in checks {
+        let line = if excluded.contains(&*name) {
+            unmatched.remove(&*name);
+            format!("[+]{name} excluded: ok")
+        } else if let Some(group) = group.filter(|group| excluded.contains(group)) {
+            format!("[+]{name} excluded with {group}: ok")
+        } else if let Err(reason) = outcome {
+            record_health_check(&name, path, false);
+            has_new_failure |= failing.lock().insert((path, name.to_string()));
+            failed.push(format!("{name}: {reason}"));
+            format!("[-]{name} failed: reason withheld")
+        } else {
+            record_health_check(&name, path, true);
+            failing.lock().remove(&(path, name.to_string()));
+            format!("[+]{name} ok")
         };
         let _ = writeln!(output, "{line}");
     }
-    if !excluded.is_empty() {
-        let names: Vec<String> = excluded.iter().map(|name| pintle_meta::field::go_quote(name)).collect();
+    if !unmatched.is_empty() {
+        let names: Vec<String> = unmatched.iter().map(|name| pintle_meta::field::go_quote(name)).collect();
         let _ = writeln!(
             output,
             "warn: some health checks cannot be excluded: no matches for {}",
@@ -146,6 +189,7 @@ mod tests {
     use super::*;
     use crate::test_server::test_server;
     use http_body_util::BodyExt;
+    use pintle_storage::StorageClusters;
     use pintle_storage::memory::Memory;
     use std::time::Duration;
     use tokio_util::sync::CancellationToken;
@@ -181,6 +225,20 @@ mod tests {
         tasks.spawn(server.rbac.clone().run_informers());
         server.rbac.check_freshness().await;
         assert!(is_synced());
+    }
+
+    #[tokio::test]
+    async fn checks_of_overrides_are_excluded_with_those_of_the_main_cluster() {
+        let clusters = StorageClusters::from(Arc::new(Memory::new()));
+        let clusters = clusters.with_override(Arc::new(Memory::new()), &["events"]);
+        let server = test_server(clusters, &TaskTracker::new(), CancellationToken::new());
+
+        let query = Query::parse("verbose&exclude=etcd");
+        let response = all("readyz", run(&server, "readyz"), &query, &FailingChecks::default());
+        let body = response.into_body().collect().await.unwrap().to_bytes();
+        let lines = "[+]etcd excluded: ok\n[-]etcd-readiness failed: reason withheld\n\
+                     [+]etcd-override-0 excluded with etcd: ok\n[-]etcd-override-readiness-0 failed: reason withheld\n";
+        assert!(String::from_utf8_lossy(&body).contains(lines), "{body:?}");
     }
 
     #[tokio::test]

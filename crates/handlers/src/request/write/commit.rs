@@ -1,8 +1,10 @@
 //! Commit: one transaction, which succeeds only if the object has not changed since it was read. It also
-//! charges the quotas that count the object.
+//! charges the quotas that count the object, unless they are in [another storage cluster](separate_quotas).
 //!
 //! An error of a commit means that nothing was stored. Each failure after which the object is or may be
 //! stored is [`CommitOutcome::Unconfirmed`].
+
+mod separate_quotas;
 
 use super::WriteContext;
 use super::allocator::{self, Allocation, Outcome};
@@ -19,6 +21,7 @@ use pintle_storage::trace::{STAGE, shorten};
 use pintle_storage::{
     Compare, Error as StorageError, Op, Result as StorageResult, Revision, Txn, TxnResponse,
 };
+use std::ops::ControlFlow;
 
 /// Options of a commit.
 #[derive(Clone, Copy, Debug, Default)]
@@ -139,13 +142,16 @@ async fn put(
     options: CommitOptions,
 ) -> Result<CommitOutcome<Value>, Status> {
     let charge = stored.charge.take();
-    let reservation = match &charge {
-        Some(charge) => Some(charge.reserve().await?),
-        None => None,
-    };
-
     let mut put = Put { ctx, name, key: ctx.key(name), expected, stored: &mut stored, allocation, options };
-    let revision = match put.store(reservation).await? {
+    let outcome = match &charge {
+        None => put.store(None).await?,
+        Some(charge) if charge.quotas().cluster() == ctx.view().cluster() => {
+            put.store(Some(charge.reserve().await?)).await?
+        }
+        // Boxed, so that other writes don't reserve memory for it.
+        Some(charge) => Box::pin(separate_quotas::store(&mut put, charge)).await?,
+    };
+    let revision = match outcome {
         CommitOutcome::Done(revision) => revision,
         CommitOutcome::Conflict(now) => return Ok(CommitOutcome::Conflict(now)),
         CommitOutcome::Unconfirmed(status) => return Ok(CommitOutcome::Unconfirmed(status)),
@@ -187,30 +193,46 @@ impl Put<'_> {
             };
             let txn = self.transaction(reservation.as_ref(), &quotas);
 
-            let mut result = self.send(&txn).await;
-            if self.options.may_drop_managed_fields && matches!(result, Err(StorageError::TooLarge)) {
-                self.drop_managed_fields()?;
-                result = self.send(&txn).await;
-            }
-            let response = match result {
-                Ok(response) => response,
-                Err(error) => return storage_failure(&error),
-            };
-
-            let revision = response.revision;
-            if response.succeeded {
-                if let Some(reservation) = reservation {
-                    reservation.committed(revision, quotas);
+            match self.try_store(&txn).await? {
+                ControlFlow::Continue(revision) => {
+                    self.refresh_conditions(reservation.as_mut(), revision).await?
                 }
-                return Ok(CommitOutcome::Done(revision));
+                ControlFlow::Break(outcome) => {
+                    if let (CommitOutcome::Done(revision), Some(reservation)) = (&outcome, reservation) {
+                        reservation.committed(*revision, quotas);
+                    }
+                    return Ok(outcome);
+                }
             }
-
-            let now = conflicting_object(self.ctx, response).await?;
-            if now.as_ref().map(|now| now.revision) != self.expected {
-                return Ok(CommitOutcome::Conflict(now));
-            }
-            self.refresh_conditions(reservation.as_mut(), revision).await?;
         }
+    }
+
+    /// Runs `txn` with the write of the object. Continues with the revision of storage if the object is as
+    /// expected, and another condition has failed.
+    async fn try_store(
+        &mut self,
+        txn: &Txn,
+    ) -> Result<ControlFlow<CommitOutcome<Revision>, Revision>, Status> {
+        let mut result = self.send(txn).await;
+        if self.options.may_drop_managed_fields && matches!(result, Err(StorageError::TooLarge)) {
+            self.drop_managed_fields()?;
+            result = self.send(txn).await;
+        }
+        let response = match result {
+            Ok(response) => response,
+            Err(error) => return storage_failure(&error).map(ControlFlow::Break),
+        };
+
+        let revision = response.revision;
+        if response.succeeded {
+            return Ok(ControlFlow::Break(CommitOutcome::Done(revision)));
+        }
+
+        let now = conflicting_object(self.ctx, response).await?;
+        if now.as_ref().map(|now| now.revision) != self.expected {
+            return Ok(ControlFlow::Break(CommitOutcome::Conflict(now)));
+        }
+        Ok(ControlFlow::Continue(revision))
     }
 
     /// The transaction without the write of the object: all conditions, and the writes of `quotas`.
@@ -294,7 +316,7 @@ async fn wait_for_crd(ctx: &WriteContext) -> Result<(), Status> {
 
 /// Runs `txn` with a write of this value. If objects of the resource expire, it gets a storage lease.
 async fn put_bytes(ctx: &WriteContext, txn: &Txn, key: &Bytes, value: Bytes) -> StorageResult<TxnResponse> {
-    let storage = &*ctx.server.storage;
+    let storage = ctx.view().storage();
     let put = |value, lease| {
         let put = Op::Put { key: key.clone(), value, lease };
         storage.txn(txn.clone().then(put).otherwise(Op::get(key.clone())))
@@ -372,7 +394,8 @@ pub(super) async fn delete(
 
     // Nothing is allocated, but an unknown outcome may leak what the object has.
     let mut allocation = Allocation::of(ctx, &live.object);
-    let response = match run(ctx, "Delete etcd3", &key, &mut allocation, ctx.server.storage.txn(txn)).await {
+    let response = match run(ctx, "Delete etcd3", &key, &mut allocation, ctx.view().storage().txn(txn)).await
+    {
         Ok(response) => response,
         Err(error) => return storage_failure(&error),
     };
@@ -388,7 +411,7 @@ pub(super) async fn delete(
 /// Makes the write visible to later requests of the same client: to admission and authorization, which read
 /// the watch cache.
 async fn settle(ctx: &WriteContext, revision: Revision) {
-    ctx.server.metrics.commits.committed(revision.get());
+    ctx.server.metrics.commits.committed(ctx.view().cluster(), revision);
     ctx.server.crds.wrote(&ctx.endpoint.resource, revision);
     ctx.server.admission.wrote(&ctx.endpoint.resource, revision);
     if !ctx.is_loopback() {

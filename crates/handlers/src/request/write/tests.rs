@@ -1,5 +1,7 @@
 //! Tests of writes whose result depends on several stages.
 
+mod several_clusters;
+
 use super::apply::ApplyConfiguration;
 use super::delete::{DeleteOptions, Deleted};
 use super::options::WriteOptions;

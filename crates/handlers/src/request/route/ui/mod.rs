@@ -4,6 +4,7 @@
 use super::not_found;
 use crate::server::Server;
 use aws_lc_rs::digest::{SHA256, digest};
+use futures_util::future::try_join_all;
 use http::{HeaderValue, Method, header};
 use pintle_auth::Authorized;
 use pintle_meta::value::to_json;
@@ -50,12 +51,12 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
 }
 
 async fn state(server: &Server) -> Result<Value, Status> {
-    let members =
-        server.storage.members().await.map_err(|error| Status::service_unavailable(error.to_string()))?;
+    let clusters = try_join_all(server.storage.iter().map(|(_, storage)| storage.members())).await;
+    let clusters = clusters.map_err(|error| Status::service_unavailable(error.to_string()))?;
     Ok(Value::from([
         ("server", server.advertised_address().to_string().into()),
         ("resources", resources(server, &server.served())),
-        ("members", members.into_iter().map(member).collect()),
+        ("members", clusters.into_iter().flatten().map(member).collect()),
         ("requests", server.recent_requests.read()),
     ]))
 }

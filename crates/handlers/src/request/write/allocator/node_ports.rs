@@ -4,7 +4,7 @@
 //! Upstream: portallocator.PortAllocator, allocator/storage.Etcd
 
 use crate::request::read;
-use crate::server::Server;
+use crate::server::{Server, key_prefixes};
 use bytes::Bytes;
 use pintle_catalog::catalog;
 use pintle_catalog::strategy::service_allocation::{NodePortRange, allocated_node_ports};
@@ -17,7 +17,7 @@ use pintle_schema::{decode, form};
 use pintle_storage::{Compare, KeyRange, Op, OpResponse, RangeRequest, Revision, Txn};
 use pintle_watchcache::Freshness;
 
-const PREFIX: &str = "ranges";
+const PREFIX: &str = key_prefixes::RANGES;
 const NAME: &str = "servicenodeports";
 
 /// The stored bitmap.
@@ -158,7 +158,8 @@ async fn put(
         .then(Op::put(key.clone(), to_stored(server, ports)?))
         .otherwise(Op::get(key));
 
-    let response = server.storage.txn(txn).await.map_err(|error| storage_status(&error))?;
+    let response =
+        server.storage.for_prefix(PREFIX).txn(txn).await.map_err(|error| storage_status(&error))?;
     if response.succeeded {
         return Ok(None);
     }
@@ -179,7 +180,8 @@ async fn cached(server: &Server) -> Result<StoredPorts, Status> {
 
 async fn stored(server: &Server) -> Result<StoredPorts, Status> {
     let request = RangeRequest::new(KeyRange::key(key(server)));
-    let response = server.storage.range(request).await.map_err(|error| storage_status(&error))?;
+    let response =
+        server.storage.for_prefix(PREFIX).range(request).await.map_err(|error| storage_status(&error))?;
     StoredPorts::of(response.kvs.into_iter().next())
 }
 
