@@ -6,4 +6,5 @@
 mod background;
 mod run;
 
+pub use run::{OverriddenResource, SERVER_KEY_PREFIXES, SplitRbacError, assign_prefixes};
 pub use run::{ServeConnections, StartError, run, run_without_port};

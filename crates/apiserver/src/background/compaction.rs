@@ -9,9 +9,11 @@
 //! The value of the key tells the watch cache of every server which revisions it may no longer list.
 
 use bytes::Bytes;
+use futures_util::future::join_all;
 use pintle_handlers::Server;
 use pintle_storage::{
-    Compare, Error, KeyRange, Op, OpResponse, RangeRequest, Relation, Result, Revision, Storage, Target, Txn,
+    ClusterIndex, Compare, Error, KeyRange, Op, OpResponse, RangeRequest, Relation, Result, Revision,
+    Storage, Target, Txn,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,25 +24,37 @@ const COMPACT_REV_KEY: Bytes = Bytes::from_static(b"compact_rev_key");
 /// Interval at which the shared key is read.
 const POLL_INTERVAL: Duration = Duration::from_secs(15);
 
-/// Compacts at every interval, unless that is zero, and tells the watch cache of all compactions.
+/// Compacts each storage cluster by its own key and revisions.
 pub(super) async fn run(server: Arc<Server>) {
-    let interval = server.config.compaction_interval;
-    let compacted = |revision| server.cache.set_compacted(revision);
-    let compacting = async {
-        if !interval.is_zero() {
-            compact_every(&*server.storage, interval, compacted).await;
-        }
-    };
-    tokio::join!(compacting, poll_compacted(&*server.storage, compacted));
+    let used = server.storage.indexes().filter(|cluster| server.storage.is_used(*cluster));
+    join_all(used.map(|cluster| run_for(&server, cluster))).await;
 }
 
-async fn compact_every(storage: &dyn Storage, interval: Duration, compacted: impl Fn(Revision)) {
+/// Compacts at every interval, unless that is zero, and tells the watch cache of all compactions.
+async fn run_for(server: &Server, cluster: ClusterIndex) {
+    let interval = server.config.compaction_interval;
+    let storage = &**server.storage.get(cluster);
+    let compacted = |revision| server.cache.cluster(cluster).set_compacted(revision);
+    let compacting = async {
+        if !interval.is_zero() {
+            compact_every(storage, cluster, interval, compacted).await;
+        }
+    };
+    tokio::join!(compacting, poll_compacted(storage, compacted));
+}
+
+async fn compact_every(
+    storage: &dyn Storage,
+    cluster: ClusterIndex,
+    interval: Duration,
+    compacted: impl Fn(Revision),
+) {
     let mut compactor = Compactor::default();
     loop {
         tokio::time::sleep(interval).await;
         match compactor.compact_if_due(storage).await {
             Ok(Some(revision)) => {
-                tracing::debug!(%revision, "storage history compacted");
+                tracing::debug!(%cluster, %revision, "storage history compacted");
                 compacted(revision);
             }
             Ok(None) => {
@@ -49,6 +63,7 @@ async fn compact_every(storage: &dyn Storage, interval: Duration, compacted: imp
             // The next compaction covers this one.
             Err(error) => {
                 tracing::warn!(
+                    %cluster,
                     %error,
                     "storage history compaction failed; retrying after the compaction interval"
                 )
@@ -119,8 +134,12 @@ fn version(responses: Vec<OpResponse>) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use pintle_handlers::test_server;
+    use pintle_storage::StorageClusters;
     use pintle_storage::memory::Memory;
     use tokio::task::JoinSet;
+    use tokio_util::sync::CancellationToken;
+    use tokio_util::task::TaskTracker;
 
     const INTERVAL: Duration = Duration::from_secs(300);
 
@@ -128,7 +147,7 @@ mod tests {
     fn start_server(storage: &Arc<Memory>) -> JoinSet<()> {
         let storage = Arc::clone(storage);
         let mut running = JoinSet::new();
-        running.spawn(async move { compact_every(&*storage, INTERVAL, |_| ()).await });
+        running.spawn(async move { compact_every(&*storage, ClusterIndex::MAIN, INTERVAL, |_| ()).await });
         running
     }
 
@@ -188,6 +207,26 @@ mod tests {
         write(&storage).await;
         tokio::time::sleep(INTERVAL * 2).await;
         assert!(!can_be_read(&storage, revision).await);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn each_cluster_is_compacted_by_its_own_revisions() {
+        let main = Arc::new(Memory::new());
+        let second = Arc::new(Memory::new());
+        for _ in 0..10 {
+            write(&main).await;
+        }
+        let clusters = StorageClusters::from(Arc::clone(&main)).with_override(second.clone(), &["leases"]);
+        let halt = CancellationToken::new();
+        let mut server = test_server(clusters, &TaskTracker::new(), halt.clone());
+        Arc::get_mut(&mut server).unwrap().config.compaction_interval = INTERVAL;
+        let _halted = halt.drop_guard();
+
+        let old = write(&second).await;
+        tokio::time::timeout(INTERVAL * 5 / 2, run(Arc::clone(&server))).await.unwrap_err();
+        assert_eq!(key_version(&main).await, (2, "12".to_owned()));
+        assert_eq!(key_version(&second).await, (2, "3".to_owned()));
+        assert!(!can_be_read(&second, old).await);
     }
 
     #[tokio::test(start_paused = true)]

@@ -1,48 +1,51 @@
 //! Storage health check. Runs at an interval, so that requests to `/healthz` and `/readyz` don't cause storage
 //! requests.
 
+use futures_util::future::join_all;
 use pintle_handlers::{Server, StorageHealth};
 use pintle_retry::{Outage, OutageChange};
-use pintle_storage::{Error, Storage};
+use pintle_storage::{ClusterIndex, Error, Storage};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
 const EVERY: Duration = Duration::from_secs(2);
 
-/// Checks storage, and that its changes arrive, at each interval.
+/// Checks each storage cluster, and that the changes of roles arrive, at each interval.
 pub(super) async fn run(server: Arc<Server>) {
-    tokio::join!(check_reads(&server), check_watches(&server));
+    let reads = server.storage.indexes().map(|cluster| check_reads(&server, cluster));
+    tokio::join!(join_all(reads), check_watches(&server));
 }
 
 async fn check_watches(server: &Server) {
     loop {
         // Without progress notifications, a quiet watch looks like one that is behind.
-        if server.storage.reports_progress() {
+        if server.storage.for_prefix("roles").reports_progress() {
             server.rbac.check_freshness().await;
         }
         tokio::time::sleep(EVERY).await;
     }
 }
 
-async fn check_reads(server: &Server) {
+async fn check_reads(server: &Server, cluster: ClusterIndex) {
     let (healthy, ready) = (server.config.storage_health_timeout, server.config.storage_ready_timeout);
     let mut outage = Outage::default();
     loop {
-        let outcome = check(&*server.storage, healthy.max(ready)).await;
-        server.set_storage_health(StorageHealth {
-            health: result(&outcome, healthy),
-            readiness: result(&outcome, ready),
-        });
+        let outcome = check(&**server.storage.get(cluster), healthy.max(ready)).await;
+        server.set_storage_health(
+            cluster,
+            StorageHealth { health: result(&outcome, healthy), readiness: result(&outcome, ready) },
+        );
         match outage.record(&outcome) {
             Some(OutageChange::Began(error)) => {
                 tracing::warn!(
+                    %cluster,
                     %error,
                     "storage health check failed; the server is not ready until it succeeds"
                 );
             }
             Some(OutageChange::Ended(after)) => {
-                tracing::info!(?after, "storage health check succeeded again");
+                tracing::info!(%cluster, ?after, "storage health check succeeded again");
             }
             None => {}
         }

@@ -3,21 +3,23 @@
 //!
 //! Upstream: metrics.monitorCollector, registry.Store.startObservingCount
 
+use futures_util::future::join_all;
 use metrics::gauge;
 use pintle_handlers::Server;
-use pintle_storage::{RangeRequest, Result};
+use pintle_storage::{ClusterIndex, RangeRequest, Result};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// ID of the storage cluster in the label. kube-apiserver counts clusters from 0; here there is one.
-const CLUSTER: &str = "etcd-0";
-
-/// Asks for the size of storage at each interval. Returns at once if the interval is zero.
+/// Asks for the size of each storage cluster at each interval. Returns at once if the interval is zero.
 pub(super) async fn sizes(server: Arc<Server>) {
+    let server = &server;
     let interval = server.config.storage_size_interval;
-    while !interval.is_zero() {
-        pause_after(read_size(&server).await, interval).await;
-    }
+    let poll = |cluster| async move {
+        while !interval.is_zero() {
+            pause_after(read_size(server, cluster).await, interval).await;
+        }
+    };
+    join_all(server.storage.indexes().map(poll)).await;
 }
 
 /// Counts objects at each interval. Returns at once if the interval is zero.
@@ -36,10 +38,10 @@ async fn pause_after(outcome: Result<()>, interval: Duration) {
     tokio::time::sleep(interval).await;
 }
 
-async fn read_size(server: &Server) -> Result<()> {
-    let size = server.storage.status().await?.size;
+async fn read_size(server: &Server, cluster: ClusterIndex) -> Result<()> {
+    let size = server.storage.get(cluster).status().await?.size;
     #[expect(clippy::cast_precision_loss, reason = "metrics are floating-point numbers")]
-    gauge!("apiserver_storage_size_bytes", "storage_cluster_id" => CLUSTER).set(size as f64);
+    gauge!("apiserver_storage_size_bytes", "storage_cluster_id" => cluster.to_string()).set(size as f64);
     Ok(())
 }
 
@@ -50,7 +52,7 @@ async fn count_objects(server: &Server) -> Result<()> {
         if view.is_cached() {
             continue;
         }
-        let count = server.storage.range(RangeRequest::new(view.range(None)).count_only()).await?.count;
+        let count = view.storage().range(RangeRequest::new(view.range(None)).count_only()).await?.count;
         #[expect(clippy::cast_precision_loss, reason = "metrics are floating-point numbers")]
         let (name, count) = (resource.group_resource(), count as f64);
         gauge!("apiserver_storage_objects", "resource" => name.to_string()).set(count);

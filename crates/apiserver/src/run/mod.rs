@@ -3,6 +3,8 @@
 mod authentication;
 mod authorization;
 mod frontend;
+mod left_behind;
+mod overrides;
 mod restart;
 mod scrape;
 mod service_accounts;
@@ -10,6 +12,7 @@ mod shutdown_sequence;
 mod stale_series;
 
 pub use frontend::ServeConnections;
+pub use overrides::{OverriddenResource, SERVER_KEY_PREFIXES, SplitRbacError, assign_prefixes};
 
 use crate::background;
 use authorization::ConfiguredAuthorizers;
@@ -29,7 +32,7 @@ use pintle_meta::Str;
 use pintle_resources::{Aggregation, ClusterServices, Documents, ServedResources};
 use pintle_schema::protobuf::numbers;
 use pintle_schema::resource::Storage as ResourceStorage;
-use pintle_storage::Storage;
+use pintle_storage::{Storage, StorageClusters};
 use pintle_telemetry::Exporter;
 use pintle_tls::TlsError;
 use pintle_transport::{
@@ -113,7 +116,7 @@ pub enum StartError {
 /// [`StartError`], before any request is served or at such a restart.
 pub fn run<'a>(
     config: Config,
-    storage: Arc<dyn Storage>,
+    storage: StorageClusters,
     exporter: Exporter,
     listening: fn(),
     ready: Box<dyn FnOnce(SocketAddr) + 'a>,
@@ -136,14 +139,13 @@ pub fn run_without_port<'a>(
     stopping: ShutdownSignals,
 ) -> LocalBoxFuture<'a, Result<(), StartError>> {
     let frontend = Frontend::Custom(serve);
-    Box::pin(restart::serve_with_restarts(config, storage, exporter, frontend, ready, stopping))
+    Box::pin(restart::serve_with_restarts(config, storage.into(), exporter, frontend, ready, stopping))
 }
 
 /// Runs one server from its start to its shutdown. Returns the address on which it has listened.
 async fn start_and_serve(
     mut config: Config,
-    storage: Arc<dyn Storage>,
-    storage_was_replaced: bool,
+    storage: StorageClusters,
     exporter: Exporter,
     frontend: Frontend<'_>,
     ready: Box<dyn FnOnce(SocketAddr) + '_>,
@@ -161,8 +163,7 @@ async fn start_and_serve(
     // The watch cache stops after the listener: requests in flight read from it.
     let halt = CancellationToken::new();
     let _halted_after_an_error = halt.clone().drop_guard();
-    let cache_config = CacheConfig { storage_was_replaced, ..cache_config(&config) };
-    let cache = WatchCache::start(Arc::clone(&storage), cache_config, &tasks, halt.clone());
+    let cache = WatchCache::start(storage.clone(), cache_config(&config), &tasks, halt.clone());
     let phases = ShutdownPhases { announced: stopping.announced.clone(), ..ShutdownPhases::default() };
     let rbac = Rbac::new(&cache);
     let authorizers = configured.create(&rbac, &cache)?;
@@ -200,6 +201,7 @@ async fn start_and_serve(
     let _observed = scrape::observe(&server, Arc::clone(&stale_series));
     tasks.spawn(halt.clone().run_until_cancelled_owned(stale_series.run(Arc::clone(&server))));
     background::start(&server, &tasks, &halt);
+    tasks.spawn(halt.clone().run_until_cancelled_owned(left_behind::warn(Arc::clone(&server))));
     tasks.spawn(watch_files(tls.clone(), halt.clone()));
     if let Some(file) = authorizers.file {
         let reloading = background::authorization_config::run(Arc::clone(&server), file, authorizers.factory);
@@ -235,7 +237,11 @@ async fn start_and_serve(
 }
 
 async fn started(server: &Server) {
-    while !(server.is_bootstrapped() && server.storage_health().readiness.is_ok()) {
+    let is_ready = |cluster| {
+        let is_loaded = !server.storage.is_used(cluster) || server.cache.cluster(cluster).is_ready();
+        is_loaded && server.storage_health(cluster).readiness.is_ok()
+    };
+    while !(server.is_bootstrapped() && server.storage.indexes().all(is_ready)) {
         tokio::time::sleep(READY_POLL).await;
     }
 }

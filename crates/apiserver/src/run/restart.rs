@@ -1,26 +1,25 @@
-//! Restart of the API server after its storage was restored or replaced. The watch cache and all that is
-//! built on it (roles, admission, CRDs, watches) rely on revisions that only increase, so none of it is kept.
+//! Restart of the API server after one of its storage clusters was restored or replaced. The watch cache and
+//! all that is built on it (roles, admission, CRDs, watches) rely on revisions that only increase, so none of
+//! it is kept.
 
 use super::frontend::Frontend;
 use super::{StartError, start_and_serve};
 use pintle_config::{Config, ShutdownSignals};
-use pintle_storage::Storage;
+use pintle_storage::StorageClusters;
 use pintle_telemetry::Exporter;
 use std::net::SocketAddr;
-use std::sync::Arc;
 
 /// Runs one server after the other, until `stopping.begun` is cancelled. `ready` is called for the first that
 /// is ready.
 pub(super) async fn serve_with_restarts(
     mut config: Config,
-    mut storage: Arc<dyn Storage>,
+    mut storage: StorageClusters,
     exporter: Exporter,
     frontend: Frontend<'_>,
     ready: Box<dyn FnOnce(SocketAddr) + '_>,
     stopping: ShutdownSignals,
 ) -> Result<(), StartError> {
     let mut ready = Some(ready);
-    let mut storage_was_replaced = false;
     loop {
         let signals = ShutdownSignals {
             announced: stopping.announced.child_token(),
@@ -33,8 +32,7 @@ pub(super) async fn serve_with_restarts(
         });
         let mut serving = Box::pin(start_and_serve(
             config.clone(),
-            Arc::clone(&storage),
-            storage_was_replaced,
+            storage.clone(),
             exporter.clone(),
             frontend,
             report_ready,
@@ -54,6 +52,5 @@ pub(super) async fn serve_with_restarts(
         }
 
         storage = successor;
-        storage_was_replaced = true;
     }
 }

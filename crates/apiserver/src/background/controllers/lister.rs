@@ -8,7 +8,7 @@ use pintle_meta::value::parse;
 use pintle_meta::{Object, ObjectMut, Status, Str, Value};
 use pintle_resources::{ResourceEndpoint, decode_entry};
 use pintle_schema::Resource;
-use pintle_storage::Revision;
+use pintle_storage::ClusterRevision;
 use pintle_watchcache::{
     Delivery, Entry, Freshness, Informer, ListRequest, ResourceView, Snapshot, WatchEvent,
 };
@@ -99,9 +99,10 @@ impl Lister {
         namespace: &str,
         name: &str,
         freshness: Freshness,
-    ) -> Result<(Option<Arc<Entry>>, Revision), Status> {
+    ) -> Result<(Option<Arc<Entry>>, ClusterRevision), Status> {
         let key = self.view.key(self.endpoint.is_namespaced().then_some(namespace), name);
-        self.view.get(&key, freshness).await.map(|found| (found.entry, found.revision)).map_err(cache_status)
+        let found = self.view.get(&key, freshness).await.map_err(cache_status)?;
+        Ok((found.entry, ClusterRevision::new(self.view.cluster(), found.revision)))
     }
 
     pub(super) async fn get(

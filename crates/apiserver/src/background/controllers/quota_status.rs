@@ -10,7 +10,7 @@ use pintle_catalog::amounts::{Amounts, quantities};
 use pintle_catalog::quota::{self, Evaluator, ExtendedResources};
 use pintle_handlers::{ControllerClient, Server};
 use pintle_meta::{Object, Status, Str, Value};
-use pintle_storage::{Compare, Revision};
+use pintle_storage::{ClusterRevision, Compare};
 use pintle_watchcache::{Delivery, EventKind, Freshness};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -90,7 +90,16 @@ impl Counter<'_> {
                 .is_some_and(|evaluator| !evaluator.only_counts()),
             EventKind::Deleted => true,
         };
-        quotas.iter().filter(|_| can_lower).for_each(|key| self.queue.add_after(key.clone(), BATCH_DELAY));
+        // The quotas of such an object are charged before it is stored. A count in between takes that back.
+        let may_be_uncounted = event.kind == EventKind::Added && self.is_separate(lister);
+        if can_lower || may_be_uncounted {
+            quotas.iter().for_each(|key| self.queue.add_after(key.clone(), BATCH_DELAY));
+        }
+    }
+
+    /// Whether a resource is in another storage cluster than the quotas.
+    fn is_separate(&self, lister: &Lister) -> bool {
+        lister.view.cluster() != self.quotas.view.cluster()
     }
 
     /// Counts the quotas of a namespace again, or those of all namespaces.
@@ -120,9 +129,16 @@ impl Counter<'_> {
 
         let Plan { sources, mut used, enforced } = self.plan(&quota, &hard, revision).await?;
         let mut conditions = Vec::new();
-        for source in sources {
-            conditions.extend(self.count(source, &quota, revision, &mut used).await?);
+        let mut failures = Vec::new();
+        for mut source in sources {
+            match self.count(&mut source, &quota, revision, &mut used).await {
+                Ok(condition) => conditions.extend(condition),
+                // The outage of its cluster must not freeze the usage of the other resources.
+                Err(status) if self.is_separate(&source.lister) => failures.push((source.evaluator, status)),
+                Err(status) => return Err(status),
+            }
         }
+        used.retain(|name, _| failures.iter().all(|(evaluator, _)| !evaluator.measures(name)));
 
         // Names that can't be counted keep their usage.
         for (name, amount) in before.iter().filter(|(name, _)| hard.contains_key(*name)) {
@@ -136,11 +152,15 @@ impl Counter<'_> {
             }
             self.client.update_if(&self.quotas.subresource("status"), quota, conditions).await?;
         }
-        counted.map(|()| Some(INTERVAL))
+
+        match failures.pop() {
+            Some((_, status)) => Err(status),
+            None => counted.map(|()| Some(INTERVAL)),
+        }
     }
 
     /// Selects the resources whose objects count toward the limits `hard` of a quota.
-    async fn plan(&self, quota: &Value, hard: &Amounts, revision: Revision) -> Result<Plan, Status> {
+    async fn plan(&self, quota: &Value, hard: &Amounts, revision: ClusterRevision) -> Result<Plan, Status> {
         let mut plan =
             Plan { sources: Vec::new(), used: Amounts::new(), enforced: quota["spec"]["hard"].clone() };
         let mut first_counts = 0;
@@ -176,14 +196,14 @@ impl Counter<'_> {
     /// Adds the objects of one resource to `used`. Returns the condition under which the count may be stored.
     async fn count(
         &self,
-        source: Source,
+        source: &mut Source,
         quota: &Value,
-        revision: Revision,
+        revision: ClusterRevision,
         used: &mut Amounts,
     ) -> Result<Option<Compare>, Status> {
-        let Source { lister, mut evaluator, is_first_count } = source;
+        let Source { lister, evaluator, is_first_count } = source;
         let namespace = Some(quota.namespace());
-        let listed = lister.list(namespace, Freshness::NotOlderThan(revision)).await?;
+        let listed = lister.list(namespace, lister.view.freshness_after(revision)).await?;
         if let Some(extended) = evaluator.extended_resources() {
             let claims: Vec<Value> =
                 listed.iter().map(|entry| lister.decode(entry)).collect::<Result<_, _>>()?;
@@ -198,19 +218,25 @@ impl Counter<'_> {
         }
 
         // Nobody is charged for a limit that is not in the status yet, so a create would not change the quota.
-        Ok(is_first_count
-            .then(|| Compare::not_created_after(lister.view.range(namespace), listed.revision())))
+        // A transaction can't compare the keys of another cluster; there each create causes the next count.
+        if !*is_first_count || self.is_separate(lister) {
+            return Ok(None);
+        }
+        Ok(Some(Compare::not_created_after(lister.view.range(namespace), listed.revision())))
     }
 
     async fn add_device_classes(
         &self,
         extended: &mut ExtendedResources,
-        revision: Revision,
+        revision: ClusterRevision,
     ) -> Result<(), Status> {
         let Some(classes) = Lister::find(self.client.server, "resource.k8s.io", "deviceclasses") else {
             return Ok(());
         };
-        for entry in classes.list(None, Freshness::NotOlderThan(revision)).await?.iter() {
+        // Every count reads them, so it does not wait for their cluster if that is another one.
+        let freshness =
+            revision.in_cluster(classes.view.cluster()).map_or(Freshness::Any, Freshness::NotOlderThan);
+        for entry in classes.list(None, freshness).await?.iter() {
             extended.add_class(&classes.decode(entry)?);
         }
         Ok(())
@@ -221,13 +247,13 @@ impl Counter<'_> {
         &self,
         extended: &mut ExtendedResources,
         claims: &[Value],
-        revision: Revision,
+        revision: ClusterRevision,
     ) -> Result<(), Status> {
         let server = self.client.server;
         let pods = Lister::built_in(server, "", "pods");
         for claim in claims {
             let Some(name) = ExtendedResources::pod_of(claim) else { continue };
-            if let Some(pod) = pods.get(claim.namespace(), name, Freshness::NotOlderThan(revision)).await? {
+            if let Some(pod) = pods.get(claim.namespace(), name, pods.view.freshness_after(revision)).await? {
                 extended.add_pod(claim, &pod, claims, server.sources.unix_seconds());
             }
         }

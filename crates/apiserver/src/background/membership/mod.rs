@@ -16,8 +16,10 @@ mod server_key;
 
 use pintle_config::{StartHook, WorkQueue};
 use pintle_handlers::Server;
+use pintle_handlers::key_prefixes::{MASTER_LEASES, PEER_LEASES};
 use pintle_meta::Status;
 use pintle_retry::Outage;
+use pintle_storage::ClusterIndex;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
@@ -44,11 +46,12 @@ pub(super) fn start(server: &Arc<Server>) {
     }
 }
 
-/// Waits until the server is ready. Returns false if a shutdown begins before.
+/// Waits until the server is ready for the resources of its main storage cluster. Returns false if a shutdown
+/// begins before.
 async fn ready(server: &Server) -> bool {
     let ready = async {
         while !(server.is_bootstrapped()
-            && server.storage_health().readiness.is_ok()
+            && server.storage_health(ClusterIndex::MAIN).readiness.is_ok()
             && server.cache.is_ready())
         {
             sleep(READY_POLL).await;

@@ -4,7 +4,7 @@
 //! Upstream: reconcilers.PeerEndpointLeaseController
 
 use super::server_key::ServerKey;
-use super::{Renewals, in_time, ready, stopping};
+use super::{PEER_LEASES, Renewals, in_time, ready, stopping};
 use pintle_handlers::Server;
 use pintle_meta::Value;
 use std::net::SocketAddr;
@@ -21,8 +21,7 @@ pub(super) async fn run(server: &Server) {
         return;
     }
     let id = server.config.membership.server_id();
-    let key = format!("{}peerserverleases/{id}", server.config.storage_prefix);
-    let mut key = ServerKey::new(key, object(&id, address(server)));
+    let mut key = ServerKey::new(server, PEER_LEASES, &id, object(&id, address(server)));
     let mut renewals = Renewals::new("peer_endpoint", "the address for other API servers");
     loop {
         // Not cancelled by a shutdown: a write that is applied after the deletion would stay.
@@ -32,7 +31,7 @@ pub(super) async fn run(server: &Server) {
             () = sleep_until(next) => {}
         }
     }
-    if let Err(status) = in_time(key.remove(&*server.storage)).await {
+    if let Err(status) = in_time(key.remove(server)).await {
         tracing::warn!(%status, "address for other API servers not deleted; it expires soon");
     }
 }

@@ -7,8 +7,8 @@ use pintle_handlers::Server;
 use pintle_meta::{Object, ObjectMut, Status, Value};
 use pintle_schema::{decode, form};
 use pintle_storage::{
-    Compare, KeyRange, KeyValue, LeaseId, Op, OpResponse, RangeRequest, Relation, Revision, Storage, Target,
-    Txn,
+    ClusterIndex, Compare, KeyRange, KeyValue, LeaseId, Op, OpResponse, RangeRequest, Relation, Revision,
+    Storage, Target, Txn,
 };
 use std::time::Duration;
 
@@ -21,6 +21,7 @@ const TTL: Duration = Duration::from_secs(15);
 #[derive(Debug)]
 pub(super) struct ServerKey {
     key: Bytes,
+    cluster: ClusterIndex,
     /// Endpoints object with the address of the server, without a generation.
     object: Value,
     /// Storage lease of the last renewal; `None` before the first one.
@@ -30,8 +31,16 @@ pub(super) struct ServerKey {
 }
 
 impl ServerKey {
-    pub(super) fn new(key: String, object: Value) -> ServerKey {
-        ServerKey { key: key.into(), object, lease: None, is_exclusive: false }
+    /// The key `name` below `prefix`, which is below the storage prefix.
+    pub(super) fn new(server: &Server, prefix: &str, name: &str, object: Value) -> ServerKey {
+        let key = format!("{}{prefix}/{name}", server.config.storage_prefix);
+        ServerKey {
+            key: key.into(),
+            cluster: server.storage.index_of(prefix),
+            object,
+            lease: None,
+            is_exclusive: false,
+        }
     }
 
     /// Rewrites the key with a new storage lease and the next generation.
@@ -41,7 +50,7 @@ impl ServerKey {
     /// # Errors
     /// Those of storage.
     pub(super) async fn renew(&mut self, server: &Server) -> Result<(), Status> {
-        let storage = &*server.storage;
+        let storage = &**server.storage.get(self.cluster);
         let lease = storage.lease_grant(TTL, None).await.map_err(|error| storage_status(&error))?.id;
         let mut found = self.read(storage).await?;
         loop {
@@ -77,11 +86,11 @@ impl ServerKey {
     ///
     /// # Errors
     /// Those of storage.
-    pub(super) async fn remove(&self, storage: &dyn Storage) -> Result<(), Status> {
+    pub(super) async fn remove(&self, server: &Server) -> Result<(), Status> {
         let Some(lease) = self.lease.filter(|_| self.is_exclusive) else { return Ok(()) };
         let has_our_lease = Compare::new(self.key.clone(), Relation::Equal, Target::Lease(Some(lease)));
         let txn = Txn::new().when(has_our_lease).then(Op::delete(self.key.clone()));
-        storage.txn(txn).await.map(drop).map_err(|error| storage_status(&error))
+        server.storage.get(self.cluster).txn(txn).await.map(drop).map_err(|error| storage_status(&error))
     }
 
     async fn read(&self, storage: &dyn Storage) -> Result<Option<KeyValue>, Status> {

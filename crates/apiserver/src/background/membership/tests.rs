@@ -37,7 +37,7 @@ impl Running {
         change(config);
         server.cache.wait_ready().await;
         server.start_hooks.pass(StartHook::BootstrapObjects);
-        server.set_storage_health(StorageHealth { health: Ok(()), readiness: Ok(()) });
+        server.set_storage_health(ClusterIndex::MAIN, StorageHealth { health: Ok(()), readiness: Ok(()) });
         let mut loops = JoinSet::new();
         let of = Arc::clone(&server);
         loops.spawn(async move { endpoints::run(of).await });
@@ -229,20 +229,20 @@ async fn only_an_exclusive_key_is_removed() {
     })
     .await;
     let server = &running.server;
-    let key = || ServerKey::new(MASTER.to_owned(), Value::map());
+    let key = || ServerKey::new(server, MASTER_LEASES, "192.0.2.1", Value::map());
     let (mut one, mut other) = (key(), key());
     one.renew(server).await.unwrap();
     other.renew(server).await.unwrap();
     // The last value is that of the other server, which found one of this server.
-    one.remove(&*server.storage).await.unwrap();
-    other.remove(&*server.storage).await.unwrap();
+    one.remove(server).await.unwrap();
+    other.remove(server).await.unwrap();
     assert_eq!(json(&read(&storage, MASTER).await.unwrap()).generation(), 2);
     other.renew(server).await.unwrap();
-    other.remove(&*server.storage).await.unwrap();
+    other.remove(server).await.unwrap();
     assert_eq!(read(&storage, MASTER).await, None);
     // After the key has expired, another server may be about to renew it.
     other.renew(server).await.unwrap();
-    other.remove(&*server.storage).await.unwrap();
+    other.remove(server).await.unwrap();
     assert!(read(&storage, MASTER).await.is_some());
     running.stop().await;
 }

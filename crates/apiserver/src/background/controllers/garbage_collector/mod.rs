@@ -68,11 +68,19 @@ impl Collector<'_> {
         }
 
         let Some(finalizer) = awaited_finalizer(object) else { return Ok(None) };
-        if finalizer == FOREGROUND && self.graph.lock().dependents(object.uid()).any(|(_, blocks)| blocks) {
+        let is_blocked = || {
+            finalizer == FOREGROUND && self.graph.lock().dependents(object.uid()).any(|(_, blocks)| blocks)
+        };
+        if is_blocked() {
             return Ok(None);
         }
-        if !self.has_seen(found.changed) {
+        if !self.has_seen(&[found.changed]).await? {
             return Ok(Some(CATCH_UP));
+        }
+        // Other storage clusters may add dependents.
+        self.wait_until_seen(found.changed).await?;
+        if is_blocked() {
+            return Ok(None);
         }
 
         if finalizer == ORPHAN {
@@ -110,9 +118,7 @@ impl Collector<'_> {
         };
         if states.contains(&OwnerState::WaitsForDependents) {
             // Not by returning: deletes of other dependents would raise the revision that it has to see.
-            while !self.has_seen(found.read) {
-                tokio::time::sleep(CATCH_UP).await;
-            }
+            self.wait_until_seen(found.read).await?;
             if self.graph.lock().has_waiting_dependent(object.uid()) {
                 // In a cycle, each object would wait for the next one.
                 resource.change(object, unblock_owners).await?;

@@ -4,10 +4,11 @@
 
 use super::super::extensions;
 use super::super::lister::{Key, Lister};
-use super::{Collector, VERBS};
+use super::{CATCH_UP, Collector, VERBS};
+use pintle_config::cache_status;
 use pintle_meta::{GroupResource, Object, Status, Str, Value};
 use pintle_resources::{ExtensionClient, ExtensionEvent};
-use pintle_storage::Revision;
+use pintle_storage::{ClusterRevision, Revision};
 use pintle_watchcache::{Delivery, Entry, EventKind, WatchEvent};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -127,18 +128,55 @@ impl Collector<'_> {
         Ok(dependents)
     }
 
-    /// Whether the graph has every stored dependent that existed at `revision`. Each resource has its own
-    /// watch, so it may know of the deletion of an owner before the creation of a dependent.
-    pub(super) fn has_seen(&self, revision: Revision) -> bool {
+    /// Waits until the graph has every stored dependent that existed at `revision`. For each other storage
+    /// cluster, its current revision stands in for that one.
+    ///
+    /// # Errors
+    /// If another cluster does not respond: it may have dependents.
+    pub(super) async fn wait_until_seen(&self, revision: ClusterRevision) -> Result<(), Status> {
+        let mut revisions: Vec<ClusterRevision> = Vec::new();
+        for Lister { view, .. } in Lister::all(self.client.server) {
+            if view.is_cached() && revisions.iter().all(|known| known.cluster() != view.cluster()) {
+                let after = view.revision_after(revision).await.map_err(cache_status)?;
+                revisions.push(ClusterRevision::new(view.cluster(), after));
+            }
+        }
+
+        while !self.has_seen(&revisions).await? {
+            tokio::time::sleep(CATCH_UP).await;
+        }
+        Ok(())
+    }
+
+    /// Whether the graph has every stored dependent that existed at `revisions`, in their clusters. Each
+    /// resource has its own watch, so it may know of the deletion of an owner before the creation of a
+    /// dependent.
+    ///
+    /// # Errors
+    /// If the watch cache stays behind `revisions`.
+    pub(super) async fn has_seen(&self, revisions: &[ClusterRevision]) -> Result<bool, Status> {
         let server = self.client.server;
-        let all = Lister::all(server);
-        let has_caught_up = |lister: &Lister| {
+        let revision_in = |cluster| revisions.iter().find_map(|revision| revision.in_cluster(cluster));
+        if !server.crds.is_loaded() {
+            return Ok(false);
+        }
+
+        let mut awaited = Vec::new();
+        for lister in Lister::all(server) {
+            if lister.view.is_cached()
+                && let Some(revision) = revision_in(lister.view.cluster())
+            {
+                // The cache has several storage watches, and one can be behind the others.
+                lister.view.wait_for_revision(revision).await.map_err(cache_status)?;
+                awaited.push((lister, revision));
+            }
+        }
+
+        let has_caught_up = |(lister, revision): &(Lister, Revision)| {
             let seen = self.monitors.lock().seen.get(&lister.prefix).copied();
-            seen.is_some_and(|seen| seen >= revision.min(lister.view.last_event()))
+            seen.is_some_and(|seen| seen >= lister.view.last_event().min(*revision))
         };
-        server.crds.is_loaded()
-            && all.iter().filter(|lister| lister.view.is_cached()).all(has_caught_up)
-            && self.has_tried_extensions()
+        Ok(awaited.iter().all(has_caught_up) && self.has_tried_extensions())
     }
 
     /// An extension server that is down must not stop the collector, so a failed list counts too.

@@ -6,7 +6,7 @@ use super::VERBS;
 use pintle_handlers::ControllerClient;
 use pintle_meta::{GroupVersionKind, Object, Status, Value};
 use pintle_resources::ExtensionClient;
-use pintle_storage::Revision;
+use pintle_storage::ClusterRevision;
 use pintle_watchcache::Freshness;
 
 /// Client for the objects of one resource. It writes in the preferred version.
@@ -24,9 +24,9 @@ enum Source {
 pub(super) struct Found {
     pub(super) object: Value,
     /// Not before its last change.
-    pub(super) changed: Revision,
+    pub(super) changed: ClusterRevision,
     /// Not before it was read.
-    pub(super) read: Revision,
+    pub(super) read: ClusterRevision,
 }
 
 impl<'a> ResourceClient<'a> {
@@ -60,7 +60,8 @@ impl<'a> ResourceClient<'a> {
                 let (Some(entry), read) = lister.entry(namespace, name, freshness).await? else {
                     return Ok(None);
                 };
-                Ok(Some(Found { object: lister.decode(&entry)?, changed: entry.mod_revision(), read }))
+                let changed = ClusterRevision::new(lister.view.cluster(), entry.mod_revision());
+                Ok(Some(Found { object: lister.decode(&entry)?, changed, read }))
             }
             Source::Extension(extension) => {
                 let Some(object) = extension.get(namespace, name).await? else { return Ok(None) };

@@ -4,11 +4,11 @@
 
 use super::super::garbage_collector::{FOREGROUND, ORPHAN};
 use super::super::lister::Lister;
-use pintle_handlers::ControllerClient;
 use pintle_handlers::loopback::named;
+use pintle_handlers::{ControllerClient, Server};
 use pintle_meta::{GroupResource, Object, ObjectMut, Status, Str, Value};
 use pintle_resources::ExtensionClient;
-use pintle_storage::Revision;
+use pintle_storage::ClusterRevision;
 use pintle_watchcache::{Entry, Freshness};
 use std::sync::Arc;
 
@@ -26,8 +26,8 @@ pub(super) struct Content {
 pub(super) async fn delete_stored(
     client: ControllerClient<'_>,
     lister: &Lister,
-    namespace: &str,
-    revision: Revision,
+    namespace: &Value,
+    revision: ClusterRevision,
 ) -> Content {
     Content {
         resource: lister.endpoint.group_resource(),
@@ -40,29 +40,46 @@ pub(super) async fn delete_stored(
 async fn delete_collection(
     client: ControllerClient<'_>,
     lister: &Lister,
-    namespace: &str,
-    revision: Revision,
+    namespace: &Value,
+    revision: ClusterRevision,
 ) -> Result<Vec<Value>, Status> {
-    let listed = lister.list(Some(namespace), Freshness::NotOlderThan(revision)).await?;
+    let listed = lister.list(Some(namespace.name()), lister.view.freshness_after(revision)).await?;
     if listed.count() == 0 {
         return Ok(Vec::new());
     }
 
     // Later objects may belong to a new namespace with the same name. If not, they remain for the next pass.
+    let last_own = match revision.in_cluster(lister.view.cluster()) {
+        Some(revision) => revision,
+        None => {
+            check_not_removed(client.server, namespace).await?;
+            listed.revision()
+        }
+    };
     let entries: Vec<Arc<Entry>> =
-        listed.iter().filter(|entry| entry.create_revision() <= revision).cloned().collect();
+        listed.iter().filter(|entry| entry.create_revision() <= last_own).cloned().collect();
     let endpoint = lister.preferred(client.server);
     for entry in entries {
         if entry.is_terminating() && waits_for_others(&lister.metadata(&entry)?) {
             continue;
         }
-        let mut object = named(namespace, entry.name());
+        let mut object = named(namespace.name(), entry.name());
         object.set_meta("uid", entry.uid());
         client.delete_in_collection(&endpoint, &object, PROPAGATION).await?;
     }
 
-    let left = lister.list(Some(namespace), Freshness::Latest).await?;
+    let left = lister.list(Some(namespace.name()), Freshness::Latest).await?;
     left.iter().map(|entry| lister.metadata(entry)).collect()
+}
+
+/// Checks that the namespace still exists. Then no object that was listed before belongs to a later one.
+async fn check_not_removed(server: &Server, namespace: &Value) -> Result<(), Status> {
+    let namespaces = Lister::built_in(server, "", "namespaces");
+    let now = namespaces.get("", namespace.name(), Freshness::Latest).await?;
+    if now.is_some_and(|now| now.uid() == namespace.uid()) {
+        return Ok(());
+    }
+    Err(Status::not_found(&namespaces.endpoint.group_resource(), namespace.name()))
 }
 
 /// Whether another delete would not change a terminating object.

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use pintle_handlers::{ControllerClient, Server};
 use pintle_meta::{Object, Status, Str, Value};
 use pintle_resources::ExtensionResource;
-use pintle_storage::Revision;
+use pintle_storage::ClusterRevision;
 use pintle_watchcache::{Delivery, EventKind, Freshness};
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
@@ -100,7 +100,7 @@ impl Deleter<'_> {
     }
 
     /// Upstream: namespacedResourcesDeleter.deleteAllContent
-    async fn delete_content(&self, namespace: &Value, revision: Revision) -> Result<Progress, Status> {
+    async fn delete_content(&self, namespace: &Value, revision: ClusterRevision) -> Result<Progress, Status> {
         let server = self.client.server;
         let name = namespace.name();
         let mut progress = Progress::new(namespace, server.sources.unix_seconds());
@@ -108,14 +108,19 @@ impl Deleter<'_> {
 
         // Pods go first, so that none runs without its NetworkPolicies (CVE-2024-7598).
         let pods = Lister::built_in(server, "", "pods");
-        progress.add(content::delete_stored(self.client, &pods, name, revision).await);
+        let deleted = content::delete_stored(self.client, &pods, namespace, revision).await;
+        let may_be_down = deleted.remaining.is_err() && pods.view.cluster() != revision.cluster();
+        progress.add(deleted);
+        if may_be_down {
+            return Ok(progress);
+        }
         if progress.has_remaining() {
             return Ok(progress.waiting_for_pods());
         }
 
         for lister in Lister::namespaced(server) {
             if lister.prefix != pods.prefix {
-                progress.add(content::delete_stored(self.client, &lister, name, revision).await);
+                progress.add(content::delete_stored(self.client, &lister, namespace, revision).await);
             }
         }
         for client in extensions::with_verbs(self.client, &["delete"]) {

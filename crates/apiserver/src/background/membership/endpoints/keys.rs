@@ -1,6 +1,6 @@
 //! Keys of all API servers of the cluster, those of kube-apiserver included.
 
-use super::super::{RETRY_AFTER, server_key};
+use super::super::{MASTER_LEASES, RETRY_AFTER, server_key};
 use futures_util::StreamExt;
 use pintle_catalog::validation::is_endpoint_ip;
 use pintle_config::storage_status;
@@ -15,8 +15,13 @@ use std::net::IpAddr;
 use tokio::time::sleep;
 
 /// Prefix of the keys. The address of the server follows.
-pub(super) fn prefix(server: &Server) -> String {
-    format!("{}masterleases/", server.config.storage_prefix)
+fn prefix(server: &Server) -> String {
+    format!("{}{MASTER_LEASES}/", server.config.storage_prefix)
+}
+
+/// The storage cluster that has the keys.
+pub(super) fn storage(server: &Server) -> &dyn Storage {
+    &**server.storage.for_prefix(MASTER_LEASES)
 }
 
 /// Addresses of all API servers, sorted as text. Deletes keys without a storage lease, which would never expire: those
@@ -28,11 +33,11 @@ pub(super) fn prefix(server: &Server) -> String {
 /// Those of storage.
 pub(super) async fn addresses(server: &Server) -> Result<Vec<String>, Status> {
     let request = RangeRequest::new(KeyRange::prefix(prefix(server)));
-    let found = server.storage.range(request).await.map_err(|error| storage_status(&error))?;
+    let found = storage(server).range(request).await.map_err(|error| storage_status(&error))?;
     let mut addresses = BTreeSet::new();
     for kv in found.kvs {
         if kv.lease.is_none() {
-            delete(&*server.storage, &kv).await?;
+            delete(storage(server), &kv).await?;
             continue;
         }
         match server_key::decode(server, &kv) {

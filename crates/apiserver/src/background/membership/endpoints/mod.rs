@@ -10,7 +10,7 @@ mod objects;
 mod publish;
 
 use super::server_key::ServerKey;
-use super::{RETRY_AFTER, Renewals, in_time, ready, stopping};
+use super::{MASTER_LEASES, RETRY_AFTER, Renewals, in_time, ready, stopping};
 use keys::Changes;
 use objects::{Addresses, Ports};
 use pintle_catalog::validation::is_endpoint_ip;
@@ -50,7 +50,7 @@ pub(super) async fn run(server: Arc<Server>) {
 /// Upstream: reconcilers.leaseEndpointReconciler
 async fn run_with_keys(server: &Arc<Server>) {
     let address = server.config.advertise_address.to_string();
-    let mut key = ServerKey::new(format!("{}{address}", keys::prefix(server)), object(&address));
+    let mut key = ServerKey::new(server, MASTER_LEASES, &address, object(&address));
     let mut renewals = Renewals::new("endpoint", "the endpoint of this server");
     let mut controller = EndpointsController::new(server);
     loop {
@@ -63,7 +63,7 @@ async fn run_with_keys(server: &Arc<Server>) {
         }
     }
     let removal = async {
-        key.remove(&*server.storage).await?;
+        key.remove(server).await?;
         // Also if the key had expired.
         let addresses = keys::addresses(server).await?;
         publish::publish(server, Addresses::All(&addresses), Ports::Keep).await
@@ -101,7 +101,7 @@ impl EndpointsController<'_> {
             match outcome {
                 Ok(()) => {
                     self.outage.end();
-                    self.changes.next(&*self.server.storage).await;
+                    self.changes.next(keys::storage(self.server)).await;
                 }
                 Err(status) => {
                     if self.outage.begin() {
