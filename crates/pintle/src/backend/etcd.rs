@@ -14,7 +14,12 @@ const REQUEST_BYTES: usize = 2 << 20;
 ///
 /// # Errors
 /// If a URL or a TLS file is invalid.
-pub(super) fn client(servers: &EtcdServers, prefix: &str) -> Result<Etcd, Failure> {
+pub(crate) fn client(servers: &EtcdServers, prefix: &str) -> Result<Etcd, Failure> {
+    Etcd::new(options(servers, prefix)).map_err(Failure::Etcd)
+}
+
+/// Options of a client for the objects below `prefix`.
+pub(crate) fn options(servers: &EtcdServers, prefix: &str) -> Options {
     let has_tls = servers.ca.is_some() || servers.certificate.is_some();
     let mut options = Options::new(servers.servers.iter().map(|server| url(server, has_tls)));
     options.verify_continuity = true;
@@ -31,7 +36,7 @@ pub(super) fn client(servers: &EtcdServers, prefix: &str) -> Result<Etcd, Failur
         certificate: certificate.map(Into::into),
         key: key.map(Into::into),
     };
-    Etcd::new(options).map_err(Failure::Etcd)
+    options
 }
 
 /// URL of an entry of `--etcd-servers`. One without a scheme uses TLS if TLS files are configured.

@@ -5,46 +5,58 @@
 //! StorageBackend::Directory --> EmbeddedNode    durable storage node in this process, which also serves the etcd API
 //! StorageBackend::Etcd   --> Etcd            client of etcd or `pintle storage`
 //! ```
-//! The API server does not know which one it uses.
+//! The API server does not know which one it uses. The clusters of `--etcd-servers-overrides` always have a
+//! client.
 
 mod embedded;
-mod etcd;
+pub(crate) mod etcd;
 
 use crate::failure::Failure;
-use crate::options::StorageBackend;
+use crate::options::{StorageBackend, StorageOptions};
 use embedded::EmbeddedNode;
-use pintle_storage::Storage;
+use pintle_storage::StorageClusters;
+use pintle_storage::etcd::{ConfigError, Etcd};
 use pintle_storage::memory::Memory;
 use std::sync::Arc;
 
 /// Open storage backend.
 pub(crate) struct Backend {
-    storage: Arc<dyn Storage>,
+    storage: StorageClusters,
     node: Option<EmbeddedNode>,
 }
 
 impl Backend {
-    /// Opens the backend, on the current runtime. Remote servers need not respond yet. `prefix` is that of
-    /// all keys of objects.
+    /// Opens the backend, on the current runtime. Remote servers need not respond yet.
     ///
     /// # Errors
     /// If the data directory can't be opened, or a URL or TLS file is invalid.
-    pub(crate) async fn open(backend: &StorageBackend, prefix: &str) -> Result<Backend, Failure> {
-        Ok(match backend {
-            StorageBackend::Memory => Backend { storage: Arc::new(Memory::new()), node: None },
-            StorageBackend::Etcd(servers) => {
-                Backend { storage: Arc::new(etcd::client(servers, prefix)?), node: None }
-            }
+    pub(crate) async fn open(options: &StorageOptions) -> Result<Backend, Failure> {
+        // First, so that no error follows the start of an embedded node.
+        let mut overrides = Vec::new();
+        for cluster in &options.overrides {
+            let client =
+                Etcd::new(etcd::options(&cluster.servers, &options.prefix)).map_err(invalid_override)?;
+            overrides.push((Arc::new(client), &cluster.prefixes));
+        }
+
+        let mut node = None;
+        let mut storage = match &options.backend {
+            StorageBackend::Memory => StorageClusters::from(Arc::new(Memory::new())),
+            StorageBackend::Etcd(servers) => Arc::new(etcd::client(servers, &options.prefix)?).into(),
             StorageBackend::Directory(embedded) => {
-                let node = EmbeddedNode::open(embedded).await?;
-                Backend { storage: node.storage(), node: Some(node) }
+                node.insert(EmbeddedNode::open(embedded).await?).storage().into()
             }
-        })
+        };
+
+        for (client, prefixes) in overrides {
+            storage = storage.with_override(client, prefixes);
+        }
+        Ok(Backend { storage, node })
     }
 
     /// Storage interface for the API server.
-    pub(crate) fn storage(&self) -> Arc<dyn Storage> {
-        Arc::clone(&self.storage)
+    pub(crate) fn storage(&self) -> StorageClusters {
+        self.storage.clone()
     }
 
     /// Waits until the embedded storage has failed; for ever with other backends.
@@ -61,4 +73,10 @@ impl Backend {
             node.close().await;
         }
     }
+}
+
+fn invalid_override(error: ConfigError) -> Failure {
+    Failure::Storage(format!(
+        "{error}\nhelp: check --etcd-servers-overrides, --etcd-cafile, --etcd-certfile and --etcd-keyfile"
+    ))
 }

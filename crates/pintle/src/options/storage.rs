@@ -1,5 +1,7 @@
 //! Flags of storage: embedded in this process (in memory or in a directory), or servers of the etcd API.
 
+mod overrides;
+
 use super::read::duration;
 use super::{
     ClientUrlTls, EmbeddedStorage, EtcdServers, OptionErrors, StorageBackend, StorageOptions, StoredAs,
@@ -29,8 +31,10 @@ pub(super) fn read(
             flags.text("storage-backend")
         ));
     }
+    let backend = backend(flags, errors);
     StorageOptions {
-        backend: backend(flags, errors),
+        overrides: overrides::read(flags, &backend, errors, warnings),
+        backend,
         prefix: prefix(flags.text("etcd-prefix")),
         stored_as: stored_as(flags, errors, warnings),
         compaction_interval: errors.take(duration(flags, "etcd-compaction-interval")),
@@ -166,7 +170,7 @@ fn stored_as(flags: &FlagValues, errors: &mut OptionErrors, warnings: &mut Vec<S
 }
 
 /// Normalizes the key prefix to `/a/b/`.
-fn prefix(text: &str) -> String {
+pub(crate) fn prefix(text: &str) -> String {
     let parts = text.split('/').filter(|part| !part.is_empty());
     parts.fold("/".to_owned(), |prefix, part| format!("{prefix}{part}/"))
 }
