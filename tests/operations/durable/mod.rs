@@ -7,6 +7,7 @@ mod etcd_tls;
 mod killed;
 mod outage;
 mod replaced;
+mod several_clusters;
 mod shared_storage;
 
 use pintle_tests::Apiserver;

@@ -1,6 +1,7 @@
 //! Commands and flags of `pintle ctl`, with the names and meanings of etcdctl and etcdutl.
 
 use super::key_args::{DelArgs, GetArgs, LeaseCommand, PutArgs, WatchArgs};
+use super::move_resources::MoveResourcesArgs;
 use super::print::Format;
 use crate::flags::value::duration;
 use clap::{Args, Subcommand};
@@ -120,6 +121,13 @@ Examples:
   pintle ctl snapshot restore backup.db --data-dir /var/lib/pintle"
     )]
     Snapshot(SnapshotCommand),
+    /// Move the objects of Kubernetes resources to another storage cluster, for --etcd-servers-overrides
+    #[command(after_help = "\
+Example:
+  pintle ctl --endpoints http://10.0.0.1:2379 move-resources --to http://10.0.0.4:2379 /events coordination.k8s.io/leases
+
+Stop all API servers first. Nothing is deleted before everything is copied, and an interrupted move can be repeated.")]
+    MoveResources(MoveResourcesArgs),
     /// Verify all files of a stopped member, and show whether it can start; read-only
     #[command(after_help = "Example:\n  pintle ctl check /var/lib/pintle")]
     Check(CheckArgs),

@@ -5,7 +5,7 @@
 //!              \--> snapshot, check, certs (files)                   --/
 //! ```
 //!
-//! It knows nothing of Kubernetes: keys and values are bytes.
+//! Keys and values are bytes. Only `move_resources` knows which keys belong to a Kubernetes resource.
 
 mod alarm;
 mod args;
@@ -24,6 +24,7 @@ mod keys;
 mod lease;
 mod member;
 mod move_leader;
+mod move_resources;
 mod print;
 mod progress;
 mod scratch_dir;
@@ -32,6 +33,7 @@ mod watch;
 
 pub(crate) use args::CtlArgs;
 pub(crate) use boolean_flags::without_values;
+pub(crate) use move_resources::Transfer;
 
 use crate::failure::Failure;
 use crate::server;
@@ -62,6 +64,7 @@ pub(crate) fn run(args: &CtlArgs) -> Result<(), Failure> {
             println!("etcdctl version: {ETCD_VERSION}\nAPI version: {api}");
             Ok(())
         }
+        CtlCommand::MoveResources(moved) => server::block_on(move_resources::run(&args.reach, moved)),
         CtlCommand::Check(args) => check::run(args, format),
         CtlCommand::Certs(args) => certs::run(args, format),
         CtlCommand::Snapshot(SnapshotCommand::Status(args)) => snapshot::status(args, format),
@@ -91,6 +94,8 @@ async fn run_command(
         CtlCommand::Member(MemberCommand::Remove { id }) => member::remove(cluster, *id, format).await,
         CtlCommand::Member(MemberCommand::Update(args)) => member::update(cluster, args, format).await,
         CtlCommand::Member(MemberCommand::Promote { id }) => member::promote(cluster, *id, format).await,
+        // It has clients of its own.
+        CtlCommand::MoveResources(_) => Ok(()),
         CtlCommand::MoveLeader { id } => move_leader::move_leader(cluster, *id, format).await,
         CtlCommand::Get(args) => keys::get(cluster, args, format, hex).await,
         CtlCommand::Put(args) => keys::put(cluster, args, format, hex).await,

@@ -1,0 +1,42 @@
+//! Why a move fails. The source has all of its objects after each of these, unless the last request timed
+//! out.
+
+use pintle_storage::Error as StorageError;
+
+const REPEAT_HELP: &str =
+    "no object is lost; check the cluster, or increase --command-timeout, and run the command again";
+
+/// Error of a move, with a hint.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum MoveError {
+    #[error("request to the cluster of --endpoints failed: {0}\nhelp: {REPEAT_HELP}")]
+    Source(StorageError),
+    #[error("request to the cluster of --to failed: {0}\nhelp: {REPEAT_HELP}")]
+    Target(StorageError),
+    #[error("--endpoints and --to lead to the same cluster\nhelp: set --to to the members of the other one")]
+    SameCluster,
+    #[error(
+        "an API server is running: it renews the key {0}\nhelp: stop all API servers, and wait 15 seconds if one was \
+         killed; if all of them serve these resources from --to already, use --merge"
+    )]
+    ApiServerRuns(String),
+    #[error(
+        "the cluster of --to has {0}, which is no copy of an object of --endpoints\nhelp: to keep its objects, use \
+         --merge; if they are left from an earlier attempt, delete them there with `pintle ctl del --prefix`"
+    )]
+    OtherObject(String),
+    #[error(
+        "the cluster of --to is {0} revisions behind, and clients would miss changes if resource versions went \
+         back\nhelp: save a snapshot of that cluster, and restore it with `pintle ctl snapshot restore \
+         --bump-revision={0}`"
+    )]
+    FarBehind(u64),
+    #[error(
+        "objects were written to the cluster of --endpoints during the move, so none was deleted there\nhelp: stop \
+         the API servers that still use it; delete the copies at --to unless it serves them; then run the command \
+         again"
+    )]
+    SourceChanged,
+    #[error("the value of {key} can't be read: {reason}")]
+    Unreadable { key: String, reason: String },
+}

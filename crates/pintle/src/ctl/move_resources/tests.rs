@@ -1,0 +1,210 @@
+//! Moves between two storages in memory: nothing is lost, whatever they hold and wherever a move fails.
+
+use super::copy::Moved;
+use super::error::MoveError;
+use super::transfer::Transfer;
+use super::*;
+use pintle_storage::memory::{Memory, TxnHook};
+use pintle_storage::{
+    Error, KeyRange, KeyValue, Op, RangeRequest, Reason, Revision, Storage, Txn, TxnResponse,
+};
+use std::sync::atomic::{AtomicI64, Ordering};
+use std::time::Duration;
+
+const LEASE: &str = "/registry/leases/n/a";
+
+fn transfer<'a>(source: &'a dyn Storage, target: &'a dyn Storage) -> Transfer<'a> {
+    let resources = ["/events", "coordination.k8s.io/leases"].map(|text| resource(text).unwrap());
+    Transfer::new(source, target, "/registry/", &resources)
+}
+
+async fn put(storage: &dyn Storage, key: &str, value: &str) {
+    storage.txn(Txn::new().then(Op::put(key.to_owned(), value.to_owned()))).await.unwrap();
+}
+
+async fn all(storage: &dyn Storage) -> Vec<KeyValue> {
+    storage.range(RangeRequest::new(KeyRange::all())).await.unwrap().kvs
+}
+
+/// All keys and values, as `key=value`.
+async fn contents(storage: &dyn Storage) -> Vec<String> {
+    let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).unwrap();
+    all(storage).await.iter().map(|kv| format!("{}={}", text(&kv.key), text(kv.bytes().unwrap()))).collect()
+}
+
+#[tokio::test]
+async fn objects_move_with_higher_revisions_and_without_history() {
+    let source = Memory::new();
+    let target = Memory::new();
+    // More than a page, and more bytes than a transaction may have.
+    for number in 0..600 {
+        let size = if number < 3 { 1 << 20 } else { 1 };
+        put(&source, &format!("/registry/leases/n/{number:03}"), &"x".repeat(size)).await;
+    }
+    let leases = contents(&source).await;
+    put(&source, "/registry/leasecandidates/n/a", "stays").await;
+    let seen = source.revision().await.unwrap();
+
+    assert_eq!(transfer(&source, &target).run().await, Ok(Moved { copied: 600, present: 0 }));
+    assert_eq!(contents(&source).await, ["/registry/leasecandidates/n/a=stays"]);
+    assert!(contents(&target).await == leases);
+    assert!(all(&target).await.iter().all(|kv| kv.mod_revision > seen));
+    let past = target.range(RangeRequest::new(KeyRange::all()).at(seen.next())).await;
+    assert!(matches!(past, Err(Error::Compacted { .. })));
+
+    assert_eq!(transfer(&source, &target).run().await, Ok(Moved::default()));
+    assert!(contents(&target).await == leases);
+}
+
+#[tokio::test]
+async fn events_keep_their_time_to_live() {
+    let source = Memory::new();
+    let target = Memory::new();
+    for (name, hours) in [("a", 1), ("b", 3)] {
+        let lease = source.lease_grant(Duration::from_secs(3600 * hours), None).await.unwrap().id;
+        let put = Op::put_leased(format!("/registry/events/n/{name}"), "event", lease);
+        source.txn(Txn::new().then(put)).await.unwrap();
+    }
+
+    transfer(&source, &target).run().await.unwrap();
+    let mut hours = Vec::new();
+    for kv in all(&target).await {
+        let lease = target.lease_time_to_live(kv.lease.unwrap(), false).await.unwrap();
+        hours.push(lease.granted.as_secs().div_ceil(3600));
+    }
+    assert_eq!(hours, [1, 3]);
+}
+
+#[tokio::test]
+async fn move_within_one_cluster_is_rejected() {
+    let storage = Memory::new();
+    put(&storage, LEASE, "1").await;
+
+    assert_eq!(transfer(&storage, &storage).run().await, Err(MoveError::SameCluster));
+    assert_eq!(transfer(&storage, &storage).merge().await, Err(MoveError::SameCluster));
+    assert_eq!(contents(&storage).await, [format!("{LEASE}=1")]);
+}
+
+#[tokio::test]
+async fn other_objects_of_the_target_are_only_kept_by_a_merge() {
+    for (key, moved) in [
+        (LEASE, Moved { copied: 1, present: 1 }),
+        ("/registry/leases/n/new", Moved { copied: 2, present: 0 }),
+    ] {
+        let source = Memory::new();
+        let target = Memory::new();
+        put(&source, LEASE, "old").await;
+        put(&source, "/registry/leases/n/b", "old").await;
+        put(&target, key, "new").await;
+
+        assert_eq!(transfer(&source, &target).run().await, Err(MoveError::OtherObject(key.to_owned())));
+        assert_eq!(all(&source).await.len(), 2);
+        assert_eq!(contents(&target).await, [format!("{key}=new")]);
+
+        assert_eq!(transfer(&source, &target).merge().await, Ok(moved));
+        assert!(all(&source).await.is_empty());
+        assert!(contents(&target).await.contains(&format!("{key}=new")));
+    }
+}
+
+#[tokio::test]
+async fn running_api_server_is_noticed() {
+    const KEY: &str = "/registry/masterleases/10.0.0.1";
+    let main = Memory::new();
+    let second = Memory::new();
+    put(&main, KEY, "from a backup").await;
+    assert_eq!(transfer(&main, &second).check_no_api_servers().await, Ok(()));
+
+    let lease = main.lease_grant(Duration::from_secs(3600), None).await.unwrap().id;
+    main.txn(Txn::new().then(Op::put_leased(KEY, "", lease))).await.unwrap();
+    for transfer in [transfer(&main, &second), transfer(&second, &main)] {
+        assert_eq!(transfer.check_no_api_servers().await, Err(MoveError::ApiServerRuns(KEY.to_owned())));
+    }
+}
+
+#[tokio::test]
+async fn move_can_be_repeated_after_a_failure_at_any_write() {
+    for writes in 0.. {
+        let source = Memory::new();
+        put(&source, "/registry/events/n/a", "1").await;
+        put(&source, LEASE, "2").await;
+        let objects = contents(&source).await;
+        let target = Failing { memory: Memory::new(), writes_left: AtomicI64::new(writes) };
+
+        let is_complete = transfer(&source, &target).run().await.is_ok();
+        if !is_complete {
+            assert_eq!(contents(&source).await, objects, "after {writes} writes");
+            transfer(&source, &target.memory).run().await.unwrap();
+        }
+        assert_eq!(contents(&target.memory).await, objects, "after {writes} writes");
+        assert!(all(&source).await.is_empty());
+        if is_complete {
+            return;
+        }
+    }
+}
+
+#[tokio::test]
+async fn write_to_the_source_during_a_move_is_not_lost() {
+    let target = WritesToSource { memory: Memory::new(), source: Memory::new() };
+    put(&target.source, LEASE, "old").await;
+
+    assert_eq!(transfer(&target.source, &target).run().await, Err(MoveError::SourceChanged));
+    assert_eq!(contents(&target.source).await, [format!("{LEASE}=new")]);
+}
+
+#[tokio::test]
+async fn target_that_is_far_behind_is_rejected() {
+    let target = Memory::new();
+    let source = Memory::new();
+    let far = Revision::new(2 * transfer::RAISE_MAX);
+
+    let raised = transfer(&source, &target).raise_target_above(far).await;
+    assert_eq!(raised, Err(MoveError::FarBehind(far.get())));
+}
+
+#[test]
+fn only_resources_that_an_override_moves_are_accepted() {
+    for text in ["events", "/", "events.k8s.io/events", "example.com/widgets", "/events#http://a"] {
+        assert!(resource(text).is_err(), "{text}");
+    }
+}
+
+/// Applies every transaction, but loses the responses after some.
+struct Failing {
+    memory: Memory,
+    writes_left: AtomicI64,
+}
+
+impl TxnHook for Failing {
+    fn memory(&self) -> &Memory {
+        &self.memory
+    }
+
+    async fn on_txn(&self, txn: Txn) -> Result<TxnResponse, Error> {
+        let response = self.memory.txn(txn).await?;
+        if self.writes_left.fetch_sub(1, Ordering::SeqCst) <= 0 {
+            return Err(Error::Unknown(Reason::TimedOut));
+        }
+        Ok(response)
+    }
+}
+
+/// Changes an object of the source while its copy is written.
+struct WritesToSource {
+    memory: Memory,
+    source: Memory,
+}
+
+impl TxnHook for WritesToSource {
+    fn memory(&self) -> &Memory {
+        &self.memory
+    }
+
+    async fn on_txn(&self, txn: Txn) -> Result<TxnResponse, Error> {
+        if matches!(txn.success.first(), Some(Op::Txn(_))) {
+            put(&self.source, LEASE, "new").await;
+        }
+        self.memory.txn(txn).await
+    }
+}

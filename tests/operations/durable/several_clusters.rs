@@ -1,0 +1,188 @@
+//! `--etcd-servers-overrides`: Events, Leases and Services in a second storage cluster.
+
+use super::{CONFIG_MAPS, config_map, until_logged};
+use futures_util::future::try_join_all;
+use pintle_meta::{Object, Value};
+use pintle_storage::{KeyRange, Op, RangeRequest, Storage, Txn};
+use pintle_tests::member::{Plan, fails, good};
+use pintle_tests::{Apiserver, Cluster, Directory};
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
+
+const EVENTS: &str = "/api/v1/namespaces/default/events";
+const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/default/leases";
+const WITHOUT_SECOND: &str = "/readyz?exclude=etcd-override-0&exclude=etcd-override-readiness-0";
+const EVENT: &str = r#"{"metadata":{"name":"e"},"involvedObject":{"namespace":"default"}}"#;
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn outage_of_a_cluster_stops_only_its_resources() {
+    let directory = Directory::new();
+    let second = Plan::new(1, "second");
+    let flags = ["--embedded-storage=memory", &overrides(&second, &[])];
+
+    // The server starts without the second cluster.
+    let server = Apiserver::start(&flags);
+    server.until(WITHOUT_SECOND, 200).await;
+    assert_eq!(server.post(CONFIG_MAPS, config_map("before")).await.status, 201);
+    assert_eq!(server.get("/readyz").await.status, 500);
+
+    let member = second.start(0, &directory.path().join("second"));
+    server.until("/readyz", 200).await;
+    assert_eq!(server.post(EVENTS, EVENT).await.status, 201);
+    assert_eq!(server.post(LEASES, named("l")).await.status, 201);
+    assert_eq!(server.get("/apis/events.k8s.io/v1/namespaces/default/events/e").await.status, 200);
+    assert_eq!(count(&second, "/registry/events/default/e").await, 1);
+    assert_eq!(count(&second, "/registry/leases/default/l").await, 1);
+    assert_eq!(count(&second, "/registry/configmaps/").await, 0);
+
+    drop(member);
+    server.until("/livez/etcd-override-0", 500).await;
+    assert_eq!(server.get("/livez?exclude=etcd").await.status, 200);
+    server.until(WITHOUT_SECOND, 200).await;
+    assert!(server.get("/api/v1/componentstatuses/etcd-1").await.text().contains(r#""status":"False""#));
+    assert_eq!(server.post(CONFIG_MAPS, config_map("meanwhile")).await.status, 201);
+
+    // It comes back without its data, which the server notices.
+    let _member = second.start(0, &directory.path().join("empty"));
+    until_logged(&server, "listening address=", 2).await;
+    server.until("/readyz", 200).await;
+    assert_eq!(server.get(&format!("{LEASES}/l?resourceVersion=0")).await.status, 404);
+    assert_eq!(server.get(&format!("{CONFIG_MAPS}/meanwhile")).await.status, 200);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn controllers_work_across_clusters() {
+    let directory = Directory::new();
+    let second = Plan::new(1, "second");
+    let _member = second.start(0, &directory.path().join("second"));
+    let flags = ["--embedded-storage=memory", "--controllers=true", &overrides(&second, &["/services"])];
+    let mut cluster = Cluster::start_with(&flags).await;
+
+    let service = r#"{"metadata":{"name":"s"},"spec":{"type":"NodePort","ports":[{"port":80}]}}"#;
+    cluster.ok("POST", "/api/v1/namespaces/default/services", service).await;
+    assert_eq!(count(&second, "/registry/ranges/servicenodeports").await, 1);
+
+    // First the revisions of the second cluster are lower than those of the main one, and then higher.
+    quota_counts_leases(&mut cluster).await;
+    orphan_is_kept(&mut cluster, "behind").await;
+    let main_revision: u64 = cluster.ok("GET", CONFIG_MAPS, "").await.resource_version().parse().unwrap();
+    let storage = second.storage();
+    while storage.revision().await.unwrap().get() < main_revision + 200 {
+        try_join_all((0..100).map(|_| storage.txn(Txn::new().then(Op::put("/other", ""))))).await.unwrap();
+    }
+    orphan_is_kept(&mut cluster, "ahead").await;
+
+    cluster.ok("POST", "/apis/coordination.k8s.io/v1/namespaces/limited/leases", &named("late")).await;
+    cluster.ok("POST", "/api/v1/namespaces/limited/events", &EVENT.replace("default", "limited")).await;
+    cluster.ok("DELETE", "/api/v1/namespaces/limited", "").await;
+    cluster.until("/api/v1/namespaces/limited", is_not_found).await;
+    assert_eq!(count(&second, "/registry/leases/limited/").await, 0);
+    assert_eq!(count(&second, "/registry/events/limited/").await, 0);
+}
+
+/// Leaves the namespace `limited` with room for one more Lease.
+async fn quota_counts_leases(cluster: &mut Cluster) {
+    const NAME: &str = "count/leases.coordination.k8s.io";
+    const LIMITED: &str = "/apis/coordination.k8s.io/v1/namespaces/limited/leases";
+    const QUOTAS: &str = "/api/v1/namespaces/limited/resourcequotas";
+    // As the watch cache has it, which admission reads.
+    let quota = format!("{QUOTAS}/q?resourceVersion=0");
+    let has_one = |quota: &Value| quota.text_at(&["status", "used", NAME]) == "1";
+
+    cluster.ok("POST", "/api/v1/namespaces", &named("limited")).await;
+    cluster.ok("POST", LIMITED, &named("a")).await;
+    cluster
+        .ok("POST", QUOTAS, &format!(r#"{{"metadata":{{"name":"q"}},"spec":{{"hard":{{"{NAME}":"2"}}}}}}"#))
+        .await;
+    cluster.until(&quota, has_one).await;
+
+    cluster.ok("POST", LIMITED, &named("b")).await;
+    assert!(cluster.error(403, "POST", LIMITED, &named("c")).await.contains("exceeded quota"));
+    cluster.ok("DELETE", &format!("{LIMITED}/a"), "").await;
+    cluster.until(&format!("{QUOTAS}/q"), has_one).await;
+}
+
+/// A ConfigMap owns a Lease, which owns another ConfigMap. The first owner orphans it, and the second does
+/// not.
+async fn orphan_is_kept(cluster: &mut Cluster, name: &str) {
+    let owned_by = |owner: &Value| {
+        let reference = format!(
+            r#"{{"apiVersion":"{}","kind":"{}","name":"{}","uid":"{}","blockOwnerDeletion":true}}"#,
+            owner.text_at(&["apiVersion"]),
+            owner.text_at(&["kind"]),
+            owner.name(),
+            owner.uid()
+        );
+        format!(r#"{{"metadata":{{"name":"{}-1","ownerReferences":[{reference}]}}}}"#, owner.name())
+    };
+    let owner = cluster.ok("POST", CONFIG_MAPS, &named(name)).await;
+    let lease = cluster.ok("POST", LEASES, &owned_by(&owner)).await;
+    let dependent = cluster.ok("POST", CONFIG_MAPS, &owned_by(&lease)).await;
+    let owner = format!("{CONFIG_MAPS}/{name}");
+    let lease = format!("{LEASES}/{}", lease.name());
+
+    cluster.ok("DELETE", &owner, r#"{"propagationPolicy":"Orphan"}"#).await;
+    cluster.until(&owner, is_not_found).await;
+    assert!(cluster.ok("GET", &lease, "").await.owner_references().is_empty());
+
+    cluster.ok("DELETE", &lease, r#"{"propagationPolicy":"Foreground"}"#).await;
+    cluster.until(&lease, is_not_found).await;
+    assert_eq!(cluster.status("GET", &format!("{CONFIG_MAPS}/{}", dependent.name()), "").await, 404);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn objects_that_were_left_behind_are_reported_and_can_be_moved() {
+    let directory = Directory::new();
+    let main = Plan::new(1, "main");
+    let second = Plan::new(1, "second");
+    let _members =
+        [main.start(0, &directory.path().join("main")), second.start(0, &directory.path().join("second"))];
+    let servers = format!("--etcd-servers={}", main.clients[0]);
+    let move_to_second = format!("move-resources --to={}", second.clients[0]);
+
+    let mut cluster = Cluster::start_with(&[&servers]).await;
+    cluster.ok("POST", EVENTS, EVENT).await;
+    let lease = cluster.ok("POST", LEASES, &named("l")).await;
+    let announced = async {
+        while count(&main, "/registry/peerserverleases/").await == 0 {
+            sleep(Duration::from_millis(50)).await;
+        }
+    };
+    timeout(Duration::from_secs(60), announced).await.unwrap();
+    second.healthy().await;
+    fails(&main.ctl(&format!("{move_to_second} /events")).await, "an API server is running");
+    cluster.server.stop().await;
+
+    // The Leases are moved in time, and the Events are forgotten.
+    good(main.ctl(&format!("{move_to_second} coordination.k8s.io/leases")).await);
+    let mut cluster = Cluster::start_with(&[&servers, &overrides(&second, &[])]).await;
+    assert_eq!(cluster.ok("GET", &format!("{LEASES}/l"), "").await.uid(), lease.uid());
+    let watch = format!("{LEASES}?watch=true&timeoutSeconds=10&resourceVersion={}", lease.resource_version());
+    assert!(cluster.server.get(&watch).await.text().contains(r#""code":410"#));
+
+    until_logged(&cluster.server, "objects were left behind", 1).await;
+    assert!(cluster.server.log().contains("resource=/events objects=1 found_in=etcd-0 served_from=etcd-1"));
+    assert!(cluster.names(EVENTS).await.is_empty());
+    good(main.ctl(&format!("{move_to_second} --merge /events")).await);
+    assert_eq!(cluster.names(EVENTS).await, ["e"]);
+    assert_eq!(count(&main, "/registry/events/").await, 0);
+}
+
+/// The flag that puts Events, Leases and `more` resources into this cluster.
+fn overrides(plan: &Plan, more: &[&str]) -> String {
+    let resources = ["/events", "coordination.k8s.io/leases"].iter().chain(more);
+    let entries: Vec<String> = resources.map(|resource| format!("{resource}#{}", plan.clients[0])).collect();
+    format!("--etcd-servers-overrides={}", entries.join(","))
+}
+
+async fn count(plan: &Plan, prefix: &'static str) -> u64 {
+    plan.storage().range(RangeRequest::new(KeyRange::prefix(prefix)).count_only()).await.unwrap().count
+}
+
+fn named(name: &str) -> String {
+    format!(r#"{{"metadata":{{"name":"{name}"}}}}"#)
+}
+
+fn is_not_found(document: &Value) -> bool {
+    document.text_at(&["reason"]) == "NotFound"
+}
