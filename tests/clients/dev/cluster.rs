@@ -39,8 +39,12 @@ pub(crate) fn command(directory: &Directory, nodes: &str) -> Command {
 impl Cluster {
     /// Starts three storage nodes and two API servers, and waits until all are ready.
     pub(crate) fn start(directory: &Arc<Directory>) -> Cluster {
+        Cluster::start_by(command(directory, "3"), directory, 5)
+    }
+
+    /// Starts a cluster of so many processes with this command, and waits until all are ready.
+    pub(crate) fn start_by(mut command: Command, directory: &Arc<Directory>, processes: usize) -> Cluster {
         let log = File::options().create(true).append(true).open(directory.path().join("log")).unwrap();
-        let mut command = command(directory, "3");
         let mut parent = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(log).spawn().unwrap();
         let stdout = BufReader::new(parent.stdout.take().unwrap());
         let (sender, lines) = sync_channel(LINES);
@@ -60,7 +64,7 @@ impl Cluster {
             cluster.pids.insert(name.clone(), pid);
             cluster.addresses.insert(name, address);
         }
-        assert_eq!(cluster.pids.len(), 5, "{:?}", cluster.pids);
+        assert_eq!(cluster.pids.len(), processes, "{:?}", cluster.pids);
         cluster.line("Objects are stored in");
         cluster
     }

@@ -1,7 +1,8 @@
 //! Shutdown of a cluster, and restart on its data.
 
 use super::cluster::{Cluster, command, is_there, until_gone};
-use pintle_tests::{Directory, Kubectl};
+use pintle_tests::{Directory, Kubectl, pintle};
+use std::process::Command;
 use std::sync::Arc;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -39,4 +40,31 @@ async fn processes_exit_with_the_parent_and_a_restart_has_all_data() {
 
     let cluster = Cluster::start(&directory);
     cluster.kubectl().run("get configmap second").await.good();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn second_storage_takes_over_the_leases_of_an_earlier_start() {
+    if !Kubectl::is_here().await {
+        return;
+    }
+    let directory = Arc::new(Directory::new());
+    let start = |flags: &[&str], processes| {
+        let mut command = Command::new(pintle());
+        command
+            .args(["dev", "--nodes=1", "--port=0", "--no-controllers", "--data-dir"])
+            .arg(directory.path())
+            .args(flags);
+        Cluster::start_by(command, &directory, processes)
+    };
+    let lease = directory
+        .write("lease.yaml", "apiVersion: coordination.k8s.io/v1\nkind: Lease\nmetadata: {name: l}\n");
+
+    let cluster = start(&[&format!("--load={}", lease.display())], 2);
+    assert!(cluster.stop().success());
+
+    let cluster = start(&["--second-storage"], 3);
+    assert!(cluster.addresses.contains_key("second-storage-1"));
+    let kubectl = cluster.kubectl();
+    kubectl.run("get lease l").await.good();
+    assert_eq!(kubectl.run("get --raw /livez/etcd-override-0").await.good(), "ok");
 }

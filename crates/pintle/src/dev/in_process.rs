@@ -35,6 +35,7 @@ pub fn serve_in_process(settings: InProcess, ready: impl FnOnce(SocketAddr, &Pat
         no_controllers: false,
         nodes: None,
         apiservers: None,
+        second_storage: false,
         port: 0,
         bind_address: Ipv4Addr::LOCALHOST.into(),
         v: 0,

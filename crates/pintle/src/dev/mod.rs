@@ -77,6 +77,10 @@ pub(crate) struct DevArgs {
     /// Run a cluster of processes with this number of API servers [default with --nodes: 1]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u8).range(1..=5), conflicts_with = "in_memory")]
     apiservers: Option<u8>,
+    /// Run a cluster of processes that keeps Events and Leases in a second storage cluster, also of --nodes
+    /// nodes
+    #[arg(long, conflicts_with = "in_memory")]
+    second_storage: bool,
     /// Port to listen on; additional API servers use the following ports; 0 for any free port
     #[arg(long, default_value_t = 6443)]
     port: u16,
@@ -91,7 +95,7 @@ pub(crate) struct DevArgs {
 impl DevArgs {
     /// Number of storage nodes and API servers, if a cluster of processes is requested.
     fn cluster(&self) -> Option<(usize, usize)> {
-        if self.nodes.is_none() && self.apiservers.is_none() {
+        if self.nodes.is_none() && self.apiservers.is_none() && !self.second_storage {
             return None;
         }
         let nodes = self.nodes.as_deref().map_or(Some(3), |nodes| nodes.parse().ok())?;

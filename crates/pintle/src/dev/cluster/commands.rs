@@ -1,7 +1,8 @@
 //! Command lines of all processes of the cluster.
 
-use super::plan::Plan;
+use super::plan::{MemberPorts, Plan};
 use super::process::ProcessSpec;
+use super::second_storage;
 use crate::dev::credentials::Credentials;
 use crate::dev::{DevArgs, apiserver_flags, file_flag};
 use crate::failure::Failure;
@@ -56,7 +57,7 @@ impl StorageCredentials {
     }
 }
 
-/// Commands of the storage nodes.
+/// Commands of the storage nodes, in the order of [`Plan::all_nodes`].
 ///
 /// # Errors
 /// If a path is not valid UTF-8, or a directory can't be created.
@@ -66,13 +67,25 @@ pub(super) fn storage(
     credentials: &StorageCredentials,
     level: u8,
 ) -> Result<Vec<ProcessSpec>, Failure> {
-    let peers: Vec<String> = plan
-        .nodes
+    let mut specs = members(directory, &plan.nodes, node_name, credentials, level)?;
+    specs.extend(members(directory, &plan.second_nodes, second_storage::node_name, credentials, level)?);
+    Ok(specs)
+}
+
+/// Commands of the nodes of one storage cluster.
+fn members(
+    directory: &Path,
+    nodes: &[MemberPorts],
+    node_name: fn(usize) -> String,
+    credentials: &StorageCredentials,
+    level: u8,
+) -> Result<Vec<ProcessSpec>, Failure> {
+    let peers: Vec<String> = nodes
         .iter()
         .enumerate()
         .map(|(at, node)| format!("{}=https://127.0.0.1:{}", node_name(at), node.peer))
         .collect();
-    let spec = |(at, node): (usize, &super::plan::MemberPorts)| {
+    let spec = |(at, node): (usize, &MemberPorts)| {
         let (client, peer) =
             (format!("https://127.0.0.1:{}", node.client), format!("https://127.0.0.1:{}", node.peer));
         let name = node_name(at);
@@ -98,7 +111,7 @@ pub(super) fn storage(
         ];
         Ok(ProcessSpec { words, log: log(directory, &name)?, name })
     };
-    plan.nodes.iter().enumerate().map(spec).collect()
+    nodes.iter().enumerate().map(spec).collect()
 }
 
 /// Commands of the API servers.
@@ -114,7 +127,9 @@ pub(super) fn apiservers(
 ) -> Result<Vec<ProcessSpec>, Failure> {
     let spec = |(at, port): (usize, &u16)| {
         let name = apiserver_name(at);
-        let mut words = vec!["apiserver".to_owned(), format!("--etcd-servers={}", endpoints(plan))];
+        let mut words =
+            vec!["apiserver".to_owned(), format!("--etcd-servers={}", endpoints(&plan.nodes).join(","))];
+        words.extend(second_storage::flag(plan));
         words.push(file_flag("etcd-cafile", &storage.authority)?);
         words.push(file_flag("etcd-certfile", &storage.client.certificate)?);
         words.push(file_flag("etcd-keyfile", &storage.client.key)?);
@@ -125,11 +140,9 @@ pub(super) fn apiservers(
     plan.apiservers.iter().enumerate().map(spec).collect()
 }
 
-/// Client URLs of all storage nodes, comma separated.
-pub(super) fn endpoints(plan: &Plan) -> String {
-    let urls: Vec<String> =
-        plan.nodes.iter().map(|node| format!("https://127.0.0.1:{}", node.client)).collect();
-    urls.join(",")
+/// Client URLs of storage nodes.
+pub(super) fn endpoints(nodes: &[MemberPorts]) -> Vec<String> {
+    nodes.iter().map(|node| format!("https://127.0.0.1:{}", node.client)).collect()
 }
 
 /// Name of a storage node, and of its directory.

@@ -9,6 +9,7 @@
 mod commands;
 mod plan;
 mod process;
+mod second_storage;
 mod table;
 
 use super::Prepared;
@@ -48,7 +49,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub(super) fn run(prepared: &Prepared<'_>, (nodes, apiservers): (usize, usize)) -> Result<(), Failure> {
     let Prepared { args, directory, credentials, .. } = prepared;
     let home = directory.cluster();
-    let plan = Plan::load_or_create(&home, ClusterSize { nodes, apiservers, port: args.port })?;
+    let size = ClusterSize { nodes, has_second_storage: args.second_storage, apiservers, port: args.port };
+    let plan = Plan::load_or_create(&home, size)?;
     let storage = StorageCredentials::load_or_create(&directory.pki(), Renewal::IfNeeded, clock::now())?;
     let setup = Setup { args, directory, credentials, home, plan, storage };
     server::block_on(async {
@@ -105,6 +107,7 @@ impl Setup<'_> {
         eprintln!("starting the storage nodes");
         tiers.storage.start(nodes, 0, &sender);
         terminal.until_all_serve(0..first).await?;
+        second_storage::move_objects(&self.plan, &self.storage).await?;
         eprintln!("starting the API servers");
         tiers.apiservers.start(apiservers, first, &sender);
         terminal.until_all_serve(first..all).await?;
@@ -128,7 +131,7 @@ impl Setup<'_> {
             address: format!("https://{}", self.address(*port)),
             directory: None,
         };
-        let nodes = nodes.iter().zip(&self.plan.nodes).map(node);
+        let nodes = nodes.iter().zip(self.plan.all_nodes()).map(node);
         nodes.chain(apiservers.iter().zip(&self.plan.apiservers).map(apiserver)).collect()
     }
 
@@ -148,7 +151,7 @@ impl Setup<'_> {
         let path = |path: &Path| quoted(&path.display().to_string());
         format!(
             "--endpoints={} --cacert={} --cert={} --key={}",
-            commands::endpoints(&self.plan),
+            commands::endpoints(&self.plan.nodes).join(","),
             path(&self.storage.authority),
             path(&self.storage.client.certificate),
             path(&self.storage.client.key),
@@ -271,7 +274,9 @@ async fn wait_for_previous_processes(home: &Path, plan: &Plan, port: u16) -> Res
     let begun = Instant::now();
     let mut is_reported = false;
     loop {
-        let directories = (0..plan.nodes.len()).map(|at| home.join(commands::node_name(at)));
+        let second = (0..plan.second_nodes.len()).map(second_storage::node_name);
+        let directories =
+            (0..plan.nodes.len()).map(commands::node_name).chain(second).map(|name| home.join(name));
         let taken = plan.ports().find(|port| !plan::is_free(*port));
         let held = directories.into_iter().find(|directory| is_locked(directory));
         let (taken, held) = match (taken, held) {

@@ -20,6 +20,9 @@ const HELP: &str = "remove the directory `cluster` to create a new cluster";
 pub(super) struct Plan {
     /// Storage nodes.
     pub(super) nodes: Vec<MemberPorts>,
+    /// Nodes of the second storage cluster; none if there is only one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) second_nodes: Vec<MemberPorts>,
     /// Ports of the API servers.
     pub(super) apiservers: Vec<u16>,
 }
@@ -38,6 +41,8 @@ pub(super) struct MemberPorts {
 pub(super) struct ClusterSize {
     /// Number of storage nodes.
     pub(super) nodes: usize,
+    /// Whether there is a second storage cluster, with as many nodes.
+    pub(super) has_second_storage: bool,
     /// Number of API servers.
     pub(super) apiservers: usize,
     /// Port of the first API server, followed by those of the others; 0 for any.
@@ -48,7 +53,7 @@ impl Plan {
     /// Reads the plan in `directory`, or creates it.
     ///
     /// # Errors
-    /// If the number of storage nodes differs, the file can't be read or written, or no port is free.
+    /// If the stored plan has other storage nodes, the file can't be read or written, or no port is free.
     pub(super) fn load_or_create(directory: &Path, requested: ClusterSize) -> Result<Plan, Failure> {
         make_directory(directory, HELP)?;
         let path = directory.join("cluster.json");
@@ -57,9 +62,19 @@ impl Plan {
             let (directory, has) = (directory.to_owned(), plan.nodes.len());
             return Err(Failure::OtherCluster { directory, has, requested: requested.nodes });
         }
+        if !plan.second_nodes.is_empty() && !requested.has_second_storage {
+            return Err(Failure::Usage(format!(
+                "{} keeps Events and Leases in a second storage cluster\nhelp: start it with --second-storage, or \
+                 delete all objects with --reset",
+                directory.display()
+            )));
+        }
         let mut ports = Ports::new(directory, &plan);
         while plan.nodes.len() < requested.nodes {
             plan.nodes.push(MemberPorts { client: ports.choose()?, peer: ports.choose()? });
+        }
+        while requested.has_second_storage && plan.second_nodes.len() < requested.nodes {
+            plan.second_nodes.push(MemberPorts { client: ports.choose()?, peer: ports.choose()? });
         }
         if requested.port == 0 {
             plan.apiservers.truncate(requested.apiservers);
@@ -81,9 +96,14 @@ impl Plan {
         Ok(plan)
     }
 
+    /// The nodes of both storage clusters.
+    pub(super) fn all_nodes(&self) -> impl Iterator<Item = &MemberPorts> {
+        self.nodes.iter().chain(&self.second_nodes)
+    }
+
     /// All ports of the plan.
     pub(super) fn ports(&self) -> impl Iterator<Item = u16> {
-        self.nodes.iter().flat_map(|node| [node.client, node.peer]).chain(self.apiservers.iter().copied())
+        self.all_nodes().flat_map(|node| [node.client, node.peer]).chain(self.apiservers.iter().copied())
     }
 }
 
@@ -143,7 +163,7 @@ mod tests {
     #[test]
     fn plan_is_stored_and_keeps_its_storage_nodes() {
         let directory = std::env::temp_dir().join(format!("pintle-plan-{}", std::process::id()));
-        let requested = ClusterSize { nodes: 3, apiservers: 2, port: 0 };
+        let requested = ClusterSize { nodes: 3, has_second_storage: false, apiservers: 2, port: 0 };
         let first = Plan::load_or_create(&directory, requested).unwrap();
         let distinct: BTreeSet<u16> = first.ports().collect();
         assert_eq!(distinct.len(), 8);
@@ -159,6 +179,12 @@ mod tests {
         let other =
             Plan::load_or_create(&directory, ClusterSize { nodes: 1, ..requested }).unwrap_err().to_string();
         assert!(other.contains("holds a cluster of 3 storage nodes, not 1"), "{other}");
+
+        let two =
+            Plan::load_or_create(&directory, ClusterSize { has_second_storage: true, ..requested }).unwrap();
+        assert_eq!((&two.nodes, two.ports().collect::<BTreeSet<u16>>().len()), (&first.nodes, 14));
+        let one = Plan::load_or_create(&directory, requested).unwrap_err().to_string();
+        assert!(one.contains("start it with --second-storage"), "{one}");
         fs::remove_dir_all(&directory).unwrap();
     }
 }

@@ -1,0 +1,63 @@
+//! `--second-storage`: a storage cluster for Events and Leases.
+
+use super::commands::{StorageCredentials, endpoints};
+use super::plan::{MemberPorts, Plan};
+use crate::backend::etcd;
+use crate::ctl::Transfer;
+use crate::failure::Failure;
+use crate::options::EtcdServers;
+use pintle_apiserver::OverriddenResource;
+
+const RESOURCES: [&str; 2] = ["/events", "coordination.k8s.io/leases"];
+/// Default of `--etcd-prefix`.
+const STORAGE_PREFIX: &str = "/registry/";
+
+/// Name of a node, and of its directory.
+pub(super) fn node_name(at: usize) -> String {
+    format!("second-storage-{}", at + 1)
+}
+
+/// Flag of the API servers; `None` without a second storage cluster.
+pub(super) fn flag(plan: &Plan) -> Option<String> {
+    if plan.second_nodes.is_empty() {
+        return None;
+    }
+    let servers = endpoints(&plan.second_nodes).join(";");
+    let entries = RESOURCES.map(|resource| format!("{resource}#{servers}"));
+    Some(format!("--etcd-servers-overrides={}", entries.join(",")))
+}
+
+/// Moves the objects of earlier starts without a second storage cluster there. No API server may run.
+///
+/// # Errors
+/// If the move fails. The objects stay where they are.
+pub(super) async fn move_objects(plan: &Plan, credentials: &StorageCredentials) -> Result<(), Failure> {
+    if plan.second_nodes.is_empty() {
+        return Ok(());
+    }
+
+    let client = |nodes: &[MemberPorts]| {
+        let servers = EtcdServers {
+            servers: endpoints(nodes),
+            ca: Some(credentials.authority.clone()),
+            certificate: Some((credentials.client.certificate.clone(), credentials.client.key.clone())),
+        };
+        etcd::client(&servers, STORAGE_PREFIX)
+    };
+    let main = client(&plan.nodes)?;
+    let second = client(&plan.second_nodes)?;
+    let resources = RESOURCES.map(|text| OverriddenResource::parse(text).expect("it has one slash"));
+    let transfer = Transfer::new(&main, &second, STORAGE_PREFIX, &resources);
+
+    let failed = |error| {
+        Failure::Storage(format!(
+            "Events and Leases can't be moved to the second storage cluster; --reset deletes all objects\n\
+             `pintle ctl move-resources` reports: {error}"
+        ))
+    };
+    if transfer.count().await.map_err(failed)? > 0 {
+        eprintln!("moving Events and Leases to the second storage cluster");
+        transfer.run().await.map_err(failed)?;
+    }
+    Ok(())
+}
