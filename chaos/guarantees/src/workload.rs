@@ -31,6 +31,9 @@ pub struct Options {
     /// Time within which a deleted RoleBinding must stop granting on a server that is ready. The default is
     /// Pintle's bound.
     pub revocation_bound: Duration,
+    /// Whether Leases are in another storage cluster than quotas. A server then enforces a new quota on them
+    /// only when its watch cache has it.
+    pub has_separate_leases: bool,
     /// Time that [`Workload::finish`] and [`Workload::clean_up`] each wait for the cluster.
     pub settle_timeout: Duration,
 }
@@ -45,6 +48,7 @@ impl Options {
             pause: Duration::from_millis(100),
             request_timeout: Duration::from_secs(5),
             revocation_bound: Duration::from_secs(20),
+            has_separate_leases: false,
             settle_timeout: Duration::from_secs(120),
         }
     }

@@ -66,7 +66,7 @@ impl Member {
     }
 
     /// Its command line.
-    pub(super) fn arguments(&self, all: &[Member], token: &str, certificates: &Certificates) -> Vec<String> {
+    pub(crate) fn arguments(&self, all: &[Member], token: &str, certificates: &Certificates) -> Vec<String> {
         let state = if self.bootstrap == Bootstrap::Added { "existing" } else { "new" };
         let mut arguments = vec![
             "storage".to_owned(),

@@ -7,14 +7,23 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// The faults of --kills: they need little time for each kill.
-const KILL_FAULTS: [&str; 6] =
-    ["kill", "kill-leader", "kill-all", "kill-apiserver", "kill-apiservers", "kill-everything"];
+const KILL_FAULTS: [&str; 8] = [
+    "kill",
+    "kill-leader",
+    "kill-all",
+    "kill-apiserver",
+    "kill-apiservers",
+    "kill-everything",
+    "kill-second",
+    "kill-second-all",
+];
 
 /// Examples in the help text.
 const EXAMPLES: &str = "\
 Examples:
   pintle-chaos control-plane --minutes 10
   pintle-chaos control-plane --kills 1000
+  pintle-chaos control-plane --second-storage
   pintle-chaos control-plane --seed 42 --only hung-disk,lose-responses
   pintle-chaos control-plane --upgrade-from /usr/bin/pintle --binary target/release/pintle";
 
@@ -37,6 +46,9 @@ pub(crate) struct Args {
     /// Number of storage members
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=7))]
     pub(super) nodes: u8,
+    /// Keep Events and Leases in a second storage cluster of as many members, and kill and pause those too
+    #[arg(long, conflicts_with = "upgrade_from")]
+    pub(super) second_storage: bool,
     /// Number of API servers
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(2..=7))]
     pub(super) apiservers: u8,

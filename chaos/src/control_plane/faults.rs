@@ -1,7 +1,6 @@
 //! Faults of API servers, and of their connections to storage.
 
 use super::plane::ControlPlane;
-use crate::cluster::Cluster;
 use crate::failure::Failure;
 use rand::Rng;
 
@@ -26,12 +25,18 @@ pub(super) enum ApiFault {
     DeadControllers,
     /// An admission webhook does not respond.
     HangingWebhook,
+    /// SIGKILL of one member of the second storage cluster.
+    KillSecond,
+    /// SIGKILL of all its members.
+    KillSecondAll,
+    /// SIGSTOP of all its members.
+    HoldSecondAll,
     /// The storage is restored from a backup. It ends a round, because it loses acknowledged writes.
     Restore,
 }
 
 /// All kinds of faults, with their names and frequencies relative to the faults of storage.
-pub(super) const API_FAULTS: [(ApiFault, &str, u32); 10] = [
+pub(super) const API_FAULTS: [(ApiFault, &str, u32); 13] = [
     (ApiFault::Kill, "kill-apiserver", 44),
     (ApiFault::KillAll, "kill-apiservers", 8),
     (ApiFault::KillEverything, "kill-everything", 4),
@@ -41,6 +46,9 @@ pub(super) const API_FAULTS: [(ApiFault, &str, u32); 10] = [
     (ApiFault::ClockJump, "clock-jump-apiserver", 3),
     (ApiFault::DeadControllers, "dead-controllers", 4),
     (ApiFault::HangingWebhook, "hanging-webhook", 4),
+    (ApiFault::KillSecond, "kill-second", 24),
+    (ApiFault::KillSecondAll, "kill-second-all", 8),
+    (ApiFault::HoldSecondAll, "hold-second-all", 8),
     (ApiFault::Restore, "restore", 2),
 ];
 
@@ -49,11 +57,15 @@ impl ApiFault {
         API_FAULTS.iter().find(|(fault, ..)| *fault == self).map_or("", |(_, name, _)| name)
     }
 
-    /// Whether the fault can be injected into this cluster.
-    pub(super) fn is_possible(self, cluster: &Cluster) -> bool {
+    /// Whether the fault can be injected into this control plane.
+    pub(super) fn is_possible(self, plane: &ControlPlane) -> bool {
+        let cluster = &plane.cluster;
         match self {
             ApiFault::Cut => cluster.environment.network.supports_faults(),
             ApiFault::ClockJump => cluster.environment.faketime.is_some(),
+            ApiFault::KillSecond | ApiFault::KillSecondAll | ApiFault::HoldSecondAll => {
+                !plane.second.is_empty()
+            }
             _ => true,
         }
     }
@@ -73,6 +85,9 @@ impl ControlPlane {
             ApiFault::ClockJump => self.jump_clock().await,
             ApiFault::DeadControllers => self.stop_controllers().await,
             ApiFault::HangingWebhook => self.hang_webhook().await,
+            ApiFault::KillSecond => self.kill_second_member().await,
+            ApiFault::KillSecondAll => self.kill_second_cluster().await,
+            ApiFault::HoldSecondAll => self.hold_second_cluster().await,
             ApiFault::Restore => self.restore().await,
         };
         injected.map_err(|failure| failure.under(fault.name()))?;

@@ -20,6 +20,7 @@ mod relay;
 mod report;
 mod restore;
 mod rounds;
+mod second_storage;
 mod upgrade;
 mod webhook;
 

@@ -3,8 +3,9 @@
 use super::api::{Api, CONFIG_MAPS, Response, config_map};
 use super::probes;
 use super::relay::Relay;
+use super::second_storage;
 use crate::clients::Outages;
-use crate::cluster::{Cluster, HEAL_MAX, Process};
+use crate::cluster::{Cluster, HEAL_MAX, Member, Process};
 use crate::failure::Failure;
 use crate::https;
 use crate::nemesis::Nemesis;
@@ -32,6 +33,8 @@ pub(super) struct ApiServer {
 #[derive(Debug)]
 pub(super) struct ControlPlane {
     pub(super) cluster: Cluster,
+    /// Members of the second storage cluster; none without one.
+    pub(super) second: Vec<Member>,
     pub(super) servers: Vec<ApiServer>,
     /// The first API server reaches the members through it. The others connect directly.
     pub(super) relay: Relay,
@@ -43,6 +46,7 @@ impl ControlPlane {
     /// Prepares API servers for a cluster, with the program of its members. [`heal`](Self::heal) starts them.
     pub(super) async fn new(
         cluster: Cluster,
+        second: Vec<Member>,
         apiservers: usize,
         nemesis: Nemesis,
         outages: &Arc<Outages>,
@@ -57,15 +61,20 @@ impl ControlPlane {
         let mut servers = Vec::new();
         for index in 0..apiservers {
             let storage = if index == 0 { &relay.addresses } else { &members };
-            servers.push(new_server(&cluster, index, storage).await?);
+            let mut server = new_server(&cluster, index, storage).await?;
+            server.process.arguments.extend(second_storage::flag(&second));
+            servers.push(server);
         }
 
         let probes = probes::start(servers.iter().map(|server| server.api.clone()), outages);
-        Ok(ControlPlane { cluster, servers, relay, nemesis, _probes: probes })
+        Ok(ControlPlane { cluster, second, servers, relay, nemesis, _probes: probes })
     }
 
     /// Starts all stopped processes, and waits until each API server is ready and accepts writes.
     pub(super) async fn heal(&mut self) -> Result<(), Failure> {
+        for member in &mut self.second {
+            member.process.start()?;
+        }
         for server in &mut self.servers {
             server.process.start()?;
         }
@@ -126,7 +135,8 @@ impl ControlPlane {
 
     /// Records a violation for each process that has stopped by itself, and starts it again.
     pub(super) async fn check_for_exits(&mut self) -> Result<(), Failure> {
-        let members = self.cluster.members.iter_mut().map(|member| &mut member.process);
+        let members =
+            self.cluster.members.iter_mut().chain(&mut self.second).map(|member| &mut member.process);
         for process in members.chain(self.servers.iter_mut().map(|server| &mut server.process)) {
             self.nemesis.check_for_exit(process).await?;
         }
@@ -138,6 +148,9 @@ impl ControlPlane {
         for server in &mut self.servers {
             // The processes end with this one in any case.
             let _ = server.process.kill().await;
+        }
+        for member in &mut self.second {
+            let _ = member.process.kill().await;
         }
         self.cluster.stop(is_good).await;
     }

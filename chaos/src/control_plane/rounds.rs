@@ -4,6 +4,7 @@ use super::Args;
 use super::faults::{API_FAULTS, ApiFault};
 use super::plane::ControlPlane;
 use super::report::{Findings, Report};
+use super::second_storage;
 use crate::clients::{Outages, compact};
 use crate::cluster::{Cluster, Settings, find_binary};
 use crate::failure::Failure;
@@ -43,7 +44,8 @@ pub(super) async fn run(args: &Args, why_not: Option<String>) -> Result<bool, Fa
     let has_grown = cluster.founder_url.is_some();
     let outages = Arc::new(Outages::new(NO_FAULT));
     let nemesis = Nemesis::new(seed, &cluster, &faults, &outages);
-    let plane = ControlPlane::new(cluster, args.apiservers.into(), nemesis, &outages).await?;
+    let second = if args.second_storage { second_storage::members(&cluster)? } else { Vec::new() };
+    let plane = ControlPlane::new(cluster, second, args.apiservers.into(), nemesis, &outages).await?;
 
     let mut run = Run::new(args, seed, plane);
     let failure = run.all_rounds(&binary).await.err();
@@ -78,9 +80,8 @@ struct Run<'a> {
 
 impl Run<'_> {
     fn new(args: &Args, seed: u64, plane: ControlPlane) -> Run<'_> {
-        let possible = API_FAULTS
-            .iter()
-            .filter(|(fault, name, _)| args.wants(name) && fault.is_possible(&plane.cluster));
+        let possible =
+            API_FAULTS.iter().filter(|(fault, name, _)| args.wants(name) && fault.is_possible(&plane));
         let choice = possible.map(|(fault, _, weight)| (*fault, *weight)).collect();
 
         let progress = progress(args.duration);
@@ -151,7 +152,8 @@ impl Run<'_> {
         self.plane.nemesis.compactable = self.revision().await?;
 
         let round = self.findings.rounds;
-        let options = Options::new(self.seed.wrapping_add(round), format!("round-{round}"));
+        let mut options = Options::new(self.seed.wrapping_add(round), format!("round-{round}"));
+        options.has_separate_leases = self.args.second_storage;
         let connections = self.plane.servers.iter().map(|server| Arc::clone(&server.api.0)).collect();
         Ok(Workload::start(connections, options))
     }

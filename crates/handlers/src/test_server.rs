@@ -9,7 +9,7 @@ use pintle_config::{
     ShutdownSignals, Sources, StoredAs, TlsFiles, TlsVersion,
 };
 use pintle_resources::{Documents, ServedResources};
-use pintle_storage::Storage;
+use pintle_storage::StorageClusters;
 use pintle_telemetry::Exporter;
 use pintle_transport::Kubelets;
 use pintle_watchcache::WatchCache;
@@ -19,10 +19,15 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 /// Server with default settings and RBAC on `storage`. Its watch cache runs on `tasks` until `halt`; no loop is started.
-pub fn test_server(storage: Arc<dyn Storage>, tasks: &TaskTracker, halt: CancellationToken) -> Arc<Server> {
+pub fn test_server(
+    storage: impl Into<StorageClusters>,
+    tasks: &TaskTracker,
+    halt: CancellationToken,
+) -> Arc<Server> {
+    let storage = storage.into();
     let config = config();
     let cache = WatchCache::start(
-        Arc::clone(&storage),
+        storage.clone(),
         pintle_watchcache::Config { values_own_their_buffers: true, ..pintle_watchcache::Config::default() },
         tasks,
         halt,

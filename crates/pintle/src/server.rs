@@ -44,9 +44,10 @@ pub(crate) async fn serve(
 ) -> Result<(), Failure> {
     // Before all else, so that all handles of metrics record.
     let exporter = telemetry::exporter();
-    let (address, backend) = (options.bind_address, options.storage.backend.clone());
+    let address = options.bind_address;
+    let storage = options.storage.clone();
     let config = config(options)?;
-    let backend = Backend::open(&backend, &config.storage_prefix).await?;
+    let backend = Backend::open(&storage).await?;
     let served = serve_on(&backend, config, exporter, ready, stopping).await;
     match served {
         Err(StorageFailed(failure)) => {
@@ -117,7 +118,8 @@ fn config(options: Options) -> Result<Config, Failure> {
         watch_history_bytes: options.watch_history_bytes,
         storage_prefix: options.storage.prefix,
         stored_as: options.storage.stored_as,
-        storage_in_process: !matches!(options.storage.backend, StorageBackend::Etcd(_)),
+        storage_in_process: !matches!(options.storage.backend, StorageBackend::Etcd(_))
+            && options.storage.overrides.is_empty(),
         compaction_interval: options.storage.compaction_interval,
         storage_size_interval: options.storage.size_interval,
         object_count_interval: options.storage.count_interval,

@@ -306,7 +306,7 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
     ModuleOrder {
         directory: "storage/src",
         levels: &[
-            &["etcd", "memory", "suite"],
+            &["clusters", "etcd", "memory", "suite"],
             &["dial", "limits", "storage"],
             &["txn"],
             &["range", "watch"],

@@ -107,6 +107,11 @@ const IMPLEMENTED: &[(&str, &str)] = &[
         "Memory for past events in the watch cache, from which watches resume at an older resourceVersion, in bytes",
     ),
     ("etcd-servers", "List of etcd servers to connect with (scheme://host:port), comma separated"),
+    (
+        "etcd-servers-overrides",
+        "Other etcd servers for single built-in resources, comma separated: group/resource#URL;URL, such as \
+         /events#https://10.0.0.4:2379",
+    ),
     ("etcd-cafile", "CA bundle that verifies the certificates of --etcd-servers (PEM)"),
     ("etcd-certfile", "TLS client certificate for --etcd-servers (PEM)"),
     ("etcd-keyfile", "TLS private key of --etcd-certfile (PEM)"),
@@ -415,11 +420,6 @@ const REJECTED: &[(&str, &str)] = &[
     (
         "encryption-provider-config",
         "encryption at rest is not implemented yet, and Secrets would be stored unencrypted",
-    ),
-    (
-        "etcd-servers-overrides",
-        "all resources are stored in --etcd-servers, and those on other servers would be missing; move them to \
-         --etcd-servers first",
     ),
     (
         "tls-curve-preferences",

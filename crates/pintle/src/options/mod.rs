@@ -17,6 +17,7 @@ mod tracing_config;
 mod types;
 
 pub(crate) use read::read;
+pub(crate) use storage::prefix as storage_prefix;
 pub(crate) use tls::cipher_suites;
 pub(crate) use types::*;
 

@@ -138,6 +138,8 @@ pub(crate) enum Certificate {
 pub(crate) struct StorageOptions {
     /// The backend.
     pub(crate) backend: StorageBackend,
+    /// Further clusters, for single resources.
+    pub(crate) overrides: Vec<OverrideCluster>,
     /// Prefix of all keys, with slashes at both ends: `/registry/`.
     pub(crate) prefix: String,
     /// Encoding of stored objects.
@@ -164,6 +166,15 @@ pub(crate) enum StorageBackend {
     Directory(EmbeddedStorage),
     /// Servers of the etcd API.
     Etcd(EtcdServers),
+}
+
+/// Storage cluster that `--etcd-servers-overrides` names.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct OverrideCluster {
+    /// Its members.
+    pub(crate) servers: EtcdServers,
+    /// Key prefixes of its resources, below the prefix of all keys; none if no entry for it has an effect.
+    pub(crate) prefixes: Vec<&'static str>,
 }
 
 /// Storage node in this process.

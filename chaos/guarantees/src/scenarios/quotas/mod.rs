@@ -110,6 +110,22 @@ async fn create_quota(client: &mut Client, quotas: &Collection) -> Result<(), Er
             wait.next(client).await?;
         }
     }
+
+    if client.options().has_separate_leases {
+        wait_for_watch_caches(client, quotas).await?;
+    }
+    Ok(())
+}
+
+/// Waits until the watch cache of each server has the quota as it is now.
+async fn wait_for_watch_caches(client: &mut Client, quotas: &Collection) -> Result<(), Error> {
+    let quota = client.require(quotas.get(QUOTA), &[]).await?.response();
+    let version = quota["metadata"]["resourceVersion"].as_str().unwrap_or_default();
+
+    for server in 0..client.servers() {
+        let request = quotas.get(QUOTA).with_parameter("resourceVersion", version);
+        client.require(request.to_server(server), &[]).await?;
+    }
     Ok(())
 }
 

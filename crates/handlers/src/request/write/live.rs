@@ -70,7 +70,7 @@ pub(super) async fn get_stored(ctx: &WriteContext, name: &str) -> Result<Option<
 
 async fn read(ctx: &WriteContext, name: &str) -> Result<Option<KeyValue>, Status> {
     let request = RangeRequest::new(KeyRange::key(ctx.key(name)));
-    let response = ctx.stages.run("storage", ctx.server.storage.range(request)).await;
+    let response = ctx.stages.run("storage", ctx.view().storage().range(request)).await;
     let response = response.map_err(|error| storage_status(&error))?;
     Ok(response.kvs.into_iter().next())
 }

@@ -1,0 +1,83 @@
+//! `--second-storage`: a storage cluster for Events and Leases, and its faults.
+//!
+//! Its members run in the network namespace of the test, which all API servers reach, and have plain
+//! directories.
+
+use super::plane::ControlPlane;
+use crate::cluster::{Bootstrap, Cluster, Member, Process};
+use crate::failure::Failure;
+use pintle_storage::suite::free_ports;
+use rand::Rng;
+
+const RESOURCES: [&str; 2] = ["/events", "coordination.k8s.io/leases"];
+/// Value of --initial-cluster-token.
+const TOKEN: &str = "chaos-second";
+
+/// Prepares as many members as the main cluster has.
+pub(super) fn members(main: &Cluster) -> Result<Vec<Member>, Failure> {
+    let ports = free_ports(2 * main.len())?;
+    let mut members = Vec::new();
+    for (index, ports) in ports.chunks(2).enumerate() {
+        let name = format!("second{index}");
+        let disk = main.directory.join(&name);
+        std::fs::create_dir_all(&disk)?;
+
+        members.push(Member {
+            process: Process::new(name, &main.members[0].process.binary, &main.directory, Vec::new()),
+            address: main.environment.network.own_address(),
+            client_port: ports[0],
+            peer_port: ports[1],
+            disk,
+            directories: 0,
+            bootstrap: Bootstrap::Together,
+        });
+    }
+
+    let arguments = |member: &Member| member.arguments(&members, TOKEN, &main.environment.certificates);
+    let all: Vec<Vec<String>> = members.iter().map(arguments).collect();
+    for (member, arguments) in members.iter_mut().zip(all) {
+        member.process.arguments = arguments;
+    }
+    Ok(members)
+}
+
+/// Flag of the API servers; `None` without members.
+pub(super) fn flag(members: &[Member]) -> Option<String> {
+    if members.is_empty() {
+        return None;
+    }
+    let servers: Vec<String> = members.iter().map(Member::client_url).collect();
+    let entries = RESOURCES.map(|resource| format!("{resource}#{}", servers.join(";")));
+
+    Some(format!("--etcd-servers-overrides={}", entries.join(",")))
+}
+
+impl ControlPlane {
+    pub(super) async fn kill_second_member(&mut self) -> Result<(), Failure> {
+        let index = self.nemesis.random.random_range(0..self.second.len());
+        self.nemesis.kill_process(&mut self.second[index].process).await?;
+        self.nemesis.rest(10..1500).await;
+
+        self.second[index].process.start()
+    }
+
+    /// Writes of the main cluster's resources must continue.
+    pub(super) async fn kill_second_cluster(&mut self) -> Result<(), Failure> {
+        for member in &mut self.second {
+            self.nemesis.kill_process(&mut member.process).await?;
+        }
+        self.nemesis.rest(500..5000).await;
+        self.nemesis.expect_progress().await;
+
+        self.second.iter_mut().try_for_each(|member| member.process.start())
+    }
+
+    /// The same with requests that hang, and that may be applied after their quotas were counted again.
+    pub(super) async fn hold_second_cluster(&mut self) -> Result<(), Failure> {
+        self.second.iter().try_for_each(|member| member.process.hold(true))?;
+        self.nemesis.rest(500..7000).await;
+        self.nemesis.expect_progress().await;
+
+        self.second.iter().try_for_each(|member| member.process.hold(false))
+    }
+}
