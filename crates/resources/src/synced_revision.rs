@@ -2,7 +2,7 @@
 
 use pintle_config::cache_status;
 use pintle_meta::Status;
-use pintle_storage::Revision;
+use pintle_storage::{ClusterRevision, Revision};
 use pintle_watchcache::ResourceView;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -25,7 +25,8 @@ impl SyncedRevision {
     ///
     /// # Errors
     /// 503 or 504 if that takes some seconds.
-    pub async fn wait_for(&self, view: &ResourceView, revision: Revision) -> Result<(), Status> {
+    pub async fn wait_for(&self, view: &ResourceView, revision: ClusterRevision) -> Result<(), Status> {
+        let revision = view.revision_after(revision).await.map_err(cache_status)?;
         view.wait_for_revision(revision).await.map_err(cache_status)?;
 
         // The loop only runs after a change.

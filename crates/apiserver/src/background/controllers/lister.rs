@@ -8,7 +8,7 @@ use pintle_meta::value::parse;
 use pintle_meta::{Object, ObjectMut, Status, Str, Value};
 use pintle_resources::{API_REGISTRATION_GROUP, ResourceEndpoint, decode_entry};
 use pintle_schema::Resource;
-use pintle_storage::Revision;
+use pintle_storage::ClusterRevision;
 use pintle_watchcache::{
     Delivery, Entry, Freshness, Informer, ListRequest, ResourceView, Snapshot, WatchEvent,
 };
@@ -99,9 +99,10 @@ impl Lister {
         namespace: &str,
         name: &str,
         freshness: Freshness,
-    ) -> Result<(Option<Arc<Entry>>, Revision), Status> {
+    ) -> Result<(Option<Arc<Entry>>, ClusterRevision), Status> {
         let key = self.view.key(self.endpoint.is_namespaced().then_some(namespace), name);
-        self.view.get(&key, freshness).await.map(|found| (found.entry, found.revision)).map_err(cache_status)
+        let found = self.view.get(&key, freshness).await.map_err(cache_status)?;
+        Ok((found.entry, ClusterRevision::new(self.view.cluster(), found.revision)))
     }
 
     pub(super) async fn get(
@@ -191,7 +192,7 @@ impl Lister {
 
 /// Waits until this server knows every resource that existed at `revision`. Another server may have stored
 /// objects for a CRD or an APIService that this one has not read yet.
-pub(super) async fn wait_for_resources(server: &Server, revision: Revision) -> Result<(), Status> {
+pub(super) async fn wait_for_resources(server: &Server, revision: ClusterRevision) -> Result<(), Status> {
     server.crds.synced_revision().wait_for(server.crds.cached().view(), revision).await?;
 
     let api_services = Lister::built_in(server, API_REGISTRATION_GROUP, "apiservices");
