@@ -5,6 +5,7 @@
 
 pub mod decode;
 pub mod defaults;
+mod feature_gates;
 mod field_mask;
 pub mod form;
 mod json_path;
@@ -26,6 +27,7 @@ pub mod validation;
 pub mod validation_rules;
 pub mod yaml;
 
+pub use feature_gates::{FeatureGate, FeatureGates};
 pub use field_mask::FieldMask;
 pub use json_path::JsonPath;
 pub use resource::Resource;

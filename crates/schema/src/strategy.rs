@@ -91,7 +91,8 @@ pub trait Strategy: Debug + Send + Sync {
         self.prepare_for_update(object, old, ctx);
     }
 
-    /// Whether a write through `subresource` restores `member`, which it does not own. True for most kinds.
+    /// Whether a write through `subresource` restores `member`, which it does not own. True for most kinds. A write
+    /// of the whole object has the subresource "".
     fn resets_field(&self, _subresource: &str, _member: &str) -> bool {
         true
     }

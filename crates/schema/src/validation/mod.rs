@@ -27,6 +27,7 @@ pub use nesting::nesting;
 pub use quantity::{non_negative_quantity, positive_quantity, quantity};
 pub use selector::{label_selector, requirement};
 
+use crate::FeatureGates;
 use object_meta::NameCheck;
 use pintle_meta::names;
 use std::fmt::Debug;
@@ -42,6 +43,8 @@ pub struct ValidationContext<'a> {
     pub user: UserInfo<'a>,
     /// Whether privileged containers are allowed.
     pub allow_privileged: bool,
+    /// Feature gates of the server.
+    pub gates: FeatureGates,
     /// Whether the resource is namespaced.
     pub namespaced: bool,
     /// Name rule of the resource.
@@ -56,6 +59,7 @@ impl Default for ValidationContext<'_> {
             now_unix_seconds: 0,
             user: UserInfo::default(),
             allow_privileged: false,
+            gates: FeatureGates::default(),
             namespaced: false,
             name_check: names::name_is_dns_subdomain,
         }
