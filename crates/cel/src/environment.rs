@@ -112,6 +112,16 @@ impl Environment {
         self
     }
 
+    /// Adds `includes`, which selectors of devices have if attributes may be lists.
+    #[must_use]
+    pub fn with_includes(mut self) -> Environment {
+        let functions = Arc::make_mut(&mut self.functions);
+        for declaration in library::devices::declarations() {
+            add(functions, declaration);
+        }
+        self
+    }
+
     /// Adds the types and functions with which mutating admission policies describe their changes.
     #[must_use]
     pub fn with_patch_types(mut self) -> Environment {

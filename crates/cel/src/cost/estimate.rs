@@ -229,6 +229,7 @@ impl<'a> Estimator<'a> {
             }
             ("starts_with_string" | "ends_with_string", _, [part]) => plain(size(part).scaled(CHARACTER)),
             ("in_list", _, [_, list]) => plain(size(list)),
+            ("dra_includes_dyn_dyn", ..) => plain(Range { min: 0, max: crate::library::devices::VALUES_MAX }),
             ("matches_string", Some(text), [pattern]) => {
                 let text = size(text).plus(Range::fixed(1)).scaled(CHARACTER);
                 plain(text.times(size(pattern).scaled(PATTERN_CHARACTER)))

@@ -2,6 +2,7 @@
 
 mod authorizer;
 mod conversions;
+pub(crate) mod devices;
 pub(crate) mod format;
 mod formats;
 pub(crate) mod json_patch;
