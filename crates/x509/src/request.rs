@@ -20,7 +20,8 @@ pub struct CertificateRequest {
     pub subject: Subject,
     /// Requested subject alternative names.
     pub names: AltNames,
-    key: PublicKey,
+    /// Key to be certified.
+    pub key: PublicKey,
     /// Signed part of the request (CertificationRequestInfo).
     signed: Vec<u8>,
     algorithm: Algorithm,
