@@ -3,6 +3,7 @@
 use crate::catalog;
 use pintle_meta::value::parse;
 use pintle_meta::{Map, Object, Value};
+use pintle_schema::object_meta::set_meta;
 use pintle_schema::types::Type;
 use pintle_schema::{Struct, decode};
 
@@ -61,6 +62,25 @@ fn insert(map: &mut Value, path: &[&str], value: Value) {
     if let (Value::Map(map), [key]) = (map, path) {
         map.insert(*key, value);
         map.sort();
+    }
+}
+
+/// Sets the status of `old`, or an empty one, in a kind whose writes of the whole object own a status that they can not
+/// change.
+pub(crate) fn keep_status(ty: &Struct, object: &mut Value, old: Option<&Value>) {
+    let status = old.map_or_else(Value::map, |old| old["status"].clone());
+    set(ty, object, "status", status);
+}
+
+/// Restores the metadata that a write through a subresource can not change.
+///
+/// Upstream: metav1.ResetObjectMetaForStatus
+pub(crate) fn keep_metadata(ty: &Struct, object: &mut Value, old: &Value) {
+    for key in ["deletionTimestamp", "generation", "labels", "annotations", "finalizers", "ownerReferences"] {
+        match old.metadata().and_then(|meta| meta.get(key)) {
+            Some(value) => set_meta(ty, object, key, value.clone()),
+            None => drop(object.take_at(&["metadata", key])),
+        }
     }
 }
 

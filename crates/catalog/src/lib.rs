@@ -24,6 +24,7 @@ mod cells;
 mod configuration;
 pub mod custom;
 mod document_type;
+pub mod feature_gates;
 pub mod fields;
 mod load;
 mod openapi;

@@ -1,6 +1,7 @@
 //! Quality of service class of a pod.
 
 use crate::cells::is_set;
+use crate::feature_gates::{FeatureGates, Gate};
 use pintle_meta::{Map, Quantity, Value};
 
 /// Resources that decide the class.
@@ -10,10 +11,10 @@ const NAMES: [&str; 2] = ["cpu", "memory"];
 type Sums = [Option<Quantity>; 2];
 
 /// `Guaranteed` if all requests equal their limits, `BestEffort` if there are none, `Burstable` otherwise.
-pub fn quality_of_service(pod: &Value) -> &'static str {
+pub fn quality_of_service(pod: &Value, gates: FeatureGates) -> &'static str {
     let (mut requests, mut limits) = (Sums::default(), Sums::default());
     let mut all_limited = true;
-    if is_set(pod, &["spec", "resources"]) {
+    if gates.is_enabled(Gate::PodLevelResources) && is_set(pod, &["spec", "resources"]) {
         let whole = &pod["spec"]["resources"];
         add(&mut requests, whole.get("requests"));
         let found = add(&mut limits, whole.get("limits"));
@@ -85,7 +86,7 @@ mod tests {
             (format!(r#"{{"resources":{{"requests":{both}}},"containers":[{{}}]}}"#), "Burstable"),
         ] {
             let pod = Value::from([("spec", parse(spec.as_bytes()).unwrap())]);
-            assert_eq!(quality_of_service(&pod), quality, "{spec}");
+            assert_eq!(quality_of_service(&pod, FeatureGates::default()), quality, "{spec}");
         }
     }
 }

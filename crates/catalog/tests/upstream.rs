@@ -10,7 +10,7 @@ use std::path::Path;
 
 /// Functions that are not ported yet: mostly policies and configuration files. Lower this number after
 /// porting some.
-const MISSING_MAX: usize = 135;
+const MISSING_MAX: usize = 111;
 /// Modules with validation.
 const MODULES: [&str; 3] = ["src/validation", "../schema/src/validation", "../schema/src/scale.rs"];
 /// Marker of functions in the table. Comments name other functions with `See upstream: `.

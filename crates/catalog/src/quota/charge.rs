@@ -103,7 +103,7 @@ impl Change {
             return Ok(None);
         }
         if self.evaluator.kind == EvaluatorKind::Pods
-            && let Some(why) = pods::unspecified(&self.object, &limits)
+            && let Some(why) = pods::unspecified(&self.object, &limits, self.evaluator.gates)
         {
             return Err(format!("failed quota: {}: {why}", quota.name()));
         }

@@ -5,6 +5,7 @@
 
 use super::{count, pods};
 use crate::amounts::{Amounts, most, plus};
+use crate::feature_gates::{FeatureGates, Gate};
 use pintle_meta::{Object, Str, Value};
 use std::collections::BTreeMap;
 
@@ -18,15 +19,20 @@ const POD_CLAIM_ANNOTATION: &str = "resource.kubernetes.io/extended-resource-cla
 const DEVICES_MAX: i64 = 32;
 
 /// What the usage of ResourceClaims depends on besides the claims.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct ExtendedResources {
     /// `extendedResourceName` by device class; empty for a class without one.
     names: BTreeMap<Str, Str>,
     /// Usage of pods, which a quota has counted already, by the [`exemption_key`] of their claim.
     counted: BTreeMap<[Str; 3], Amounts>,
+    gates: FeatureGates,
 }
 
 impl ExtendedResources {
+    pub(super) fn new(gates: FeatureGates) -> ExtendedResources {
+        ExtendedResources { names: BTreeMap::new(), counted: BTreeMap::new(), gates }
+    }
+
     /// Adds a DeviceClass.
     pub fn add_class(&mut self, class: &Value) {
         self.names.insert(class.name().into(), class.text_at(&["spec", "extendedResourceName"]).into());
@@ -61,7 +67,7 @@ impl ExtendedResources {
             && is_owned(claim)
             && is_claim_of_pod
         {
-            self.counted.insert(key, pods::usage(pod, now_unix_seconds));
+            self.counted.insert(key, pods::usage(pod, now_unix_seconds, self.gates));
         }
     }
 
@@ -88,6 +94,10 @@ impl ExtendedResources {
                 plus(&mut extended, &Amounts::from([(format!("requests.{name}").into(), devices.clone())]));
             }
             usage.insert(format!("{class}{CLASS_SUFFIX}").into(), devices);
+        }
+
+        if !self.gates.is_enabled(Gate::DRAExtendedResource) {
+            return usage;
         }
 
         let counted = exemption_key(claim).and_then(|key| self.counted.get(&key));

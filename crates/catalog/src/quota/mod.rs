@@ -15,6 +15,7 @@ pub use charge::{Change, ChargeError, LimitedResource};
 pub use devices::ExtendedResources;
 
 use crate::amounts::{Amounts, plus};
+use crate::feature_gates::{FeatureGates, Gate};
 use pintle_meta::quantity::Format;
 use pintle_meta::{GroupResource, Quantity, Str, Value};
 use scope::Scope;
@@ -25,6 +26,7 @@ pub struct Evaluator {
     resource: GroupResource,
     kind: EvaluatorKind,
     extended: ExtendedResources,
+    gates: FeatureGates,
 }
 
 /// What objects use besides their number.
@@ -49,7 +51,7 @@ const COUNTED_BY_PLURAL: [&str; 6] = [
 
 impl Evaluator {
     /// Evaluator of a namespaced resource that is stored; `None` for events, which no quota counts.
-    pub fn of(resource: &GroupResource) -> Option<Evaluator> {
+    pub fn of(resource: &GroupResource, gates: FeatureGates) -> Option<Evaluator> {
         let kind = match (resource.group.as_str(), resource.resource.as_str()) {
             ("" | "events.k8s.io", "events") => return None,
             ("", "pods") => EvaluatorKind::Pods,
@@ -58,12 +60,14 @@ impl Evaluator {
             ("resource.k8s.io", "resourceclaims") => EvaluatorKind::DeviceClaims,
             _ => EvaluatorKind::CountOnly,
         };
-        Some(Evaluator { resource: resource.clone(), kind, extended: ExtendedResources::default() })
+        Some(Evaluator { resource: resource.clone(), kind, extended: ExtendedResources::new(gates), gates })
     }
 
     /// For ResourceClaims, what the caller must fill before it asks for names or usage; else `None`.
     pub fn extended_resources(&mut self) -> Option<&mut ExtendedResources> {
-        if self.kind == EvaluatorKind::DeviceClaims { Some(&mut self.extended) } else { None }
+        let is_needed =
+            self.kind == EvaluatorKind::DeviceClaims && self.gates.is_enabled(Gate::DRAExtendedResource);
+        if is_needed { Some(&mut self.extended) } else { None }
     }
 
     /// Whether a create (without `old`) or an update can raise the usage.
@@ -98,7 +102,7 @@ impl Evaluator {
     /// What an object uses at this time.
     pub fn usage(&self, object: &Value, now_unix_seconds: i64) -> Amounts {
         let mut usage = match self.kind {
-            EvaluatorKind::Pods => pods::usage(object, now_unix_seconds),
+            EvaluatorKind::Pods => pods::usage(object, now_unix_seconds, self.gates),
             EvaluatorKind::Services => services::usage(object),
             EvaluatorKind::VolumeClaims => claims::volume_usage(object),
             EvaluatorKind::DeviceClaims => self.extended.usage(object),
@@ -135,7 +139,7 @@ impl Evaluator {
 
     fn is_in_scope(&self, scope: &Scope<'_>, object: &Value) -> bool {
         match self.kind {
-            EvaluatorKind::Pods => pods::is_in_scope(scope, object),
+            EvaluatorKind::Pods => pods::is_in_scope(scope, object, self.gates),
             EvaluatorKind::VolumeClaims => claims::is_in_scope(scope, object),
             EvaluatorKind::Services | EvaluatorKind::DeviceClaims | EvaluatorKind::CountOnly => false,
         }

@@ -4,6 +4,7 @@ use super::count;
 use super::devices::IMPLICIT_PREFIX;
 use super::scope::Scope;
 use crate::amounts::{Amounts, most, plus, quantities, total};
+use crate::feature_gates::{FeatureGates, Gate};
 use crate::quality_of_service::quality_of_service;
 use pintle_meta::time::Time;
 use pintle_meta::{Object, Str, Value};
@@ -32,11 +33,12 @@ fn is_extended(name: &str) -> bool {
 }
 
 /// Upstream: core.PodUsageFunc
-pub(super) fn usage(pod: &Value, now_unix_seconds: i64) -> Amounts {
+pub(super) fn usage(pod: &Value, now_unix_seconds: i64, gates: FeatureGates) -> Amounts {
     if has_ended(pod, now_unix_seconds) {
         return Amounts::new();
     }
-    let (mut requests, mut limits) = (effective(pod, "requests"), effective(pod, "limits"));
+    let mut requests = effective(pod, "requests", gates);
+    let mut limits = effective(pod, "limits", gates);
     let mut overhead = quantities(&pod["spec"]["overhead"]);
     plus(&mut requests, &overhead);
     // A resource without a limit stays unlimited.
@@ -60,7 +62,7 @@ fn has_ended(pod: &Value, now_unix_seconds: i64) -> bool {
 /// Resources at the level of the pod count as its spec has them, whatever its status says.
 ///
 /// Upstream: resource.PodRequests, resource.PodLimits
-fn effective(pod: &Value, list: &str) -> Amounts {
+fn effective(pod: &Value, list: &str, gates: FeatureGates) -> Amounts {
     let spec = &pod["spec"];
     let status = &pod["status"];
     let conditions = status.items_at(&["conditions"]);
@@ -89,7 +91,10 @@ fn effective(pod: &Value, list: &str) -> Amounts {
         }
         amounts
     });
-    amounts.extend(quantities(&spec["resources"][list]).into_iter().filter(|(name, _)| is_pod_level(name)));
+    if gates.is_enabled(Gate::PodLevelResources) {
+        amounts
+            .extend(quantities(&spec["resources"][list]).into_iter().filter(|(name, _)| is_pod_level(name)));
+    }
     amounts
 }
 
@@ -114,10 +119,11 @@ fn by_quota_name(requests: Amounts, limits: Amounts) -> Amounts {
 }
 
 /// Error for containers that lack a value for a limited resource. Upstream: core.podEvaluator.Constraints
-pub(super) fn unspecified(pod: &Value, limited: &Amounts) -> Option<String> {
+pub(super) fn unspecified(pod: &Value, limited: &Amounts, gates: FeatureGates) -> Option<String> {
     let spec = &pod["spec"];
     let of_pod = ["requests", "limits"].into_iter().filter_map(|list| spec["resources"][list].as_map());
-    if of_pod.flat_map(|amounts| amounts.keys()).any(|name| is_pod_level(name)) {
+    let has_pod_level = of_pod.flat_map(|amounts| amounts.keys()).any(|name| is_pod_level(name));
+    if has_pod_level && gates.is_enabled(Gate::PodLevelResources) {
         return None;
     }
     let missing = REQUIRED.into_iter().filter(|name| limited.contains_key(*name)).filter_map(|name| {
@@ -136,9 +142,9 @@ pub(super) fn is_terminating(pod: &Value) -> bool {
     pod["spec"]["activeDeadlineSeconds"].as_int().is_some_and(|seconds| seconds >= 0)
 }
 
-pub(super) fn is_in_scope(scope: &Scope<'_>, pod: &Value) -> bool {
+pub(super) fn is_in_scope(scope: &Scope<'_>, pod: &Value, gates: FeatureGates) -> bool {
     let is_best_effort = || match pod.text_at(&["status", "qosClass"]) {
-        "" => quality_of_service(pod) == "BestEffort",
+        "" => quality_of_service(pod, gates) == "BestEffort",
         class => class == "BestEffort",
     };
     match scope.name {

@@ -6,7 +6,7 @@ fn json(text: &str) -> Value {
 }
 
 fn change(group: &str, resource: &str, object: &str, old: Option<&str>) -> Change {
-    let evaluator = Evaluator::of(&GroupResource::new(group, resource)).unwrap();
+    let evaluator = Evaluator::of(&GroupResource::new(group, resource), FeatureGates::default()).unwrap();
     Change { evaluator, object: json(object), old: old.map(json), is_status: false, now_unix_seconds: 0 }
 }
 

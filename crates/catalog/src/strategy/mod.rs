@@ -14,6 +14,7 @@ mod core;
 mod discovery;
 mod events;
 mod flowcontrol;
+mod gated_fields;
 mod image;
 mod networking;
 mod pod_features;
@@ -29,7 +30,20 @@ mod storagemigration;
 pub use core::service_allocation;
 pub(crate) use removed_versions::removed_versions;
 
-use pintle_schema::{DefaultStrategy, Strategy};
+use pintle_schema::{DefaultStrategy, FeatureGates, Resource, Strategy};
+use std::sync::Arc;
+
+/// Strategy of a built-in resource on a server with these gates. Defaults and reset fields are needed
+/// where there is no context, so the few strategies in which they depend on a gate hold the gates themselves.
+pub fn with_gates(resource: &Resource, gates: FeatureGates) -> Arc<dyn Strategy> {
+    match (resource.group.as_str(), resource.names.kind.as_str()) {
+        ("", "Pod") => Arc::new(core::Pod { gates }),
+        ("apps", "StatefulSet") => Arc::new(apps::StatefulSet { gates }),
+        ("networking.k8s.io", "ServiceCIDR") => Arc::new(networking::ServiceCidr { gates }),
+        ("storage.k8s.io", "CSIDriver") => Arc::new(storage::CsiDriver { gates }),
+        _ => Arc::clone(&resource.strategy),
+    }
+}
 
 /// Strategy of a kind.
 pub fn of(group: &str, kind: &str) -> Box<dyn Strategy> {

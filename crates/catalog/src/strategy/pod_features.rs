@@ -1,42 +1,51 @@
 //! Fields of pod specs whose feature gates are off: they are dropped, unless the old object has them.
 
-use crate::cells::is_set;
+use super::gated_fields::{GatedFields, drop_gated_below, gated, has, remove};
+use crate::feature_gates::{FeatureGates, Gate};
 use crate::fields::{at_mut, items_mut};
+use crate::validation::uses_restart_rules;
 use pintle_meta::Value;
 
 /// Lists of containers of a pod spec.
 const CONTAINERS: [&str; 3] = ["containers", "initContainers", "ephemeralContainers"];
 
-/// Sources of projected volumes whose feature gates are off.
-const SOURCES: [&str; 2] = ["clusterTrustBundle", "podCertificate"];
+/// Upstream: pod.dropDisabledFields
+const FIELDS: [GatedFields; 7] = [
+    gated(Gate::ClusterTrustBundleProjection, &["volumes.*.projected.sources.*.clusterTrustBundle"]),
+    gated(Gate::EnvFiles, &["containers|initContainers|ephemeralContainers.*.env.*.valueFrom.fileKeyRef"]),
+    gated(Gate::GenericWorkload, &["schedulingGroup"]),
+    gated(Gate::HostnameOverride, &["hostnameOverride"]),
+    gated(Gate::MatchLabelKeysInPodTopologySpread, &["topologySpreadConstraints.*.matchLabelKeys"]),
+    gated(Gate::PodCertificateRequest, &["volumes.*.projected.sources.*.podCertificate"]),
+    gated(Gate::PodLevelResources, &["resources"]).kept_by(&["resources.requests|limits.*"]),
+];
+
+const STOP_SIGNALS: GatedFields = gated(
+    Gate::ContainerStopSignals,
+    &["containers|initContainers|ephemeralContainers.*.lifecycle.stopSignal"],
+);
+
+const RESTART_RULES: &str =
+    "containers|initContainers|ephemeralContainers.*.restartPolicy|restartPolicyRules";
 
 /// Drops the fields from the pod spec at `path` of `object`, which replaces `old`.
-pub(super) fn drop_disabled(object: &mut Value, old: Option<&Value>, path: &[&str]) {
-    let before = old.and_then(|old| old.at(path));
+pub(super) fn drop_disabled(object: &mut Value, old: Option<&Value>, path: &[&str], gates: FeatureGates) {
+    drop_gated_below(path, &FIELDS, object, old, gates);
+
     let Some(spec) = object.at(path) else { return };
-    let in_use = |uses: fn(&Value) -> bool| before.is_some_and(uses);
-    let signals = uses_stop_signal(spec) && !in_use(uses_stop_signal);
-    let group = uses_scheduling_group(spec) && !in_use(uses_scheduling_group);
-    let sources = SOURCES
-        .map(|source| uses_source(spec, source) && !before.is_some_and(|old| uses_source(old, source)));
-    if !(signals || group || sources.contains(&true)) {
-        return;
-    }
-    let Some(spec) = at_mut(object, path) else { return };
-    if signals {
+    let old = old.and_then(|old| old.at(path));
+    let drops_signals = STOP_SIGNALS.drops_from(spec, old, gates);
+    let drops_rules = !gates.is_enabled(Gate::ContainerRestartRules)
+        && has(spec, RESTART_RULES)
+        && !old.is_some_and(uses_restart_rules);
+
+    if drops_signals && let Some(spec) = at_mut(object, path) {
         for list in CONTAINERS {
             items_mut(spec, &[list]).iter_mut().for_each(drop_stop_signal);
         }
     }
-    if group {
-        spec.take_at(&["schedulingGroup"]);
-    }
-    for (source, _) in SOURCES.iter().zip(sources).filter(|(_, dropped)| *dropped) {
-        for volume in items_mut(spec, &["volumes"]) {
-            items_mut(volume, &["projected", "sources"])
-                .iter_mut()
-                .for_each(|item| drop(item.take_at(&[source])));
-        }
+    if drops_rules && let Some(spec) = at_mut(object, path) {
+        drop_restart_rules(spec);
     }
 }
 
@@ -48,19 +57,17 @@ fn drop_stop_signal(container: &mut Value) {
     }
 }
 
-fn uses_stop_signal(spec: &Value) -> bool {
-    let uses = |container: &Value| is_set(container, &["lifecycle", "stopSignal"]);
-    CONTAINERS.iter().any(|list| spec.items_at(&[list]).iter().any(uses))
-}
-
-fn uses_scheduling_group(spec: &Value) -> bool {
-    is_set(spec, &["schedulingGroup"])
-}
-
-fn uses_source(spec: &Value, source: &str) -> bool {
-    let mut sources =
-        spec.items_at(&["volumes"]).iter().flat_map(|volume| volume.items_at(&["projected", "sources"]));
-    sources.any(|item| is_set(item, &[source]))
+/// Sidecars keep their policy: they are older than the gate.
+///
+/// Upstream: pod.dropContainerRestartRules
+fn drop_restart_rules(spec: &mut Value) {
+    remove(spec, "containers|ephemeralContainers.*.restartPolicy|restartPolicyRules");
+    for container in items_mut(spec, &["initContainers"]) {
+        container.take_at(&["restartPolicyRules"]);
+        if container.text_at(&["restartPolicy"]) != "Always" {
+            container.take_at(&["restartPolicy"]);
+        }
+    }
 }
 
 #[cfg(test)]
@@ -74,13 +81,13 @@ mod tests {
     fn drops_disabled_fields_unless_old_object_has_them() {
         let spec = parse(SPEC.as_bytes()).unwrap();
         let mut made = spec.clone();
-        drop_disabled(&mut made, None, &[]);
+        drop_disabled(&mut made, None, &[], FeatureGates::default());
         assert_eq!(
             String::from_utf8(to_json(&made)).unwrap(),
             r#"{"containers":[{}],"volumes":[{"projected":{"sources":[{}]}}]}"#
         );
         let mut kept = spec.clone();
-        drop_disabled(&mut kept, Some(&spec), &[]);
+        drop_disabled(&mut kept, Some(&spec), &[], FeatureGates::default());
         assert_eq!(kept, spec);
     }
 }

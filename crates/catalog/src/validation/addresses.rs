@@ -1,21 +1,23 @@
 //! IP addresses and CIDRs in fields that are older than their strict validation, and addresses of endpoints.
 
 use super::lookup::Lookup;
+use crate::feature_gates::{FeatureGates, Gate};
 use pintle_meta::names;
-use pintle_meta::net::{is_link_local, is_link_local_multicast, parse_ip};
+use pintle_meta::net::{Cidr, is_link_local, is_link_local_multicast, parse_ip};
 use pintle_schema::validation::{ErrorList, FieldValue};
 use std::net::IpAddr;
 
-/// IP address in any form that kube-apiserver ever accepted. Values in `kept`, those of the old object, are always
-/// valid. Returns whether this one is.
+/// IP address by the rules of [`legacy_ip_errors`]. Values in `kept`, those of the old object, are always valid.
+/// Returns whether this one is.
 ///
 /// Upstream: core.IsValidIPForLegacyField
 pub(in crate::validation) fn legacy_ip(
     address: &FieldValue<'_>,
     kept: &Lookup<&str>,
+    gates: FeatureGates,
     errors: &mut ErrorList,
 ) -> bool {
-    legacy(address, names::legacy_ip_address, kept, errors)
+    legacy(address, legacy_ip_errors(address.text(), gates), kept, errors)
 }
 
 /// CIDR by the rules of [`legacy_ip`].
@@ -24,18 +26,35 @@ pub(in crate::validation) fn legacy_ip(
 pub(in crate::validation) fn legacy_cidr(
     range: &FieldValue<'_>,
     kept: &Lookup<&str>,
+    gates: FeatureGates,
     errors: &mut ErrorList,
 ) -> bool {
-    legacy(range, names::legacy_cidr, kept, errors)
+    legacy(range, legacy_cidr_errors(range.text(), gates), kept, errors)
+}
+
+/// Errors of an IP address that need not be canonical. Leading zeros and IPv4-mapped IPv6 are ambiguous, and only valid
+/// without the gate.
+pub(in crate::validation) fn legacy_ip_errors(text: &str, gates: FeatureGates) -> Vec<String> {
+    if !gates.is_enabled(Gate::StrictIPCIDRValidation) && parse_ip(text).is_some() {
+        return Vec::new();
+    }
+    names::legacy_ip_address(text)
+}
+
+/// [`legacy_ip_errors`] for a CIDR. Without the gate it may also have bits set beyond its prefix.
+pub(in crate::validation) fn legacy_cidr_errors(text: &str, gates: FeatureGates) -> Vec<String> {
+    if !gates.is_enabled(Gate::StrictIPCIDRValidation) && Cidr::parse(text).is_some() {
+        return Vec::new();
+    }
+    names::legacy_cidr(text)
 }
 
 fn legacy(
     field: &FieldValue<'_>,
-    rule: fn(&str) -> Vec<String>,
+    messages: Vec<String>,
     kept: &Lookup<&str>,
     errors: &mut ErrorList,
 ) -> bool {
-    let messages = rule(field.text());
     let taken = messages.is_empty() || kept.has(field.text());
     if !taken {
         errors.extend(field.each_invalid(messages));

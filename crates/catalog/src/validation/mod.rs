@@ -1,7 +1,6 @@
 //! Validation of the built-in kinds, in the order of kube-apiserver's errors: a directory per group, a file
-//! per kind. Of a kind without one only the metadata is validated; this includes kinds that are off by
-//! default, such as ClusterTrustBundle and DeviceTaintRule. This module never uses `strategy/`, which may use
-//! this one.
+//! per kind. Of a kind without one only the metadata is validated. This module never uses `strategy/`,
+//! which may use this one.
 
 mod addresses;
 mod admissionregistration;
@@ -15,6 +14,7 @@ mod batch;
 mod certificates;
 mod coordination;
 mod core;
+mod declarative;
 mod discovery;
 mod events;
 mod flowcontrol;
@@ -37,6 +37,7 @@ mod webhook;
 pub use addresses::is_endpoint_ip;
 pub use certificates::parse_certificate_request;
 pub(crate) use core::cluster_ips;
+pub(crate) use pod::uses_restart_rules;
 
 use pintle_schema::{MetadataValidation, Validation};
 

@@ -54,14 +54,14 @@ impl Strategy for DaemonSet {
         ])
     }
 
-    fn prepare_for_create(&self, object: &mut Value, _ctx: &ValidationContext<'_>) {
-        drop_disabled(object, None, &POD_SPEC);
+    fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
+        drop_disabled(object, None, &POD_SPEC, ctx.gates);
         let first = generation(object).max(1);
         set_at(ty(), object, &GENERATION, first.to_string());
     }
 
-    fn prepare_for_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
-        drop_disabled(object, Some(old), &POD_SPEC);
+    fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        drop_disabled(object, Some(old), &POD_SPEC, ctx.gates);
         let (new, before) = (FieldValue::root(object, ty()), FieldValue::root(old, ty()));
         let changed = !new.get("spec.template").is_equal(&before.get("spec.template"));
         let number = generation(old).saturating_add(i64::from(changed));

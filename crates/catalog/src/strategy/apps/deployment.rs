@@ -2,7 +2,9 @@
 
 use super::annotations::number;
 use crate::cells::{count_at, is_set};
+use crate::feature_gates::Gate;
 use crate::fields::{at_mut, definition, set_at};
+use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
 use crate::strategy::pod_features::drop_disabled;
 use crate::strategy::pod_template::{self, default_template, names_and_images};
 use pintle_meta::{LabelSelector, Value};
@@ -17,6 +19,9 @@ pub(in crate::strategy) const ROLLBACK: &str = "deprecated.deployment.rollback.t
 
 /// Path of the pod spec.
 const POD_SPEC: [&str; 3] = ["spec", "template", "spec"];
+
+const FIELDS: [GatedFields; 1] =
+    [gated(Gate::DeploymentReplicaSetTerminatingReplicas, &["status.terminatingReplicas"])];
 
 /// apps Deployment.
 #[derive(Debug)]
@@ -58,13 +63,14 @@ impl Strategy for Deployment {
         &[ROLLBACK]
     }
 
-    fn prepare_for_create(&self, object: &mut Value, _ctx: &ValidationContext<'_>) {
-        drop_disabled(object, None, &POD_SPEC);
+    fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
+        drop_disabled(object, None, &POD_SPEC, ctx.gates);
         canonical_rollback(object);
     }
 
-    fn prepare_for_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
-        drop_disabled(object, Some(old), &POD_SPEC);
+    fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        drop_disabled(object, Some(old), &POD_SPEC, ctx.gates);
+        drop_gated(&FIELDS, object, Some(old), ctx.gates);
         canonical_rollback(object);
     }
 

@@ -9,6 +9,8 @@ mod stateful_set;
 
 pub(super) use daemon_set::GENERATION;
 pub(super) use deployment::ROLLBACK;
+pub(super) use stateful_set::StatefulSet;
+
 use pintle_schema::Strategy;
 
 /// Strategy of a kind in this group; `None` for the default one.
@@ -18,7 +20,7 @@ pub(super) fn of(kind: &str) -> Option<Box<dyn Strategy>> {
         "DaemonSet" => Box::new(daemon_set::DaemonSet),
         "Deployment" => Box::new(deployment::Deployment),
         "ReplicaSet" => Box::new(replica_set::ReplicaSet),
-        "StatefulSet" => Box::new(stateful_set::StatefulSet),
+        "StatefulSet" => Box::new(StatefulSet::default()),
         _ => return None,
     })
 }

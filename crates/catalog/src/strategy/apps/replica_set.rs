@@ -1,5 +1,7 @@
 //! ReplicaSet.
 
+use crate::feature_gates::Gate;
+use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
 use crate::strategy::pod_features::drop_disabled;
 use crate::strategy::pod_template::{self, default_template, names_and_images};
 use pintle_meta::Value;
@@ -8,6 +10,9 @@ use pintle_schema::{FieldMask, Strategy, ValidationContext};
 
 /// Path of the pod spec.
 const POD_SPEC: [&str; 3] = ["spec", "template", "spec"];
+
+const FIELDS: [GatedFields; 1] =
+    [gated(Gate::DeploymentReplicaSetTerminatingReplicas, &["status.terminatingReplicas"])];
 
 /// apps ReplicaSet.
 #[derive(Debug)]
@@ -26,12 +31,13 @@ impl Strategy for ReplicaSet {
         FieldMask::At(&[("spec", FieldMask::At(&[("template", pod_template::INPUTS)]))])
     }
 
-    fn prepare_for_create(&self, object: &mut Value, _ctx: &ValidationContext<'_>) {
-        drop_disabled(object, None, &POD_SPEC);
+    fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
+        drop_disabled(object, None, &POD_SPEC, ctx.gates);
     }
 
-    fn prepare_for_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
-        drop_disabled(object, Some(old), &POD_SPEC);
+    fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        drop_disabled(object, Some(old), &POD_SPEC, ctx.gates);
+        drop_gated(&FIELDS, object, Some(old), ctx.gates);
     }
 
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {

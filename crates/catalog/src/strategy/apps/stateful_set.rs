@@ -1,7 +1,9 @@
 //! StatefulSet.
 
 use crate::cells::{count_at, is_set};
+use crate::feature_gates::{FeatureGates, Gate};
 use crate::fields::{definition, items_mut, set, set_at};
+use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
 use crate::strategy::pod_features::drop_disabled;
 use crate::strategy::pod_template::{self, default_template, names_and_images};
 use pintle_meta::Value;
@@ -15,14 +17,19 @@ const STRATEGY: [&str; 2] = ["spec", "updateStrategy"];
 const PARTITION: [&str; 4] = ["spec", "updateStrategy", "rollingUpdate", "partition"];
 const MAX_UNAVAILABLE: [&str; 4] = ["spec", "updateStrategy", "rollingUpdate", "maxUnavailable"];
 
+const FIELDS: [GatedFields; 1] =
+    [gated(Gate::MaxUnavailableStatefulSet, &["spec.updateStrategy.rollingUpdate.maxUnavailable"])];
+
 /// apps StatefulSet.
-#[derive(Debug)]
-pub(super) struct StatefulSet;
+#[derive(Debug, Default)]
+pub(in crate::strategy) struct StatefulSet {
+    pub(in crate::strategy) gates: FeatureGates,
+}
 
 impl Strategy for StatefulSet {
     fn set_defaults(&self, _version: &str, object: &mut Value) {
         default_template(object, &["spec", "template"]);
-        default_strategy(object);
+        default_strategy(object, self.gates);
         default_claims(object);
     }
 
@@ -41,16 +48,14 @@ impl Strategy for StatefulSet {
         )])
     }
 
-    fn prepare_for_create(&self, object: &mut Value, _ctx: &ValidationContext<'_>) {
-        drop_disabled(object, None, &POD_SPEC);
-        object.take_at(&MAX_UNAVAILABLE);
+    fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
+        drop_disabled(object, None, &POD_SPEC, ctx.gates);
+        drop_gated(&FIELDS, object, None, ctx.gates);
     }
 
-    fn prepare_for_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
-        drop_disabled(object, Some(old), &POD_SPEC);
-        if !is_set(old, &MAX_UNAVAILABLE) {
-            object.take_at(&MAX_UNAVAILABLE);
-        }
+    fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        drop_disabled(object, Some(old), &POD_SPEC, ctx.gates);
+        drop_gated(&FIELDS, object, Some(old), ctx.gates);
     }
 
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
@@ -62,7 +67,7 @@ impl Strategy for StatefulSet {
 }
 
 /// A strategy with a type keeps its rolling update; one without a type gets all defaults.
-fn default_strategy(object: &mut Value) {
+fn default_strategy(object: &mut Value, gates: FeatureGates) {
     match object.at(&STRATEGY).map_or("", |strategy| strategy.text_at(&["type"])) {
         "" => set_at(ty(), object, &["spec", "updateStrategy", "type"], "RollingUpdate"),
         "RollingUpdate" if is_set(object, &PARTITION[..3]) => {}
@@ -70,6 +75,9 @@ fn default_strategy(object: &mut Value) {
     }
     if !is_set(object, &PARTITION) {
         set_at(ty(), object, &PARTITION, 0);
+    }
+    if gates.is_enabled(Gate::MaxUnavailableStatefulSet) && !is_set(object, &MAX_UNAVAILABLE) {
+        set_at(ty(), object, &MAX_UNAVAILABLE, 1);
     }
 }
 
@@ -98,7 +106,7 @@ mod tests {
     #[test]
     fn defaults_update_strategy() {
         check_default(
-            &StatefulSet,
+            &StatefulSet::default(),
             "v1",
             &[
                 (
@@ -127,7 +135,7 @@ mod tests {
     #[test]
     fn table_cells_match_kube_apiserver() {
         check(
-            &StatefulSet,
+            &StatefulSet::default(),
             &[(r#"{"spec":{"replicas":3},"status":{"readyReplicas":1}}"#, r#"["1/3","",""]"#)],
         );
     }

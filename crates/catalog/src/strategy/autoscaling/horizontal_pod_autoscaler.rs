@@ -2,9 +2,14 @@
 
 use super::{annotations, behavior, convert, metrics, targets};
 use crate::cells::is_set;
+use crate::feature_gates::{FeatureGates, Gate};
 use crate::fields;
+use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
 use pintle_meta::Value;
-use pintle_schema::{FieldMask, Strategy, decode};
+use pintle_schema::{FieldMask, Strategy, ValidationContext, decode};
+
+const FIELDS: [GatedFields; 1] =
+    [gated(Gate::HPAConfigurableTolerance, &["spec.behavior.scaleUp|scaleDown.tolerance"])];
 
 /// autoscaling HorizontalPodAutoscaler.
 #[derive(Debug)]
@@ -37,6 +42,14 @@ impl Strategy for HorizontalPodAutoscaler {
         FieldMask::Whole
     }
 
+    fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
+        drop_disabled(object, None, ctx.gates);
+    }
+
+    fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        drop_disabled(object, Some(old), ctx.gates);
+    }
+
     fn convert(&self, from: &str, to: &str, object: &mut Value) {
         match (from, to) {
             ("v1", "v2") => convert::to_v2(object),
@@ -52,6 +65,30 @@ impl Strategy for HorizontalPodAutoscaler {
             return targets::cells(&in_v2);
         }
         targets::cells(object)
+    }
+}
+
+/// v1 has the behavior in an annotation.
+fn drop_disabled(object: &mut Value, old: Option<&Value>, gates: FeatureGates) {
+    if gates.is_enabled(Gate::HPAConfigurableTolerance) {
+        return;
+    }
+    if !object.text_at(&["apiVersion"]).ends_with("/v1") {
+        return drop_gated(&FIELDS, object, old, gates);
+    }
+
+    let in_v2 = |object: &Value| {
+        let mut converted = object.clone();
+        convert::to_v2(&mut converted);
+        converted
+    };
+    let mut converted = in_v2(object);
+    let old = old.map(in_v2);
+    if FIELDS.iter().any(|fields| fields.drops_from(&converted, old.as_ref(), gates)) {
+        drop_gated(&FIELDS, &mut converted, old.as_ref(), gates);
+        convert::to_v1(&mut converted);
+        restore_v1(&mut converted);
+        *object = converted;
     }
 }
 

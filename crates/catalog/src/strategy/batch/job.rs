@@ -45,7 +45,7 @@ impl Strategy for Job {
         ])
     }
 
-    fn prepare_for_create(&self, object: &mut Value, _ctx: &ValidationContext<'_>) {
+    fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
         if object["spec"]["manualSelector"] != Value::Bool(true) {
             let has_those_of_pods = shares_labels(object);
             generate_selector(object);
@@ -53,11 +53,11 @@ impl Strategy for Job {
                 set_at(ty(), object, &["metadata", "labels"], labels);
             }
         }
-        drop_disabled(object, None, &POD_SPEC);
+        drop_disabled(object, None, &POD_SPEC, ctx.gates);
     }
 
-    fn prepare_for_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
-        drop_disabled(object, Some(old), &POD_SPEC);
+    fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        drop_disabled(object, Some(old), &POD_SPEC, ctx.gates);
     }
 
     fn delete_warning(&self) -> Option<&'static str> {

@@ -1,13 +1,28 @@
 //! PodCertificateRequest.
 
+use crate::fields::{definition, keep_metadata, keep_status};
 use pintle_meta::Value;
-use pintle_schema::Strategy;
+use pintle_schema::{Strategy, ValidationContext};
+
+const TYPE: &str = "io.k8s.api.certificates.v1beta1.PodCertificateRequest";
 
 /// certificates.k8s.io PodCertificateRequest.
 #[derive(Debug)]
 pub(super) struct PodCertificateRequest;
 
 impl Strategy for PodCertificateRequest {
+    fn prepare_for_create(&self, object: &mut Value, _ctx: &ValidationContext<'_>) {
+        keep_status(definition(TYPE), object, None);
+    }
+
+    fn prepare_for_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
+        keep_status(definition(TYPE), object, Some(old));
+    }
+
+    fn prepare_for_subresource_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
+        keep_metadata(definition(TYPE), object, old);
+    }
+
     /// The last terminal condition; validation allows only one.
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
         let ends = |condition: &'_ Value| matches!(kind(condition), "Issued" | "Denied" | "Failed");

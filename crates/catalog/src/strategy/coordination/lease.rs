@@ -1,25 +1,27 @@
-//! Lease. Coordinated leader election is off by default, so its fields are dropped.
+//! Lease.
 
-use crate::cells::is_set;
+use crate::feature_gates::Gate;
+use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
 use pintle_meta::Value;
 use pintle_schema::{Strategy, ValidationContext};
 
-/// Fields of coordinated leader election.
-const COORDINATED: [&str; 2] = ["strategy", "preferredHolder"];
+/// Each is kept on its own.
+const FIELDS: [GatedFields; 2] = [
+    gated(Gate::CoordinatedLeaderElection, &["spec.strategy"]),
+    gated(Gate::CoordinatedLeaderElection, &["spec.preferredHolder"]),
+];
 
 /// coordination.k8s.io Lease.
 #[derive(Debug)]
 pub(super) struct Lease;
 
 impl Strategy for Lease {
-    fn prepare_for_create(&self, object: &mut Value, _ctx: &ValidationContext<'_>) {
-        COORDINATED.iter().for_each(|member| drop(object.take_at(&["spec", member])));
+    fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
+        drop_gated(&FIELDS, object, None, ctx.gates);
     }
 
-    fn prepare_for_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
-        for member in COORDINATED.iter().filter(|member| !is_set(old, &["spec", member])) {
-            object.take_at(&["spec", member]);
-        }
+    fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        drop_gated(&FIELDS, object, Some(old), ctx.gates);
     }
 
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {

@@ -19,6 +19,8 @@ mod volumes;
 
 pub use service::allocation as service_allocation;
 
+pub(super) use pod::Pod;
+
 use pintle_schema::Strategy;
 
 /// Strategy of a kind in this group; `None` for the default one.
@@ -33,7 +35,7 @@ pub(super) fn of(kind: &str) -> Option<Box<dyn Strategy>> {
         "Node" => Box::new(node::Node),
         "PersistentVolume" => Box::new(persistent_volume::PersistentVolume),
         "PersistentVolumeClaim" => Box::new(persistent_volume_claim::PersistentVolumeClaim),
-        "Pod" => Box::new(pod::Pod),
+        "Pod" => Box::new(Pod::default()),
         "PodTemplate" => Box::new(pod_template::PodTemplate),
         "ReplicationController" => Box::new(replication_controller::ReplicationController),
         "ResourceQuota" => Box::new(resource_quota::ResourceQuota),

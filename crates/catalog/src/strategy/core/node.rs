@@ -1,6 +1,7 @@
 //! Node.
 
 use crate::cells::{is_set, last_condition, non_empty_or};
+use crate::feature_gates::Gate;
 use crate::fields::{definition, set_at};
 use pintle_meta::{Object, Value};
 use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext};
@@ -45,9 +46,13 @@ impl Strategy for Node {
     }
 
     /// Dynamic kubelet configuration is removed: only old nodes keep its fields.
-    fn prepare_for_create(&self, object: &mut Value, _ctx: &ValidationContext<'_>) {
+    fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
         drop_set(object, &CONFIG_SOURCE);
         drop_set(object, &CONFIG);
+        // kube-apiserver does not drop it from an update of the status.
+        if !ctx.gates.is_enabled(Gate::NodeDeclaredFeatures) {
+            drop_set(object, &["status", "declaredFeatures"]);
+        }
     }
 
     fn prepare_for_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {

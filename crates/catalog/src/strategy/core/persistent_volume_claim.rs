@@ -2,6 +2,7 @@
 
 use super::volumes::{access_modes, phase, spec_text, storage, storage_class};
 use crate::cells::is_set;
+use crate::feature_gates::{FeatureGates, Gate};
 use crate::fields::{definition, set_at};
 use pintle_meta::Value;
 use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext};
@@ -14,15 +15,15 @@ const REFERENCE: [&str; 2] = ["spec", "dataSourceRef"];
 pub(super) struct PersistentVolumeClaim;
 
 impl Strategy for PersistentVolumeClaim {
-    fn prepare_for_create(&self, object: &mut Value, _ctx: &ValidationContext<'_>) {
-        drop_cross_namespace_source(object);
+    fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
+        drop_cross_namespace_source(object, ctx.gates);
         drop_unknown_source(object);
         copy_source(object);
     }
 
-    fn prepare_for_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
+    fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
         if !is_set(old, &REFERENCE) {
-            drop_cross_namespace_source(object);
+            drop_cross_namespace_source(object, ctx.gates);
         }
         if !is_set(old, &SOURCE) && !is_set(old, &REFERENCE) {
             drop_unknown_source(object);
@@ -67,8 +68,11 @@ impl Strategy for PersistentVolumeClaim {
     }
 }
 
-/// References to other namespaces need a feature gate that is off.
-fn drop_cross_namespace_source(object: &mut Value) {
+/// References to other namespaces need a feature gate.
+fn drop_cross_namespace_source(object: &mut Value, gates: FeatureGates) {
+    if gates.is_enabled(Gate::CrossNamespaceVolumeDataSource) {
+        return;
+    }
     if object.at(&REFERENCE).is_some_and(|reference| !reference.text_at(&["namespace"]).is_empty()) {
         object.take_at(&REFERENCE);
     }

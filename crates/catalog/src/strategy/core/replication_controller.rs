@@ -40,12 +40,12 @@ impl Strategy for ReplicationController {
         ])
     }
 
-    fn prepare_for_create(&self, object: &mut Value, _ctx: &ValidationContext<'_>) {
-        drop_disabled(object, None, &POD_SPEC);
+    fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
+        drop_disabled(object, None, &POD_SPEC, ctx.gates);
     }
 
-    fn prepare_for_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
-        drop_disabled(object, Some(old), &POD_SPEC);
+    fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        drop_disabled(object, Some(old), &POD_SPEC, ctx.gates);
     }
 
     fn selectable_field(&self, object: &Value, field: &str) -> Option<String> {

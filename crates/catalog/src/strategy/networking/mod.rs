@@ -6,6 +6,8 @@ mod ip_address;
 mod network_policy;
 mod service_cidr;
 
+pub(super) use service_cidr::ServiceCidr;
+
 use pintle_schema::Strategy;
 
 /// Strategy of a kind in this group; `None` for the default one.
@@ -15,7 +17,7 @@ pub(super) fn of(kind: &str) -> Option<Box<dyn Strategy>> {
         "Ingress" => Some(Box::new(ingress::Ingress)),
         "IngressClass" => Some(Box::new(ingress_class::IngressClass)),
         "NetworkPolicy" => Some(Box::new(network_policy::NetworkPolicy)),
-        "ServiceCIDR" => Some(Box::new(service_cidr::ServiceCidr)),
+        "ServiceCIDR" => Some(Box::new(ServiceCidr::default())),
         _ => None,
     }
 }

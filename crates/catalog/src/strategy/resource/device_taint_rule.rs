@@ -27,6 +27,10 @@ impl Strategy for DeviceTaintRule {
         self.prepare_for_create(object, ctx);
     }
 
+    fn status_has_table(&self) -> bool {
+        false
+    }
+
     fn table_cells(&self, object: &Value, now_unix_seconds: i64) -> Vec<Value> {
         let added = object.at(&ADDED).filter(|time| !time.is_null());
         vec![added.map_or_else(String::new, |time| age(Some(time), now_unix_seconds)).into()]

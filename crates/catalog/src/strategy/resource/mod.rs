@@ -1,6 +1,8 @@
 //! resource.k8s.io (dynamic resource allocation).
 
+mod claim_features;
 mod convert;
+mod device_class;
 mod device_taint_rule;
 mod requests;
 mod resource_claim;
@@ -12,6 +14,7 @@ use pintle_schema::Strategy;
 /// Strategy of a kind in this group; `None` for the default one.
 pub(super) fn of(kind: &str) -> Option<Box<dyn Strategy>> {
     match kind {
+        "DeviceClass" => Some(Box::new(device_class::DeviceClass)),
         "DeviceTaintRule" => Some(Box::new(device_taint_rule::DeviceTaintRule)),
         "ResourceClaim" => Some(Box::new(resource_claim::ResourceClaim)),
         "ResourceClaimTemplate" => Some(Box::new(resource_claim::ResourceClaimTemplate)),

@@ -1,6 +1,8 @@
 //! ResourceClaim and ResourceClaimTemplate.
 
+use super::claim_features::{SPEC_FIELDS, STATUS_FIELDS};
 use super::{convert, requests};
+use crate::strategy::gated_fields::{drop_gated, drop_gated_below};
 use pintle_meta::{Str, Value};
 use pintle_schema::{FieldMask, Strategy, ValidationContext};
 use std::collections::HashSet;
@@ -25,7 +27,16 @@ impl Strategy for ResourceClaim {
         FieldMask::At(&[("spec", FieldMask::Whole)])
     }
 
-    fn prepare_for_subresource_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
+    fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
+        drop_gated_below(&["spec"], &SPEC_FIELDS, object, None, ctx.gates);
+    }
+
+    fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        drop_gated_below(&["spec"], &SPEC_FIELDS, object, Some(old), ctx.gates);
+    }
+
+    fn prepare_for_subresource_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        drop_gated(&STATUS_FIELDS, object, Some(old), ctx.gates);
         drop_deallocated_status(object, old);
     }
 
@@ -53,6 +64,14 @@ impl Strategy for ResourceClaimTemplate {
 
     fn defaulting_inputs(&self) -> FieldMask {
         FieldMask::At(&[("spec", FieldMask::Whole)])
+    }
+
+    fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
+        drop_gated_below(&["spec", "spec"], &SPEC_FIELDS, object, None, ctx.gates);
+    }
+
+    fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        drop_gated_below(&["spec", "spec"], &SPEC_FIELDS, object, Some(old), ctx.gates);
     }
 
     fn convert(&self, from: &str, to: &str, object: &mut Value) {

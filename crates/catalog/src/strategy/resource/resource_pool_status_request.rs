@@ -9,6 +9,10 @@ use pintle_schema::Strategy;
 pub(super) struct ResourcePoolStatusRequest;
 
 impl Strategy for ResourcePoolStatusRequest {
+    fn status_has_table(&self) -> bool {
+        false
+    }
+
     fn table_cells(&self, object: &Value, now_unix_seconds: i64) -> Vec<Value> {
         let has_status = object.get("status").is_some_and(|status| !status.is_null());
         let end = if has_status { terminal_condition(object) } else { None };

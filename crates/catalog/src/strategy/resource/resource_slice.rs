@@ -3,19 +3,35 @@
 use super::convert;
 use super::device_taint_rule::set_time_added;
 use crate::cells::is_set;
+use crate::feature_gates::Gate;
 use crate::fields::{at_mut, bump_when_unequal, definition, items_mut};
-use pintle_meta::{GroupVersionKind, Map, Value};
+use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
+use pintle_meta::{GroupVersionKind, Value};
 use pintle_schema::{Strategy, ValidationContext};
 
 const DEVICES: [&str; 2] = ["spec", "devices"];
-/// Resources of the node that a device consumes.
-const MAPPINGS: &str = "nodeAllocatableResourceMappings";
-/// Fields of an attribute with several values.
-const LISTS: [&str; 4] = ["bools", "ints", "strings", "versions"];
 
-/// Whether a device uses the feature, and how its fields are dropped.
-type DisabledFeature = (fn(&Value) -> bool, fn(&mut Value));
-const DISABLED: [DisabledFeature; 2] = [(uses_mappings, drop_mappings), (uses_lists, drop_lists)];
+/// Upstream: resourceslice.dropDisabledFields
+const FIELDS: [GatedFields; 6] = [
+    gated(
+        Gate::DRAConsumableCapacity,
+        &["spec.devices.*.basic?.allowMultipleAllocations", "spec.devices.*.basic?.capacity.*.requestPolicy"],
+    ),
+    gated(
+        Gate::DRADeviceBindingConditions,
+        &["spec.devices.*.basic?.bindingConditions|bindingFailureConditions|bindsToNode"],
+    ),
+    gated(Gate::DRADeviceTaints, &["spec.devices.*.basic?.taints"]),
+    gated(Gate::DRAListTypeAttributes, &["spec.devices.*.basic?.attributes.*.bools|ints|strings|versions"]),
+    gated(Gate::DRANodeAllocatableResources, &["spec.devices.*.basic?.nodeAllocatableResourceMappings"]),
+    gated(
+        Gate::DRAPartitionableDevices,
+        &[
+            "spec.sharedCounters|perDeviceNodeSelection",
+            "spec.devices.*.basic?.consumesCounters|nodeName|nodeSelector|allNodes",
+        ],
+    ),
+];
 
 /// resource.k8s.io ResourceSlice.
 #[derive(Debug)]
@@ -27,20 +43,13 @@ impl Strategy for ResourceSlice {
     }
 
     fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
-        for (uses, drop) in DISABLED {
-            if any(object, uses) && !any(old, uses) {
-                if !old.is_null() {
-                    // The dropped fields count as a change too.
-                    bump_when_unequal(
-                        definition("io.k8s.api.resource.v1.ResourceSlice"),
-                        object,
-                        old,
-                        "spec",
-                    );
-                }
-                each(object, drop);
-            }
+        let drops_fields = FIELDS.iter().any(|fields| fields.drops_from(object, Some(old), ctx.gates));
+        if drops_fields && !old.is_null() {
+            // The dropped fields count as a change too.
+            bump_when_unequal(definition("io.k8s.api.resource.v1.ResourceSlice"), object, old, "spec");
         }
+        drop_gated(&FIELDS, object, Some(old), ctx.gates);
+
         let is_undated = |taint: &Value| !is_set(taint, &["timeAdded"]);
         if any(object, |device| device.items_at(&["taints"]).iter().any(is_undated)) {
             each(object, |device| {
@@ -75,26 +84,6 @@ fn each(slice: &mut Value, edit: impl Fn(&mut Value)) {
     for device in items_mut(slice, &DEVICES) {
         let place = description(device);
         at_mut(device, place).into_iter().for_each(&edit);
-    }
-}
-
-fn uses_mappings(device: &Value) -> bool {
-    is_set(device, &[MAPPINGS])
-}
-
-fn drop_mappings(device: &mut Value) {
-    device.take_at(&[MAPPINGS]);
-}
-
-fn uses_lists(device: &Value) -> bool {
-    let mut attributes = device["attributes"].as_map().into_iter().flat_map(Map::values);
-    attributes.any(|attribute| LISTS.iter().any(|member| is_set(attribute, &[member])))
-}
-
-fn drop_lists(device: &mut Value) {
-    let attributes = at_mut(device, &["attributes"]).and_then(Value::as_map_mut);
-    for (_, attribute) in attributes.into_iter().flat_map(Map::iter_mut) {
-        LISTS.iter().for_each(|member| drop(attribute.take_at(&[member])));
     }
 }
 

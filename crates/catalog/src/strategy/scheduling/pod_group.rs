@@ -1,30 +1,48 @@
 //! PodGroup.
 
 use crate::cells::{last_condition, text_or};
+use crate::feature_gates::Gate;
+use crate::fields::{definition, keep_status};
+use crate::strategy::gated_fields::{GatedFields, drop_gated, drop_gated_below, gated};
 use pintle_meta::Value;
 use pintle_schema::{Strategy, ValidationContext};
 
-/// Fields of groups and group templates whose feature gates are off.
-const DISABLED: [&str; 5] =
-    ["schedulingConstraints", "resourceClaims", "disruptionMode", "priorityClassName", "priority"];
+const TYPE: &str = "io.k8s.api.scheduling.v1alpha2.PodGroup";
 
-/// Drops these fields from the spec of a group or a group template.
-pub(super) fn drop_disabled(spec: &mut Value) {
-    DISABLED.iter().for_each(|member| drop(spec.take_at(&[member])));
-}
+/// Fields of the spec of a group, and of a group template. Each is kept on its own.
+pub(super) const SPEC_FIELDS: [GatedFields; 5] = [
+    gated(Gate::DRAWorkloadResourceClaims, &["resourceClaims"]),
+    gated(Gate::TopologyAwareWorkloadScheduling, &["schedulingConstraints"]),
+    gated(Gate::WorkloadAwarePreemption, &["disruptionMode"]),
+    gated(Gate::WorkloadAwarePreemption, &["priorityClassName"]),
+    gated(Gate::WorkloadAwarePreemption, &["priority"]),
+];
+
+const STATUS_FIELDS: [GatedFields; 1] =
+    [gated(Gate::DRAWorkloadResourceClaims, &["status.resourceClaimStatuses"])
+        .kept_by(&["spec.resourceClaims"])];
 
 /// scheduling.k8s.io PodGroup.
 #[derive(Debug)]
 pub(super) struct PodGroup;
 
 impl Strategy for PodGroup {
-    fn prepare_for_create(&self, object: &mut Value, _ctx: &ValidationContext<'_>) {
-        object.entry_at(&["spec"]).into_iter().for_each(drop_disabled);
+    fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
+        drop_gated_below(&["spec"], &SPEC_FIELDS, object, None, ctx.gates);
+        keep_status(definition(TYPE), object, None);
     }
 
-    fn prepare_for_update(&self, object: &mut Value, _old: &Value, ctx: &ValidationContext<'_>) {
-        self.prepare_for_create(object, ctx);
-        object.take_at(&["status", "resourceClaimStatuses"]);
+    fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        drop_gated_below(&["spec"], &SPEC_FIELDS, object, Some(old), ctx.gates);
+        keep_status(definition(TYPE), object, Some(old));
+    }
+
+    fn prepare_for_subresource_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        drop_gated(&STATUS_FIELDS, object, Some(old), ctx.gates);
+    }
+
+    fn status_has_table(&self) -> bool {
+        false
     }
 
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {

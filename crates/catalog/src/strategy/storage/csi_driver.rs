@@ -1,25 +1,38 @@
 //! CSIDriver.
 
 use crate::cells::{is_set, joined};
+use crate::feature_gates::{FeatureGates, Gate};
+use crate::fields::{definition, set_at};
+use crate::strategy::gated_fields::{GatedFields, drop_gated, gated};
 use pintle_meta::Value;
-use pintle_schema::{Strategy, ValidationContext};
+use pintle_schema::{FieldMask, Strategy, ValidationContext};
 
-/// Field whose feature gate is off.
-const DISABLED: [&str; 2] = ["spec", "preventPodSchedulingIfMissing"];
+const PREVENTS_SCHEDULING: [&str; 2] = ["spec", "preventPodSchedulingIfMissing"];
+const FIELDS: [GatedFields; 1] = [gated(Gate::VolumeLimitScaling, &["spec.preventPodSchedulingIfMissing"])];
 
 /// storage.k8s.io CSIDriver.
-#[derive(Debug)]
-pub(super) struct CsiDriver;
+#[derive(Debug, Default)]
+pub(in crate::strategy) struct CsiDriver {
+    pub(in crate::strategy) gates: FeatureGates,
+}
 
 impl Strategy for CsiDriver {
-    fn prepare_for_create(&self, object: &mut Value, _ctx: &ValidationContext<'_>) {
-        object.take_at(&DISABLED);
+    fn set_defaults(&self, _version: &str, object: &mut Value) {
+        if self.gates.is_enabled(Gate::VolumeLimitScaling) && !is_set(object, &PREVENTS_SCHEDULING) {
+            set_at(definition("io.k8s.api.storage.v1.CSIDriver"), object, &PREVENTS_SCHEDULING, false);
+        }
     }
 
-    fn prepare_for_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
-        if !is_set(old, &DISABLED) {
-            object.take_at(&DISABLED);
-        }
+    fn defaulting_inputs(&self) -> FieldMask {
+        FieldMask::At(&[("spec", FieldMask::At(&[("preventPodSchedulingIfMissing", FieldMask::Whole)]))])
+    }
+
+    fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
+        drop_gated(&FIELDS, object, None, ctx.gates);
+    }
+
+    fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        drop_gated(&FIELDS, object, Some(old), ctx.gates);
     }
 
     fn table_cells(&self, object: &Value, _now_unix_seconds: i64) -> Vec<Value> {
@@ -58,7 +71,7 @@ mod tests {
     #[test]
     fn table_cells_match_kube_apiserver() {
         check(
-            &CsiDriver,
+            &CsiDriver::default(),
             &[
                 (r#"{"spec":{}}"#, r#"[true,false,false,"<unset>",false,"<none>"]"#),
                 (

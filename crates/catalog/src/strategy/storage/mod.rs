@@ -4,12 +4,14 @@ mod csi_driver;
 mod storage_class;
 mod volume_attachment;
 
+pub(super) use csi_driver::CsiDriver;
+
 use pintle_schema::Strategy;
 
 /// Strategy of a kind in this group; `None` for the default one.
 pub(super) fn of(kind: &str) -> Option<Box<dyn Strategy>> {
     match kind {
-        "CSIDriver" => Some(Box::new(csi_driver::CsiDriver)),
+        "CSIDriver" => Some(Box::new(CsiDriver::default())),
         "StorageClass" => Some(Box::new(storage_class::StorageClass)),
         "VolumeAttachment" => Some(Box::new(volume_attachment::VolumeAttachment)),
         _ => None,

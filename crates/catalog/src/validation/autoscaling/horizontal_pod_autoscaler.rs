@@ -3,6 +3,7 @@
 use super::behavior::scaling_rules;
 use super::metrics::metric;
 use super::reference::{VersionRule, reference, version_error};
+use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::apps::counts::non_negative_each;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, metadata, metadata_update,
@@ -16,7 +17,7 @@ impl Validation for HorizontalPodAutoscaler {
     /// Upstream: autoscaling.ValidateHorizontalPodAutoscaler
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        spec(&object.get("spec"), None, errors);
+        spec(&object.get("spec"), None, ctx.gates, errors);
     }
 
     /// Upstream: autoscaling.ValidateHorizontalPodAutoscalerUpdate
@@ -32,7 +33,7 @@ impl Validation for HorizontalPodAutoscaler {
         if ctx.subresource == "status" {
             non_negative_each(&object.get("status"), &["currentReplicas", "desiredReplicas"], errors);
         } else {
-            spec(&object.get("spec"), Some(&old.get("spec")), errors);
+            spec(&object.get("spec"), Some(&old.get("spec")), ctx.gates, errors);
         }
     }
 }
@@ -40,8 +41,8 @@ impl Validation for HorizontalPodAutoscaler {
 /// An update may keep what `old` had before it was validated.
 ///
 /// Upstream: autoscaling.validateHorizontalPodAutoscalerSpec, autoscaling.validateMetrics
-fn spec(spec: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
-    replicas(spec, old, errors);
+fn spec(spec: &FieldValue<'_>, old: Option<&FieldValue<'_>>, gates: FeatureGates, errors: &mut ErrorList) {
+    replicas(spec, old, gates, errors);
     let target = spec.get("scaleTargetRef");
     reference(&target, target_version_rule(&target, old), errors);
     let metrics = spec.get("metrics");
@@ -59,13 +60,18 @@ fn spec(spec: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorL
     scaling_rules(&spec.get("behavior.scaleDown"), errors);
 }
 
-fn replicas(spec: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
+fn replicas(
+    spec: &FieldValue<'_>,
+    old: Option<&FieldValue<'_>>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
     let (min, max) = (spec.get("minReplicas"), spec.get("maxReplicas"));
     let had_zero = old.is_some_and(|old| {
         let min = old.get("minReplicas");
         min.is_set() && min.int() == 0
     });
-    let lowest = i64::from(!had_zero);
+    let lowest = if had_zero || gates.is_enabled(Gate::HPAScaleToZero) { 0 } else { 1 };
     if min.is_set() && min.int() < lowest {
         errors.push(min.invalid(format!("must be greater than or equal to {lowest}")));
     }

@@ -140,7 +140,7 @@ fn signer(name: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut Erro
 }
 
 /// Decoded base64 text; the type of the field guarantees that it is valid.
-fn bytes(field: &FieldValue<'_>) -> Vec<u8> {
+pub(super) fn bytes(field: &FieldValue<'_>) -> Vec<u8> {
     base64::decode(field.text().as_bytes()).unwrap_or_default()
 }
 

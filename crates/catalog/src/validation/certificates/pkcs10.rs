@@ -2,7 +2,7 @@
 
 use pintle_meta::field::go_quote;
 use pintle_meta::url::Url;
-use pintle_x509::{AltNames, CertificateRequest, is_domain, pem};
+use pintle_x509::{AltNames, Certificate, CertificateRequest, is_domain, pem};
 
 /// Parses a request in PEM, as signers do. The signature is not verified.
 ///
@@ -25,6 +25,22 @@ pub fn parse_certificate_request(text: &[u8]) -> Result<CertificateRequest, Stri
 /// kube-apiserver's words.
 pub(super) fn check(text: &[u8]) -> Result<(), String> {
     parse_certificate_request(text)?.check_signature().map_err(|error| error.to_string())
+}
+
+/// Parses a request in DER; `None` if Go rejects it. The signature is not verified.
+pub(super) fn request_of(der: &[u8]) -> Option<CertificateRequest> {
+    let request = CertificateRequest::parse(der).ok()?;
+    check_uris(&request.names).ok()?;
+    Some(request)
+}
+
+/// Parses a certificate in DER; `None` if Go rejects it.
+pub(super) fn certificate_of(der: &[u8]) -> Option<Certificate> {
+    let certificate = Certificate::parse(der).ok()?;
+    if let Some(names) = &certificate.extensions.names {
+        check_uris(names).ok()?;
+    }
+    Some(certificate)
 }
 
 /// Checks the URIs of a request or a certificate.

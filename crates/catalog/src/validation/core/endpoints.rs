@@ -1,5 +1,6 @@
 //! Endpoints.
 
+use crate::feature_gates::FeatureGates;
 use crate::validation::addresses::{endpoint_ip, ip_warning, legacy_ip};
 use crate::validation::lookup::Lookup;
 use pintle_meta::names;
@@ -15,7 +16,7 @@ impl Validation for Endpoints {
     /// Upstream: core.ValidateEndpoints, core.ValidateEndpointsCreate
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        object.get("subsets").items().for_each(|item| subset(&item, errors));
+        object.get("subsets").items().for_each(|item| subset(&item, ctx.gates, errors));
     }
 
     /// Upstream: core.ValidateEndpointsUpdate
@@ -30,7 +31,7 @@ impl Validation for Endpoints {
         metadata(object, ctx, errors);
         let subsets = object.get("subsets");
         let mut found = ErrorList::new();
-        subsets.items().for_each(|item| subset(&item, &mut found));
+        subsets.items().for_each(|item| subset(&item, ctx.gates, &mut found));
         // Unchanged subsets may keep errors that older servers accepted.
         if !found.is_empty() && subsets.value() != old.get("subsets").value() {
             errors.extend(found);
@@ -55,21 +56,21 @@ impl Validation for Endpoints {
 }
 
 /// Upstream: core.validateEndpointSubsets
-fn subset(subset: &FieldValue<'_>, errors: &mut ErrorList) {
+fn subset(subset: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
     let (ready, not_ready) = (subset.get("addresses"), subset.get("notReadyAddresses"));
     if ready.is_empty() && not_ready.is_empty() {
         errors.push(subset.required("must specify `addresses` or `notReadyAddresses`"));
     }
-    ready.items().for_each(|item| address(&item, errors));
-    not_ready.items().for_each(|item| address(&item, errors));
+    ready.items().for_each(|item| address(&item, gates, errors));
+    not_ready.items().for_each(|item| address(&item, gates, errors));
     let ports = subset.get("ports");
     ports.items().for_each(|item| port(&item, ports.len() > 1, errors));
 }
 
 /// Upstream: core.validateEndpointAddress
-fn address(address: &FieldValue<'_>, errors: &mut ErrorList) {
+fn address(address: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
     let (ip, hostname, node) = (address.get("ip"), address.get("hostname"), address.get("nodeName"));
-    legacy_ip(&ip, &Lookup::new(), errors);
+    legacy_ip(&ip, &Lookup::new(), gates, errors);
     if !hostname.text().is_empty() {
         errors.extend(hostname.each_invalid(names::dns1123_label(hostname.text())));
     }

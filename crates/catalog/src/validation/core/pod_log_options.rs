@@ -1,6 +1,9 @@
 //! PodLogOptions: query parameters of the `log` subresource.
 
+use crate::feature_gates::Gate;
 use pintle_schema::validation::{ErrorList, FieldValue, Validation, ValidationContext, non_negative};
+
+const STREAMS: [&str; 3] = ["Stdout", "Stderr", "All"];
 
 /// core PodLogOptions.
 #[derive(Debug)]
@@ -8,7 +11,7 @@ pub(super) struct PodLogOptions;
 
 impl Validation for PodLogOptions {
     /// Upstream: core.ValidatePodLogOptions
-    fn validate(&self, object: &FieldValue<'_>, _ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
+    fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         non_negative(&object.get("tailLines"), errors);
         let (limit, since) = (object.get("limitBytes"), object.get("sinceSeconds"));
         if limit.is_set() && limit.int() < 1 {
@@ -20,8 +23,17 @@ impl Validation for PodLogOptions {
             errors.push(since.invalid("must be greater than 0"));
         }
         let stream = object.get("stream");
-        if stream.is_set() {
-            errors.push(stream.forbidden("may not be specified"));
+        if !stream.is_set() {
+            return;
+        }
+        if !ctx.gates.is_enabled(Gate::PodLogsQuerySplitStreams) {
+            return errors.push(stream.forbidden("may not be specified"));
+        }
+        if !STREAMS.contains(&stream.text()) {
+            errors.push(stream.not_supported(&STREAMS));
+        }
+        if stream.text() != "All" && object.get("tailLines").is_set() {
+            errors.push(object.forbidden("`tailLines` and specific `stream` are mutually exclusive for now"));
         }
     }
 }

@@ -69,7 +69,7 @@ fn slice(
     ports(&object.get("ports"), errors);
     let before = errors.len();
     let list = object.get("endpoints");
-    endpoints(&list, ty.text(), errors);
+    endpoints(&list, ty.text(), ctx.gates, errors);
     if errors.len() > before && old.is_some_and(|old| list.is_equal(&old.get("endpoints"))) {
         errors.truncate(before);
     }

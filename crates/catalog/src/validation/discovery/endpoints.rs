@@ -1,6 +1,7 @@
 //! Endpoints of an EndpointSlice.
 
-use crate::validation::addresses::endpoint_ip;
+use crate::feature_gates::FeatureGates;
+use crate::validation::addresses::{endpoint_ip, legacy_ip_errors};
 use crate::validation::lookup::Lookup;
 use pintle_meta::{names, net};
 use pintle_schema::validation::{ErrorList, FieldValue, labels};
@@ -17,22 +18,22 @@ const HINTS_MAX: usize = 8;
 /// Endpoints with addresses of type `ty`.
 ///
 /// Upstream: discovery.validateEndpoints
-pub(super) fn endpoints(endpoints: &FieldValue<'_>, ty: &str, errors: &mut ErrorList) {
+pub(super) fn endpoints(endpoints: &FieldValue<'_>, ty: &str, gates: FeatureGates, errors: &mut ErrorList) {
     if endpoints.len() > ENDPOINTS_MAX {
         errors.push(endpoints.too_many(ENDPOINTS_MAX));
         return;
     }
-    endpoints.items().for_each(|item| endpoint(&item, ty, errors));
+    endpoints.items().for_each(|item| endpoint(&item, ty, gates, errors));
 }
 
-fn endpoint(endpoint: &FieldValue<'_>, ty: &str, errors: &mut ErrorList) {
+fn endpoint(endpoint: &FieldValue<'_>, ty: &str, gates: FeatureGates, errors: &mut ErrorList) {
     let addresses = endpoint.get("addresses");
     if addresses.is_empty() {
         errors.push(addresses.required("must contain at least 1 address"));
     } else if addresses.len() > ADDRESSES_MAX {
         errors.push(addresses.too_many(ADDRESSES_MAX));
     }
-    addresses.items().for_each(|item| address(&item, &addresses, ty, errors));
+    addresses.items().for_each(|item| address(&item, &addresses, ty, gates, errors));
     let (node, hostname) = (endpoint.get("nodeName"), endpoint.get("hostname"));
     if node.is_set() {
         errors.extend(node.each_invalid(names::dns1123_subdomain(node.text())));
@@ -48,10 +49,16 @@ fn endpoint(endpoint: &FieldValue<'_>, ty: &str, errors: &mut ErrorList) {
     hints(&endpoint.get("hints"), errors);
 }
 
-fn address(address: &FieldValue<'_>, all: &FieldValue<'_>, ty: &str, errors: &mut ErrorList) {
+fn address(
+    address: &FieldValue<'_>,
+    all: &FieldValue<'_>,
+    ty: &str,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
     let text = address.text();
     let (messages, is_v6) = match ty {
-        "IPv4" => (names::legacy_ip_address(text), false),
+        "IPv4" => (legacy_ip_errors(text, gates), false),
         "IPv6" => (names::ip_address(text), true),
         "FQDN" => {
             errors.extend(names::fully_qualified_domain_name(&address.path(), text));

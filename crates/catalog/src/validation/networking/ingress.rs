@@ -1,6 +1,8 @@
 //! Ingress. An update may keep errors of the old object.
 
 use super::ingress_backend::{backend, rule_value};
+use crate::feature_gates::{FeatureGates, Gate};
+use crate::validation::addresses::legacy_ip;
 use crate::validation::lookup::Lookup;
 use pintle_meta::net::parse_ip;
 use pintle_meta::{FieldError, Value, names};
@@ -19,7 +21,7 @@ impl Validation for Ingress {
     /// Upstream: networking.ValidateIngressCreate, networking.validateIngress
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        spec(&object.get("spec"), None, errors);
+        spec(&object.get("spec"), None, ctx.gates, errors);
         let (annotation, class) = (class_annotation(object), object.get("spec.ingressClassName"));
         if annotation.is_set() && class.is_set() && annotation.value() != class.value() {
             let field = object.error_path("annotations");
@@ -38,10 +40,10 @@ impl Validation for Ingress {
     ) {
         metadata_update(object, old, errors);
         if ctx.subresource == "status" {
-            addresses(&object.get("status.loadBalancer"), &old.get("status.loadBalancer"), errors);
+            addresses(&object.get("status.loadBalancer"), &old.get("status.loadBalancer"), ctx.gates, errors);
         } else {
             metadata(object, ctx, errors);
-            spec(&object.get("spec"), Some(&old.get("spec")), errors);
+            spec(&object.get("spec"), Some(&old.get("spec")), ctx.gates, errors);
         }
     }
 
@@ -72,15 +74,18 @@ fn class_annotation<'a>(object: &'a FieldValue<'a>) -> FieldValue<'a> {
 }
 
 /// Upstream: networking.ValidateIngressSpec, networking.validateIngressRules
-fn spec(spec: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
+fn spec(spec: &FieldValue<'_>, old: Option<&FieldValue<'_>>, gates: FeatureGates, errors: &mut ErrorList) {
     let (default, rules, class) =
         (spec.get("defaultBackend"), spec.get("rules"), spec.get("ingressClassName"));
     if rules.is_empty() && !default.is_set() {
         let error = rules.invalid("either `defaultBackend` or `rules` must be specified");
         errors.push(FieldError { path: spec.path(), ..error });
     }
+    let is_relaxed =
+        gates.is_enabled(Gate::RelaxedServiceNameValidation) || old.is_some_and(has_relaxed_service_name);
+    let service_name = if is_relaxed { names::name_is_dns_label } else { names::name_is_dns1035_label };
     if default.is_set() {
-        backend(&default, names::name_is_dns_label, errors);
+        backend(&default, service_name, errors);
     }
     let lenient = old.is_some_and(has_bad_wildcard_rule);
     for rule in rules.items() {
@@ -88,13 +93,25 @@ fn spec(spec: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorL
         let wildcard = host.text().contains('*');
         host_name(&host, errors);
         if !(wildcard && lenient) {
-            rule_value(&rule, names::name_is_dns_label, errors);
+            rule_value(&rule, service_name, errors);
         }
     }
     tls(&spec.get("tls"), old, errors);
     if class.is_set() {
         errors.extend(class.each_invalid(names::dns1123_subdomain(class.text())));
     }
+}
+
+/// Whether the name of a backend is only valid by the relaxed rule: it starts with a digit.
+///
+/// See upstream: networking.allowRelaxedServiceNameValidation
+fn has_relaxed_service_name(spec: &FieldValue<'_>) -> bool {
+    let paths = spec.value().items_at(&["rules"]).iter().flat_map(|rule| rule.items_at(&["http", "paths"]));
+    let mut backends = paths.map(|path| &path["backend"]).chain(spec.value().get("defaultBackend"));
+    backends.any(|backend| {
+        let name = backend.text_at(&["service", "name"]);
+        names::dns1123_label(name).is_empty() && !names::dns1035_label(name).is_empty()
+    })
 }
 
 fn host_name(host: &FieldValue<'_>, errors: &mut ErrorList) {
@@ -145,13 +162,13 @@ fn secret_name(name: &str) -> Vec<String> {
 /// Load balancer status. Addresses of the old one are always valid.
 ///
 /// Upstream: networking.ValidateIngressLoadBalancerStatus
-fn addresses(balancer: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+fn addresses(balancer: &FieldValue<'_>, old: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
     let before = old.get("ingress");
     let known = Lookup::of(before.list().iter().map(|point| point.text_at(&["ip"])));
     for point in balancer.get("ingress").items() {
         let (ip, host) = (point.get("ip"), point.get("hostname"));
-        if !ip.text().is_empty() && !known.has(ip.text()) {
-            errors.extend(ip.each_invalid(names::legacy_ip_address(ip.text())));
+        if !ip.text().is_empty() {
+            legacy_ip(&ip, &known, gates, errors);
         }
         if !host.text().is_empty() {
             errors.extend(host.each_invalid(names::dns1123_subdomain(host.text())));

@@ -1,5 +1,7 @@
 //! NetworkPolicy.
 
+use crate::feature_gates::FeatureGates;
+use crate::validation::addresses::legacy_cidr_errors;
 use crate::validation::lookup::Lookup;
 use crate::validation::selectors;
 use pintle_meta::net::Cidr;
@@ -20,7 +22,11 @@ impl Validation for NetworkPolicy {
     /// Upstream: networking.ValidateNetworkPolicy
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        spec(&object.get("spec"), &ValidationOptions::default(), errors);
+        spec(
+            &object.get("spec"),
+            &ValidationOptions { gates: ctx.gates, ..ValidationOptions::default() },
+            errors,
+        );
     }
 
     /// Upstream: networking.ValidateNetworkPolicyUpdate, networking.ValidationOptionsForNetworking
@@ -28,13 +34,18 @@ impl Validation for NetworkPolicy {
         &self,
         object: &FieldValue<'_>,
         old: &FieldValue<'_>,
-        _ctx: &ValidationContext<'_>,
+        ctx: &ValidationContext<'_>,
         errors: &mut ErrorList,
     ) {
         let before = old.get("spec");
         let lenient = selectors::is_invalid(&before.get("podSelector"));
         metadata_update(object, old, errors);
-        let known = ValidationOptions { lenient, old: Some(before.value()), ranges: OnceCell::new() };
+        let known = ValidationOptions {
+            lenient,
+            old: Some(before.value()),
+            ranges: OnceCell::new(),
+            gates: ctx.gates,
+        };
         spec(&object.get("spec"), &known, errors);
     }
 
@@ -65,6 +76,7 @@ struct ValidationOptions<'a> {
     old: Option<&'a Value>,
     /// These CIDRs, collected on first use.
     ranges: OnceCell<Lookup<&'a str>>,
+    gates: FeatureGates,
 }
 
 impl ValidationOptions<'_> {
@@ -156,7 +168,7 @@ fn ip_block(block: &FieldValue<'_>, known: &ValidationOptions<'_>, errors: &mut 
 }
 
 fn range(cidr: &FieldValue<'_>, known: &ValidationOptions<'_>, errors: &mut ErrorList) {
-    let messages = names::legacy_cidr(cidr.text());
+    let messages = legacy_cidr_errors(cidr.text(), known.gates);
     if !messages.is_empty() && !known.has_range(cidr.text()) {
         errors.extend(cidr.each_invalid(messages));
     }

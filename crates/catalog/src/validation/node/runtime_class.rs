@@ -58,7 +58,8 @@ impl Validation for RuntimeClass {
 ///
 /// Upstream: node.validateTolerations
 fn unique_tolerations(list: &FieldValue<'_>, errors: &mut ErrorList) {
-    tolerations(list, errors);
+    // kube-apiserver allows no operators here that need a feature gate.
+    tolerations(list, &PodOptions::default(), errors);
     let mut seen = Lookup::new();
     for toleration in list.items() {
         let key = ["key", "operator", "value", "effect"].map(|member| toleration.value().text_at(&[member]));

@@ -2,6 +2,7 @@
 
 use super::claims::MIRROR;
 use super::{PodOptions, scheduling, security};
+use crate::feature_gates::Gate;
 use pintle_meta::value::{check_depth, parse, syntax_error};
 use pintle_meta::{Map, Str, Value};
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -25,9 +26,10 @@ pub(in crate::validation) fn annotations(
     if mirror.is_set() && spec.get("nodeName").text().is_empty() {
         errors.push(mirror.invalid("must set spec.nodeName if mirror pod annotation is set"));
     }
-    tolerations(annotations, errors);
+    tolerations(annotations, options, errors);
     let cost = annotations.key(DELETION_COST);
-    if cost.is_set() && !is_cost(cost.text()) && !options.had(has_bad_cost) {
+    let is_checked = cost.is_set() && options.gates.is_enabled(Gate::PodDeletionCost);
+    if is_checked && !is_cost(cost.text()) && !options.had(has_bad_cost) {
         errors.push(cost.invalid("must be a 32bit integer"));
     }
     security::annotated_seccomp(annotations, errors);
@@ -47,13 +49,13 @@ fn has_bad_cost(spec: &FieldValue<'_>) -> bool {
 }
 
 /// Tolerations in JSON, which `spec.tolerations` replaced.
-fn tolerations(annotations: &FieldValue<'_>, errors: &mut ErrorList) {
+fn tolerations(annotations: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
     let text = annotations.key(TOLERATIONS);
     if text.text().is_empty() {
         return;
     }
     match parse_tolerations(text.text()) {
-        Ok(list) => scheduling::tolerations(&annotations.get(TOLERATIONS).with_value(&list), errors),
+        Ok(list) => scheduling::tolerations(&annotations.get(TOLERATIONS).with_value(&list), options, errors),
         Err(message) => errors.push(annotations.with_value(&TOLERATIONS.into()).invalid(message)),
     }
 }

@@ -23,6 +23,7 @@ mod warnings;
 
 pub(super) use annotations::annotations;
 pub(super) use containers::image_without_spaces;
+pub(crate) use containers::uses_restart_rules;
 pub(super) use options::PodOptions;
 pub(super) use printed::with_host_in_context;
 pub(super) use resources::{
@@ -92,7 +93,7 @@ pub(super) fn spec(
     labels(&spec.get("nodeSelector"), errors);
     security::pod_security(spec, options, errors);
     scheduling::affinity(&spec.get("affinity"), options, errors);
-    network::dns_config(spec, errors);
+    network::dns_config(spec, options, errors);
     gates(spec, errors);
     scheduling::spread_constraints(&spec.get("topologySpreadConstraints"), options, errors);
     security::host_process(spec, options, errors);
@@ -100,7 +101,18 @@ pub(super) fn spec(
     network::hostname_override(spec, errors);
     simple_fields(spec, options, errors);
     security::operating_system(spec, errors);
+    scheduling_group(&spec.get("schedulingGroup"), errors);
     containers::env_files(spec, errors);
+}
+
+/// Upstream: core.validateSchedulingGroup
+fn scheduling_group(group: &FieldValue<'_>, errors: &mut ErrorList) {
+    let name = group.get("podGroupName");
+    if name.is_set() {
+        matches_rule(&name, names::dns1123_subdomain, errors);
+    } else if group.is_set() {
+        errors.push(name.invalid("must specify one of: `podGroupName`"));
+    }
 }
 
 /// Readiness gates and scheduling gates.
@@ -135,8 +147,8 @@ fn simple_fields(spec: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut E
     }
     optional_name(&spec.get("hostname"), names::dns1123_label, errors);
     optional_name(&spec.get("subdomain"), names::dns1123_label, errors);
-    tolerations(&spec.get("tolerations"), errors);
-    network::host_aliases(&spec.get("hostAliases"), errors);
+    tolerations(&spec.get("tolerations"), options, errors);
+    network::host_aliases(&spec.get("hostAliases"), options, errors);
     optional_name(&spec.get("priorityClassName"), names::dns1123_subdomain, errors);
     let runtime = spec.get("runtimeClassName");
     if runtime.is_set() {

@@ -1,7 +1,10 @@
 //! DNS, host names and user namespaces of pods.
 
 use super::PodOptions;
-use super::steps::{each_container, ip, matches_rule};
+use super::steps::{each_container, matches_rule};
+use crate::feature_gates::Gate;
+use crate::validation::addresses::legacy_ip;
+use crate::validation::lookup::Lookup;
 use pintle_meta::names;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
@@ -15,7 +18,7 @@ const HOSTNAME_MAX: usize = 64;
 /// `dnsConfig`, which is required if `dnsPolicy` is None.
 ///
 /// Upstream: core.validatePodDNSConfig
-pub(super) fn dns_config(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn dns_config(spec: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
     let config = spec.get("dnsConfig");
     let (servers, searches) = (config.get("nameservers"), config.get("searches"));
     if spec.get("dnsPolicy").text() == "None" {
@@ -35,7 +38,9 @@ pub(super) fn dns_config(spec: &FieldValue<'_>, errors: &mut ErrorList) {
     if servers.len() > SERVERS_MAX {
         errors.push(servers.invalid(format!("must not have more than {SERVERS_MAX} nameservers")));
     }
-    servers.items().for_each(|server| ip(&server, errors));
+    for server in servers.items() {
+        legacy_ip(&server, &Lookup::new(), options.gates, errors);
+    }
     search_domains(&searches, errors);
     for option in config.get("options").items() {
         if option.get("name").text().is_empty() {
@@ -66,9 +71,9 @@ fn search_domains(searches: &FieldValue<'_>, errors: &mut ErrorList) {
 /// `hostAliases`: entries of the hosts file.
 ///
 /// Upstream: core.ValidateHostAliases
-pub(super) fn host_aliases(aliases: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn host_aliases(aliases: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
     for alias in aliases.items() {
-        ip(&alias.get("ip"), errors);
+        legacy_ip(&alias.get("ip"), &Lookup::new(), options.gates, errors);
         alias.get("hostnames").items().for_each(|name| matches_rule(&name, names::dns1123_subdomain, errors));
     }
 }
@@ -108,7 +113,8 @@ pub(super) fn user_namespace(spec: &FieldValue<'_>, options: &PodOptions<'_>, er
         return;
     }
     let network = spec.get("hostNetwork");
-    if network.flag() && !options.had(|old| !shares_users(old) && old.get("hostNetwork").flag()) {
+    let is_in_use = |old: &FieldValue<'_>| !shares_users(old) && old.get("hostNetwork").flag();
+    if network.flag() && !options.allows(Gate::UserNamespacesHostNetworkSupport, is_in_use) {
         errors.push(network.forbidden(OWN_USERS));
     }
     for (member, go_name) in [("hostPID", "HostPID"), ("hostIPC", "HostIPC")] {

@@ -3,6 +3,7 @@
 //! An update may keep errors that the old spec has already (validation ratcheting). The old spec is examined only if a
 //! rule fails, and once for each rule, so that valid objects cost nothing.
 
+use crate::feature_gates::{FeatureGates, Gate};
 use pintle_schema::validation::{ErrorList, FieldValue, ValidationContext};
 use std::cell::RefCell;
 
@@ -13,6 +14,8 @@ pub(in crate::validation) struct PodOptions<'a> {
     pub(in crate::validation) allows_privileged: bool,
     /// The spec belongs to a pod, not to a template.
     pub(in crate::validation) is_pod: bool,
+    /// Feature gates of the server.
+    pub(in crate::validation) gates: FeatureGates,
     old: Option<FieldValue<'a>>,
     /// Results of the checks of the old spec, by the address of the function.
     found: RefCell<Vec<(usize, bool)>>,
@@ -25,7 +28,7 @@ impl<'a> PodOptions<'a> {
         old: Option<&FieldValue<'a>>,
     ) -> PodOptions<'a> {
         let allows_privileged = ctx.allow_privileged;
-        PodOptions { allows_privileged, old: old.copied(), ..PodOptions::default() }
+        PodOptions { allows_privileged, gates: ctx.gates, old: old.copied(), ..PodOptions::default() }
     }
 
     /// For the spec of a pod.
@@ -36,6 +39,11 @@ impl<'a> PodOptions<'a> {
     /// Whether `what` is true of the old spec. Call it last: it may examine the whole spec.
     pub(in crate::validation) fn had(&self, what: fn(&FieldValue<'_>) -> bool) -> bool {
         self.find(what as usize, what)
+    }
+
+    /// Whether the spec may use a feature: its gate is on, or `is_in_use` is true of the old spec.
+    pub(in crate::validation) fn allows(&self, gate: Gate, is_in_use: fn(&FieldValue<'_>) -> bool) -> bool {
+        self.gates.is_enabled(gate) || self.had(is_in_use)
     }
 
     /// Whether `rule` fails for the old spec.

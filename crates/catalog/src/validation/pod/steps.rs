@@ -83,8 +83,3 @@ pub(super) fn container_names<'v>(spec: &'v Value, lists: &[&str]) -> Lookup<&'v
     let containers = lists.iter().flat_map(|list| spec.items_at(&[list]));
     Lookup::of(containers.map(|container| container.text_at(&["name"])))
 }
-
-/// IP address in any form that kube-apiserver ever accepted.
-pub(super) fn ip(field: &FieldValue<'_>, errors: &mut ErrorList) {
-    errors.extend(field.each_invalid(names::legacy_ip_address(field.text())));
-}

@@ -1,32 +1,75 @@
 //! Device attributes.
 
-use pintle_meta::Value;
+use pintle_meta::{Map, Value};
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Bytes of a text value.
 const TEXT_MAX: usize = 64;
 
-/// Exactly one value.
+/// Fields of an attribute with one value.
+const SINGLES: [&str; 4] = ["bool", "int", "string", "version"];
+/// Fields of an attribute with several values.
+const LISTS: [&str; 4] = ["bools", "ints", "strings", "versions"];
+
+/// Exactly one value, or one list of values.
 ///
-/// Upstream: resource.validateDeviceAttribute, resource.validateDeviceAttributeStringValue
-/// Upstream: resource.validateDeviceAttributeVersionValue
+/// Upstream: resource.validateDeviceAttribute
 pub(super) fn attribute(attribute: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (text, version) = (attribute.get("string"), attribute.get("version"));
-    if text.text().len() > TEXT_MAX {
-        errors.push(text.too_long(TEXT_MAX));
+    text(&attribute.get("string"), errors);
+    if attribute.get("version").is_set() {
+        version(&attribute.get("version"), errors);
     }
-    if version.is_set() && semver::Version::parse(version.text()).is_err() {
-        errors.push(version.invalid("must be a string compatible with semver.org spec 2.0.0"));
+
+    for name in LISTS {
+        let list = attribute.get(name);
+        if list.is_set() && list.is_empty() {
+            errors.push(list.invalid("must not be empty if specified"));
+        }
+        match name {
+            "strings" => list.items().for_each(|item| text(&item, errors)),
+            "versions" => list.items().for_each(|item| version(&item, errors)),
+            _ => {}
+        }
     }
-    if version.text().len() > TEXT_MAX {
-        errors.push(version.too_long(TEXT_MAX));
-    }
-    match ["bool", "int", "string", "version"].iter().filter(|member| attribute.get(member).is_set()).count()
-    {
+
+    match SINGLES.iter().chain(&LISTS).filter(|member| attribute.get(member).is_set()).count() {
         1 => {}
         0 => {
             errors.push(attribute.with_value(&Value::from("")).invalid("exactly one value must be specified"))
         }
         _ => errors.push(attribute.invalid("exactly one value must be specified")),
     }
+}
+
+/// Upstream: resource.validateDeviceAttributeStringValue
+fn text(text: &FieldValue<'_>, errors: &mut ErrorList) {
+    if text.text().len() > TEXT_MAX {
+        errors.push(text.too_long(TEXT_MAX));
+    }
+}
+
+/// Upstream: resource.validateDeviceAttributeVersionValue
+fn version(version: &FieldValue<'_>, errors: &mut ErrorList) {
+    if semver::Version::parse(version.text()).is_err() {
+        errors.push(version.invalid("must be a string compatible with semver.org spec 2.0.0"));
+    }
+    text(version, errors);
+}
+
+/// Number of values in all attributes of a device.
+///
+/// See upstream: resource.numEntriesDeviceAttribute
+pub(super) fn count_values(device: &Value) -> usize {
+    let listed =
+        |attribute: &Value| LISTS.iter().map(|list| attribute.items_at(&[list]).len()).sum::<usize>();
+    attributes_of(device).map(|attribute| listed(attribute).max(1)).sum()
+}
+
+/// Whether an attribute of the device is a list.
+pub(super) fn has_lists(device: &Value) -> bool {
+    attributes_of(device).any(|attribute| LISTS.iter().any(|list| !attribute[*list].is_null()))
+}
+
+fn attributes_of(device: &Value) -> impl Iterator<Item = &Value> {
+    device["attributes"].as_map().into_iter().flat_map(Map::values)
 }

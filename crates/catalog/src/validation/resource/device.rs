@@ -1,18 +1,20 @@
 //! Device of a ResourceSlice.
 
 use super::allocation::binding;
-use super::attributes::attribute;
+use super::attributes::{attribute, count_values};
 use super::capacity::capacity;
 use super::lists::{list, map, set};
 use super::names::{label, label_key, qualified};
 use super::resource_slice::COUNTERS_MAX;
 use super::taints::taint;
-use crate::validation::pod::node_selector;
+use crate::validation::pod::{is_native, node_selector};
 use pintle_meta::{Value, names};
-use pintle_schema::validation::{ErrorList, FieldValue};
+use pintle_schema::validation::{ErrorList, FieldValue, quantity};
 
 /// Attributes and capacities together.
 const MEMBERS_MAX: usize = 32;
+/// Values of all attributes together.
+const VALUES_MAX: usize = 48;
 const TAINTS_MAX: usize = 16;
 const CONSUMPTIONS_MAX: usize = 2;
 
@@ -27,6 +29,11 @@ pub(super) fn device(device: &FieldValue<'_>, chooses: bool, errors: &mut ErrorL
         let detail = format!("the total number of attributes and capacities must not exceed {MEMBERS_MAX}");
         errors.push(device.with_value(&Value::Int(members as i64)).invalid(detail));
     }
+    let values = count_values(device.value());
+    if values > VALUES_MAX {
+        let detail = format!("the total number of attribute values must not exceed {VALUES_MAX}");
+        errors.push(device.with_value(&Value::Int(values as i64)).invalid(detail));
+    }
     let shared = device.get("allowMultipleAllocations").flag();
     map(&attributes, usize::MAX, errors, qualified, attribute);
     map(&capacities, usize::MAX, errors, qualified, |one, errors| capacity(one, shared, errors));
@@ -34,6 +41,29 @@ pub(super) fn device(device: &FieldValue<'_>, chooses: bool, errors: &mut ErrorL
     set(&device.get("consumesCounters"), CONSUMPTIONS_MAX, errors, counter_set, consumption);
     node_selection(device, chooses, errors);
     binding(device, errors);
+    for (name, mapping) in device.get("nodeAllocatableResourceMappings").entries() {
+        node_resource(name, &mapping, &capacities, errors);
+    }
+}
+
+/// How much of a resource of the node the device consumes.
+///
+/// Upstream: resource.validateNodeAllocatableResourceMappings
+fn node_resource(name: &str, mapping: &FieldValue<'_>, capacities: &FieldValue<'_>, errors: &mut ErrorList) {
+    if !is_native(name) {
+        errors.push(mapping.with_value(&name.into()).invalid("must be a node allocatable resource name"));
+    }
+
+    let multiplier = mapping.get("allocationMultiplier");
+    let key = mapping.get("capacityKey");
+    if quantity(&multiplier).sign() <= 0 {
+        errors.push(multiplier.invalid("must be positive"));
+    }
+    if key.is_set() && key.is_empty() {
+        errors.push(key.invalid("capacityKey must not be an empty string"));
+    } else if key.is_set() && !capacities.key(key.text()).is_set() {
+        errors.push(key.not_found());
+    }
 }
 
 fn counter_set(consumption: &Value) -> &str {

@@ -3,6 +3,7 @@
 use super::lists::list;
 use super::requests::{ITEMS_MAX, configuration};
 use super::selectors::selectors;
+use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::pod::is_extended;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, metadata_update, metadata_with_generated_name,
@@ -16,7 +17,7 @@ impl Validation for DeviceClass {
     /// Upstream: resource.ValidateDeviceClass, resource.validateDeviceClass
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata_with_generated_name(object, ctx, errors);
-        class(&object.get("spec"), errors);
+        class(&object.get("spec"), ctx.gates, errors);
     }
 
     /// Upstream: resource.ValidateDeviceClassUpdate
@@ -29,13 +30,19 @@ impl Validation for DeviceClass {
     ) {
         metadata_with_generated_name(object, ctx, errors);
         metadata_update(object, old, errors);
-        class(&object.get("spec"), errors);
+
+        // Stored selectors may use features whose gates have been turned off since.
+        let mut gates = ctx.gates;
+        if object.get("spec.selectors").is_equal(&old.get("spec.selectors")) {
+            gates = gates.with(Gate::DRAConsumableCapacity, true).with(Gate::DRAListTypeAttributes, true);
+        }
+        class(&object.get("spec"), gates, errors);
     }
 }
 
 /// Upstream: resource.validateDeviceClassSpec, resource.validateDeviceClassConfiguration
-fn class(spec: &FieldValue<'_>, errors: &mut ErrorList) {
-    selectors(&spec.get("selectors"), errors);
+fn class(spec: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
+    selectors(&spec.get("selectors"), gates, errors);
     list(&spec.get("config"), ITEMS_MAX, errors, configuration);
     let extended = spec.get("extendedResourceName");
     if extended.is_set() && !is_extended(extended.text()) {
@@ -45,12 +52,21 @@ fn class(spec: &FieldValue<'_>, errors: &mut ErrorList) {
 
 #[cfg(test)]
 mod tests {
-    use crate::validation::testing::check_create;
+    use crate::validation::testing::{check_create, update_errors};
 
     #[test]
     fn accepts_generate_name_that_is_no_subdomain() {
         let kind = "resource.k8s.io/v1/DeviceClass";
         check_create(kind, r#"{"metadata":{"name":"a","generateName":"A_"}}"#, &[]);
+    }
+
+    #[test]
+    fn stored_selectors_survive_a_gate_that_is_turned_off() {
+        let kind = "resource.k8s.io/v1/DeviceClass";
+        let class =
+            r#"{"spec":{"selectors":[{"cel":{"expression":"device.attributes['a'].b.includes(1)"}}]}}"#;
+        assert_eq!(update_errors(kind, class, class), [""; 0]);
+        assert_eq!(update_errors(kind, "{}", class).len(), 1);
     }
 
     #[test]

@@ -6,10 +6,12 @@ mod capacity;
 mod claim_status;
 mod device;
 mod device_class;
+mod device_taint_rule;
 mod lists;
 mod names;
 mod requests;
 mod resource_claim;
+mod resource_pool_status_request;
 mod resource_slice;
 mod selectors;
 mod taints;
@@ -20,8 +22,10 @@ use pintle_schema::Validation;
 pub(super) fn of(kind: &str) -> Option<Box<dyn Validation>> {
     Some(match kind {
         "DeviceClass" => Box::new(device_class::DeviceClass),
+        "DeviceTaintRule" => Box::new(device_taint_rule::DeviceTaintRule),
         "ResourceClaim" => Box::new(resource_claim::ResourceClaim),
         "ResourceClaimTemplate" => Box::new(resource_claim::ResourceClaimTemplate),
+        "ResourcePoolStatusRequest" => Box::new(resource_pool_status_request::ResourcePoolStatusRequest),
         "ResourceSlice" => Box::new(resource_slice::ResourceSlice),
         _ => return None,
     })

@@ -4,6 +4,7 @@ use super::lists::{by_itself, by_name, list, set};
 use super::names::{fully_qualified, label, subdomain};
 use super::selectors::selectors;
 use super::taints::toleration;
+use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::pod::csi_driver;
 use pintle_meta::Value;
 use pintle_meta::value::to_json;
@@ -18,10 +19,10 @@ pub(super) const TEXT_MAX: usize = 10 * 1024;
 /// `devices` of a claim's spec.
 ///
 /// Upstream: resource.validateDeviceClaim, resource.validateDeviceClaimConfiguration
-pub(super) fn devices(devices: &FieldValue<'_>, errors: &mut ErrorList) {
-    set(&devices.get("requests"), ITEMS_MAX, errors, by_name, request);
+pub(super) fn devices(devices: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
+    set(&devices.get("requests"), ITEMS_MAX, errors, by_name, |one, errors| request(one, gates, errors));
     list(&devices.get("constraints"), ITEMS_MAX, errors, |one, errors| {
-        constraint(one, devices.value(), errors)
+        constraint(one, devices.value(), gates, errors)
     });
     list(&devices.get("config"), ITEMS_MAX, errors, |one, errors| {
         references(&one.get("requests"), devices.value(), errors);
@@ -30,7 +31,7 @@ pub(super) fn devices(devices: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// Upstream: resource.validateDeviceRequest, resource.validateDeviceSubRequest
-fn request(request: &FieldValue<'_>, errors: &mut ErrorList) {
+fn request(request: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
     label(&request.get("name"), errors);
     let (exactly, alternatives) = (request.get("exactly"), request.get("firstAvailable"));
     match (exactly.is_set(), !alternatives.is_empty()) {
@@ -40,18 +41,18 @@ fn request(request: &FieldValue<'_>, errors: &mut ErrorList) {
         (true, true) => errors.push(request.with_value(&Value::Null).invalid(
             "exactly one of `exactly` or `firstAvailable` is required, but multiple fields are set",
         )),
-        (true, false) => exact_request(&exactly, errors),
+        (true, false) => exact_request(&exactly, gates, errors),
         (false, true) => set(&alternatives, ALTERNATIVES_MAX, errors, by_name, |one, errors| {
             label(&one.get("name"), errors);
-            exact_request(one, errors);
+            exact_request(one, gates, errors);
         }),
     }
 }
 
 /// Upstream: resource.validateExactDeviceRequest, resource.validateDeviceAllocationMode
-fn exact_request(wanted: &FieldValue<'_>, errors: &mut ErrorList) {
+fn exact_request(wanted: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
     subdomain(&wanted.get("deviceClassName"), errors);
-    selectors(&wanted.get("selectors"), errors);
+    selectors(&wanted.get("selectors"), gates, errors);
     let (mode, count) = (wanted.get("allocationMode"), wanted.get("count"));
     match mode.text() {
         "All" if count.int() != 0 => {
@@ -65,13 +66,15 @@ fn exact_request(wanted: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// Upstream: resource.validateDeviceConstraint
-fn constraint(constraint: &FieldValue<'_>, devices: &Value, errors: &mut ErrorList) {
+fn constraint(constraint: &FieldValue<'_>, devices: &Value, gates: FeatureGates, errors: &mut ErrorList) {
     references(&constraint.get("requests"), devices, errors);
     let (same, other) = (constraint.get("matchAttribute"), constraint.get("distinctAttribute"));
     if same.is_set() {
         fully_qualified(&same, errors);
     } else if other.is_set() {
         fully_qualified(&other, errors);
+    } else if !gates.is_enabled(Gate::DRAConsumableCapacity) {
+        errors.push(same.required(""));
     } else {
         errors.push(constraint.required(
             "exactly one of \"matchAttribute\" or \"distinctAttribute\" is required, but multiple fields are set",

@@ -15,7 +15,7 @@ impl Validation for ResourceClaim {
     /// Upstream: resource.ValidateResourceClaim, resource.validateResourceClaimSpec
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
-        devices(&object.get("spec.devices"), errors);
+        devices(&object.get("spec.devices"), ctx.gates, errors);
     }
 
     /// Upstream: resource.ValidateResourceClaimUpdate, resource.ValidateResourceClaimStatusUpdate
@@ -45,7 +45,7 @@ impl Validation for ResourceClaimTemplate {
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
         metadata(object, ctx, errors);
         template_metadata(&object.get("spec.metadata"), errors);
-        devices(&object.get("spec.spec.devices"), errors);
+        devices(&object.get("spec.spec.devices"), ctx.gates, errors);
     }
 
     /// Upstream: resource.ValidateResourceClaimTemplateUpdate

@@ -1,5 +1,6 @@
 //! ResourceSlice.
 
+use super::attributes::has_lists;
 use super::device::{device, nodes};
 use super::lists::{by_name, map, set};
 use super::names::{label, label_key, pool};
@@ -11,7 +12,7 @@ use pintle_schema::validation::{
 
 /// Devices of a slice.
 const DEVICES_MAX: usize = 128;
-/// Devices of a slice if one of them has taints or consumes counters.
+/// Devices of a slice if one of them has taints or lists of values, or consumes counters.
 const RICH_DEVICES_MAX: usize = 64;
 const COUNTER_SETS_MAX: usize = 8;
 /// Counters of a set, or that a device consumes from it.
@@ -56,8 +57,9 @@ fn slice(spec: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut Error
         let detail = "only one of `sharedCounters` or `devices` is allowed";
         errors.push(spec.with_value(&Value::from("")).invalid(detail));
     }
-    let rich =
-        |device: &Value| ["taints", "consumesCounters"].iter().any(|member| device.get(member).is_some());
+    let rich = |device: &Value| {
+        ["taints", "consumesCounters"].iter().any(|member| device.get(member).is_some()) || has_lists(device)
+    };
     let max = if offered.list().iter().any(rich) { RICH_DEVICES_MAX } else { DEVICES_MAX };
     set(&offered, max, errors, by_name, |one, errors| device(one, each, errors));
     set(&shared, COUNTER_SETS_MAX, errors, by_name, counters);

@@ -2,24 +2,19 @@
 
 use super::lists::list;
 use super::requests::{ITEMS_MAX, TEXT_MAX};
+use crate::feature_gates::{FeatureGates, Gate};
 use pintle_cel::{Environment, Fields, ObjectType, SizeEstimate, SizeOf, Type};
 use pintle_meta::Str;
 use pintle_schema::validation::{ErrorList, FieldValue};
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 /// Highest estimated cost of an expression.
 ///
 /// See upstream: resource.CELSelectorExpressionMaxCost
 const COST_MAX: u64 = 1_000_000;
 
-/// See upstream: dynamic-resource-allocation/cel.newCompiler
-static ENVIRONMENT: LazyLock<Environment> = LazyLock::new(|| {
-    let device = ObjectType { name: "kubernetes.DRADevice".into(), fields: Arc::new(Device) };
-    Environment::kubernetes().with_bindings().with_variable("device", Type::Object(device))
-});
-
 /// Upstream: resource.validateSelectorSlice, resource.validateSelector, resource.validateCELSelector
-pub(super) fn selectors(selectors: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn selectors(selectors: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
     list(selectors, ITEMS_MAX, errors, |selector, errors| {
         let cel = selector.get("cel");
         let expression = cel.get("expression");
@@ -28,36 +23,54 @@ pub(super) fn selectors(selectors: &FieldValue<'_>, errors: &mut ErrorList) {
         } else if expression.text().len() > TEXT_MAX {
             errors.push(expression.too_long(TEXT_MAX));
         } else {
-            compile(&expression, errors);
+            compile(&expression, Device { gates }, errors);
         }
     });
 }
 
 /// See upstream: dynamic-resource-allocation/cel.compiler.CompileCELExpression
-fn compile(expression: &FieldValue<'_>, errors: &mut ErrorList) {
-    let program = match ENVIRONMENT.compile(expression.text()) {
+fn compile(expression: &FieldValue<'_>, device: Device, errors: &mut ErrorList) {
+    let program = match device.environment().compile(expression.text()) {
         Ok(program) => program,
         Err(error) => return errors.push(expression.invalid(format!("compilation failed: {error}"))),
     };
     // An attribute can be a boolean.
-    if !matches!(program.ty(), Type::Bool | Type::Any) {
+    if !matches!((program.ty(), device.has_lists()), (Type::Bool | Type::Any, _) | (Type::Dyn, true)) {
         let detail = format!("must evaluate to bool or the unknown type, not {}", program.ty());
         errors.push(expression.invalid(detail));
-    } else if program.estimate_cost(&Device).max > COST_MAX {
+    } else if program.estimate_cost(&device).max > COST_MAX {
         errors.push(expression.forbidden("too complex, exceeds cost limit"));
     }
 }
 
 /// The variable `device`. Its attributes and capacities are in maps by domain and name.
-#[derive(Debug)]
-struct Device;
+#[derive(Clone, Copy, Debug)]
+struct Device {
+    gates: FeatureGates,
+}
+
+impl Device {
+    /// See upstream: dynamic-resource-allocation/cel.newCompiler
+    fn environment(self) -> Environment {
+        let device = ObjectType { name: "kubernetes.DRADevice".into(), fields: Arc::new(self) };
+        let environment =
+            Environment::kubernetes().with_bindings().with_variable("device", Type::Object(device));
+        if self.has_lists() { environment.with_includes() } else { environment }
+    }
+
+    /// Whether attributes may be lists.
+    fn has_lists(self) -> bool {
+        self.gates.is_enabled(Gate::DRAListTypeAttributes)
+    }
+}
 
 impl Fields for Device {
     fn field(&self, name: &str) -> Option<Type> {
         let by_domain = |value| Type::map(Type::String, Type::map(Type::String, value));
         Some(match name {
             "driver" => Type::String,
-            "allowMultipleAllocations" => Type::Bool,
+            "allowMultipleAllocations" if self.gates.is_enabled(Gate::DRAConsumableCapacity) => Type::Bool,
+            "attributes" if self.has_lists() => by_domain(Type::Dyn),
             "attributes" => by_domain(Type::Any),
             "capacity" => by_domain(Type::opaque("kubernetes.Quantity")),
             _ => return None,

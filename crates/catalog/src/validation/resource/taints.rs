@@ -9,9 +9,20 @@ const EFFECTS: [&str; 3] = ["NoExecute", "NoSchedule", "None"];
 ///
 /// Upstream: resource.validateDeviceTaint
 pub(super) fn taint(taint: &FieldValue<'_>, errors: &mut ErrorList) {
-    let (key, value, effect) = (taint.get("key"), taint.get("value"), taint.get("effect"));
+    key_and_value(taint, errors);
+    effect(&taint.get("effect"), errors);
+}
+
+/// Key and value of a taint.
+pub(super) fn key_and_value(taint: &FieldValue<'_>, errors: &mut ErrorList) {
+    let key = taint.get("key");
+    let value = taint.get("value");
     errors.extend(key.each_invalid(names::qualified_name(key.text())));
     errors.extend(value.each_invalid(names::label_value(value.text())));
+}
+
+/// Effect of a taint.
+pub(super) fn effect(effect: &FieldValue<'_>, errors: &mut ErrorList) {
     if effect.is_empty() {
         errors.push(effect.required(""));
     } else if !EFFECTS.contains(&effect.text()) {

@@ -1,12 +1,24 @@
 //! PodGroup.
-//!
-//! The strategy drops fields whose feature gates are off, so they are not validated.
 
-use super::policy::{one_member, required_name, scheduling_policy, unchanged};
+use super::policy::{CLAIMS_MAX, group};
+use crate::feature_gates::Gate;
+use crate::validation::declarative::{fits, one_member, optional_name, required_name, unchanged, unique};
+use crate::validation::lookup::Lookup;
 use pintle_meta::names;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, conditions, metadata, metadata_update,
 };
+
+/// Immutable fields in their order, with the gate without which a change is forbidden instead.
+const IMMUTABLE: [(&str, Option<Gate>); 7] = [
+    ("spec.podGroupTemplateRef", None),
+    ("spec.schedulingPolicy", None),
+    ("spec.schedulingConstraints", Some(Gate::TopologyAwareWorkloadScheduling)),
+    ("spec.resourceClaims", None),
+    ("spec.disruptionMode", Some(Gate::WorkloadAwarePreemption)),
+    ("spec.priorityClassName", Some(Gate::WorkloadAwarePreemption)),
+    ("spec.priority", Some(Gate::WorkloadAwarePreemption)),
+];
 
 /// scheduling.k8s.io PodGroup.
 #[derive(Debug)]
@@ -25,7 +37,7 @@ impl Validation for PodGroup {
                 required_name(&workload.get("podGroupTemplateName"), names::dns1123_label, errors);
             }
         }
-        scheduling_policy(&object.get("spec.schedulingPolicy"), errors);
+        group(&object.get("spec"), errors);
     }
 
     /// Upstream: scheduling.ValidatePodGroupUpdate, scheduling.ValidatePodGroupStatusUpdate
@@ -39,10 +51,37 @@ impl Validation for PodGroup {
         metadata_update(object, old, errors);
         if ctx.subresource == "status" {
             conditions(&object.get("status.conditions"), errors);
-            return;
+            return claim_statuses(object, errors);
         }
-        for member in ["spec.podGroupTemplateRef", "spec.schedulingPolicy"] {
-            unchanged(&object.get(member), &old.get(member), errors);
+
+        for (member, gate) in IMMUTABLE {
+            let field = object.get(member);
+            let before = old.get(member);
+            if gate.is_none_or(|gate| ctx.gates.is_enabled(gate)) {
+                unchanged(&field, &before, errors);
+            } else if field.is_set() && !field.is_equal(&before) {
+                errors.push(field.forbidden(""));
+            }
+        }
+    }
+}
+
+/// Upstream: scheduling.validatePodGroupResourceClaimStatuses
+fn claim_statuses(group: &FieldValue<'_>, errors: &mut ErrorList) {
+    let statuses = group.get("status.resourceClaimStatuses");
+    let claims =
+        Lookup::of(group.get("spec.resourceClaims").list().iter().map(|claim| claim.text_at(&["name"])));
+    for status in statuses.items() {
+        let name = status.get("name");
+        if !claims.has(name.text()) {
+            errors.push(name.invalid("must match the name of an entry in `spec.resourceClaims`"));
+        }
+    }
+
+    if fits(&statuses, CLAIMS_MAX, errors) {
+        unique(&statuses, "name", errors);
+        for status in statuses.items() {
+            optional_name(&status.get("resourceClaimName"), names::dns1123_subdomain, errors);
         }
     }
 }

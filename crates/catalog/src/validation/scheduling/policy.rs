@@ -1,11 +1,53 @@
-//! Rules that PodGroup and Workload share. kube-apiserver generates them from tags of the types, so some texts differ
-//! from those of other rules.
+//! Rules that PodGroup and the group templates of a Workload share.
 
-use pintle_meta::{FieldError, Value};
+use crate::validation::declarative::{at_most, fits, one_member, optional_name, required_name, unique};
+use pintle_meta::names;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
+/// Resource claims of a group.
+pub(super) const CLAIMS_MAX: usize = 4;
+const TOPOLOGIES_MAX: usize = 1;
+/// Highest priority that is not reserved for the system.
+const PRIORITY_MAX: i64 = 1_000_000_000;
+const DISRUPTION_MODES: [&str; 2] = ["Pod", "PodGroup"];
+
+/// A new group or template. The strategy has dropped the fields whose feature gates are off.
+pub(super) fn group(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+    scheduling_policy(&spec.get("schedulingPolicy"), errors);
+
+    let topologies = spec.get("schedulingConstraints.topology");
+    if fits(&topologies, TOPOLOGIES_MAX, errors) {
+        for topology in topologies.items() {
+            required_name(&topology.get("key"), names::qualified_name, errors);
+        }
+    }
+
+    let claims = spec.get("resourceClaims");
+    if fits(&claims, CLAIMS_MAX, errors) {
+        unique(&claims, "name", errors);
+        claims.items().for_each(|claim| resource_claim(&claim, errors));
+    }
+
+    let mode = spec.get("disruptionMode");
+    if mode.is_set() && !DISRUPTION_MODES.contains(&mode.text()) {
+        errors.push(mode.not_supported(&DISRUPTION_MODES));
+    }
+    optional_name(&spec.get("priorityClassName"), names::dns1123_subdomain, errors);
+    at_most(&spec.get("priority"), PRIORITY_MAX, errors);
+}
+
+fn resource_claim(claim: &FieldValue<'_>, errors: &mut ErrorList) {
+    const SOURCES: [&str; 2] = ["resourceClaimName", "resourceClaimTemplateName"];
+
+    one_member(claim, &SOURCES, errors);
+    required_name(&claim.get("name"), names::dns1123_label, errors);
+    for source in SOURCES {
+        optional_name(&claim.get(source), names::dns1123_subdomain, errors);
+    }
+}
+
 /// Basic or gang scheduling.
-pub(super) fn scheduling_policy(policy: &FieldValue<'_>, errors: &mut ErrorList) {
+fn scheduling_policy(policy: &FieldValue<'_>, errors: &mut ErrorList) {
     one_member(policy, &["basic", "gang"], errors);
     if policy.get("gang").is_set() {
         let count = policy.get("gang.minCount");
@@ -14,38 +56,5 @@ pub(super) fn scheduling_policy(policy: &FieldValue<'_>, errors: &mut ErrorList)
             ..0 => errors.push(count.invalid("must be greater than or equal to 1")),
             _ => {}
         }
-    }
-}
-
-/// Exactly one of `members` is set.
-pub(super) fn one_member(union: &FieldValue<'_>, members: &[&str], errors: &mut ErrorList) {
-    let set: Vec<&str> = members.iter().filter(|member| union.get(member).is_set()).copied().collect();
-    let detail = |quantifier: &str| {
-        let quoted: Vec<String> = members.iter().map(|member| format!("`{member}`")).collect();
-        format!("must specify {quantifier}: {}", quoted.join(", "))
-    };
-    match set.len() {
-        0 => errors.push(FieldError::invalid(union.path(), &"".into(), detail("one of"))),
-        1 => {}
-        _ => {
-            let shown = format!("{{{}}}", set.join(", "));
-            errors.push(FieldError::invalid(union.path(), &shown.into(), detail("exactly one of")));
-        }
-    }
-}
-
-/// Name that is required.
-pub(super) fn required_name(name: &FieldValue<'_>, rule: fn(&str) -> Vec<String>, errors: &mut ErrorList) {
-    if name.text().is_empty() {
-        errors.push(name.required(""));
-    } else {
-        errors.extend(name.each_invalid(rule(name.text())));
-    }
-}
-
-/// Immutable value.
-pub(super) fn unchanged(value: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
-    if !value.is_equal(old) {
-        errors.push(FieldError::invalid(value.path(), &Value::Null, "field is immutable"));
     }
 }

@@ -1,9 +1,8 @@
 //! Workload. Its spec is immutable.
-//!
-//! The strategy drops fields whose feature gates are off, so they are not validated.
 
-use super::policy::{required_name, scheduling_policy, unchanged};
-use pintle_meta::{FieldError, names};
+use super::policy::group;
+use crate::validation::declarative::{fits, required_name, unchanged, unique};
+use pintle_meta::names;
 use pintle_schema::validation::{
     ErrorList, FieldValue, Validation, ValidationContext, metadata, metadata_update,
 };
@@ -29,10 +28,8 @@ impl Validation for Workload {
             required_name(&controller.get("kind"), names::path_segment_name, errors);
             required_name(&controller.get("name"), names::path_segment_name, errors);
         }
-        match templates.len() {
-            0 => errors.push(templates.required("")),
-            1..=TEMPLATES_MAX => group_templates(&templates, errors),
-            _ => errors.push(templates.too_many(TEMPLATES_MAX)),
+        if has_valid_length(&templates, errors) {
+            group_templates(&templates, errors);
         }
     }
 
@@ -48,19 +45,23 @@ impl Validation for Workload {
         for member in ["spec.controllerRef", "spec.podGroupTemplates"] {
             unchanged(&object.get(member), &old.get(member), errors);
         }
+        has_valid_length(&object.get("spec.podGroupTemplates"), errors);
     }
 }
 
-fn group_templates(templates: &FieldValue<'_>, errors: &mut ErrorList) {
-    let name = |at: usize| templates.list()[at].text_at(&["name"]);
-    for (at, template) in templates.items().enumerate() {
-        if (0..at).any(|before| name(before) == name(at)) {
-            errors.push(FieldError::duplicate(template.path(), template.value()));
-        }
+fn has_valid_length(templates: &FieldValue<'_>, errors: &mut ErrorList) -> bool {
+    if templates.is_empty() {
+        errors.push(templates.required(""));
+        return false;
     }
+    fits(templates, TEMPLATES_MAX, errors)
+}
+
+fn group_templates(templates: &FieldValue<'_>, errors: &mut ErrorList) {
+    unique(templates, "name", errors);
     for template in templates.items() {
         required_name(&template.get("name"), names::dns1123_label, errors);
-        scheduling_policy(&template.get("schedulingPolicy"), errors);
+        group(&template, errors);
     }
 }
 
@@ -82,7 +83,7 @@ mod tests {
             &[
                 "spec.controllerRef.kind: Required value",
                 "spec.controllerRef.name: Invalid value: \"a/b\": may not contain '/'",
-                "spec.podGroupTemplates[1]: Duplicate value: {\"name\":\"a\",\"schedulingPolicy\":{}}",
+                "spec.podGroupTemplates[1]: Duplicate value: {\"name\":\"a\",\"schedulingPolicy\":{},\"schedulingConstraints\":null}",
                 "spec.podGroupTemplates[0].schedulingPolicy: Invalid value: \"{basic, gang}\": must specify exactly one of: `basic`, `gang`",
                 "spec.podGroupTemplates[0].schedulingPolicy.gang.minCount: Required value",
                 "spec.podGroupTemplates[1].schedulingPolicy: Invalid value: \"\": must specify one of: `basic`, `gang`",

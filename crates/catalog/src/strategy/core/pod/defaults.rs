@@ -2,6 +2,7 @@
 
 use super::{first_ip, resources, set_member};
 use crate::cells::is_set;
+use crate::feature_gates::{FeatureGates, Gate};
 use crate::fields::{definition, items_mut, set};
 use crate::strategy::pod_template::{CONTAINER_INPUTS, VOLUME_INPUTS, default_spec, drop_outdated};
 use pintle_meta::Value;
@@ -38,11 +39,13 @@ const POD_CONTAINER_INPUTS: FieldMask = FieldMask::At(&[
 ]);
 
 /// Sets the defaults.
-pub(super) fn set_defaults(pod: &mut Value) {
+pub(super) fn set_defaults(pod: &mut Value, gates: FeatureGates) {
     drop_outdated(pod, &["metadata"]);
     default_spec(pod, &["spec"]);
     CONTAINERS.iter().for_each(|list| resources::request_limits(pod, list));
-    resources::default_pod_resources(pod);
+    if gates.is_enabled(Gate::PodLevelResources) {
+        resources::default_pod_resources(pod);
+    }
     if !is_set(pod, &["spec", "enableServiceLinks"]) {
         set_member(pod, &["spec", "enableServiceLinks"], true);
     }
@@ -93,7 +96,7 @@ mod tests {
     #[test]
     fn pods_get_defaults_that_templates_do_not() {
         check_default(
-            &Pod,
+            &Pod::default(),
             "v1",
             &[
                 (r#"{"spec":{}}"#, r#"{"spec":{"enableServiceLinks":true}}"#),

@@ -13,8 +13,8 @@ const SPREAD: [&str; 2] = ["spec", "topologySpreadConstraints"];
 /// Fields with keys, and the operator of their requirements.
 const KEYS: [(&str, &str); 2] = [("matchLabelKeys", "In"), ("mismatchLabelKeys", "NotIn")];
 
-/// Adds the requirements.
-pub(super) fn apply(pod: &mut Value) {
+/// Adds the requirements to pod affinity.
+pub(super) fn apply_to_affinity(pod: &mut Value) {
     let Some(labels) = pod.labels().cloned() else { return };
     for affinity in AFFINITIES {
         let path = ["spec", "affinity", affinity];
@@ -27,6 +27,11 @@ pub(super) fn apply(pod: &mut Value) {
         }
         items_mut(affinity, &[REQUIRED]).iter_mut().for_each(|term| require(term, &labels));
     }
+}
+
+/// Adds the requirements to topology spread constraints.
+pub(super) fn apply_to_spread(pod: &mut Value) {
+    let Some(labels) = pod.labels().cloned() else { return };
     if !pod.items_at(&SPREAD).is_empty() {
         items_mut(pod, &SPREAD).iter_mut().for_each(|constraint| require(constraint, &labels));
     }
@@ -75,7 +80,8 @@ mod tests {
                 r#"{{"metadata":{{"labels":{{"a":"1","b":"2"}}}},"spec":{{"affinity":{{"podAffinity":{{"{REQUIRED}":[{term}]}}}},"topologySpreadConstraints":[{term}]}}}}"#
             );
             let mut pod = parse(text.as_bytes()).unwrap();
-            apply(&mut pod);
+            apply_to_affinity(&mut pod);
+            apply_to_spread(&mut pod);
             let made = [
                 pod.items_at(&["spec", "affinity", "podAffinity", REQUIRED])[0].clone(),
                 pod.items_at(&SPREAD)[0].clone(),

@@ -14,18 +14,21 @@ mod resources;
 mod row;
 mod status;
 
+use crate::feature_gates::{FeatureGates, Gate};
 use crate::fields::{at_mut, definition, set_at};
 use crate::strategy::pod_features::drop_disabled;
 use pintle_meta::Value;
 use pintle_schema::{FieldMask, Strategy, Struct, ValidationContext};
 
 /// core Pod.
-#[derive(Debug)]
-pub(super) struct Pod;
+#[derive(Debug, Default)]
+pub(in crate::strategy) struct Pod {
+    pub(in crate::strategy) gates: FeatureGates,
+}
 
 impl Strategy for Pod {
     fn set_defaults(&self, _version: &str, object: &mut Value) {
-        defaults::set_defaults(object);
+        defaults::set_defaults(object, self.gates);
     }
 
     fn defaulting_inputs(&self) -> FieldMask {
@@ -36,10 +39,13 @@ impl Strategy for Pod {
         true
     }
 
-    fn prepare_for_create(&self, object: &mut Value, _ctx: &ValidationContext<'_>) {
-        drop_disabled(object, None, &["spec"]);
-        status::initial(object);
-        label_keys::apply(object);
+    fn prepare_for_create(&self, object: &mut Value, ctx: &ValidationContext<'_>) {
+        drop_disabled(object, None, &["spec"], ctx.gates);
+        status::initial(object, ctx.gates);
+        label_keys::apply_to_affinity(object);
+        if ctx.gates.is_enabled(Gate::MatchLabelKeysInPodTopologySpreadSelectorMerge) {
+            label_keys::apply_to_spread(object);
+        }
         app_armor::apply(object);
         if let Some(period) = at_mut(object, &["spec", "terminationGracePeriodSeconds"])
             && period.as_int().is_some_and(|seconds| seconds < 0)
@@ -52,21 +58,21 @@ impl Strategy for Pod {
         app_armor::warnings(object)
     }
 
-    fn prepare_for_update(&self, object: &mut Value, old: &Value, _ctx: &ValidationContext<'_>) {
-        drop_disabled(object, Some(old), &["spec"]);
+    fn prepare_for_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
+        drop_disabled(object, Some(old), &["spec"], ctx.gates);
     }
 
     fn prepare_for_subresource_update(&self, object: &mut Value, old: &Value, ctx: &ValidationContext<'_>) {
         match ctx.subresource {
             "status" => {
                 status::keep(object, old);
-                status::drop_disabled(object, old);
+                status::drop_disabled(object, old, ctx.gates);
             }
             "ephemeralcontainers" => narrow::to_ephemeral_containers(object, old),
-            "resize" => narrow::to_sizes(object, old),
+            "resize" => narrow::to_sizes(object, old, ctx.gates),
             _ => {}
         }
-        drop_disabled(object, Some(old), &["spec"]);
+        drop_disabled(object, Some(old), &["spec"], ctx.gates);
     }
 
     /// Only pods on a node need a grace period.
@@ -131,14 +137,14 @@ mod tests {
             (r#"{"spec":{"nodeName":"n"},"status":{"phase":"Failed"}}"#, Some(5), 0),
         ] {
             let object = parse(pod.as_bytes()).unwrap();
-            assert_eq!(Pod.grace_period(&object, requested), Some(period), "{pod}");
+            assert_eq!(Pod::default().grace_period(&object, requested), Some(period), "{pod}");
         }
     }
 
     #[test]
     fn selects_fields_as_text() {
         let pod = parse(br#"{"spec":{"hostNetwork":true},"status":{"podIPs":[{"ip":"1.1.1.1"}]}}"#).unwrap();
-        let text = |object: &Value, field: &str| Pod.selectable_field(object, field);
+        let text = |object: &Value, field: &str| Pod::default().selectable_field(object, field);
         assert_eq!(text(&pod, "spec.hostNetwork").as_deref(), Some("true"));
         assert_eq!(text(&Value::map(), "spec.hostNetwork").as_deref(), Some("false"));
         assert_eq!(text(&pod, "status.podIP").as_deref(), Some("1.1.1.1"));

@@ -1,13 +1,9 @@
 //! Updates through subresources that change a part of the spec only.
 
 use super::{set_member, ty};
-use crate::fields::{definition, set};
-use pintle_meta::{Object, Value};
-use pintle_schema::object_meta::set_meta;
-
-/// Metadata that these updates cannot change.
-const KEPT: [&str; 6] =
-    ["deletionTimestamp", "generation", "labels", "annotations", "finalizers", "ownerReferences"];
+use crate::feature_gates::{FeatureGates, Gate};
+use crate::fields::{definition, keep_metadata, set};
+use pintle_meta::Value;
 
 /// Fields of a container that a resize can change.
 const SIZES: [&str; 2] = ["resources", "resizePolicy"];
@@ -21,7 +17,7 @@ pub(super) fn to_ephemeral_containers(pod: &mut Value, old: &Value) {
 
 /// `resize`: resources of containers and of the pod. If containers were added, removed, renamed or moved, they stay as
 /// sent, and validation rejects them.
-pub(super) fn to_sizes(pod: &mut Value, old: &Value) {
+pub(super) fn to_sizes(pod: &mut Value, old: &Value, gates: FeatureGates) {
     const LISTS: [&str; 2] = ["containers", "initContainers"];
     let list = |pod: &Value, name: &str| pod.items_at(&["spec", name]).to_vec();
     if LISTS.iter().any(|name| list(pod, name).len() != list(old, name).len()) {
@@ -33,7 +29,9 @@ pub(super) fn to_sizes(pod: &mut Value, old: &Value) {
     for (name, containers) in resized.into_iter().filter(|(_, containers)| !containers.is_empty()) {
         put(pod, name, containers.into_iter().collect());
     }
-    put(pod, "resources", whole);
+    if gates.is_enabled(Gate::InPlacePodLevelResourcesVerticalScaling) {
+        put(pod, "resources", whole);
+    }
 }
 
 /// Old containers with the resources of the new ones.
@@ -59,12 +57,7 @@ fn keep(pod: &mut Value, old: &Value) {
     for member in ["spec", "status"] {
         set_member(pod, &[member], old[member].clone());
     }
-    for key in KEPT {
-        match old.metadata().and_then(|meta| meta.get(key)) {
-            Some(value) => set_meta(ty(), pod, key, value.clone()),
-            None => drop(pod.take_at(&["metadata", key])),
-        }
-    }
+    keep_metadata(ty(), pod, old);
 }
 
 /// Sets a field of the spec, or removes it if the value is null.
@@ -81,6 +74,10 @@ mod tests {
     use pintle_meta::value::parse;
 
     const OLD: &str = r#"{"metadata":{"labels":{"a":"b"}},"spec":{"nodeName":"n","containers":[{"name":"c","image":"i","resources":{"x":1}}]},"status":{"phase":"Running"}}"#;
+
+    fn to_sizes(pod: &mut Value, old: &Value) {
+        super::to_sizes(pod, old, FeatureGates::default());
+    }
 
     fn check(narrow: fn(&mut Value, &Value), spec: &str, wanted: &str) {
         let old = parse(OLD.as_bytes()).unwrap();

@@ -1,21 +1,42 @@
 //! Initial status of a pod, and fields that status updates keep.
 
 use super::set_member;
-use crate::cells::{count_at, is_set};
+use crate::cells::count_at;
+use crate::feature_gates::{FeatureGates, Gate};
 use crate::fields::{definition, items_mut, set};
 use crate::quality_of_service::quality_of_service;
+use crate::strategy::gated_fields::{GatedFields, drop_gated_below, gated};
 use pintle_meta::Value;
 use pintle_schema::decode;
 use std::collections::{HashMap, VecDeque};
 
 const CONDITIONS: [&str; 2] = ["status", "conditions"];
-const STATUSES: [&str; 3] = ["containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses"];
+
+/// Upstream: pod.dropDisabledPodStatusFields
+const FIELDS: [GatedFields; 6] = [
+    gated(Gate::DRAExtendedResource, &["extendedResourceClaimStatus"]),
+    gated(Gate::DRANodeAllocatableResources, &["nodeAllocatableResourceClaimStatuses"]),
+    gated(
+        Gate::ImageVolumeWithDigest,
+        &["containerStatuses|initContainerStatuses|ephemeralContainerStatuses.*.volumeMounts.*.volumeStatus"],
+    ),
+    gated(Gate::InPlacePodLevelResourcesVerticalScaling, &["resources|allocatedResources"]),
+    gated(
+        Gate::ResourceHealthStatus,
+        &["containerStatuses|initContainerStatuses|ephemeralContainerStatuses.*.allocatedResourcesStatus"],
+    ),
+    gated(
+        Gate::ResourceHealthStatusMessage,
+        &["containerStatuses|initContainerStatuses|ephemeralContainerStatuses.*.\
+           allocatedResourcesStatus.*.resources.*.message"],
+    ),
+];
 
 /// A new pod is Pending. Scheduling gates add a condition. Of the status in the request only the quality of service
 /// class is kept.
-pub(super) fn initial(pod: &mut Value) {
+pub(super) fn initial(pod: &mut Value, gates: FeatureGates) {
     let sent = pod.text_at(&["status", "qosClass"]).to_owned();
-    let quality = if sent.is_empty() { quality_of_service(pod).to_owned() } else { sent };
+    let quality = if sent.is_empty() { quality_of_service(pod, gates).to_owned() } else { sent };
     set_member(pod, &["status"], decode::zero(definition("io.k8s.api.core.v1.PodStatus")));
     set_member(pod, &["status", "phase"], "Pending");
     set_member(pod, &["status", "qosClass"], quality);
@@ -46,26 +67,8 @@ pub(super) fn keep(pod: &mut Value, old: &Value) {
 }
 
 /// Drops fields whose feature gates are off, unless the old status has them.
-pub(super) fn drop_disabled(pod: &mut Value, old: &Value) {
-    const CLAIMS: [&str; 2] = ["status", "nodeAllocatableResourceClaimStatuses"];
-    if is_set(pod, &CLAIMS) && !is_set(old, &CLAIMS) {
-        pod.take_at(&CLAIMS);
-    }
-    if !has_volume_status(pod) || has_volume_status(old) {
-        return;
-    }
-    for list in STATUSES {
-        for container in items_mut(pod, &["status", list]) {
-            let mounts = items_mut(container, &["volumeMounts"]).iter_mut();
-            mounts.for_each(|mount| drop(mount.take_at(&["volumeStatus"])));
-        }
-    }
-}
-
-fn has_volume_status(pod: &Value) -> bool {
-    let containers = STATUSES.iter().flat_map(|list| pod.items_at(&["status", list]));
-    let mut mounts = containers.flat_map(|container| container.items_at(&["volumeMounts"]));
-    mounts.any(|mount| is_set(mount, &["volumeStatus"]))
+pub(super) fn drop_disabled(pod: &mut Value, old: &Value, gates: FeatureGates) {
+    drop_gated_below(&["status"], &FIELDS, pod, Some(old), gates);
 }
 
 /// Conditions without an observed generation get that of the old conditions of their type, in order.
@@ -101,7 +104,7 @@ mod tests {
             br#"{"metadata":{"creationTimestamp":"t"},"spec":{"containers":[{}],"schedulingGates":[{"name":"g"}]}}"#,
         )
         .unwrap();
-        initial(&mut pod);
+        initial(&mut pod, FeatureGates::default());
         assert_eq!(
             pod["status"],
             parse(
@@ -118,7 +121,7 @@ mod tests {
         let mut pod =
             parse(br#"{"spec":{"containers":[{}]},"status":{"qosClass":"Guaranteed","hostIP":"1.1.1.1"}}"#)
                 .unwrap();
-        initial(&mut pod);
+        initial(&mut pod, FeatureGates::default());
         assert_eq!(pod["status"], parse(br#"{"phase":"Pending","qosClass":"Guaranteed"}"#).unwrap());
     }
 

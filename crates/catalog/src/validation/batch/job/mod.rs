@@ -65,7 +65,7 @@ impl Validation for Job {
         errors.extend(of_spec);
         completions(&spec, &before, errors);
         immutable(&spec.get("selector"), &before.get("selector"), errors);
-        template_change::template_change(object, old, errors);
+        template_change::template_change(object, old, ctx.gates, errors);
         for member in
             ["completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy"]
         {

@@ -1,33 +1,53 @@
 //! Updates of a Job's pod template: scheduling fields and resources can change while the job is suspended.
 
 use super::status::is_true;
+use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::pod::with_host_in_context;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
-/// Scheduling fields apart from node affinity.
-const SCHEDULING_FIELDS: [&str; 3] = ["nodeSelector", "tolerations", "schedulingGates"];
+/// Scheduling fields of a pod spec. Of `affinity` only the node affinity counts.
+const SCHEDULING_FIELDS: [&str; 4] = ["affinity", "nodeSelector", "tolerations", "schedulingGates"];
+const CONTAINERS: [&str; 2] = ["containers", "initContainers"];
+
+/// What an update may change.
+#[derive(Clone, Copy, Debug)]
+struct Mutable {
+    /// Scheduling fields, labels and annotations.
+    scheduling: bool,
+    /// Resources of containers.
+    resources: bool,
+}
 
 /// The template of `job` as the successor of that of `old`.
 ///
 /// Upstream: batch.validatePodTemplateUpdate, batch.validatePodResourceUpdatesOnly
-pub(super) fn template_change(job: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
-    if !may_change(old) {
-        unchanged(&job.get("spec.template"), &old.get("spec.template"), errors);
-        return;
-    }
-    // kube-apiserver reports the pod spec, not the template.
-    let spec = job.get("spec");
-    let pod = spec.get("template.spec");
-    if !is_same_pod_spec(&pod, &old.get("spec.template.spec")) {
-        errors.push(pod.with_value(&with_host_in_context(pod.value())).invalid("field is immutable"));
-    }
-}
-
-fn unchanged(template: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
-    if template.value() == old.value() || template.is_equal(old) {
+pub(super) fn template_change(
+    job: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
+    let template = job.get("spec.template");
+    let before = old.get("spec.template");
+    if template.value() == before.value() {
         return;
     }
 
+    let mutable = Mutable::of(old, gates);
+    let pod = template.get("spec");
+    let keeps_pod = is_same_pod_spec(&pod, &before.get("spec"), mutable);
+    if mutable.resources {
+        // kube-apiserver compares and reports the pod spec, not the template.
+        if !keeps_pod {
+            errors.push(pod.with_value(&with_host_in_context(pod.value())).invalid("field is immutable"));
+        }
+        return;
+    }
+
+    let is_free = |name: &str| mutable.scheduling && matches!(name, "labels" | "annotations");
+    if keeps_pod && is_same_except(&template.get("metadata"), &before.get("metadata"), is_free) {
+        return;
+    }
     let mut printed = template.value().clone();
     if let Some(pod) = printed.as_map_mut().and_then(|members| members.get_mut("spec")) {
         *pod = with_host_in_context(pod);
@@ -35,26 +55,38 @@ fn unchanged(template: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut Error
     errors.push(template.with_value(&printed).invalid("field is immutable"));
 }
 
-/// Whether the job is suspended and has no active pods.
-fn may_change(job: &FieldValue<'_>) -> bool {
-    let status = job.get("status");
-    let at_rest = !status.get("startTime").is_set() || is_true(&status, "Suspended");
-    job.get("spec.suspend").flag() && at_rest && status.get("active").int() == 0
+impl Mutable {
+    /// See upstream: job.validationOptionsForJob, job.shouldAllowMutablePodTemplate
+    fn of(job: &FieldValue<'_>, gates: FeatureGates) -> Mutable {
+        let status = job.get("status");
+        let is_suspended = job.get("spec.suspend").flag();
+        let has_started = status.get("startTime").is_set();
+        let has_stopped = !has_started || is_true(&status, "Suspended");
+        let is_at_rest = is_suspended && has_stopped && status.get("active").int() == 0;
+
+        let scheduling = if gates.is_enabled(Gate::MutableSchedulingDirectivesForSuspendedJobs) {
+            is_at_rest
+        } else {
+            is_suspended && !has_started
+        };
+        let resources = is_at_rest && gates.is_enabled(Gate::MutablePodResourcesForSuspendedJobs);
+        Mutable { scheduling, resources }
+    }
 }
 
-fn is_same_pod_spec(pod: &FieldValue<'_>, old: &FieldValue<'_>) -> bool {
-    let free = |name: &str| {
-        SCHEDULING_FIELDS.contains(&name) || matches!(name, "affinity" | "containers" | "initContainers")
-    };
-    let same = |member: &str| pod.get(member).is_equal(&old.get(member));
-    is_same_except(pod, old, free)
-        && ["affinity.podAffinity", "affinity.podAntiAffinity"].into_iter().all(same)
-        && ["containers", "initContainers"].iter().all(|list| same_containers(&pod.get(list), &old.get(list)))
+fn is_same_pod_spec(pod: &FieldValue<'_>, old: &FieldValue<'_>, mutable: Mutable) -> bool {
+    let is_free =
+        |name: &str| CONTAINERS.contains(&name) || mutable.scheduling && SCHEDULING_FIELDS.contains(&name);
+    let is_same = |member: &str| pod.get(member).is_equal(&old.get(member));
+    is_same_except(pod, old, is_free)
+        && ["affinity.podAffinity", "affinity.podAntiAffinity"].into_iter().all(is_same)
+        && CONTAINERS.iter().all(|list| same_containers(&pod.get(list), &old.get(list), mutable))
 }
 
-fn same_containers(list: &FieldValue<'_>, old: &FieldValue<'_>) -> bool {
-    let same = |(container, old)| is_same_except(&container, &old, |name| name == "resources");
-    list.len() == old.len() && list.items().zip(old.items()).all(same)
+fn same_containers(list: &FieldValue<'_>, old: &FieldValue<'_>, mutable: Mutable) -> bool {
+    let is_same =
+        |(container, old)| is_same_except(&container, &old, |name| mutable.resources && name == "resources");
+    list.len() == old.len() && list.items().zip(old.items()).all(is_same)
 }
 
 /// Whether two structs are equal apart from the fields for which `free` is true.

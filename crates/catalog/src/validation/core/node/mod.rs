@@ -5,6 +5,7 @@ mod config_source;
 mod features;
 mod taints;
 
+use crate::feature_gates::FeatureGates;
 use crate::validation::addresses::{cidr_warnings, legacy_cidr};
 use crate::validation::lookup::Lookup;
 use crate::validation::pod::resource_quantity;
@@ -30,7 +31,7 @@ impl Validation for Node {
             positive(&swap.reported_at(&object.error_path("metadata.nodeSwapStatus.capacity")), errors);
         }
         features::declared_features(&object.get("status.declaredFeatures"), errors);
-        pod_cidrs(&object.get("spec.podCIDRs"), errors);
+        pod_cidrs(&object.get("spec.podCIDRs"), ctx.gates, errors);
     }
 
     /// An update of the whole object is validated as a new one too.
@@ -96,9 +97,9 @@ fn resources(object: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// At most one CIDR of each IP family.
-fn pod_cidrs(ranges: &FieldValue<'_>, errors: &mut ErrorList) {
+fn pod_cidrs(ranges: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
     for range in ranges.items() {
-        legacy_cidr(&range, &Lookup::new(), errors);
+        legacy_cidr(&range, &Lookup::new(), gates, errors);
     }
     if ranges.len() < 2 {
         return;

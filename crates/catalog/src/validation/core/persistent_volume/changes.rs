@@ -1,7 +1,8 @@
-//! Updates of a PersistentVolume: its source and node affinity are immutable.
+//! Updates of a PersistentVolume: its source is immutable, and without a feature gate its node affinity too.
 
 use super::sources::source_names;
 use crate::catalog;
+use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::node_labels::replacement;
 use pintle_meta::Value;
 use pintle_schema::validation::{ErrorList, FieldValue, immutable};
@@ -9,7 +10,12 @@ use pintle_schema::validation::{ErrorList, FieldValue, immutable};
 /// Validates an update.
 ///
 /// Upstream: core.ValidatePersistentVolumeUpdate
-pub(super) fn update(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn update(
+    object: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
     source(&object.get("spec"), &old.get("spec"), errors);
     // kube-apiserver reports these two paths without `spec`.
     let (mode, error_path) = (object.get("spec.volumeMode"), object.error_path("volumeMode"));
@@ -17,6 +23,7 @@ pub(super) fn update(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut
     let (affinity, error_path) = (object.get("spec.nodeAffinity"), object.error_path("nodeAffinity"));
     let before = old.get("spec.nodeAffinity");
     if before.is_set()
+        && !gates.is_enabled(Gate::MutablePVNodeAffinity)
         && !affinity.is_equal(&before)
         && !affinity.is_equal(&before.with_value(&with_stable_labels(&affinity, &before)))
     {

@@ -50,7 +50,7 @@ impl Validation for PersistentVolume {
         let found = errors[before..].to_vec();
         mount_options(object, errors);
         errors.extend(found);
-        changes::update(object, old, errors);
+        changes::update(object, old, ctx.gates, errors);
     }
 
     fn warnings(&self, object: &FieldValue<'_>, _old: Option<&FieldValue<'_>>) -> Vec<String> {

@@ -3,7 +3,7 @@
 
 use super::gated;
 use crate::validation::lookup::Lookup;
-use crate::validation::pod::{image_without_spaces, tolerations, with_host_in_context};
+use crate::validation::pod::{PodOptions, image_without_spaces, tolerations, with_host_in_context};
 use pintle_meta::{Value, names};
 use pintle_schema::validation::{ErrorList, FieldValue};
 
@@ -13,7 +13,12 @@ const MUTABLE: &str = "`spec.containers[*].image`,`spec.initContainers[*].image`
 /// The spec of a pod that had `old`.
 ///
 /// Upstream: core.ValidatePodUpdate
-pub(super) fn update(spec: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn update(
+    spec: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    options: &PodOptions<'_>,
+    errors: &mut ErrorList,
+) {
     for list in ["containers", "initContainers"] {
         if !images(&spec.get(list), &old.get(list), errors) {
             return;
@@ -22,7 +27,7 @@ pub(super) fn update(spec: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut E
     if !deadline(&spec.get("activeDeadlineSeconds"), &old.get("activeDeadlineSeconds"), errors) {
         return;
     }
-    added_tolerations(&spec.get("tolerations"), &old.get("tolerations"), errors);
+    added_tolerations(&spec.get("tolerations"), &old.get("tolerations"), options, errors);
     removed_gates(&spec.get("schedulingGates"), &old.get("schedulingGates"), errors);
     if spec.is_equal(old) {
         return;
@@ -81,12 +86,17 @@ fn deadline(deadline: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorL
 /// Of existing tolerations only `tolerationSeconds` can change.
 ///
 /// Upstream: core.validateOnlyAddedTolerations
-fn added_tolerations(now: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+fn added_tolerations(
+    now: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    options: &PodOptions<'_>,
+    errors: &mut ErrorList,
+) {
     const KEPT: [&str; 4] = ["key", "operator", "value", "effect"];
     let kept = |toleration| KEPT.map(|member| Value::text_at(toleration, &[member]));
     let all = Lookup::of(now.list().iter().map(kept));
     if old.list().iter().all(|old| all.has(kept(old))) {
-        tolerations(now, errors);
+        tolerations(now, options, errors);
     } else {
         errors.push(now.forbidden("existing toleration can not be modified except its tolerationSeconds"));
     }

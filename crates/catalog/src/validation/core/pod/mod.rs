@@ -69,10 +69,10 @@ impl Validation for Pod {
             pod::annotations(&object.get("metadata").get("annotations"), &spec, &options, errors);
         }
         match ctx.subresource {
-            "status" => status::status(object, old, errors),
+            "status" => status::status(object, old, ctx.gates, errors),
             "ephemeralcontainers" => ephemeral::ephemeral_containers(object, old, errors),
-            "resize" => resize::resize(object, old, errors),
-            _ => change::update(&object.get("spec"), &old_spec, errors),
+            "resize" => resize::resize(object, old, ctx.gates, errors),
+            _ => change::update(&object.get("spec"), &old_spec, &options, errors),
         }
     }
 

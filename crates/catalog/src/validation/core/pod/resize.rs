@@ -1,6 +1,7 @@
 //! Resize of a pod: cpu and memory of containers and of the pod as a whole.
 
 use super::change::keep;
+use crate::feature_gates::{FeatureGates, Gate};
 use crate::quality_of_service::quality_of_service;
 use pintle_meta::{Map, Value};
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -13,15 +14,28 @@ const OTHER: &str = "only cpu and memory resources are mutable";
 /// The successor of the pod `old`.
 ///
 /// Upstream: core.ValidatePodResize
-pub(super) fn resize(pod: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn resize(
+    pod: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
     let (spec, before) = (pod.get("spec"), old.get("spec"));
-    same_quality_of_service(pod, old, &spec, errors);
+    same_quality_of_service(pod, old, &spec, gates, errors);
     if !node_supports_resize(old) {
         errors.push(spec.forbidden("Pod running on node without support for resize"));
     }
     let mut rest = spec.value().clone();
     if has_pod_resources(&spec) || has_pod_resources(&before) {
+        if !gates.is_enabled(Gate::InPlacePodLevelResourcesVerticalScaling) {
+            let detail = "resize of pods with pod-level resources is forbidden when \
+                          InPlacePodLevelResourcesVerticalScalingEnabled feature gate is disabled";
+            return errors.push(pod.forbidden(detail));
+        }
         pod_resources(&spec, &before, &mut rest, errors);
+    }
+    if !old.get("status.nodeAllocatableResourceClaimStatuses").is_empty() {
+        errors.push(spec.forbidden("pods with node allocatable resource claims cannot be resized"));
     }
     if !same_containers(&spec, &before, errors) {
         return;
@@ -29,6 +43,9 @@ pub(super) fn resize(pod: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut Er
     for list in ["initContainers", "containers"] {
         let (now, old) = (spec.get(list), before.get(list));
         for (container, old) in now.items().zip(old.items()) {
+            if list == "initContainers" && !is_resizable(&old, gates) {
+                continue;
+            }
             let resources = container.get("resources");
             nothing_removed(&resources, &old.get("resources"), "resource", errors);
         }
@@ -39,7 +56,11 @@ pub(super) fn resize(pod: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut Er
         }
     }
     for (container, old) in spec.get("initContainers").items().zip(before.get("initContainers").items()) {
-        init_container(&container, &old, errors);
+        if is_resizable(&container, gates) {
+            init_container(&container, &old, errors);
+        } else if !container.is_equal(&old) {
+            errors.push(spec.forbidden("resources for non-sidecar init containers are immutable"));
+        }
     }
     if errors.is_empty() {
         ["containers", "initContainers"].iter().for_each(|list| keep(&mut rest, before.value(), list));
@@ -54,11 +75,12 @@ fn same_quality_of_service(
     pod: &FieldValue<'_>,
     old: &FieldValue<'_>,
     spec: &FieldValue<'_>,
+    gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
     let known = old.get("status.qosClass").text();
-    let was = if known.is_empty() { quality_of_service(old.value()) } else { known };
-    if was != quality_of_service(pod.value()) {
+    let was = if known.is_empty() { quality_of_service(old.value(), gates) } else { known };
+    if was != quality_of_service(pod.value(), gates) {
         let shown = pod.get("status.qosClass");
         let detail = "Pod QOS Class may not change as a result of resizing";
         errors.push(spec.with_value(&shown.text().into()).invalid(detail));
@@ -126,6 +148,12 @@ fn nothing_removed(resources: &FieldValue<'_>, old: &FieldValue<'_>, what: &str,
             errors.push(now.forbidden(format!("{what} {list} cannot be removed")));
         }
     }
+}
+
+/// Sidecars can always be resized, other init containers only with a gate.
+fn is_resizable(init_container: &FieldValue<'_>, gates: FeatureGates) -> bool {
+    gates.is_enabled(Gate::InPlacePodVerticalScalingInitContainers)
+        || init_container.get("restartPolicy").text() == "Always"
 }
 
 /// Upstream: core.validateContainerResize

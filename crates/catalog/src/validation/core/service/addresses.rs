@@ -2,6 +2,7 @@
 //! values are set.
 
 use super::{is_headless, ty};
+use crate::feature_gates::FeatureGates;
 use crate::validation::addresses::legacy_ip;
 use crate::validation::lookup::Lookup;
 use pintle_meta::Value;
@@ -11,7 +12,12 @@ use pintle_schema::validation::{ErrorList, FieldValue};
 /// Cluster IPs, their families and the family policy. Addresses of `old` are always valid.
 ///
 /// Upstream: core.ValidateServiceClusterIPsRelatedFields
-pub(crate) fn cluster_ips(object: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
+pub(crate) fn cluster_ips(
+    object: &FieldValue<'_>,
+    old: Option<&FieldValue<'_>>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
     if ty(object) == "ExternalName" {
         return;
     }
@@ -22,7 +28,7 @@ pub(crate) fn cluster_ips(object: &FieldValue<'_>, old: Option<&FieldValue<'_>>,
     if policy.is_set() && !matches!(policy.text(), "SingleStack" | "PreferDualStack" | "RequireDualStack") {
         errors.push(policy.not_supported(&["PreferDualStack", "RequireDualStack", "SingleStack"]));
     }
-    let are_good = valid_addresses(&addresses, old, errors);
+    let are_good = valid_addresses(&addresses, old, gates, errors);
     if addresses.len() > 2 {
         errors.push(addresses.invalid("may only hold up to 2 values"));
     }
@@ -57,7 +63,12 @@ fn families(families: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// Whether all are IP addresses, or the only one is `None`.
-fn valid_addresses(addresses: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) -> bool {
+fn valid_addresses(
+    addresses: &FieldValue<'_>,
+    old: Option<&FieldValue<'_>>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) -> bool {
     let before = old.map(|old| old.get("spec.clusterIPs"));
     let kept = Lookup::of(before.iter().flat_map(FieldValue::list).filter_map(Value::as_str));
     let mut are_good = true;
@@ -69,7 +80,7 @@ fn valid_addresses(addresses: &FieldValue<'_>, old: Option<&FieldValue<'_>>, err
             }
             continue;
         }
-        are_good &= legacy_ip(&address, &kept, errors);
+        are_good &= legacy_ip(&address, &kept, gates, errors);
     }
     are_good
 }
@@ -166,7 +177,7 @@ mod tests {
         let mut errors = ErrorList::new();
         let ty = catalog().definition("io.k8s.api.core.v1.Service").unwrap();
         let old = old.map(|old| FieldValue::root(old, ty));
-        cluster_ips(&FieldValue::root(&service, ty), old.as_ref(), &mut errors);
+        cluster_ips(&FieldValue::root(&service, ty), old.as_ref(), FeatureGates::default(), &mut errors);
         errors.iter().map(ToString::to_string).collect()
     }
 }

@@ -1,6 +1,7 @@
 //! Load balancer fields of services.
 
 use super::ty;
+use crate::feature_gates::FeatureGates;
 use crate::validation::addresses::{legacy_cidr, legacy_ip};
 use crate::validation::lookup::Lookup;
 use pintle_meta::net::parse_ip;
@@ -12,7 +13,12 @@ const SOURCE_RANGES: &str = "service.beta.kubernetes.io/load-balancer-source-ran
 const ONLY_BALANCED: &str = "may only be used when `type` is 'LoadBalancer'";
 
 /// CIDRs of clients that can reach the load balancer. They may have spaces around them.
-pub(super) fn source_ranges(object: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
+pub(super) fn source_ranges(
+    object: &FieldValue<'_>,
+    old: Option<&FieldValue<'_>>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
     let trimmed = |value: &Value| Value::from(value.as_str().unwrap_or_default().trim());
     let (ranges, reported) =
         (object.get("spec.loadBalancerSourceRanges"), object.error_path("spec.LoadBalancerSourceRanges"));
@@ -24,7 +30,7 @@ pub(super) fn source_ranges(object: &FieldValue<'_>, old: Option<&FieldValue<'_>
         let kept = before.iter().flat_map(FieldValue::list).filter_map(Value::as_str);
         let kept = Lookup::of(kept.map(str::trim));
         for (index, range) in ranges.list().iter().enumerate() {
-            legacy_cidr(&reported.item(index).with_value(&trimmed(range)), &kept, errors);
+            legacy_cidr(&reported.item(index).with_value(&trimmed(range)), &kept, gates, errors);
         }
         return;
     }
@@ -40,7 +46,7 @@ pub(super) fn source_ranges(object: &FieldValue<'_>, old: Option<&FieldValue<'_>
         |old: &FieldValue<'_>| old.get("metadata.annotations").key(SOURCE_RANGES).text() == annotation.text();
     if !old.is_some_and(is_kept) && !annotation.text().trim().is_empty() {
         for range in annotation.text().split(',') {
-            legacy_cidr(&annotation.with_value(&range.trim().into()), &Lookup::new(), errors);
+            legacy_cidr(&annotation.with_value(&range.trim().into()), &Lookup::new(), gates, errors);
         }
     }
 }
@@ -73,7 +79,12 @@ pub(super) fn class(object: &FieldValue<'_>, errors: &mut ErrorList) {
 /// Addresses of the load balancer.
 ///
 /// Upstream: core.ValidateLoadBalancerStatus
-pub(super) fn status(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn status(
+    object: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
     let (ingress, before) =
         (object.get("status.loadBalancer.ingress"), old.get("status.loadBalancer.ingress"));
     if ty(object) != "LoadBalancer" && !ingress.is_empty() {
@@ -85,7 +96,7 @@ pub(super) fn status(object: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut
         let had = |ip: &str| before.list().iter().any(|before| before.text_at(&["ip"]) == ip);
         // The old addresses matter only if this one is invalid.
         if has_ip && !names::legacy_ip_address(ip.text()).is_empty() && !had(ip.text()) {
-            legacy_ip(&ip, &Lookup::new(), errors);
+            legacy_ip(&ip, &Lookup::new(), gates, errors);
         }
         match (mode.is_set(), has_ip) {
             (false, true) => errors.push(mode.required("must be specified when `ip` is set")),

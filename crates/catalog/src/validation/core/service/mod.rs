@@ -13,6 +13,7 @@ mod warnings;
 
 pub(crate) use addresses::cluster_ips;
 
+use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::addresses::{endpoint_ip, legacy_ip};
 use crate::validation::lookup::Lookup;
 use pintle_meta::{Value, names};
@@ -31,8 +32,12 @@ pub(super) struct Service;
 impl Validation for Service {
     /// Upstream: core.ValidateServiceCreate
     fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
-        metadata(object, ctx, errors);
-        service(object, None, errors);
+        if ctx.gates.is_enabled(Gate::RelaxedServiceNameValidation) {
+            metadata(object, ctx, errors);
+        } else {
+            metadata(object, &ValidationContext { name_check: names::name_is_dns1035_label, ..*ctx }, errors);
+        }
+        service(object, None, ctx.gates, errors);
     }
 
     /// Upstream: core.ValidateServiceUpdate, core.ValidateServiceStatusUpdate
@@ -45,14 +50,14 @@ impl Validation for Service {
     ) {
         metadata_update(object, old, errors);
         if ctx.subresource == "status" {
-            return balancer::status(object, old, errors);
+            return balancer::status(object, old, ctx.gates, errors);
         }
         changes::addresses(object, old, errors);
         changes::families(object, old, errors);
         changes::class(object, old, errors);
         balancer::class(object, errors);
         changes::health_check(object, old, errors);
-        service(object, Some(old), errors);
+        service(object, Some(old), ctx.gates, errors);
     }
 
     fn warnings(&self, object: &FieldValue<'_>, _old: Option<&FieldValue<'_>>) -> Vec<String> {
@@ -72,7 +77,12 @@ impl Validation for Service {
 /// Rules for create and update. An update may keep what `old` had before it was validated.
 ///
 /// Upstream: core.validateService
-fn service(object: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
+fn service(
+    object: &FieldValue<'_>,
+    old: Option<&FieldValue<'_>>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
     topology(&object.get("metadata.annotations"), errors);
     let ports = object.get("spec.ports");
     if ports.is_empty() && !is_headless(object) && ty(object) != "ExternalName" {
@@ -82,8 +92,8 @@ fn service(object: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut E
     ports::ports(&ports, errors);
     labels(&object.get("spec.selector"), errors);
     affinity(object, errors);
-    cluster_ips(object, old, errors);
-    external_ips(object, old, errors);
+    cluster_ips(object, old, gates, errors);
+    external_ips(object, old, gates, errors);
     let ty_place = object.get("spec.type");
     match ty(object) {
         "ClusterIP" | "ExternalName" | "LoadBalancer" | "NodePort" => {}
@@ -91,7 +101,7 @@ fn service(object: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut E
         _ => errors.push(ty_place.not_supported(&["ClusterIP", "ExternalName", "LoadBalancer", "NodePort"])),
     }
     ports::unique(&ports, ty(object) == "ClusterIP", errors);
-    balancer::source_ranges(object, old, errors);
+    balancer::source_ranges(object, old, gates, errors);
     balancer::allocates_ports(object, errors);
     balancer::class(object, errors);
     policies::policies(object, errors);
@@ -169,11 +179,16 @@ fn affinity(object: &FieldValue<'_>, errors: &mut ErrorList) {
     }
 }
 
-fn external_ips(object: &FieldValue<'_>, old: Option<&FieldValue<'_>>, errors: &mut ErrorList) {
+fn external_ips(
+    object: &FieldValue<'_>,
+    old: Option<&FieldValue<'_>>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
     let before = old.map(|old| old.get("spec.externalIPs"));
     let kept = Lookup::of(before.iter().flat_map(FieldValue::list).filter_map(Value::as_str));
     for address in object.get("spec.externalIPs").items() {
-        if legacy_ip(&address, &kept, errors) {
+        if legacy_ip(&address, &kept, gates, errors) {
             endpoint_ip(&address, errors);
         }
     }

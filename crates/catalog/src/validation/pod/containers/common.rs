@@ -16,7 +16,7 @@ pub(super) fn container(container: &FieldValue<'_>, around: &PodContext<'_>, err
     required(&container.get("image"), errors);
     required_enum(&container.get("terminationMessagePolicy"), &["File", "FallbackToLogsOnError"], errors);
     ports::ports(&container.get("ports"), errors);
-    env::env(&container.get("env"), errors);
+    env::env(&container.get("env"), options, errors);
     env::env_from(&container.get("envFrom"), errors);
     mounts::mounts(container, volumes, errors);
     mounts::devices(container, volumes, errors);

@@ -1,6 +1,8 @@
 //! Environment variables of a container and their sources.
 
+use crate::feature_gates::Gate;
 use crate::validation::lookup::Lookup;
+use crate::validation::pod::PodOptions;
 use crate::validation::pod::references;
 use crate::validation::pod::steps::{each_container, matches_rule, optional_name, required_name};
 use crate::validation::pod::volumes::without_backsteps;
@@ -23,18 +25,18 @@ const FIELDS: [&str; 9] = [
 /// `env`.
 ///
 /// Upstream: core.ValidateEnv
-pub(super) fn env(variables: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn env(variables: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
     for variable in variables.items() {
         required_name(&variable.get("name"), names::relaxed_env_var_name, errors);
         let source = variable.get("valueFrom");
         if source.is_set() {
-            value_from(&source, !variable.get("value").is_empty(), errors);
+            value_from(&source, !variable.get("value").is_empty(), options, errors);
         }
     }
 }
 
 /// Upstream: core.validateEnvVarValueFrom, core.validateConfigMapKeySelector, core.validateSecretKeySelector
-fn value_from(source: &FieldValue<'_>, has_value: bool, errors: &mut ErrorList) {
+fn value_from(source: &FieldValue<'_>, has_value: bool, options: &PodOptions<'_>, errors: &mut ErrorList) {
     let members = ["fieldRef", "resourceFieldRef", "configMapKeyRef", "secretKeyRef", "fileKeyRef"];
     let [field, resource, config_map, secret, file] = members.map(|member| source.get(member));
     if field.is_set() {
@@ -52,6 +54,9 @@ fn value_from(source: &FieldValue<'_>, has_value: bool, errors: &mut ErrorList) 
     }
     let given = [field, resource, config_map, secret, file].iter().filter(|source| source.is_set()).count();
     let detail = match given {
+        0 if !options.allows(Gate::EnvFiles, reads_files) => {
+            "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef` or `secretKeyRef`"
+        }
         0 => {
             "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef`, `secretKeyRef` or `fileKeyRef`"
         }
@@ -60,6 +65,15 @@ fn value_from(source: &FieldValue<'_>, has_value: bool, errors: &mut ErrorList) 
         _ => "may not have more than one field specified at a time",
     };
     errors.push(source.with_value(&"".into()).invalid(detail));
+}
+
+fn reads_files(spec: &FieldValue<'_>) -> bool {
+    let mut reads_files = false;
+    each_container(spec, |container| {
+        reads_files |=
+            container.get("env").items().any(|variable| variable.get("valueFrom.fileKeyRef").is_set());
+    });
+    reads_files
 }
 
 /// Upstream: core.validateFileKeySelector

@@ -1,7 +1,8 @@
 //! Probes and lifecycle hooks of containers.
 
 use super::ports::number;
-use crate::validation::pod::steps::required;
+use crate::fields::definition;
+use crate::validation::pod::steps::{optional_enum, required};
 use pintle_meta::{Value, names};
 use pintle_schema::validation::{ErrorList, FieldValue, non_negative};
 
@@ -19,12 +20,38 @@ pub(super) fn probes_and_hooks(container: &FieldValue<'_>, spec: &FieldValue<'_>
                 handler(&hook, spec, errors);
             }
         }
+        stop_signal(&lifecycle.get("stopSignal"), spec, errors);
     }
     for (probe, once) in [(&liveness, true), (&readiness, false), (&startup, true)] {
         if probe.is_set() {
             one_probe(probe, once, spec, errors);
         }
     }
+}
+
+/// A signal that the operating system of the pod has.
+///
+/// Upstream: core.validateStopSignal
+fn stop_signal(signal: &FieldValue<'_>, spec: &FieldValue<'_>, errors: &mut ErrorList) {
+    if !signal.is_set() {
+        return;
+    }
+    if !spec.get("os").is_set() {
+        return errors.push(signal.forbidden("may not be set for containers with empty `spec.os.name`"));
+    }
+
+    match spec.get("os.name").text() {
+        "windows" => optional_enum(signal, &["SIGKILL", "SIGTERM"], errors),
+        "linux" => optional_enum(signal, &linux_signals(), errors),
+        _ => {}
+    }
+}
+
+/// Linux has all signals of the type.
+fn linux_signals() -> Vec<&'static str> {
+    let lifecycle = definition("io.k8s.api.core.v1.Lifecycle");
+    let (_, field) = lifecycle.field("stopSignal").expect("a lifecycle has a stop signal");
+    field.allowed.iter().map(|signal| signal.as_str()).collect()
 }
 
 /// Init containers that are not sidecars have neither probes nor hooks.

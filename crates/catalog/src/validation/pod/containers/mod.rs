@@ -12,6 +12,7 @@ pub(super) use env::env_files;
 pub(super) use ephemeral::ephemeral_containers;
 pub(in crate::validation) use ephemeral::image_without_spaces;
 pub(super) use ports::host_network_ports;
+pub(crate) use restarts::uses_restart_rules;
 
 use super::PodOptions;
 use super::resources::Claims;
@@ -50,7 +51,7 @@ pub(super) fn containers(around: &PodContext<'_>, errors: &mut ErrorList) {
             errors.push(container.get("name").duplicate());
         }
         handlers::probes_and_hooks(&container, around.spec, errors);
-        restarts::restart_policy(&container, errors);
+        restarts::restart_policy(&container, around.options, errors);
     }
     let mut taken = Lookup::new();
     for (container, value) in containers.items().zip(containers.list()) {
@@ -69,7 +70,7 @@ pub(super) fn init_containers(around: &PodContext<'_>, errors: &mut ErrorList) {
     let mut names = container_names(around.spec.value(), &["containers"]);
     for (container, value) in containers.items().zip(containers.list()) {
         common::container(&container, around, errors);
-        restarts::init_restart_policy(&container, errors);
+        restarts::init_restart_policy(&container, around.options, errors);
         let name = value.text_at(&["name"]);
         if names.has(name) {
             errors.push(container.get("name").duplicate());

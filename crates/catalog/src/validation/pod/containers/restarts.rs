@@ -1,5 +1,6 @@
 //! Restart and resize policies of containers.
 
+use crate::feature_gates::Gate;
 use crate::validation::lookup::Lookup;
 use crate::validation::pod::PodOptions;
 use crate::validation::pod::steps::{optional_enum, required_enum};
@@ -14,21 +15,59 @@ const CODES_MAX: usize = 255;
 /// `restartPolicy` and `restartPolicyRules` of a container.
 ///
 /// Upstream: core.validateContainerRestartPolicy
-pub(super) fn restart_policy(container: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn restart_policy(container: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
     let (policy, rules) = (container.get("restartPolicy"), container.get("restartPolicyRules"));
     policy_for_rules(&policy, &rules, errors);
-    policy_and_rules(&policy, &rules, errors);
+    policy_and_rules(&policy, &rules, options, errors);
 }
 
 /// The same for an init container, whose rules are validated only if it has a policy.
 ///
 /// Upstream: core.validateInitContainerRestartPolicy
-pub(super) fn init_restart_policy(container: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn init_restart_policy(
+    container: &FieldValue<'_>,
+    options: &PodOptions<'_>,
+    errors: &mut ErrorList,
+) {
     let (policy, rules) = (container.get("restartPolicy"), container.get("restartPolicyRules"));
     policy_for_rules(&policy, &rules, errors);
-    if policy.is_set() {
-        policy_and_rules(&policy, &rules, errors);
+    if policy.text() == "Always" && !rules.is_empty() && !may_restart_all(options) {
+        let detail = "restartPolicyRules are not allowed for init containers with restart policy Always";
+        errors.push(rules.forbidden(detail));
+    } else if policy.is_set() {
+        policy_and_rules(&policy, &rules, options, errors);
     }
+}
+
+/// Whether a container of the pod spec has a restart policy or rules that need the gate `ContainerRestartRules`.
+///
+/// See upstream: pod.containerRestartRulesInUse
+pub(crate) fn uses_restart_rules(spec: &Value) -> bool {
+    let has_policy = |container: &Value| !container["restartPolicy"].is_null();
+    let is_gated = |init: &Value| has_rules(init) || has_policy(init) && !is_sidecar(init);
+    spec.items_at(&["containers"]).iter().any(has_policy)
+        || spec.items_at(&["initContainers"]).iter().any(is_gated)
+}
+
+/// Whether rules may restart all containers, and sidecars may have rules.
+///
+/// See upstream: pod.restartAllContainersActionInUse
+fn may_restart_all(options: &PodOptions<'_>) -> bool {
+    options.allows(Gate::RestartAllContainersOnContainerExits, |spec| {
+        let init_containers = spec.value().items_at(&["initContainers"]);
+        let containers = spec.value().items_at(&["containers"]).iter().chain(init_containers);
+        let mut rules = containers.flat_map(|container| container.items_at(&["restartPolicyRules"]));
+        rules.any(|rule| rule.text_at(&["action"]) == "RestartAllContainers")
+            || init_containers.iter().any(|init| is_sidecar(init) && has_rules(init))
+    })
+}
+
+fn is_sidecar(init_container: &Value) -> bool {
+    init_container.text_at(&["restartPolicy"]) == "Always"
+}
+
+fn has_rules(container: &Value) -> bool {
+    !container.items_at(&["restartPolicyRules"]).is_empty()
 }
 
 fn policy_for_rules(policy: &FieldValue<'_>, rules: &FieldValue<'_>, errors: &mut ErrorList) {
@@ -37,15 +76,22 @@ fn policy_for_rules(policy: &FieldValue<'_>, rules: &FieldValue<'_>, errors: &mu
     }
 }
 
-fn policy_and_rules(policy: &FieldValue<'_>, rules: &FieldValue<'_>, errors: &mut ErrorList) {
+fn policy_and_rules(
+    policy: &FieldValue<'_>,
+    rules: &FieldValue<'_>,
+    options: &PodOptions<'_>,
+    errors: &mut ErrorList,
+) {
     optional_enum(policy, &["Always", "Never", "OnFailure"], errors);
     if rules.len() > RULES_MAX {
         errors.push(rules.too_many(RULES_MAX));
     }
     for rule in rules.items() {
         let (action, codes) = (rule.get("action"), rule.get("exitCodes"));
-        if !matches!(action.text(), "Restart" | "RestartAllContainers") {
-            errors.push(action.not_supported(&["Restart", "RestartAllContainers"]));
+        let actions: &[&str] =
+            if may_restart_all(options) { &["Restart", "RestartAllContainers"] } else { &["Restart"] };
+        if !actions.contains(&action.text()) {
+            errors.push(action.not_supported(actions));
         }
         if !codes.is_set() {
             errors.push(codes.required("must be specified"));

@@ -4,6 +4,7 @@ use super::claims::{self, Claims};
 use super::names::{is_huge_page, pod_resource_name};
 use super::requirements;
 use crate::amounts::effective;
+use crate::feature_gates::Gate;
 use crate::validation::pod::PodOptions;
 use pintle_meta::Quantity;
 use pintle_schema::validation::{ErrorList, FieldValue, quantity};
@@ -18,7 +19,7 @@ pub(in crate::validation::pod) fn pod_resources(
     errors: &mut ErrorList,
 ) {
     let resources = spec.get("resources");
-    if !resources.is_set() {
+    if !resources.is_set() || !options.gates.is_enabled(Gate::PodLevelResources) {
         return;
     }
     if spec.get("os.name").text() == "windows" {

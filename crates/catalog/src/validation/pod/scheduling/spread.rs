@@ -3,6 +3,7 @@
 use super::super::PodOptions;
 use super::label_keys;
 use super::ratchet::ratcheted;
+use crate::feature_gates::Gate;
 use crate::validation::lookup::Lookup;
 use pintle_meta::Value;
 use pintle_schema::validation::{ErrorList, FieldValue, label_selector, positive};
@@ -34,9 +35,26 @@ pub(in crate::validation::pod) fn spread_constraints(
                 errors.push(policy.not_supported(&["Honor", "Ignore"]));
             }
         }
-        ratcheted(options, bad_keys, |lenient, errors| keys(&constraint, lenient, errors), errors);
+        match_label_keys(&constraint, options, errors);
         ratcheted(options, bad_selectors, |lenient, errors| selector(&constraint, lenient, errors), errors);
     }
+}
+
+/// The gates decide whether the selector has the requirements of the keys already. An update may keep the other form.
+fn match_label_keys(constraint: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
+    if !options.gates.is_enabled(Gate::MatchLabelKeysInPodTopologySpread) {
+        label_keys::unmerged(constraint, errors);
+    } else if options.gates.is_enabled(Gate::MatchLabelKeysInPodTopologySpreadSelectorMerge) {
+        ratcheted(options, bad_keys, |lenient, errors| keys(constraint, lenient, errors), errors);
+    } else if options.old_fails(bad_unmerged_keys) {
+        label_keys::merged(constraint, errors);
+    } else {
+        label_keys::unmerged(constraint, errors);
+    }
+}
+
+fn bad_unmerged_keys(spec: &FieldValue<'_>, errors: &mut ErrorList) {
+    spec.get("topologySpreadConstraints").items().for_each(|item| label_keys::unmerged(&item, errors));
 }
 
 fn bad_keys(spec: &FieldValue<'_>, errors: &mut ErrorList) {

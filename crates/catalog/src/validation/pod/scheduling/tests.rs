@@ -17,7 +17,7 @@ fn check(old: Option<&str>, spec: &str, wanted: &[&str]) {
     let mut errors = ErrorList::new();
     affinity(&spec.get("affinity"), &options, &mut errors);
     spread_constraints(&spec.get("topologySpreadConstraints"), &options, &mut errors);
-    tolerations(&spec.get("tolerations"), &mut errors);
+    tolerations(&spec.get("tolerations"), &options, &mut errors);
     let texts: Vec<String> = errors.iter().map(|error| error.to_string()).collect();
     let shortened: Vec<&str> = texts.iter().map(|text| text.split(" (e.g.").next().unwrap()).collect();
     assert_eq!(shortened, wanted);

@@ -1,16 +1,24 @@
 //! Tolerations of node taints.
 
+use crate::feature_gates::Gate;
+use crate::validation::pod::PodOptions;
+use pintle_meta::field::go_quote;
 use pintle_meta::names;
 use pintle_schema::validation::{ErrorList, FieldValue};
+use std::num::IntErrorKind;
 
 /// Validates tolerations of pods and runtime classes.
 ///
 /// Upstream: core.ValidateTolerations
-pub(in crate::validation) fn tolerations(tolerations: &FieldValue<'_>, errors: &mut ErrorList) {
-    tolerations.items().for_each(|item| toleration(&item, errors));
+pub(in crate::validation) fn tolerations(
+    tolerations: &FieldValue<'_>,
+    options: &PodOptions<'_>,
+    errors: &mut ErrorList,
+) {
+    tolerations.items().for_each(|item| toleration(&item, options, errors));
 }
 
-fn toleration(toleration: &FieldValue<'_>, errors: &mut ErrorList) {
+fn toleration(toleration: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
     let (key, operator) = (toleration.get("key"), toleration.get("operator"));
     let (value, effect) = (toleration.get("value"), toleration.get("effect"));
     if !key.text().is_empty() {
@@ -34,12 +42,41 @@ fn toleration(toleration: &FieldValue<'_>, errors: &mut ErrorList) {
         }
         "Exists" if value.text().is_empty() => {}
         "Exists" => errors.push(shown.invalid("value must be empty when `operator` is 'Exists'")),
-        // These need a feature gate that is off by default.
+        "Lt" | "Gt" if options.allows(Gate::TaintTolerationComparisonOperators, compares_values) => {
+            number(&value, errors)
+        }
         "Lt" | "Gt" => errors.push(operator.not_supported(&["Equal", "Exists", "Lt", "Gt"])),
         _ => errors.push(operator.not_supported(&["Equal", "Exists"])),
     }
     if !effect.text().is_empty() {
         taint_effect(&effect, errors);
+    }
+}
+
+fn compares_values(spec: &FieldValue<'_>) -> bool {
+    spec.get("tolerations").items().any(|toleration| matches!(toleration.get("operator").text(), "Lt" | "Gt"))
+}
+
+/// Operand of a comparison: a 64-bit integer without a plus sign or leading zeros.
+///
+/// See upstream: content.IsDecimalInteger
+fn number(value: &FieldValue<'_>, errors: &mut ErrorList) {
+    let text = value.text();
+    let digits = text.strip_prefix('-').unwrap_or(text);
+    let is_canonical = digits.starts_with(|first| matches!(first, '1'..='9'))
+        && digits.bytes().all(|byte| byte.is_ascii_digit());
+    if text.is_empty() {
+        errors.push(value.invalid("must be non-empty"));
+    } else if text != "0" && !is_canonical {
+        errors.push(value.invalid("must be a valid decimal integer in canonical form"));
+    }
+
+    if let Err(error) = text.parse::<i64>() {
+        let reason = match error.kind() {
+            IntErrorKind::PosOverflow | IntErrorKind::NegOverflow => "value out of range",
+            _ => "invalid syntax",
+        };
+        errors.push(value.invalid(format!("strconv.ParseInt: parsing {}: {reason}", go_quote(text))));
     }
 }
 

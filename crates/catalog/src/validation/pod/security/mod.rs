@@ -15,6 +15,7 @@ pub(super) use system::operating_system;
 
 use super::PodOptions;
 use super::steps::{id, optional_enum};
+use crate::feature_gates::Gate;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// `securityContext` of a pod spec.
@@ -43,14 +44,15 @@ pub(super) fn pod_security(spec: &FieldValue<'_>, options: &PodOptions<'_>, erro
     selinux_change_policy(&context.get("seLinuxChangePolicy"), options, errors);
 }
 
-/// MountOption needs a feature gate that is off, but an update may keep it.
+/// MountOption needs a feature gate, but an update may keep it.
 ///
 /// Upstream: core.validateSELinuxChangePolicy
 fn selinux_change_policy(policy: &FieldValue<'_>, options: &PodOptions<'_>, errors: &mut ErrorList) {
     if !policy.is_set() || policy.text() == "Recursive" {
         return;
     }
-    let allowed: &[&str] = if options.had(|spec| spec.get("securityContext.seLinuxChangePolicy").is_set()) {
+    let is_in_use = |spec: &FieldValue<'_>| spec.get("securityContext.seLinuxChangePolicy").is_set();
+    let allowed: &[&str] = if options.allows(Gate::SELinuxMount, is_in_use) {
         &["MountOption", "Recursive"]
     } else {
         &["Recursive"]

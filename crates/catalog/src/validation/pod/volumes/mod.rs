@@ -2,6 +2,7 @@
 //!
 //! Volume types that persistent volumes have too are in [`shared_source`].
 
+mod certificates;
 mod claims;
 mod files;
 mod initiators;

@@ -1,8 +1,6 @@
 //! `projected`: files of several sources in one directory.
-//!
-//! The strategy drops sources whose feature gates are off: cluster trust bundles and pod certificates.
 
-use super::{files, paths};
+use super::{certificates, files, paths};
 use crate::validation::lookup::Lookup;
 use crate::validation::pod::PodOptions;
 use crate::validation::pod::steps::{REPEATED_MAX, required};
@@ -10,7 +8,8 @@ use pintle_meta::Value;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
 /// Sources of files.
-const SOURCES: [&str; 4] = ["secret", "configMap", "downwardAPI", "serviceAccountToken"];
+const SOURCES: [&str; 6] =
+    ["secret", "configMap", "downwardAPI", "serviceAccountToken", "clusterTrustBundle", "podCertificate"];
 /// Lifetime of a service account token in seconds.
 const TOKEN_MIN: i64 = 10 * 60;
 const TOKEN_MAX: i64 = 1 << 32;
@@ -29,7 +28,8 @@ pub(super) fn projected(volume: &FieldValue<'_>, options: &PodOptions<'_>, error
     let sources = volume.get("sources");
     let mut paths = Paths { taken: Lookup::new(), clashes: 0 };
     for (source, value) in sources.items().zip(sources.list()) {
-        let [secret, config_map, pod_info, token] = SOURCES.map(|member| source.get(member));
+        let [secret, config_map, pod_info, token, bundle, certificate] =
+            SOURCES.map(|member| source.get(member));
         for (keys, value) in [(&secret, &value["secret"]), (&config_map, &value["configMap"])] {
             if keys.is_set() {
                 required(&keys.get("name"), errors);
@@ -47,7 +47,16 @@ pub(super) fn projected(volume: &FieldValue<'_>, options: &PodOptions<'_>, error
         if token.is_set() {
             service_account_token(&token, volume, options, errors);
         }
-        if [secret, config_map, pod_info, token].iter().filter(|source| source.is_set()).count() > 1 {
+        if bundle.is_set() {
+            certificates::trust_bundle(&bundle, errors);
+            let path = value.text_at(&["clusterTrustBundle", "path"]);
+            paths.take_path(path, path, volume, errors);
+        }
+        if certificate.is_set() {
+            certificates::pod_certificate(&certificate, errors);
+            certificate_files(&certificate, &value["podCertificate"], volume, &mut paths, errors);
+        }
+        if SOURCES.iter().filter(|member| source.get(member).is_set()).count() > 1 {
             errors.push(source.forbidden("may not specify more than 1 volume type per source"));
         }
     }
@@ -57,13 +66,43 @@ impl<'v> Paths<'v> {
     /// Rejects a file whose path is in use. `whose` is the name of its source.
     fn take(&mut self, file: &'v Value, whose: &str, volume: &FieldValue<'_>, errors: &mut ErrorList) {
         let path = file.text_at(&["path"]);
-        if path.is_empty() || self.taken.add(path) {
+        if !path.is_empty() {
+            self.take_path(path, whose, volume, errors);
+        }
+    }
+
+    fn take_path(&mut self, path: &'v str, whose: &str, volume: &FieldValue<'_>, errors: &mut ErrorList) {
+        if self.taken.add(path) {
             return;
         }
         self.clashes += 1;
         if self.clashes <= REPEATED_MAX {
             errors.push(volume.with_value(&whose.into()).invalid("conflicting duplicate paths"));
         }
+    }
+}
+
+/// At least one of the files of a pod certificate, whose value is `source`.
+fn certificate_files<'v>(
+    certificate: &FieldValue<'_>,
+    source: &'v Value,
+    volume: &FieldValue<'_>,
+    taken: &mut Paths<'v>,
+    errors: &mut ErrorList,
+) {
+    let mut has_file = false;
+    for member in ["credentialBundlePath", "keyPath", "certificateChainPath"] {
+        let path = source.text_at(&[member]);
+        if !path.is_empty() {
+            has_file = true;
+            paths::of_file(&certificate.get(member), errors);
+            taken.take_path(path, path, volume, errors);
+        }
+    }
+
+    if !has_file {
+        let detail = "specify at least one of credentialBundlePath, keyPath, and certificateChainPath";
+        errors.push(certificate.required(detail));
     }
 }
 

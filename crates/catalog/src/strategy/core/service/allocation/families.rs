@@ -3,6 +3,7 @@
 use super::{CLUSTER_IP, CLUSTER_IPS, FAMILIES, NONE, POLICY};
 use super::{families, has_no_selector, ips, is_external_name, keeps_preference};
 use crate::cells::is_set;
+use crate::feature_gates::FeatureGates;
 use crate::fields::set_at;
 use crate::strategy::core::service::ty;
 use crate::validation::cluster_ips;
@@ -58,6 +59,7 @@ pub(super) fn default_families(
     service: &mut Value,
     old: Option<&Value>,
     cluster: &[IpFamily],
+    gates: FeatureGates,
 ) -> Result<(), Vec<FieldError>> {
     if is_external_name(service) || old.is_some_and(|old| keeps_preference(service, old)) {
         return Ok(());
@@ -68,7 +70,7 @@ pub(super) fn default_families(
     }
     let mut errors = ErrorList::new();
     let before = old.map(|old| FieldValue::root(old, ty()));
-    cluster_ips(&FieldValue::root(service, ty()), before.as_ref(), &mut errors);
+    cluster_ips(&FieldValue::root(service, ty()), before.as_ref(), gates, &mut errors);
     if !errors.is_empty() {
         return Err(errors.into_vec());
     }

@@ -15,6 +15,7 @@ pub use kept::complete;
 pub use node_port_range::{NodePortError, NodePortRange};
 pub use ports::{NodePortAllocation, allocate_node_ports, allocated_node_ports, has_node_ports};
 
+use crate::feature_gates::FeatureGates;
 use pintle_meta::{FieldError, Value};
 
 const CLUSTER_IP: [&str; 2] = ["spec", "clusterIP"];
@@ -46,12 +47,13 @@ pub fn default_allocated(
     service: &mut Value,
     old: Option<&Value>,
     cluster: &[IpFamily],
+    gates: FeatureGates,
 ) -> Result<(), Vec<FieldError>> {
     if let Some(old) = old {
         kept::keep_allocated(service, old);
     }
     kept::sync_cluster_ips(service, old);
-    families::default_families(service, old, cluster)
+    families::default_families(service, old, cluster, gates)
 }
 
 fn type_of(service: &Value) -> &str {

@@ -11,7 +11,7 @@ fn service(spec: &str) -> Value {
 /// Policy, families, cluster IPs, requested and released IPs of a service; or the errors.
 fn allocation(cluster: &[IpFamily], old: Option<&str>, spec: &str) -> String {
     let (mut made, old) = (service(spec), old.map(service));
-    if let Err(errors) = default_allocated(&mut made, old.as_ref(), cluster) {
+    if let Err(errors) = default_allocated(&mut made, old.as_ref(), cluster, FeatureGates::default()) {
         return errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
     }
     let list = |values: &[Value]| values.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(",");
@@ -263,7 +263,7 @@ fn updates_keep_allocated_node_ports() {
         r#"{"type":"LoadBalancer","externalTrafficPolicy":"Local","ports":[{"name":"b","port":80},
             {"name":"a","port":81},{"name":"c","port":82,"nodePort":30002}]}"#,
     );
-    default_allocated(&mut made, Some(&service(old)), &[V4]).unwrap();
+    default_allocated(&mut made, Some(&service(old)), &[V4], FeatureGates::default()).unwrap();
     let ports: Vec<i64> =
         made.items_at(&["spec", "ports"]).iter().map(|port| port["nodePort"].as_int().unwrap_or(0)).collect();
     assert_eq!(ports, [0, 30_001, 30_002]);

@@ -1,5 +1,6 @@
 //! `podIPs` and `hostIPs`: at most one address of each IP family.
 
+use crate::feature_gates::FeatureGates;
 use crate::validation::addresses::{ip_warning, legacy_ip};
 use crate::validation::lookup::Lookup;
 use pintle_meta::net::{is_ipv6, parse_ip};
@@ -9,14 +10,24 @@ use pintle_schema::validation::{ErrorList, FieldValue};
 /// `podIPs`
 ///
 /// Upstream: core.validatePodIPs
-pub(super) fn of_pod(status: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
-    each(&status.get("podIPs"), &old.get("podIPs"), errors);
+pub(super) fn of_pod(
+    status: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
+    each(&status.get("podIPs"), &old.get("podIPs"), gates, errors);
 }
 
 /// The first address equals `hostIP`.
 ///
 /// Upstream: core.validateHostIPs
-pub(super) fn of_host(status: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn of_host(
+    status: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
     let all = status.get("hostIPs");
     if all.is_empty() {
         return;
@@ -26,7 +37,7 @@ pub(super) fn of_host(status: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mu
     if address.text() != status.get("hostIP").text() {
         errors.push(address.invalid("must be equal to `hostIP`"));
     }
-    each(&all, &old.get("hostIPs"), errors);
+    each(&all, &old.get("hostIPs"), gates, errors);
 }
 
 /// Warnings about addresses that are not canonical.
@@ -38,11 +49,11 @@ pub(super) fn warnings(status: &FieldValue<'_>) -> Vec<String> {
     warnings
 }
 
-fn each(all: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+fn each(all: &FieldValue<'_>, old: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
     let kept = Lookup::of(old.list().iter().map(|item| item.text_at(&["ip"])));
     for item in all.items() {
         // kube-apiserver reports the item, not its `ip`.
-        legacy_ip(&item.with_value(&item.value()["ip"]), &kept, errors);
+        legacy_ip(&item.with_value(&item.value()["ip"]), &kept, gates, errors);
     }
     if all.len() > 1 {
         families(all, errors);

@@ -2,8 +2,9 @@
 
 use super::containers;
 use crate::validation::lookup::Lookup;
+use crate::validation::pod::is_native;
 use pintle_meta::{Value, names};
-use pintle_schema::validation::{ErrorList, FieldValue};
+use pintle_schema::validation::{ErrorList, FieldValue, quantity};
 
 /// Fields that identify a request mapping.
 const MEMBERS: [&str; 3] = ["containerName", "resourceName", "requestName"];
@@ -60,6 +61,47 @@ pub(super) fn extended_resources(status: &FieldValue<'_>, spec: &FieldValue<'_>,
         errors.push(claim.required(""));
     } else {
         errors.extend(claim.each_invalid(names::dns1123_subdomain(claim.text())));
+    }
+}
+
+/// `nodeAllocatableResourceClaimStatuses`: resources of the node that claims of the pod consume.
+///
+/// Upstream: core.validateNodeAllocatableResourceClaimStatus
+pub(super) fn node_allocatable(status: &FieldValue<'_>, spec: &FieldValue<'_>, errors: &mut ErrorList) {
+    let consumers = status.get("nodeAllocatableResourceClaimStatuses");
+    if consumers.is_empty() {
+        return;
+    }
+    let named = spec.value().items_at(&["resourceClaims"]);
+    let generated = status.value().items_at(&["resourceClaimStatuses"]);
+    let claims =
+        Lookup::of(named.iter().chain(generated).filter_map(|claim| claim["resourceClaimName"].as_str()));
+
+    for consumer in consumers.items() {
+        let claim = consumer.get("resourceClaimName");
+        if claim.is_empty() {
+            errors.push(claim.required("must not be empty"));
+        }
+        if !claims.has(claim.text()) {
+            errors.push(claim.invalid("no mapping found in pod reference"));
+        }
+
+        let resources = consumer.get("resources");
+        for list in [consumer.get("containers"), resources] {
+            if list.is_empty() {
+                errors.push(list.required("must not be empty"));
+            }
+        }
+        for (name, amount) in resources.entries() {
+            if !is_native(name) {
+                errors.push(
+                    amount.with_value(&name.into()).invalid("must be a node allocatable resource name"),
+                );
+            }
+            if quantity(&amount).sign() < 0 {
+                errors.push(amount.invalid("must be non-negative"));
+            }
+        }
     }
 }
 

@@ -1,7 +1,9 @@
 //! Terminated containers, which run again only if their restart policy allows it.
 
 use super::{STATUSES, containers};
+use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::lookup::Lookup;
+use crate::validation::pod::uses_restart_rules;
 use pintle_meta::Value;
 use pintle_schema::validation::{ErrorList, FieldValue};
 
@@ -13,6 +15,7 @@ pub(super) fn terminated_containers(
     status: &FieldValue<'_>,
     old: &FieldValue<'_>,
     spec: &FieldValue<'_>,
+    gates: FeatureGates,
     errors: &mut ErrorList,
 ) {
     for (statuses, list) in STATUSES {
@@ -25,7 +28,7 @@ pub(super) fn terminated_containers(
         let mut around = None;
         for (index, status, end) in ended {
             let (running, restarts) =
-                around.get_or_insert_with(|| (not_terminated(&now), RestartRules::of(spec, list)));
+                around.get_or_insert_with(|| (not_terminated(&now), RestartRules::of(spec, list, gates)));
             let name = status.text_at(&["name"]);
             if running.has(name) && !restarts.allow(name, end["exitCode"].as_int().unwrap_or_default()) {
                 let state = now.item(index);
@@ -51,14 +54,21 @@ struct RestartRules<'a> {
     /// A rule restarts all containers.
     all: bool,
     policy: &'a str,
+    /// The policy of the pod also applies to containers that its spec lacks.
+    covers_unknown: bool,
     /// Containers by name.
     containers: Lookup<&'a str, &'a Value>,
 }
 
 impl<'a> RestartRules<'a> {
-    fn of(spec: &FieldValue<'a>, list: &str) -> RestartRules<'a> {
+    fn of(spec: &FieldValue<'a>, list: &str, gates: FeatureGates) -> RestartRules<'a> {
         if list == "ephemeralContainers" {
-            return RestartRules { all: false, policy: "Never", containers: Lookup::new() };
+            return RestartRules {
+                all: false,
+                policy: "Never",
+                covers_unknown: false,
+                containers: Lookup::new(),
+            };
         }
         let lists =
             ["containers", "initContainers"].map(|list| spec.value().get(list).and_then(Value::as_list));
@@ -67,13 +77,19 @@ impl<'a> RestartRules<'a> {
         RestartRules {
             all: containers_of_pod.any(|container| rules(container).iter().any(restarts_all)),
             policy: spec.value().text_at(&["restartPolicy"]),
+            covers_unknown: !gates.is_enabled(Gate::ContainerRestartRules)
+                && !uses_restart_rules(spec.value()),
             containers: containers(spec.value(), &[list]),
         }
     }
 
     /// Whether the container restarts after it exited with `code`: by its rules, its own policy or that of the pod.
     fn allow(&self, name: &str, code: i64) -> bool {
-        let Some(container) = self.containers.get(name) else { return self.all };
+        let container = match self.containers.get(name) {
+            Some(container) => container,
+            None if self.covers_unknown => &Value::Null,
+            None => return self.all,
+        };
         let own = container.text_at(&["restartPolicy"]);
         if self.all || !own.is_empty() && rules(container).iter().any(|rule| matches_exit_code(rule, code)) {
             return true;

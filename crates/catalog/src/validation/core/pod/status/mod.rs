@@ -6,6 +6,7 @@ mod devices;
 mod ends;
 mod users;
 
+use crate::feature_gates::{FeatureGates, Gate};
 use crate::validation::lookup::Lookup;
 use pintle_meta::{Value, names};
 use pintle_schema::validation::{ErrorList, FieldValue, immutable};
@@ -31,20 +32,53 @@ fn containers<'a>(spec: &'a Value, lists: &[&str]) -> Lookup<&'a str, &'a Value>
 /// The status of a pod that was `old`.
 ///
 /// Upstream: core.ValidatePodStatusUpdate
-pub(super) fn status(pod: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+pub(super) fn status(
+    pod: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    gates: FeatureGates,
+    errors: &mut ErrorList,
+) {
     let (status, before) = (pod.get("status"), old.get("status"));
     conditions(&status.get("conditions"), errors);
-    node(pod, old, errors);
+    node(pod, old, gates, errors);
     generation(&status.get("observedGeneration"), errors);
     immutable(&status.get("qosClass"), &before.get("qosClass"), errors);
-    ends::terminated_containers(&status, &before, &old.get("spec"), errors);
+    ends::terminated_containers(&status, &before, &old.get("spec"), gates, errors);
     let spec = pod.get("spec");
     claims::resource_claims(&status.get("resourceClaimStatuses"), &spec, errors);
     claims::extended_resources(&status.get("extendedResourceClaimStatus"), &spec, errors);
-    addresses::of_pod(&status, &before, errors);
-    addresses::of_host(&status, &before, errors);
+    claims::node_allocatable(&status, &spec, errors);
+    addresses::of_pod(&status, &before, gates, errors);
+    addresses::of_host(&status, &before, gates, errors);
     users::users(&status, &spec, errors);
     devices::devices(&status, &spec, errors);
+    if gates.is_enabled(Gate::ImageVolumeWithDigest) {
+        image_volumes(&status, errors);
+    }
+}
+
+/// Upstream: core.validateVolumeStatus, core.validateImageVolumeStatus
+fn image_volumes(status: &FieldValue<'_>, errors: &mut ErrorList) {
+    for (statuses, _) in STATUSES {
+        for container in status.get(statuses).items() {
+            for mount in container.get("volumeMounts").items() {
+                image_reference(&mount.get("volumeStatus"), errors);
+            }
+        }
+    }
+}
+
+fn image_reference(volume: &FieldValue<'_>, errors: &mut ErrorList) {
+    const REFERENCE_MAX: usize = 256;
+
+    // kube-apiserver reports the Go name of the type.
+    let reported = volume.error_path("imageVolumeStatus.imageRef");
+    let reference = volume.get("image.imageRef").text();
+    if volume.get("image").is_set() && reference.is_empty() {
+        errors.push(reported.required("imageRef must not be empty"));
+    } else if reference.len() > REFERENCE_MAX {
+        errors.push(reported.too_long(REFERENCE_MAX));
+    }
 }
 
 /// Warnings about addresses that are not canonical.
@@ -76,7 +110,7 @@ fn generation(generation: &FieldValue<'_>, errors: &mut ErrorList) {
 }
 
 /// `nodeName` is immutable here; `nominatedNodeName` can be set while the pod is not bound.
-fn node(pod: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+fn node(pod: &FieldValue<'_>, old: &FieldValue<'_>, gates: FeatureGates, errors: &mut ErrorList) {
     let bound = old.get("spec.nodeName");
     if pod.get("spec.nodeName").text() != bound.text() {
         errors.push(pod.get("status").error_path("nodeName").forbidden("may not be changed directly"));
@@ -86,7 +120,7 @@ fn node(pod: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
         return;
     }
     errors.extend(nominated.each_invalid(names::dns1123_subdomain(nominated.text())));
-    if !bound.text().is_empty() {
+    if !bound.text().is_empty() && gates.is_enabled(Gate::ClearingNominatedNodeNameAfterBinding) {
         errors.push(nominated.forbidden("may not be set on pods that are already bound to a node"));
     }
 }

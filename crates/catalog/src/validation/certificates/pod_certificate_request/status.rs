@@ -1,0 +1,72 @@
+//! Status of a PodCertificateRequest: it changes once, to Issued, Denied or Failed.
+
+use super::{invalid_without_value, issued};
+use pintle_meta::FieldError;
+use pintle_schema::validation::{ErrorList, FieldValue, conditions};
+
+const OUTCOMES: [&str; 3] = ["Issued", "Denied", "Failed"];
+
+/// Fields that only an issued request has.
+const OF_CERTIFICATE: [&str; 4] = ["certificateChain", "notBefore", "beginRefreshAt", "notAfter"];
+
+/// Upstream: certificates.ValidatePodCertificateRequestStatusUpdate
+pub(super) fn update(
+    request: &FieldValue<'_>,
+    old: &FieldValue<'_>,
+    now_unix_seconds: i64,
+    errors: &mut ErrorList,
+) {
+    let status = request.get("status");
+    let before = old.get("status");
+
+    let known_errors = errors.len();
+    one_outcome(&status.get("conditions"), errors);
+    conditions(&status.get("conditions"), errors);
+    if errors.len() > known_errors {
+        return;
+    }
+
+    let has_changed = !status.is_equal(&before);
+    let has_certificate = OF_CERTIFICATE.iter().any(|member| !status.get(member).is_empty());
+    let detail = match (outcome(&before), outcome(&status)) {
+        (Some(_), _) if has_changed => "immutable after PodCertificateRequest is issued, denied, or failed",
+        (None, Some("Issued")) => return issued::certificate(request, now_unix_seconds, errors),
+        (None, Some(_)) if has_certificate => {
+            "non-condition status fields must be empty when denying or failing the PodCertificateRequest"
+        }
+        (None, None) if has_changed => {
+            r#"status is immutable unless transitioning to "Issued", "Denied", or "Failed""#
+        }
+        _ => return,
+    };
+    errors.push(invalid_without_value(&status, detail));
+}
+
+/// At most one condition, which is true.
+fn one_outcome(all: &FieldValue<'_>, errors: &mut ErrorList) {
+    let mut has_outcome = false;
+    for (at, condition) in all.list().iter().enumerate() {
+        // kube-apiserver has a dot before the index.
+        let path = |member: &str| format!("{}.[{at}].{member}", all.path());
+        let ty = &condition["type"];
+        if !OUTCOMES.contains(&condition.text_at(&["type"])) {
+            errors.push(FieldError::not_supported(path("type"), ty, &OUTCOMES));
+            continue;
+        }
+
+        if has_outcome {
+            let detail = r#"There may be at most one condition with type "Issued", "Denied", or "Failed""#;
+            errors.push(FieldError::invalid(path("type"), ty, detail));
+        }
+        has_outcome = true;
+        if condition.text_at(&["status"]) != "True" {
+            errors.push(FieldError::not_supported(path("status"), &condition["status"], &["True"]));
+        }
+    }
+}
+
+fn outcome<'a>(status: &FieldValue<'a>) -> Option<&'a str> {
+    let conditions = status.value().items_at(&["conditions"]).iter();
+    let holding = conditions.filter(|condition| condition.text_at(&["status"]) == "True");
+    holding.map(|condition| condition.text_at(&["type"])).find(|ty| OUTCOMES.contains(ty))
+}

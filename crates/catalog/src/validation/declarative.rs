@@ -1,0 +1,77 @@
+//! Rules that kube-apiserver generates from tags of the types. Some of their texts differ from those of other rules.
+//!
+//! Upstream: k8s.io/apimachinery/pkg/api/validate
+
+use pintle_meta::{FieldError, Value};
+use pintle_schema::validation::{ErrorList, FieldValue};
+
+/// Exactly one of `members` is set.
+pub(super) fn one_member(union: &FieldValue<'_>, members: &[&str], errors: &mut ErrorList) {
+    let set: Vec<&str> = members.iter().filter(|member| union.get(member).is_set()).copied().collect();
+    let detail = |quantifier: &str| {
+        let quoted: Vec<String> = members.iter().map(|member| format!("`{member}`")).collect();
+        format!("must specify {quantifier}: {}", quoted.join(", "))
+    };
+    match set.len() {
+        0 => errors.push(FieldError::invalid(union.path(), &"".into(), detail("one of"))),
+        1 => {}
+        _ => {
+            let shown = format!("{{{}}}", set.join(", "));
+            errors.push(FieldError::invalid(union.path(), &shown.into(), detail("exactly one of")));
+        }
+    }
+}
+
+/// Name that is required.
+pub(super) fn required_name(name: &FieldValue<'_>, rule: fn(&str) -> Vec<String>, errors: &mut ErrorList) {
+    if name.text().is_empty() {
+        errors.push(name.required(""));
+    } else {
+        errors.extend(name.each_invalid(rule(name.text())));
+    }
+}
+
+/// Immutable value.
+pub(super) fn unchanged(value: &FieldValue<'_>, old: &FieldValue<'_>, errors: &mut ErrorList) {
+    if !value.is_equal(old) {
+        errors.push(FieldError::invalid(value.path(), &Value::Null, "field is immutable"));
+    }
+}
+
+/// Name that is valid if it is set.
+pub(super) fn optional_name(name: &FieldValue<'_>, rule: fn(&str) -> Vec<String>, errors: &mut ErrorList) {
+    if name.is_set() {
+        errors.extend(name.each_invalid(rule(name.text())));
+    }
+}
+
+/// Optional number of at least `min`.
+pub(super) fn at_least(number: &FieldValue<'_>, min: i64, errors: &mut ErrorList) {
+    if number.is_set() && number.int() < min {
+        errors.push(number.invalid(format!("must be greater than or equal to {min}")));
+    }
+}
+
+/// Optional number of at most `max`.
+pub(super) fn at_most(number: &FieldValue<'_>, max: i64, errors: &mut ErrorList) {
+    if number.is_set() && number.int() > max {
+        errors.push(number.invalid(format!("must be less than or equal to {max}")));
+    }
+}
+
+/// List of at most `max` items. Returns whether it is one: the items of a longer list are not validated.
+pub(super) fn fits(list: &FieldValue<'_>, max: usize, errors: &mut ErrorList) -> bool {
+    if list.len() > max {
+        errors.push(list.too_many(max));
+    }
+    list.len() <= max
+}
+
+/// Items that differ in their field `key`. The list must be short.
+pub(super) fn unique(list: &FieldValue<'_>, key: &str, errors: &mut ErrorList) {
+    for (at, item) in list.items().enumerate() {
+        if list.list()[..at].iter().any(|earlier| earlier[key] == item.value()[key]) {
+            errors.push(FieldError::duplicate(item.path(), item.value()));
+        }
+    }
+}

@@ -1,0 +1,140 @@
+//! ResourcePoolStatusRequest. Its spec is immutable, and its status is written once.
+
+use crate::validation::declarative::{
+    at_least, at_most, fits, optional_name, required_name, unchanged, unique,
+};
+use pintle_meta::names;
+use pintle_schema::validation::{
+    ErrorList, FieldValue, Validation, ValidationContext, conditions, immutable, metadata, metadata_update,
+};
+
+const POOLS_MAX: usize = 1000;
+const CONDITIONS_MAX: usize = 10;
+/// Bytes of the validation error of a pool.
+const ERROR_MAX: usize = 256;
+
+/// resource.k8s.io ResourcePoolStatusRequest.
+#[derive(Debug)]
+pub(super) struct ResourcePoolStatusRequest;
+
+impl Validation for ResourcePoolStatusRequest {
+    /// Upstream: resource.ValidateResourcePoolStatusRequest
+    fn validate(&self, object: &FieldValue<'_>, ctx: &ValidationContext<'_>, errors: &mut ErrorList) {
+        metadata(object, ctx, errors);
+        required_name(&object.get("spec.driver"), driver_name, errors);
+        if object.get("spec.poolName").is_set() {
+            pool_name(&object.get("spec.poolName"), errors);
+        }
+
+        let limit = object.get("spec.limit");
+        at_most(&limit, POOLS_MAX as i64, errors);
+        at_least(&limit, 1, errors);
+    }
+
+    /// Upstream: resource.ValidateResourcePoolStatusRequestUpdate
+    /// Upstream: resource.ValidateResourcePoolStatusRequestStatusUpdate
+    fn validate_update(
+        &self,
+        object: &FieldValue<'_>,
+        old: &FieldValue<'_>,
+        ctx: &ValidationContext<'_>,
+        errors: &mut ErrorList,
+    ) {
+        metadata_update(object, old, errors);
+        if ctx.subresource != "status" {
+            return unchanged(&object.get("spec"), &old.get("spec"), errors);
+        }
+
+        let new = object.get("status");
+        let before = old.get("status");
+        if before.is_set() {
+            immutable(&new, &before, errors);
+        } else {
+            conditions(&new.get("conditions"), errors);
+        }
+        if new.is_set() && !(before.is_set() && new.is_equal(&before)) {
+            status(&new, errors);
+        }
+    }
+}
+
+fn status(status: &FieldValue<'_>, errors: &mut ErrorList) {
+    let count = status.get("poolCount");
+    if !count.is_set() {
+        errors.push(count.required(""));
+    }
+    at_least(&count, 0, errors);
+
+    let pools = status.get("pools");
+    if fits(&pools, POOLS_MAX, errors) {
+        pools.items().for_each(|item| pool(&item, errors));
+    }
+
+    let conditions = status.get("conditions");
+    if fits(&conditions, CONDITIONS_MAX, errors) {
+        unique(&conditions, "type", errors);
+    }
+}
+
+fn pool(pool: &FieldValue<'_>, errors: &mut ErrorList) {
+    required_name(&pool.get("driver"), driver_name, errors);
+
+    let name = pool.get("poolName");
+    if name.is_empty() {
+        errors.push(name.required(""));
+    } else {
+        pool_name(&name, errors);
+    }
+
+    let generation = pool.get("generation");
+    if generation.int() == 0 {
+        errors.push(generation.required(""));
+    }
+    at_least(&generation, 0, errors);
+
+    at_least(&pool.get("resourceSliceCount"), 1, errors);
+    for count in ["totalDevices", "allocatedDevices", "availableDevices", "unavailableDevices"] {
+        at_least(&pool.get(count), 0, errors);
+    }
+    optional_name(&pool.get("nodeName"), names::dns1123_subdomain, errors);
+
+    let error = pool.get("validationError");
+    if error.text().len() > ERROR_MAX {
+        errors.push(error.too_long(ERROR_MAX));
+    }
+}
+
+/// DNS subdomain in any case.
+///
+/// See upstream: content.IsDNS1123SubdomainCaseless
+fn driver_name(name: &str) -> Vec<String> {
+    let any_case = |message: String| {
+        message
+            .replace("a lowercase RFC 1123", "an RFC 1123")
+            .replace("lower case alphanumeric", "alphanumeric")
+            .replace("'example.com'", "'Example.com'")
+    };
+    names::dns1123_subdomain(&name.to_ascii_lowercase()).into_iter().map(any_case).collect()
+}
+
+/// DNS subdomains that slashes separate.
+///
+/// See upstream: validate.ResourcePoolName
+fn pool_name(name: &FieldValue<'_>, errors: &mut ErrorList) {
+    if name.text().len() > names::SUBDOMAIN_MAX {
+        errors.push(name.too_long(names::SUBDOMAIN_MAX));
+    }
+
+    for (at, segment) in name.text().split('/').enumerate() {
+        if errors.is_full() {
+            return;
+        }
+        if segment.is_empty() {
+            errors.push(name.invalid(format!("segment {at}: must not be empty")));
+            continue;
+        }
+        for message in names::dns1123_subdomain(segment) {
+            errors.push(name.with_value(&segment.into()).invalid(format!("segment {at}: {message}")));
+        }
+    }
+}
