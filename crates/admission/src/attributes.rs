@@ -1,7 +1,7 @@
 //! Attributes of a request, as admission plugins see them.
 
 use super::Rejection;
-use pintle_config::User;
+use pintle_config::{FeatureGates, User};
 use pintle_meta::{GroupResource, Object, Status, Value};
 use pintle_schema::Struct;
 
@@ -65,6 +65,8 @@ pub struct Attributes<'a> {
     pub is_dry_run: bool,
     /// Whether this is one of the few writes of the server itself that skip policies and webhooks.
     pub is_loopback: bool,
+    /// Feature gates of the server.
+    pub gates: FeatureGates,
 }
 
 impl Attributes<'_> {

@@ -7,12 +7,12 @@ use super::configuration_file::{AdmissionConfigError, ConfigurationFile, PluginS
 use super::plugins::{
     AlwaysDeny, AlwaysPullImages, CertificateApproval, CertificateSigning, CertificateSubjectRestriction,
     ClusterTrustBundleAttest, DefaultIngressClass, DefaultStorageClass, DefaultTolerationSeconds,
-    DenyServiceExternalIps, EventRateLimit, ExtendedResourceToleration, ImagePolicyWebhook,
+    DenyServiceExternalIps, EventRateLimit, ExtendedResourceToleration, ImagePolicyWebhook, JobValidation,
     LimitPodHardAntiAffinityTopology, LimitRanger, NamespaceExists, NamespaceLifecycle,
     NodeDeclaredFeatureValidator, NodeRestriction, OwnerReferencesPermissionEnforcement,
-    PersistentVolumeClaimResize, PodNodeSelector, PodResizeValidator, PodSecurity, PodTolerationRestriction,
-    PodTopologyLabels, Priority, RuntimeClass, ServiceAccount, StorageObjectInUseProtection,
-    TaintNodesByCondition,
+    PersistentVolumeClaimResize, PodGroupProtection, PodGroupWorkloadExists, PodNodeSelector,
+    PodResizeValidator, PodSecurity, PodTolerationRestriction, PodTopologyLabels, Priority, RuntimeClass,
+    ServiceAccount, StorageObjectInUseProtection, TaintNodesByCondition,
 };
 use pintle_meta::GroupResource;
 
@@ -52,6 +52,7 @@ enum PluginScope {
 }
 
 const PODS: (&str, &str) = ("", "pods");
+const POD_GROUPS: (&str, &str) = ("scheduling.k8s.io", "podgroups");
 const CLAIMS: (&str, &str) = ("", "persistentvolumeclaims");
 const CERTIFICATE_REQUESTS: (&str, &str) = ("certificates.k8s.io", "certificatesigningrequests");
 /// Resources that kubelets write.
@@ -109,9 +110,10 @@ pub static PLUGINS: [PluginEntry; 41] = [
     }),
     off("PodNodeSelector")
         .is(PluginScope::Only(&[PODS]), |settings| Ok(PluginPhases::both(PodNodeSelector::new(settings)?))),
-    on("Priority").is(PluginScope::Only(&[PODS, ("scheduling.k8s.io", "priorityclasses")]), |_| {
-        Ok(PluginPhases::both(Priority))
-    }),
+    on("Priority")
+        .is(PluginScope::Only(&[PODS, POD_GROUPS, ("scheduling.k8s.io", "priorityclasses")]), |_| {
+            Ok(PluginPhases::both(Priority))
+        }),
     on("DefaultTolerationSeconds").is(PluginScope::Only(&[PODS]), |settings| {
         Ok(PluginPhases::mutating(DefaultTolerationSeconds::new(settings.flags)))
     }),
@@ -133,9 +135,8 @@ pub static PLUGINS: [PluginEntry; 41] = [
         ]),
         |_| Ok(PluginPhases::mutating(StorageObjectInUseProtection)),
     ),
-    // This one, PodGroupWorkloadExists and JobValidation only act with the feature gate GenericWorkload,
-    // which is off.
-    on("PodGroupProtection"),
+    on("PodGroupProtection")
+        .is(PluginScope::Only(&[POD_GROUPS]), |_| Ok(PluginPhases::mutating(PodGroupProtection))),
     off("OwnerReferencesPermissionEnforcement")
         .is(PluginScope::All, |_| Ok(PluginPhases::validating(OwnerReferencesPermissionEnforcement))),
     on("PersistentVolumeClaimResize")
@@ -159,10 +160,12 @@ pub static PLUGINS: [PluginEntry; 41] = [
     off("DenyServiceExternalIPs")
         .is(PluginScope::Only(&[("", "services")]), |_| Ok(PluginPhases::validating(DenyServiceExternalIps))),
     on("PodTopologyLabels").is(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::mutating(PodTopologyLabels))),
-    on("PodGroupWorkloadExists"),
+    on("PodGroupWorkloadExists")
+        .is(PluginScope::Only(&[POD_GROUPS]), |_| Ok(PluginPhases::validating(PodGroupWorkloadExists))),
     on("NodeDeclaredFeatureValidator")
         .is(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::validating(NodeDeclaredFeatureValidator))),
-    on("JobValidation"),
+    on("JobValidation")
+        .is(PluginScope::Only(&[("batch", "jobs")]), |_| Ok(PluginPhases::validating(JobValidation))),
     on("PodResizeValidator")
         .is(PluginScope::Only(&[PODS]), |_| Ok(PluginPhases::validating(PodResizeValidator))),
     // These five run after the chains: see `dynamic/` and `quota.rs`.

@@ -186,6 +186,7 @@ impl TestRequest {
             user: &self.user,
             is_dry_run: false,
             is_loopback: false,
+            gates: pintle_config::FeatureGates::default(),
             version: "v1",
         }
     }

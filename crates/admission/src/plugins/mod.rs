@@ -11,6 +11,7 @@ mod limit_ranger;
 mod namespace_lifecycle;
 mod node_restriction;
 mod owner_references;
+mod pod_groups;
 mod pod_security;
 mod pods;
 mod service_account;
@@ -29,6 +30,7 @@ pub(super) use limit_ranger::LimitRanger;
 pub(super) use namespace_lifecycle::{NamespaceExists, NamespaceLifecycle};
 pub(super) use node_restriction::NodeRestriction;
 pub(super) use owner_references::OwnerReferencesPermissionEnforcement;
+pub(super) use pod_groups::{JobValidation, PodGroupProtection, PodGroupWorkloadExists};
 pub(super) use pod_security::PodSecurity;
 pub(super) use pods::{
     DefaultTolerationSeconds, ExtendedResourceToleration, LimitPodHardAntiAffinityTopology,

@@ -8,6 +8,7 @@ mod defaults;
 use super::amounts::Amounts;
 use crate::{Attributes, Lister, Mutates, Operation, Rejection, Validates, WatchedResource};
 use constraint::Constraint;
+use pintle_config::Gate;
 use pintle_meta::field::aggregate;
 use pintle_meta::{Object, Value};
 use std::sync::Arc;
@@ -76,7 +77,15 @@ fn check(attributes: &Attributes<'_>, object: &Value, limit: &Value, problems: &
                 constraint.check(&Amounts::of(&container["resources"]), problems);
             }
         }
-        ("Pod", true) => constraint.check(&Amounts::of_pod(object), problems),
+        ("Pod", true) if attributes.gates.is_enabled(Gate::PodLevelResources) => {
+            constraint.check(&Amounts::of_pod(object), problems);
+        }
+        ("Pod", true) => {
+            // A stored pod may have pod-level resources without the gate.
+            let mut pod = object.clone();
+            pod.take_at(&["spec", "resources"]);
+            constraint.check(&Amounts::of_pod(&pod), problems);
+        }
         ("PersistentVolumeClaim", false) => {
             constraint.check_requests(&Amounts::of(&object["spec"]["resources"]), problems);
         }

@@ -5,6 +5,7 @@
 
 mod api_reference;
 mod node;
+mod pod_certificate;
 mod pods;
 #[cfg(test)]
 mod tests;
@@ -12,6 +13,7 @@ mod token;
 
 use crate::plugins::certificates::request_subject;
 use crate::{Attributes, Lister, Mutates, Operation, Rejection};
+use pintle_config::Gate;
 use pintle_meta::field::go_quote;
 use pintle_meta::{Map, Object, Value};
 
@@ -72,10 +74,7 @@ impl NodeRequest<'_> {
             ("", "persistentvolumeclaims") if self.attributes.subresource == "status" => self.claim_status(),
             ("", "persistentvolumeclaims") => self.forbid("may only update PVC status"),
             ("", "serviceaccounts") if self.is_create_through("token") => self.token(),
-            // The feature PodCertificateRequest is off, as by default in kube-apiserver.
-            ("certificates.k8s.io", "podcertificaterequests") => {
-                self.forbid("PodCertificateRequest feature gate is disabled")
-            }
+            ("certificates.k8s.io", "podcertificaterequests") => self.pod_certificate_request(),
             ("certificates.k8s.io", "certificatesigningrequests") if self.is_create_through("") => {
                 self.certificate_request()
             }
@@ -158,6 +157,9 @@ impl NodeRequest<'_> {
 
     /// Upstream: noderestriction.Plugin.admitCSR
     fn certificate_request(&self) -> Result<(), Rejection> {
+        if self.attributes.gates.is_enabled(Gate::AllowInsecureKubeletCertificateSigningRequests) {
+            return Ok(());
+        }
         let signer = self.object.text_at(&["spec", "signerName"]);
         if !matches!(signer, "kubernetes.io/kubelet-serving" | "kubernetes.io/kube-apiserver-client-kubelet")
         {

@@ -8,7 +8,7 @@ use pintle_meta::{GroupResource, Object, Status, Value};
 use std::sync::Arc;
 
 /// Annotation of mirror pods.
-const MIRROR: &str = "kubernetes.io/config.mirror";
+pub(super) const MIRROR: &str = "kubernetes.io/config.mirror";
 
 /// Fields of a pod that a kubelet may not update through its status, and the error.
 const STATUS_FIELDS: [(&[&str], &str); 3] = [

@@ -4,6 +4,7 @@
 use super::NodeRequest;
 use crate::{AccessCheck, Rejection, WatchedResource};
 use pintle_auth::Decision;
+use pintle_config::Gate;
 use pintle_meta::field::{aggregate, go_quote};
 use pintle_meta::{GroupResource, Object, Status, Value};
 
@@ -44,6 +45,9 @@ impl NodeRequest<'_> {
             return self.forbid("node requested token bound to a pod scheduled on a different node");
         }
 
+        if !self.attributes.gates.is_enabled(Gate::ServiceAccountNodeAudienceRestriction) {
+            return Ok(());
+        }
         let audience = match self.object.items_at(&["spec", "audiences"]) {
             [] => "",
             [audience] => audience.as_str().unwrap_or_default(),

@@ -5,6 +5,7 @@
 
 use crate::{Attributes, Lister, Operation, Rejection, Validates, WatchedResource};
 use pintle_catalog::amounts::quantities;
+use pintle_config::Gate;
 use pintle_meta::{Object, Value};
 
 /// NodeDeclaredFeatureValidator plugin.
@@ -18,6 +19,9 @@ impl Validates for NodeDeclaredFeatureValidator {
         pod: &Value,
         lister: &dyn Lister,
     ) -> Result<(), Rejection> {
+        if !attributes.gates.is_enabled(Gate::NodeDeclaredFeatures) {
+            return Ok(());
+        }
         let (Operation::Update { old }, "" | "resize") = (attributes.operation, attributes.subresource)
         else {
             return Ok(());

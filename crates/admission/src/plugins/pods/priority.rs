@@ -1,8 +1,9 @@
-//! Priority: sets a pod's priority and preemption policy from its PriorityClass, and rejects a second default
-//! class.
+//! Priority: sets the priority and preemption policy of a pod, and the priority of a PodGroup, from its
+//! PriorityClass, and rejects a second default class.
 
 use crate::{Attributes, Lister, Mutates, Operation, Rejection, Validates, WatchedResource};
 use pintle_catalog::fields::set_at;
+use pintle_config::Gate;
 use pintle_meta::{Object, Str, Value};
 use std::sync::Arc;
 
@@ -26,6 +27,11 @@ impl Mutates for Priority {
         pod: &mut Value,
         lister: &dyn Lister,
     ) -> Result<(), Rejection> {
+        let is_new_group =
+            attributes.is_about("scheduling.k8s.io", "podgroups") && attributes.creates_object();
+        if is_new_group && attributes.gates.is_enabled(Gate::WorkloadAwarePreemption) {
+            return resolve_group(attributes, pod, lister);
+        }
         if !attributes.is_about("", "pods") || !attributes.subresource.is_empty() {
             return Ok(());
         }
@@ -54,16 +60,7 @@ fn keep(attributes: &Attributes<'_>, pod: &mut Value, old: &Value, path: &[&str]
 
 fn resolve(attributes: &Attributes<'_>, pod: &mut Value, lister: &dyn Lister) -> Result<(), Rejection> {
     let name = pod.text_at(&CLASS);
-    let class = match name {
-        "" => default_class(lister)?,
-        name => match lister.get(WatchedResource::PriorityClasses, name)? {
-            None => {
-                let why = format!("no PriorityClass with name {name} was found");
-                return Err(attributes.forbid(pod, why));
-            }
-            found => found,
-        },
-    };
+    let class = class_of(attributes, pod, lister)?;
 
     let value = class.as_ref().map_or(NONE, |class| class["value"].as_int().unwrap_or_default());
     let policy = class.as_ref().map_or(PREEMPT, |class| class.text_at(&["preemptionPolicy"]));
@@ -95,6 +92,45 @@ fn resolve(attributes: &Attributes<'_>, pod: &mut Value, lister: &dyn Lister) ->
         set_at(attributes.schema, pod, &PREEMPTION, Str::from(policy));
     }
     Ok(())
+}
+
+/// Upstream: priority.Plugin.admitPodGroup
+fn resolve_group(
+    attributes: &Attributes<'_>,
+    group: &mut Value,
+    lister: &dyn Lister,
+) -> Result<(), Rejection> {
+    let class = class_of(attributes, group, lister)?;
+    let value = class.as_ref().map_or(NONE, |class| class["value"].as_int().unwrap_or_default());
+    if let Some(given) = group.at(&PRIORITY).and_then(Value::as_int).filter(|given| *given != value) {
+        let why = format!(
+            "priority set in the pod group ({given}) must match the priority computed ({value}) based on the \
+             priority class set in the spec"
+        );
+        return Err(attributes.forbid(group, why));
+    }
+
+    if let Some(class) = &class {
+        set_at(attributes.schema, group, &CLASS, class.name());
+    }
+    set_at(attributes.schema, group, &PRIORITY, value);
+    Ok(())
+}
+
+/// The class that a pod or PodGroup names, or else the default class.
+fn class_of(
+    attributes: &Attributes<'_>,
+    object: &Value,
+    lister: &dyn Lister,
+) -> Result<Option<Arc<Value>>, Rejection> {
+    let name = object.text_at(&CLASS);
+    if name.is_empty() {
+        return default_class(lister);
+    }
+    match lister.get(WatchedResource::PriorityClasses, name)? {
+        None => Err(attributes.forbid(object, format!("no PriorityClass with name {name} was found"))),
+        found => Ok(found),
+    }
 }
 
 /// Default class: that of pods without a class. If several are marked as default, the one with the lowest

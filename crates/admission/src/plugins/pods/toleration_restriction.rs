@@ -54,7 +54,7 @@ impl Mutates for PodTolerationRestriction {
         if attributes.is_create() {
             added = of_namespace(attributes, lister, DEFAULTS)?.unwrap_or_else(|| self.defaults.clone());
         }
-        if quality_of_service(pod) != "BestEffort" {
+        if quality_of_service(pod, attributes.gates) != "BestEffort" {
             added.push(tolerations::of_no_schedule("node.kubernetes.io/memory-pressure"));
         }
 

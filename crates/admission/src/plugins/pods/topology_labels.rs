@@ -2,6 +2,7 @@
 
 use crate::{Attributes, Lister, Mutates, Rejection, WatchedResource};
 use pintle_catalog::fields::set_at;
+use pintle_config::Gate;
 use pintle_meta::{Object, Value};
 
 /// Labels that are copied.
@@ -18,7 +19,7 @@ impl Mutates for PodTopologyLabels {
         object: &mut Value,
         lister: &dyn Lister,
     ) -> Result<(), Rejection> {
-        if !attributes.is_create() {
+        if !attributes.is_create() || !attributes.gates.is_enabled(Gate::PodTopologyLabelsAdmission) {
             return Ok(());
         }
 
