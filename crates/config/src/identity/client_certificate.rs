@@ -6,6 +6,7 @@
 use super::User;
 use aws_lc_rs::digest::{SHA256, digest};
 use parking_lot::Mutex;
+use pintle_catalog::feature_gates::{FeatureGates, Gate};
 use pintle_tls::{CaBundle, Certificate, InvalidCertificate, Purpose, Subject};
 use rustls::pki_types::CertificateDer;
 use std::fmt::Write;
@@ -64,8 +65,9 @@ impl ClientCertificate {
         &self,
         authorities: Option<&Arc<CaBundle>>,
         now: Duration,
+        gates: FeatureGates,
     ) -> Result<Option<User>, InvalidCertificate> {
-        self.user.of(&self.chain, authorities, now, user).map(Option::flatten)
+        self.user.of(&self.chain, authorities, now, |leaf| user(leaf, gates)).map(Option::flatten)
     }
 
     /// Common name of a certificate that `authorities` verify; `None` without a certificate or a CA bundle.
@@ -113,12 +115,16 @@ impl<T> Default for Verification<T> {
 }
 
 /// User of a verified certificate.
-fn user(leaf: &Certificate) -> Result<Option<User>, InvalidCertificate> {
+fn user(leaf: &Certificate, gates: FeatureGates) -> Result<Option<User>, InvalidCertificate> {
     let subject = leaf.subject();
     if subject.common_name.is_empty() {
         return Ok(None);
     }
-    let uid = uid(subject).map_err(InvalidCertificate::Malformed)?;
+    let uid = if gates.is_enabled(Gate::AllowParsingUserUIDFromCertAuth) {
+        uid(subject).map_err(InvalidCertificate::Malformed)?
+    } else {
+        String::new()
+    };
     let digest = digest(&SHA256, leaf.der());
     let fingerprint = digest.as_ref().iter().fold(String::with_capacity(64), |mut hex, byte| {
         let _ = write!(hex, "{byte:02x}");
@@ -166,6 +172,21 @@ mod tests {
     }
 
     #[test]
+    fn uid_is_read_only_with_its_gate() {
+        let (issuer, authorities) = authority();
+        let mut params = CertificateParams::default();
+        params.distinguished_name.push(DnType::CustomDnType(vec![1, 3, 6, 1, 4, 1, 57683, 2]), "u");
+        let leaf = params.signed_by(&KeyPair::generate().unwrap(), &issuer).unwrap();
+
+        for (is_enabled, uid) in [(true, "u"), (false, "")] {
+            let gates = FeatureGates::default().with(Gate::AllowParsingUserUIDFromCertAuth, is_enabled);
+            let certificate = ClientCertificate::read(&[leaf.der().clone()]).unwrap();
+            let user = certificate.user(Some(&authorities), Duration::from_secs(START), gates);
+            assert_eq!(user.unwrap().unwrap().uid, uid);
+        }
+    }
+
+    #[test]
     fn certificate_expires_on_open_connection() {
         let (issuer, authorities) = authority();
         let mut params = CertificateParams::default();
@@ -174,7 +195,11 @@ mod tests {
         let leaf = params.signed_by(&KeyPair::generate().unwrap(), &issuer).unwrap();
         let certificate = ClientCertificate::read(&[leaf.der().clone()]).unwrap();
         let name = |authorities: &Arc<CaBundle>, second: u64| {
-            let user = certificate.user(Some(authorities), Duration::from_secs(START + second));
+            let user = certificate.user(
+                Some(authorities),
+                Duration::from_secs(START + second),
+                FeatureGates::default(),
+            );
             user.map(|user| user.unwrap().name).map_err(|invalid| invalid.to_string())
         };
         assert!(
@@ -185,6 +210,6 @@ mod tests {
         assert_eq!(name(&authorities, 1), Ok("bob".to_owned()));
         // The CA was replaced.
         assert!(name(&self::authority().1, 1).unwrap_err().contains("signed by unknown authority"));
-        assert!(matches!(certificate.user(None, Duration::ZERO), Ok(None)));
+        assert!(matches!(certificate.user(None, Duration::ZERO, FeatureGates::default()), Ok(None)));
     }
 }

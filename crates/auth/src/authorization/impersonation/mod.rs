@@ -17,6 +17,7 @@ use super::{Attributes, Authorization};
 use crate::authentication::Authenticated;
 use mode::{MODES, Mode};
 use parking_lot::Mutex;
+use pintle_config::{FeatureGates, Gate};
 use pintle_config::{MASTERS, User};
 use pintle_meta::Status;
 use pintle_resources::Received;
@@ -65,6 +66,15 @@ impl LastModes {
     }
 }
 
+/// The modes to try for a client on a server with these gates.
+fn modes(last_modes: &LastModes, client: &User, gates: FeatureGates) -> Vec<Mode> {
+    if gates.is_enabled(Gate::ConstrainedImpersonation) {
+        last_modes.order(client)
+    } else {
+        vec![Mode::Legacy]
+    }
+}
+
 /// Replaces the user of a request by the one that its headers name.
 ///
 /// # Errors
@@ -72,6 +82,7 @@ impl LastModes {
 pub async fn impersonate(
     authorization: &Authorization,
     last_modes: &LastModes,
+    gates: FeatureGates,
     request: Authenticated,
 ) -> Result<Acting, Status> {
     let Authenticated { received, user: client, .. } = request;
@@ -80,7 +91,7 @@ pub async fn impersonate(
     };
     let attributes = Attributes::of_request(&client, &received.info);
     let mut rejected = None;
-    for mode in last_modes.order(&client) {
+    for mode in modes(last_modes, &client, gates) {
         match mode.impersonate(authorization, &attributes, &wanted).await {
             Ok(Some(user)) => {
                 last_modes.set(&client, mode);

@@ -87,3 +87,13 @@ fn masters_try_constrained_modes_first_but_not_those_for_nodes() {
 
     assert_eq!(last_modes.order(&admin), [Mode::ServiceAccount, Mode::UserInfo, Mode::Legacy]);
 }
+
+#[test]
+fn constrained_modes_need_their_gate() {
+    let client = user("bob", &[]);
+    let gates = FeatureGates::default();
+    assert_eq!(modes(&LastModes::default(), &client, gates), MODES);
+
+    let gates = gates.with(Gate::ConstrainedImpersonation, false);
+    assert_eq!(modes(&LastModes::default(), &client, gates), [Mode::Legacy]);
+}

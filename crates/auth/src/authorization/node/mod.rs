@@ -18,7 +18,7 @@ mod tests;
 use super::{Attributes, Authorizer, Evaluation, PolicyRule, UserRules};
 use futures_util::future::BoxFuture;
 use node_objects::{NodeObjects, ObjectKind};
-use pintle_config::User;
+use pintle_config::{FeatureGates, Gate, User};
 use pintle_meta::{Object, Status};
 use pintle_watchcache::WatchCache;
 
@@ -31,22 +31,23 @@ pub struct NodeAuthorizer {
     objects: NodeObjects,
     /// Rules for resources that all kubelets use in the same way.
     rules: Vec<PolicyRule>,
+    gates: FeatureGates,
 }
 
 type Evaluated = Result<Evaluation, Status>;
 
 impl NodeAuthorizer {
     /// Authorizer that reads pods and other objects from `cache`.
-    pub fn new(cache: &WatchCache) -> NodeAuthorizer {
-        NodeAuthorizer { objects: NodeObjects::new(cache), rules: node_rules() }
+    pub fn new(cache: &WatchCache, gates: FeatureGates) -> NodeAuthorizer {
+        NodeAuthorizer { objects: NodeObjects::new(cache), rules: node_rules(gates), gates }
     }
 }
 
 /// Rules of the default ClusterRole `system:node`, even if the stored one was changed.
 ///
 /// Upstream: bootstrappolicy.NodeRules
-fn node_rules() -> Vec<PolicyRule> {
-    let mut objects = pintle_catalog::bootstrap().into_iter();
+fn node_rules(gates: FeatureGates) -> Vec<PolicyRule> {
+    let mut objects = pintle_catalog::feature_gates::bootstrap(gates).into_iter();
     let role = objects.find(|made| made.resource == "clusterroles" && made.object.name() == "system:node");
     PolicyRule::of_role(&role.expect("the role is a default one").object)
 }
@@ -119,8 +120,9 @@ impl NodeAuthorizer {
             ("storage.k8s.io", "volumeattachments") => {
                 self.get(node, ObjectKind::VolumeAttachment, request).await
             }
-            // The feature PodCertificateRequest is off, as by default in kube-apiserver.
-            ("certificates.k8s.io", "podcertificaterequests") => no_opinion(""),
+            ("certificates.k8s.io", "podcertificaterequests") => {
+                self.pod_certificate_request(node, request).await
+            }
             _ => {
                 let resource = request.combined_resource();
                 let is_allowed = self.rules.iter().any(|rule| rule.allows(request, &resource));
@@ -168,6 +170,11 @@ impl NodeAuthorizer {
     /// Upstream: node.NodeAuthorizer.authorizeServiceAccount, node.NodeAuthorizer.authorizeCreateToken
     async fn service_account(&self, node: &str, request: &Attributes<'_>) -> Evaluated {
         if request.verb == "get" && request.subresource.is_empty() {
+            if !self.gates.is_enabled(Gate::KubeletServiceAccountTokenForCredentialProviders)
+                && !self.gates.is_enabled(Gate::PodCertificateRequest)
+            {
+                return no_opinion("not allowed to get service accounts");
+            }
             return self.read(node, ObjectKind::ServiceAccount, request).await;
         }
         if request.verb != "create" || request.name.is_empty() {
@@ -177,6 +184,27 @@ impl NodeAuthorizer {
             return no_opinion("can only create token subresource of serviceaccount");
         }
         self.related(node, ObjectKind::ServiceAccount, request).await
+    }
+
+    /// NodeRestriction checks the node and the pod of a new request.
+    ///
+    /// Upstream: node.NodeAuthorizer.authorizePodCertificateRequest
+    async fn pod_certificate_request(&self, node: &str, request: &Attributes<'_>) -> Evaluated {
+        if !self.gates.is_enabled(Gate::PodCertificateRequest) {
+            return no_opinion("");
+        }
+        if !request.subresource.is_empty() {
+            return no_opinion("nodes may not access the status subresource of PodCertificateRequests");
+        }
+        match request.verb {
+            "create" => allow(),
+            "get" => self.related(node, ObjectKind::PodCertificateRequest, request).await,
+            "list" | "watch" if selects_node(node, request) => allow(),
+            "list" | "watch" => {
+                no_opinion("can only list/watch podcertificaterequests with nodeName field selector")
+            }
+            verb => no_opinion(format!("nodes may not {verb} podcertificaterequests")),
+        }
     }
 
     /// NodeRestriction checks the node of a new ResourceSlice, and of each one that is deleted.

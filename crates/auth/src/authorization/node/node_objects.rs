@@ -31,6 +31,7 @@ pub(super) enum ObjectKind {
     VolumeAttachment,
     ResourceClaim,
     ResourceSlice,
+    PodCertificateRequest,
 }
 
 /// Resources that relate objects to nodes.
@@ -40,6 +41,7 @@ pub(super) struct NodeObjects {
     volumes: CachedResource,
     attachments: CachedResource,
     slices: CachedResource,
+    certificate_requests: CachedResource,
     /// Decoding a pod takes far longer than comparing its references.
     references: EntryMemo<PodReferences>,
 }
@@ -51,13 +53,15 @@ impl NodeObjects {
             volumes: CachedResource::new(cache, "", "persistentvolumes"),
             attachments: CachedResource::new(cache, "storage.k8s.io", "volumeattachments"),
             slices: CachedResource::new(cache, "resource.k8s.io", "resourceslices"),
+            certificate_requests: CachedResource::new(cache, "certificates.k8s.io", "podcertificaterequests"),
             references: EntryMemo::new(REFERENCES_MAX),
         }
     }
 
     /// Waits until the watch cache has all writes that were acknowledged before the call. Returns whether it has in time.
     pub(super) async fn catch_up(&self) -> bool {
-        let resources = [&self.pods, &self.volumes, &self.attachments, &self.slices];
+        let resources =
+            [&self.pods, &self.volumes, &self.attachments, &self.slices, &self.certificate_requests];
         let caught_up = join_all(resources.map(async |resource| {
             let view = resource.view();
             view.wait_for_revision(view.current_revision().await?).await
@@ -81,8 +85,11 @@ impl NodeObjects {
                 let pod = pod.map_err(cache_status)?.entry;
                 pod.map(|pod| self.references(&pod)).transpose()?.is_some_and(|pod| pod.node == node)
             }
-            ObjectKind::VolumeAttachment => is_of_node(&self.attachments, name, node).await?,
-            ObjectKind::ResourceSlice => is_of_node(&self.slices, name, node).await?,
+            ObjectKind::VolumeAttachment => is_of_node(&self.attachments, "", name, node).await?,
+            ObjectKind::ResourceSlice => is_of_node(&self.slices, "", name, node).await?,
+            ObjectKind::PodCertificateRequest => {
+                is_of_node(&self.certificate_requests, namespace, name, node).await?
+            }
             ObjectKind::Volume => match self.volumes.get("", name, Freshness::Any).await? {
                 Some(volume) => {
                     let (namespace, name) = claim_of(&volume);
@@ -157,7 +164,12 @@ fn claim_of(volume: &Value) -> (&str, &str) {
 }
 
 /// Whether a cluster-scoped object has this `spec.nodeName`.
-async fn is_of_node(resource: &CachedResource, name: &str, node: &str) -> Result<bool, Status> {
-    let object = resource.get("", name, Freshness::Any).await?;
+async fn is_of_node(
+    resource: &CachedResource,
+    namespace: &str,
+    name: &str,
+    node: &str,
+) -> Result<bool, Status> {
+    let object = resource.get(namespace, name, Freshness::Any).await?;
     Ok(object.is_some_and(|object| object.text_at(&["spec", "nodeName"]) == node))
 }

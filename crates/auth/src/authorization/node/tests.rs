@@ -32,7 +32,7 @@ impl Cluster {
         let (tasks, stop) = (TaskTracker::new(), CancellationToken::new());
         let cache = WatchCache::start(Arc::<Memory>::clone(&storage), Config::default(), &tasks, stop);
         cache.wait_ready().await;
-        let cluster = Cluster { storage, authorizer: NodeAuthorizer::new(&cache) };
+        let cluster = Cluster { storage, authorizer: NodeAuthorizer::new(&cache, FeatureGates::default()) };
         for node in ["n1", "n2"] {
             for (key, object) in [
                 ("pods/a/", POD),
