@@ -83,6 +83,7 @@ fn config() -> Config {
         service_cidrs: vec![Cidr { network: [10, 0, 0, 0].into(), prefix_len: 24 }],
         service_node_ports: (30_000, 32_767),
         allow_privileged: true,
+        feature_gates: pintle_config::FeatureGates::default(),
         kubelets: Default::default(),
         request_timeout: minute,
         min_request_timeout: minute,

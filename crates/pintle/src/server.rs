@@ -110,6 +110,7 @@ fn config(options: Options) -> Result<Config, Failure> {
         service_cidrs: options.service_cidrs,
         service_node_ports: options.service_node_ports,
         allow_privileged: options.allow_privileged,
+        feature_gates: options.feature_gates,
         request_timeout: options.request_timeout,
         min_request_timeout: options.min_request_timeout,
         connections: options.connections,

@@ -3,7 +3,9 @@
 use super::stale_series::StaleSeries;
 use ::metrics::{Key, Label, counter, gauge};
 use futures_util::FutureExt;
-use pintle_config::{DryRun, EndpointLabels, Scope, VerbLabel, observe_work_queues, webhook_type};
+use pintle_config::{
+    DryRun, EndpointLabels, FeatureGates, Gate, Scope, VerbLabel, observe_work_queues, webhook_type,
+};
 use pintle_handlers::{Server, build_info};
 use pintle_meta::GroupResource;
 use pintle_telemetry::ScrapeHook;
@@ -14,6 +16,7 @@ use std::sync::Arc;
 pub(super) fn observe(server: &Arc<Server>, stale_series: Arc<StaleSeries>) -> ScrapeHook {
     let build = build_info(server).into_iter().map(|(name, value)| Label::new(name, value));
     gauge!("kubernetes_build_info", build.collect::<Vec<_>>()).set(1);
+    feature_gates(server.config.feature_gates);
     create_series(server);
     let observed = Arc::downgrade(server);
     server.metrics.exporter.before_scrape(move || {
@@ -27,6 +30,13 @@ pub(super) fn observe(server: &Arc<Server>, stale_series: Arc<StaleSeries>) -> S
         }
         observe_work_queues();
     })
+}
+
+fn feature_gates(gates: FeatureGates) {
+    for &gate in Gate::ALL {
+        gauge!("kubernetes_feature_enabled", "name" => gate.name(), "stage" => gate.stage_label())
+            .set(u8::from(gate.is_in_effect(gates)));
+    }
 }
 
 /// Creates series that exist from the start. Alerts on the rate of errors return nothing if there was none yet and the

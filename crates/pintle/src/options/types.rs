@@ -59,6 +59,8 @@ pub(crate) struct Options {
     pub(crate) service_node_ports: (u16, u16),
     /// Whether privileged containers are allowed.
     pub(crate) allow_privileged: bool,
+    /// Feature gates.
+    pub(crate) feature_gates: pintle_config::FeatureGates,
     /// Timeout of requests that are not long-running.
     pub(crate) request_timeout: Duration,
     /// Minimum timeout of watches whose clients set none.
@@ -100,8 +102,6 @@ pub(crate) struct PendingOptions {
     pub(crate) priority_and_fairness: bool,
     /// API versions that are enabled or disabled, by `api/...`, `group/version` or `group/version/resource`.
     pub(crate) runtime_config: BTreeMap<String, bool>,
-    /// Feature gates by component ("" is kube-apiserver) and name.
-    pub(crate) feature_gates: BTreeMap<(String, String), bool>,
 }
 
 /// TLS options of the server.

@@ -1,6 +1,7 @@
 //! Options of list and watch requests: decoded, defaulted and validated in kube-apiserver's order, with its
 //! messages.
 
+use pintle_config::{FeatureGates, Gate};
 use pintle_meta::selector::{FieldSelector, LabelSelector};
 use pintle_meta::{FieldError, ResourceVersion, Status, Value};
 use pintle_resources::{Query, ResourceEndpoint};
@@ -50,6 +51,16 @@ impl ListOptions {
         endpoint: &ResourceEndpoint,
         watch: bool,
     ) -> Result<ListOptions, Status> {
+        ListOptions::read_with_gates(query, endpoint, watch, FeatureGates::default())
+    }
+
+    /// [`ListOptions::read`] for requests that may be watches, the only ones whose options depend on a gate.
+    pub(crate) fn read_with_gates(
+        query: &Query,
+        endpoint: &ResourceEndpoint,
+        watch: bool,
+        gates: FeatureGates,
+    ) -> Result<ListOptions, Status> {
         // Upstream decodes the numbers before it parses the selectors, so their errors come first.
         let timeout = query.integer("timeoutSeconds").map_err(Status::bad_request)?;
         let limit = query.integer("limit").map_err(Status::bad_request)?.unwrap_or_default();
@@ -78,7 +89,13 @@ impl ListOptions {
             _ => ResourceVersionMatch::Unset,
         };
 
-        let errors = if watch { options.watch_errors(match_name) } else { options.list_errors(match_name) };
+        let lacks_gate =
+            query.flag_if_given("sendInitialEvents").is_some() && !gates.is_enabled(Gate::WatchList);
+        let errors = if watch {
+            options.watch_errors(match_name, lacks_gate)
+        } else {
+            options.list_errors(match_name)
+        };
         if !errors.is_empty() {
             return Err(Status::invalid("meta.k8s.io", "ListOptions", "", &errors));
         }
@@ -125,12 +142,18 @@ impl ListOptions {
         errors
     }
 
-    fn watch_errors(&self, match_name: &str) -> Vec<FieldError> {
+    /// `lacks_gate`: the client sets `sendInitialEvents`, but the gate `WatchList` is off.
+    fn watch_errors(&self, match_name: &str, lacks_gate: bool) -> Vec<FieldError> {
         const PATH: &str = "resourceVersionMatch";
         let mut errors = Vec::new();
         if self.initial_events.is_some() && match_name != "NotOlderThan" {
             let detail = "sendInitialEvents requires setting resourceVersionMatch to NotOlderThan";
             errors.push(FieldError::forbidden(PATH, detail));
+        }
+        if lacks_gate {
+            let detail =
+                "sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled";
+            errors.push(FieldError::forbidden("sendInitialEvents", detail));
         }
         if match_name.is_empty() {
             return errors;

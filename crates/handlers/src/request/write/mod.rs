@@ -203,6 +203,9 @@ impl WriteContext {
         if resource.is_custom() && self.endpoint.version().subresource("status").is_none() {
             return &[];
         }
+        if !resource.strategy.resets_field("", "status") {
+            return &[];
+        }
         &resource.flags.resets
     }
 
@@ -242,6 +245,7 @@ impl WriteContext {
     fn admission_request<'a>(&'a self, operation: Operation<'a>, is_dry_run: bool) -> AdmissionRequest<'a> {
         let attributes = Attributes {
             operation,
+            gates: self.server.config.feature_gates,
             version: &self.endpoint.version().name,
             resource: self.group_resource(),
             subresource: self.subresource(),
@@ -281,6 +285,7 @@ impl WriteContext {
                 extra: &self.user.extra,
             },
             allow_privileged: self.server.config.allow_privileged,
+            gates: self.server.config.feature_gates,
             namespaced: self.endpoint.is_namespaced(),
             name_check: self.name_check(),
         }

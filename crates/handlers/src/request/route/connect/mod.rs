@@ -86,6 +86,7 @@ impl Connect {
         let kind = self.endpoint.document_kind();
         let attributes = Attributes {
             operation: Operation::Connect,
+            gates: self.server.config.feature_gates,
             resource: self.endpoint.group_resource(),
             subresource: &self.info.subresource,
             schema: catalog().kind(kind).ok_or_else(|| Status::internal(format!("{kind} is not known")))?,

@@ -8,6 +8,7 @@ use crate::request::write::commit::{self, CommitOptions};
 use crate::request::write::options::WriteOptions;
 use crate::request::write::validating_admission::{self, AdmissionPermit};
 use crate::request::write::{WriteContext, metadata, prepare};
+use pintle_config::{FeatureGates, Gate};
 use pintle_meta::{Map, Object, ObjectMut, Status, Value};
 use pintle_resources::check_object_name;
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -74,7 +75,7 @@ fn bound(ctx: &WriteContext, binding: &Binding, pod: &Value) -> Result<Value, St
         bindings.resource = format!("{}/binding", bindings.resource).into();
         return Err(Status::conflict(&bindings, pod.name(), &why));
     }
-    Ok(prepare::canonical(ctx, binding.applied_to(pod, &ctx.now())))
+    Ok(prepare::canonical(ctx, binding.applied_to(pod, &ctx.now(), ctx.server.config.feature_gates)))
 }
 
 fn not_bindable(pod: &Value) -> Option<String> {
@@ -104,16 +105,20 @@ impl Binding {
         }
     }
 
-    fn applied_to(&self, pod: &Value, now: &str) -> Value {
+    fn applied_to(&self, pod: &Value, now: &str, gates: FeatureGates) -> Value {
         let mut pod = pod.clone();
         if let Some(slot) = pod.entry_at(&["spec", "nodeName"]) {
             *slot = self.node.as_str().into();
         }
 
         // The scheduler's nomination has no use any more.
-        pod.take_at(&["status", "nominatedNodeName"]);
+        if gates.is_enabled(Gate::ClearingNominatedNodeNameAfterBinding) {
+            pod.take_at(&["status", "nominatedNodeName"]);
+        }
         merge(&mut pod, "annotations", &self.annotations);
-        merge(&mut pod, "labels", &self.labels);
+        if gates.is_enabled(Gate::PodTopologyLabelsAdmission) {
+            merge(&mut pod, "labels", &self.labels);
+        }
 
         let scheduled =
             [("type", "PodScheduled".into()), ("status", "True".into()), ("lastProbeTime", Value::Null)];
@@ -148,8 +153,11 @@ mod tests {
         let pod = parse(
             br#"{"metadata":{"name":"p","annotations":{"a":"old","c":"2"}},"spec":{},"status":{"nominatedNodeName":"m"}}"#,
         );
-        let bound =
-            Binding::read(&binding.unwrap(), AdmissionPermit::in_test()).applied_to(&pod.unwrap(), "now");
+        let bound = Binding::read(&binding.unwrap(), AdmissionPermit::in_test()).applied_to(
+            &pod.unwrap(),
+            "now",
+            FeatureGates::default(),
+        );
         let want = parse(
             br#"{"metadata":{"name":"p","annotations":{"a":"new","b":"1","c":"2"},"labels":{"zone":"z"}},"spec":{"nodeName":"n"},
                 "status":{"conditions":[{"type":"PodScheduled","status":"True","lastProbeTime":null,"lastTransitionTime":"now"}]}}"#,

@@ -23,7 +23,7 @@ pub(super) async fn allocate(
         old
     });
 
-    service_allocation::default_allocated(service, old.as_ref(), &cluster)
+    service_allocation::default_allocated(service, old.as_ref(), &cluster, ctx.server.config.feature_gates)
         .map_err(|errors| to_status(service.name(), AllocationError::Invalid(errors)))?;
     allocate_addresses(ctx, service, old.as_ref(), dry_run, allocation).await?;
     allocate_ports(&ctx.server, service, old.as_ref(), dry_run, allocation).await

@@ -1,6 +1,8 @@
-//! Validation of objects: that of their kind and that of metadata. For admission policies, their bindings and
-//! ResourceClaims it includes the rights of the user to some fields, as in kube-apiserver's strategies.
+//! Validation of objects: that of their kind and that of metadata. For admission policies, their bindings,
+//! ResourceClaims and PodCertificateRequests it includes the rights of the user to some fields, as in
+//! kube-apiserver's strategies.
 
+mod pod_certificates;
 mod policy_params;
 mod resource_claims;
 
@@ -29,6 +31,7 @@ enum Guard {
     PolicyBinding(&'static str),
     Claim,
     ClaimTemplate,
+    PodCertificateStatus,
 }
 
 /// Fields to which the user has no right.
@@ -62,6 +65,9 @@ impl Guard {
             }
             (resource_claims::GROUP, "resourceclaims") => Some(Guard::Claim),
             (resource_claims::GROUP, "resourceclaimtemplates") => Some(Guard::ClaimTemplate),
+            (pod_certificates::GROUP, "podcertificaterequests") if ctx.subresource() == "status" => {
+                Some(Guard::PodCertificateStatus)
+            }
             _ => None,
         }
     }
@@ -79,6 +85,9 @@ impl Guard {
             }
             (Guard::Claim, Some(old)) if ctx.endpoint.subresource().is_some() => {
                 denied.always = resource_claims::check_status(ctx, object, old).await?;
+            }
+            (Guard::PodCertificateStatus, _) => {
+                denied.if_valid = pod_certificates::check_status(ctx, object, old).await?
             }
             // The spec is immutable, and the status is restored.
             (Guard::Claim | Guard::ClaimTemplate, Some(_)) => {}

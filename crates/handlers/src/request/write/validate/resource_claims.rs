@@ -3,6 +3,7 @@
 
 use crate::request::write::{WriteContext, loopback};
 use pintle_auth::{Attributes, associated_node};
+use pintle_config::Gate;
 use pintle_meta::{FieldError, FieldErrorKind, GroupResource, Status, Value};
 use pintle_schema::validation::FieldValue;
 use std::collections::{BTreeSet, HashMap};
@@ -54,13 +55,18 @@ pub(super) async fn check_status(
         errors.extend(check_admin_access(ctx, path).await?);
     }
 
+    let gates = ctx.server.config.feature_gates;
+    if !gates.is_enabled(Gate::DRAResourceClaimGranularStatusAuthorization) {
+        return Ok(errors);
+    }
+
     if changes_binding(ctx, claim, old) {
         errors.extend(check_binding(ctx).await?);
     }
 
     // Deallocation drops the status of all devices, which needs no right of their drivers.
     let allocation = &claim["status"]["allocation"];
-    if !allocation.is_null() {
+    if !allocation.is_null() && gates.is_enabled(Gate::DRAResourceClaimDeviceStatus) {
         errors.extend(check_drivers(ctx, allocation, modified_drivers(ctx, claim, old)).await?);
     }
     Ok(errors)

@@ -7,13 +7,15 @@ use super::backend_response::streamed;
 use super::{Connect, container};
 use bytes::Bytes;
 use http::{HeaderValue, header};
+use pintle_config::Gate;
 use pintle_meta::{Object, Status, Value};
+use pintle_schema::ValidationContext;
 use pintle_schema::validation::{ErrorList, FieldValue};
 use pintle_transport::{Backend, ProxiedResponse, Response, response, websocket};
 
 /// Options that are passed to the kubelet, sorted by name.
-const KUBELET_OPTIONS: [&str; 7] =
-    ["follow", "limitBytes", "previous", "sinceSeconds", "sinceTime", "tailLines", "timestamps"];
+const KUBELET_OPTIONS: [&str; 8] =
+    ["follow", "limitBytes", "previous", "sinceSeconds", "sinceTime", "stream", "tailLines", "timestamps"];
 
 impl Connect {
     pub(super) async fn log(&self) -> Result<Response, Status> {
@@ -51,7 +53,9 @@ impl Connect {
         let schema = schema.ok_or_else(|| Status::internal("the catalog lacks PodLogOptions"))?;
         let mut errors = ErrorList::new();
         let rules = pintle_catalog::validation::of("", "PodLogOptions");
-        rules.validate(&FieldValue::root(&self.options, schema), &Default::default(), &mut errors);
+        let ctx =
+            ValidationContext { gates: self.server.config.feature_gates, ..ValidationContext::default() };
+        rules.validate(&FieldValue::root(&self.options, schema), &ctx, &mut errors);
         if errors.is_empty() {
             return Ok(());
         }
@@ -60,7 +64,11 @@ impl Connect {
 
     /// Returns the query for the kubelet.
     fn log_query(&self) -> String {
+        let splits_streams = self.server.config.feature_gates.is_enabled(Gate::PodLogsQuerySplitStreams);
         let options = KUBELET_OPTIONS.iter().filter_map(|name| {
+            if *name == "stream" && splits_streams {
+                return Some((name, self.options["stream"].as_str().unwrap_or("All").to_owned()));
+            }
             let text = match self.options.get(name)? {
                 Value::Bool(true) => "true".to_owned(),
                 Value::Int(number) => number.to_string(),

@@ -17,6 +17,7 @@ pub(in crate::request::route) use upgrade::join;
 use super::{Connect, container, headers};
 use http::{Method, Uri};
 use pintle_auth::{Attributes, Decision};
+use pintle_config::Gate;
 use pintle_meta::{GroupResource, Object, Status, Value};
 use pintle_transport::{Backend, Response};
 use upgrade::Upgrade;
@@ -65,7 +66,9 @@ impl Connect {
     ///
     /// Upstream: rest.ensureAuthorizedForVerb
     async fn authorize_create(&self) -> Result<(), Status> {
-        if self.info.verb == "create" {
+        let is_required =
+            self.server.config.feature_gates.is_enabled(Gate::AuthorizePodWebsocketUpgradeCreatePermission);
+        if !is_required || self.info.verb == "create" {
             return Ok(());
         }
         let attributes = Attributes { verb: "create", ..Attributes::of_request(&self.user, &self.info) };

@@ -1,0 +1,27 @@
+//! `--feature-gates`.
+
+use crate::flags::FlagValues;
+use pintle_config::{FeatureGates, GateFlag};
+
+/// Component of kube-apiserver's gates. A gate without a prefix belongs to it.
+const COMPONENT: &str = "kube";
+
+/// The gates that the server runs with.
+pub(super) fn read(flags: &FlagValues, warnings: &mut Vec<String>) -> FeatureGates {
+    let mut flag = GateFlag::default();
+    for (component, name, is_enabled) in flags.gates("feature-gates") {
+        if component.is_empty() || component == COMPONENT {
+            flag.set(&name, is_enabled);
+        } else {
+            warnings.push(format!(
+                "--feature-gates: {component}:{name} has no effect: the only component is `{COMPONENT}`"
+            ));
+        }
+    }
+
+    let resolved = flag.resolve();
+    for warning in resolved.warnings {
+        warnings.push(format!("--feature-gates: {warning}"));
+    }
+    resolved.gates
+}
