@@ -1,0 +1,168 @@
+//! `--feature-gates`. The text files have requests, and the responses of a kube-apiserver 1.36 with the same gates:
+//!
+//! ```text
+//! # Gate                            the server has this gate switched; the requests below show it
+//! $NAME = text                      replaces `$NAME` in later lines
+//! $NAME := /pointer                 the same, with a text of the last response
+//! [as USER] METHOD PATH [JSON]      a request of the administrator or of another user; PATCH is a merge patch
+//!   CODE /pointer JSON              its status code, and one value of its response: null if there is none
+//! ```
+
+use pintle_meta::Value;
+use pintle_meta::value::parse;
+use pintle_tests::{Apiserver, Connection, Directory, Protocol, TOKEN, request};
+use std::cmp::Reverse;
+
+#[tokio::test]
+async fn gates_that_are_off_by_default_can_be_enabled() {
+    replay(include_str!("enabled.txt"), true).await;
+}
+
+#[tokio::test]
+async fn gates_that_are_on_by_default_can_be_disabled() {
+    replay(include_str!("disabled.txt"), false).await;
+}
+
+#[tokio::test]
+async fn gates_can_be_disabled_without_those_that_they_depend_on() {
+    replay(include_str!("disabled_alone.txt"), false).await;
+}
+
+#[tokio::test]
+async fn log_and_metrics_say_which_gates_are_in_effect() {
+    let server = Apiserver::start(&[
+        "--embedded-storage=memory",
+        "--feature-gates=kube:HPAScaleToZero=true,EnvFiles=false,MemoryQoS=true,CBORServingAndStorage=true",
+        "--feature-gates=Nonsense=true,other:EnvFiles=true",
+    ]);
+    server.until("/readyz", 200).await;
+
+    let metrics = server.get("/metrics").await;
+    for series in [
+        r#"kubernetes_feature_enabled{name="HPAScaleToZero",stage="ALPHA"} 1"#,
+        r#"kubernetes_feature_enabled{name="EnvFiles",stage="BETA"} 0"#,
+        r#"kubernetes_feature_enabled{name="MemoryQoS",stage="ALPHA"} 1"#,
+        r#"kubernetes_feature_enabled{name="CBORServingAndStorage",stage="ALPHA"} 0"#,
+        r#"kubernetes_feature_enabled{name="SidecarContainers",stage=""} 1"#,
+    ] {
+        assert!(metrics.text().lines().any(|line| line == series), "{series}");
+    }
+
+    let log = server.log();
+    let warnings: Vec<&str> = log.lines().filter(|line| line.contains("--feature-gates: ")).collect();
+    assert_eq!(warnings.len(), 3, "{log}");
+    for name in ["other:EnvFiles", "Nonsense", "CBORServingAndStorage=true"] {
+        assert!(warnings.iter().any(|line| line.contains(&format!("{name} has no effect"))), "{name}: {log}");
+    }
+    server.stop().await;
+}
+
+/// Sends the requests of a file to a new server, and reports all responses that differ.
+async fn replay(file: &str, is_enabled: bool) {
+    let server = start(file, is_enabled).await;
+    let mut connection = server.connect(Protocol::H2).await;
+    let mut variables: Vec<(String, String)> = Vec::new();
+    let mut differences = Vec::new();
+    let mut last = Exchange::default();
+
+    for line in file.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
+        if line.starts_with('$') {
+            variables.push(variable(line, &last.response));
+            // `$C` must not replace the start of `$CA`.
+            variables.sort_by_key(|(name, _)| Reverse(name.len()));
+            continue;
+        }
+
+        let line = variables.iter().fold(line.to_owned(), |line, (name, text)| line.replace(name, text));
+        match line.strip_prefix("  ") {
+            Some(expected) => differences.extend(last.difference(expected)),
+            None => last = send(&mut connection, &line).await,
+        }
+    }
+
+    assert!(differences.is_empty(), "{}", differences.join("\n\n"));
+    server.stop().await;
+}
+
+async fn start(file: &str, is_enabled: bool) -> Apiserver {
+    let gates = file.lines().filter_map(|line| line.strip_prefix("# ")).filter(|name| !name.contains(' '));
+    let gates: Vec<String> = gates.map(|name| format!("{name}={is_enabled}")).collect();
+    let files = Directory::new();
+    let key = files.write("tokens.key", &rcgen::KeyPair::generate().unwrap().serialize_pem());
+
+    let server = Apiserver::start(&[
+        &format!("--feature-gates={}", gates.join(",")),
+        "--runtime-config=api/all=true",
+        "--embedded-storage=memory",
+        "--authorization-mode=Node,RBAC",
+        "--enable-admission-plugins=NodeRestriction",
+        "--disable-admission-plugins=ServiceAccount",
+        "--service-account-issuer=https://kubernetes.test",
+        &format!("--service-account-key-file={}", key.display()),
+        &format!("--service-account-signing-key-file={}", key.display()),
+    ]);
+    server.until("/readyz", 200).await;
+    server
+}
+
+fn variable(line: &str, response: &Value) -> (String, String) {
+    let (name, definition) = line.split_once(' ').unwrap();
+    let text = match definition.strip_prefix(":= ") {
+        Some(pointer) => at(response, pointer).as_str().unwrap(),
+        None => definition.strip_prefix("= ").unwrap(),
+    };
+    (name.to_owned(), text.to_owned())
+}
+
+/// Value at a JSON pointer; null if there is none.
+fn at<'a>(document: &'a Value, pointer: &str) -> &'a Value {
+    pointer.split('/').skip(1).fold(document, |value, step| match step.parse::<usize>() {
+        Ok(index) => value.items_at(&[]).get(index).unwrap_or(&Value::Null),
+        Err(_) => &value[step],
+    })
+}
+
+/// A request and its response.
+#[derive(Debug, Default)]
+struct Exchange {
+    request: String,
+    code: u16,
+    response: Value,
+}
+
+async fn send(connection: &mut Connection, line: &str) -> Exchange {
+    let mut headers = vec![("authorization", TOKEN)];
+    let mut rest = line;
+    if let Some((user, after)) = line.strip_prefix("as ").and_then(|rest| rest.split_once(' ')) {
+        let group = if user.starts_with("system:node:") { "system:nodes" } else { "system:authenticated" };
+        headers.extend([("impersonate-user", user), ("impersonate-group", group)]);
+        rest = after;
+    }
+
+    let (method, rest) = rest.split_once(' ').unwrap();
+    let (path, body) = rest.split_once(' ').unwrap_or((rest, ""));
+    let content_type = if method == "PATCH" { "application/merge-patch+json" } else { "application/json" };
+    headers.push(("content-type", content_type));
+
+    let reply = connection.send(request(method, path, &headers, body.to_owned())).await.unwrap();
+    Exchange {
+        request: line.to_owned(),
+        code: reply.status,
+        response: parse(reply.text().as_bytes()).unwrap(),
+    }
+}
+
+impl Exchange {
+    /// Description of the difference from `CODE /pointer JSON`, if there is one.
+    fn difference(&self, expected: &str) -> Option<String> {
+        let (code, rest) = expected.split_once(' ').unwrap();
+        let (pointer, json) = rest.split_once(' ').unwrap();
+        let value = parse(json.as_bytes()).unwrap();
+
+        let found = at(&self.response, pointer);
+        if code == self.code.to_string() && *found == value {
+            return None;
+        }
+        Some(format!("{}\nexpected: {expected}\nfound: {} {:?}", self.request, self.code, self.response))
+    }
+}
