@@ -9,6 +9,7 @@ mod bad_input;
 mod controllers;
 mod custom_resources;
 mod deletes;
+mod feature_gates;
 mod headers;
 mod kinds;
 mod kubelet;

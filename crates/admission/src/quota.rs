@@ -144,7 +144,9 @@ impl Quotas {
         if !is_write || attributes.namespace.is_empty() || request.endpoint.storage_prefix().is_none() {
             return Ok(None);
         }
-        let Some(mut evaluator) = Evaluator::of(&attributes.resource) else { return Ok(None) };
+        let Some(mut evaluator) = Evaluator::of(&attributes.resource, attributes.gates) else {
+            return Ok(None);
+        };
         if !evaluator.handles(attributes.subresource, object, attributes.old()) {
             return Ok(None);
         }

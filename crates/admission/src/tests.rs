@@ -52,6 +52,7 @@ impl Cluster {
         let resource = catalog().resources().iter().find(|one| one.names.plural == "pods").unwrap();
         let attributes = Attributes {
             operation: Operation::Create,
+            gates: pintle_config::FeatureGates::default(),
             resource: resource.group_resource(),
             subresource: "",
             schema: &resource.versions[0].schema,

@@ -38,6 +38,10 @@ pub enum WatchedResource {
     PersistentVolumes,
     /// storage.k8s.io/CSIDriver
     CsiDrivers,
+    /// scheduling.k8s.io/Workload
+    Workloads,
+    /// scheduling.k8s.io/PodGroup
+    PodGroups,
 }
 
 /// Resources whose writes nobody waits for: there are many, and no request is rejected because of a stale object.
@@ -49,7 +53,7 @@ const NOT_AWAITED: [WatchedResource; 4] = [
 ];
 
 /// Group and plural of each resource, in the order of [`WatchedResource`].
-const RESOURCES: [(WatchedResource, &str, &str); 12] = [
+const RESOURCES: [(WatchedResource, &str, &str); 14] = [
     (WatchedResource::Namespaces, "", "namespaces"),
     (WatchedResource::ServiceAccounts, "", "serviceaccounts"),
     (WatchedResource::LimitRanges, "", "limitranges"),
@@ -62,6 +66,8 @@ const RESOURCES: [(WatchedResource, &str, &str); 12] = [
     (WatchedResource::PersistentVolumeClaims, "", "persistentvolumeclaims"),
     (WatchedResource::PersistentVolumes, "", "persistentvolumes"),
     (WatchedResource::CsiDrivers, "storage.k8s.io", "csidrivers"),
+    (WatchedResource::Workloads, "scheduling.k8s.io", "workloads"),
+    (WatchedResource::PodGroups, "scheduling.k8s.io", "podgroups"),
 ];
 
 /// All watched resources.

@@ -29,6 +29,7 @@ pub use metrics::{
     client_certificate_expires, describe_metrics, histogram_buckets, observe_work_queues,
     record_authentication, record_authorization, record_health_check,
 };
+pub use pintle_catalog::feature_gates::{FeatureGates, Gate, GateFlag};
 pub use settings::{
     AdmissionConfig, AggregationConfig, AuditConfig, AuditDelivery, AuditLogConfig, AuditMode, AuditThrottle,
     AuditTruncate, AuditWebhookConfig, AuthenticationConfig, AuthorizationConfig, AuthorizationMode,

@@ -70,6 +70,7 @@ fn defaults(directory: &Path) -> Config {
     let unspecified = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
     Config {
         allow_privileged: false,
+        feature_gates: pintle_config::FeatureGates::default(),
         bind_address: SocketAddr::new(unspecified, 0),
         advertise_address: unspecified,
         membership: MembershipConfig::default(),

@@ -151,7 +151,8 @@ impl DynamicAdmission {
     ) -> Result<(), Status> {
         let mut context =
             AdmissionContext::new(&self.cluster, request, request.attributes.name, object).await;
-        if !candidates.policies.is_empty() {
+        let has_gate = request.attributes.gates.is_enabled(pintle_config::Gate::MutatingAdmissionPolicy);
+        if has_gate && !candidates.policies.is_empty() {
             let policies = policy::mutate(&candidates.policies, &mut context, rounds);
             measure(&self.policy_durations, request, policies).await?;
         }

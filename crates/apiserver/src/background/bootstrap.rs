@@ -170,10 +170,11 @@ async fn make_with_retries(server: &Arc<Server>, wanted: &BootstrapObject, queue
 }
 
 fn all(server: &Server) -> Vec<BootstrapObject> {
-    let mut wanted: Vec<BootstrapObject> = pintle_catalog::bootstrap()
-        .into_iter()
-        .map(|made| BootstrapObject { group: made.group, resource: made.resource, object: made.object })
-        .collect();
+    let mut wanted: Vec<BootstrapObject> =
+        pintle_catalog::feature_gates::bootstrap(server.config.feature_gates)
+            .into_iter()
+            .map(|made| BootstrapObject { group: made.group, resource: made.resource, object: made.object })
+            .collect();
 
     // Without its authorizer, the default policy would only widen what users pass in the escalation check.
     if !server.config.authorization.modes.contains(&AuthorizationMode::Rbac) {

@@ -16,6 +16,7 @@ pub(super) struct ConfiguredAuthorizers {
     file: Option<AuthorizationFile>,
     /// Policies of the mode ABAC, if it is used.
     policies: Option<Arc<Abac>>,
+    gates: pintle_config::FeatureGates,
 }
 
 /// Authorizers, and what creates them again when `--authorization-config` changes.
@@ -30,7 +31,10 @@ impl ConfiguredAuthorizers {
     ///
     /// # Errors
     /// [`StartError`] for an invalid file.
-    pub(super) fn read(config: &mut AuthorizationConfig) -> Result<ConfiguredAuthorizers, StartError> {
+    pub(super) fn read(
+        config: &mut AuthorizationConfig,
+        gates: pintle_config::FeatureGates,
+    ) -> Result<ConfiguredAuthorizers, StartError> {
         let file = config.config_file.as_deref().map(AuthorizationFile::load).transpose()?;
         let configured = match &file {
             Some(file) => file.configured().to_vec(),
@@ -39,7 +43,7 @@ impl ConfiguredAuthorizers {
         config.modes = configured.iter().map(ConfiguredAuthorizer::mode).collect();
         let uses_policies = config.modes.contains(&AuthorizationMode::Abac);
         let policies = config.policy_file.as_deref().filter(|_| uses_policies).map(Abac::load).transpose()?;
-        Ok(ConfiguredAuthorizers { configured, file, policies: policies.map(Arc::new) })
+        Ok(ConfiguredAuthorizers { configured, file, policies: policies.map(Arc::new), gates })
     }
 
     /// Creates the authorizers, in order.
@@ -49,9 +53,9 @@ impl ConfiguredAuthorizers {
     /// # Errors
     /// [`AuthorizerError`].
     pub(super) fn create(self, rbac: &Rbac, cache: &WatchCache) -> Result<Authorizers, AuthorizerError> {
-        let ConfiguredAuthorizers { configured, file, policies } = self;
+        let ConfiguredAuthorizers { configured, file, policies, gates } = self;
         let modes = configured.iter().map(ConfiguredAuthorizer::mode);
-        let lasting = |mode| lasting(mode, rbac, cache, policies.as_ref());
+        let lasting = |mode| lasting(mode, rbac, cache, policies.as_ref(), gates);
         let lasting = modes.filter_map(|mode| Some((mode, lasting(mode)?))).collect();
         let factory = AuthorizerFactory::new(lasting, Sources);
         let authorization =
@@ -74,10 +78,11 @@ fn lasting(
     rbac: &Rbac,
     cache: &WatchCache,
     policies: Option<&Arc<Abac>>,
+    gates: pintle_config::FeatureGates,
 ) -> Option<Arc<dyn Authorizer>> {
     match (mode, policies) {
         (AuthorizationMode::Rbac, _) => Some(Arc::new(rbac.clone())),
-        (AuthorizationMode::Node, _) => Some(Arc::new(NodeAuthorizer::new(cache))),
+        (AuthorizationMode::Node, _) => Some(Arc::new(NodeAuthorizer::new(cache, gates))),
         (AuthorizationMode::Abac, Some(policies)) => Some(Arc::<Abac>::clone(policies)),
         // Without its file, this mode allows nothing.
         (AuthorizationMode::Abac, None) => Some(Arc::new(AlwaysDeny)),

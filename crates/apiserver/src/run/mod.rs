@@ -152,7 +152,7 @@ async fn start_and_serve(
     describe_metrics();
     let tls = server_tls(&config.tls, config.authentication.front_proxy.client_ca.as_deref())?;
     let kubelets = Kubelets::load(&config.kubelets)?;
-    let configured = ConfiguredAuthorizers::read(&mut config.authorization)?;
+    let configured = ConfiguredAuthorizers::read(&mut config.authorization, config.feature_gates)?;
     let audit = Audit::start(&config.audit, Sources)?;
     let frontend = frontend.bind(config.bind_address).await?;
     let address = frontend.address();

@@ -116,10 +116,11 @@ enum Rejected {
 pub async fn authenticate(
     authentication: &Authentication,
     sources: Sources,
+    gates: pintle_config::FeatureGates,
     received: &Received,
     warnings: &Warnings,
 ) -> Result<Identified, Status> {
-    let identified = identify(authentication, sources, received, warnings).await;
+    let identified = identify(authentication, sources, gates, received, warnings).await;
     let duration = received.measured.arrived.elapsed();
     match identified {
         Ok(user) => {
@@ -137,6 +138,7 @@ pub async fn authenticate(
 async fn identify(
     authentication: &Authentication,
     sources: Sources,
+    gates: pintle_config::FeatureGates,
     received: &Received,
     warnings: &Warnings,
 ) -> Result<User, AuthenticationResult<'static>> {
@@ -161,7 +163,7 @@ async fn identify(
     if let Some(lifetime) = certificate.remaining_lifetime(now) {
         client_certificate_expires(lifetime);
     }
-    let user = certificate.user(authorities.as_ref(), now);
+    let user = certificate.user(authorities.as_ref(), now, gates);
     if let Some(user) = accept(user.map_err(Rejected::Certificate)) {
         return Ok(with_authenticated(user));
     }

@@ -356,6 +356,7 @@ pub(crate) const DESCRIPTORS: &[Descriptor] = &[
         "Duration of authorization, by result.",
     ),
     new("kubernetes_build_info", Gauge, Beta, "Version and build of this server, as labels."),
+    new("kubernetes_feature_enabled", Gauge, Beta, "Whether a feature gate is enabled, by name and stage."),
     new("kubernetes_healthcheck", Gauge, Stable, "Result of the last run of a health check."),
     new("kubernetes_healthchecks_total", Counter, Stable, "Results of all runs of a health check."),
     new("leader_election_master_status", Gauge, Alpha, "Whether this server holds a Lease, by its name."),

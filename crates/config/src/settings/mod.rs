@@ -32,6 +32,8 @@ use std::time::Duration;
 pub struct Config {
     /// Whether privileged containers are allowed.
     pub allow_privileged: bool,
+    /// Feature gates.
+    pub feature_gates: pintle_schema::FeatureGates,
     /// Listening address. Port 0 selects a free port.
     pub bind_address: SocketAddr,
     /// Address at which members of the cluster reach this API server.

@@ -190,8 +190,14 @@ async fn authenticate(
     received: &Received,
     warnings: &Warnings,
 ) -> Result<Identified, Status> {
-    let identified =
-        pintle_auth::authenticate(&server.authentication, server.sources, received, warnings).await;
+    let identified = pintle_auth::authenticate(
+        &server.authentication,
+        server.sources,
+        server.config.feature_gates,
+        received,
+        warnings,
+    )
+    .await;
     // CVE-2023-44487: over HTTP/2, unauthenticated clients could cause much work at little cost. They get one request
     // for each connection.
     if received.head.version == http::Version::HTTP_2 && is_unauthenticated(&identified) {
@@ -209,7 +215,12 @@ async fn process(
     let head = Arc::clone(&authenticated.received.head);
     let stages = Arc::clone(&authenticated.received.stages);
     let acting = {
-        let work = pin!(impersonate(&server.authorization, &server.impersonation_modes, authenticated));
+        let work = pin!(impersonate(
+            &server.authorization,
+            &server.impersonation_modes,
+            server.config.feature_gates,
+            authenticated
+        ));
         stages.run("impersonation", work).await?
     };
     let authorized = {

@@ -342,6 +342,11 @@ const IMPLEMENTED: &[(&str, &str)] = &[
     ("kubelet-client-key", "Private key of --kubelet-client-certificate (PEM)"),
     ("kubelet-port", "Kubelet port of nodes whose status has none"),
     ("kubelet-preferred-address-types", "List of preferred NodeAddressTypes for kubelet connections"),
+    (
+        "feature-gates",
+        "Feature gates to enable or disable, such as `MaxUnavailableStatefulSet=true,AllAlpha=false`; one that \
+         can not be switched causes a warning",
+    ),
     ("kubelet-timeout", "Timeout for connecting to kubelets"),
     ("logging-format", "Log format: text or json"),
     (
@@ -382,7 +387,6 @@ const PENDING: &[(&str, &[&str])] = &[
     ("emulation of older versions", &["emulat*", "min-compatibility-version", "runtime-config-emulation-*"]),
     ("signing of service account tokens by another process", &["service-account-signing-endpoint"]),
     ("the external hostname in discovery", &["external-hostname"]),
-    ("switching of feature gates", &["feature-gates"]),
     ("the limit of requests in flight", &["max-requests-inflight", "max-mutating-*"]),
     ("API priority and fairness", &["enable-priority-and-fairness"]),
     ("rejection of requests during the start", &["send-retry-*"]),

@@ -7,6 +7,7 @@ mod admission;
 mod audit;
 mod authentication;
 mod authorization;
+mod feature_gates;
 mod log;
 mod membership;
 mod network;

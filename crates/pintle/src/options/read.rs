@@ -43,6 +43,7 @@ pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionE
         service_cidrs: errors.take(network::service_ranges(flags.text("service-cluster-ip-range"))),
         service_node_ports: errors.take(network::node_ports(flags)),
         allow_privileged: flags.bool("allow-privileged"),
+        feature_gates: super::feature_gates::read(flags, &mut warnings),
         request_timeout: errors.take(duration(flags, "request-timeout")),
         min_request_timeout: Duration::from_secs(errors.take(count(flags, "min-request-timeout")).into()),
         connections: network::connections(flags, &mut errors),
@@ -65,7 +66,6 @@ pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionE
 }
 
 fn pending(flags: &FlagValues, errors: &mut OptionErrors) -> PendingOptions {
-    let gates = flags.gates("feature-gates").into_iter();
     PendingOptions {
         max_in_flight: (
             errors.take(count(flags, "max-requests-inflight")),
@@ -73,7 +73,6 @@ fn pending(flags: &FlagValues, errors: &mut OptionErrors) -> PendingOptions {
         ),
         priority_and_fairness: flags.bool("enable-priority-and-fairness"),
         runtime_config: errors.take(runtime_config(flags)),
-        feature_gates: gates.map(|(component, name, on)| ((component, name), on)).collect(),
     }
 }
 

@@ -86,8 +86,10 @@ impl Counter<'_> {
         let Some(quotas) = known.get(namespace) else { return };
         let can_lower = match event.kind {
             EventKind::Added => false,
-            EventKind::Modified => Evaluator::of(&lister.endpoint.group_resource())
-                .is_some_and(|evaluator| !evaluator.only_counts()),
+            EventKind::Modified => {
+                Evaluator::of(&lister.endpoint.group_resource(), self.client.server.config.feature_gates)
+                    .is_some_and(|evaluator| !evaluator.only_counts())
+            }
             EventKind::Deleted => true,
         };
         quotas.iter().filter(|_| can_lower).for_each(|key| self.queue.add_after(key.clone(), BATCH_DELAY));
@@ -146,7 +148,11 @@ impl Counter<'_> {
         let mut first_counts = 0;
 
         for lister in Lister::namespaced(self.client.server) {
-            let Some(mut evaluator) = Evaluator::of(&lister.endpoint.group_resource()) else { continue };
+            let Some(mut evaluator) =
+                Evaluator::of(&lister.endpoint.group_resource(), self.client.server.config.feature_gates)
+            else {
+                continue;
+            };
             if let Some(extended) = evaluator.extended_resources() {
                 self.add_device_classes(extended, revision).await?;
             }

@@ -34,7 +34,8 @@ pub(super) async fn watch(
     let info = &request.received.info;
     let query = &request.received.query;
     // The deprecated path `/watch/` works without `?watch`, and then has the options of a list.
-    let mut options = ListOptions::read(query, &endpoint, query.flag("watch"))?;
+    let mut options =
+        ListOptions::read_with_gates(query, &endpoint, query.flag("watch"), server.config.feature_gates)?;
     select_name(&mut options, &info.name)?;
     let minimum = server.config.min_request_timeout;
     let timeout = options.timeout.unwrap_or_else(|| server.sources.spread(minimum, minimum));

@@ -92,7 +92,19 @@ async fn issue(
             document.uid(),
             account.uid()
         );
-        return Err(Status::conflict(&GroupResource::new(GROUP, KIND), name, &why));
+        if ctx
+            .server
+            .config
+            .feature_gates
+            .is_enabled(pintle_config::Gate::TokenRequestServiceAccountUIDValidation)
+        {
+            return Err(Status::conflict(&GroupResource::new(GROUP, KIND), name, &why));
+        }
+        ctx.annotations.add("authentication.k8s.io/token-request-uid-mismatch", || why.as_str());
+        ctx.warnings.add(format!(
+            "{why} but TokenRequestServiceAccountUIDValidation is not enabled. In the future, this will return a \
+             conflict error"
+        ));
     }
 
     let now = ctx.server.sources.unix_seconds();
@@ -137,7 +149,9 @@ async fn issue(
 fn complete(ctx: &WriteContext, issuer: &TokenIssuer, account: &Value, now: i64, document: &mut Value) {
     let schema = ctx.endpoint.document_schema();
     set_meta(schema, document, "name", account.name());
-    set_meta(schema, document, "uid", account.uid());
+    if document.uid().is_empty() {
+        set_meta(schema, document, "uid", account.uid());
+    }
     set_meta(schema, document, "creationTimestamp", Time::from_unix(now).to_value());
     let audiences = document.entry_at(&["spec", "audiences"]);
     if let Some(audiences) = audiences.filter(|audiences| audiences.is_empty()) {
