@@ -1,17 +1,21 @@
-//! TLS versions and cipher suites.
+//! TLS versions, cipher suites and key exchanges.
 
 use crate::TlsError;
 use rustls::SupportedProtocolVersion;
-use rustls::crypto::{CryptoProvider, aws_lc_rs};
+use rustls::crypto::{CryptoProvider, SupportedKxGroup, aws_lc_rs};
 use rustls::version::{TLS12, TLS13};
 
-/// TLS versions and cipher suites of a server.
+/// TLS versions, cipher suites and key exchanges of a server.
 #[derive(Clone, Debug, Default)]
 pub struct TlsProtocol {
     /// TLS versions.
     pub versions: TlsVersions,
     /// Cipher suites for TLS 1.2, by IANA name. All if empty. Those for TLS 1.3 cannot be configured.
     pub cipher_suites: Vec<String>,
+    /// Key exchanges by IANA number, in any order. The default ones if empty.
+    pub key_exchanges: Vec<u16>,
+    /// Whether only HTTP/1.1 is offered to clients (ALPN).
+    pub disable_http2: bool,
 }
 
 /// TLS versions.
@@ -35,12 +39,26 @@ impl TlsProtocol {
         }
     }
 
-    /// Crypto provider with the configured cipher suites.
+    /// ALPN names, the preferred one first.
+    pub(crate) fn application_protocols(&self) -> Vec<Vec<u8>> {
+        if self.disable_http2 {
+            vec![b"http/1.1".to_vec()]
+        } else {
+            vec![b"h2".to_vec(), b"http/1.1".to_vec()]
+        }
+    }
+
+    /// Crypto provider with the configured cipher suites and key exchanges.
     ///
     /// # Errors
-    /// If a cipher suite is not supported.
+    /// If one of them is not supported.
     pub(crate) fn provider(&self) -> Result<CryptoProvider, TlsError> {
         let mut provider = aws_lc_rs::default_provider();
+        if !self.key_exchanges.is_empty() {
+            let groups = self.key_exchanges.iter().copied().map(key_exchange);
+            provider.kx_groups = groups.collect::<Result<_, _>>()?;
+        }
+
         if self.cipher_suites.is_empty() {
             return Ok(provider);
         }
@@ -60,6 +78,11 @@ impl TlsProtocol {
         }
         Ok(provider)
     }
+}
+
+fn key_exchange(number: u16) -> Result<&'static dyn SupportedKxGroup, TlsError> {
+    let found = aws_lc_rs::ALL_KX_GROUPS.iter().find(|group| u16::from(group.name()) == number);
+    found.copied().ok_or_else(|| TlsError::Config(format!("key exchange {number} is not supported")))
 }
 
 #[cfg(test)]

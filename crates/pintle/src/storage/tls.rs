@@ -91,7 +91,7 @@ impl StorageArgs {
             (_, "TLS1.2") => TlsVersions::Only12,
             _ => TlsVersions::All,
         };
-        Ok(TlsProtocol { versions, cipher_suites })
+        Ok(TlsProtocol { versions, cipher_suites, ..TlsProtocol::default() })
     }
 
     /// TLS client of connections to peers.
