@@ -9,6 +9,7 @@ use crate::options;
 use crate::server;
 use crate::shutdown::ShutdownListener;
 use crate::span_export::SpanExport;
+use crate::telemetry;
 use crate::umask;
 
 /// Parses the options, initializes the log, and serves until shutdown.
@@ -21,6 +22,7 @@ pub(crate) fn run(values: &FlagValues) -> Result<(), Failure> {
     let spans = options.tracing.as_ref().map(SpanExport::start).transpose()?;
     logging::start(&options.log, spans.as_ref());
     warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+    telemetry::exporter().select(&options.metrics);
     let served = server::block_on(async {
         let shutdown = ShutdownListener::listen(options.shutdown_delay)?;
         let ready = |address| {

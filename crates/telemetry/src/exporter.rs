@@ -1,5 +1,6 @@
 //! Exporter: the recorder behind the facade `metrics`, and the source of the text that Prometheus reads.
 
+use crate::selection::MetricSelection;
 use crate::storage::{BucketStorage, Buckets};
 use crate::text::{self, Description, Value};
 use metrics::{
@@ -7,10 +8,11 @@ use metrics::{
 };
 use metrics_util::registry::Registry;
 use parking_lot::Mutex;
+use std::borrow::Cow;
 use std::collections::HashMap;
 use std::fmt;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 type Observe = dyn Fn() + Send + Sync;
 
@@ -22,6 +24,7 @@ struct Shared {
     registry: Registry<Key, BucketStorage>,
     descriptions: Mutex<HashMap<String, Description>>,
     hooks: Mutex<Vec<Weak<Observe>>>,
+    selection: OnceLock<MetricSelection>,
 }
 
 /// Updates gauges before each scrape, until it is dropped.
@@ -34,7 +37,12 @@ impl Exporter {
     /// Creates an exporter. Histograms that `buckets` does not name have Prometheus' default buckets.
     pub fn new(buckets: impl IntoIterator<Item = Buckets>) -> Exporter {
         let registry = Registry::new(BucketStorage(buckets.into_iter().collect()));
-        Exporter(Arc::new(Shared { registry, descriptions: Mutex::default(), hooks: Mutex::default() }))
+        Exporter(Arc::new(Shared {
+            registry,
+            descriptions: Mutex::default(),
+            hooks: Mutex::default(),
+            selection: OnceLock::new(),
+        }))
     }
 
     /// Makes this the recorder of the process. Handles that were created before record nothing.
@@ -43,6 +51,14 @@ impl Exporter {
     /// If the process has a recorder already.
     pub fn install(&self) -> Result<(), SetRecorderError<Exporter>> {
         metrics::set_global_recorder(self.clone())
+    }
+
+    /// Applies `selection` to the handles that are created from now on. Only the first call that excludes
+    /// something counts.
+    pub fn select(&self, selection: &MetricSelection) {
+        if *selection != MetricSelection::default() {
+            self.0.selection.get_or_init(|| selection.clone());
+        }
     }
 
     /// Calls `observe` before each scrape, to set gauges to their current values. It must not block.
@@ -82,6 +98,10 @@ impl Exporter {
     /// Removes the series for which `keep` is false. Their handles are not exported anymore, and the next
     /// lookup creates a series at 0. `keep` runs under a lock: it must be quick, and must not record.
     pub fn retain(&self, keep: impl Fn(&Key) -> bool) {
+        // A merged series belongs to no single object, so it does not end with one.
+        let selection = self.0.selection.get();
+        let keep = |key: &Key| keep(key) || selection.is_some_and(|selection| selection.is_merged(key));
+
         self.0.registry.retain_counters(|key, _| keep(key));
         self.0.registry.retain_gauges(|key, _| keep(key));
         self.0.registry.retain_histograms(|key, _| keep(key));
@@ -91,6 +111,14 @@ impl Exporter {
     pub fn reset(&self) {
         self.0.registry.visit_counters(|_, counter| counter.store(0, Ordering::Relaxed));
         self.0.registry.visit_histograms(|_, histogram| histogram.reset());
+    }
+
+    /// The series that records for `key`; `None` if its metric is disabled.
+    fn series<'a>(&self, key: &'a Key) -> Option<Cow<'a, Key>> {
+        match self.0.selection.get() {
+            Some(selection) => selection.series(key),
+            None => Some(Cow::Borrowed(key)),
+        }
     }
 
     fn describe(&self, name: &KeyName, metric_type: &'static str, help: SharedString) {
@@ -113,15 +141,18 @@ impl Recorder for Exporter {
     }
 
     fn register_counter(&self, key: &Key, _: &Metadata<'_>) -> Counter {
-        Counter::from_arc(self.0.registry.get_or_create_counter(key, Arc::clone))
+        let Some(key) = self.series(key) else { return Counter::noop() };
+        Counter::from_arc(self.0.registry.get_or_create_counter(&key, Arc::clone))
     }
 
     fn register_gauge(&self, key: &Key, _: &Metadata<'_>) -> Gauge {
-        Gauge::from_arc(self.0.registry.get_or_create_gauge(key, Arc::clone))
+        let Some(key) = self.series(key) else { return Gauge::noop() };
+        Gauge::from_arc(self.0.registry.get_or_create_gauge(&key, Arc::clone))
     }
 
     fn register_histogram(&self, key: &Key, _: &Metadata<'_>) -> Histogram {
-        Histogram::from_arc(self.0.registry.get_or_create_histogram(key, Arc::clone))
+        let Some(key) = self.series(key) else { return Histogram::noop() };
+        Histogram::from_arc(self.0.registry.get_or_create_histogram(&key, Arc::clone))
     }
 }
 
@@ -204,6 +235,36 @@ requests_total{code="200",verb="GET"} 3
         assert!(exporter.render(|_| true).ends_with("scrapes_total 2\n"));
         drop(hook);
         assert!(exporter.render(|_| true).ends_with("scrapes_total 2\n"));
+    }
+
+    #[test]
+    fn selection_drops_metrics_and_merges_label_values() {
+        let exporter = exporter();
+        let verbs = [("verb".to_owned(), ["GET".to_owned()].into())];
+        exporter.select(&MetricSelection {
+            disabled: ["delay_seconds".to_owned()].into(),
+            allowed_values: [("requests_total".to_owned(), verbs.into())].into(),
+        });
+        with_local_recorder(&exporter, || {
+            histogram!("delay_seconds").record(1.0);
+            gauge!("open", "verb" => "PUT").set(1);
+            for verb in ["GET", "PUT", "POST"] {
+                counter!("requests_total", "code" => "200", "verb" => verb).increment(1);
+            }
+        });
+        let series = || -> Vec<String> {
+            exporter
+                .render(|_| true)
+                .lines()
+                .filter(|line| !line.starts_with('#'))
+                .map(str::to_owned)
+                .collect()
+        };
+
+        let merged = r#"requests_total{code="200",verb="unexpected"} 2"#;
+        assert_eq!(series(), [r#"open{verb="PUT"} 1"#, r#"requests_total{code="200",verb="GET"} 1"#, merged]);
+        exporter.retain(|_| false);
+        assert_eq!(series(), [merged]);
     }
 
     #[test]

@@ -8,8 +8,10 @@
 
 mod exporter;
 mod number;
+mod selection;
 mod storage;
 mod text;
 
 pub use exporter::{Exporter, ScrapeHook};
+pub use selection::MetricSelection;
 pub use storage::Buckets;

@@ -87,9 +87,7 @@ impl FlagType {
             FlagType::Ip => text.trim().is_empty() || text.trim().parse::<IpAddr>().is_ok(),
             FlagType::Texts => value::list(text).is_some(),
             FlagType::Pair => text.contains('='),
-            FlagType::Pairs => {
-                value::list(text).is_some_and(|pairs| pairs.iter().all(|pair| pair.contains('=')))
-            }
+            FlagType::Pairs => value::pairs(text).is_some(),
             FlagType::Gates => value::gates(text).is_some(),
             FlagType::Ints => text.split(',').all(|number| number.trim().parse::<i32>().is_ok()),
             FlagType::NamedCertificate => value::named_certificate(text).is_some(),

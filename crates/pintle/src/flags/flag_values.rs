@@ -124,6 +124,21 @@ impl FlagValues {
         self.each(flag).flat_map(|text| value::list(text).expect(CHECKED)).collect()
     }
 
+    /// All numbers of a list, whose flag may be repeated.
+    pub(crate) fn ints(&self, flag: &str) -> Vec<i32> {
+        let texts = self.texts(flag);
+        texts
+            .iter()
+            .flat_map(|text| text.split(','))
+            .map(|number| number.trim().parse().expect(CHECKED))
+            .collect()
+    }
+
+    /// All pairs `key=value`, in order.
+    pub(crate) fn pairs(&self, flag: &str) -> Vec<(String, String)> {
+        self.each(flag).flat_map(|text| value::pairs(text).expect(CHECKED)).collect()
+    }
+
     /// All texts of a flag that may be repeated, without those that are empty.
     pub(crate) fn texts(&self, flag: &str) -> Vec<String> {
         self.each(flag).filter(|text| !text.is_empty()).map(str::to_owned).collect()

@@ -85,6 +85,16 @@ fn quoted(text: &str) -> Option<(String, &str)> {
     }
 }
 
+/// Pairs `key=value,key=value` with CSV quoting. As in pflag, a single pair may have commas without quotes.
+pub(crate) fn pairs(text: &str) -> Option<Vec<(String, String)>> {
+    let is_single = text.matches('=').count() == 1;
+    let pairs = if is_single { vec![text.trim_matches('"').to_owned()] } else { list(text)? };
+    pairs
+        .iter()
+        .map(|pair| pair.split_once('=').map(|(key, value)| (key.to_owned(), value.to_owned())))
+        .collect()
+}
+
 /// Feature gate: component ("" is the default one), name, enabled.
 pub(crate) type Gate = (String, String, bool);
 
