@@ -1,6 +1,7 @@
 //! Origin of the connections of clients: a port with TLS, or the caller's own network.
 
 use futures_util::future::LocalBoxFuture;
+use pintle_config::Config;
 use pintle_handlers::RequestHandler;
 use pintle_tls::ServerTls;
 use pintle_transport::{Listener, ServeOptions, serve};
@@ -28,11 +29,13 @@ pub(super) enum BoundFrontend<'a> {
 }
 
 impl<'a> Frontend<'a> {
-    pub(super) async fn bind(self, address: SocketAddr) -> io::Result<BoundFrontend<'a>> {
+    pub(super) fn bind(self, config: &Config) -> io::Result<BoundFrontend<'a>> {
+        let address = config.bind_address;
         Ok(match self {
-            Frontend::Port { listening } => {
-                BoundFrontend::Port { listener: Listener::bind(address).await?, listening }
-            }
+            Frontend::Port { listening } => BoundFrontend::Port {
+                listener: Listener::bind(address, config.serving.share_port)?,
+                listening,
+            },
             Frontend::Custom(serve) => BoundFrontend::Custom { address, serve },
         })
     }

@@ -5,11 +5,12 @@ use super::{Handler, ShutdownPhases, plain_http, serve_connection, tcp_keepalive
 use futures_util::FutureExt;
 use pintle_config::{ClientCertificate, Connections, Sources};
 use pintle_tls::ServerTls;
+use socket2::SockRef;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -20,8 +21,9 @@ const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
 const KEEPALIVE_TIME: Duration = Duration::from_secs(3 * 60);
 /// Time for the last responses to arrive before a connection is closed on shutdown, as in kube-apiserver.
 const LINGER_MAX: Duration = Duration::from_secs(2);
-/// Maximum number of connections that the kernel has accepted, and that are still served when the port closes.
-const BACKLOG_MAX: usize = 1024;
+/// Maximum number of connections that the kernel has accepted and the server has not. They are still served when
+/// the port closes.
+const BACKLOG_MAX: u32 = 1024;
 
 /// Bound port that is not served yet.
 #[derive(Debug)]
@@ -32,17 +34,46 @@ pub struct Listener {
 }
 
 impl Listener {
-    /// Binds `address`.
+    /// Binds `address`. As in Go, `0.0.0.0` and `::` both stand for all addresses of both IP families. With
+    /// `share_port`, other processes of the same user may bind it, too.
     ///
     /// # Errors
     /// Error of the operating system, with the address in its text.
-    pub async fn bind(address: SocketAddr) -> io::Result<Listener> {
+    pub fn bind(address: SocketAddr, share_port: bool) -> io::Result<Listener> {
         let named =
             |error: io::Error| io::Error::new(error.kind(), format!("cannot listen on {address}: {error}"));
-        let tcp = TcpListener::bind(address).await.map_err(named)?;
-        let address = tcp.local_addr().map_err(named)?;
-        Ok(Listener { tcp, address })
+        let tcp = listen(address, share_port).map_err(named)?;
+        let port = tcp.local_addr().map_err(named)?.port();
+        Ok(Listener { tcp, address: SocketAddr::new(address.ip(), port) })
     }
+}
+
+fn listen(address: SocketAddr, share_port: bool) -> io::Result<TcpListener> {
+    let (socket, address) = socket_for(address)?;
+    // Connections of an earlier process must not delay a restart.
+    socket.set_reuseaddr(true)?;
+    if share_port {
+        socket.set_reuseport(true)?;
+    }
+
+    socket.bind(address)?;
+    socket.listen(BACKLOG_MAX)
+}
+
+/// A socket, and the address to bind it to. Upstream: net.favoriteAddrFamily
+fn socket_for(address: SocketAddr) -> io::Result<(TcpSocket, SocketAddr)> {
+    if !address.ip().is_unspecified() {
+        let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
+        return Ok((socket, address));
+    }
+
+    if let Ok(socket) = TcpSocket::new_v6()
+        && SockRef::from(&socket).set_only_v6(false).is_ok()
+    {
+        return Ok((socket, (Ipv6Addr::UNSPECIFIED, address.port()).into()));
+    }
+    // The system has no IPv6.
+    Ok((TcpSocket::new_v4()?, (Ipv4Addr::UNSPECIFIED, address.port()).into()))
 }
 
 /// Options of all connections.
@@ -103,12 +134,14 @@ async fn connect<H: Handler>(
     stream: TcpStream,
     address: SocketAddr,
 ) {
+    // A socket for both IP families reports IPv4 addresses as `::ffff:192.0.2.1`.
+    let address = SocketAddr::new(address.ip().to_canonical(), address.port());
     if let Err(error) = stream.set_nodelay(true) {
         tracing::debug!(%address, %error, "setting TCP_NODELAY failed; responses may be delayed");
     }
     tcp_keepalive::ask_after(KEEPALIVE_TIME, &stream);
     let handshake = async {
-        let own_address = stream.local_addr()?.ip();
+        let own_address = stream.local_addr()?.ip().to_canonical();
         let Some(stream) = plain_http::reject(stream).await? else { return Ok(None) };
         TlsAcceptor::from(tls.current_at(own_address).await).accept(stream).await.map(Some)
     };
@@ -131,4 +164,34 @@ async fn connect<H: Handler>(
         };
     let h2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
     serve_connection(&options, handler, RecordSizedStream::new(stream), h2, address, certificate).await;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn port_is_shared_only_if_both_listeners_permit_it() {
+        let any_port = (Ipv4Addr::LOCALHOST, 0).into();
+        let shared = Listener::bind(any_port, true).unwrap();
+        assert!(Listener::bind(shared.address, true).is_ok());
+        assert_eq!(Listener::bind(shared.address, false).unwrap_err().kind(), io::ErrorKind::AddrInUse);
+
+        let exclusive = Listener::bind(any_port, false).unwrap();
+        assert_eq!(Listener::bind(exclusive.address, true).unwrap_err().kind(), io::ErrorKind::AddrInUse);
+    }
+
+    #[tokio::test]
+    async fn unspecified_address_of_either_family_accepts_both() {
+        let has_ipv6 = TcpListener::bind((Ipv6Addr::LOCALHOST, 0)).await.is_ok();
+        for address in ["0.0.0.0:0", "[::]:0"] {
+            let listener = Listener::bind(address.parse().unwrap(), false).unwrap();
+            let port = listener.address.port();
+
+            TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await.unwrap();
+            if has_ipv6 {
+                TcpStream::connect((Ipv6Addr::LOCALHOST, port)).await.unwrap();
+            }
+        }
+    }
 }

@@ -1,6 +1,6 @@
 //! TLS configuration of the listener, from flags. Certificates and keys are reloaded when their files change.
 
-use pintle_config::{TlsFiles, TlsVersion};
+use pintle_config::{ServingConfig, TlsFiles, TlsVersion};
 use pintle_tls::{ClientAuth, ServerFiles, ServerTls, TlsError, TlsProtocol, TlsVersions};
 use std::path::Path;
 use std::time::Duration;
@@ -13,12 +13,21 @@ const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 ///
 /// # Errors
 /// [`TlsError`] naming the file and the reason.
-pub fn server_tls(files: &TlsFiles, proxy_ca: Option<&Path>) -> Result<ServerTls, TlsError> {
+pub fn server_tls(
+    files: &TlsFiles,
+    serving: &ServingConfig,
+    proxy_ca: Option<&Path>,
+) -> Result<ServerTls, TlsError> {
     let versions = match files.min_version {
         TlsVersion::Tls12 => TlsVersions::All,
         TlsVersion::Tls13 => TlsVersions::Only13,
     };
-    let protocol = TlsProtocol { versions, cipher_suites: files.cipher_suites.clone() };
+    let protocol = TlsProtocol {
+        versions,
+        cipher_suites: files.cipher_suites.clone(),
+        key_exchanges: serving.key_exchanges.clone(),
+        disable_http2: serving.disable_http2,
+    };
     let files = ServerFiles {
         certificate: files.certificate.clone(),
         key: files.key.clone(),
