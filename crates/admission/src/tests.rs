@@ -27,7 +27,7 @@ impl Cluster {
         let (tasks, stop) = (TaskTracker::new(), CancellationToken::new());
         let cache = WatchCache::start(Arc::<Memory>::clone(&storage), Config::default(), &tasks, stop);
         cache.wait_ready().await;
-        let services = ClusterServices::new(&cache, false);
+        let services = ClusterServices::new(&cache, false, &Default::default());
         let admission = Arc::new(
             Admission::new(&AdmissionConfig::default(), &cache, &Arc::default(), &services).unwrap(),
         );

@@ -24,7 +24,7 @@ pub use record::AuditRecord;
 pub use request::AuditedRequest;
 
 use backend::Backends;
-use pintle_config::{AuditConfig, Sources, User};
+use pintle_config::{AuditConfig, EgressSelector, Sources, User};
 use pintle_resources::Received;
 use policy::{Level, Policy};
 use std::sync::Arc;
@@ -67,13 +67,17 @@ impl Audit {
     ///
     /// # Errors
     /// [`AuditError`]
-    pub fn start(config: &AuditConfig, sources: Sources) -> Result<Audit, AuditError> {
+    pub fn start(
+        config: &AuditConfig,
+        egress: &EgressSelector,
+        sources: Sources,
+    ) -> Result<Audit, AuditError> {
         let Some(file) = &config.policy_file else { return Ok(Audit(None)) };
         let policy = Policy::load(file)?;
         if config.log.is_none() && config.webhook.is_none() {
             return Ok(Audit(None));
         }
-        let backends = Arc::new(Backends::start(config, sources)?);
+        let backends = Arc::new(Backends::start(config, egress, sources)?);
         Ok(Audit(Some(Auditor { policy, backends, sources })))
     }
 

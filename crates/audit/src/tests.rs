@@ -39,7 +39,7 @@ impl Log {
             delivery,
         };
         let config = AuditConfig { policy_file: Some(policy_file), log: Some(log), webhook: None };
-        Log { audit: Audit::start(&config, Sources).unwrap(), directory }
+        Log { audit: Audit::start(&config, &Default::default(), Sources).unwrap(), directory }
     }
 
     /// All events, after a shutdown.

@@ -7,12 +7,12 @@ use base64::prelude::BASE64_STANDARD;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use http::Uri;
-use pintle_config::Sources;
+use pintle_config::{EgressSelector, Network, Sources};
 use pintle_meta::url::Url;
 use pintle_meta::{Str, Value};
 use pintle_transport::{Kubeconfig, KubeconfigUsers, Resolver, WebhookClient, clean_path};
 use pintle_watchcache::{Entry, Freshness, Start, WatchCache, WatchRequest, WatchScope};
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, OnceLock};
 
 /// Label of an EndpointSlice that names its Service.
@@ -25,6 +25,7 @@ pub struct ClusterServices {
     slices: CachedResource,
     /// Whether connections go to an endpoint, because this host can't reach ClusterIPs.
     routes_to_endpoints: bool,
+    pub(crate) egress: EgressSelector,
     loopback: OnceLock<Loopback>,
 }
 
@@ -101,11 +102,16 @@ impl ServicePort {
 
 impl ClusterServices {
     /// Reads Services and EndpointSlices from `cache`.
-    pub fn new(cache: &WatchCache, routes_to_endpoints: bool) -> Arc<ClusterServices> {
+    pub fn new(
+        cache: &WatchCache,
+        routes_to_endpoints: bool,
+        egress: &EgressSelector,
+    ) -> Arc<ClusterServices> {
         Arc::new(ClusterServices {
             services: CachedResource::new(cache, "", "services"),
             slices: CachedResource::new(cache, "discovery.k8s.io", "endpointslices"),
             routes_to_endpoints,
+            egress: egress.clone(),
             loopback: OnceLock::new(),
         })
     }
@@ -116,11 +122,8 @@ impl ClusterServices {
     /// Upstream: webhook.NewDefaultAuthenticationInfoResolverWrapper
     pub fn set_loopback(&self, mut address: SocketAddr, token: String) {
         if address.ip().is_unspecified() {
-            address.set_ip(if address.is_ipv4() {
-                Ipv4Addr::LOCALHOST.into()
-            } else {
-                Ipv6Addr::LOCALHOST.into()
-            });
+            // The port is open for both IP families, and a host may lack IPv6.
+            address.set_ip(Ipv4Addr::LOCALHOST.into());
         }
         self.loopback.get_or_init(|| Loopback { address, token });
     }
@@ -147,15 +150,12 @@ impl ClusterServices {
                 let url = parse(format!("https://{}:{}{path}", service.host(), service.port))?;
                 Kubeconfig::for_server(url)
                     .with_resolver(Arc::new(ServiceResolver(Arc::clone(self), service)))
+                    .with_egress(self.egress.to(Network::Cluster))
             }
             (None, _) => {
                 let url = Url::parse(config.text_at(&["url"]))?;
-                Kubeconfig::for_server(parse(format!(
-                    "{}://{}{}",
-                    url.scheme,
-                    url.host,
-                    clean_path(&url.path)
-                ))?)
+                let url = parse(format!("{}://{}{}", url.scheme, url.host, clean_path(&url.path)))?;
+                Kubeconfig::for_server(url).with_egress(self.egress.to(Network::ControlPlane))
             }
         };
 

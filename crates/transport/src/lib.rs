@@ -3,12 +3,14 @@
 //!
 //! Nothing here knows of resources, or decides who a user is.
 
+mod grpc;
 mod http_client;
 mod kubelet;
 mod server;
 mod spdy;
 mod webhook_client;
 
+pub use grpc::GrpcClient;
 pub use http_client::{
     AllowedAddresses, Dialer, FetchOptions, HttpClient, HttpOptions, Redirects, Resolver, UnreadableBody,
     authority, black_hole_outgoing_connections, clean_path, innermost_error, is_proxyable,

@@ -6,7 +6,9 @@ use pintle_auth::{
     Anonymous, AudienceAgnostic, Authentication, AuthenticationFile, FrontProxy, JwtAuthenticators,
     JwtIssuer, TokenAuthenticator, TokenFile, TokenWebhook, Tokens,
 };
-use pintle_config::{AuthenticationConfig, FrontProxyConfig, MASTERS, OidcConfig, Sources, User};
+use pintle_config::{
+    AuthenticationConfig, EgressSelector, FrontProxyConfig, MASTERS, OidcConfig, Sources, User,
+};
 use pintle_tls::ServerTls;
 
 /// Authenticators of the settings, and what changes with `--authentication-config`.
@@ -26,6 +28,7 @@ pub(super) struct Authenticators {
 /// [`StartError`] for an invalid file.
 pub(super) fn authentication(
     config: &AuthenticationConfig,
+    egress: &EgressSelector,
     tls: ServerTls,
     service_accounts: ServiceAccounts,
 ) -> Result<Authenticators, StartError> {
@@ -47,10 +50,11 @@ pub(super) fn authentication(
         (None, None) => (Vec::new(), None),
     };
     // After service accounts: an unknown token may cause a request to its issuer.
-    let issuers = JwtAuthenticators::new(issuers, Sources).map_err(StartError::Oidc)?;
+    let issuers = JwtAuthenticators::new(issuers, egress.clone(), Sources).map_err(StartError::Oidc)?;
     authenticators.push(Box::new(AudienceAgnostic::new(issuers.clone(), audiences.to_vec())));
     if let Some(webhook) = &config.webhook {
-        let webhook = TokenWebhook::new(webhook, audiences, Sources).map_err(StartError::TokenWebhook)?;
+        let webhook =
+            TokenWebhook::new(webhook, audiences, egress, Sources).map_err(StartError::TokenWebhook)?;
         authenticators.push(Box::new(webhook));
     }
     let authentication = Authentication {

@@ -5,7 +5,7 @@ use pintle_auth::{
     Abac, AlwaysDeny, Authorization, AuthorizationFile, Authorizer, AuthorizerError, AuthorizerFactory,
     ConfiguredAuthorizer, NodeAuthorizer, Rbac,
 };
-use pintle_config::{AuthorizationConfig, AuthorizationMode, Sources};
+use pintle_config::{AuthorizationConfig, AuthorizationMode, EgressSelector, Sources};
 use pintle_handlers::ControllerAuthorizer;
 use pintle_watchcache::WatchCache;
 use std::sync::Arc;
@@ -48,12 +48,17 @@ impl ConfiguredAuthorizers {
     ///
     /// # Errors
     /// [`AuthorizerError`].
-    pub(super) fn create(self, rbac: &Rbac, cache: &WatchCache) -> Result<Authorizers, AuthorizerError> {
+    pub(super) fn create(
+        self,
+        rbac: &Rbac,
+        cache: &WatchCache,
+        egress: &EgressSelector,
+    ) -> Result<Authorizers, AuthorizerError> {
         let ConfiguredAuthorizers { configured, file, policies } = self;
         let modes = configured.iter().map(ConfiguredAuthorizer::mode);
         let lasting = |mode| lasting(mode, rbac, cache, policies.as_ref());
         let lasting = modes.filter_map(|mode| Some((mode, lasting(mode)?))).collect();
-        let factory = AuthorizerFactory::new(lasting, Sources);
+        let factory = AuthorizerFactory::new(lasting, egress.clone(), Sources);
         let authorization =
             Authorization::new(ControllerAuthorizer::before(factory.authorizers(&configured)?));
         Ok(Authorizers { authorization, factory, file })

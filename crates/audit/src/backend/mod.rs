@@ -25,7 +25,9 @@ use batches::{BatchLimits, Batches, Target};
 use bytes::Bytes;
 use log_file::LogFile;
 use lost_events::LostEvents;
-use pintle_config::{AuditConfig, AuditDelivery, AuditLogConfig, AuditMode, AuditWebhookConfig, Sources};
+use pintle_config::{
+    AuditConfig, AuditDelivery, AuditLogConfig, AuditMode, AuditWebhookConfig, EgressSelector, Sources,
+};
 use pintle_transport::KubeconfigError;
 use queue::Queue;
 use receipt::Receipt;
@@ -88,11 +90,18 @@ impl Backends {
     ///
     /// # Errors
     /// [`BackendError`]
-    pub(super) fn start(config: &AuditConfig, sources: Sources) -> Result<Backends, BackendError> {
+    pub(super) fn start(
+        config: &AuditConfig,
+        egress: &EgressSelector,
+        sources: Sources,
+    ) -> Result<Backends, BackendError> {
         let tasks = TaskTracker::new();
         let log = config.log.as_ref().map(|log| Backend::log(log, sources, &tasks)).transpose()?;
-        let webhook =
-            config.webhook.as_ref().map(|hook| Backend::webhook(hook, sources, &tasks)).transpose()?;
+        let webhook = config
+            .webhook
+            .as_ref()
+            .map(|hook| Backend::webhook(hook, egress, sources, &tasks))
+            .transpose()?;
         Ok(Backends { log, webhook, tasks, encoders: TaskTracker::new(), events: AtomicU64::new(0) })
     }
 
@@ -175,10 +184,11 @@ impl Backend {
 
     fn webhook(
         config: &AuditWebhookConfig,
+        egress: &EgressSelector,
         sources: Sources,
         tasks: &TaskTracker,
     ) -> Result<Backend, KubeconfigError> {
-        let webhook = Webhook::new(config, sources)?;
+        let webhook = Webhook::new(config, egress, sources)?;
         let delivery = &config.delivery;
         let is_batch = delivery.mode == AuditMode::Batch;
         let limits = BatchLimits {

@@ -4,7 +4,7 @@
 
 use crate::event;
 use bytes::Bytes;
-use pintle_config::{AuditWebhookConfig, Sources};
+use pintle_config::{AuditWebhookConfig, EgressSelector, Network, Sources};
 use pintle_transport::{Kubeconfig, KubeconfigError, WebhookClient, WebhookError, WebhookRetry};
 use std::time::Duration;
 
@@ -23,8 +23,13 @@ pub(super) struct Webhook {
 
 impl Webhook {
     /// Reads the kubeconfig.
-    pub(super) fn new(config: &AuditWebhookConfig, sources: Sources) -> Result<Webhook, KubeconfigError> {
-        let client = WebhookClient::new(Kubeconfig::read(&config.config_file)?)?;
+    pub(super) fn new(
+        config: &AuditWebhookConfig,
+        egress: &EgressSelector,
+        sources: Sources,
+    ) -> Result<Webhook, KubeconfigError> {
+        let kubeconfig = Kubeconfig::read(&config.config_file)?;
+        let client = WebhookClient::new(kubeconfig.with_egress(egress.to(Network::ControlPlane)))?;
         let backoff = WebhookRetry { initial: config.initial_backoff, ..WebhookRetry::default() };
         Ok(Webhook { client, backoff, sources })
     }

@@ -1,7 +1,7 @@
 //! Creates the authorizers of a configuration.
 
 use super::{AlwaysAllow, AlwaysDeny, Authorizer, ConfiguredAuthorizer, Webhook};
-use pintle_config::{AuthorizationMode, Sources};
+use pintle_config::{AuthorizationMode, EgressSelector, Sources};
 use pintle_transport::KubeconfigError;
 use std::sync::Arc;
 
@@ -9,6 +9,7 @@ use std::sync::Arc;
 #[derive(Debug)]
 pub struct AuthorizerFactory {
     lasting: Vec<(AuthorizationMode, Arc<dyn Authorizer>)>,
+    egress: EgressSelector,
     sources: Sources,
 }
 
@@ -27,9 +28,10 @@ impl AuthorizerFactory {
     /// Factory with the authorizers that last as long as the server.
     pub fn new(
         lasting: Vec<(AuthorizationMode, Arc<dyn Authorizer>)>,
+        egress: EgressSelector,
         sources: Sources,
     ) -> AuthorizerFactory {
-        AuthorizerFactory { lasting, sources }
+        AuthorizerFactory { lasting, egress, sources }
     }
 
     /// Authorizers of a configuration, in order.
@@ -48,7 +50,7 @@ impl AuthorizerFactory {
     fn authorizer(&self, configured: &ConfiguredAuthorizer) -> Result<Arc<dyn Authorizer>, AuthorizerError> {
         match configured {
             ConfiguredAuthorizer::Webhook(config) => {
-                Ok(Arc::new(Webhook::new(config.clone(), self.sources)?))
+                Ok(Arc::new(Webhook::new(config.clone(), &self.egress, self.sources)?))
             }
             ConfiguredAuthorizer::BuiltIn(AuthorizationMode::AlwaysAllow) => Ok(Arc::new(AlwaysAllow)),
             ConfiguredAuthorizer::BuiltIn(AuthorizationMode::AlwaysDeny) => Ok(Arc::new(AlwaysDeny)),

@@ -9,7 +9,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, Uri, h
 use hyper::body::Incoming;
 use parking_lot::RwLock;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use pintle_config::{AggregationConfig, User};
+use pintle_config::{AggregationConfig, Network, User};
 use pintle_meta::{Object, Str, Value, base64};
 use pintle_tls::{ClientFiles, ClientTls, DefaultTrust, Pem, TlsError};
 use pintle_transport::{
@@ -75,7 +75,8 @@ impl Extension {
             let is_insecure = spec["insecureSkipTLSVerify"] == Value::Bool(true);
             let tls =
                 client_tls(&aggregation.config, bundle, is_insecure).map_err(|error| error.to_string())?;
-            let dialer = Dialer::new(tls, CONNECT_TIMEOUT, AllowedAddresses::Anywhere);
+            let dialer = Dialer::new(tls, CONNECT_TIMEOUT, AllowedAddresses::Anywhere)
+                .with_egress(aggregation.services.egress.to(Network::Cluster));
             Ok(HttpClient::new(dialer.with_server_name(Some(service.host())), HttpOptions::default()))
         };
         let state = former

@@ -1,6 +1,7 @@
 //! Opens connections to kubelets, pods and webhooks: name resolution, TCP, a proxy, and TLS for https URLs,
 //! within a timeout. Error texts are those of Go's net package.
 
+use super::egress::{self, Tunnel};
 use super::{Proxies, black_hole};
 use crate::server::tcp_keepalive;
 use futures_util::future::{BoxFuture, select_ok};
@@ -9,6 +10,7 @@ use http::header::PROXY_AUTHORIZATION;
 use http::{Request, Uri};
 use hyper_util::client::legacy::connect::{Connected, Connection};
 use hyper_util::rt::TokioIo;
+use pintle_config::Egress;
 use pintle_meta::net::is_global_unicast;
 use pintle_tls::ClientTls;
 use std::io;
@@ -39,6 +41,7 @@ pub struct Dialer {
     reach: AllowedAddresses,
     resolver: Option<Arc<dyn Resolver>>,
     proxies: Arc<Proxies>,
+    egress: Egress,
 }
 
 /// Chooses the server for each new connection, in place of the host and port of the URL.
@@ -68,7 +71,7 @@ pub enum AllowedAddresses {
 /// Connection with or without TLS, which may be inside the TLS of a proxy.
 #[derive(Debug)]
 pub struct Stream {
-    io: Either<TcpStream, Box<pintle_tls::Stream<Stream>>>,
+    io: Either<Either<TcpStream, Tunnel>, Box<pintle_tls::Stream<Stream>>>,
     /// Whether a proxy reads the requests.
     is_to_proxy: bool,
 }
@@ -90,7 +93,15 @@ impl Reused {
 impl Dialer {
     /// Dialer that connects only to addresses in `reach`, within `limit`, through the proxies of the environment.
     pub fn new(tls: ClientTls, limit: Duration, reach: AllowedAddresses) -> Dialer {
-        Dialer { tls, server_name: None, limit, reach, resolver: None, proxies: Proxies::of_environment() }
+        Dialer {
+            tls,
+            server_name: None,
+            limit,
+            reach,
+            resolver: None,
+            proxies: Proxies::of_environment(),
+            egress: Egress::Direct,
+        }
     }
 
     /// Prefers HTTP/2 over TLS, unless the environment has `DISABLE_HTTP2`. Upgrades are impossible then.
@@ -106,6 +117,11 @@ impl Dialer {
     /// Uses these proxies instead of those of the environment.
     pub(crate) fn with_proxies(self, proxies: Arc<Proxies>) -> Dialer {
         Dialer { proxies, ..self }
+    }
+
+    /// Opens all connections through `egress`, also those to a proxy of the environment.
+    pub fn with_egress(self, egress: Egress) -> Dialer {
+        Dialer { egress, ..self }
     }
 
     /// Connects to the servers that `resolver` chooses. Their certificates must still have the host of the URL.
@@ -173,7 +189,8 @@ impl Dialer {
         black_hole::pass().await;
 
         let proxy = self.proxies.choose(to);
-        if proxy.is_some() && self.reach == AllowedAddresses::Proxyable {
+        let is_direct = proxy.is_none() && matches!(self.egress, Egress::Direct);
+        if !is_direct && self.reach == AllowedAddresses::Proxyable {
             // The proxy would connect to any address, also to one in a form such as 0177.0.0.1.
             self.reach.look_up(&host, port).await?;
         }
@@ -198,18 +215,33 @@ impl Dialer {
     }
 
     async fn connect(&self, host: &str, port: u16) -> io::Result<Stream> {
-        let tcp = self.reach.connect(host, port).await?;
-        tcp.set_nodelay(true)?;
-        // A followed log may send nothing for days, and ends when its node fails.
-        tcp_keepalive::ask_after(KEEPALIVE_TIME, &tcp);
-        Ok(Stream { io: Either::Left(tcp), is_to_proxy: false })
+        let address = authority(host, &port.to_string());
+        let io = match &self.egress {
+            Egress::Direct => Either::Left(connect_tcp(self.reach, host, port).await?),
+            Egress::ConnectOverTcp(proxy) => Either::Right(egress::connect_over_tcp(proxy, &address).await?),
+            Egress::ConnectOverUnix(socket) => {
+                Either::Right(egress::connect_over_unix(socket, &address).await?)
+            }
+            Egress::Grpc(socket) => Either::Right(egress::grpc(socket, &address).await?),
+        };
+        Ok(Stream { io: Either::Left(io), is_to_proxy: false })
     }
 
     /// Dialer for the connection to a proxy. As in Go, the same certificates are used for its TLS.
     fn for_proxy(&self) -> Dialer {
         let tls = self.tls.clone().with_protocols(&["http/1.1"]);
-        Dialer::new(tls, self.limit, AllowedAddresses::Anywhere).with_proxies(Arc::default())
+        Dialer::new(tls, self.limit, AllowedAddresses::Anywhere)
+            .with_proxies(Arc::default())
+            .with_egress(self.egress.clone())
     }
+}
+
+pub(super) async fn connect_tcp(reach: AllowedAddresses, host: &str, port: u16) -> io::Result<TcpStream> {
+    let tcp = reach.connect(host, port).await?;
+    tcp.set_nodelay(true)?;
+    // A followed log may send nothing for days, and ends when its node fails.
+    tcp_keepalive::ask_after(KEEPALIVE_TIME, &tcp);
+    Ok(tcp)
 }
 
 pub(super) fn host_and_port(url: &Uri) -> (String, u16) {

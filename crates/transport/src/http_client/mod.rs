@@ -2,13 +2,14 @@
 //! OpenID Connect providers. It accepts what Go's net/http accepts.
 //!
 //! ```text
-//! fetch (redirects, gzip, size) > send (pool, repetition) > dialer (proxy, TCP, TLS)
+//! fetch (redirects, gzip, size) > send (pool, repetition) > dialer (proxy, TCP or egress, TLS)
 //! ```
 //! [`HttpClient::send`] never follows a redirect, so it is the one for proxied requests. The timeout of a
 //! request is left to the caller.
 
 mod black_hole;
 mod dialer;
+mod egress;
 mod fetch;
 mod proxy;
 mod redirect;

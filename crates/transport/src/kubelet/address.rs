@@ -74,7 +74,8 @@ mod tests {
     #[test]
     fn kubelet_address_comes_from_the_node_status() {
         let types = ["Hostname", "InternalIP"].map(str::to_owned).into();
-        let kubelets = Kubelets::load(&KubeletClient { address_types: types, ..Default::default() }).unwrap();
+        let settings = KubeletClient { address_types: types, ..Default::default() };
+        let kubelets = Kubelets::load(&settings, &Default::default()).unwrap();
         let address = |status: &str| {
             let node = parse(format!(r#"{{"status":{status}}}"#).as_bytes()).unwrap();
             kubelets.address_of(&node).map(|address| (address.authority(), address.speaks_websockets))

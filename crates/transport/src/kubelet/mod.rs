@@ -9,7 +9,7 @@ pub use address::KubeletAddress;
 use crate::http_client::{AllowedAddresses, Dialer, HttpClient, HttpOptions};
 use crate::server::Body;
 use hyper::body::Incoming;
-use pintle_config::KubeletClient;
+use pintle_config::{Egress, EgressSelector, KubeletClient, Network};
 use pintle_tls::{ClientFiles, ClientTls, DefaultTrust, TlsError};
 use std::path::PathBuf;
 
@@ -54,8 +54,8 @@ impl Kubelets {
     ///
     /// # Errors
     /// [`TlsError`] naming the file and the reason.
-    pub fn load(settings: &KubeletClient) -> Result<Kubelets, TlsError> {
-        let client = |has_identity: bool, ca: Option<PathBuf>, reach| {
+    pub fn load(settings: &KubeletClient, egress: &EgressSelector) -> Result<Kubelets, TlsError> {
+        let client = |has_identity: bool, ca: Option<PathBuf>, reach, egress: &Egress| {
             let mut files = ClientFiles { ca: ca.map(Into::into), ..ClientFiles::default() };
             if has_identity && let Some((certificate, key)) = settings.identity.clone() {
                 files.certificate = Some(certificate.into());
@@ -66,17 +66,21 @@ impl Kubelets {
             let tls = ClientTls::load(files, DefaultTrust::SkipVerify, "http/1.1")?;
             let options =
                 HttpOptions { idle_connections_max: Some(IDLE_CONNECTIONS_MAX), ..HttpOptions::default() };
-            Ok(HttpClient::new(Dialer::new(tls, settings.timeout, reach), options))
+            Ok(HttpClient::new(
+                Dialer::new(tls, settings.timeout, reach).with_egress(egress.clone()),
+                options,
+            ))
         };
+        let cluster = egress.to(Network::Cluster);
 
         Ok(Kubelets {
             address_types: settings.address_types.clone(),
             port: settings.port,
-            kubelet: client(true, settings.ca.clone(), AllowedAddresses::Anywhere)?,
-            any_kubelet: client(true, None, AllowedAddresses::Anywhere)?,
-            proxied_kubelet: client(true, settings.ca.clone(), AllowedAddresses::Proxyable)?,
-            pod: client(false, None, AllowedAddresses::Proxyable)?,
-            component: client(false, None, AllowedAddresses::Anywhere)?,
+            kubelet: client(true, settings.ca.clone(), AllowedAddresses::Anywhere, &cluster)?,
+            any_kubelet: client(true, None, AllowedAddresses::Anywhere, &cluster)?,
+            proxied_kubelet: client(true, settings.ca.clone(), AllowedAddresses::Proxyable, &cluster)?,
+            pod: client(false, None, AllowedAddresses::Proxyable, &cluster)?,
+            component: client(false, None, AllowedAddresses::Anywhere, &Egress::Direct)?,
         })
     }
 
@@ -118,7 +122,7 @@ mod tests {
             assert_ne!(read, 0);
             stream.write_all(b"HTTP/1.1 204 No Content\r\n\r\n").await.unwrap();
         };
-        let kubelets = Kubelets::load(&KubeletClient::default()).unwrap();
+        let kubelets = Kubelets::load(&KubeletClient::default(), &EgressSelector::default()).unwrap();
         let send =
             |backend| kubelets.send(backend, http::Request::get(&url).body(whole(Bytes::new())).unwrap());
         assert_eq!(send(Backend::Pod).await.unwrap_err().to_string(), "address not allowed");

@@ -12,7 +12,7 @@ pub use file::{AuthenticationFile, AuthenticationFileError};
 
 use super::Anonymous;
 use super::jwt::Algorithm;
-use pintle_config::{ConfigurationKind, OidcConfig};
+use pintle_config::{ConfigurationKind, Network, OidcConfig};
 use pintle_meta::Value;
 use pintle_meta::field::go_quote;
 
@@ -40,6 +40,8 @@ pub struct JwtIssuer {
     pub discovery_url: Option<String>,
     /// CA bundle in PEM that verifies its servers; "" for the system's certificates.
     pub certificate_authority: String,
+    /// Network of its servers, which the egress selector must name; `None` for direct connections.
+    pub network: Option<Network>,
     /// Accepted audiences.
     pub audiences: Vec<String>,
     /// Accepted signature algorithms.
@@ -158,6 +160,7 @@ fn issuer(jwt: &Value, algorithms: &[Algorithm], expressions: Expressions) -> Jw
         url: text(&["issuer", "url"]),
         discovery_url: Some(text(&["issuer", "discoveryURL"])).filter(|url| !url.is_empty()),
         certificate_authority: text(&["issuer", "certificateAuthority"]),
+        network: Network::parse(jwt.text_at(&["issuer", "egressSelectorType"])),
         audiences: jwt.texts_at(&["issuer", "audiences"]).map(str::to_owned).collect(),
         algorithms: algorithms.to_vec(),
         username: mapping("username"),

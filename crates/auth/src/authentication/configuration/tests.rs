@@ -29,6 +29,7 @@ fn issuers_have_claim_mappings() {
         url: "https://a/b".to_owned(),
         discovery_url: Some("https://c/d".to_owned()),
         certificate_authority: String::new(),
+        network: None,
         audiences: vec!["x".to_owned(), "z".to_owned()],
         algorithms: Algorithm::ALL.to_vec(),
         username: claim("email", ""),

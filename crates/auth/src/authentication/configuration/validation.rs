@@ -88,17 +88,9 @@ fn issuer(issuer: &Value, disallowed: &[String], path: &str, errors: &mut Vec<Fi
         errors.push(FieldError::invalid(format!("{path}.certificateAuthority"), &"<omitted>".into(), why));
     }
     let egress = issuer.text_at(&["egressSelectorType"]);
-    let path = format!("{path}.egressSelectorType");
-    match egress {
-        "" => {}
-        "controlplane" | "cluster" => {
-            let detail = format!("oidc: egress lookup required with egress selector type {egress:?}");
-            errors.push(FieldError::forbidden(path, detail));
-        }
-        _ => {
-            let detail = "egress selector must be either controlplane or cluster";
-            errors.push(FieldError::invalid(path, &egress.into(), detail));
-        }
+    if !matches!(egress, "" | "controlplane" | "cluster") {
+        let detail = "egress selector must be either controlplane or cluster";
+        errors.push(FieldError::invalid(format!("{path}.egressSelectorType"), &egress.into(), detail));
     }
 }
 

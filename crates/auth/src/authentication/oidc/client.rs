@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, USER_AGENT};
 use http::{HeaderValue, Request};
+use pintle_config::Egress;
 use pintle_tls::{ClientFiles, ClientTls, DefaultTrust, Pem};
 use pintle_transport::{AllowedAddresses, Dialer, FetchOptions, HttpClient, HttpOptions, Redirects};
 use std::sync::Arc;
@@ -22,14 +23,14 @@ pub(super) struct ProviderClient(Arc<HttpClient>);
 
 impl ProviderClient {
     /// Client that trusts this CA bundle in PEM, or the system's certificates if it is "".
-    pub(super) fn new(certificate_authority: &str) -> Result<ProviderClient, String> {
+    pub(super) fn new(certificate_authority: &str, egress: Egress) -> Result<ProviderClient, String> {
         let ca = (!certificate_authority.is_empty())
             .then(|| Pem::text("certificateAuthority", certificate_authority.as_bytes().to_vec()));
         let files = ClientFiles { ca, ..ClientFiles::default() };
         let tls = ClientTls::load(files, DefaultTrust::SystemRoots, "http/1.1");
         let tls = tls.map_err(|error| format!("oidc: {error}"))?;
 
-        let dialer = Dialer::new(tls, TIMEOUT, AllowedAddresses::Anywhere).with_http2();
+        let dialer = Dialer::new(tls, TIMEOUT, AllowedAddresses::Anywhere).with_http2().with_egress(egress);
         let options = HttpOptions { large_headers: true, ..HttpOptions::default() };
         Ok(ProviderClient(Arc::new(HttpClient::new(dialer, options))))
     }

@@ -7,7 +7,7 @@ use super::user::user;
 use super::verifier::Verifier;
 use crate::authentication::configuration::JwtIssuer;
 use crate::authentication::jwt::Jwt;
-use pintle_config::{Sources, User};
+use pintle_config::{Egress, EgressSelector, Sources, User};
 use pintle_meta::field::go_quote;
 use pintle_retry::{Backoff, Outage};
 use std::sync::Arc;
@@ -36,8 +36,13 @@ pub(super) struct JwtAuthenticator {
 
 impl JwtAuthenticator {
     /// Starts to fetch the issuer's keys. The issuer may respond later, because it may run in this cluster.
-    pub(super) fn new(issuer: JwtIssuer, sources: Sources) -> Result<JwtAuthenticator, String> {
-        let verifiers = Verifiers::new(&issuer, ProviderClient::new(&issuer.certificate_authority)?);
+    pub(super) fn new(
+        issuer: JwtIssuer,
+        egress: &EgressSelector,
+        sources: Sources,
+    ) -> Result<JwtAuthenticator, String> {
+        let client = ProviderClient::new(&issuer.certificate_authority, egress_of(&issuer, egress)?)?;
+        let verifiers = Verifiers::new(&issuer, client);
         let not_ready =
             format!("oidc: authenticator for issuer {} is not initialized", go_quote(&issuer.url));
         let (sender, verifier) = watch::channel(Err(not_ready));
@@ -106,4 +111,17 @@ async fn fetch(issuer: String, verifiers: Verifiers, ready: watch::Sender<Result
         }
         tokio::time::sleep(KEYS_FETCHED_EVERY).await;
     }
+}
+
+/// The way to the servers of an issuer. One that names a network is never reached in another way.
+///
+/// Upstream: oidc.egressLookupForType
+fn egress_of(issuer: &JwtIssuer, selector: &EgressSelector) -> Result<Egress, String> {
+    let Some(network) = issuer.network else { return Ok(Egress::Direct) };
+    selector.configured(network).cloned().ok_or_else(|| {
+        format!(
+            "oidc: egress lookup for {:?} is not configured in --egress-selector-config-file",
+            network.name()
+        )
+    })
 }

@@ -31,7 +31,7 @@ use super::{TokenAuthenticator, TokenError, TokenUser};
 use futures_util::future::{BoxFuture, join_all};
 use jwt_authenticator::JwtAuthenticator;
 use parking_lot::RwLock;
-use pintle_config::Sources;
+use pintle_config::{EgressSelector, Sources};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -47,6 +47,7 @@ pub struct JwtAuthenticators(Arc<Shared>);
 #[derive(Debug)]
 struct Shared {
     current: RwLock<Arc<Vec<JwtAuthenticator>>>,
+    egress: EgressSelector,
     sources: Sources,
 }
 
@@ -54,10 +55,14 @@ impl JwtAuthenticators {
     /// Accepts the tokens of these issuers, whose keys are fetched in the background.
     ///
     /// # Errors
-    /// If a CA bundle can't be used.
-    pub fn new(issuers: Vec<JwtIssuer>, sources: Sources) -> Result<JwtAuthenticators, String> {
-        let current = RwLock::new(Arc::new(create(issuers, sources)?));
-        Ok(JwtAuthenticators(Arc::new(Shared { current, sources })))
+    /// If a CA bundle can't be used, or `egress` lacks the network of an issuer.
+    pub fn new(
+        issuers: Vec<JwtIssuer>,
+        egress: EgressSelector,
+        sources: Sources,
+    ) -> Result<JwtAuthenticators, String> {
+        let current = RwLock::new(Arc::new(create(issuers, &egress, sources)?));
+        Ok(JwtAuthenticators(Arc::new(Shared { current, egress, sources })))
     }
 
     /// Replaces the issuers when all new ones have responded. Requests in flight keep the old ones.
@@ -67,7 +72,7 @@ impl JwtAuthenticators {
     /// # Errors
     /// If an issuer does not respond in time. The old ones stay.
     pub async fn replace(&self, issuers: Vec<JwtIssuer>) -> Result<(), String> {
-        let new = create(issuers, self.0.sources)?;
+        let new = create(issuers, &self.0.egress, self.0.sources)?;
         let ready = join_all(new.iter().map(JwtAuthenticator::ready));
         if tokio::time::timeout(READY_MAX, ready).await.is_err() {
             let failures: Vec<String> = new.iter().filter_map(JwtAuthenticator::failure).collect();
@@ -78,8 +83,12 @@ impl JwtAuthenticators {
     }
 }
 
-fn create(issuers: Vec<JwtIssuer>, sources: Sources) -> Result<Vec<JwtAuthenticator>, String> {
-    issuers.into_iter().map(|issuer| JwtAuthenticator::new(issuer, sources)).collect()
+fn create(
+    issuers: Vec<JwtIssuer>,
+    egress: &EgressSelector,
+    sources: Sources,
+) -> Result<Vec<JwtAuthenticator>, String> {
+    issuers.into_iter().map(|issuer| JwtAuthenticator::new(issuer, egress, sources)).collect()
 }
 
 /// Tokens of other issuers are of another kind. An invalid token of a known issuer is an error.

@@ -139,7 +139,7 @@ mod tests {
             }
         });
         let ca = rcgen::generate_simple_self_signed(["a".to_owned()]).unwrap().cert.pem();
-        (RemoteKeys::new(ProviderClient::new(&ca).unwrap(), url), count, work)
+        (RemoteKeys::new(ProviderClient::new(&ca, Default::default()).unwrap(), url), count, work)
     }
 
     fn key_set(key: &SigningKey) -> String {

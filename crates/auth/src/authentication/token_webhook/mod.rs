@@ -9,7 +9,7 @@ use super::token::{CacheKey, CacheSecret};
 use super::{TokenAuthenticator, TokenError, TokenUser};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use pintle_config::{Sources, TokenWebhookConfig, TtlCache};
+use pintle_config::{EgressSelector, Network, Sources, TokenWebhookConfig, TtlCache};
 use pintle_meta::value::to_json;
 use pintle_transport::{Kubeconfig, KubeconfigError, WebhookClient, WebhookRetry};
 use review::ReviewStatus;
@@ -43,10 +43,12 @@ impl TokenWebhook {
     pub fn new(
         config: &TokenWebhookConfig,
         audiences: &[String],
+        egress: &EgressSelector,
         sources: Sources,
     ) -> Result<TokenWebhook, KubeconfigError> {
+        let kubeconfig = Kubeconfig::read(&config.config_file)?;
         Ok(TokenWebhook {
-            client: WebhookClient::new(Kubeconfig::read(&config.config_file)?)?,
+            client: WebhookClient::new(kubeconfig.with_egress(egress.to(Network::ControlPlane)))?,
             api_version: format!("authentication.k8s.io/{}", config.version),
             implicit: audiences.to_vec(),
             secret: CacheSecret::default(),

@@ -9,7 +9,7 @@ use super::{Attributes, Authorizer, Decision, Evaluation, UserRules};
 use bytes::Bytes;
 use cache::{Key, ResponseCache};
 use futures_util::future::BoxFuture;
-use pintle_config::{AuthorizationWebhookConfig, FailurePolicy, Sources, User};
+use pintle_config::{AuthorizationWebhookConfig, EgressSelector, FailurePolicy, Network, Sources, User};
 use pintle_meta::value::to_json;
 use pintle_transport::{Kubeconfig, KubeconfigError, WebhookClient, WebhookRetry};
 use review::ReviewStatus;
@@ -32,9 +32,11 @@ impl Webhook {
     /// [`KubeconfigError`] for an invalid kubeconfig file.
     pub(crate) fn new(
         config: AuthorizationWebhookConfig,
+        egress: &EgressSelector,
         sources: Sources,
     ) -> Result<Webhook, KubeconfigError> {
-        let client = WebhookClient::new(Kubeconfig::read(&config.config_file)?)?;
+        let kubeconfig = Kubeconfig::read(&config.config_file)?;
+        let client = WebhookClient::new(kubeconfig.with_egress(egress.to(Network::ControlPlane)))?;
         let responses = ResponseCache::new(config.authorized_ttl, config.unauthorized_ttl);
         Ok(Webhook { config, client, responses, sources })
     }

@@ -21,6 +21,7 @@ use credentials::{Authorization, bearer};
 use file::{Cluster, Context, File, User};
 use http::Uri;
 use http::uri::PathAndQuery;
+use pintle_config::Egress;
 use pintle_meta::url::Url;
 use pintle_meta::{Map, Value, base64};
 use pintle_tls::{ClientFiles, ClientTls, DefaultTrust, Pem, TlsError};
@@ -42,6 +43,7 @@ pub struct Kubeconfig {
     server_name: Option<String>,
     resolver: Option<Arc<dyn Resolver>>,
     proxies: Arc<Proxies>,
+    egress: Egress,
     offers_http2: bool,
     files: ClientFiles,
     trust: DefaultTrust,
@@ -99,6 +101,7 @@ impl Kubeconfig {
             server_name: None,
             resolver: None,
             proxies: Proxies::of_environment(),
+            egress: Egress::Direct,
             files: ClientFiles::default(),
             trust: DefaultTrust::SystemRoots,
         }
@@ -127,6 +130,12 @@ impl Kubeconfig {
     #[must_use]
     pub fn with_resolver(self, resolver: Arc<dyn Resolver>) -> Kubeconfig {
         Kubeconfig { resolver: Some(resolver), ..self }
+    }
+
+    /// Opens all connections through `egress`.
+    #[must_use]
+    pub fn with_egress(self, egress: Egress) -> Kubeconfig {
+        Kubeconfig { egress, ..self }
     }
 
     /// Authenticates as the one of `users` that is for this server, if there is one.
@@ -250,7 +259,8 @@ impl Kubeconfig {
         let dialer = Dialer::new(self.tls()?, timeout, AllowedAddresses::Anywhere)
             .with_server_name(self.server_name.clone())
             .with_resolver(self.resolver.clone())
-            .with_proxies(Arc::clone(&self.proxies));
+            .with_proxies(Arc::clone(&self.proxies))
+            .with_egress(self.egress.clone());
         Ok(if self.offers_http2 { dialer.with_http2() } else { dialer })
     }
 

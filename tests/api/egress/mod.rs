@@ -1,0 +1,211 @@
+//! `--egress-selector-config-file`: each kind of server is reached through the proxy of its network.
+
+mod proxy;
+
+use crate::metrics::scrape::Scrape;
+use pintle_meta::value::parse;
+use pintle_tests::{Apiserver, Cluster, Directory, Planned, Protocol, WebhookServer};
+use proxy::{HIDDEN_PORT, Kind, Proxy};
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+const MEMORY: &str = "--embedded-storage=memory";
+const WEBHOOKS: &str = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
+const LOG: &str = "/api/v1/namespaces/default/pods/p/log";
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Writes a configuration with these networks and connections, and returns its flag.
+fn selector(directory: &Directory, selections: &[(&str, &str)]) -> String {
+    let mut text =
+        "apiVersion: apiserver.k8s.io/v1beta1\nkind: EgressSelectorConfiguration\negressSelections:\n"
+            .to_owned();
+    for (name, connection) in selections {
+        text.push_str(&format!("- {{name: {name}, connection: {connection}}}\n"));
+    }
+    format!("--egress-selector-config-file={}", directory.write("egress.yaml", &text).display())
+}
+
+/// Creates the pod `p` on a node.
+async fn create_pod(cluster: &mut Cluster) {
+    let address = r#""addresses":[{"type":"InternalIP","address":"127.0.0.1"}]"#;
+    cluster.ok("POST", "/api/v1/nodes", r#"{"metadata":{"name":"n"}}"#).await;
+    cluster.ok("PATCH", "/api/v1/nodes/n/status", &format!(r#"{{"status":{{{address}}}}}"#)).await;
+
+    let spec = r#""nodeName":"n","containers":[{"name":"a","image":"a"}]"#;
+    let pod = format!(r#"{{"metadata":{{"name":"p"}},"spec":{{{spec}}}}}"#);
+    cluster.ok("POST", "/api/v1/namespaces/default/pods", &pod).await;
+}
+
+async fn set_kubelet_port(cluster: &mut Cluster, port: u16) {
+    let status = format!(r#"{{"status":{{"daemonEndpoints":{{"kubeletEndpoint":{{"Port":{port}}}}}}}}}"#);
+    cluster.ok("PATCH", "/api/v1/nodes/n/status", &status).await;
+}
+
+/// Registers a webhook for new objects of `resource`, and waits until a create has reached it or has failed.
+async fn call_webhook(cluster: &mut Cluster, resource: &str, client_config: &str) -> String {
+    let rules = format!(
+        r#"[{{"apiGroups":[""],"apiVersions":["v1"],"operations":["CREATE"],"resources":["{resource}"]}}]"#
+    );
+    let settings = r#""name":"a.example.com","sideEffects":"None","admissionReviewVersions":["v1"]"#;
+    let webhook = format!(r#"{{{settings},"rules":{rules},"clientConfig":{client_config}}}"#);
+    cluster
+        .ok("POST", WEBHOOKS, &format!(r#"{{"metadata":{{"name":"{resource}"}},"webhooks":[{webhook}]}}"#))
+        .await;
+
+    let path = format!("/api/v1/namespaces/default/{resource}?dryRun=All");
+    let begun = Instant::now();
+    loop {
+        let reply = cluster.send("POST", &path, r#"{"metadata":{"name":"a"}}"#).await;
+        if reply.status != 201 {
+            return parse(&reply.body).unwrap().text_at(&["message"]).to_owned();
+        }
+        assert!(begun.elapsed() < TIMEOUT, "the webhook is not called");
+        sleep(Duration::from_millis(20)).await;
+    }
+}
+
+#[tokio::test]
+async fn kubelets_are_reached_only_through_the_proxy() {
+    // More than the buffers of a tunnel hold.
+    let lines: String = (0..60_000).map(|line| format!("{line}\n")).collect();
+    let directory = Directory::new();
+    let kubelet = WebhookServer::start_with_tls(Planned::Body(200, lines.clone()), directory.path()).await;
+
+    for (kind, protocol, transport, rejection) in [
+        (Kind::Grpc, "grpc", "uds", "No agent available"),
+        (Kind::ConnectOverTls, "http_connect", "tcp", "code 502: 502 Bad Gateway"),
+        (Kind::ConnectOverUnix, "http_connect", "uds", "code 502: 502 Bad Gateway"),
+    ] {
+        let proxy = Proxy::start(kind, kubelet.address()).await;
+        let flag = selector(&directory, &[("cluster", &proxy.connection)]);
+        let mut cluster =
+            Cluster::start_with(&[MEMORY, "--disable-admission-plugins=ServiceAccount", &flag]).await;
+        create_pod(&mut cluster).await;
+
+        // A direct connection would succeed.
+        set_kubelet_port(&mut cluster, kubelet.address().port()).await;
+        let error = cluster.error(500, "GET", LOG, "").await;
+        assert!(error.ends_with(rejection), "{kind:?}: {error}");
+
+        set_kubelet_port(&mut cluster, HIDDEN_PORT).await;
+        let log = cluster.send("GET", LOG, "").await;
+        assert!(log.text() == lines, "{kind:?}: {} with {} bytes", log.status, log.body.len());
+
+        let scrape = Scrape::of(&cluster.server).await;
+        let labels = [("protocol", protocol), ("transport", transport)];
+        assert_eq!(scrape.sum("apiserver_egress_dialer_dial_start_total", &labels), 2.0);
+        assert_eq!(scrape.sum("apiserver_egress_dialer_dial_duration_seconds_count", &labels), 1.0);
+        assert_eq!(scrape.sum("apiserver_egress_dialer_dial_failure_count", &[("stage", "proxy")]), 1.0);
+    }
+}
+
+#[tokio::test]
+async fn services_are_in_the_cluster_and_urls_in_the_control_plane() {
+    let directory = Directory::new();
+    let server = WebhookServer::start_with_tls(Planned::Body(200, "{}".to_owned()), directory.path()).await;
+    let to_cluster = Proxy::start(Kind::Grpc, server.address()).await;
+    let to_control_plane = Proxy::start(Kind::ConnectOverUnix, server.address()).await;
+    let flag = selector(
+        &directory,
+        &[("cluster", &to_cluster.connection), ("controlplane", &to_control_plane.connection)],
+    );
+    let mut cluster = Cluster::start_with(&[MEMORY, &flag]).await;
+
+    let bundle = pintle_meta::base64::encode(&std::fs::read(directory.path().join("ca.crt")).unwrap());
+    let by_url = format!(r#"{{"url":"https://127.0.0.1:{HIDDEN_PORT}/","caBundle":"{bundle}"}}"#);
+    call_webhook(&mut cluster, "configmaps", &by_url).await;
+    assert!(server.received()[0].contains("AdmissionReview"));
+    assert_eq!(to_cluster.tunnels(), 0);
+
+    // TLS ends in the API server, which finds that the certificate is not for the Service.
+    let external_name =
+        r#"{"metadata":{"name":"a"},"spec":{"type":"ExternalName","externalName":"127.0.0.1"}}"#;
+    cluster.ok("POST", "/api/v1/namespaces/default/services", external_name).await;
+    let service = format!(r#""service":{{"namespace":"default","name":"a","port":{HIDDEN_PORT}}}"#);
+    let error =
+        call_webhook(&mut cluster, "secrets", &format!(r#"{{{service},"caBundle":"{bundle}"}}"#)).await;
+    assert!(error.contains("certificate is valid for webhook.local, not a.default.svc"), "{error}");
+    let of_webhook = to_cluster.tunnels();
+    assert_ne!(of_webhook, 0);
+
+    let spec = r#""group":"a.io","version":"v1","groupPriorityMinimum":1,"versionPriority":1,"insecureSkipTLSVerify":true"#;
+    let api_service = format!(r#"{{"metadata":{{"name":"v1.a.io"}},"spec":{{{spec},{service}}}}}"#);
+    cluster.ok("POST", "/apis/apiregistration.k8s.io/v1/apiservices", &api_service).await;
+    assert_eq!(cluster.server.until("/apis/a.io/v1/things", 200).await.text(), "{}");
+    assert!(to_cluster.tunnels() > of_webhook);
+
+    // More than the buffers of a tunnel hold, in the other direction.
+    let body = format!("{:?}", Vec::from_iter(0..60_000));
+    cluster.ok("POST", "/apis/a.io/v1/things", &body).await;
+    assert!(server.received().contains(&body));
+}
+
+#[tokio::test]
+async fn webhooks_of_kubeconfig_files_are_in_the_control_plane() {
+    let directory = Directory::new();
+    let respond = |request: &str| {
+        let review = parse(request.as_bytes()).unwrap();
+        let (version, kind) = (review.text_at(&["apiVersion"]), review.text_at(&["kind"]));
+        let status = r#"{"authenticated":true,"user":{"username":"me"},"allowed":true}"#;
+        format!(r#"{{"apiVersion":"{version}","kind":"{kind}","status":{status}}}"#)
+    };
+    let webhook = WebhookServer::start(Planned::Made(respond)).await;
+    let proxy = Proxy::start(Kind::Grpc, webhook.address()).await;
+
+    let kubeconfig = std::fs::read_to_string(webhook.kubeconfig(directory.path(), "direct")).unwrap();
+    let kubeconfig = kubeconfig.replace(&webhook.address().to_string(), &format!("127.0.0.1:{HIDDEN_PORT}"));
+    let kubeconfig = directory.write("hidden", &kubeconfig);
+    let policy = directory.write(
+        "policy",
+        "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata, users: [me]}]",
+    );
+    let cluster = Cluster::start_with(&[
+        MEMORY,
+        &selector(&directory, &[("controlplane", &proxy.connection)]),
+        "--authorization-mode=RBAC,Webhook",
+        &format!("--authorization-webhook-config-file={}", kubeconfig.display()),
+        &format!("--authentication-token-webhook-config-file={}", kubeconfig.display()),
+        &format!("--audit-webhook-config-file={}", kubeconfig.display()),
+        &format!("--audit-policy-file={}", policy.display()),
+        "--audit-webhook-mode=blocking-strict",
+    ])
+    .await;
+
+    let mut client = cluster.server.connect(Protocol::H1).await;
+    let reply = client.get("/api/v1/namespaces", &[("authorization", "Bearer unknown")]).await;
+    assert_eq!(reply.status, 200, "{}", reply.text());
+    let received = webhook.received().concat();
+    for kind in ["TokenReview", "SubjectAccessReview", "EventList"] {
+        assert!(received.contains(kind), "{kind}: {received}");
+    }
+}
+
+#[tokio::test]
+async fn issuer_of_tokens_is_reached_through_the_network_that_it_names() {
+    let directory = Directory::new();
+    let issuer = WebhookServer::start_with_tls(Planned::Body(404, String::new()), directory.path()).await;
+    let proxy = Proxy::start(Kind::ConnectOverUnix, issuer.address()).await;
+    let authority = std::fs::read_to_string(directory.path().join("ca.crt")).unwrap();
+    let text = format!(
+        "apiVersion: apiserver.config.k8s.io/v1\nkind: AuthenticationConfiguration\njwt: [{{
+           issuer: {{url: 'https://127.0.0.1:{HIDDEN_PORT}', audiences: [a], egressSelectorType: cluster,
+                    certificateAuthority: {authority:?}}},
+           claimMappings: {{username: {{claim: sub, prefix: ''}}}}}}]"
+    );
+    let authentication = format!("--authentication-config={}", directory.write("issuers", &text).display());
+
+    let other_network = selector(&directory, &[("controlplane", &proxy.connection)]);
+    let ended = Apiserver::run(&[MEMORY, &authentication, &other_network]).await;
+    assert!(ended.stderr.contains(r#"egress lookup for "cluster" is not configured"#), "{ended:#?}");
+
+    let _server = Apiserver::start(&[
+        MEMORY,
+        &authentication,
+        &selector(&directory, &[("cluster", &proxy.connection)]),
+    ]);
+    let begun = Instant::now();
+    while proxy.tunnels() == 0 {
+        assert!(begun.elapsed() < TIMEOUT, "the issuer is not called");
+        sleep(Duration::from_millis(20)).await;
+    }
+}
