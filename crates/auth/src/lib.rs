@@ -7,9 +7,9 @@ mod authorization;
 
 pub use authentication::jwt::{Algorithm, Claims, Jwt, KeySet, PublicKey};
 pub use authentication::service_account::{
-    BoundObject, IssuerDiscovery, KeyFileError, LegacyTokenUses, NewToken, OPENID_CONFIGURATION_PATH,
-    OPENID_KEYS_PATH, ServiceAccountKeys, ServiceAccountTokens, TokenIssuer, TokenObjects, UsedSecret,
-    validate_token_request,
+    BoundObject, ExternalSigner, IssuerDiscovery, IssuerDocuments, KeyFileError, LegacyTokenUses, NewToken,
+    OPENID_CONFIGURATION_PATH, OPENID_KEYS_PATH, ServiceAccountKeys, ServiceAccountTokens, SignError, Signer,
+    SignerError, TokenIssuer, TokenObjects, UsedSecret, VerificationKeys, validate_token_request,
 };
 pub use authentication::{
     Anonymous, AudienceAgnostic, Authenticated, Authentication, AuthenticationFile, AuthenticationFileError,

@@ -29,8 +29,12 @@ impl SigningKey {
 
     /// Key ID, as Kubernetes derives it from the public key.
     pub(crate) fn id(&self) -> String {
-        let public_key = self.pair.public_key().as_der().unwrap();
-        encode(digest(&SHA256, public_key.as_ref()).as_ref())
+        encode(digest(&SHA256, &self.public_der()).as_ref())
+    }
+
+    /// Public key, as a SubjectPublicKeyInfo.
+    pub(crate) fn public_der(&self) -> Vec<u8> {
+        self.pair.public_key().as_der().unwrap().as_ref().to_vec()
     }
 
     /// Public key, as a JSON Web Key.
@@ -51,8 +55,12 @@ impl SigningKey {
     pub(crate) fn sign(&self, claims: &Value) -> String {
         let header = format!(r#"{{"alg":"ES256","kid":"{}"}}"#, self.id());
         let message = message(&header, claims);
-        let signature = self.pair.sign(&SystemRandom::new(), message.as_bytes()).unwrap();
-        format!("{message}.{}", encode(signature.as_ref()))
+        format!("{message}.{}", self.signature(&message))
+    }
+
+    /// Last part of the token that begins with `message`.
+    pub(crate) fn signature(&self, message: &str) -> String {
+        encode(self.pair.sign(&SystemRandom::new(), message.as_bytes()).unwrap().as_ref())
     }
 }
 

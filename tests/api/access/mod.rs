@@ -4,6 +4,7 @@
 mod authorization_config;
 mod authorization_webhook;
 mod certificates;
+mod external_signer;
 mod front_proxy;
 mod jwt;
 mod known_faults;

@@ -7,7 +7,6 @@ use pintle_auth::{
 };
 use pintle_config::Config;
 use pintle_watchcache::WatchCache;
-use std::net::SocketAddr;
 use std::sync::Arc;
 
 /// Parts of authentication that read objects from the watch cache.
@@ -19,19 +18,20 @@ pub(super) struct ServiceAccounts {
     pub(super) legacy_token_uses: Arc<LegacyTokenUses>,
 }
 
-/// Loads the keys, and creates the authenticators. `address` is the one that clients use.
+/// Loads the keys, and creates the authenticators. `port` is the one on which the server listens.
 ///
 /// # Errors
 /// [`StartError`] for an invalid key file.
 pub(super) fn service_accounts(
     config: &Config,
     cache: &WatchCache,
-    address: SocketAddr,
+    port: u16,
 ) -> Result<ServiceAccounts, StartError> {
     let (settings, audiences) = (&config.authentication.service_accounts, config.authentication.audiences());
     let ServiceAccountKeys { public, signing } = ServiceAccountKeys::load(settings, &config.tls.key)?;
     let issuer = settings.issuers.first().map(String::as_str).unwrap_or_default();
-    let discovery = IssuerDiscovery::new(issuer, settings.jwks_uri.as_deref(), address, &public);
+    let address = config.external_address(port);
+    let discovery = IssuerDiscovery::new(issuer, settings.jwks_uri.as_deref(), &address, &public);
     let issuer_discovery = discovery
         .inspect_err(|reason| {
             if issuer.is_empty() {
@@ -46,18 +46,18 @@ pub(super) fn service_accounts(
     }
     let legacy_token_uses = Arc::<LegacyTokenUses>::default();
     let mut authenticators: Vec<Box<dyn TokenAuthenticator>> = Vec::new();
-    if !public.keys().is_empty() {
-        let (keys, objects) = (Arc::new(public), Arc::new(TokenObjects::new(cache)));
+    if !public.is_empty() {
+        let objects = Arc::new(TokenObjects::new(cache));
         let lookup = settings.lookup.then(|| Arc::clone(&legacy_token_uses));
         authenticators.push(Box::new(ServiceAccountTokens::legacy(
-            Arc::clone(&keys),
+            public.clone(),
             audiences.to_vec(),
             Arc::clone(&objects),
             lookup,
         )));
         if !settings.issuers.is_empty() {
             let issuers = settings.issuers.clone();
-            let bound = ServiceAccountTokens::bound(issuers, keys, audiences.to_vec(), objects);
+            let bound = ServiceAccountTokens::bound(issuers, public, audiences.to_vec(), objects);
             authenticators.push(Box::new(bound));
         }
     }
@@ -69,7 +69,7 @@ pub(super) fn service_accounts(
         authenticators,
         token_issuer: signing
             .filter(|_| !issuer.is_empty())
-            .map(|key| TokenIssuer::new(key, settings, audiences)),
+            .map(|signer| TokenIssuer::new(signer, settings, audiences)),
         issuer_discovery,
         legacy_token_uses,
     })

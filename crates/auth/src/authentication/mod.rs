@@ -52,7 +52,7 @@ pub struct Authentication {
     pub tokens: Tokens,
     /// Requests without credentials.
     pub anonymous: Anonymous,
-    /// Issuer of service account tokens. `None` without a signing key.
+    /// Issuer of service account tokens. `None` without a signing key or an external signer.
     pub token_issuer: Option<TokenIssuer>,
     /// Documents with which others verify service account tokens.
     pub issuer_discovery: Option<IssuerDiscovery>,

@@ -63,6 +63,8 @@ pub struct ServiceAccountConfig {
     pub key_files: Vec<PathBuf>,
     /// PEM file with the private key that signs tokens. Without it, no tokens are issued.
     pub signing_key_file: Option<PathBuf>,
+    /// Unix socket of a process that signs tokens and has the keys that verify them, in place of the files.
+    pub signing_endpoint: Option<PathBuf>,
     /// Whether legacy tokens must exist as Secrets.
     pub lookup: bool,
     /// Whether the tokens of pods stay valid for a year, because old clients do not read renewed tokens.

@@ -4,6 +4,7 @@ use super::read::duration;
 use super::{AuthenticationConfig, AuthorizationMode, OptionErrors, Tls};
 use crate::flags::FlagValues;
 use pintle_config::{FrontProxyConfig, OidcConfig, ServiceAccountConfig, TokenWebhookConfig};
+use std::path::PathBuf;
 use std::time::Duration;
 
 /// Limits of `--service-account-max-token-expiration`: one hour and 2^32 seconds.
@@ -24,7 +25,7 @@ pub(super) fn read(
         front_proxy: front_proxy(flags, errors, warnings),
         bootstrap_tokens: flags.bool("enable-bootstrap-token-auth"),
         api_audiences: flags.list("api-audiences"),
-        service_accounts: service_accounts(flags, tls, errors),
+        service_accounts: service_accounts(flags, tls, errors, warnings),
         oidc: oidc(flags, errors),
         config_file: flags.path("authentication-config"),
         webhook: webhook(flags, errors),
@@ -89,7 +90,12 @@ fn lacks(names: &[String], standard: &str) -> bool {
     !names.is_empty() && !names.iter().any(|name| name.eq_ignore_ascii_case(standard))
 }
 
-fn service_accounts(flags: &FlagValues, tls: &Tls, errors: &mut OptionErrors) -> ServiceAccountConfig {
+fn service_accounts(
+    flags: &FlagValues,
+    tls: &Tls,
+    errors: &mut OptionErrors,
+    warnings: &mut Vec<String>,
+) -> ServiceAccountConfig {
     let issuers = flags.texts("service-account-issuer");
     for (at, issuer) in issuers.iter().enumerate() {
         // An issuer with a colon is a URL (RFC 7519, section 4.1.1).
@@ -118,11 +124,32 @@ fn service_accounts(flags: &FlagValues, tls: &Tls, errors: &mut OptionErrors) ->
         // As in kube-apiserver, the key of the serving certificate is the default.
         key_files: if key_files.is_empty() { serving_key.into_iter().collect() } else { key_files },
         signing_key_file: flags.path("service-account-signing-key-file"),
+        signing_endpoint: signing_endpoint(flags, warnings),
         lookup: flags.bool("service-account-lookup"),
         extend_expiration: flags.bool("service-account-extend-token-expiration"),
         max_expiration: Some(max_expiration).filter(|limit| !limit.is_zero()),
         issuers,
     }
+}
+
+/// `--service-account-signing-endpoint`, unless other flags contradict it.
+fn signing_endpoint(flags: &FlagValues, warnings: &mut Vec<String>) -> Option<PathBuf> {
+    const FLAG: &str = "service-account-signing-endpoint";
+    let socket = flags.path(FLAG)?;
+
+    let has_key_files = flags.path("service-account-signing-key-file").is_some()
+        || !flags.texts("service-account-key-file").is_empty();
+    if has_key_files {
+        warnings.push(format!(
+            "--{FLAG} has no effect: remove --service-account-signing-key-file and --service-account-key-file to use it"
+        ));
+        return None;
+    }
+    if flags.texts("service-account-issuer").is_empty() {
+        warnings.push(format!("--{FLAG} has no effect without --service-account-issuer"));
+        return None;
+    }
+    Some(socket)
 }
 
 fn oidc(flags: &FlagValues, errors: &mut OptionErrors) -> Option<OidcConfig> {
@@ -191,12 +218,25 @@ mod tests {
     fn service_account_keys_default_to_the_serving_key() {
         let config =
             authentication(&["--service-account-issuer=https://a", "--service-account-issuer=b"]).unwrap();
-        assert_eq!(config.service_accounts.key_files, [std::path::PathBuf::from("a.key")]);
+        assert_eq!(config.service_accounts.key_files, [PathBuf::from("a.key")]);
         assert_eq!(config.audiences(), ["https://a", "b"]);
         assert!(config.service_accounts.lookup && config.service_accounts.extend_expiration);
         let config = authentication(&["--api-audiences=x,y", "--service-account-key-file=b.pub"]).unwrap();
-        assert_eq!(config.service_accounts.key_files, [std::path::PathBuf::from("b.pub")]);
+        assert_eq!(config.service_accounts.key_files, [PathBuf::from("b.pub")]);
         assert_eq!(config.audiences(), ["x", "y"]);
+    }
+
+    #[test]
+    fn signing_endpoint_needs_an_issuer_and_no_key_files() {
+        let has_endpoint = |words: &[&str]| {
+            let words = [&["--service-account-signing-endpoint=@signer"], words].concat();
+            authentication(&words).unwrap().service_accounts.signing_endpoint.is_some()
+        };
+        let issuer = "--service-account-issuer=a";
+        assert!(has_endpoint(&[issuer]));
+        assert!(!has_endpoint(&[]));
+        assert!(!has_endpoint(&[issuer, "--service-account-key-file=a.pub"]));
+        assert!(!has_endpoint(&[issuer, "--service-account-signing-key-file=a.key"]));
     }
 
     #[test]

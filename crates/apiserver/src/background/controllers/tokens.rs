@@ -41,6 +41,12 @@ struct TokensController<'a> {
 /// Does nothing if the server has no key to sign tokens.
 pub(super) async fn run(server: Arc<Server>) {
     let Some(issuer) = &server.authentication.token_issuer else { return };
+    if issuer.external_signer().is_some() {
+        return tracing::warn!(
+            "legacy token Secrets are not filled, because the external signer limits the lifetime of tokens"
+        );
+    }
+
     let controller = TokensController {
         client: ControllerClient { server: &server, name: ControllerClient::TOKENS },
         issuer,

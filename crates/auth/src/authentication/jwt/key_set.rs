@@ -44,6 +44,11 @@ impl KeySet {
         &self.0
     }
 
+    /// Whether a key has this ID.
+    pub fn has(&self, id: &str) -> bool {
+        self.0.iter().any(|key| key.id() == id)
+    }
+
     /// Claims of a token that one of the keys signed with one of `algorithms`. A token that names a key can only be
     /// signed by that one.
     ///

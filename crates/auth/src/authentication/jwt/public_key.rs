@@ -131,6 +131,12 @@ impl PublicKey {
         Value::Map(jwk)
     }
 
+    /// The same key under another ID.
+    #[must_use]
+    pub fn with_id(self, id: String) -> PublicKey {
+        PublicKey { id, ..self }
+    }
+
     /// Key ID.
     pub fn id(&self) -> &str {
         &self.id

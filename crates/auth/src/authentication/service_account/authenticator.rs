@@ -1,9 +1,10 @@
 //! Authenticator for the tokens of service accounts.
 
+use super::keys::VerificationKeys;
 use super::legacy_token_uses::LegacyTokenUses;
 use super::objects::TokenObjects;
 use super::{bound, legacy};
-use crate::authentication::jwt::{Algorithm, Claims, Json, Jwt, KeySet};
+use crate::authentication::jwt::{Algorithm, Claims, Json, Jwt};
 use crate::authentication::token::{intersect_audiences, quoted};
 use crate::authentication::{TokenAuthenticator, TokenError, TokenUser};
 use futures_util::future::BoxFuture;
@@ -17,7 +18,7 @@ use std::sync::Arc;
 #[derive(Debug)]
 pub struct ServiceAccountTokens {
     issuers: Vec<String>,
-    keys: Arc<KeySet>,
+    keys: VerificationKeys,
     /// Audiences of this API server.
     audiences: Vec<String>,
     objects: Arc<TokenObjects>,
@@ -49,7 +50,7 @@ impl ServiceAccountTokens {
     /// Accepts legacy tokens, which are stored in Secrets. `lookup` is `None` if a token may be valid without its
     /// Secret.
     pub fn legacy(
-        keys: Arc<KeySet>,
+        keys: VerificationKeys,
         audiences: Vec<String>,
         objects: Arc<TokenObjects>,
         lookup: Option<Arc<LegacyTokenUses>>,
@@ -68,7 +69,7 @@ impl ServiceAccountTokens {
     /// Accepts the bound tokens of `issuers`.
     pub fn bound(
         issuers: Vec<String>,
-        keys: Arc<KeySet>,
+        keys: VerificationKeys,
         audiences: Vec<String>,
         objects: Arc<TokenObjects>,
     ) -> ServiceAccountTokens {
@@ -79,8 +80,8 @@ impl ServiceAccountTokens {
         let Some(jwt) = Jwt::parse(token).filter(|jwt| self.is_issuer(jwt.unverified_issuer())) else {
             return Ok(None);
         };
-        let claims =
-            self.keys.verify(&jwt, &Algorithm::ALL).map_err(|invalid| TokenError(invalid.to_string()))?;
+        let keys = self.keys.for_token(jwt.key_id()).await;
+        let claims = keys.verify(&jwt, &Algorithm::ALL).map_err(|invalid| TokenError(invalid.to_string()))?;
         if self.kind.has_duplicate_claims(jwt.unverified_payload()) {
             return Err(TokenError("json: duplicate key in object".to_owned()));
         }

@@ -2,26 +2,38 @@
 //!
 //! Upstream: serviceaccount.NewOpenIDMetadataProvider
 
-use crate::authentication::jwt::{KeySet, PublicKey};
+use super::keys::VerificationKeys;
+use crate::authentication::jwt::PublicKey;
 use bytes::Bytes;
 use http::Uri;
+use http::uri::Authority;
 use pintle_meta::Value;
 use pintle_meta::value::to_json;
 use std::collections::BTreeSet;
-use std::net::SocketAddr;
+use std::time::Duration;
 
 /// Path of the discovery document.
 pub const OPENID_CONFIGURATION_PATH: &str = "/.well-known/openid-configuration";
 /// Path of the JSON Web Key Set.
 pub const OPENID_KEYS_PATH: &str = "/openid/v1/jwks";
 
+/// Source of the discovery documents.
+#[derive(Clone, Debug)]
+pub struct IssuerDiscovery {
+    issuer: String,
+    jwks_uri: String,
+    keys: VerificationKeys,
+}
+
 /// Discovery documents in JSON.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct IssuerDiscovery {
+pub struct IssuerDocuments {
     /// Discovery document.
     pub configuration: Bytes,
     /// JSON Web Key Set.
     pub keys: Bytes,
+    /// Time for which others may cache them.
+    pub max_age: Duration,
 }
 
 /// Reason why the documents are not served.
@@ -39,40 +51,59 @@ pub enum DiscoveryError {
     /// The path of the document is appended to the URL.
     #[error("issuer URL may not include a fragment, got: {0}")]
     Fragment(String),
+    /// `--external-hostname` is no host.
+    #[error("attempted to build jwks_uri from external address {0}, but could not construct a valid URL")]
+    Address(String),
     /// There is nothing to publish.
     #[error("no keys provided for validating keyset")]
     NoKeys,
 }
 
 impl IssuerDiscovery {
-    /// Documents of `issuer`. Without `jwks_uri`, the keys are at `address`.
+    /// Documents of `issuer`. Without `jwks_uri`, the keys are at `address`, which is `host:port`.
     ///
     /// # Errors
     /// [`DiscoveryError`].
     pub fn new(
         issuer: &str,
         jwks_uri: Option<&str>,
-        address: SocketAddr,
-        keys: &KeySet,
+        address: &str,
+        keys: &VerificationKeys,
     ) -> Result<IssuerDiscovery, DiscoveryError> {
         check_issuer(issuer)?;
-        if keys.keys().is_empty() {
+        if keys.is_empty() {
             return Err(DiscoveryError::NoKeys);
         }
-        let jwks_uri = jwks_uri.map_or_else(|| format!("https://{address}{OPENID_KEYS_PATH}"), str::to_owned);
+
+        let jwks_uri = match jwks_uri {
+            Some(uri) => uri.to_owned(),
+            None if address.parse::<Authority>().is_ok() => format!("https://{address}{OPENID_KEYS_PATH}"),
+            None => return Err(DiscoveryError::Address(address.to_owned())),
+        };
+        Ok(IssuerDiscovery { issuer: issuer.to_owned(), jwks_uri, keys: keys.clone() })
+    }
+
+    /// The documents with the current keys; `None` while an external signer publishes none.
+    pub fn documents(&self) -> Option<IssuerDocuments> {
+        let (keys, max_age) = self.keys.published();
+        if keys.keys().is_empty() {
+            return None;
+        }
+
         let algorithms: BTreeSet<_> =
             keys.keys().iter().map(PublicKey::algorithm).map(|one| one.name()).collect();
         let list = |texts: &[&str]| texts.iter().map(|text| Value::from(*text)).collect::<Value>();
         let configuration = Value::from([
-            ("issuer", issuer.into()),
-            ("jwks_uri", jwks_uri.into()),
+            ("issuer", self.issuer.as_str().into()),
+            ("jwks_uri", self.jwks_uri.as_str().into()),
             ("response_types_supported", list(&["id_token"])),
             ("subject_types_supported", list(&["public"])),
             ("id_token_signing_alg_values_supported", list(&algorithms.into_iter().collect::<Vec<_>>())),
         ]);
-        Ok(IssuerDiscovery {
+        Some(IssuerDocuments {
             configuration: to_json(&configuration).into(),
             keys: to_json(&keys.to_jwks()).into(),
+            max_age,
         })
     }
 }
@@ -96,16 +127,19 @@ fn check_issuer(issuer: &str) -> Result<(), DiscoveryError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::authentication::jwt::keys_from_pem;
+    use crate::authentication::jwt::{KeySet, keys_from_pem};
+    use std::sync::Arc;
 
     #[test]
     fn documents_name_issuer_keys_and_algorithms() {
         let pem = [&rcgen::PKCS_ECDSA_P384_SHA384, &rcgen::PKCS_ECDSA_P256_SHA256]
             .map(|algorithm| rcgen::KeyPair::generate_for(algorithm).unwrap().serialize_pem())
             .concat();
-        let keys = KeySet::new(keys_from_pem(pem.as_bytes()));
-        let address = "[::1]:6443".parse().unwrap();
-        let documents = |issuer: &str, uri| IssuerDiscovery::new(issuer, uri, address, &keys);
+        let keys = VerificationKeys::Files(Arc::new(KeySet::new(keys_from_pem(pem.as_bytes()))));
+        let address = "[::1]:6443";
+        let documents = |issuer: &str, uri| {
+            IssuerDiscovery::new(issuer, uri, address, &keys).map(|discovery| discovery.documents().unwrap())
+        };
         let found = documents("https://a/b", None).unwrap();
         let want = r#"{"issuer":"https://a/b","jwks_uri":"https://[::1]:6443/openid/v1/jwks","response_types_supported":["id_token"],"subject_types_supported":["public"],"id_token_signing_alg_values_supported":["ES256","ES384"]}"#;
         assert_eq!(found.configuration, want);
@@ -122,8 +156,13 @@ mod tests {
             assert_eq!(documents(issuer, None), Err(error));
         }
         assert_eq!(
-            IssuerDiscovery::new("https://a", None, address, &KeySet::default()),
-            Err(DiscoveryError::NoKeys)
+            IssuerDiscovery::new("https://a", None, address, &VerificationKeys::Files(Arc::default()))
+                .unwrap_err(),
+            DiscoveryError::NoKeys
+        );
+        assert_eq!(
+            IssuerDiscovery::new("https://a", None, "https://b", &keys).unwrap_err(),
+            DiscoveryError::Address("https://b".to_owned())
         );
     }
 }

@@ -1,17 +1,42 @@
 //! Keys that sign and verify the tokens of service accounts.
 
+use super::external_signer::ExternalSigner;
 use crate::authentication::jwt::{KeySet, PublicKey, SigningKey, keys_from_pem};
 use pintle_config::ServiceAccountConfig;
 use pintle_x509::{PrivateKey, pem};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Time for which others may cache keys from files.
+const FILES_MAX_AGE: Duration = Duration::from_secs(60 * 60);
 
 /// Keys of the settings.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct ServiceAccountKeys {
     /// Keys that verify tokens.
-    pub public: KeySet,
-    /// Key that signs tokens.
-    pub signing: Option<SigningKey>,
+    pub public: VerificationKeys,
+    /// What signs tokens.
+    pub signing: Option<Signer>,
+}
+
+/// Source of the keys that verify tokens. Cheap to clone.
+#[derive(Clone, Debug)]
+pub enum VerificationKeys {
+    /// Files, which are read once.
+    Files(Arc<KeySet>),
+    /// The external signer, whose keys may change.
+    External(Arc<ExternalSigner>),
+}
+
+/// What signs tokens.
+#[derive(Debug)]
+pub enum Signer {
+    /// This process.
+    Key(Box<SigningKey>),
+    /// Another process.
+    External(Arc<ExternalSigner>),
 }
 
 /// Invalid key file.
@@ -33,8 +58,9 @@ enum KeyProblem {
 }
 
 impl ServiceAccountKeys {
-    /// Loads the keys. As in kube-apiserver, they are loaded once. Without files for public keys, the signing key
+    /// Loads the keys. As in kube-apiserver, files are loaded once. Without files for public keys, the signing key
     /// verifies tokens. `serving_key` is the default of these files, and may be of a type that can't verify tokens.
+    /// The keys of an external signer are fetched in the background.
     ///
     /// # Errors
     /// [`KeyFileError`] for a file without keys.
@@ -42,6 +68,12 @@ impl ServiceAccountKeys {
         config: &ServiceAccountConfig,
         serving_key: &Path,
     ) -> Result<ServiceAccountKeys, KeyFileError> {
+        if let Some(socket) = &config.signing_endpoint {
+            let signer = Arc::new(ExternalSigner::start(socket, config.max_expiration));
+            let public = VerificationKeys::External(Arc::clone(&signer));
+            return Ok(ServiceAccountKeys { public, signing: Some(Signer::External(signer)) });
+        }
+
         let invalid = |path: &Path, problem| KeyFileError { path: path.to_owned(), problem };
         let signing = config.signing_key_file.as_deref();
         let signing =
@@ -60,7 +92,40 @@ impl ServiceAccountKeys {
         if config.key_files.is_empty() {
             public.extend(signing.as_ref().map(|key| key.public_key().clone()));
         }
-        Ok(ServiceAccountKeys { public: KeySet::new(public), signing })
+        Ok(ServiceAccountKeys {
+            public: VerificationKeys::Files(Arc::new(KeySet::new(public))),
+            signing: signing.map(|key| Signer::Key(Box::new(key))),
+        })
+    }
+}
+
+impl VerificationKeys {
+    /// Whether there will never be a key.
+    pub fn is_empty(&self) -> bool {
+        matches!(self, VerificationKeys::Files(keys) if keys.keys().is_empty())
+    }
+
+    /// Keys for a token that names this key ID.
+    pub(super) async fn for_token(&self, id: &str) -> Arc<KeySet> {
+        match self {
+            VerificationKeys::Files(keys) => Arc::clone(keys),
+            VerificationKeys::External(signer) => {
+                signer.keys_with(id).await.map(|keys| Arc::clone(&keys.all)).unwrap_or_default()
+            }
+        }
+    }
+
+    /// Keys for the discovery documents, and the time for which others may cache them.
+    pub(super) fn published(&self) -> (Arc<KeySet>, Duration) {
+        match self {
+            VerificationKeys::Files(keys) => (Arc::clone(keys), FILES_MAX_AGE),
+            VerificationKeys::External(signer) => match signer.keys() {
+                Some(keys) => {
+                    (Arc::clone(&keys.published), keys.refresh_at.saturating_duration_since(Instant::now()))
+                }
+                None => (Arc::default(), Duration::ZERO),
+            },
+        }
     }
 }
 
@@ -108,7 +173,7 @@ mod tests {
             let signing_key_file = signing.cloned();
             let config = ServiceAccountConfig { key_files, signing_key_file, ..Default::default() };
             let keys = ServiceAccountKeys::load(&config, &directory.join(serving));
-            keys.map(|keys| keys.public.keys().len()).map_err(|error| error.to_string())
+            keys.map(|keys| keys.public.published().0.keys().len()).map_err(|error| error.to_string())
         };
         assert_eq!(load(&[&one, &two], None, ""), Ok(3));
         assert_eq!(load(&[], Some(&one), ""), Ok(1));

@@ -2,15 +2,15 @@
 //!
 //! Upstream: storage.TokenREST
 
+use super::external_signer::{ExternalSigner, SignerError};
+use super::keys::Signer;
 use super::legacy;
-use crate::authentication::jwt::SigningKey;
-use aws_lc_rs::error::Unspecified;
 use pintle_config::ServiceAccountConfig;
 use pintle_config::service_account::user_name;
 use pintle_meta::{FieldError, Map, Object, Value};
 
 /// Shortest lifetime that can be requested, in seconds.
-const EXPIRATION_MIN: i64 = 10 * 60;
+pub(super) const EXPIRATION_MIN: i64 = 10 * 60;
 /// Longest lifetime that can be requested, in seconds.
 const EXPIRATION_MAX: i64 = 1 << 32;
 /// Lifetime that admission requests for the tokens of pods, in seconds. It marks tokens whose clients may not read
@@ -26,7 +26,7 @@ const EXTENDED_EXPIRATION: i64 = 365 * 24 * 60 * 60;
 /// Issuer of tokens.
 #[derive(Debug)]
 pub struct TokenIssuer {
-    key: SigningKey,
+    signer: Signer,
     /// `iss` of the tokens.
     issuer: String,
     /// Audiences of this API server, which tokens have by default.
@@ -34,6 +34,20 @@ pub struct TokenIssuer {
     extend_expiration: bool,
     /// In seconds.
     max_expiration: Option<i64>,
+}
+
+/// Why there is no token.
+#[derive(Debug, thiserror::Error)]
+pub enum SignError {
+    /// The private key is unusable.
+    #[error("the key can't sign")]
+    Key,
+    /// An external signer only signs tokens that expire.
+    #[error("legacy tokens need --service-account-signing-key-file")]
+    Legacy,
+    /// The external signer has failed.
+    #[error(transparent)]
+    External(#[from] SignerError),
 }
 
 /// Object to which a token is bound besides its service account.
@@ -97,10 +111,10 @@ pub fn validate_token_request(request: &Value) -> Vec<FieldError> {
 }
 
 impl TokenIssuer {
-    /// Issues tokens for the first issuer of `config`, signed with `key`.
-    pub fn new(key: SigningKey, config: &ServiceAccountConfig, audiences: &[String]) -> TokenIssuer {
+    /// Issues tokens for the first issuer of `config`, signed by `signer`.
+    pub fn new(signer: Signer, config: &ServiceAccountConfig, audiences: &[String]) -> TokenIssuer {
         TokenIssuer {
-            key,
+            signer,
             issuer: config.issuers.first().cloned().unwrap_or_default(),
             audiences: audiences.to_vec(),
             extend_expiration: config.extend_expiration,
@@ -113,24 +127,49 @@ impl TokenIssuer {
         &self.audiences
     }
 
+    /// The process that signs the tokens, if it is another one.
+    pub fn external_signer(&self) -> Option<&ExternalSigner> {
+        match &self.signer {
+            Signer::Key(_) => None,
+            Signer::External(signer) => Some(signer),
+        }
+    }
+
     /// Lifetime of a token for which `requested` seconds were requested.
-    pub fn lifetime(&self, requested: i64, audiences: &[String], bound_to: &BoundObject<'_>) -> Lifetime {
-        let reported = self.max_expiration.map_or(requested, |max| requested.min(max));
+    ///
+    /// # Errors
+    /// If the limit of the external signer is not known yet.
+    pub fn lifetime(
+        &self,
+        requested: i64,
+        audiences: &[String],
+        bound_to: &BoundObject<'_>,
+    ) -> Result<Lifetime, SignError> {
+        let supported = match self.external_signer() {
+            Some(signer) => signer.keys().ok_or(SignerError::NotReady)?.max_expiration,
+            None => i64::MAX,
+        };
+        let reported = requested.min(supported).min(self.max_expiration.unwrap_or(i64::MAX));
+
         let is_for_server = audiences.iter().all(|audience| self.audiences.contains(audience));
         let is_for_pod = matches!(bound_to, BoundObject::Pod { .. });
         if self.extend_expiration && is_for_pod && reported == POD_EXPIRATION && is_for_server {
-            Lifetime { reported, actual: EXTENDED_EXPIRATION, warn_after: Some(reported) }
+            Ok(Lifetime { reported, actual: EXTENDED_EXPIRATION.min(supported), warn_after: Some(reported) })
         } else {
-            Lifetime { reported, actual: reported, warn_after: None }
+            Ok(Lifetime { reported, actual: reported, warn_after: None })
         }
     }
 
     /// Signs a new token.
     ///
     /// # Errors
-    /// If the key can't sign.
-    pub fn sign(&self, token: &NewToken<'_>) -> Result<String, Unspecified> {
-        self.key.sign(&self.claims(token))
+    /// [`SignError`].
+    pub async fn sign(&self, token: &NewToken<'_>) -> Result<String, SignError> {
+        let claims = self.claims(token);
+        match &self.signer {
+            Signer::Key(key) => key.sign(&claims).map_err(|_| SignError::Key),
+            Signer::External(signer) => Ok(signer.sign(&claims).await?),
+        }
     }
 
     /// Signs a legacy token, which is valid as long as `secret` has it.
@@ -138,16 +177,18 @@ impl TokenIssuer {
     /// Upstream: serviceaccount.LegacyClaims
     ///
     /// # Errors
-    /// If the key can't sign.
-    pub fn sign_legacy(&self, account: &Value, secret: &Value) -> Result<String, Unspecified> {
-        self.key.sign(&Value::from([
+    /// [`SignError`].
+    pub fn sign_legacy(&self, account: &Value, secret: &Value) -> Result<String, SignError> {
+        let Signer::Key(key) = &self.signer else { return Err(SignError::Legacy) };
+        let claims = Value::from([
             ("iss", legacy::ISSUER.into()),
             ("kubernetes.io/serviceaccount/namespace", account.namespace().into()),
             ("kubernetes.io/serviceaccount/secret.name", secret.name().into()),
             ("kubernetes.io/serviceaccount/service-account.name", account.name().into()),
             ("kubernetes.io/serviceaccount/service-account.uid", account.uid().into()),
             ("sub", user_name(account.namespace(), account.name()).into()),
-        ]))
+        ]);
+        key.sign(&claims).map_err(|_| SignError::Key)
     }
 
     /// Claims in the order of kube-apiserver, which sorts them.
@@ -201,6 +242,7 @@ fn objects(token: &NewToken<'_>) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::authentication::jwt::SigningKey;
     use pintle_meta::value::{parse, to_json};
     use std::time::Duration;
 
@@ -212,7 +254,8 @@ mod tests {
             ..Default::default()
         };
         change(&mut config);
-        TokenIssuer::new(SigningKey::from_pem(key.as_bytes()).unwrap(), &config, &["api".to_owned()])
+        let key = SigningKey::from_pem(key.as_bytes()).unwrap();
+        TokenIssuer::new(Signer::Key(Box::new(key)), &config, &["api".to_owned()])
     }
 
     #[test]
@@ -220,7 +263,7 @@ mod tests {
         let (pod, issuer) = (Value::map(), issuer(|_| {}));
         let pod = BoundObject::Pod { pod: &pod, node: None };
         let lifetime = |seconds, audience: &str, bound_to: &BoundObject<'_>| {
-            issuer.lifetime(seconds, &[audience.to_owned()], bound_to)
+            issuer.lifetime(seconds, &[audience.to_owned()], bound_to).unwrap()
         };
         let year = Lifetime { reported: 3607, actual: 31_536_000, warn_after: Some(3607) };
         let plain = |seconds| Lifetime { reported: seconds, actual: seconds, warn_after: None };
@@ -229,13 +272,13 @@ mod tests {
         assert_eq!(lifetime(3607, "vault", &pod), plain(3607));
         assert_eq!(lifetime(3607, "api", &BoundObject::None), plain(3607));
         let exact = self::issuer(|config| config.extend_expiration = false);
-        assert_eq!(exact.lifetime(3607, &["api".to_owned()], &pod), plain(3607));
+        assert_eq!(exact.lifetime(3607, &["api".to_owned()], &pod).unwrap(), plain(3607));
     }
 
     #[test]
     fn lifetime_is_limited() {
         let issuer = issuer(|config| config.max_expiration = Some(Duration::from_secs(7200)));
-        let lifetime = |seconds| issuer.lifetime(seconds, &[], &BoundObject::None).actual;
+        let lifetime = |seconds| issuer.lifetime(seconds, &[], &BoundObject::None).unwrap().actual;
         assert_eq!((lifetime(600), lifetime(7200), lifetime(7201)), (600, 7200, 7200));
     }
 

@@ -5,13 +5,10 @@
 use crate::request::respond::Route;
 use crate::server::Server;
 use http::{HeaderValue, header};
-use pintle_auth::{Authorized, OPENID_CONFIGURATION_PATH, OPENID_KEYS_PATH};
+use pintle_auth::{Authorized, IssuerDiscovery, OPENID_CONFIGURATION_PATH, OPENID_KEYS_PATH};
 use pintle_meta::Status;
 use pintle_transport::{Response, response};
 use std::sync::Arc;
-
-/// Other servers may cache the documents for an hour.
-const CACHE_CONTROL: HeaderValue = HeaderValue::from_static("public, max-age=3600");
 
 /// Paths of the documents, for the index.
 pub(super) fn paths(server: &Server) -> Vec<String> {
@@ -26,19 +23,23 @@ pub(super) fn paths(server: &Server) -> Vec<String> {
 /// # Errors
 /// 404 below the paths, 405 for methods other than GET, 406 if the client does not accept the media type.
 pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<Response, Status> {
-    let Some(discovery) = &server.authentication.issuer_discovery else { return Ok(super::not_found()) };
+    let documents = server.authentication.issuer_discovery.as_ref().and_then(IssuerDiscovery::documents);
+    let Some(documents) = documents else { return Ok(super::not_found()) };
     let head = &request.received.head;
     let path = request.received.info.path.as_str();
     const JSON: &[&str] = &["application/json"];
     const KEY_SET: &[&str] = &["application/jwk-set+json"];
     let (document, media_type) = match path.strip_suffix('/').unwrap_or(path) {
-        OPENID_CONFIGURATION_PATH => (&discovery.configuration, JSON),
-        OPENID_KEYS_PATH => (&discovery.keys, KEY_SET),
+        OPENID_CONFIGURATION_PATH => (documents.configuration, JSON),
+        OPENID_KEYS_PATH => (documents.keys, KEY_SET),
         _ => return Err(Status::no_such_path()),
     };
     super::only_get(head)?;
     Route { consumes: None, produces: media_type }.check(head)?;
-    let mut response = response::bytes(200, media_type[0], document.clone());
-    response.headers_mut().insert(header::CACHE_CONTROL, CACHE_CONTROL);
+    let mut response = response::bytes(200, media_type[0], document);
+    let caching = format!("public, max-age={}", documents.max_age.as_secs());
+    response
+        .headers_mut()
+        .insert(header::CACHE_CONTROL, HeaderValue::try_from(caching).expect("the text is ASCII"));
     Ok(response)
 }

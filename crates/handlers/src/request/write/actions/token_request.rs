@@ -8,7 +8,7 @@ use crate::request::write::{
     WriteContext, begin, field_manager, loopback, metadata, mutating_admission, validating_admission,
 };
 use crate::server::Server;
-use pintle_auth::{Authorized, BoundObject, NewToken, TokenIssuer, validate_token_request};
+use pintle_auth::{Authorized, BoundObject, NewToken, SignError, TokenIssuer, validate_token_request};
 use pintle_meta::time::Time;
 use pintle_meta::{FieldError, GroupResource, GroupVersion, GroupVersionKind, Object, Status, Value};
 use pintle_resources::{ResourceEndpoint, Warnings, check_object_name};
@@ -106,7 +106,7 @@ async fn issue(
     let bound = bound_object(ctx, &document).await?;
     let audiences: Vec<String> = document.texts_at(&["spec", "audiences"]).map(str::to_owned).collect();
     let requested = document.at(&["spec", "expirationSeconds"]).and_then(Value::as_int).unwrap_or_default();
-    let lifetime = issuer.lifetime(requested, &audiences, &bound.borrowed());
+    let lifetime = issuer.lifetime(requested, &audiences, &bound.borrowed()).map_err(not_generated)?;
     if lifetime.reported != requested {
         let reported = lifetime.reported;
         ctx.warnings
@@ -117,20 +117,24 @@ async fn issue(
     }
 
     let id = ctx.server.sources.uuid();
-    let token = issuer.sign(&NewToken {
+    let token = NewToken {
         service_account: &account,
         bound_to: bound.borrowed(),
         audiences: &audiences,
         lifetime,
         id: &id,
         now,
-    });
-    let token = token.map_err(|_| Status::internal("failed to generate token: the key can't sign"))?;
+    };
+    let token = issuer.sign(&token).await.map_err(not_generated)?;
 
     let expires = Time::from_unix(now.saturating_add(lifetime.reported)).to_value();
     let status = Value::from([("token", token.into()), ("expirationTimestamp", expires)]);
     set(ctx, &mut document, "status", status);
     Ok((document, id))
+}
+
+fn not_generated(error: SignError) -> Status {
+    Status::internal(format!("failed to generate token: {error}"))
 }
 
 /// Sets what the client left out, and removes a status.
