@@ -1,12 +1,15 @@
-//! DELETE of a collection: deletes the objects of a list, one after the other.
+//! DELETE of a collection: deletes the objects of a list, `--delete-collection-workers` at a time.
 
 use super::options::DeleteOptions;
 use crate::request::read::{ListOptions, ListQuery};
 use crate::request::respond::ListPage;
 use crate::request::write::{WriteContext, delete};
+use futures_util::stream::{FuturesUnordered, StreamExt};
 use pintle_config::cache_status;
 use pintle_meta::Status;
 use pintle_transport::{Incoming, Response};
+use pintle_watchcache::Entry;
+use std::sync::Arc;
 
 /// Page size if the client sets no limit, in objects. Only the metadata of the response depends on it.
 ///
@@ -27,9 +30,9 @@ pub(in crate::request::write) async fn delete_collection(
     encoder.list(deleted).await
 }
 
-/// Deletes the listed objects: one page if the client sets a limit, else all. The first object that can't be
-/// deleted ends it. Returns the deleted objects with the metadata of the first page. They are read from the
-/// same revision again, so that they are not kept in memory.
+/// Deletes the listed objects: one page if the client sets a limit, else all. Returns the deleted objects
+/// with the metadata of the first page. They are read from the same revision again, so that they are not kept
+/// in memory.
 async fn delete_listed(
     ctx: &WriteContext,
     mut list_options: ListOptions,
@@ -45,14 +48,43 @@ async fn delete_listed(
     let page = query.page(all.clone()).await?;
     let listed = if is_one_page { page } else { ListPage { objects: all, ..page } };
 
-    let mut objects = listed.objects.clone();
-    while let Some(entry) = objects.next().await.map_err(cache_status)? {
-        let object_ctx = WriteContext { namespace: entry.namespace().into(), ..ctx.clone() };
-        if let Err(status) = delete::delete_object(&object_ctx, entry.name(), options).await
-            && status.code != 404
-        {
-            return Err(status);
-        }
-    }
+    delete_all(ctx, &listed, options).await?;
     Ok(listed)
+}
+
+/// Each object that can't be deleted ends one worker; the others go on. Returns the first error.
+///
+/// Upstream: registry.Store.DeleteCollection
+async fn delete_all(ctx: &WriteContext, listed: &ListPage, options: &DeleteOptions) -> Result<(), Status> {
+    let mut objects = listed.objects.clone();
+    let mut workers = ctx.server.config.deletion.collection_workers;
+    let mut running = FuturesUnordered::new();
+    let mut outcome = Ok(());
+
+    loop {
+        while running.len() < workers {
+            match objects.next().await {
+                Ok(Some(entry)) => running.push(delete_entry(ctx, entry, options)),
+                // The deletes that have begun still finish.
+                end => {
+                    outcome = outcome.and(end.map(drop).map_err(cache_status));
+                    workers = 0;
+                }
+            }
+        }
+
+        let Some(deleted) = running.next().await else { return outcome };
+        if deleted.is_err() {
+            workers = workers.saturating_sub(1);
+        }
+        outcome = outcome.and(deleted);
+    }
+}
+
+async fn delete_entry(ctx: &WriteContext, entry: Arc<Entry>, options: &DeleteOptions) -> Result<(), Status> {
+    let ctx = WriteContext { namespace: entry.namespace().into(), ..ctx.clone() };
+    match delete::delete_object(&ctx, entry.name(), options).await {
+        Err(status) if status.code != 404 => Err(status),
+        _ => Ok(()),
+    }
 }

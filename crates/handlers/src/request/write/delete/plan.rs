@@ -126,9 +126,14 @@ fn set_deletion(ctx: &WriteContext, object: &mut Value, until: i64, seconds: i64
 
 /// Sets the finalizers that tell the garbage collector what to do with dependents.
 fn set_propagation(ctx: &WriteContext, object: &mut Value, options: &DeleteOptions) {
-    if ctx.endpoint.resource.strategy.first_delete_ignores_propagation()
-        && object.deletion_timestamp().is_none()
-    {
+    let strategy = &ctx.endpoint.resource.strategy;
+    let is_first_delete = object.deletion_timestamp().is_none();
+    if is_first_delete && strategy.first_delete_ignores_propagation() {
+        return;
+    }
+    // As in kube-apiserver, the flag does not apply to the first delete of a namespace.
+    let is_custom = is_first_delete && strategy.has_custom_delete();
+    if !ctx.server.config.deletion.garbage_collection && !is_custom {
         return;
     }
 

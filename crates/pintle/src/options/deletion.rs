@@ -1,0 +1,14 @@
+//! Flags of deletes.
+
+use crate::flags::FlagValues;
+use pintle_config::DeletionConfig;
+
+/// Reads the settings. As in kube-apiserver, there is always at least one worker.
+pub(super) fn read(flags: &FlagValues) -> DeletionConfig {
+    DeletionConfig {
+        garbage_collection: flags.bool("enable-garbage-collector"),
+        collection_workers: usize::try_from(flags.int("delete-collection-workers"))
+            .unwrap_or_default()
+            .max(1),
+    }
+}
