@@ -49,7 +49,7 @@ fn api_service(config: &Config) -> Value {
         ("name", "https".into()),
         ("protocol", "TCP".into()),
         ("port", API_PORT.into()),
-        ("targetPort", i64::from(config.bind_address.port()).into()),
+        ("targetPort", i64::from(config.advertised_port(config.bind_address.port())).into()),
     ]);
     let node_port = config.membership.service_node_port;
     if let (Some(number), Some(slot)) = (node_port, port.entry_at(&["nodePort"])) {

@@ -9,6 +9,7 @@
 //! [`respond_to`] is around them: it opens the audit record once the user is known, and turns every outcome
 //! into a response.
 
+mod browser_headers;
 mod measure;
 pub(crate) mod read;
 pub(crate) mod receive;
@@ -18,6 +19,7 @@ pub(crate) mod route;
 pub(crate) mod write;
 
 use crate::server::Server;
+use browser_headers::BrowserHeaders;
 use futures_util::FutureExt;
 use measure::Measurement;
 use pintle_audit::Audit;
@@ -48,7 +50,10 @@ impl Handler for RequestHandler {
         let server = Arc::clone(&self.0);
         async move {
             let is_head = request.method() == http::Method::HEAD;
-            let response = respond_to(server, request, client).await;
+            let browser_headers = BrowserHeaders::for_request(&server.config.serving, request.headers());
+
+            let mut response = respond_to(server, request, client).await;
+            browser_headers.write(response.headers_mut());
             if is_head { response::without_body(response) } else { response }
         }
     }
@@ -69,6 +74,9 @@ async fn respond_to(
     };
     if let Some(response) = retry_after::rejection(&server, &received) {
         return respond::finish(response, &received.audit_id, &warnings);
+    }
+    if browser_headers::is_preflight(&server.config.serving, &received.head) {
+        return respond::finish(response::empty(204), &received.audit_id, &warnings);
     }
     let measurement = Measurement::begin(&server, &received);
     let (head, audit_id, deadline) =

@@ -61,7 +61,7 @@ fn default(flag: &Flag) -> String {
 
 /// List of the flags without effect, by group.
 fn without_effect(flags: &FlagTable) -> String {
-    let mut text = "Accepted without effect, because their feature is not implemented yet:\n".to_owned();
+    let mut text = "Accepted without effect; the log says why:\n".to_owned();
     let mut group = "";
     let waits = |flag: &&Flag| {
         !flag.hidden && matches!(support(flag.name), Support::Pending(_) | Support::NoEffect(_))
@@ -92,10 +92,7 @@ mod tests {
         let long = command.render_long_help().to_string();
         assert!(short.contains("Secure serving flags:") && short.contains("--secure-port <number>"));
         assert!(short.contains("[default: 6443]"));
-        assert!(
-            !short.contains("--egress-selector-config-file")
-                && long.contains("--egress-selector-config-file")
-        );
+        assert!(!short.contains("--debug-socket-path") && long.contains("--debug-socket-path"));
         assert!(long.contains("Auditing flags:\n"));
         assert!(!long.contains("--kubelet-read-only-port"));
     }

@@ -13,10 +13,12 @@ const HIDDEN: [(&str, &str, &str); 4] = [
 ];
 
 /// Flags that kube-apiserver does not have: group, name, type, default.
-const OWN: [(&str, &str, &str, &str); 13] = [
+const OWN: [(&str, &str, &str, &str); 14] = [
     ("Generic", "controllers", "bool", "false"),
     ("Generic", "root-ca-file", "string", ""),
     ("Generic", "connection-max-age", "duration", "0s"),
+    // k3s adds it to kube-apiserver, and always sets it.
+    ("Secure serving", "advertise-port", "int", ""),
     ("Authorization", "aggregated-cluster-roles", "bool", "false"),
     ("Admission", "default-service-accounts", "bool", "false"),
     ("Admission", "webhook-circuit-breaker", "bool", "true"),

@@ -45,6 +45,11 @@ const NOT_SPOKEN: [&str; 19] = [
     "TLS_RSA_WITH_RC4_128_SHA",
 ];
 
+/// Supported key exchanges by IANA number: P-256, P-384, X25519, SecP256r1MLKEM768, X25519MLKEM768.
+const KEY_EXCHANGES: [u16; 5] = [23, 24, 29, 4587, 4588];
+/// Those that only kube-apiserver supports: P-521, SecP384r1MLKEM1024.
+const MISSING_KEY_EXCHANGES: [i32; 2] = [25, 4589];
+
 /// Reads the TLS options of the server.
 pub(super) fn read(flags: &FlagValues, errors: &mut OptionErrors, warnings: &mut Vec<String>) -> Tls {
     let names = flags.list("tls-cipher-suites");
@@ -118,9 +123,53 @@ pub(crate) fn cipher_suites(
     Ok(suites)
 }
 
+/// Supported key exchanges of `--tls-curve-preferences`.
+///
+/// Upstream: flag.TLSCurvePreferences
+///
+/// # Errors
+/// If a number is unknown or repeated, or no supported one is left.
+pub(super) fn key_exchanges(numbers: &[i32], warnings: &mut Vec<String>) -> Result<Vec<u16>, String> {
+    const FLAG: &str = "--tls-curve-preferences";
+    let choice = format!("supported: {KEY_EXCHANGES:?}");
+    // Earlier releases accepted it as the zero value of the flag.
+    if numbers == [0] {
+        return Ok(Vec::new());
+    }
+
+    let mut supported = Vec::new();
+    for (index, number) in numbers.iter().enumerate() {
+        if numbers[..index].contains(number) {
+            return Err(format!("{FLAG}: duplicate curve preference {number}"));
+        }
+        match KEY_EXCHANGES.into_iter().find(|known| i32::from(*known) == *number) {
+            Some(known) => supported.push(known),
+            None if MISSING_KEY_EXCHANGES.contains(number) => {
+                warnings.push(format!("{FLAG}: {number} is not supported and ignored"));
+            }
+            None => return Err(format!("{FLAG}: {number} is not a key exchange; {choice}")),
+        }
+    }
+
+    if supported.is_empty() && !numbers.is_empty() {
+        return Err(format!("{FLAG} has no supported key exchange; {choice}"));
+    }
+    Ok(supported)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn list_of_key_exchanges_never_falls_back_to_the_default() {
+        let mut warnings = Vec::new();
+        assert_eq!(key_exchanges(&[4588, 25, 23], &mut warnings), Ok(vec![4588, 23]));
+        assert_eq!(warnings, ["--tls-curve-preferences: 25 is not supported and ignored"]);
+        for invalid in [&[25][..], &[23, 23], &[23, 0], &[23, 65_559]] {
+            assert!(key_exchanges(invalid, &mut warnings).is_err(), "{invalid:?}");
+        }
+    }
 
     #[test]
     fn insecure_cipher_suites_are_never_offered() {

@@ -33,7 +33,8 @@ pub(super) async fn publish(
 async fn try_publish(server: &Arc<Server>, required: Addresses<'_>, ports: Ports) -> Result<(), Status> {
     let Some(endpoint) = server.served().preferred("", "endpoints") else { return Ok(()) };
     let found = loopback::get_stored(server, &endpoint, &named()).await?;
-    let changed = objects::endpoints(found.as_ref(), required, server.address.port(), ports);
+    let port = server.config.advertised_port(server.address.port());
+    let changed = objects::endpoints(found.as_ref(), required, port, ports);
     let endpoints = match (found, changed) {
         // A server that stops does not create them.
         (None, _) if stopping(server).now_or_never().is_some() => return Ok(()),

@@ -6,7 +6,6 @@ use pintle_meta::{Map, Str, Value};
 use pintle_resources::{ServedResources, ServedVersion};
 use pintle_schema::Resource;
 use pintle_schema::resource::{Scope, Subresource, Verb, Verbs};
-use std::net::SocketAddr;
 
 /// Verbs of custom resources, in kube-apiserver's order.
 const CUSTOM_VERBS: [Verb; 8] = [
@@ -21,12 +20,11 @@ const CUSTOM_VERBS: [Verb; 8] = [
 ];
 
 /// `/api`: the versions of the core group, and the address of this server.
-pub(super) fn core(served: &ServedResources, address: SocketAddr) -> Value {
+pub(super) fn core(served: &ServedResources, address: &str) -> Value {
     let versions = served.group("").map(|group| {
         group.versions.iter().map(|version| Value::from(version.version.clone())).collect::<Value>()
     });
-    let address =
-        Value::from([("clientCIDR", "0.0.0.0/0".into()), ("serverAddress", address.to_string().into())]);
+    let address = Value::from([("clientCIDR", "0.0.0.0/0".into()), ("serverAddress", address.into())]);
     Value::from([
         ("kind", "APIVersions".into()),
         ("versions", versions.unwrap_or_default()),
