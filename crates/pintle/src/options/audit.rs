@@ -14,8 +14,7 @@ pub(super) fn read(flags: &FlagValues, errors: &mut OptionErrors, warnings: &mut
     let has_backend = config.log.is_some() || config.webhook.is_some();
     if config.policy_file.is_some() && !has_backend {
         warnings.push(
-            "--audit-policy-file has no effect without --audit-log-path or --audit-webhook-config-file"
-                .to_owned(),
+            "no requests are audited without --audit-log-path or --audit-webhook-config-file".to_owned(),
         );
     }
     if config.policy_file.is_none() && has_backend {
@@ -150,7 +149,7 @@ mod tests {
     fn policy_without_backend_is_warned_about() {
         assert_eq!(audit(&[]).unwrap().1, [""; 0]);
         let warnings = audit(&["--audit-policy-file=p"]).unwrap().1;
-        assert!(warnings[0].starts_with("--audit-policy-file has no effect without --audit-log-path"));
+        assert!(warnings[0].starts_with("no requests are audited without --audit-log-path"));
         assert_eq!(
             audit(&["--audit-log-path=a"]).unwrap().1,
             ["no requests are audited without --audit-policy-file"]

@@ -1,0 +1,93 @@
+//! The command lines that distributions generate start the server, and it lacks no feature for them.
+//!
+//! Each text file has the flags of one distribution, then its configuration files, each after a line `=== name`.
+//! Paths, addresses and keys are those of the test.
+
+use pintle_tests::member::{Member, Plan};
+use pintle_tests::{Apiserver, Connection, Directory, Protocol, TOKEN, issue};
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+const DISTRIBUTIONS: [(&str, &str); 6] = [
+    ("kubeadm", include_str!("kubeadm.txt")),
+    ("kOps", include_str!("kops.txt")),
+    ("k3s", include_str!("k3s.txt")),
+    ("Talos", include_str!("talos.txt")),
+    ("Gardener", include_str!("gardener.txt")),
+    ("Kamaji", include_str!("kamaji.txt")),
+];
+/// A free port on loopback, and a log that names it. The last value of a flag counts.
+const OF_THE_TEST: [&str; 3] = ["--bind-address=127.0.0.1", "--secure-port=0", "--v=4"];
+/// Words with which the log reports a missing feature.
+const MISSING: [&str; 5] = ["no effect", "not implemented", "not supported", "ignor", "not served"];
+/// Flags of flow control, which is not implemented.
+const FLOW_CONTROL: [&str; 2] = ["--max-requests-inflight", "--max-mutating-requests-inflight"];
+const READY_TIMEOUT: Duration = Duration::from_secs(90);
+
+/// Starts a storage cluster that requires client certificates, and returns its URL.
+fn storage(directory: &Directory, name: &str) -> (String, Member) {
+    let mut plan = Plan::new(1, name);
+    plan.clients[0] = plan.clients[0].replace("http:", "https:");
+
+    let file = |flag: &str, name: &str| format!("{flag}={}", directory.path().join(name).display());
+    let flags: [&str; 5] = [
+        &format!("--initial-cluster={}", plan.initial_cluster()),
+        &file("--cert-file", "server.crt"),
+        &file("--key-file", "server.key"),
+        &file("--trusted-ca-file", "ca.crt"),
+        "--client-cert-auth",
+    ];
+    let member = plan.start_with(0, &directory.path().join(name), &flags);
+    (plan.clients.remove(0), member)
+}
+
+/// Writes the files of a distribution, and starts a server with its flags.
+fn start(directory: &Directory, text: &str) -> Apiserver {
+    let mut sections = text.split("\n=== ");
+    let flags = sections.next().unwrap().lines().filter(|line| !line.starts_with('#'));
+    let flags: Vec<&str> = flags.chain(OF_THE_TEST).collect();
+
+    for section in sections {
+        let (name, content) = section.split_once('\n').unwrap();
+        directory.write(name, content);
+    }
+    Apiserver::start(&flags)
+}
+
+async fn until_ready(server: &Apiserver, directory: &Directory) {
+    let mut client =
+        Connection::to(server.address(), &directory.path().join("ca.crt"), Protocol::H2).await.unwrap();
+    let begun = Instant::now();
+    loop {
+        let reply = client.get("/readyz", &[("authorization", TOKEN)]).await;
+        if reply.status == 200 {
+            return;
+        }
+        assert!(begun.elapsed() < READY_TIMEOUT, "{}", reply.text());
+        sleep(Duration::from_millis(50)).await;
+    }
+}
+
+#[tokio::test]
+async fn default_command_lines_start_without_a_missing_feature() {
+    let directory = Directory::new();
+    let front_proxy = directory.path().join("front-proxy");
+    std::fs::create_dir(&front_proxy).unwrap();
+    issue(&front_proxy, &["client"]);
+    issue(directory.path(), &["server", "client"]);
+    // They share the storage, so that the bootstrap objects are not created six times.
+    let (main, _main) = storage(&directory, "main");
+    let (events, _events) = storage(&directory, "events");
+
+    for (name, text) in DISTRIBUTIONS {
+        let text = text.replace("$DIR", directory.path().to_str().unwrap());
+        let server = start(&directory, &text.replace("$MAIN", &main).replace("$EVENTS", &events));
+        until_ready(&server, &directory).await;
+
+        for warning in server.log().lines().filter(|line| line.contains("WARN")) {
+            let is_missing = MISSING.iter().any(|words| warning.contains(words));
+            let is_flow_control = FLOW_CONTROL.iter().any(|flag| warning.contains(flag));
+            assert!(!is_missing || is_flow_control, "{name}: {warning}");
+        }
+    }
+}
