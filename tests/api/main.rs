@@ -1,6 +1,10 @@
 //! Behavior of the API, tested with requests to running servers.
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
+mod distributions;
+mod egress;
+mod grpc;
+
 mod access;
 mod admission;
 mod aggregation;
@@ -19,6 +23,7 @@ mod metrics;
 mod ownership;
 mod protobuf;
 mod services;
+mod serving;
 #[path = "../../crates/catalog/tests/shared/mod.rs"]
 mod shared;
 mod tracing;

@@ -37,6 +37,7 @@ pub use settings::{
     MembershipConfig, NamedCertificate, OidcConfig, ServiceAccountConfig, StoredAs, TlsFiles, TlsVersion,
     TokenWebhookConfig, after_json_object, check_single_document, unknown_fields, warn_ignored,
 };
+pub use settings::{DeletionConfig, Egress, EgressSelector, Network, ServingConfig, TcpProxy};
 pub use shared_leases::SharedLeases;
 pub use shutdown::ShutdownSignals;
 pub use sources::{Sources, micro_time};

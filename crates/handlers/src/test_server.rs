@@ -27,15 +27,17 @@ pub fn test_server(storage: Arc<dyn Storage>, tasks: &TaskTracker, halt: Cancell
         tasks,
         halt,
     );
-    let (authorization, services) =
-        (Arc::new(Authorization::default()), pintle_resources::ClusterServices::new(&cache, false));
+    let (authorization, services) = (
+        Arc::new(Authorization::default()),
+        pintle_resources::ClusterServices::new(&cache, false, &config.egress),
+    );
     Arc::new(Server::new(ServerParts {
         admission: pintle_admission::Admission::new(&config.admission, &cache, &authorization, &services)
             .expect("default settings are valid"),
         aggregation: pintle_resources::Aggregation::new(&config.aggregation, &services)
             .expect("default settings are valid"),
         services,
-        kubelets: Kubelets::load(&Default::default()).expect("default settings are valid"),
+        kubelets: Kubelets::load(&Default::default(), &config.egress).expect("default settings are valid"),
         loopback: &crate::request::write::loopback::Loopback,
         upgraded_connections: Default::default(),
         audit: Default::default(),
@@ -87,6 +89,9 @@ fn config() -> Config {
         request_timeout: minute,
         min_request_timeout: minute,
         connections: Connections::default(),
+        serving: Default::default(),
+        egress: Default::default(),
+        deletion: Default::default(),
         watch_history_bytes: 1 << 20,
         storage_prefix: "/registry/".to_owned(),
         stored_as: StoredAs::Json,

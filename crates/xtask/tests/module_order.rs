@@ -251,7 +251,7 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
     },
     ModuleOrder {
         directory: "transport/src",
-        levels: &[&["kubelet", "spdy", "webhook_client"], &["http_client"], &["server"]],
+        levels: &[&["kubelet", "spdy", "webhook_client"], &["http_client"], &["grpc", "server"]],
     },
     ModuleOrder {
         directory: "config/src",
@@ -272,7 +272,12 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
     },
     ModuleOrder {
         directory: "handlers/src/request",
-        levels: &[&["route"], &["write"], &["read", "receive"], &["measure", "respond", "retry_after"]],
+        levels: &[
+            &["route"],
+            &["write"],
+            &["read", "receive"],
+            &["browser_headers", "measure", "respond", "retry_after"],
+        ],
     },
     ModuleOrder {
         directory: "raftstore/src",

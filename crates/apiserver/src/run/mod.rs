@@ -150,11 +150,12 @@ async fn start_and_serve(
     stopping: ShutdownSignals,
 ) -> Result<SocketAddr, StartError> {
     describe_metrics();
-    let tls = server_tls(&config.tls, config.authentication.front_proxy.client_ca.as_deref())?;
-    let kubelets = Kubelets::load(&config.kubelets)?;
+    let tls =
+        server_tls(&config.tls, &config.serving, config.authentication.front_proxy.client_ca.as_deref())?;
+    let kubelets = Kubelets::load(&config.kubelets, &config.egress)?;
     let configured = ConfiguredAuthorizers::read(&mut config.authorization)?;
-    let audit = Audit::start(&config.audit, Sources)?;
-    let frontend = frontend.bind(config.bind_address).await?;
+    let audit = Audit::start(&config.audit, &config.egress, Sources)?;
+    let frontend = frontend.bind(&config)?;
     let address = frontend.address();
     tracing::debug!(%address, "listening");
     let tasks = TaskTracker::new();
@@ -165,13 +166,18 @@ async fn start_and_serve(
     let cache = WatchCache::start(Arc::clone(&storage), cache_config, &tasks, halt.clone());
     let phases = ShutdownPhases { announced: stopping.announced.clone(), ..ShutdownPhases::default() };
     let rbac = Rbac::new(&cache);
-    let authorizers = configured.create(&rbac, &cache)?;
-    let advertised = SocketAddr::new(config.advertise_address, address.port());
-    let service_accounts = service_accounts::service_accounts(&config, &cache, advertised)?;
-    let authenticators =
-        authentication::authentication(&config.authentication, tls.clone(), service_accounts)?;
-    let (authorization, services) =
-        (Arc::new(authorizers.authorization), ClusterServices::new(&cache, config.route_to_endpoints));
+    let authorizers = configured.create(&rbac, &cache, &config.egress)?;
+    let service_accounts = service_accounts::service_accounts(&config, &cache, address.port())?;
+    let authenticators = authentication::authentication(
+        &config.authentication,
+        &config.egress,
+        tls.clone(),
+        service_accounts,
+    )?;
+    let (authorization, services) = (
+        Arc::new(authorizers.authorization),
+        ClusterServices::new(&cache, config.route_to_endpoints, &config.egress),
+    );
     services.set_loopback(address, authenticators.loopback_token);
     let server = Arc::new(Server::new(ServerParts {
         admission: Admission::new(&config.admission, &cache, &authorization, &services)?,

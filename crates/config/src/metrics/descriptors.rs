@@ -66,6 +66,9 @@ const ACCESS_SECONDS: &[f64] = &[
 const WORK_QUEUE_SECONDS: &[f64] =
     &[1e-8, 1e-7, 1e-6, 9.999_999_999_999_999e-6, 9.999_999_999_999_999e-5, 0.001, 0.01, 0.1, 1.0, 10.0];
 const REST_CLIENT_SECONDS: &[f64] = &[0.005, 0.025, 0.1, 0.25, 0.5, 1.0, 2.0, 4.0, 8.0, 15.0, 30.0, 60.0];
+const EGRESS_SECONDS: &[f64] = &[0.005, 0.025, 0.1, 0.5, 2.5, 12.5];
+const SIGNER_SECONDS: &[f64] =
+    &[0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0, 60.0];
 /// Half an hour to a year.
 const CERTIFICATE_SECONDS: &[f64] = &[
     0.0,
@@ -236,6 +239,54 @@ pub(crate) const DESCRIPTORS: &[Descriptor] = &[
         Gauge,
         Stable,
         "Largest number of requests that were executed at a time in the last second, without long-running ones.",
+    ),
+    new(
+        "apiserver_egress_dialer_dial_duration_seconds",
+        Histogram(EGRESS_SECONDS),
+        Alpha,
+        "Time to open a connection through a proxy of the egress selector.",
+    ),
+    new(
+        "apiserver_egress_dialer_dial_failure_count",
+        Counter,
+        Alpha,
+        "Connections through a proxy of the egress selector that failed, by stage.",
+    ),
+    new(
+        "apiserver_egress_dialer_dial_start_total",
+        Counter,
+        Alpha,
+        "Attempts to connect through a proxy of the egress selector.",
+    ),
+    new(
+        "apiserver_externaljwt_fetch_keys_data_timestamp",
+        Gauge,
+        Alpha,
+        "Unix time at which the external signer has read the keys that it sent last.",
+    ),
+    new(
+        "apiserver_externaljwt_fetch_keys_request_total",
+        Counter,
+        Alpha,
+        "Attempts to fetch the keys of the external signer.",
+    ),
+    new(
+        "apiserver_externaljwt_fetch_keys_success_timestamp",
+        Gauge,
+        Alpha,
+        "Unix time at which the external signer last sent valid keys.",
+    ),
+    new(
+        "apiserver_externaljwt_request_duration_seconds",
+        Histogram(SIGNER_SECONDS),
+        Alpha,
+        "Duration of calls to the external signer.",
+    ),
+    new(
+        "apiserver_externaljwt_sign_request_total",
+        Counter,
+        Alpha,
+        "Attempts to sign a token with the external signer.",
     ),
     new("apiserver_longrunning_requests", Gauge, Stable, "Open long-running requests, such as watches."),
     new(

@@ -4,10 +4,13 @@
 mod audit;
 mod authentication;
 mod authorization;
+mod deletion;
 mod document;
+mod egress;
 mod expiry;
 mod ignored;
 mod membership;
+mod serving;
 
 pub use audit::{
     AuditConfig, AuditDelivery, AuditLogConfig, AuditMode, AuditThrottle, AuditTruncate, AuditWebhookConfig,
@@ -16,12 +19,15 @@ pub use authentication::{
     AuthenticationConfig, FrontProxyConfig, OidcConfig, ServiceAccountConfig, TokenWebhookConfig,
 };
 pub use authorization::{AuthorizationConfig, AuthorizationMode, AuthorizationWebhookConfig, FailurePolicy};
+pub use deletion::DeletionConfig;
 pub use document::ConfigurationKind;
+pub use egress::{Egress, EgressSelector, Network, TcpProxy};
 pub use expiry::ExpiryConfig;
 pub use ignored::{after_json_object, check_single_document, unknown_fields, warn_ignored};
 pub use membership::{EndpointReconciler, MembershipConfig};
 pub use pintle_schema::form::StoredAs;
 pub use pintle_tls::NamedCertificate;
+pub use serving::ServingConfig;
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
@@ -68,6 +74,12 @@ pub struct Config {
     pub min_request_timeout: Duration,
     /// Limits of client connections.
     pub connections: Connections,
+    /// Settings of the HTTPS port.
+    pub serving: ServingConfig,
+    /// Proxies for outgoing connections.
+    pub egress: EgressSelector,
+    /// Settings of deletes.
+    pub deletion: DeletionConfig,
     /// Settings of the kubelet client.
     pub kubelets: KubeletClient,
     /// Size in bytes of the watch cache's history: replaced and deleted values, for watches that start at an old

@@ -10,8 +10,8 @@ use super::flag_values::FlagValues;
 pub(crate) enum Support {
     /// Implemented; holds the help text.
     Implemented(&'static str),
-    /// Accepted with a warning until the named feature is implemented.
-    Pending(&'static str),
+    /// Accepted with a warning until the feature is implemented.
+    Pending(PendingFeature),
     /// Accepted with a warning that gives this reason: there is nothing to configure.
     NoEffect(&'static str),
     /// Rejected at start for this reason: ignoring the flag would be less secure than what it requests.
@@ -21,6 +21,19 @@ pub(crate) enum Support {
 /// Implemented flags with their help texts.
 const IMPLEMENTED: &[(&str, &str)] = &[
     ("advertise-address", "IP address on which the API server is advertised to members of the cluster"),
+    ("advertise-port", "Port on which the API server is advertised, as in k3s; --secure-port if not set"),
+    (
+        "external-hostname",
+        "Host, with or without a port, in the URLs of discovery documents; --advertise-address if not set",
+    ),
+    (
+        "cors-allowed-origins",
+        r"Regular expressions for the origins of web pages that may call the API, such as //example\.com(:|$)",
+    ),
+    (
+        "strict-transport-security-directives",
+        "Directives of the response header Strict-Transport-Security: max-age=SECONDS, includeSubDomains, preload",
+    ),
     (
         "endpoint-reconciler-type",
         "How the endpoints of the Service `kubernetes` are kept: lease, none, or master-count (deprecated)",
@@ -46,6 +59,11 @@ const IMPLEMENTED: &[(&str, &str)] = &[
         "lease-reuse-duration-seconds",
         "Number of seconds in which new Events share one storage lease; at most 5 % of --event-ttl",
     ),
+    (
+        "enable-garbage-collector",
+        "Add the finalizers of foreground and orphan deletion; must match the flag of the controller manager",
+    ),
+    ("delete-collection-workers", "Number of objects that a DELETE of a collection deletes at the same time"),
     ("allow-privileged", "Allow privileged containers"),
     (
         "min-request-timeout",
@@ -137,6 +155,17 @@ const IMPLEMENTED: &[(&str, &str)] = &[
         "Certificate and key for single names of the server (SNI): certificate,key or certificate,key:*.example.com,example.com; \
          may be repeated",
     ),
+    (
+        "tls-curve-preferences",
+        "Key exchanges by number, in any order: 23 (P-256), 24 (P-384), 29 (X25519), 4587 (SecP256r1MLKEM768), \
+         4588 (X25519MLKEM768)",
+    ),
+    ("disable-http2-serving", "Serve only HTTP/1.1"),
+    ("permit-port-sharing", "Let several servers listen on the same address and port (SO_REUSEPORT)"),
+    (
+        "permit-address-sharing",
+        "Listen with SO_REUSEADDR; as in kube-apiserver on Linux, the server does that without this flag, too",
+    ),
     ("tls-min-version", "Minimum TLS version: VersionTLS12 or VersionTLS13"),
     ("tls-cipher-suites", "List of cipher suites for TLS 1.2, comma separated; all secure ones if not set"),
     (
@@ -204,6 +233,10 @@ const IMPLEMENTED: &[(&str, &str)] = &[
         "PEM file with keys that verify service account tokens; may be repeated. --tls-private-key-file if not set",
     ),
     ("service-account-signing-key-file", "PEM file with the private key that signs service account tokens"),
+    (
+        "service-account-signing-endpoint",
+        "Unix socket of a process that signs service account tokens and has their public keys; replaces the key files",
+    ),
     ("service-account-lookup", "Accept legacy service account tokens only while their Secret exists"),
     (
         "service-account-extend-token-expiration",
@@ -343,6 +376,19 @@ const IMPLEMENTED: &[(&str, &str)] = &[
     ("kubelet-port", "Kubelet port of nodes whose status has none"),
     ("kubelet-preferred-address-types", "List of preferred NodeAddressTypes for kubelet connections"),
     ("kubelet-timeout", "Timeout for connecting to kubelets"),
+    (
+        "egress-selector-config-file",
+        "File with an EgressSelectorConfiguration: proxies, such as Konnectivity, to kubelets, webhooks and other servers",
+    ),
+    ("disabled-metrics", "Names of metrics that are not recorded"),
+    (
+        "allow-metric-labels",
+        "Allowed values of a label, as metric,label=value,value; other values count as `unexpected`. May be repeated",
+    ),
+    (
+        "allow-metric-labels-manifest",
+        "YAML file with a line `metric,label: value,value` for each label; replaces --allow-metric-labels",
+    ),
     ("logging-format", "Log format: text or json"),
     (
         "log-json-split-stream",
@@ -376,33 +422,86 @@ const IMPLEMENTED: &[(&str, &str)] = &[
     ("version", "Print the version and exit"),
 ];
 
-/// Features that are not implemented yet, with their flags. `*` at the end matches any suffix.
-const PENDING: &[(&str, &[&str])] = &[
-    ("support of CORS and HSTS", &["cors-allowed-origins", "strict-transport-security-directives"]),
-    ("emulation of older versions", &["emulat*", "min-compatibility-version", "runtime-config-emulation-*"]),
-    ("signing of service account tokens by another process", &["service-account-signing-endpoint"]),
-    ("the external hostname in discovery", &["external-hostname"]),
-    ("switching of feature gates", &["feature-gates"]),
-    ("the limit of requests in flight", &["max-requests-inflight", "max-mutating-*"]),
-    ("API priority and fairness", &["enable-priority-and-fairness"]),
-    ("rejection of requests during the start", &["send-retry-*"]),
-    ("encryption at rest", &["encryption-provider-config-automatic-reload"]),
-    ("configuration of the watch cache", &["watch-cache*", "default-watch-cache-size"]),
-    ("parallel deletion of collections", &["delete-collection-workers"]),
-    ("garbage collection", &["enable-garbage-collector"]),
-    ("sharing of addresses and ports (SO_REUSEADDR, SO_REUSEPORT)", &["permit-*"]),
-    ("profiling", &["contention-profiling", "debug-socket-path"]),
-    ("enabling and disabling of API versions", &["runtime-config"]),
-    ("the egress selector", &["egress-selector-config-file"]),
-    ("selection of metrics", &["allow-metric-*", "disabled-metrics", "show-hidden-metrics-*"]),
-    ("serving of log files", &["enable-logs-handler"]),
-    ("coordinated leader election", &["coordinated-*"]),
-    ("bandwidth limiting of connections", &["max-connection-bytes-per-sec"]),
-    ("the peer proxy between API servers", &["peer-ca-file"]),
+/// Feature that is not implemented yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct PendingFeature {
+    name: &'static str,
+    /// `*` at the end matches any suffix.
+    flags: &'static [&'static str],
+    /// What the server does without it.
+    instead: &'static str,
+}
+
+/// Features that are not implemented yet.
+const PENDING: &[PendingFeature] = &[
+    PendingFeature {
+        name: "emulation of older versions",
+        flags: &["emulat*", "min-compatibility-version", "runtime-config-emulation-*"],
+        instead: "the server has the APIs and feature gates of its own version",
+    },
+    PendingFeature {
+        name: "switching of feature gates",
+        flags: &["feature-gates"],
+        instead: "all have their defaults",
+    },
+    PendingFeature {
+        name: "the limit of requests in flight",
+        flags: &["max-requests-inflight", "max-mutating-*"],
+        instead: "no request is rejected because of load",
+    },
+    PendingFeature {
+        name: "API priority and fairness",
+        flags: &["enable-priority-and-fairness"],
+        instead: "FlowSchemas are stored, but no request is queued",
+    },
+    PendingFeature {
+        name: "rejection of requests during the start",
+        flags: &["send-retry-*"],
+        instead: "let the load balancer wait for /readyz",
+    },
+    PendingFeature {
+        name: "encryption at rest",
+        flags: &["encryption-provider-config-automatic-reload"],
+        instead: "there is no file to reload",
+    },
+    PendingFeature {
+        name: "enabling and disabling of API versions",
+        flags: &["runtime-config"],
+        instead: "the default ones are served",
+    },
+    PendingFeature {
+        name: "serving of log files",
+        flags: &["enable-logs-handler"],
+        instead: "kube-apiserver deprecates /logs, which exposes /var/log of its host",
+    },
+    PendingFeature {
+        name: "coordinated leader election",
+        flags: &["coordinated-*"],
+        instead: "components elect their leaders themselves, as they do by default",
+    },
+    PendingFeature {
+        name: "bandwidth limiting of connections",
+        flags: &["max-connection-bytes-per-sec"],
+        instead: "exec, attach, port-forward and proxy streams are not throttled",
+    },
+    PendingFeature {
+        name: "the peer proxy between API servers",
+        flags: &["peer-ca-file"],
+        instead: "each server only serves its own APIs, so give all the same --runtime-config",
+    },
 ];
+
+const ONE_WATCH_CACHE: &str = "the watch cache is always on and has no size for each resource; --watch-history-bytes sets that of its history";
+const NO_GO_PROFILER: &str = "it is for the profiler of Go, in which this server is not written";
 
 /// Flags that have nothing to configure here, with the reason.
 const NO_EFFECT: &[(&str, &str)] = &[
+    ("watch-cache", ONE_WATCH_CACHE),
+    ("watch-cache-sizes", ONE_WATCH_CACHE),
+    ("default-watch-cache-size", ONE_WATCH_CACHE),
+    ("contention-profiling", NO_GO_PROFILER),
+    ("debug-socket-path", NO_GO_PROFILER),
+    ("show-hidden-metrics-for-version", "this server hides none of its metrics"),
     ("kubelet-read-only-port", "only the secure port of kubelets is used"),
     (
         "storage-initialization-timeout",
@@ -421,11 +520,6 @@ const REJECTED: &[(&str, &str)] = &[
         "all resources are stored in --etcd-servers, and those on other servers would be missing; move them to \
          --etcd-servers first",
     ),
-    (
-        "tls-curve-preferences",
-        "the selection of key exchange mechanisms is not implemented yet, and others would be offered too",
-    ),
-    ("disable-http2-serving", "HTTP/2 can not be disabled yet, and would still be served"),
 ];
 
 /// The support of one flag.
@@ -440,8 +534,8 @@ pub(crate) fn support(name: &str) -> Support {
         found.map(|(_, why)| Support::NoEffect(why))
     };
     let pending = || {
-        let found = PENDING.iter().find(|(_, names)| names.iter().any(|pattern| matches(pattern, name)));
-        found.map(|(feature, _)| Support::Pending(feature))
+        let found = PENDING.iter().find(|feature| feature.flags.iter().any(|pattern| matches(pattern, name)));
+        found.copied().map(Support::Pending)
     };
     let found = rejected.or_else(implemented).or_else(no_effect).or_else(pending);
     found.expect("a test checks that each flag is in a table")
@@ -454,8 +548,8 @@ fn matches(pattern: &str, name: &str) -> bool {
 /// A warning for each flag on the command line that has no effect.
 pub(crate) fn warnings(values: &FlagValues) -> Vec<String> {
     let warning = |name| match support(name) {
-        Support::Pending(feature) => {
-            Some(format!("--{name} has no effect: {feature} is not implemented yet"))
+        Support::Pending(PendingFeature { name: feature, instead, .. }) => {
+            Some(format!("--{name} has no effect: {feature} is not implemented yet; {instead}"))
         }
         Support::NoEffect(why) => Some(format!("--{name} has no effect: {why}")),
         Support::Implemented(_) | Support::Rejected(_) => None,
@@ -486,7 +580,7 @@ mod tests {
             support(flag.name);
         });
         let named = IMPLEMENTED.iter().chain(REJECTED).chain(NO_EFFECT).map(|(name, _)| *name);
-        let named = named.chain(PENDING.iter().flat_map(|(_, names)| names.iter().copied()));
+        let named = named.chain(PENDING.iter().flat_map(|feature| feature.flags.iter().copied()));
         for pattern in named {
             assert!(flags.iter().any(|flag| matches(pattern, flag.name)), "{pattern} is no flag");
         }
@@ -495,7 +589,7 @@ mod tests {
     #[test]
     fn flags_without_effect_are_warned_about() {
         let values = FlagValues::from_words(&[
-            "--egress-selector-config-file=a",
+            "--max-requests-inflight=1",
             "--secure-port=1",
             "--storage-initialization-timeout=5s",
         ])
@@ -503,7 +597,8 @@ mod tests {
         assert_eq!(
             warnings(&values),
             [
-                "--egress-selector-config-file has no effect: the egress selector is not implemented yet",
+                "--max-requests-inflight has no effect: the limit of requests in flight is not implemented yet; no \
+                 request is rejected because of load",
                 "--storage-initialization-timeout has no effect: the server is not ready until its storage is \
                  initialized, however long that takes",
             ]

@@ -16,6 +16,11 @@ mod tls;
 mod tracing_config;
 mod types;
 
+mod deletion;
+mod egress;
+mod metric_selection;
+mod serving;
+
 pub(crate) use read::read;
 pub(crate) use tls::cipher_suites;
 pub(crate) use types::*;

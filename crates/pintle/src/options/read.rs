@@ -4,6 +4,7 @@ use super::{OptionErrors, Options, PendingOptions};
 use super::{
     admission, audit, authentication, authorization, log, membership, network, storage, tls, tracing_config,
 };
+use super::{deletion, egress, metric_selection, serving};
 use crate::flags::{FlagValues, support, value};
 use pintle_config::ControllersConfig;
 use std::collections::BTreeMap;
@@ -46,6 +47,10 @@ pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionE
         request_timeout: errors.take(duration(flags, "request-timeout")),
         min_request_timeout: Duration::from_secs(errors.take(count(flags, "min-request-timeout")).into()),
         connections: network::connections(flags, &mut errors),
+        serving: serving::read(flags, &mut errors, &mut warnings),
+        egress: egress::read(flags, &mut errors, &mut warnings),
+        deletion: deletion::read(flags),
+        metrics: metric_selection::read(flags, &mut warnings),
         kubelets: network::kubelets(flags, &mut errors),
         watch_history_bytes: errors.take(watch_history(flags)),
         livez_grace_period: errors.take(duration(flags, "livez-grace-period")),
@@ -161,7 +166,10 @@ mod tests {
         assert!(options.log.json && options.log.level == 9 && options.tracing.is_none());
         assert_eq!(
             warnings,
-            ["--runtime-config has no effect: enabling and disabling of API versions is not implemented yet"]
+            [
+                "--runtime-config has no effect: enabling and disabling of API versions is not implemented yet; \
+              the default ones are served"
+            ]
         );
     }
 

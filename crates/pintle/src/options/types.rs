@@ -65,6 +65,14 @@ pub(crate) struct Options {
     pub(crate) min_request_timeout: Duration,
     /// Limits of client connections.
     pub(crate) connections: Connections,
+    /// Options of the HTTPS port.
+    pub(crate) serving: pintle_config::ServingConfig,
+    /// Proxies for outgoing connections.
+    pub(crate) egress: pintle_config::EgressSelector,
+    /// Options of deletes.
+    pub(crate) deletion: pintle_config::DeletionConfig,
+    /// Metrics and label values that are exported.
+    pub(crate) metrics: pintle_telemetry::MetricSelection,
     /// Options of kubelet connections.
     pub(crate) kubelets: KubeletClient,
     /// Memory for past events in the watch cache, in bytes.

@@ -48,6 +48,12 @@ fn run(server: &Server, path: &str) -> Vec<Check> {
     };
     checks.extend(server.start_hooks.all().into_iter().map(hook));
     if is_readyz {
+        if let Some(signer) =
+            server.authentication.token_issuer.as_ref().and_then(|issuer| issuer.external_signer())
+        {
+            let reason = "--service-account-signing-endpoint has not sent its keys";
+            checks.push(Check::new("external-jwt-signer", signer.is_ready(), reason));
+        }
         let is_stopping = server.stopping.announced.is_cancelled();
         checks.push(Check::new("shutdown", !is_stopping, "process is shutting down"));
     }

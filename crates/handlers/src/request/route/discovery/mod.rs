@@ -61,7 +61,7 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
             if let Some(negotiated) = aggregated::wanted(head) {
                 return Ok(aggregated::respond(&listed(), true, &negotiated, head));
             }
-            legacy::core(&served, server.advertised_address())
+            legacy::core(&served, &server.config.external_address(server.address.port()))
         }
         DiscoveryPath::Resources(name, version) => {
             let Some(group) = served.group(name) else { return Ok(not_found()) };

@@ -39,7 +39,7 @@ fn build(served: &ServedResources, name: &str) -> Option<Value> {
     Some(match parts[..] {
         ["aggregated_api"] => aggregated::document(&listed, true),
         ["aggregated_apis"] => aggregated::document(&listed, false),
-        ["legacy_api"] => legacy::core(served, ([127, 0, 0, 1], 6443).into()),
+        ["legacy_api"] => legacy::core(served, "127.0.0.1:6443"),
         ["legacy_apis"] => legacy::groups(&listed),
         ["api", version] => legacy::resources("", served.group("")?.version(version)?),
         ["apis", group, version] => legacy::resources(group, served.group(group)?.version(version)?),
