@@ -17,6 +17,11 @@ mod tls;
 mod tracing_config;
 mod types;
 
+mod deletion;
+mod egress;
+mod metric_selection;
+mod serving;
+
 pub(crate) use read::read;
 pub(crate) use storage::prefix as storage_prefix;
 pub(crate) use tls::cipher_suites;
