@@ -2,7 +2,7 @@
 //!
 //! It is parsed when an OpenAPI document is built and dropped afterwards, so that it uses no memory in between.
 
-use crate::catalog;
+use crate::{Catalog, catalog};
 use pintle_meta::{GroupVersion, GroupVersionKind, Str, Value};
 use pintle_schema::Struct;
 use pintle_schema::openapi::Types;
@@ -15,6 +15,11 @@ const TEXT: &str = include_str!(concat!(env!("OUT_DIR"), "/descriptions.text"));
 const INDEX: &str = include_str!(concat!(env!("OUT_DIR"), "/descriptions.index"));
 /// `everywhere DEFINITION`, `known GROUP/VERSION`, `union DEFINITION DISCRIMINATOR|- FIELD=VALUE...`
 const FACTS: &str = include_str!("../data/openapi.facts");
+/// Unions of versions that are off by default, which the published documents lack. In the form of [`FACTS`].
+const PRERELEASE_UNIONS: [&str; 2] = [
+    "io.k8s.api.scheduling.v1alpha2.PodGroupSchedulingPolicy - basic=Basic gang=Gang",
+    "io.k8s.api.scheduling.v1alpha2.PodGroupTemplateReference - workload=Workload",
+];
 /// `GO_TYPE VALUE MEANING`, with `""` for the empty value.
 const ENUM_VALUES: &str = include_str!("../data/enum-values.texts");
 
@@ -46,6 +51,13 @@ struct Documented {
     fields: Vec<(&'static str, &'static str)>,
 }
 
+impl Catalog {
+    /// Whether kube-apiserver knows this API version, even if it can serve no resource in it.
+    pub fn is_registered(&self, version: &GroupVersion) -> bool {
+        lines("known ").any(|known| group_version(known) == *version)
+    }
+}
+
 /// OpenAPI data of the built-in types. Takes a few milliseconds.
 pub fn described() -> Described {
     let mut kinds: HashMap<Str, Vec<GroupVersionKind>> = HashMap::new();
@@ -59,7 +71,7 @@ pub fn described() -> Described {
         let all = known.iter().map(|group_version| group_version.with_kind(kind)).collect();
         kinds.insert(Str::from(definition), all);
     }
-    for line in lines("union ") {
+    for line in lines("union ").chain(PRERELEASE_UNIONS) {
         let (definition, words) = line.split_once(' ').expect("a definition and its union");
         unions.entry(definition).or_default().push(union(words));
     }
@@ -188,4 +200,18 @@ fn union(words: &str) -> Value {
         map.insert("fields-to-discriminateBy", members);
     }
     made
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn types_of_alpha_versions_have_their_unions() {
+        let types = described();
+        for name in ["PodGroupSchedulingPolicy", "PodGroupTemplateReference"] {
+            let definition = format!("io.k8s.api.scheduling.v1alpha2.{name}");
+            assert!(types.definition(&definition).is_some() && types.unions(&definition).is_some(), "{name}");
+        }
+    }
 }

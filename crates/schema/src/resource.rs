@@ -8,7 +8,7 @@ use pintle_meta::{GroupResource, GroupVersion, GroupVersionKind, Str, Value};
 use std::sync::Arc;
 
 /// API resource with everything that is needed to serve it.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Resource {
     /// API group, "" for core.
     pub group: Str,
@@ -60,11 +60,11 @@ pub enum Scope {
 }
 
 /// Version of a resource.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Version {
     /// `v1`, `v1beta1`...
     pub name: Str,
-    /// Whether it is served.
+    /// Whether it is served. In the catalog: whether it is served by default.
     pub served: bool,
     /// Kind with group and version.
     pub kind: GroupVersionKind,
@@ -80,6 +80,8 @@ pub struct Version {
     pub subresources: Vec<Subresource>,
     /// Deprecation warning.
     pub deprecated: Option<String>,
+    /// First Kubernetes release without this deprecated version, such as `1.38`.
+    pub removed_release: Option<Str>,
 }
 
 /// Version that the resource does not serve, but in which an older server may have stored its objects.
@@ -95,7 +97,7 @@ pub struct RemovedVersion {
 }
 
 /// Subresource.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Subresource {
     /// Last path segment: `status`.
     pub name: Str,

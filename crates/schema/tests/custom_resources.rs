@@ -97,6 +97,7 @@ fn tabs(strategy: Arc<dyn Strategy>, validation: Arc<dyn Validation>) -> Arc<Res
             selectable_fields: Vec::new(),
             subresources: vec![scale],
             deprecated: None,
+            removed_release: None,
         }],
         storage: None,
         generation: 1,

@@ -141,6 +141,7 @@ fn version(version: &Value, group: &Str, names: &Names, scope: Scope, schema: Ar
         selectable_fields,
         subresources: subresources::of(version, &kind, &schema),
         deprecated: None,
+        removed_release: None,
         name,
         kind,
         schema,

@@ -12,6 +12,7 @@
 //! ```
 
 use super::column_descriptions::ColumnDescriptions;
+use super::deprecations::Deprecation;
 use super::flags::names;
 use super::types::Definitions;
 use crate::{strategy, validation};
@@ -140,6 +141,7 @@ fn version(text: &str, group: &Str, definitions: &Definitions) -> Version {
     let [name, served, kind, verb_words] = words[..] else { panic!("a version has four words: {text}") };
     let kind = GroupVersionKind::new(group.clone(), name, kind);
     let schema = definitions.kinds.get(&kind).unwrap_or_else(|| panic!("no facts of {kind}"));
+    let deprecation = Deprecation::of(&kind);
     Version {
         name: name.into(),
         served: served == "on",
@@ -148,19 +150,10 @@ fn version(text: &str, group: &Str, definitions: &Definitions) -> Version {
         columns: Vec::new(),
         selectable_fields: Vec::new(),
         subresources: Vec::new(),
-        deprecated: deprecation(&kind),
+        deprecated: deprecation.map(|deprecation| deprecation.warning(&kind.kind)),
+        removed_release: deprecation.and_then(Deprecation::removed_release),
         kind,
     }
-}
-
-/// Deprecation warning of a kind.
-fn deprecation(kind: &GroupVersionKind) -> Option<String> {
-    const LEAVING: [(&str, &str); 2] = [
-        ("ComponentStatus", "v1 ComponentStatus is deprecated in v1.19+"),
-        ("Endpoints", "v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice"),
-    ];
-    let (_, text) = LEAVING.into_iter().find(|(name, _)| kind.group.is_empty() && kind.kind == *name)?;
-    Some(text.to_owned())
 }
 
 fn subresource(text: &str, owner: &GroupVersionKind, definitions: &Definitions) -> Subresource {

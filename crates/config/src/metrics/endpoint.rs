@@ -127,8 +127,8 @@ impl RequestMetrics {
             let subresource = subresource.map_or("", |at| served.subresources[at].name.as_str());
             let names = [&resource.group, &served.name, &resource.names.plural, subresource];
             if served.deprecated.is_some() {
-                let names =
-                    names_of(names).into_iter().chain([Label::from_static_parts("removed_release", "")]);
+                let removed = served.removed_release.as_deref().unwrap_or_default().to_owned();
+                let names = names_of(names).into_iter().chain([Label::new("removed_release", removed)]);
                 gauge!("apiserver_requested_deprecated_apis", names.collect::<Vec<_>>()).set(1);
             }
             EndpointMetrics::new(Some(Arc::clone(resource)), names, "apiserver", labels)
