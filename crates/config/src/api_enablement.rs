@@ -1,0 +1,233 @@
+//! Selection of the served versions of built-in resources: `--runtime-config`, and the feature gates that some resources
+//! need as well.
+//!
+//! Upstream: resourceconfig.MergeAPIResourceConfigs, storage.ResourceConfig
+
+use crate::{FeatureGates, Gate};
+use pintle_catalog::catalog;
+use pintle_meta::GroupVersion;
+use std::collections::BTreeMap;
+
+const ALL: &str = "api/all";
+const GA: &str = "api/ga";
+const BETA: &str = "api/beta";
+const ALPHA: &str = "api/alpha";
+/// Key without effect, which kube-apiserver still accepts.
+const LEGACY: &str = "api/legacy";
+/// Key of the core group, whose name is empty.
+const CORE: &str = "/v1";
+
+/// API versions and resources that are turned on or off. By default, the stable versions are on.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RuntimeConfig(BTreeMap<String, bool>);
+
+/// Key of `--runtime-config` that selects nothing.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum RuntimeConfigKeyError {
+    /// It has none of the possible forms.
+    #[error("expected GROUP/VERSION, GROUP/VERSION/RESOURCE, v1, api/all, api/ga, api/beta or api/alpha")]
+    Syntax,
+    /// kube-apiserver does not know the group or the version.
+    #[error("there is no built-in API version {0}")]
+    UnknownVersion(String),
+    /// It names a kind instead of a resource.
+    #[error("a resource is named by its plural in lower case")]
+    NotLowerCase,
+    /// The version has no such resource. This is the only case that kube-apiserver accepts.
+    #[error("this version has no resource {0:?}")]
+    UnknownResource(String),
+}
+
+impl RuntimeConfig {
+    /// Turns on or off what `key` selects.
+    ///
+    /// # Errors
+    /// If it selects nothing. Nothing is changed then.
+    pub fn set(&mut self, key: &str, is_enabled: bool) -> Result<(), RuntimeConfigKeyError> {
+        let key = match key {
+            LEGACY => return Ok(()),
+            ALL | GA | BETA | ALPHA => key,
+            _ if RuntimeConfig::is_alias_of_core(key) => CORE,
+            _ => {
+                check_key(key)?;
+                key
+            }
+        };
+
+        self.0.insert(key.to_owned(), is_enabled);
+        Ok(())
+    }
+
+    /// Whether `key` is another name of the whole core group. As in kube-apiserver, `v1/pods` is one, too.
+    ///
+    /// Upstream: options.Options.Complete
+    pub fn is_alias_of_core(key: &str) -> bool {
+        let key = key.strip_prefix("api/").unwrap_or(key);
+        key == "v1" || key.starts_with("v1/")
+    }
+
+    /// Whether the flag enables a built-in resource in this version. The most specific key decides.
+    pub fn enables(&self, group: &str, version: &str, plural: &str) -> bool {
+        let stage = stage(version);
+        let of_version = format!("{group}/{version}");
+        let of_resource = format!("{of_version}/{plural}");
+
+        let keys = [of_resource.as_str(), of_version.as_str(), stage, ALL];
+        keys.into_iter().find_map(|key| self.0.get(key).copied()).unwrap_or(stage == GA)
+    }
+
+    /// Whether the flag enables a built-in resource in this version, and the gate that it needs is on.
+    pub fn serves(&self, gates: FeatureGates, group: &str, version: &str, plural: &str) -> bool {
+        let has_gate = RuntimeConfig::required_gate(group, plural).is_none_or(|gate| gates.is_enabled(gate));
+        has_gate && self.enables(group, version, plural)
+    }
+
+    /// Gate without which a built-in resource is served in no version.
+    ///
+    /// Upstream: RESTStorageProvider.NewRESTStorage of each group
+    pub fn required_gate(group: &str, plural: &str) -> Option<Gate> {
+        match (group, plural) {
+            ("certificates.k8s.io", "clustertrustbundles") => Some(Gate::ClusterTrustBundle),
+            ("certificates.k8s.io", "podcertificaterequests") => Some(Gate::PodCertificateRequest),
+            ("scheduling.k8s.io", "podgroups" | "workloads") => Some(Gate::GenericWorkload),
+            ("storagemigration.k8s.io", "storageversionmigrations") => Some(Gate::StorageVersionMigrator),
+            _ => None,
+        }
+    }
+}
+
+/// Key of all versions that are as stable as this one.
+fn stage(version: &str) -> &'static str {
+    if version.contains("alpha") {
+        ALPHA
+    } else if version.contains("beta") {
+        BETA
+    } else {
+        GA
+    }
+}
+
+/// Checks `GROUP/VERSION` or `GROUP/VERSION/RESOURCE`.
+fn check_key(key: &str) -> Result<(), RuntimeConfigKeyError> {
+    let parts: Vec<&str> = key.split('/').collect();
+    let (group, version, plural) = match parts[..] {
+        [group, version] => (group, version, None),
+        [group, version, plural] => (group, version, Some(plural)),
+        _ => return Err(RuntimeConfigKeyError::Syntax),
+    };
+
+    let group_version = GroupVersion { group: group.into(), version: version.into() };
+    if !catalog().is_registered(&group_version) {
+        return Err(RuntimeConfigKeyError::UnknownVersion(group_version.to_string()));
+    }
+
+    let Some(plural) = plural else { return Ok(()) };
+    if plural.chars().any(char::is_uppercase) {
+        return Err(RuntimeConfigKeyError::NotLowerCase);
+    }
+
+    let exists = catalog().resources().iter().any(|resource| {
+        resource.group == group && resource.names.plural == plural && resource.version(version).is_some()
+    });
+    if exists { Ok(()) } else { Err(RuntimeConfigKeyError::UnknownResource(plural.to_owned())) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn config(keys: &[(&str, bool)]) -> RuntimeConfig {
+        let mut config = RuntimeConfig::default();
+        for (key, is_enabled) in keys {
+            config.set(key, *is_enabled).unwrap();
+        }
+        config
+    }
+
+    #[test]
+    fn defaults_are_those_of_the_catalog() {
+        let config = RuntimeConfig::default();
+        for resource in catalog().resources() {
+            let plural = &resource.names.plural;
+            for version in &resource.versions {
+                let is_served =
+                    config.serves(FeatureGates::default(), &resource.group, &version.name, plural);
+                assert_eq!(is_served, version.served, "{}", version.kind);
+            }
+        }
+    }
+
+    #[test]
+    fn most_specific_key_decides() {
+        const VERSION: &str = "resource.k8s.io/v1beta1";
+        const RESOURCE: &str = "resource.k8s.io/v1beta1/deviceclasses";
+        let cases: [(&[(&str, bool)], bool); 8] = [
+            (&[(ALL, true)], true),
+            (&[(GA, true), (ALPHA, true), (LEGACY, true)], false),
+            (&[(BETA, false), (ALL, true)], false),
+            (&[(VERSION, true), (BETA, false)], true),
+            (&[(RESOURCE, false), (VERSION, true)], false),
+            (&[(RESOURCE, true), (VERSION, false), (ALL, false)], true),
+            (&[("resource.k8s.io/v1beta1/resourceslices", true)], false),
+            (&[("resource.k8s.io/v1beta2", true)], false),
+        ];
+
+        for (keys, wanted) in cases {
+            assert_eq!(
+                config(keys).enables("resource.k8s.io", "v1beta1", "deviceclasses"),
+                wanted,
+                "{keys:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn only_keys_with_an_empty_group_select_single_core_resources() {
+        for key in ["v1", "/v1", "api/v1", "v1/pods", "api/v1/pods", GA] {
+            assert!(!config(&[(key, false)]).enables("", "v1", "secrets"), "{key}");
+        }
+
+        let without_pods = config(&[("/v1/pods", false)]);
+        assert!(!without_pods.enables("", "v1", "pods"));
+        assert!(without_pods.enables("", "v1", "secrets"));
+    }
+
+    #[test]
+    fn resource_with_a_gate_needs_the_gate_and_its_version() {
+        let serves = |config: &RuntimeConfig, is_enabled: bool| {
+            let gates = FeatureGates::default().with(Gate::GenericWorkload, is_enabled);
+            config.serves(gates, "scheduling.k8s.io", "v1alpha2", "workloads")
+        };
+
+        assert!(serves(&config(&[(ALPHA, true)]), true));
+        assert!(!serves(&config(&[(ALPHA, true)]), false));
+        assert!(!serves(&config(&[]), true));
+    }
+
+    #[test]
+    fn keys_that_select_nothing_are_errors() {
+        use RuntimeConfigKeyError::{NotLowerCase, Syntax, UnknownResource, UnknownVersion};
+
+        for (key, error) in [
+            ("", Syntax),
+            ("batch", Syntax),
+            ("apps/v1/deployments/scale", Syntax),
+            ("batch/v2alpha1", UnknownVersion("batch/v2alpha1".to_owned())),
+            ("example.com/v1", UnknownVersion("example.com/v1".to_owned())),
+            ("apps/v1/Deployment", NotLowerCase),
+            ("apps/v1/deployment", UnknownResource("deployment".to_owned())),
+            ("apps/v1beta1/deployments", UnknownResource("deployments".to_owned())),
+        ] {
+            let mut config = RuntimeConfig::default();
+            assert_eq!(config.set(key, false), Err(error), "{key}");
+            assert_eq!(config, RuntimeConfig::default());
+        }
+    }
+
+    #[test]
+    fn removed_versions_that_kube_apiserver_knows_are_accepted() {
+        for key in ["extensions/v1beta1", "authentication.k8s.io/v1beta1", "apiextensions.k8s.io/v1beta1"] {
+            assert_eq!(RuntimeConfig::default().set(key, true), Ok(()), "{key}");
+        }
+    }
+}

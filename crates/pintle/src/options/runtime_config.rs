@@ -1,0 +1,107 @@
+//! `--runtime-config`: API versions and resources that are turned on or off.
+
+use super::OptionErrors;
+use crate::flags::{FlagValues, value};
+use pintle_config::{RuntimeConfig, RuntimeConfigKeyError};
+
+/// Reads the flag. A key that kube-apiserver rejects is an error only if it turns something off: the API that it was
+/// meant for would still be served.
+pub(super) fn read(
+    flags: &FlagValues,
+    errors: &mut OptionErrors,
+    warnings: &mut Vec<String>,
+) -> RuntimeConfig {
+    let switches = flags.switches("runtime-config");
+    let mut config = RuntimeConfig::default();
+
+    for (key, text) in &switches {
+        let is_enabled = if text.is_empty() { Some(true) } else { value::bool(text) };
+        let Some(is_enabled) = is_enabled else {
+            errors.add(format!("--runtime-config: {key}={text}: expected true or false"));
+            continue;
+        };
+
+        if key == "api/all" && !is_enabled && switches.len() == 1 {
+            errors.add("--runtime-config: api/all=false alone leaves nothing to serve; turn on the APIs that you need");
+        }
+        if RuntimeConfig::is_alias_of_core(key) && !key.ends_with("v1") {
+            warnings.push(format!(
+                "--runtime-config: {key} stands for the whole core group, as in kube-apiserver; write /v1/RESOURCE \
+                 for one resource"
+            ));
+        }
+
+        match config.set(key, is_enabled) {
+            Ok(()) => {}
+            // Command lines often keep the beta resources of earlier releases, and kube-apiserver accepts them.
+            Err(RuntimeConfigKeyError::UnknownResource(_)) if is_enabled => {}
+            Err(error) if is_enabled || matches!(error, RuntimeConfigKeyError::UnknownResource(_)) => {
+                warnings.push(format!("--runtime-config: {key} has no effect: {error}"));
+            }
+            Err(error) => errors.add(format!("--runtime-config: {key} can not be turned off: {error}")),
+        }
+    }
+    config
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    struct Outcome {
+        config: RuntimeConfig,
+        errors: Vec<String>,
+        warnings: Vec<String>,
+    }
+
+    fn outcome(switches: &str) -> Outcome {
+        let flag = format!("--runtime-config={switches}");
+        let flags = FlagValues::from_words(&[flag.as_str()]).unwrap();
+        let mut errors = OptionErrors::default();
+        let mut warnings = Vec::new();
+
+        let config = read(&flags, &mut errors, &mut warnings);
+        Outcome { config, errors: errors.0, warnings }
+    }
+
+    #[test]
+    fn keys_that_kube_apiserver_accepts_cause_no_warning() {
+        let outcome = outcome(
+            "api/beta,api/legacy=false,v1=true,apps/v1=false,storage.k8s.io/v1/csinodes=0,extensions/v1beta1=false,\
+             admissionregistration.k8s.io/v1beta1/validatingadmissionpolicies=true",
+        );
+
+        assert_eq!(outcome.errors, [""; 0]);
+        assert_eq!(outcome.warnings, [""; 0]);
+        assert!(outcome.config.enables("networking.k8s.io", "v1beta1", "ipaddresses"));
+        assert!(!outcome.config.enables("storage.k8s.io", "v1", "csinodes"));
+    }
+
+    #[test]
+    fn keys_that_may_be_mistakes_cause_a_warning() {
+        let outcome = outcome("apps/v1/deployment=false,batch/v2alpha1=true,v1/pods=true");
+
+        assert_eq!(outcome.errors, [""; 0]);
+        assert_eq!(
+            outcome.warnings,
+            [
+                "--runtime-config: apps/v1/deployment has no effect: this version has no resource \"deployment\"",
+                "--runtime-config: batch/v2alpha1 has no effect: there is no built-in API version batch/v2alpha1",
+                "--runtime-config: v1/pods stands for the whole core group, as in kube-apiserver; write \
+                 /v1/RESOURCE for one resource",
+            ]
+        );
+    }
+
+    #[test]
+    fn invalid_key_that_turns_something_off_is_an_error() {
+        assert_eq!(
+            outcome("app/v1=false").errors,
+            ["--runtime-config: app/v1 can not be turned off: there is no built-in API version app/v1"]
+        );
+        for switches in ["batch=false", "batch/v1/Job=false", "batch/v1=off", "api/all=false"] {
+            assert_eq!(outcome(switches).errors.len(), 1, "{switches}");
+        }
+        assert_eq!(outcome("api/all=false,v1=true").errors, [""; 0]);
+    }
+}
