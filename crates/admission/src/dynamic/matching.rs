@@ -152,7 +152,7 @@ fn equivalents(request: &AdmissionRequest<'_>) -> Vec<ResourceEndpoint> {
         let prefix = other.storage.as_ref().map(|storage| &storage.prefix);
         other.group != requested.resource.group && prefix.is_some() && prefix == requested.storage_prefix()
     };
-    let in_other_groups = pintle_catalog::catalog().resources().iter().filter(shares_storage);
+    let in_other_groups = request.served.built_in().iter().filter(shares_storage);
     let all = std::iter::once(&requested.resource).chain(in_other_groups).flat_map(|resource| {
         (0..resource.versions.len()).map(|at| ResourceEndpoint::new(Arc::clone(resource), at))
     });

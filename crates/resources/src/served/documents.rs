@@ -6,7 +6,7 @@ use super::{Group, ServedVersion};
 use aws_lc_rs::digest::{self, Context, SHA512};
 use bytes::Bytes;
 use pintle_catalog::custom::{WithCustom, published};
-use pintle_catalog::{catalog, described};
+use pintle_catalog::described;
 use pintle_meta::Value;
 use pintle_meta::value::to_json;
 use pintle_schema::Resource;
@@ -23,7 +23,9 @@ const API_VERSION: &str = "1.36";
 pub struct Documents {
     v2: OnceLock<Document>,
     index: OnceLock<Document>,
-    /// OpenAPI v3 documents of the built-in resources, by name.
+    /// Served built-in resources.
+    resources: Arc<[Arc<Resource>]>,
+    /// Their OpenAPI v3 documents, by name.
     built_in: Arc<BTreeMap<String, OnceLock<Document>>>,
     /// Versions of custom resources, by the names of their documents.
     custom: BTreeMap<String, ServedVersion>,
@@ -61,14 +63,15 @@ pub(crate) struct CustomDocument {
 }
 
 impl Documents {
-    /// Documents of the built-in resources, generated later. `now` is the time of their last change.
-    pub fn new(now: SystemTime) -> Documents {
+    /// Documents of the built-in `resources`, generated later. `now` is the time of their last change.
+    pub(super) fn new(resources: Arc<[Arc<Resource>]>, now: SystemTime) -> Documents {
         let types = described();
-        let names = v3_names(&Api { resources: catalog().resources(), types: &types, version: API_VERSION });
+        let names = v3_names(&Api { resources: &resources, types: &types, version: API_VERSION });
         let built_in = Arc::new(names.into_iter().map(|name| (name, OnceLock::new())).collect());
         Documents {
             v2: OnceLock::new(),
             index: OnceLock::new(),
+            resources,
             built_in,
             custom: BTreeMap::new(),
             extensions: Arc::default(),
@@ -104,8 +107,17 @@ impl Documents {
         extensions: Arc<BTreeMap<String, ExtensionDocuments>>,
         made: SystemTime,
     ) -> Documents {
+        let resources = Arc::clone(&self.resources);
         let built_in = Arc::clone(&self.built_in);
-        Documents { v2: OnceLock::new(), index: OnceLock::new(), built_in, custom, extensions, made }
+        Documents {
+            v2: OnceLock::new(),
+            index: OnceLock::new(),
+            resources,
+            built_in,
+            custom,
+            extensions,
+            made,
+        }
     }
 
     fn of_extension(&self, name: &str) -> Option<&Document> {
@@ -127,8 +139,7 @@ impl Documents {
     /// OpenAPI v2 document of all resources. The first call generates it, which is slow.
     pub fn v2(&self) -> &Document {
         self.v2.get_or_init(|| {
-            let built_in =
-                Api { resources: catalog().resources(), types: &described(), version: API_VERSION };
+            let built_in = Api { resources: &self.resources, types: &described(), version: API_VERSION };
             let mut document = v2_document(&built_in);
 
             // In a document of their own, so that `deployments.apps.api.k8s.io` can't replace the definition
@@ -161,7 +172,7 @@ impl Documents {
         let cell = self.built_in.get(name)?;
         if cell.get().is_none() {
             let types = described();
-            let api = Api { resources: catalog().resources(), types: &types, version: API_VERSION };
+            let api = Api { resources: &self.resources, types: &types, version: API_VERSION };
             let document = v3_document(&api, name)?;
             return Some(cell.get_or_init(|| Document::v3(&document)));
         }

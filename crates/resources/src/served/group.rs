@@ -4,6 +4,7 @@ use super::CustomDocument;
 use pintle_catalog::custom::compare_versions;
 use pintle_meta::Str;
 use pintle_schema::Resource;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Served API group.
@@ -27,40 +28,23 @@ pub struct ServedVersion {
 }
 
 impl Group {
-    /// Served versions of the resources of a group; `None` if there are none. Versions that `order` leaves out come last.
-    pub fn new<'a>(
-        name: Str,
-        order: &[Str],
-        resources: impl Iterator<Item = &'a Arc<Resource>>,
-    ) -> Option<Group> {
-        let empty = |version: &Str| ServedVersion {
-            version: version.clone(),
-            resources: Vec::new(),
-            document: Arc::default(),
-        };
-        let mut versions: Vec<ServedVersion> = order.iter().map(empty).collect();
+    /// Served versions of the resources of a group, in the order of their priority; `None` if there are none.
+    pub fn new<'a>(name: Str, resources: impl Iterator<Item = &'a Arc<Resource>>) -> Option<Group> {
+        let mut by_version: BTreeMap<&Str, Vec<(Arc<Resource>, usize)>> = BTreeMap::new();
         for resource in resources {
             for (at, version) in resource.versions.iter().enumerate().filter(|(_, version)| version.served) {
-                let known = versions.iter().position(|served| served.version == version.name);
-                let known = known.unwrap_or_else(|| {
-                    versions.push(empty(&version.name));
-                    versions.len() - 1
-                });
-                versions[known].resources.push((Arc::clone(resource), at));
+                by_version.entry(&version.name).or_default().push((Arc::clone(resource), at));
             }
         }
-        versions.retain(|version| !version.resources.is_empty());
-        for version in &mut versions {
-            version.resources.sort_by(|(a, _), (b, _)| a.names.plural.cmp(&b.names.plural));
-        }
-        (!versions.is_empty()).then_some(Group { name, versions })
-    }
 
-    /// Group of custom resources. Versions are in the order of their priority.
-    pub fn custom<'a>(name: Str, resources: impl Iterator<Item = &'a Arc<Resource>>) -> Option<Group> {
-        let mut group = Group::new(name, &[], resources)?;
-        group.versions.sort_by(|a, b| compare_versions(&b.version, &a.version));
-        Some(group)
+        let mut versions = Vec::new();
+        for (version, mut resources) in by_version {
+            resources.sort_by(|(a, _), (b, _)| a.names.plural.cmp(&b.names.plural));
+            versions.push(ServedVersion { version: version.clone(), resources, document: Arc::default() });
+        }
+        versions.sort_by(|a, b| compare_versions(&b.version, &a.version));
+
+        (!versions.is_empty()).then_some(Group { name, versions })
     }
 
     /// This built-in group with the versions of custom resources. Versions of built-in resources stay as they are.

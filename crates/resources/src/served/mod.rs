@@ -1,6 +1,7 @@
 //! Served resources: the built-in groups, which never change, and the groups of custom resources. A change replaces the
 //! groups that it affects; all others are shared with the previous state.
 
+mod built_in;
 mod documents;
 mod group;
 mod merge_v2;
@@ -11,6 +12,8 @@ pub use documents::{Document, Documents};
 pub use group::{Group, ServedVersion};
 pub use resource_endpoint::{Encodings, ResourceEndpoint};
 
+use built_in::BuiltIn;
+use pintle_config::{FeatureGates, RuntimeConfig};
 use pintle_meta::{GroupVersionKind, Str};
 use pintle_schema::Resource;
 use std::collections::HashMap;
@@ -22,33 +25,18 @@ use std::time::SystemTime;
 pub struct ServedResources {
     /// In the order of discovery, the built-in ones first.
     groups: Vec<Arc<Group>>,
-    built_in: Arc<[Arc<Group>]>,
+    built_in: Arc<BuiltIn>,
     by_name: HashMap<Str, usize>,
     documents: Arc<Documents>,
 }
 
 impl ServedResources {
-    /// Served versions of the built-in `resources`. `order` has the order of groups and of their versions; those that it
-    /// leaves out come last.
-    pub fn new(
-        resources: &[Arc<Resource>],
-        order: &[(Str, Vec<Str>)],
-        documents: Documents,
-    ) -> ServedResources {
-        let mut names: Vec<Str> = order.iter().map(|(name, _)| name.clone()).collect();
-        for resource in resources {
-            if !names.contains(&resource.group) {
-                names.push(resource.group.clone());
-            }
-        }
-        let groups = names.into_iter().filter_map(|name| {
-            let versions =
-                order.iter().find(|(group, _)| *group == name).map(|(_, versions)| versions.as_slice());
-            let resources = resources.iter().filter(|resource| resource.group == name);
-            Group::new(name.clone(), versions.unwrap_or_default(), resources).map(Arc::new)
-        });
-        let built_in: Arc<[Arc<Group>]> = groups.collect();
-        ServedResources::of(Arc::clone(&built_in), built_in.to_vec(), Arc::new(documents))
+    /// The built-in resources that these settings turn on. `now` is the time of the start.
+    pub fn new(runtime_config: &RuntimeConfig, gates: FeatureGates, now: SystemTime) -> ServedResources {
+        let built_in = BuiltIn::new(runtime_config, gates);
+        let groups = built_in.groups.clone();
+        let documents = Documents::new(Arc::clone(&built_in.resources), now);
+        ServedResources::of(Arc::new(built_in), groups, Arc::new(documents))
     }
 
     /// The same built-in resources with other custom ones, whose groups are in the order of discovery. `now` is the time
@@ -59,7 +47,7 @@ impl ServedResources {
         custom: impl Iterator<Item = &'a Arc<Group>>,
         now: SystemTime,
     ) -> ServedResources {
-        let mut groups = self.built_in.to_vec();
+        let mut groups = self.built_in.groups.clone();
         for group in custom {
             // CRDs can add resources to a built-in group.
             match groups.iter_mut().find(|other| other.name == group.name) {
@@ -77,11 +65,7 @@ impl ServedResources {
         ServedResources::of(Arc::clone(&self.built_in), self.groups.clone(), Arc::new(documents))
     }
 
-    fn of(
-        built_in: Arc<[Arc<Group>]>,
-        groups: Vec<Arc<Group>>,
-        documents: Arc<Documents>,
-    ) -> ServedResources {
+    fn of(built_in: Arc<BuiltIn>, groups: Vec<Arc<Group>>, documents: Arc<Documents>) -> ServedResources {
         let by_name = groups.iter().enumerate().map(|(at, group)| (group.name.clone(), at)).collect();
         ServedResources { groups, built_in, by_name, documents }
     }
@@ -91,8 +75,18 @@ impl ServedResources {
         self.group(group)?.version(version)?.resource(plural)
     }
 
-    /// Resource with this group and plural, in the first version of the group that serves it.
+    /// Endpoint through which the server itself uses a resource: that of the first version that serves it. A stable
+    /// built-in resource has one even if it is turned off, because quotas, allocations and tokens depend on its objects.
     pub fn preferred(&self, group: &str, plural: &str) -> Option<ResourceEndpoint> {
+        self.first_served(group, plural).or_else(|| self.built_in.disabled(group, plural).cloned())
+    }
+
+    /// Whether clients can use a resource in any version.
+    pub fn is_served(&self, group: &str, plural: &str) -> bool {
+        self.first_served(group, plural).is_some()
+    }
+
+    fn first_served(&self, group: &str, plural: &str) -> Option<ResourceEndpoint> {
         let mut found = self.group(group)?.versions.iter().filter_map(|version| version.resource(plural));
         found.next().map(|(resource, at)| ResourceEndpoint::new(Arc::clone(resource), at))
     }
@@ -102,6 +96,11 @@ impl ServedResources {
         let resources = &self.group(&kind.group)?.version(&kind.version)?.resources;
         let (resource, at) = resources.iter().find(|(resource, _)| resource.names.kind == kind.kind)?;
         Some(ResourceEndpoint::new(Arc::clone(resource), *at))
+    }
+
+    /// Built-in resources that are served in any version.
+    pub fn built_in(&self) -> &[Arc<Resource>] {
+        &self.built_in.resources
     }
 
     /// Group with this name.

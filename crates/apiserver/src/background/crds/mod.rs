@@ -192,7 +192,7 @@ impl CrdController {
     fn serve(&mut self, server: &Server, changed: &Changed) {
         for name in &changed.groups {
             let resources = self.crds.values().filter(|state| state.group == *name);
-            match Group::custom(name.clone(), resources.filter_map(|state| state.resource.as_ref())) {
+            match Group::new(name.clone(), resources.filter_map(|state| state.resource.as_ref())) {
                 Some(group) => drop(self.groups.insert(name.clone(), Arc::new(group))),
                 None => drop(self.groups.remove(name)),
             }

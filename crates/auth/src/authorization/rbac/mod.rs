@@ -105,8 +105,8 @@ impl Rbac {
     /// Waits until the index has a write of a role or binding, so that the client who made it sees its effect. Returns at
     /// once for other resources.
     pub async fn wrote(&self, resource: &Resource, revision: Revision) {
-        let is_it = |own: &CachedResource| std::ptr::eq(own.resource(), resource);
-        if self.0.resources.iter().any(is_it) && self.reach(revision).await.is_err() {
+        // All resources of this group are in the index.
+        if resource.group == GROUP && !resource.is_custom() && self.reach(revision).await.is_err() {
             tracing::debug!(%revision, "roles and role bindings are behind a write; responding without them");
         }
     }

@@ -1,5 +1,6 @@
 use super::*;
 use crate::authorization::Decision;
+use futures_util::FutureExt;
 use pintle_meta::Value;
 use pintle_schema::yaml;
 use pintle_storage::memory::Memory;
@@ -61,5 +62,21 @@ async fn index_syncs_changes_for_which_nobody_waits() {
             tokio::task::yield_now().await;
         }
         rbac.wait_for(Duration::from_secs(60), |index| index.revision >= last).await.unwrap();
+    }
+}
+
+/// A server has its own copies of the resources in the catalog.
+#[tokio::test]
+async fn only_writes_of_roles_and_bindings_wait_for_the_index() {
+    let tasks = TaskTracker::new();
+    let cache =
+        WatchCache::start(Arc::new(Memory::new()), Config::default(), &tasks, CancellationToken::new());
+    // Without informers, the index stays behind.
+    let rbac = Rbac::new(&cache);
+
+    for (group, plural, waits) in [(GROUP, "roles", true), ("", "secrets", false)] {
+        let copy = CachedResource::new(&cache, group, plural).resource().clone();
+        let outcome = rbac.wrote(&copy, Revision::new(7)).now_or_never();
+        assert_eq!(outcome.is_none(), waits, "{plural}");
     }
 }

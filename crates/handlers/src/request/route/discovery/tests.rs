@@ -2,20 +2,17 @@
 //! addresses.
 
 use super::{aggregated, legacy};
-use pintle_catalog::catalog;
+use pintle_config::{FeatureGates, RuntimeConfig};
 use pintle_meta::Value;
 use pintle_meta::value::parse;
-use pintle_resources::{Documents, ServedResources};
+use pintle_resources::ServedResources;
 use std::time::SystemTime;
 
 #[test]
 fn discovery_documents_match_the_published_ones() {
     let Some(directory) = pintle_skip::shared("kubernetes/discovery") else { return };
-    let served = ServedResources::new(
-        catalog().resources(),
-        catalog().groups(),
-        Documents::new(SystemTime::UNIX_EPOCH),
-    );
+    let served =
+        ServedResources::new(&RuntimeConfig::default(), FeatureGates::default(), SystemTime::UNIX_EPOCH);
     let (mut compared, mut problems) = (0, Vec::new());
     for file in std::fs::read_dir(directory).unwrap() {
         let path = file.unwrap().path();
