@@ -1,6 +1,8 @@
 //! Creates the bootstrap objects of a cluster: namespaces, priority classes, flow control, RBAC policy, APIServices,
 //! the Service `kubernetes`. Existing objects are not changed, except that roles and bindings are reconciled, and a status
-//! is added that an interrupted start did not write.
+//! is added that an interrupted start did not write. APIServices follow the served versions.
+
+mod api_services;
 
 use super::rbac_policy::{PREDECESSORS, Predecessor, Reconciliation, reconcile, successor};
 use super::{authentication_trust, repair, service_ranges, settings};
@@ -8,7 +10,7 @@ use pintle_auth::rbac::GROUP as RBAC;
 use pintle_config::{AuthorizationMode, StartHook, WorkQueue};
 use pintle_handlers::{Server, loopback};
 use pintle_meta::{Object, Status, Str, Value};
-use pintle_resources::ResourceEndpoint;
+use pintle_resources::{API_REGISTRATION_GROUP, ResourceEndpoint, ServedResources};
 use pintle_retry::{Backoff, Outage};
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,6 +37,17 @@ pub(super) struct BootstrapObject {
 }
 
 impl BootstrapObject {
+    /// Whether a server with these resources creates this object. It needs those of the other groups itself.
+    fn is_wanted(&self, served: &ServedResources) -> bool {
+        match self.group.as_str() {
+            API_REGISTRATION_GROUP => api_services::is_served(&self.object, served),
+            RBAC | "scheduling.k8s.io" | "flowcontrol.apiserver.k8s.io" => {
+                served.is_served(&self.group, &self.resource)
+            }
+            _ => true,
+        }
+    }
+
     /// Start hooks that create this object in kube-apiserver.
     fn start_hooks(&self) -> &'static [StartHook] {
         match (self.group.as_str(), self.resource.as_str()) {
@@ -105,6 +118,8 @@ async fn start(server: &Arc<Server>, wanted: &[BootstrapObject], queue: &WorkQue
         }
     }
 
+    api_services::sync_stored(server, wanted).await;
+
     for (at, object) in wanted.iter().enumerate() {
         queue.run(make_with_retries(server, object, queue)).await;
         let hooks = object.start_hooks();
@@ -154,7 +169,7 @@ async fn make_with_retries(server: &Arc<Server>, wanted: &BootstrapObject, queue
         let (resource, name) = (&wanted.resource, wanted.object.name());
         // Another API server creates the object at the same time.
         let raced = status.code == 409;
-        if status.code < 500 && status.code != 429 && !raced {
+        if !is_temporary(&status) && !raced {
             tracing::error!(%resource, name, %status, "bootstrap object rejected; skipping it");
             return;
         }
@@ -169,6 +184,10 @@ async fn make_with_retries(server: &Arc<Server>, wanted: &BootstrapObject, queue
     }
 }
 
+fn is_temporary(status: &Status) -> bool {
+    status.code >= 500 || status.code == 429
+}
+
 fn all(server: &Server) -> Vec<BootstrapObject> {
     let mut wanted: Vec<BootstrapObject> = pintle_catalog::bootstrap()
         .into_iter()
@@ -179,6 +198,10 @@ fn all(server: &Server) -> Vec<BootstrapObject> {
     if !server.config.authorization.modes.contains(&AuthorizationMode::Rbac) {
         wanted.retain(|object| object.group != RBAC);
     }
+
+    let served = server.served();
+    wanted.extend(api_services::of_prerelease_versions());
+    wanted.retain(|object| object.is_wanted(&served));
 
     wanted.extend(settings::objects(&server.config, server.sources.now()));
     wanted
