@@ -1,5 +1,5 @@
 //! Deletes objects whose time is over: finished Jobs with a time to live, old CertificateSigningRequests, and expired
-//! bootstrap tokens.
+//! bootstrap tokens. Objects of a resource that is turned off stay.
 
 use super::lister::{Key, Lister};
 use super::queue::{Queue, Synced};
@@ -58,7 +58,9 @@ pub(super) async fn run(server: Arc<Server>) {
 /// Upstream: cleaner.CSRCleanerController
 async fn clean_signing_requests(server: &Arc<Server>) {
     let client = ControllerClient { server, name: "certificate-controller" };
-    let requests = &Lister::built_in(server, "certificates.k8s.io", "certificatesigningrequests");
+    let Some(requests) = &Lister::find(server, "certificates.k8s.io", "certificatesigningrequests") else {
+        return;
+    };
     let clean = |()| async move {
         let listed = requests.list(None, Freshness::Any).await?;
         let entries: Vec<Arc<Entry>> = listed.iter().cloned().collect();
@@ -88,7 +90,7 @@ async fn clean_signing_requests(server: &Arc<Server>) {
 
 async fn run_rule(server: &Arc<Server>, rule: &Rule) {
     let client = ControllerClient { server, name: rule.name };
-    let lister = Lister::built_in(server, rule.group, rule.plural);
+    let Some(lister) = Lister::find(server, rule.group, rule.plural) else { return };
     let is_wanted = |entry: &Entry| rule.namespace.is_none_or(|only| only == entry.namespace());
     lister.sync_each(rule.name, is_wanted, |key| sync(client, rule, &lister, key)).await;
 }

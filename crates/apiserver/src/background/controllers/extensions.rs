@@ -26,7 +26,7 @@ pub(super) fn with_verbs(client: ControllerClient<'_>, verbs: &[&str]) -> Vec<Ex
 pub(super) fn watched(client: ControllerClient<'_>, verbs: &[&str]) -> Vec<ExtensionClient> {
     let served = client.server.served();
     let mut all = with_verbs(client, verbs);
-    all.retain(|client| served.preferred(&client.extension.group, client.resource.plural()).is_none());
+    all.retain(|client| !served.is_served(&client.extension.group, client.resource.plural()));
     all
 }
 

@@ -18,6 +18,7 @@ use crate::request::write::options::WriteOptions;
 use crate::request::write::validating_admission::{self, AdmissionPermit};
 use crate::request::write::{WriteContext, field_manager, metadata, prepare};
 use pintle_catalog::fields::set_at;
+use pintle_meta::status::{Cause, Details};
 use pintle_meta::{FieldError, Object, Reason, Status, Value};
 use pintle_resources::Query;
 
@@ -91,8 +92,12 @@ pub(super) async fn evict(
 
 /// The PodDisruptionBudget that selects `pod`.
 async fn budget_of(ctx: &WriteContext, pod: &Value) -> Result<Option<Value>, Status> {
-    let endpoint = ctx.server.served().preferred("policy", "poddisruptionbudgets");
-    let endpoint = endpoint.ok_or_else(Status::no_such_path)?;
+    let served = ctx.server.served();
+    if !served.is_served("policy", "poddisruptionbudgets") {
+        return Err(budgets_not_served());
+    }
+
+    let endpoint = served.preferred("policy", "poddisruptionbudgets").ok_or_else(Status::no_such_path)?;
     let budgets = read::objects(&ctx.server, &endpoint, pod.namespace(), &Query::default()).await?;
     let mut found = None;
     for budget in budgets {
@@ -103,6 +108,24 @@ async fn budget_of(ctx: &WriteContext, pod: &Value) -> Result<Option<Value>, Sta
         }
     }
     Ok(found)
+}
+
+/// Error that kube-apiserver gets when it lists the budgets from itself, and passes on.
+fn budgets_not_served() -> Status {
+    let cause = Cause {
+        reason: "UnexpectedServerResponse".into(),
+        message: "404 page not found".to_owned(),
+        field: String::new(),
+    };
+    let details = Details {
+        group: "policy".into(),
+        kind: "poddisruptionbudgets".into(),
+        causes: vec![cause],
+        ..Details::default()
+    };
+
+    let message = "the server could not find the requested resource (get poddisruptionbudgets.policy)";
+    Status { details: Some(Box::new(details)), ..Status::failure(404, Reason::NotFound, message) }
 }
 
 /// Decrements the allowed disruptions of the live budget, and deletes the pod. If that fails, the controller of
