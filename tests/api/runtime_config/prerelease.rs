@@ -1,0 +1,157 @@
+//! Alpha and beta versions that are turned on.
+
+use super::{API_SERVICES, listed_resources, listed_versions, start};
+use pintle_meta::value::parse;
+use pintle_tests::{Cluster, Directory, Reply, TOKEN, request};
+
+const ADMISSION: &str = "/apis/admissionregistration.k8s.io";
+
+fn claims(version: &str) -> String {
+    format!("/apis/resource.k8s.io/{version}/namespaces/default/resourceclaims")
+}
+
+/// ResourceClaim `a` with one request, which has these members besides its name.
+fn claim(version: &str, members: &str) -> String {
+    format!(
+        r#"{{"apiVersion":"resource.k8s.io/{version}","kind":"ResourceClaim","metadata":{{"name":"a"}},
+            "spec":{{"devices":{{"requests":[{{"name":"r",{members}}}]}}}}}}"#
+    )
+}
+
+async fn apply(cluster: &mut Cluster, manager: &str, version: &str, members: &str) -> Reply {
+    let path = format!("{}/a?fieldManager={manager}", claims(version));
+    let headers = [("authorization", TOKEN), ("content-type", "application/apply-patch+yaml")];
+    cluster.client.send(request("PATCH", &path, &headers, claim(version, members))).await.unwrap()
+}
+
+#[tokio::test]
+async fn mutating_policy_of_v1alpha1_is_deprecated_and_takes_effect() {
+    let mut cluster = start(&["admissionregistration.k8s.io/v1alpha1=true"], &[]).await;
+    assert_eq!(listed_versions(&mut cluster, "admissionregistration.k8s.io").await, ["v1", "v1alpha1"]);
+    let api_service =
+        cluster.ok("GET", &format!("{API_SERVICES}/v1alpha1.admissionregistration.k8s.io"), "").await;
+    assert_eq!(api_service["spec"]["versionPriority"].as_int(), Some(9));
+
+    let policy = r#"{"metadata":{"name":"p"},"spec":{"reinvocationPolicy":"Never",
+        "matchConstraints":{"resourceRules":[
+            {"apiGroups":[""],"apiVersions":["v1"],"operations":["CREATE"],"resources":["secrets"]}]},
+        "mutations":[{"patchType":"ApplyConfiguration",
+            "applyConfiguration":{"expression":"Object{metadata: Object.metadata{labels: {'by': 'p'}}}"}}]}}"#;
+    let created =
+        cluster.send("POST", &format!("{ADMISSION}/v1alpha1/mutatingadmissionpolicies"), policy).await;
+    assert_eq!(created.status, 201, "{}", created.text());
+    assert_eq!(
+        created.header("warning"),
+        "299 - \"admissionregistration.k8s.io/v1alpha1 MutatingAdmissionPolicy is deprecated in v1.35+, \
+         unavailable in v1.38+\""
+    );
+    let binding = r#"{"metadata":{"name":"b"},"spec":{"policyName":"p"}}"#;
+    cluster.ok("POST", &format!("{ADMISSION}/v1alpha1/mutatingadmissionpolicybindings"), binding).await;
+
+    let secret =
+        cluster.ok("POST", "/api/v1/namespaces/default/secrets", r#"{"metadata":{"name":"a"}}"#).await;
+    assert_eq!(secret.text_at(&["metadata", "labels", "by"]), "p");
+    assert_eq!(cluster.names(&format!("{ADMISSION}/v1/mutatingadmissionpolicies")).await, ["p"]);
+
+    let metrics = cluster.send("GET", "/metrics", "").await;
+    assert!(metrics.text().contains(r#"removed_release="1.38",resource="mutatingadmissionpolicies""#));
+}
+
+#[tokio::test]
+async fn audit_event_names_the_release_that_removes_a_version() {
+    let directory = Directory::new();
+    let policy = "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata, verbs: [list]}]";
+    let policy_flag = format!("--audit-policy-file={}", directory.write("policy.yaml", policy).display());
+    let log = directory.path().join("audit.log");
+    let log_flag = format!("--audit-log-path={}", log.display());
+    let mut cluster = start(&["storage.k8s.io/v1beta1=true"], &[&policy_flag, &log_flag]).await;
+
+    cluster.ok("GET", "/apis/storage.k8s.io/v1beta1/volumeattributesclasses", "").await;
+    // The shutdown writes all events.
+    drop(cluster.client);
+    cluster.server.stop().await;
+
+    let events = std::fs::read_to_string(log).unwrap();
+    assert!(events.contains(r#""k8s.io/removed-release":"1.37""#), "{events}");
+}
+
+#[tokio::test]
+async fn claims_are_converted_for_clients_managers_and_policies() {
+    let mut cluster = start(&["api/beta=true", "resource.k8s.io/v1beta2=false"], &[]).await;
+    assert_eq!(listed_versions(&mut cluster, "resource.k8s.io").await, ["v1", "v1beta1"]);
+
+    let created = apply(&mut cluster, "beta", "v1beta1", r#""deviceClassName":"gpu""#).await;
+    assert_eq!(created.status, 201, "{}", created.text());
+    let stable = cluster.ok("GET", &format!("{}/a", claims("v1")), "").await;
+    let requests = stable.items_at(&["spec", "devices", "requests"]);
+    assert_eq!(requests[0].text_at(&["exactly", "deviceClassName"]), "gpu");
+
+    let conflict = apply(&mut cluster, "stable", "v1", r#""exactly":{"deviceClassName":"other"}"#).await;
+    assert_eq!(conflict.status, 409, "{}", conflict.text());
+    assert!(parse(&conflict.body).unwrap().text_at(&["message"]).contains("conflict with \"beta\""));
+
+    // Even an empty list makes it an exact request, which excludes alternatives.
+    let dry_run = format!("{}?dryRun=All", claims("v1beta1"));
+    let both = claim("v1beta1", r#""selectors":[],"firstAvailable":[{"name":"s","deviceClassName":"gpu"}]"#);
+    cluster.error(422, "POST", &dry_run, &both).await;
+
+    // The rule names two versions, of which only the second one is served.
+    let policy = r#"{"metadata":{"name":"p"},"spec":{
+        "matchConstraints":{"resourceRules":[{"apiGroups":["resource.k8s.io"],"apiVersions":["v1beta2","v1beta1"],
+            "operations":["UPDATE"],"resources":["resourceclaims"]}]},
+        "validations":[{"expression":"false",
+            "messageExpression":"request.kind.version + ' ' + object.spec.devices.requests[0].deviceClassName"}]}}"#;
+    cluster.ok("POST", &format!("{ADMISSION}/v1/validatingadmissionpolicies"), policy).await;
+    let binding = r#"{"metadata":{"name":"b"},"spec":{"policyName":"p","validationActions":["Deny"]}}"#;
+    cluster.ok("POST", &format!("{ADMISSION}/v1/validatingadmissionpolicybindings"), binding).await;
+
+    let label = r#"{"metadata":{"labels":{"a":"b"}}}"#;
+    let message = cluster.error(422, "PATCH", &format!("{}/a", claims("v1")), label).await;
+    assert!(message.ends_with("denied request: v1beta1 gpu"), "{message}");
+}
+
+#[tokio::test]
+async fn claims_of_v1beta1_are_charged_for_their_devices() {
+    const QUOTAS: &str = "/api/v1/namespaces/default/resourcequotas";
+    const DEVICES: &str = "gpu.deviceclass.resource.k8s.io/devices";
+    let mut cluster = start(&["resource.k8s.io/v1beta1=true"], &[]).await;
+
+    let hard = format!(r#""hard":{{"{DEVICES}":"1"}}"#);
+    cluster.ok("POST", QUOTAS, &format!(r#"{{"metadata":{{"name":"q"}},"spec":{{{hard}}}}}"#)).await;
+    let status = format!(r#"{{"status":{{{hard},"used":{{"{DEVICES}":"0"}}}}}}"#);
+    cluster.ok("PATCH", &format!("{QUOTAS}/q/status"), &status).await;
+
+    let two_devices = claim("v1beta1", r#""deviceClassName":"gpu","count":2"#);
+    let message = cluster.error(403, "POST", &claims("v1beta1"), &two_devices).await;
+    assert!(message.contains(&format!("requested: {DEVICES}=2")), "{message}");
+}
+
+#[tokio::test]
+async fn each_listed_resource_is_served() {
+    let mut cluster = start(&["api/all=true"], &["--feature-gates=ClusterTrustBundle=true"]).await;
+
+    // PodCertificateRequests need another gate.
+    let certificates = listed_resources(&mut cluster, "/apis/certificates.k8s.io/v1beta1").await;
+    assert_eq!(certificates, ["clustertrustbundles"]);
+    assert_eq!(
+        cluster.status("GET", "/apis/certificates.k8s.io/v1beta1/podcertificaterequests", "").await,
+        404
+    );
+
+    let mut listed = 0;
+    for name in cluster.names(API_SERVICES).await {
+        let (version, group) = name.split_once('.').unwrap();
+        if !version.contains("alpha") && !version.contains("beta") {
+            continue;
+        }
+
+        let path = format!("/apis/{group}/{version}");
+        for resource in listed_resources(&mut cluster, &path).await.iter().filter(|name| !name.contains('/'))
+        {
+            let list = cluster.ok("GET", &format!("{path}/{resource}"), "").await;
+            assert_eq!(list.text_at(&["apiVersion"]), format!("{group}/{version}"));
+            listed += 1;
+        }
+    }
+    assert_eq!(listed, 23);
+}
