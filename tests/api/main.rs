@@ -18,6 +18,7 @@ mod membership;
 mod metrics;
 mod ownership;
 mod protobuf;
+mod runtime_config;
 mod services;
 #[path = "../../crates/catalog/tests/shared/mod.rs"]
 mod shared;

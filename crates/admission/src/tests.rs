@@ -5,7 +5,7 @@ use super::*;
 use pintle_catalog::catalog;
 use pintle_config::User;
 use pintle_meta::value::parse;
-use pintle_resources::{Conversions, Documents, ResourceEndpoint, ServedResources};
+use pintle_resources::{Conversions, ResourceEndpoint, ServedResources};
 use pintle_storage::memory::Memory;
 use pintle_storage::{Op, Storage, Txn};
 use pintle_watchcache::Config;
@@ -70,7 +70,11 @@ impl Cluster {
             warnings: &Default::default(),
             annotations: &Default::default(),
             audits_objects: false,
-            served: Arc::new(ServedResources::new(&[], &[], Documents::new(std::time::UNIX_EPOCH))),
+            served: Arc::new(ServedResources::new(
+                &Default::default(),
+                Default::default(),
+                std::time::UNIX_EPOCH,
+            )),
             conversions: &self.conversions,
             aggregation: &self.aggregation,
         };

@@ -2,6 +2,7 @@
 //!
 //! Nothing here knows of requests, connections or resources.
 
+mod api_enablement;
 mod identity;
 mod metrics;
 mod settings;
@@ -13,6 +14,7 @@ mod storage_errors;
 mod ttl_cache;
 mod watch_termination;
 
+pub use api_enablement::{RuntimeConfig, RuntimeConfigKeyError};
 pub use identity::{
     ANONYMOUS, AUTHENTICATED, ClientCertificate, MASTERS, NODE_PREFIX, NODES, UNAUTHENTICATED, User,
     unescaped_extra_key, user_info,

@@ -3,7 +3,6 @@
 use crate::server::Server;
 use crate::server::ServerParts;
 use pintle_auth::{Authentication, Authorization, Rbac};
-use pintle_catalog::catalog;
 use pintle_config::{
     AdmissionConfig, AuthorizationConfig, AuthorizationMode, Build, Cidr, Config, Connections, ServerMetrics,
     ShutdownSignals, Sources, StoredAs, TlsFiles, TlsVersion,
@@ -42,11 +41,7 @@ pub fn test_server(storage: Arc<dyn Storage>, tasks: &TaskTracker, halt: Cancell
         authentication: Authentication::default(),
         authorization,
         rbac: Rbac::new(&cache),
-        served: ServedResources::new(
-            catalog().resources(),
-            catalog().groups(),
-            Documents::new(Sources.now()),
-        ),
+        served: ServedResources::new(&config.runtime_config, config.feature_gates, Sources.now()),
         address: config.bind_address,
         metrics: ServerMetrics::new(Exporter::new([])),
         stopping: ShutdownSignals::default(),
@@ -75,6 +70,7 @@ fn config() -> Config {
         authorization: AuthorizationConfig { modes: vec![AuthorizationMode::Rbac], ..Default::default() },
         audit: Default::default(),
         admission: AdmissionConfig::default(),
+        runtime_config: Default::default(),
         aggregated_cluster_roles: false,
         route_to_endpoints: false,
         aggregation: Default::default(),

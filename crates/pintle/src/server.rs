@@ -102,6 +102,7 @@ fn config(options: Options) -> Result<Config, Failure> {
         authorization: options.authorization,
         audit: options.audit,
         admission: options.admission,
+        runtime_config: options.runtime_config,
         aggregated_cluster_roles: options.aggregated_cluster_roles,
         default_service_accounts: options.default_service_accounts,
         route_to_endpoints: options.route_to_endpoints,

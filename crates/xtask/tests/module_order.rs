@@ -268,6 +268,7 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
                 "ttl_cache",
                 "watch_termination",
             ],
+            &["api_enablement"],
         ],
     },
     ModuleOrder {

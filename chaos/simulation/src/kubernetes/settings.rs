@@ -91,6 +91,7 @@ fn defaults(directory: &Path) -> Config {
         },
         audit: Default::default(),
         admission: AdmissionConfig::default(),
+        runtime_config: Default::default(),
         aggregated_cluster_roles: false,
         default_service_accounts: false,
         route_to_endpoints: false,

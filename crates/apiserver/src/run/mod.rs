@@ -26,7 +26,7 @@ use pintle_config::{Config, ConfigReloads, ServerMetrics, ShutdownSignals, Sourc
 use pintle_handlers::loopback::Loopback;
 use pintle_handlers::{RequestHandler, Server, ServerParts};
 use pintle_meta::Str;
-use pintle_resources::{Aggregation, ClusterServices, Documents, ServedResources};
+use pintle_resources::{Aggregation, ClusterServices, ServedResources};
 use pintle_schema::protobuf::numbers;
 use pintle_schema::resource::Storage as ResourceStorage;
 use pintle_storage::Storage;
@@ -184,11 +184,7 @@ async fn start_and_serve(
         kubelets,
         loopback: &Loopback,
         upgraded_connections: UpgradedConnections::new(&tasks, &phases.close),
-        served: ServedResources::new(
-            catalog().resources(),
-            catalog().groups(),
-            Documents::new(Sources.now()),
-        ),
+        served: ServedResources::new(&config.runtime_config, config.feature_gates, Sources.now()),
         address,
         metrics: ServerMetrics::new(exporter),
         stopping: ShutdownSignals { announced: stopping.announced, begun: phases.drain.clone() },

@@ -106,8 +106,12 @@ impl ExtendedResources {
 fn devices_by_class(claim: &Value) -> Amounts {
     let mut sum = Amounts::new();
     for request in claim.items_at(&["spec", "devices", "requests"]) {
+        // In v1beta1, the fields of `exactly` are in the request itself.
+        let is_flat = !request.text_at(&["deviceClassName"]).is_empty();
+        let exactly = if is_flat { Some(request) } else { request.get("exactly") };
+
         // Any of the alternatives may be chosen.
-        let alternatives = request.items_at(&["firstAvailable"]).iter().chain(request.get("exactly"));
+        let alternatives = request.items_at(&["firstAvailable"]).iter().chain(exactly);
         let mut worst = Amounts::new();
         for requested in alternatives.filter(|requested| !requested.is_null()) {
             let devices = match requested.text_at(&["allocationMode"]) {

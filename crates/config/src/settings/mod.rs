@@ -48,6 +48,8 @@ pub struct Config {
     pub audit: AuditConfig,
     /// Enabled admission plugins and their settings.
     pub admission: AdmissionConfig,
+    /// API versions and resources that are turned on or off.
+    pub runtime_config: crate::RuntimeConfig,
     /// Whether this server fills the rules of aggregated ClusterRoles, as a controller manager does.
     pub aggregated_cluster_roles: bool,
     /// Whether this server creates the ServiceAccount `default` in every namespace, as a controller manager does.

@@ -48,6 +48,11 @@ const IMPLEMENTED: &[(&str, &str)] = &[
     ),
     ("allow-privileged", "Allow privileged containers"),
     (
+        "runtime-config",
+        "Built-in APIs to turn on or off, as KEY=true or KEY=false; a key is GROUP/VERSION, GROUP/VERSION/RESOURCE, \
+         v1 for the core group, api/all, api/ga, api/beta or api/alpha",
+    ),
+    (
         "min-request-timeout",
         "Minimum number of seconds that a watch stays open if its client sets no timeout",
     ),

@@ -11,6 +11,7 @@ mod log;
 mod membership;
 mod network;
 mod read;
+mod runtime_config;
 mod storage;
 mod tls;
 mod tracing_config;

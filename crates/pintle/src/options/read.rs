@@ -33,6 +33,7 @@ pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionE
         authorization,
         audit: audit::read(flags, &mut errors, &mut warnings),
         admission,
+        runtime_config: super::runtime_config::read(flags, &mut errors, &mut warnings),
         aggregated_cluster_roles: flags.bool("aggregated-cluster-roles"),
         default_service_accounts: flags.bool("default-service-accounts"),
         route_to_endpoints: flags.bool("enable-aggregator-routing"),

@@ -43,6 +43,8 @@ pub(crate) struct Options {
     pub(crate) audit: AuditConfig,
     /// Enabled admission plugins, and their options.
     pub(crate) admission: AdmissionConfig,
+    /// API versions and resources that are turned on or off.
+    pub(crate) runtime_config: pintle_config::RuntimeConfig,
     /// Whether the server fills the rules of aggregated ClusterRoles.
     pub(crate) aggregated_cluster_roles: bool,
     /// Whether the server creates the ServiceAccount `default` of each namespace.

@@ -47,11 +47,17 @@ impl Lister {
 
     /// `None` if the resource is not served.
     pub(super) fn find(server: &Server, group: &str, plural: &str) -> Option<Lister> {
-        Lister::of(server, &server.served().preferred(group, plural)?.resource)
+        let served = server.served();
+        if !served.is_served(group, plural) {
+            return None;
+        }
+        Lister::of(server, &served.preferred(group, plural)?.resource)
     }
 
+    /// Lister of a stable resource, even if it is turned off.
     pub(super) fn built_in(server: &Server, group: &str, plural: &str) -> Lister {
-        Lister::find(server, group, plural).expect("the resource is built in and stored")
+        let endpoint = server.served().preferred(group, plural).expect("the resource is built in");
+        Lister::of(server, &endpoint.resource).expect("the resource is stored")
     }
 
     /// All served resources, once each.

@@ -59,6 +59,9 @@ pub(crate) async fn route(
     if let Some(warning) = &endpoint.version().deprecated {
         warnings.add(warning.clone());
         request.received.annotations.add("k8s.io/deprecated", || "true");
+        if let Some(release) = &endpoint.version().removed_release {
+            request.received.annotations.add("k8s.io/removed-release", || release.as_str());
+        }
     }
     dispatch(server, request, endpoint, verb, warnings).await
 }
