@@ -23,6 +23,7 @@ mod membership;
 mod metrics;
 mod ownership;
 mod protobuf;
+mod runtime_config;
 mod services;
 mod serving;
 #[path = "../../crates/catalog/tests/shared/mod.rs"]
