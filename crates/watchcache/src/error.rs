@@ -33,12 +33,7 @@ pub enum Error {
     /// The [`Converter`](crate::Converter) of a list failed, for this reason.
     #[error("{0}")]
     Conversion(Arc<str>),
-    /// A requested object cannot be decrypted.
-    #[error("unable to decrypt the value of {key}: {reason}")]
-    Undecryptable {
-        /// Key of the object.
-        key: Box<str>,
-        /// Error of the encryption layer.
-        reason: Arc<str>,
-    },
+    /// A requested object cannot be decrypted. The text of the encryption layer names its key.
+    #[error("{0}")]
+    Undecryptable(Arc<str>),
 }

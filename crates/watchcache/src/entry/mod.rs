@@ -32,7 +32,6 @@ pub struct Entry {
     key: Arc<[u8]>,
     /// Length of the key's prefix, which ends with the slash after the resource.
     prefix: u32,
-    stale: bool,
     create_revision: Revision,
     mod_revision: Revision,
     content: Content,
@@ -86,7 +85,6 @@ impl Entry {
             id,
             key: key.unwrap_or_else(|| Arc::from(&kv.key[..])),
             prefix: u32::try_from(prefix).unwrap_or(u32::MAX),
-            stale: kv.stale,
             create_revision: kv.create_revision,
             mod_revision: kv.mod_revision,
             content,
@@ -148,6 +146,14 @@ impl Entry {
         }
     }
 
+    /// Whether no labels or fields can be found in the value: it can't be decrypted, or is neither JSON nor
+    /// protobuf. Every selector selects such an object, so that its readers get an error instead of missing it.
+    pub(crate) fn is_opaque(&self) -> bool {
+        let is_object =
+            |bytes: &Bytes| bytes.starts_with(protobuf::MAGIC) || bytes.trim_ascii_start().starts_with(b"{");
+        !self.value().is_ok_and(is_object)
+    }
+
     pub(crate) fn is_loaded(&self) -> bool {
         !matches!(self.content, Content::NotLoaded)
     }
@@ -160,11 +166,6 @@ impl Entry {
     /// Revision of the last write: the object's `resourceVersion`.
     pub fn mod_revision(&self) -> Revision {
         self.mod_revision
-    }
-
-    /// Whether the value is encrypted with an old key, so that the next update must write it even if nothing changed.
-    pub fn is_stale(&self) -> bool {
-        self.stale
     }
 
     /// Last segment of the key.

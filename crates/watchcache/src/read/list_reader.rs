@@ -94,7 +94,8 @@ pub struct NextPage {
 }
 
 impl ResourceView {
-    /// Starts to read the objects of a range that `filter` selects; `None` selects all.
+    /// Starts to read the objects of a range that `filter` selects; `None` selects all. It must also
+    /// select by the field of the request.
     ///
     /// # Errors
     /// Those of [`get`](Self::get). A value that cannot be decrypted fails the list, at the latest when it is read.
@@ -103,7 +104,8 @@ impl ResourceView {
         request: &ListRequest,
         filter: Option<Arc<dyn Filter>>,
     ) -> Result<ListReader> {
-        let cached = self.read_cache(request).await?.map(Snapshot::check_readable).transpose()?;
+        let cached = self.read_cache(request).await?.map(Snapshot::with_unreadable);
+        let cached = cached.map(Snapshot::check_readable).transpose()?;
         self.read_from(cached, request, filter).await
     }
 
@@ -180,7 +182,7 @@ impl ListReader {
             self.converted = self.converted.saturating_sub(1);
 
             let chosen = |entry: &Entry| {
-                entry.value().is_err() || self.filter.as_ref().is_none_or(|filter| filter.matches(entry))
+                entry.is_opaque() || self.filter.as_ref().is_none_or(|filter| filter.matches(entry))
             };
             match self.batch.pop_front() {
                 Some(entry) if chosen(&entry) => return Ok(Some(entry)),

@@ -11,6 +11,7 @@ mod from_storage;
 mod get;
 mod list;
 mod list_reader;
+mod undecryptable;
 mod view;
 mod wait;
 mod watch;

@@ -54,7 +54,7 @@ fn parts(reflector: &Reflector) -> Vec<KeyRange> {
 }
 
 /// Reads `range` at the current revision. The values have buffers of their own.
-pub(super) async fn read_range(context: &CacheContext, range: KeyRange) -> Result<(Revision, Vec<KeyValue>)> {
+pub(crate) async fn read_range(context: &CacheContext, range: KeyRange) -> Result<(Revision, Vec<KeyValue>)> {
     let revision = context.storage.revision().await?;
     Ok((revision, read_part(context, range, revision).await?))
 }

@@ -12,7 +12,7 @@
 //! The synced revision advances after all events of that revision have been applied.
 
 mod backfill;
-mod initial_list;
+pub(crate) mod initial_list;
 pub(crate) mod list_and_watch;
 pub(crate) mod missing_values;
 mod resources;

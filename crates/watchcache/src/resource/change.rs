@@ -50,6 +50,12 @@ impl Change {
         self.current.as_ref().or(self.previous.as_ref()).expect("checked when it was made")
     }
 
+    /// Whether the new value is [opaque](Entry::is_opaque), so that the change concerns the watchers of all
+    /// values of a field. Otherwise the object would look deleted to some.
+    pub(crate) fn is_opaque(&self) -> bool {
+        self.current.as_deref().is_some_and(Entry::is_opaque)
+    }
+
     /// Values of the indexed fields, read on first use. A change is always asked with the same fields.
     pub(crate) fn fields(&self, indexed: &[IndexedField]) -> &[FieldValues] {
         self.fields.get_or_init(|| {

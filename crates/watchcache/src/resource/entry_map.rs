@@ -61,7 +61,7 @@ impl EntryMap {
         self.bytes = change(self.bytes, entry.size());
         if !entry.is_loaded() {
             self.not_loaded = change(self.not_loaded, 1);
-        } else if entry.value().is_err() {
+        } else if entry.is_opaque() {
             self.unreadable = change(self.unreadable, 1);
         }
     }
@@ -92,7 +92,7 @@ impl EntryMap {
         self.bytes
     }
 
-    /// Number of values that could not be decrypted.
+    /// Number of values that are [opaque](Entry::is_opaque).
     pub(crate) fn unreadable(&self) -> usize {
         self.unreadable
     }

@@ -21,6 +21,7 @@ mod resource_cache;
 mod revocable_snapshot;
 mod ring;
 mod snapshot;
+mod undecryptable;
 mod watcher_index;
 mod watcher_state;
 

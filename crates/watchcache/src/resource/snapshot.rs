@@ -113,24 +113,49 @@ impl Snapshot {
         self.beyond
     }
 
-    /// Fails if a value in the range could not be decrypted.
+    /// The same list with the objects of all values in the indexed field, if the value of some is unknown. For
+    /// readers that filter by the field themselves.
+    pub(crate) fn with_unreadable(self) -> Snapshot {
+        match self.entries {
+            Entries::Map(map, Some(_)) if map.unreadable() > 0 => {
+                Snapshot { entries: Entries::Map(map, None), ..self }
+            }
+            _ => self,
+        }
+    }
+
+    /// Fails if a value in the range could not be decrypted. The error names the first of them.
     pub(crate) fn check_readable(self) -> Result<Snapshot> {
         let may_be_undecryptable = match &self.entries {
             Entries::Map(map, _) => map.unreadable() > 0,
             Entries::Read(_) => true,
         };
-        match may_be_undecryptable.then(|| self.iter().find_map(|entry| undecryptable(entry))).flatten() {
-            Some(error) => Err(error),
-            None => Ok(self),
+        if may_be_undecryptable && let Some(text) = describe_undecryptable(self.iter()) {
+            return Err(Error::Undecryptable(text.into()));
         }
+        Ok(self)
     }
+}
+
+/// The reason for the first value that could not be decrypted, and the keys of some others.
+fn describe_undecryptable<'a>(entries: impl Iterator<Item = &'a Arc<Entry>>) -> Option<String> {
+    const KEYS_MAX: usize = 10;
+
+    let mut failed = entries.filter(|entry| entry.value().is_err());
+    let reason = failed.next()?.value().err()?;
+    let keys: Vec<_> =
+        failed.by_ref().take(KEYS_MAX).map(|entry| String::from_utf8_lossy(entry.key())).collect();
+
+    Some(match failed.count() {
+        _ if keys.is_empty() => reason.to_owned(),
+        0 => format!("{reason} (also affected: {})", keys.join(", ")),
+        more => format!("{reason} (also affected: {}, and {more} more)", keys.join(", ")),
+    })
 }
 
 /// Error for an entry without a readable value.
 pub(crate) fn undecryptable(entry: &Entry) -> Option<Error> {
-    let reason = entry.value().err()?;
-    let key = String::from_utf8_lossy(entry.key()).into();
-    Some(Error::Undecryptable { key, reason: reason.into() })
+    entry.value().err().map(|reason| Error::Undecryptable(reason.into()))
 }
 
 /// The part of `range` from `start` on.

@@ -112,6 +112,11 @@ impl WatcherIndex {
             publish(self.objects.get(entry.namespace()).and_then(|names| names.get(entry.name())));
         }
         for (field, groups) in &self.fields {
+            if change.is_opaque() {
+                groups.values().for_each(|group| publish(Some(group)));
+                continue;
+            }
+
             let values = &change.fields(fields)[*field];
             publish(values.current.as_ref().and_then(|value| groups.get(value)));
             if values.previous != values.current {

@@ -59,7 +59,7 @@ impl Filter for InitialEventsFilter {
             && self
                 .scope
                 .field_of(&self.fields)
-                .is_none_or(|(field, value)| self.fields[field].value(entry) == *value)
+                .is_none_or(|(field, value)| entry.is_opaque() || self.fields[field].value(entry) == *value)
             && passes(self.filter.as_deref(), entry)
     }
 }

@@ -10,7 +10,7 @@ use crate::freshness::Freshness;
 use crate::resource::{Change, GroupKey};
 
 /// Selects objects, for example by a label selector. It must always return the same for the same entry. Entries that
-/// could not be decrypted are delivered without asking the filter, so that the client gets an error.
+/// could not be decrypted, or are no objects, are delivered without asking the filter, so that the client gets an error.
 pub trait Filter: Send + Sync {
     /// Whether the object is selected.
     fn matches(&self, entry: &Entry) -> bool;
@@ -145,13 +145,13 @@ impl WatchScope {
             Some((field, value)) => {
                 let values = &change.fields(fields)[field];
                 let matches = |found: &Option<Str>| found.as_ref() == Some(value);
-                (matches(&values.previous), matches(&values.current))
+                (matches(&values.previous), matches(&values.current) || change.is_opaque())
             }
         }
     }
 }
 
-/// Whether the filter selects the object. One that could not be decrypted is always selected.
+/// Whether the filter selects the object. One that is [opaque](Entry::is_opaque) is always selected.
 pub(super) fn passes(filter: Option<&dyn Filter>, entry: &Entry) -> bool {
-    filter.is_none_or(|filter| entry.value().is_err() || filter.matches(entry))
+    filter.is_none_or(|filter| entry.is_opaque() || filter.matches(entry))
 }

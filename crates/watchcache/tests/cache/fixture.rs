@@ -8,8 +8,9 @@ use futures_util::StreamExt;
 use parking_lot::Mutex;
 use pintle_storage::memory::{Memory, Options};
 use pintle_storage::{
-    Error, KeyRange, Lease, LeaseId, LeaseTimeToLive, Op, RangeRequest, RangeResponse, Revision, ScanStream,
-    Status, Storage, StorageFuture, Txn, TxnResponse, WatchRequest, WatchStream,
+    Error, Event, KeyRange, KeyValue, Lease, LeaseId, LeaseTimeToLive, Op, Payload, RangeRequest,
+    RangeResponse, Revision, ScanStream, Status, Storage, StorageFuture, Txn, TxnResponse, WatchRequest,
+    WatchStream, WatchUpdate,
 };
 use pintle_watchcache::{
     Config, Delivery, Entry, EventKind, IndexedField, ResourceConfig, ResourceView, WatchCache, WatchEvent,
@@ -28,6 +29,8 @@ pub(crate) struct TestStorage {
     pub(crate) sends_progress: AtomicBool,
     /// Whether it ignores progress requests between the opening of a watch and the next write, like etcd 3.6.
     pub(crate) progress_needs_write: AtomicBool,
+    /// Whether ranges and watches return values as undecryptable.
+    pub(crate) lacks_key: Arc<AtomicBool>,
     delivering: watch::Sender<bool>,
     pub(crate) ranges: AtomicU64,
     pub(crate) revisions: AtomicU64,
@@ -48,6 +51,7 @@ impl TestStorage {
             scans: AtomicBool::new(false),
             sends_progress: AtomicBool::new(true),
             progress_needs_write: AtomicBool::new(false),
+            lacks_key: Arc::default(),
             delivering: watch::Sender::new(true),
             ranges: AtomicU64::new(0),
             revisions: AtomicU64::new(0),
@@ -80,6 +84,12 @@ impl TestStorage {
     }
 }
 
+fn decrypt(kv: &mut KeyValue, lacks_key: &AtomicBool) {
+    if lacks_key.load(Ordering::SeqCst) {
+        kv.payload = Payload::Undecryptable("no key".into());
+    }
+}
+
 impl Storage for TestStorage {
     fn scan(&self, range: KeyRange, revision: Revision) -> StorageFuture<'_, Option<ScanStream>> {
         match self.scans.load(Ordering::SeqCst) {
@@ -91,7 +101,10 @@ impl Storage for TestStorage {
     fn range(&self, request: RangeRequest) -> StorageFuture<'_, RangeResponse> {
         Box::pin(async move {
             self.ranges.fetch_add(1, Ordering::SeqCst);
-            let response = self.memory.range(request).await;
+            let mut response = self.memory.range(request).await;
+            for kv in response.iter_mut().flat_map(|response| &mut response.kvs) {
+                decrypt(kv, &self.lacks_key);
+            }
             let due = {
                 let mut after = self.compact_after.lock();
                 *after = after.map(|left| left.saturating_sub(1));
@@ -114,8 +127,16 @@ impl Storage for TestStorage {
             self.watches.lock().push(request.clone());
             let stream = self.memory.watch(request).await?;
             let delivering = self.delivering.subscribe();
+            let lacks_key = Arc::clone(&self.lacks_key);
             Ok(stream
-                .then(move |update| {
+                .then(move |mut update| {
+                    if let Ok(WatchUpdate::Events(events)) = &mut update {
+                        for event in events {
+                            if let Event::Put { kv, .. } = event {
+                                decrypt(kv, &lacks_key);
+                            }
+                        }
+                    }
                     let mut delivering = delivering.clone();
                     async move {
                         delivering.wait_for(|delivering| *delivering).await.unwrap();

@@ -15,5 +15,6 @@ mod reads;
 mod scopes;
 mod slow_watchers;
 mod uncached;
+mod undecryptable;
 mod unregistered_keys;
 mod watches;

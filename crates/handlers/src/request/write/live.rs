@@ -9,7 +9,7 @@ use pintle_config::{cache_status, storage_status, undecodable_status};
 use pintle_meta::{Status, Value};
 use pintle_schema::form;
 use pintle_storage::{KeyRange, KeyValue, RangeRequest, Revision};
-use pintle_watchcache::Freshness;
+use pintle_watchcache::{Error as CacheError, Freshness};
 
 /// A stored object, in the requested version.
 #[derive(Clone, Debug)]
@@ -20,7 +20,8 @@ pub(super) struct LiveObject {
     pub(super) object: Value,
     /// Revision of its last write.
     pub(super) revision: Revision,
-    /// Its bytes must be written again even if nothing changes, for example for a new encryption key.
+    /// It must be written again even if nothing changes, for a new encryption key. Only storage tells that,
+    /// because the keys may have changed since the watch cache got the object.
     pub(super) stale: bool,
     /// It comes from the watch cache, which may be behind.
     pub(super) cached: bool,
@@ -47,18 +48,20 @@ pub(super) async fn get(ctx: &WriteContext, name: &str) -> Result<Option<LiveObj
     }
 }
 
-/// The object of this name from the watch cache.
+/// The object of this name from the watch cache; `None` also if it could not be decrypted at that time.
 pub(super) async fn get_cached(ctx: &WriteContext, name: &str) -> Result<Option<LiveObject>, Status> {
-    let found = ctx.view().get(&ctx.key(name), Freshness::Any).await.map_err(cache_status)?;
+    let found = match ctx.view().get(&ctx.key(name), Freshness::Any).await {
+        Err(CacheError::Undecryptable(_)) => return Ok(None),
+        found => found.map_err(cache_status)?,
+    };
     let Some(entry) = found.entry else { return Ok(None) };
     let stored = entry.value().map_err(Status::internal)?.clone();
     ctx.workload.expect(stored.len()).await;
 
     let revision = entry.mod_revision();
-    let stale = entry.is_stale();
     let entry = ctx.server.conversions.entry(&ctx.endpoint.resource, ctx.endpoint.version(), entry).await?;
     let object = read_object(ctx, entry.key(), entry.value().map_err(Status::internal)?, revision)?;
-    Ok(Some(LiveObject { stored, object, revision, stale, cached: true }))
+    Ok(Some(LiveObject { stored, object, revision, stale: false, cached: true }))
 }
 
 /// The object of this name from storage.
@@ -68,7 +71,8 @@ pub(super) async fn get_stored(ctx: &WriteContext, name: &str) -> Result<Option<
     from_storage(ctx, &kv).await.map(Some)
 }
 
-async fn read(ctx: &WriteContext, name: &str) -> Result<Option<KeyValue>, Status> {
+/// The value of this name in storage.
+pub(super) async fn read(ctx: &WriteContext, name: &str) -> Result<Option<KeyValue>, Status> {
     let request = RangeRequest::new(KeyRange::key(ctx.key(name)));
     let response = ctx.stages.run("storage", ctx.server.storage.range(request)).await;
     let response = response.map_err(|error| storage_status(&error))?;
@@ -84,7 +88,7 @@ pub(super) async fn from_storage(ctx: &WriteContext, kv: &KeyValue) -> Result<Li
     Ok(LiveObject { stored, object, revision: kv.mod_revision, stale: kv.stale, cached: false })
 }
 
-/// Reads the object from storage, and compares it with `version`.
+/// Reads the object from storage, and compares it with `version`. A stale one counts as changed.
 pub(super) async fn refresh(
     ctx: &WriteContext,
     name: &str,
@@ -94,7 +98,7 @@ pub(super) async fn refresh(
         return Ok(Refreshed::Current);
     }
     Ok(match read(ctx, name).await? {
-        Some(now) if now.mod_revision == version.revision => Refreshed::Current,
+        Some(now) if now.mod_revision == version.revision && !now.stale => Refreshed::Current,
         Some(now) => Refreshed::Changed(from_storage(ctx, &now).await?),
         None => Refreshed::Deleted,
     })

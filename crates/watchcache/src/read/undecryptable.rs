@@ -1,0 +1,25 @@
+//! Another attempt to read the values that could not be decrypted.
+
+use super::view::ResourceView;
+use crate::error::Result;
+use crate::reflector::initial_list::read_range;
+
+impl ResourceView {
+    /// Reads the cached values that could not be decrypted from storage again. If some can be decrypted now, the
+    /// watches of the resource expire. Returns why the first of the others still can't.
+    ///
+    /// # Errors
+    /// [`Storage`](crate::Error::Storage).
+    pub async fn reload_undecryptable(&self) -> Result<Option<String>> {
+        let Some(range) = self.resource.undecryptable_range() else { return Ok(None) };
+        let (_, read) = read_range(&self.context, range).await?;
+        let failure = read.iter().find_map(|kv| kv.bytes().err()).map(str::to_owned);
+
+        let values = self.resource.replace_undecryptable(read);
+        if values > 0 {
+            let prefix = String::from_utf8_lossy(&self.resource.prefix);
+            tracing::info!(%prefix, values, "stored values can be decrypted again; their watches expire");
+        }
+        Ok(failure)
+    }
+}
