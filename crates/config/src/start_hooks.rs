@@ -7,6 +7,8 @@ use std::collections::BTreeMap;
 /// Start hook. The order is that of kube-apiserver's health checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum StartHook {
+    /// The task runs that reloads the encryption configuration.
+    EncryptionReload,
     /// The watch cache is loaded.
     Informers,
     /// The system namespaces exist.
@@ -47,6 +49,7 @@ impl StartHook {
     /// Name of its health check.
     pub fn check_name(self) -> &'static str {
         match self {
+            StartHook::EncryptionReload => "poststarthook/start-encryption-provider-config-automatic-reload",
             StartHook::Informers => "poststarthook/generic-apiserver-start-informers",
             StartHook::SystemNamespaces => "poststarthook/start-system-namespaces-controller",
             StartHook::PeerEndpoint => "poststarthook/peer-endpoint-reconciler-controller",

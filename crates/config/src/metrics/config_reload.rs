@@ -1,4 +1,4 @@
-//! Reloads of the configuration files of authentication and authorization.
+//! Reloads of the configuration files of authentication, authorization and encryption.
 //!
 //! Upstream: metrics.RecordAuthenticationConfigAutomaticReloadSuccess, metrics.RecordAuthorizationConfigAutomaticReloadSuccess
 
@@ -10,13 +10,13 @@ use std::time::Duration;
 /// Metrics of the reloads of one file.
 #[derive(Clone, Debug)]
 pub struct ConfigReloads {
-    /// `authentication` or `authorization`.
+    /// `authentication`, `authorization` or `encryption`.
     file: &'static str,
     server_id_hash: String,
 }
 
 impl ConfigReloads {
-    /// Metrics of `file`, which is `authentication` or `authorization`.
+    /// Metrics of `file`, which is `authentication`, `authorization` or `encryption`.
     pub fn new(file: &'static str, server_id: &str) -> ConfigReloads {
         let mut server_id_hash = "sha256:".to_owned();
         for byte in digest(&SHA256, server_id.as_bytes()).as_ref() {

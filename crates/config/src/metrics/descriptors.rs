@@ -58,6 +58,13 @@ const ADMISSION_SECONDS: &[f64] = &[0.005, 0.025, 0.1, 0.5, 1.0, 2.5];
 const WEBHOOK_SECONDS: &[f64] = &[0.005, 0.025, 0.1, 0.5, 1.0, 2.5, 10.0, 25.0];
 const POLICY_SECONDS: &[f64] = &[5e-7, 0.001, 0.01, 0.1, 1.0];
 const MATCH_CONDITION_SECONDS: &[f64] = &[0.001, 0.005, 0.01, 0.025, 0.1, 0.2, 0.25];
+/// Powers of two from 5 µs.
+const TRANSFORMATION_SECONDS: &[f64] = &[
+    5e-6, 1e-5, 2e-5, 4e-5, 8e-5, 0.00016, 0.00032, 0.00064, 0.00128, 0.00256, 0.00512, 0.01024, 0.02048,
+    0.04096, 0.08192, 0.16384, 0.32768, 0.65536, 1.31072, 2.62144, 5.24288, 10.48576, 20.97152, 41.94304,
+    83.88608,
+];
+const KEY_GENERATION_SECONDS: &[f64] = TRANSFORMATION_SECONDS.split_at(14).0;
 /// Powers of two from a millisecond.
 const ACCESS_SECONDS: &[f64] = &[
     0.001, 0.002, 0.004, 0.008, 0.016, 0.032, 0.064, 0.128, 0.256, 0.512, 1.024, 2.048, 4.096, 8.192, 16.384,
@@ -284,6 +291,24 @@ pub(crate) const DESCRIPTORS: &[Descriptor] = &[
         "Size of the responses to GET and LIST, in bytes.",
     ),
     new(
+        "apiserver_storage_data_key_generation_duration_seconds",
+        Histogram(KEY_GENERATION_SECONDS),
+        Alpha,
+        "Time to generate a seed for a KMS provider.",
+    ),
+    new(
+        "apiserver_storage_data_key_generation_failures_total",
+        CounterFromStart,
+        Alpha,
+        "Seeds that could not be generated.",
+    ),
+    new(
+        "apiserver_storage_envelope_transformation_cache_misses_total",
+        CounterFromStart,
+        Alpha,
+        "Seeds that a KMS plugin had to decrypt.",
+    ),
+    new(
         "apiserver_storage_events_received_total",
         Counter,
         Beta,
@@ -291,6 +316,18 @@ pub(crate) const DESCRIPTORS: &[Descriptor] = &[
     ),
     new("apiserver_storage_objects", Gauge, Stable, "Stored objects, by resource."),
     new("apiserver_storage_size_bytes", Gauge, Stable, "Size of the storage database, in bytes."),
+    new(
+        "apiserver_storage_transformation_duration_seconds",
+        Histogram(TRANSFORMATION_SECONDS),
+        Alpha,
+        "Time to encrypt or decrypt a value.",
+    ),
+    new(
+        "apiserver_storage_transformation_operations_total",
+        Counter,
+        Alpha,
+        "Values that were encrypted or decrypted, by status.",
+    ),
     new(
         "apiserver_terminated_watchers_total",
         Counter,
@@ -363,6 +400,11 @@ pub(crate) const DESCRIPTORS: &[Descriptor] = &[
         "pintle_admission_webhook_circuit_breaker_open",
         Gauge,
         "Whether requests have stopped waiting for an admission webhook that does not answer.",
+    ),
+    ours(
+        "pintle_encryption_stored_values",
+        Gauge,
+        "Stored values of the resources in the encryption configuration, by key and state.",
     ),
     ours(
         "pintle_watch_latency_seconds",

@@ -1,6 +1,6 @@
 //! Configuration files in the format of Kubernetes objects. For most kinds, unknown and duplicate fields are errors.
 
-use pintle_meta::Value;
+use pintle_meta::{GroupVersion, Value};
 use pintle_schema::decode::{self, Decoded};
 use pintle_schema::yaml;
 
@@ -48,8 +48,8 @@ impl ConfigurationKind {
         if found.api_version.is_empty() {
             return Err("Object 'apiVersion' is missing".to_owned());
         }
-        let version = found.api_version.strip_prefix(self.group).and_then(|rest| rest.strip_prefix('/'));
-        let is_known = version.is_some_and(|version| self.versions.contains(&version));
+        let is_known = GroupVersion::parse(&found.api_version)
+            .is_ok_and(|found| found.group == self.group && self.versions.contains(&found.version.as_str()));
         let Some(ty) =
             pintle_catalog::configuration(type_name).filter(|_| is_known && found.kind == self.kind)
         else {

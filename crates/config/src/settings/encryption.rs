@@ -1,0 +1,12 @@
+//! Settings of encryption at rest.
+
+use std::path::PathBuf;
+
+/// Settings of encryption at rest.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct EncryptionConfig {
+    /// EncryptionConfiguration file; without one, nothing is encrypted.
+    pub file: Option<PathBuf>,
+    /// Whether the file is read again when it changes. Only with a file.
+    pub automatic_reload: bool,
+}

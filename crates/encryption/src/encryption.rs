@@ -1,0 +1,138 @@
+//! `Encryption`: the keys of one API server, and the storage clusters that it uses them for.
+
+use crate::configuration::{ConfigError, ConfigFile};
+use crate::error::DecryptError;
+use crate::keyring::Keyring;
+use crate::measure::sha256;
+use crate::retries::Retries;
+use crate::storage::EncryptedStorage;
+use crate::transformer::Decrypted;
+use bytes::Bytes;
+use parking_lot::{Mutex, RwLock};
+use pintle_config::{Config, EncryptionConfig};
+use pintle_storage::Storage;
+use std::sync::Arc;
+use tokio::sync::Notify;
+
+/// Encryption at rest of one API server. Without a configuration file it encrypts nothing, but still names the
+/// key of each encrypted value that it finds.
+pub struct Encryption {
+    /// Held while a value is encrypted, so that a reload knows of all uses of a key.
+    pub(crate) keyring: RwLock<Arc<Keyring>>,
+    /// Without the layer.
+    pub(crate) clusters: Mutex<Vec<Arc<dyn Storage>>>,
+    pub(crate) retries: Arc<Retries>,
+    /// Notified when many values have changed their state.
+    pub(crate) counts_outdated: Notify,
+    server_id_hash: String,
+    reloads: bool,
+}
+
+impl Encryption {
+    /// Reads the configuration file, if there is one, and probes each KMS plugin once. The plugins need not be
+    /// healthy. Nothing is written.
+    ///
+    /// # Errors
+    /// If the file is missing or invalid.
+    pub async fn start(config: &Config) -> Result<Arc<Encryption>, ConfigError> {
+        Encryption::load(&config.encryption, &config.storage_prefix, &config.membership.server_id()).await
+    }
+
+    /// Encryption without a configuration file, for the keys below `storage_prefix`.
+    pub fn without_keys(storage_prefix: &str) -> Encryption {
+        Encryption {
+            keyring: RwLock::new(Arc::new(Keyring::empty(storage_prefix))),
+            clusters: Mutex::default(),
+            retries: Arc::default(),
+            counts_outdated: Notify::new(),
+            server_id_hash: String::new(),
+            reloads: false,
+        }
+    }
+
+    pub(crate) async fn load(
+        settings: &EncryptionConfig,
+        storage_prefix: &str,
+        server_id: &str,
+    ) -> Result<Arc<Encryption>, ConfigError> {
+        let encryption = Encryption {
+            server_id_hash: sha256(server_id.as_bytes()),
+            reloads: settings.automatic_reload,
+            ..Encryption::without_keys(storage_prefix)
+        };
+        if let Some(path) = &settings.file {
+            let keyring = encryption.keyring_of(&ConfigFile::read(path).await?).await?;
+            *encryption.keyring.write() = Arc::new(keyring);
+        }
+        Ok(Arc::new(encryption))
+    }
+
+    /// `storage` with plain values. Call it once for each storage cluster: counts and reloads cover all of them.
+    /// Transactions can't compare encrypted values.
+    pub fn wrap(self: &Arc<Self>, storage: Arc<dyn Storage>) -> Arc<dyn Storage> {
+        self.clusters.lock().push(Arc::clone(&storage));
+        Arc::new(EncryptedStorage::new(storage, Arc::clone(self)))
+    }
+
+    /// Decrypts the stored value of a key, which includes the storage prefix.
+    ///
+    /// # Errors
+    /// If no provider of its resource can.
+    pub async fn decrypt(&self, key: &[u8], stored: Bytes) -> Result<Decrypted, DecryptError> {
+        let keyring = self.keyring();
+        let transformer = keyring.configured(key).unwrap_or_else(|| keyring.plain());
+        transformer.decrypt(key, &stored).await
+    }
+
+    /// Result of the health check `kms-providers`. `None` if the server has no such check: it has no KMS
+    /// provider, and no reload can add one.
+    pub fn health(&self) -> Option<Result<(), String>> {
+        let keyring = self.keyring();
+        if !keyring.has_plugins() && !self.reloads {
+            return None;
+        }
+
+        let health = keyring.health();
+        if health.is_ok() && self.retries.is_pending() {
+            return Some(Err("a KMS plugin has recovered, and its values are being decrypted".to_owned()));
+        }
+        Some(health)
+    }
+
+    /// Waits until values that could not be decrypted are worth another attempt: the keys have changed, or a
+    /// KMS plugin has recovered.
+    pub async fn retry_requested(&self) {
+        self.retries.requested().await;
+    }
+
+    /// Runs such an attempt. After the outage of a KMS plugin, [`health`](Self::health) fails until one has
+    /// ended.
+    pub async fn retry<T>(&self, attempt: impl Future<Output = T>) -> T {
+        self.retries.run(attempt).await
+    }
+
+    /// `sha256:` and the hash of the configuration file that is in use; empty without one.
+    pub fn config_hash(&self) -> String {
+        self.keyring().hash.clone()
+    }
+
+    /// Value of the label `apiserver_id_hash`.
+    pub fn server_id_hash(&self) -> &str {
+        &self.server_id_hash
+    }
+
+    pub(crate) fn keyring(&self) -> Arc<Keyring> {
+        Arc::clone(&self.keyring.read())
+    }
+
+    pub(crate) async fn keyring_of(&self, file: &ConfigFile) -> Result<Keyring, ConfigError> {
+        let rules = file.rules()?;
+        Ok(self.keyring().successor(rules, file.hash(), &self.server_id_hash, &self.retries).await)
+    }
+}
+
+impl std::fmt::Debug for Encryption {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Encryption").finish_non_exhaustive()
+    }
+}

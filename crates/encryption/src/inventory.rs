@@ -1,0 +1,270 @@
+//! Counts stored values by resource and key, and rewrites those that are stale.
+//!
+//! A rewrite stores the same plain value again, if the key has not changed since it was read. It passes no
+//! admission and no conversion, so nothing can reject or alter it.
+
+use crate::encryption::Encryption;
+use crate::key_name::KeyName;
+use crate::keyring::Keyring;
+use crate::scan::Scan;
+use bytes::Bytes;
+use futures_util::future::try_join_all;
+use pintle_storage::{Compare, Error as StorageError, KeyValue, Op, Storage, Txn};
+use serde::{Deserialize, Serialize};
+use tokio::task::coop::consume_budget;
+
+/// Most failures of each kind that an inventory describes.
+const FAILURES_MAX: usize = 20;
+
+/// Most writes at a time, so that a rewrite leaves room for requests.
+const WRITES_MAX: usize = 8;
+
+/// State of a stored value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ValueState {
+    /// It has the key that new values get.
+    Current,
+    /// It has another key of the configuration.
+    Stale,
+    /// It can't be decrypted.
+    Unreadable,
+}
+
+impl ValueState {
+    /// Name in tables and metrics.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            ValueState::Current => "current",
+            ValueState::Stale => "stale",
+            ValueState::Unreadable => "unreadable",
+        }
+    }
+}
+
+/// Number of values of one resource with the same key and state.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Count {
+    /// The resource, as the configuration names it.
+    pub resource: String,
+    /// The key.
+    pub key: KeyName,
+    /// The state.
+    pub state: ValueState,
+    /// The number.
+    pub values: u64,
+}
+
+/// Values of the resources that the configuration lists, and unreadable values of all others.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Inventory {
+    /// Sorted by resource, key and state. A rewrite counts values as it has found them.
+    pub counts: Vec<Count>,
+    /// Number of rewritten values.
+    pub rewritten: u64,
+    /// Why the first unreadable values can't be decrypted.
+    pub read_failures: Vec<String>,
+    /// Why the first stale values can't be rewritten.
+    pub write_failures: Vec<String>,
+}
+
+impl Inventory {
+    /// Adds the inventory of other keys.
+    pub fn merge(&mut self, other: Inventory) {
+        for count in other.counts {
+            self.add(count);
+        }
+        add_failures(&mut self.read_failures, other.read_failures);
+        add_failures(&mut self.write_failures, other.write_failures);
+        self.rewritten += other.rewritten;
+    }
+
+    /// Number of values in a state.
+    pub fn total(&self, state: ValueState) -> u64 {
+        self.counts.iter().filter(|count| count.state == state).map(|count| count.values).sum()
+    }
+
+    fn add(&mut self, count: Count) {
+        let group = (&count.resource, &count.key, count.state);
+        match self.counts.binary_search_by(|other| (&other.resource, &other.key, other.state).cmp(&group)) {
+            Ok(index) => self.counts[index].values += count.values,
+            Err(index) => self.counts.insert(index, count),
+        }
+    }
+}
+
+fn add_failures(failures: &mut Vec<String>, more: impl IntoIterator<Item = String>) {
+    failures.extend(more);
+    failures.truncate(FAILURES_MAX);
+}
+
+/// Result of one step through all stored values.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct InventoryPage {
+    /// Hash of the configuration file in use; empty without one.
+    pub config_hash: String,
+    /// The values of this page.
+    pub inventory: Inventory,
+    /// Number of keys in this page.
+    pub read: u64,
+    /// Number of further keys in the same storage cluster.
+    pub remaining: u64,
+    /// Token of the next page; `None` after the last.
+    #[serde(rename = "continue")]
+    pub next: Option<String>,
+}
+
+/// What is done with the values of a page.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ScanAction {
+    /// They are only counted.
+    Count,
+    /// Stale ones are rewritten, too.
+    Rewrite,
+}
+
+/// Why a page failed. It can be repeated.
+#[derive(Debug, thiserror::Error)]
+pub enum InventoryError {
+    /// The token is not that of a page.
+    #[error("the continue token is not valid")]
+    InvalidToken,
+    /// A read or write failed.
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+}
+
+/// A stale value, decrypted.
+struct Stale<'a> {
+    kv: &'a KeyValue,
+    value: Bytes,
+}
+
+enum Rewrite {
+    Done,
+    /// The key was written or deleted in the meantime.
+    Changed,
+    Failed(String),
+}
+
+impl Encryption {
+    /// Counts the values of all resources that the configuration lists.
+    ///
+    /// # Errors
+    /// Those of storage.
+    pub async fn count(&self) -> Result<Inventory, StorageError> {
+        let keyring = self.keyring();
+        let prefixes = keyring.resources().flat_map(|resource| keyring.key_prefixes(resource)).collect();
+
+        let mut inventory = Inventory::default();
+        let mut scan = Scan::new(self, prefixes);
+        while let Some(page) = scan.next_page().await? {
+            classify(&keyring, &page.kvs, &mut inventory).await;
+        }
+        Ok(inventory)
+    }
+
+    /// Waits until the result of [`count`](Self::count) is outdated by a reload or a rewrite.
+    pub async fn counts_outdated(&self) {
+        self.counts_outdated.notified().await;
+    }
+
+    /// Handles one page of the values of all resources: the first, or that of `token`.
+    ///
+    /// # Errors
+    /// [`InventoryError`].
+    pub async fn scan_page(
+        &self,
+        action: ScanAction,
+        token: Option<&str>,
+    ) -> Result<InventoryPage, InventoryError> {
+        let keyring = self.keyring();
+        let mut scan = Scan::new(self, vec![keyring.storage_prefix.clone()]);
+        if let Some(token) = token {
+            scan = scan.resume(token).ok_or(InventoryError::InvalidToken)?;
+        }
+        let Some(page) = scan.next_page().await? else { return Ok(InventoryPage::default()) };
+
+        let mut inventory = Inventory::default();
+        let stale = classify(&keyring, &page.kvs, &mut inventory).await;
+        let next = scan.token();
+        if action == ScanAction::Rewrite {
+            self.rewrite_all(&*page.storage, &stale, &mut inventory).await?;
+            if next.is_none() {
+                self.counts_outdated.notify_one();
+            }
+        }
+
+        let config_hash = keyring.hash.clone();
+        Ok(InventoryPage {
+            config_hash,
+            inventory,
+            read: page.kvs.len() as u64,
+            remaining: page.remaining,
+            next,
+        })
+    }
+
+    async fn rewrite_all(
+        &self,
+        storage: &dyn Storage,
+        stale: &[Stale<'_>],
+        inventory: &mut Inventory,
+    ) -> Result<(), StorageError> {
+        for batch in stale.chunks(WRITES_MAX) {
+            let writes: Vec<_> = batch.iter().map(|stale| self.rewrite(storage, stale)).collect();
+            for outcome in try_join_all(writes).await? {
+                match outcome {
+                    Rewrite::Done => inventory.rewritten += 1,
+                    Rewrite::Changed => {}
+                    Rewrite::Failed(failure) => add_failures(&mut inventory.write_failures, [failure]),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn rewrite(&self, storage: &dyn Storage, stale: &Stale<'_>) -> Result<Rewrite, StorageError> {
+        let KeyValue { key, mod_revision, lease, .. } = stale.kv;
+        let put = Op::Put { key: key.clone(), value: stale.value.clone(), lease: *lease };
+        let txn = Txn::new().when(Compare::unchanged(key.clone(), *mod_revision)).then(put);
+
+        match storage.txn(self.encrypt_txn(txn)?).await {
+            Ok(response) if response.succeeded => Ok(Rewrite::Done),
+            Ok(_) | Err(StorageError::LeaseNotFound) => Ok(Rewrite::Changed),
+            // It would fail each time, and the keys after it would never be reached.
+            Err(error @ StorageError::TooLarge) => {
+                Ok(Rewrite::Failed(format!("unable to rewrite {}: {error}", String::from_utf8_lossy(key))))
+            }
+            Err(error) => Err(error),
+        }
+    }
+}
+
+/// Adds values to `inventory`, and returns the stale ones.
+async fn classify<'a>(keyring: &Keyring, kvs: &'a [KeyValue], inventory: &mut Inventory) -> Vec<Stale<'a>> {
+    let mut stale = Vec::new();
+    for kv in kvs {
+        consume_budget().await;
+        let Some(resource) = keyring.resource_of(&kv.key) else { continue };
+        let Ok(stored) = kv.bytes() else { continue };
+
+        let decrypted = keyring.unmeasured(&resource).decrypt(&kv.key, stored).await;
+        let (key, state) = match decrypted {
+            Ok(_) if !keyring.lists(&resource) => continue,
+            Ok(decrypted) if decrypted.stale => {
+                stale.push(Stale { kv, value: decrypted.value.clone() });
+                (decrypted.key(), ValueState::Stale)
+            }
+            Ok(decrypted) => (decrypted.key(), ValueState::Current),
+            Err(error) => {
+                add_failures(&mut inventory.read_failures, [error.to_string()]);
+                (error.key(), ValueState::Unreadable)
+            }
+        };
+        inventory.add(Count { resource: resource.to_string(), key, state, values: 1 });
+    }
+    stale
+}

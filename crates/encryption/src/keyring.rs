@@ -1,0 +1,155 @@
+//! The providers of all resources, as one version of the configuration file lists them.
+
+use crate::configuration::{KmsSettings, ProviderSettings, Rule};
+use crate::kms::Kms;
+use crate::provider::Provider;
+use crate::resources::{BUILT_IN, WILDCARD, all_of, is_custom_group, resource_of};
+use crate::retries::Retries;
+use crate::transformer::Transformer;
+use pintle_meta::GroupResource;
+use pintle_meta::field::aggregate;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+pub(crate) struct Keyring {
+    /// Hash of the file; empty without one.
+    pub(crate) hash: String,
+    /// Prefix of all keys, with a slash at its end.
+    pub(crate) storage_prefix: String,
+    /// By resource or wildcard.
+    rules: HashMap<GroupResource, Vec<Arc<Provider>>>,
+    /// Providers of all other keys.
+    identity: [Arc<Provider>; 1],
+    /// In the order of the file.
+    plugins: Vec<Arc<Kms>>,
+}
+
+impl Keyring {
+    /// Keyring that encrypts nothing.
+    pub(crate) fn empty(storage_prefix: &str) -> Keyring {
+        Keyring {
+            hash: String::new(),
+            storage_prefix: storage_prefix.to_owned(),
+            rules: HashMap::new(),
+            identity: [Arc::new(Provider::identity())],
+            plugins: Vec::new(),
+        }
+    }
+
+    /// The keyring of another file. It shares unchanged KMS providers with this one, so that they keep their
+    /// seeds, and probes new ones once.
+    pub(crate) async fn successor(
+        &self,
+        rules: Vec<Rule>,
+        hash: &str,
+        server_id_hash: &str,
+        retries: &Arc<Retries>,
+    ) -> Keyring {
+        let mut keyring = Keyring { hash: hash.to_owned(), ..Keyring::empty(&self.storage_prefix) };
+        for rule in rules {
+            let mut providers = Vec::new();
+            for settings in rule.providers {
+                providers.push(Arc::new(match settings {
+                    ProviderSettings::Identity => Provider::identity(),
+                    ProviderSettings::Key(key) => Provider::key(key),
+                    ProviderSettings::Kms(settings) => {
+                        let kms = match self.plugin(&settings) {
+                            Some(kms) => kms,
+                            None => Arc::new(Kms::start(settings, server_id_hash, Arc::clone(retries)).await),
+                        };
+                        keyring.plugins.push(Arc::clone(&kms));
+                        Provider::kms(kms)
+                    }
+                }));
+            }
+
+            // As in kube-apiserver, a resource in several entries has the providers of all.
+            for resource in rule.resources {
+                keyring.rules.entry(resource).or_default().extend_from_slice(&providers);
+            }
+        }
+        keyring
+    }
+
+    fn plugin(&self, settings: &KmsSettings) -> Option<Arc<Kms>> {
+        self.plugins.iter().find(|kms| kms.settings() == settings).cloned()
+    }
+
+    /// The resource of a storage key; `None` if it is no object of the API.
+    pub(crate) fn resource_of(&self, key: &[u8]) -> Option<GroupResource> {
+        resource_of(key.strip_prefix(self.storage_prefix.as_bytes())?)
+    }
+
+    /// Transformer of a key, which records metrics; `None` if the file does not list its resource.
+    pub(crate) fn configured(&self, key: &[u8]) -> Option<Transformer<'_>> {
+        if self.rules.is_empty() {
+            return None;
+        }
+        let resource = self.resource_of(key)?;
+        Some(Transformer { providers: self.rule(&resource)?, measured_as: Some(resource) })
+    }
+
+    /// Transformer of the keys that are not [`configured`](Self::configured).
+    pub(crate) fn plain(&self) -> Transformer<'_> {
+        Transformer { providers: &self.identity, measured_as: None }
+    }
+
+    /// Transformer of a resource or wildcard that records no metrics, for reads that no client has asked for.
+    pub(crate) fn unmeasured(&self, resource: &GroupResource) -> Transformer<'_> {
+        Transformer { providers: self.rule(resource).unwrap_or(&self.identity), measured_as: None }
+    }
+
+    pub(crate) fn lists(&self, resource: &GroupResource) -> bool {
+        self.rule(resource).is_some()
+    }
+
+    /// Upstream: encryptionconfig.transformerFromOverrides
+    fn rule(&self, resource: &GroupResource) -> Option<&[Arc<Provider>]> {
+        let providers = self
+            .rules
+            .get(resource)
+            .or_else(|| self.rules.get(&all_of(&resource.group)))
+            .or_else(|| self.rules.get(&all_of(WILDCARD)))?;
+        Some(providers)
+    }
+
+    /// The resources and wildcards of the file.
+    pub(crate) fn resources(&self) -> impl Iterator<Item = &GroupResource> {
+        self.rules.keys()
+    }
+
+    /// Prefixes below which all keys of a resource or wildcard are.
+    pub(crate) fn key_prefixes(&self, rule: &GroupResource) -> Vec<String> {
+        let base = &self.storage_prefix;
+        if rule.group == WILDCARD {
+            return vec![base.clone()];
+        }
+
+        let is_whole_group = rule.resource == WILDCARD;
+        let covers =
+            |resource: &GroupResource| resource == rule || (is_whole_group && resource.group == rule.group);
+        let built_in = BUILT_IN.iter().filter(|(_, resource)| covers(resource));
+        let mut prefixes: Vec<String> = built_in.map(|(prefix, _)| format!("{base}{prefix}/")).collect();
+
+        if is_custom_group(&rule.group) {
+            let plural = if is_whole_group { String::new() } else { format!("{}/", rule.resource) };
+            prefixes.push(format!("{base}{}/{plural}", rule.group));
+        }
+        prefixes
+    }
+
+    pub(crate) fn has_plugins(&self) -> bool {
+        !self.plugins.is_empty()
+    }
+
+    /// Health of all KMS plugins. Upstream: encryptionconfig.kmsHealthChecker
+    pub(crate) fn health(&self) -> Result<(), String> {
+        let mut failures = Vec::new();
+        for (index, kms) in self.plugins.iter().enumerate() {
+            if let Err(error) = kms.health() {
+                failures.push(format!("kms-provider-{index}: {error}"));
+            }
+        }
+        if failures.is_empty() { Ok(()) } else { Err(aggregate(failures)) }
+    }
+}

@@ -1,0 +1,41 @@
+//! Encryption at rest: a layer between the API server and its storage, with kube-apiserver's formats. All
+//! above it, the watch cache included, has plain values. Storage never gets one of an encrypted resource.
+//!
+//! ```text
+//! configuration  the file of --encryption-provider-config
+//! keyring        the providers of each resource, as one version of the file lists them
+//! transformer    encrypts and decrypts the values of one resource > provider > cipher, kms/
+//! storage        the layer; a value that can't be decrypted only fails those who read it
+//! reload         replaces the keyring, unless a stored value needs a key that it lacks
+//! inventory      counts stored values by key, and rewrites stale ones
+//! ```
+//!
+//! The crate decodes no objects, and knows nothing of requests. No key is in an error, a log or a metric.
+
+mod cipher;
+mod configuration;
+mod encryption;
+mod error;
+mod inventory;
+mod key_name;
+mod keyring;
+mod kms;
+mod measure;
+mod output;
+mod provider;
+mod reload;
+mod resources;
+mod retries;
+mod scan;
+mod storage;
+#[cfg(test)]
+mod tests;
+mod transformer;
+
+pub use configuration::{ConfigError, ConfigFile};
+pub use encryption::Encryption;
+pub use error::DecryptError;
+pub use inventory::{Count, Inventory, InventoryError, InventoryPage, ScanAction, ValueState};
+pub use key_name::KeyName;
+pub use reload::ReloadError;
+pub use transformer::Decrypted;

@@ -1,0 +1,134 @@
+//! Replaces the keys while the server runs. Unlike in kube-apiserver, a file is rejected if a stored value would
+//! become unreadable by it.
+
+use crate::configuration::{ConfigError, ConfigFile};
+use crate::encryption::Encryption;
+use crate::error::Cause;
+use crate::key_name::KeyName;
+use crate::keyring::Keyring;
+use crate::provider::Provider;
+use crate::scan::Scan;
+use pintle_meta::GroupResource;
+use pintle_storage::KeyValue;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::task::coop::consume_budget;
+use tokio::time::Instant;
+
+/// Time after its encryption in which a value may still be on its way to storage, where no scan finds it.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Why the previous keys stay in use.
+#[derive(Debug, thiserror::Error)]
+pub enum ReloadError {
+    /// The file is missing or invalid.
+    #[error(transparent)]
+    File(#[from] ConfigError),
+    /// A KMS plugin of the file is not healthy.
+    #[error("{0}")]
+    Unhealthy(String),
+    /// The file drops or changes a key that is in use.
+    #[error(
+        "the new file lacks {key} for {resource}, or changes it, but {needed_by} needs it; list it after the new \
+         key until `pintle encryption rewrite` has succeeded"
+    )]
+    KeyInUse {
+        /// The key.
+        key: KeyName,
+        /// The resource, or a wildcard.
+        resource: GroupResource,
+        /// A value that needs it.
+        needed_by: String,
+    },
+    /// Storage does not say whether a key is in use.
+    #[error("the new file drops a key, and stored values can't be checked for it: {0}")]
+    Storage(#[from] pintle_storage::Error),
+}
+
+/// A provider that a resource or wildcard has in the old keyring, but not in the new one.
+struct Dropped {
+    resource: GroupResource,
+    provider: Arc<Provider>,
+}
+
+impl Encryption {
+    /// Uses the keys of `file` from now on. Only one task may call it.
+    ///
+    /// # Errors
+    /// [`ReloadError`]. Nothing has changed then.
+    pub async fn reload(&self, file: &ConfigFile) -> Result<(), ReloadError> {
+        let old = self.keyring();
+        let new = self.keyring_of(file).await?;
+        new.health().map_err(ReloadError::Unhealthy)?;
+
+        let begun = Instant::now();
+        let dropped = dropped(&old, &new);
+        let prefixes = dropped.iter().flat_map(|dropped| old.key_prefixes(&dropped.resource)).collect();
+        let mut scan = Scan::new(self, prefixes);
+        while let Some(page) = scan.next_page().await? {
+            for kv in &page.kvs {
+                check_value(&old, &new, kv).await?;
+                consume_budget().await;
+            }
+        }
+
+        self.replace_keyring(new, &dropped, begun)?;
+        self.retries.request();
+        self.counts_outdated.notify_one();
+        Ok(())
+    }
+
+    /// Fails if a dropped key has encrypted a value that the scan, which began at `begun`, may have missed.
+    fn replace_keyring(&self, new: Keyring, dropped: &[Dropped], begun: Instant) -> Result<(), ReloadError> {
+        let mut keyring = self.keyring.write();
+        for Dropped { resource, provider } in dropped {
+            // A KMS provider with other settings gets the same values. The scan has shown that it reads them.
+            let has_moved =
+                |other: &Arc<Provider>| other.name == provider.name && other.name.provider == "kms";
+            let is_recent = provider.last_encryption().is_some_and(|last| last + WRITE_TIMEOUT > begun);
+
+            if is_recent && !new.unmeasured(resource).providers.iter().any(has_moved) {
+                return Err(ReloadError::KeyInUse {
+                    key: provider.name.clone(),
+                    resource: resource.clone(),
+                    needed_by: "a recent write".to_owned(),
+                });
+            }
+        }
+
+        *keyring = Arc::new(new);
+        Ok(())
+    }
+}
+
+fn dropped(old: &Keyring, new: &Keyring) -> Vec<Dropped> {
+    let mut dropped = Vec::new();
+    for resource in old.resources().chain(new.resources()) {
+        let kept = new.unmeasured(resource).providers;
+        for provider in old.unmeasured(resource).providers {
+            if !kept.iter().any(|other| other.is_same(provider)) {
+                dropped.push(Dropped { resource: resource.clone(), provider: Arc::clone(provider) });
+            }
+        }
+    }
+    dropped
+}
+
+/// Fails if only the old keyring can read a value. One that is unreadable already does not count, because the
+/// new file may bring back another key.
+async fn check_value(old: &Keyring, new: &Keyring, kv: &KeyValue) -> Result<(), ReloadError> {
+    let Some(resource) = old.resource_of(&kv.key) else { return Ok(()) };
+    let Ok(stored) = kv.bytes() else { return Ok(()) };
+    let Err(failure) = new.unmeasured(&resource).decrypt(&kv.key, stored).await else { return Ok(()) };
+
+    let before = old.unmeasured(&resource).decrypt(&kv.key, stored).await;
+    let key = match before {
+        Ok(decrypted) => decrypted.key(),
+        // A plugin that fails now may recover.
+        Err(error) if matches!((&error.cause, &failure.cause), (Cause::Kms(..), Cause::UnknownKey(_))) => {
+            error.key()
+        }
+        Err(_) => return Ok(()),
+    };
+    Err(ReloadError::KeyInUse { key, resource, needed_by: failure.storage_key })
+}

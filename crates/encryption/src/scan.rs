@@ -1,0 +1,85 @@
+//! Reads stored values as they are, in pages, from all storage clusters. Each page is of the current revision,
+//! so that no compaction ends a long scan.
+
+use crate::encryption::Encryption;
+use bytes::Bytes;
+use data_encoding::BASE64URL_NOPAD;
+use pintle_storage::key::{prefix_end, successor};
+use pintle_storage::{KeyRange, KeyValue, RangeRequest, Result, Storage};
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+/// Most keys in a page.
+const PAGE_SIZE: u64 = 500;
+
+pub(crate) struct Scan {
+    parts: VecDeque<Part>,
+}
+
+/// Keys of one storage cluster that are left to read.
+struct Part {
+    cluster: usize,
+    storage: Arc<dyn Storage>,
+    start: Bytes,
+    end: Bytes,
+}
+
+pub(crate) struct Page {
+    /// The cluster that has the keys.
+    pub(crate) storage: Arc<dyn Storage>,
+    pub(crate) kvs: Vec<KeyValue>,
+    /// Number of further keys with the same prefix in this cluster.
+    pub(crate) remaining: u64,
+}
+
+impl Scan {
+    /// Reads each key with one of the prefixes once. They end with a slash.
+    pub(crate) fn new(encryption: &Encryption, mut prefixes: Vec<String>) -> Scan {
+        prefixes.sort();
+        prefixes.dedup_by(|later, earlier| later.starts_with(earlier.as_str()));
+
+        let mut parts = VecDeque::new();
+        for (cluster, storage) in encryption.clusters.lock().iter().enumerate() {
+            for prefix in &prefixes {
+                let start = Bytes::copy_from_slice(prefix.as_bytes());
+                let end = prefix_end(&start).expect("the prefix ends with a slash");
+                parts.push_back(Part { cluster, storage: Arc::clone(storage), start, end });
+            }
+        }
+        Scan { parts }
+    }
+
+    /// Position of the next page; `None` at the end.
+    pub(crate) fn token(&self) -> Option<String> {
+        let part = self.parts.front()?;
+        Some(format!("{}.{}", part.cluster, BASE64URL_NOPAD.encode(&part.start)))
+    }
+
+    /// Skips the keys before the position of a [`token`](Self::token); `None` if it is not one of this scan.
+    pub(crate) fn resume(mut self, token: &str) -> Option<Scan> {
+        let (cluster, start) = token.split_once('.')?;
+        let cluster: usize = cluster.parse().ok()?;
+        let start = Bytes::from(BASE64URL_NOPAD.decode(start.as_bytes()).ok()?);
+
+        let has_position = |part: &Part| part.cluster == cluster && part.start <= start && start < part.end;
+        let index = self.parts.iter().position(has_position)?;
+        self.parts.drain(..index);
+        self.parts[0].start = start;
+        Some(self)
+    }
+
+    /// `None` at the end.
+    pub(crate) async fn next_page(&mut self) -> Result<Option<Page>> {
+        let Some(part) = self.parts.front_mut() else { return Ok(None) };
+        let storage = Arc::clone(&part.storage);
+        let range = KeyRange::between(part.start.clone(), part.end.clone());
+        let response = storage.range(RangeRequest::new(range).limit(PAGE_SIZE)).await?;
+
+        match response.kvs.last() {
+            Some(last) if response.more => part.start = successor(&last.key),
+            _ => drop(self.parts.pop_front()),
+        }
+        let remaining = response.count.saturating_sub(response.kvs.len() as u64);
+        Ok(Some(Page { storage, kvs: response.kvs, remaining }))
+    }
+}

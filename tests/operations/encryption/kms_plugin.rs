@@ -1,0 +1,87 @@
+//! Stand-in for a KMS v2 plugin. It "encrypts" by inverting all bits. The tests of `pintle-encryption` use this
+//! file, too.
+
+use super::grpc::{self, Call, Fields, Message};
+use parking_lot::{Mutex, MutexGuard};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use tokio::task::JoinSet;
+
+const INVALID_ARGUMENT: u16 = 3;
+const PERMISSION_DENIED: u16 = 7;
+
+/// Running plugin; stopped on drop.
+pub(crate) struct KmsPlugin {
+    state: Arc<Mutex<State>>,
+    socket: PathBuf,
+    _server: JoinSet<()>,
+}
+
+pub(crate) struct State {
+    pub(crate) key_id: String,
+    pub(crate) healthz: &'static str,
+    /// Whether all calls fail.
+    pub(crate) is_denied: bool,
+    /// Number of Decrypt calls.
+    pub(crate) decrypts: usize,
+}
+
+impl KmsPlugin {
+    pub(crate) fn start(socket: &Path) -> KmsPlugin {
+        let state = State { key_id: "1".to_owned(), healthz: "ok", is_denied: false, decrypts: 0 };
+        let state = Arc::new(Mutex::new(state));
+
+        let shared = Arc::clone(&state);
+        let server = grpc::serve(socket, move |call| handle(Arc::clone(&shared), call));
+        KmsPlugin { state, socket: socket.to_owned(), _server: server }
+    }
+
+    pub(crate) fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock()
+    }
+}
+
+impl Drop for KmsPlugin {
+    fn drop(&mut self) {
+        // An abstract socket has no file.
+        let _ = std::fs::remove_file(&self.socket);
+    }
+}
+
+async fn handle(state: Arc<Mutex<State>>, mut call: Call) {
+    let Some(request) = call.receive().await else { return };
+    let response = respond(&mut state.lock(), &call.method, &request);
+    match response {
+        Ok(message) => {
+            call.send(message);
+            call.finish(0, "");
+        }
+        Err(code) => call.finish(code, "rejected"),
+    }
+}
+
+fn respond(state: &mut State, method: &str, request: &Fields) -> Result<Message, u16> {
+    if state.is_denied {
+        return Err(PERMISSION_DENIED);
+    }
+
+    let inverted: Vec<u8> = request.bytes(1).iter().map(|byte| !byte).collect();
+    match method {
+        "/v2.KeyManagementService/Status" => {
+            Ok(Message::default().bytes(1, "v2").bytes(2, state.healthz).bytes(3, &state.key_id))
+        }
+        "/v2.KeyManagementService/Encrypt" => {
+            let annotation = Message::default().bytes(1, "version.example.com").bytes(2, "1");
+            Ok(Message::default().bytes(1, inverted).bytes(2, &state.key_id).message(3, annotation))
+        }
+        "/v2.KeyManagementService/Decrypt" => {
+            state.decrypts += 1;
+            let has_uid_and_key_id = !request.text(2).is_empty() && !request.text(3).is_empty();
+            if !has_uid_and_key_id || request.message(4).text(1) != "version.example.com" {
+                return Err(INVALID_ARGUMENT);
+            }
+            Ok(Message::default().bytes(1, inverted))
+        }
+        _ => Err(INVALID_ARGUMENT),
+    }
+}
