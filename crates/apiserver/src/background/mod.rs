@@ -1,6 +1,6 @@
 //! Background loops of the API server: bootstrap objects, repair of ClusterIPs and node ports, storage health checks and
 //! metrics, compaction, endpoints and identity of the server, the index of roles, custom resources, configuration files,
-//! labels of used legacy tokens, and controllers for clusters without a controller manager. All loops end on shutdown.
+//! encryption at rest, labels of used legacy tokens, and controllers for clusters without a controller manager. All loops end on shutdown.
 //! They write objects only through the pipeline that requests use.
 
 mod api_services;
@@ -11,6 +11,7 @@ mod bootstrap;
 mod compaction;
 mod controllers;
 mod crds;
+mod encryption;
 mod leader;
 mod legacy_tokens;
 mod membership;
@@ -48,6 +49,9 @@ pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &Cancellati
     spawn(legacy_tokens::run(shared()).boxed());
     spawn(membership::expired_leases::run(shared()).boxed());
     membership::start(server);
+    if server.config.encryption.file.is_some() {
+        spawn(encryption::start(shared()).boxed());
+    }
     if server.config.controllers.is_some() {
         spawn(controllers::run(shared()).boxed());
     }

@@ -4,6 +4,7 @@
 mod aggregation;
 mod connect;
 mod custom;
+mod debug_encryption;
 mod debug_flags;
 mod debug_webhooks;
 mod discovery;

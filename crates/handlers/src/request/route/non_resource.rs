@@ -4,7 +4,8 @@
 
 use super::connect::backend_response::streamed;
 use super::{
-    debug_flags, debug_webhooks, discovery, health, index, issuer, metrics, not_found, openapi, ui, version,
+    debug_encryption, debug_flags, debug_webhooks, discovery, health, index, issuer, metrics, not_found,
+    openapi, ui, version,
 };
 use crate::request::respond;
 use crate::server::Server;
@@ -42,6 +43,7 @@ static ROUTER: LazyLock<Router> = LazyLock::new(|| {
         .route(metrics::SLIS_PATH, handler(metrics::respond))
         .merge(subtree("/debug/flags", handler(debug_flags::respond)))
         .route("/debug/admission/webhooks", handler(debug_webhooks::respond))
+        .route("/debug/encryption", handler(debug_encryption::respond))
         .route(UI_PATH, handler(ui::respond))
         .route(&format!("{UI_PATH}{{*file}}"), handler(ui::respond))
         .fallback(handler(async |_, _| Ok(not_found())));

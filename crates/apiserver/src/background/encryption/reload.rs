@@ -1,0 +1,83 @@
+//! Replaces the keys when the file of `--encryption-provider-config` changes.
+//!
+//! Upstream: controller.DynamicEncryptionConfigContent
+
+use pintle_config::ConfigReloads;
+use pintle_encryption::{ConfigError, ConfigFile, ReloadError};
+use pintle_handlers::Server;
+use pintle_retry::Backoff;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// Interval at which the file is read.
+const READ_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Delays between attempts with the same file. Its plugin may start, or the values of a key may be rewritten.
+const RETRY: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(10));
+
+/// An attempt may read many stored values, so the next one waits at least this many times its duration.
+const PAUSE_FACTOR: u32 = 4;
+
+/// File that was rejected.
+struct Rejected {
+    /// `None` if it can't be read.
+    hash: Option<String>,
+    /// The error that is in the log.
+    logged: String,
+    backoff: Backoff,
+    retry_at: Instant,
+}
+
+/// Reads the file until the future is dropped. Returns at once without automatic reload.
+pub(super) async fn run(server: &Server) {
+    let settings = &server.config.encryption;
+    let Some(path) = &settings.file else { return };
+    if !settings.automatic_reload {
+        return;
+    }
+
+    let mut rejected: Option<Rejected> = None;
+    loop {
+        sleep(READ_INTERVAL).await;
+        let file = ConfigFile::read(path).await;
+        let hash = file.as_ref().ok().map(|file| file.hash().to_owned());
+        rejected.take_if(|rejected| rejected.hash != hash);
+
+        let is_in_use = hash == Some(server.encryption.config_hash());
+        if is_in_use || rejected.as_ref().is_some_and(|rejected| Instant::now() < rejected.retry_at) {
+            continue;
+        }
+
+        let begun = Instant::now();
+        if let Err(error) = reload(server, file).await {
+            let first = || Rejected { hash, logged: String::new(), backoff: RETRY, retry_at: begun };
+            rejected.get_or_insert_with(first).record(&error, begun.elapsed());
+        }
+    }
+}
+
+async fn reload(server: &Server, file: Result<ConfigFile, ConfigError>) -> Result<(), ReloadError> {
+    let reloaded = match file {
+        Ok(file) => server.encryption.reload(&file).await,
+        Err(error) => Err(error.into()),
+    };
+    let reloads = ConfigReloads::new("encryption", &server.config.membership.server_id());
+    reloads.record(reloaded.is_ok(), server.sources.since_epoch());
+    reloaded?;
+
+    super::export_config_hash(server);
+    tracing::info!(hash = server.encryption.config_hash(), "encryption config reloaded");
+    Ok(())
+}
+
+impl Rejected {
+    fn record(&mut self, error: &ReloadError, duration: Duration) {
+        self.retry_at = Instant::now() + self.backoff.next_delay().max(duration * PAUSE_FACTOR);
+
+        let error = error.to_string();
+        if error != self.logged {
+            tracing::error!(%error, "encryption config reload failed; keeping the previous keys, and retrying");
+            self.logged = error;
+        }
+    }
+}

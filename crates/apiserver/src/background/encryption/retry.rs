@@ -1,0 +1,60 @@
+//! Reads the values of the watch cache again that could not be decrypted, so that their resources are served as
+//! soon as the key or the KMS plugin is back.
+
+use pintle_catalog::catalog;
+use pintle_handlers::Server;
+use pintle_meta::Str;
+use pintle_retry::{Backoff, Outage, OutageChange};
+use std::collections::BTreeSet;
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// Delays between attempts that nothing has asked for. A plugin may fail a call and still be healthy.
+const RETRY: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
+
+/// Runs until the future is dropped.
+pub(super) async fn run(server: &Server) {
+    let mut backoff = RETRY;
+    let mut outage = Outage::default();
+    loop {
+        let is_requested = timeout(backoff.next_delay(), server.encryption.retry_requested()).await.is_ok();
+        let outcome = server.encryption.retry(reload_all(server)).await;
+        if is_requested || outcome.is_ok() {
+            backoff.reset();
+        }
+
+        match outage.record(&outcome) {
+            Some(OutageChange::Began(error)) => {
+                tracing::error!(%error, "stored values can't be decrypted; lists of their resources fail");
+            }
+            Some(OutageChange::Ended(_)) => tracing::info!("all stored values can be decrypted again"),
+            None => {}
+        }
+    }
+}
+
+/// # Errors
+/// Why the first value is still missing.
+async fn reload_all(server: &Server) -> Result<(), String> {
+    let mut outcome = Ok(());
+    for prefix in prefixes(server) {
+        let failure = match server.cache.resource(&prefix).reload_undecryptable().await {
+            Ok(failure) => failure,
+            Err(error) => Some(format!("{prefix} can't be read again: {error}")),
+        };
+        if let Some(failure) = failure {
+            outcome = outcome.and(Err(failure));
+        }
+    }
+    outcome
+}
+
+/// Key prefixes of all built-in and custom resources.
+fn prefixes(server: &Server) -> BTreeSet<Str> {
+    let served = server.served();
+    let versions = served.groups().flat_map(|group| &group.versions);
+    let resources = versions.flat_map(|version| &version.resources).map(|(resource, _)| resource);
+
+    let stored = resources.chain(catalog().resources()).filter_map(|resource| resource.storage.as_ref());
+    stored.map(|storage| storage.prefix.clone()).collect()
+}

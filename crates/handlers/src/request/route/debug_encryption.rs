@@ -1,0 +1,29 @@
+//! `/debug/encryption`, for `pintle encryption`: GET counts one page of stored values by key, and POST also
+//! rewrites the stale ones in it. `?continue=` takes the token of the page before.
+
+use crate::server::Server;
+use http::Method;
+use pintle_auth::Authorized;
+use pintle_config::storage_status;
+use pintle_encryption::{InventoryError, ScanAction};
+use pintle_meta::Status;
+use pintle_transport::{Response, response};
+use std::sync::Arc;
+
+pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<Response, Status> {
+    let received = request.received;
+    let action = match received.head.method {
+        Method::GET => ScanAction::Count,
+        Method::POST => ScanAction::Rewrite,
+        _ => return Err(Status::method_not_allowed()),
+    };
+
+    let token = received.query.first("continue").map(str::to_owned);
+    let page = server.encryption.scan_page(action, token.as_deref()).await.map_err(|error| match error {
+        InventoryError::InvalidToken => Status::bad_request(error.to_string()),
+        InventoryError::Storage(error) => storage_status(&error),
+    })?;
+
+    let body = serde_json::to_vec(&page).map_err(|error| Status::internal(error.to_string()))?;
+    Ok(response::bytes(200, "application/json", body))
+}
