@@ -1,6 +1,7 @@
 //! DELETE of one object: at once, after its grace period, or when its last finalizer is removed.
 
 mod collection;
+mod corrupt;
 mod options;
 mod plan;
 
@@ -28,6 +29,11 @@ pub(super) async fn delete(ctx: WriteContext, body: Incoming) -> Result<Response
     warn_of_dependents(&ctx, &options);
 
     check_object_name(&ctx.name)?;
+    if options.ignores_read_errors
+        && let Some(response) = Box::pin(corrupt::delete(&ctx, &options)).await?
+    {
+        return Ok(response);
+    }
     if let Some(why) = ctx.endpoint.resource.validation.delete_forbidden(&ctx.name) {
         return Err(Status::forbidden(&ctx.group_resource(), &ctx.name, why));
     }

@@ -1,5 +1,6 @@
 //! Options of a delete: from the body, or from the query if the body is empty.
 
+use super::corrupt;
 use crate::request::write::WriteContext;
 use crate::request::write::decode::{BodyFormat, body_format};
 use crate::request::write::metadata::Preconditions;
@@ -20,7 +21,12 @@ pub(in crate::request::write) struct DeleteOptions {
     pub(in crate::request::write) has_preconditions: bool,
     pub(in crate::request::write) orphan_dependents: Option<bool>,
     pub(in crate::request::write) propagation: Option<Propagation>,
+    /// The option [`IGNORE_READ_ERRORS`].
+    pub(in crate::request::write) ignores_read_errors: bool,
 }
+
+/// Option that deletes an object that can't be read.
+pub(super) const IGNORE_READ_ERRORS: &str = "ignoreStoreReadErrorWithClusterBreakingPotential";
 
 /// What happens to dependents. Upstream: metav1.DeletionPropagation
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,6 +68,9 @@ fn options_from_query(ctx: &WriteContext) -> Result<Value, Status> {
     }
     if let Some(policy) = ctx.query.first("propagationPolicy") {
         map.insert("propagationPolicy", policy);
+    }
+    if ctx.query.flag(IGNORE_READ_ERRORS) {
+        map.insert(IGNORE_READ_ERRORS, true);
     }
 
     let mut preconditions = Map::new();
@@ -115,6 +124,14 @@ fn options_from_body(ctx: &WriteContext, body: &[u8]) -> Result<Value, Status> {
     Ok(decoded.value)
 }
 
+fn invalid_options(errors: &[FieldError]) -> Status {
+    Status::invalid("meta.k8s.io", "DeleteOptions", "", errors)
+}
+
+pub(super) fn ignore_read_errors_error(detail: &str) -> FieldError {
+    FieldError::invalid(IGNORE_READ_ERRORS, &Value::Bool(true), detail)
+}
+
 fn bad_request(error: impl ToString) -> Status {
     Status::bad_request(error.to_string())
 }
@@ -134,10 +151,39 @@ impl DeleteOptions {
     /// 400 for options that can't be decoded, 422 for invalid ones.
     pub(super) fn read(ctx: &WriteContext, body: &[u8]) -> Result<DeleteOptions, Status> {
         let document = if body.is_empty() { options_from_query(ctx)? } else { options_from_body(ctx, body)? };
-        match DeleteOptions::of(&document) {
-            (options, None) => Ok(options),
-            (_, Some(invalid)) => Err(invalid),
+        let (options, invalid) = DeleteOptions::of(&document);
+        if let Some(invalid) = invalid {
+            return Err(invalid);
         }
+
+        let is_collection = ctx.name.is_empty();
+        if options.ignores_read_errors && is_collection && corrupt::is_gate_on(ctx) {
+            options.check_ignore_read_errors()?;
+            let detail = "is not allowed with DELETECOLLECTION, try again after removing the option";
+            return Err(invalid_options(&[ignore_read_errors_error(detail)]));
+        }
+        Ok(options)
+    }
+
+    /// Fails if another option is set beside [`IGNORE_READ_ERRORS`].
+    ///
+    /// Upstream: validation.ValidateIgnoreStoreReadError
+    pub(super) fn check_ignore_read_errors(&self) -> Result<(), Status> {
+        let others = [
+            ("dryRun", self.dry_run),
+            ("propagationPolicy", self.propagation.is_some()),
+            ("orphanDependents", self.orphan_dependents.is_some()),
+            ("gracePeriodSeconds", self.grace_period_seconds.is_some()),
+            ("preconditions", self.has_preconditions),
+        ];
+        let mut errors = Vec::new();
+        for (name, is_set) in others {
+            if is_set {
+                errors.push(ignore_read_errors_error(&format!("cannot be set together with .{name}")));
+            }
+        }
+
+        if errors.is_empty() { Ok(()) } else { Err(invalid_options(&errors)) }
     }
 
     /// The options as admission sees them for the delete of `object`. kube-apiserver completes those of a single
@@ -206,10 +252,11 @@ impl DeleteOptions {
             has_preconditions: !document["preconditions"].is_null(),
             orphan_dependents: orphan,
             propagation,
+            ignores_read_errors: document[IGNORE_READ_ERRORS].as_bool() == Some(true),
         };
         if errors.is_empty() {
             return (options, None);
         }
-        (options, Some(Status::invalid("meta.k8s.io", "DeleteOptions", "", &errors)))
+        (options, Some(invalid_options(&errors)))
     }
 }

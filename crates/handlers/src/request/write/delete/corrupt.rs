@@ -1,0 +1,93 @@
+//! Unsafe DELETE of an object that can't be decrypted or decoded. No finalizer, precondition or admission plugin
+//! sees it, and what it has allocated is left to the repair loops.
+//!
+//! Upstream: registry.corruptObjectDeleter
+
+use super::options::{DeleteOptions, ignore_read_errors_error};
+use crate::request::respond;
+use crate::request::write::{WriteContext, live};
+use pintle_auth::{Attributes, Decision, Evaluation};
+use pintle_config::{Gate, storage_status};
+use pintle_meta::Status;
+use pintle_meta::status::Details;
+use pintle_storage::{Compare, Op, Revision, Txn};
+use pintle_transport::Response;
+
+const VERB: &str = "unsafe-delete-ignore-read-errors";
+const AUDIT_ANNOTATION: &str = "apiserver.k8s.io/unsafe-delete-ignore-read-error";
+
+/// Whether the option is rejected for objects that can be read. Without the gate it is ignored for them, as in
+/// kube-apiserver. For corrupt ones it always applies, so that no restart is needed to get rid of one.
+pub(super) fn is_gate_on(ctx: &WriteContext) -> bool {
+    ctx.server.config.feature_gates.is_enabled(Gate::AllowUnsafeMalformedObjectDeletion)
+}
+
+/// Handles a delete with the option that ignores read errors; `None` if it is an ordinary delete.
+///
+/// # Errors
+/// 422 for invalid options, 403, 409 if the object is written meanwhile, and those of storage.
+pub(super) async fn delete(ctx: &WriteContext, options: &DeleteOptions) -> Result<Option<Response>, Status> {
+    let corrupt = corrupt_revision(ctx).await?;
+    if corrupt.is_none() && !is_gate_on(ctx) {
+        return Ok(None);
+    }
+
+    options.check_ignore_read_errors()?;
+    ctx.annotations.add(AUDIT_ANNOTATION, || "");
+    let resource = ctx.group_resource();
+    // Its content would stay forever.
+    if resource.group.is_empty() && resource.resource == "namespaces" {
+        let why =
+            "no unsafe deleter provided, can not honor ignoreStoreReadErrorWithClusterBreakingPotential";
+        return Err(Status::internal(why));
+    }
+    authorize(ctx).await?;
+
+    let Some(revision) = corrupt else {
+        let detail = "is exclusively used to delete corrupt object(s), try again by removing this option";
+        let errors = [ignore_read_errors_error(detail)];
+        return Err(Status::invalid(&resource.group, &resource.resource, &ctx.name, &errors));
+    };
+    remove(ctx, revision).await?;
+
+    let kind = ctx.endpoint.version().kind.kind.clone();
+    let status = Status::deleted(Details { name: ctx.name.clone(), kind, ..Details::default() });
+    Ok(Some(respond::status_document(200, &ctx.negotiated, status)))
+}
+
+/// Revision of the object in storage, if it exists and can't be read.
+async fn corrupt_revision(ctx: &WriteContext) -> Result<Option<Revision>, Status> {
+    let Some(kv) = live::read(ctx, &ctx.name).await? else { return Ok(None) };
+    let is_corrupt = live::from_storage(ctx, &kv).await.is_err();
+    Ok(is_corrupt.then_some(kv.mod_revision))
+}
+
+/// Upstream: handlers.authorizeUnsafeDelete
+async fn authorize(ctx: &WriteContext) -> Result<(), Status> {
+    let attributes = Attributes { verb: VERB, ..Attributes::of_request(&ctx.user, &ctx.info) };
+    let why = match ctx.server.authorization.evaluate(&attributes).await {
+        Evaluation { decision: Decision::Allow, .. } => return Ok(()),
+        Evaluation { error: Some(error), .. } => {
+            format!("error while checking permission for {VERB:?}, {error}")
+        }
+        Evaluation { reason, .. } => format!("not permitted to do {VERB:?}, reason: {reason}"),
+    };
+    Err(Status::forbidden(&ctx.group_resource(), &ctx.name, &why))
+}
+
+async fn remove(ctx: &WriteContext, revision: Revision) -> Result<(), Status> {
+    let key = ctx.key(&ctx.name);
+    let txn = Txn::new().when(Compare::unchanged(key.clone(), revision)).then(Op::delete(key.clone()));
+    let response = ctx.stages.run("storage", ctx.view().storage().txn(txn)).await;
+    if !response.map_err(|error| storage_status(&error))?.succeeded {
+        return Err(Status::conflict(
+            &ctx.group_resource(),
+            &ctx.name,
+            "the object has changed; please try again",
+        ));
+    }
+
+    let key = String::from_utf8_lossy(&key);
+    tracing::warn!(user = ctx.user.name, %key, "object that could not be read was deleted");
+    Ok(())
+}
