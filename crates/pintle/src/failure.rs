@@ -100,6 +100,9 @@ pub(crate) enum Failure {
     /// A key or certificate that can't be generated.
     #[error("can't make certificates: {0}")]
     Certificates(#[from] rcgen::Error),
+    /// An error of `pintle encryption`.
+    #[error(transparent)]
+    Encryption(#[from] crate::encryption::EncryptionFailure),
     /// A failed system call.
     #[error("{what}: {source}")]
     System {

@@ -79,10 +79,6 @@ fn invalid_flags_exit_with_status_1_and_an_error_on_standard_error() {
             &["apiserver", "--etcd-servers=http://127.0.0.1:2379", "--embedded-storage=/data"],
             "error: --embedded-storage and --etcd-servers can not be combined\n",
         ),
-        (
-            &["apiserver", "--embedded-storage=memory", "--encryption-provider-config=e.yaml"],
-            "error: --encryption-provider-config: ",
-        ),
     ];
     for (words, expected) in cases {
         let output = run(words);

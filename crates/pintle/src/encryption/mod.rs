@@ -1,0 +1,102 @@
+//! `pintle encryption`: counts and rewrites stored values through an API server, which has the keys.
+
+mod client;
+mod report;
+
+use crate::failure::Failure;
+use crate::runtime;
+use clap::{Args, Subcommand};
+use client::Client;
+use pintle_encryption::{ScanAction, ValueState};
+use std::path::PathBuf;
+use tokio::runtime::Builder;
+
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  pintle encryption status
+  pintle encryption status --server https://10.0.0.2:6443
+  pintle encryption rewrite --kubeconfig /etc/kubernetes/admin.conf
+
+The user needs the verbs get and post on the non-resource URL /debug/encryption.";
+
+/// Arguments of `pintle encryption`.
+#[derive(Debug, Args)]
+pub(crate) struct EncryptionArgs {
+    #[command(subcommand)]
+    command: EncryptionCommand,
+    /// Path of the kubeconfig file; $KUBECONFIG or ~/.kube/config if not set
+    #[arg(long, global = true, value_name = "FILE")]
+    kubeconfig: Option<PathBuf>,
+    /// Context of the kubeconfig to use
+    #[arg(long, global = true, value_name = "NAME")]
+    context: Option<String>,
+    /// URL of the API server to use in place of that of the context
+    #[arg(long, global = true, value_name = "URL")]
+    server: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, Subcommand)]
+enum EncryptionCommand {
+    /// Count stored values by resource and key; fails if one can't be decrypted
+    Status,
+    /// Store all stale values again with the first key; run it again to resume; fails if any are left
+    Rewrite,
+}
+
+/// Error of the command, with what to do next.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum EncryptionFailure {
+    #[error(transparent)]
+    Endpoint(#[from] pintle_transport::EndpointError),
+    #[error(
+        "request to {url} failed: {reason}\nhelp: run the command again; values that are rewritten stay so"
+    )]
+    Request { url: String, reason: String },
+    #[error("{0}\nhelp: use the kubeconfig of a cluster administrator")]
+    Denied(String),
+    #[error(
+        "{0} does not serve /debug/encryption\nhelp: name a Pintle API server of this release with --server"
+    )]
+    NotPintle(String),
+    #[error(
+        "the API servers have different encryption configurations, or it has just changed\nhelp: wait until all \
+         have loaded the same file, and run the command again"
+    )]
+    ConfigChanged,
+    #[error(
+        "stored values that can't be decrypted: {0}\nhelp: add their keys to --encryption-provider-config"
+    )]
+    Unreadable(u64),
+    #[error(
+        "stored values that are still stale: {0}\nhelp: check that all API servers encrypt with the same key, \
+         and run the command again"
+    )]
+    Stale(u64),
+}
+
+pub(crate) fn run(args: &EncryptionArgs) -> Result<(), Failure> {
+    runtime::block_on(&mut Builder::new_current_thread(), async { Ok(run_command(args).await?) })
+}
+
+async fn run_command(args: &EncryptionArgs) -> Result<(), EncryptionFailure> {
+    let mut client = Client::new(args)?;
+    let is_rewrite = matches!(args.command, EncryptionCommand::Rewrite);
+    if is_rewrite {
+        let rewrite = client.scan(ScanAction::Rewrite).await?;
+        print!("{}", report::rewrite(&rewrite));
+    }
+
+    // After a rewrite, this finds what other servers have written with an old key in the meantime.
+    let inventory = client.scan(ScanAction::Count).await?;
+    print!("{}", report::status(client.config_hash(), &inventory));
+
+    let unreadable = inventory.total(ValueState::Unreadable);
+    if unreadable > 0 {
+        return Err(EncryptionFailure::Unreadable(unreadable));
+    }
+    let stale = inventory.total(ValueState::Stale);
+    if is_rewrite && stale > 0 {
+        return Err(EncryptionFailure::Stale(stale));
+    }
+    Ok(())
+}

@@ -1,0 +1,85 @@
+//! Output of `pintle encryption`.
+
+use pintle_encryption::Inventory;
+
+pub(super) fn rewrite(inventory: &Inventory) -> String {
+    format!("Rewritten values: {}\n{}\n", inventory.rewritten, lines(&inventory.write_failures))
+}
+
+pub(super) fn status(config_hash: &str, inventory: &Inventory) -> String {
+    let mut parts = vec![if config_hash.is_empty() {
+        "The API server has no --encryption-provider-config, and encrypts nothing.\n".to_owned()
+    } else {
+        format!("Configuration: {config_hash}\n")
+    }];
+    if !inventory.counts.is_empty() {
+        parts.push(table(inventory));
+    }
+    if !inventory.read_failures.is_empty() {
+        parts.push(lines(&inventory.read_failures));
+    }
+    parts.join("\n")
+}
+
+fn lines(texts: &[String]) -> String {
+    texts.iter().flat_map(|text| [text.as_str(), "\n"]).collect()
+}
+
+/// Columns as kubectl prints them.
+fn table(inventory: &Inventory) -> String {
+    let mut rows = vec![["RESOURCE", "PROVIDER", "KEY", "STATE", "VALUES"].map(str::to_owned)];
+    for count in &inventory.counts {
+        let key = if count.key.name.is_empty() { "<none>" } else { &count.key.name };
+        let values = count.values.to_string();
+        let cells = [
+            count.resource.as_str(),
+            count.key.provider.as_str(),
+            key,
+            count.state.as_str(),
+            values.as_str(),
+        ];
+        rows.push(cells.map(str::to_owned));
+    }
+
+    let width = |column: usize| rows.iter().map(|row| row[column].len()).max().unwrap_or_default();
+    let widths: [usize; 5] = std::array::from_fn(width);
+    let line = |row: &[String; 5]| {
+        let cells: Vec<String> =
+            row.iter().zip(widths).map(|(cell, width)| format!("{cell:width$}")).collect();
+        cells.join("   ").trim_end().to_owned()
+    };
+    lines(&rows.iter().map(line).collect::<Vec<_>>())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pintle_encryption::{Count, KeyName, ValueState};
+
+    #[test]
+    fn status_has_a_row_for_each_key_and_the_failures() {
+        let count = |provider: &str, name: &str, state, values| Count {
+            resource: "secrets".to_owned(),
+            key: KeyName { provider: provider.to_owned(), name: name.to_owned() },
+            state,
+            values,
+        };
+        let inventory = Inventory {
+            counts: vec![
+                count("aescbc", "key1", ValueState::Unreadable, 1),
+                count("identity", "", ValueState::Stale, 12),
+            ],
+            read_failures: vec!["unable to decrypt".to_owned()],
+            ..Inventory::default()
+        };
+
+        assert_eq!(
+            status("sha256:ab", &inventory),
+            "Configuration: sha256:ab\n\n\
+             RESOURCE   PROVIDER   KEY      STATE        VALUES\n\
+             secrets    aescbc     key1     unreadable   1\n\
+             secrets    identity   <none>   stale        12\n\n\
+             unable to decrypt\n"
+        );
+    }
+}
