@@ -1,0 +1,63 @@
+//! A KMS plugin that starts after the API server, as static Pods may.
+
+use super::kms_plugin::KmsPlugin;
+use super::{CONFIG_MAPS, ConfigFile, SECRETS, kms_provider, object};
+use pintle_tests::{Apiserver, Cluster, Directory, Protocol};
+
+// The plugin must respond while the test's thread waits for the start of a server.
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn server_is_ready_when_its_plugin_is() {
+    let directory = Directory::new();
+    let socket = directory.path().join("kms.sock");
+    let storage = format!("--embedded-storage={}", directory.path().join("data").display());
+    let config = ConfigFile::new(directory.path().join("keys.yaml"), &[&kms_provider(&socket)]);
+
+    let plugin = KmsPlugin::start(&socket);
+    let mut api = Cluster::start_with(&[&storage, &config.flag()]).await;
+    api.ok("POST", SECRETS, &object("a")).await;
+    metrics_name_the_plugin(&api.server).await;
+    drop(api);
+    drop(plugin);
+
+    let server = Apiserver::start(&[&storage, &config.flag()]);
+    server.until("/readyz?exclude=kms-providers", 200).await;
+    let mut api = Cluster { client: server.connect(Protocol::H2).await, server };
+    assert_eq!(api.status("GET", "/livez", "").await, 200);
+    assert_eq!(api.status("GET", "/readyz", "").await, 500);
+    let check = api.send("GET", "/healthz/kms-providers", "").await;
+    assert!(
+        check.text().contains("kms-provider-0: kmsv2 Provider plugin is not healthy"),
+        "{}",
+        check.text()
+    );
+
+    let message = api.error(500, "GET", SECRETS, "").await;
+    assert!(
+        message.contains(r#"/registry/secrets/default/a: the kms provider "plugin" failed"#),
+        "{message}"
+    );
+    let message = api.error(500, "POST", SECRETS, &object("b")).await;
+    assert!(message.contains("unable to encrypt"), "{message}");
+    api.ok("POST", CONFIG_MAPS, &object("a")).await;
+
+    let _plugin = KmsPlugin::start(&socket);
+    api.server.until("/readyz", 200).await;
+    api.ok("POST", SECRETS, &object("b")).await;
+    assert_eq!(api.names(SECRETS).await, ["a", "b"]);
+}
+
+async fn metrics_name_the_plugin(server: &Apiserver) {
+    let metrics = server.get("/metrics").await;
+    for (name, label) in [
+        ("apiserver_encryption_config_controller_last_config_info", r#"hash="sha256:"#),
+        ("apiserver_envelope_encryption_dek_source_cache_size", r#"provider_name="plugin""#),
+        ("apiserver_envelope_encryption_key_id_hash_total", r#"transformation_type="to_storage""#),
+        ("apiserver_envelope_encryption_kms_operations_latency_seconds_count", r#"grpc_status_code="OK""#),
+        (
+            "apiserver_storage_transformation_operations_total",
+            r#"transformer_prefix="k8s:enc:kms:v2:plugin:""#,
+        ),
+    ] {
+        assert!(metrics.text().lines().any(|line| line.starts_with(name) && line.contains(label)), "{name}");
+    }
+}

@@ -1,0 +1,124 @@
+//! Encryption at rest. Starts are expensive, so each scenario is one test with several checks.
+
+mod files;
+#[path = "../../api/grpc.rs"]
+#[allow(dead_code, reason = "other stand-ins use more of it")]
+mod grpc;
+mod kms;
+#[allow(dead_code, reason = "the tests of the crate use more of it")]
+mod kms_plugin;
+mod kube_apiserver;
+mod rotation;
+mod unreadable;
+
+use pintle_meta::base64;
+use pintle_tests::program::{self, Ended};
+use pintle_tests::{Apiserver, Directory, TOKEN, pintle};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use tokio::process::Command;
+use tokio::time::{sleep, timeout};
+
+const SECRETS: &str = "/api/v1/namespaces/default/secrets";
+const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
+
+const RELOAD: &str = "--encryption-provider-config-automatic-reload";
+const IDENTITY: &str = "identity: {}";
+
+/// Time limit for each condition that a test waits for.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// File of `--encryption-provider-config`.
+struct ConfigFile(PathBuf);
+
+impl ConfigFile {
+    fn new(path: PathBuf, providers: &[&str]) -> ConfigFile {
+        let file = ConfigFile(path);
+        file.set(providers);
+        file
+    }
+
+    fn flag(&self) -> String {
+        format!("--encryption-provider-config={}", self.0.display())
+    }
+
+    /// Lists these providers for Secrets.
+    fn set(&self, providers: &[&str]) {
+        self.set_rules(&[("secrets", providers.join(", "))]);
+    }
+
+    /// Replaces the file at once. Each rule has resources and providers.
+    fn set_rules(&self, rules: &[(&str, String)]) {
+        let mut text =
+            "apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\nresources:\n".to_owned();
+        for (resources, providers) in rules {
+            text += &format!("- {{resources: [{resources}], providers: [{providers}]}}\n");
+        }
+
+        let next = self.0.with_extension("next");
+        std::fs::write(&next, text).unwrap();
+        std::fs::rename(next, &self.0).unwrap();
+    }
+}
+
+/// Provider with one key, whose secret follows from its name.
+fn key(provider: &str, name: &str) -> String {
+    let secret = base64::encode(format!("{name:32}").as_bytes());
+    format!("{provider}: {{keys: [{{name: {name}, secret: '{secret}'}}]}}")
+}
+
+fn kms_provider(socket: &Path) -> String {
+    format!("kms: {{apiVersion: v2, name: plugin, endpoint: 'unix://{}'}}", socket.display())
+}
+
+/// Object of any kind without required fields. Its [`marker`] is plain text in every storage encoding.
+fn object(name: &str) -> String {
+    format!(r#"{{"metadata": {{"name": "{name}", "annotations": {{"a": "{}"}}}}}}"#, marker(name))
+}
+
+fn marker(name: &str) -> String {
+    format!("plain-text-of-{name}")
+}
+
+/// Whether a file, or any file in a directory, contains `text`.
+fn contains(path: &Path, text: &str) -> bool {
+    let status =
+        std::process::Command::new("grep").args(["-rqF", text]).arg(path).env("LC_ALL", "C").status();
+    let code = status.unwrap().code();
+    assert!(matches!(code, Some(0 | 1)), "grep failed: {code:?}");
+    code == Some(0)
+}
+
+/// Runs `pintle encryption COMMAND` as the administrator of a server.
+async fn encryption(server: &Apiserver, command: &str) -> Ended {
+    let directory = Directory::new();
+    let kubeconfig = format!(
+        "apiVersion: v1\nkind: Config\ncurrent-context: a\n\
+         contexts: [{{name: a, context: {{cluster: a, user: a}}}}]\n\
+         clusters: [{{name: a, cluster: {{server: 'https://{}', certificate-authority: '{}'}}}}]\n\
+         users: [{{name: a, user: {{token: {}}}}}]\n",
+        server.address(),
+        server.certificate().display(),
+        TOKEN.trim_start_matches("Bearer "),
+    );
+
+    let mut program = Command::new(pintle());
+    program.args(["encryption", command, "--kubeconfig"]).arg(directory.write("kubeconfig", &kubeconfig));
+    program::run(program, "", TIMEOUT).await
+}
+
+/// Rows of the table of `pintle encryption` for Secrets, with single spaces.
+fn rows(output: &str) -> Vec<String> {
+    let rows = output.lines().filter(|line| line.starts_with("secrets "));
+    rows.map(|row| row.split_whitespace().collect::<Vec<_>>().join(" ")).collect()
+}
+
+/// Waits until the log of the server has this text so many times.
+async fn until_logged(server: &Apiserver, text: &str, times: usize) {
+    let logged = async {
+        while server.log().matches(text).count() < times {
+            sleep(Duration::from_millis(100)).await;
+        }
+    };
+    timeout(TIMEOUT, logged).await.expect(text);
+}
