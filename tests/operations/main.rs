@@ -4,6 +4,7 @@
 mod ctl;
 mod deployment;
 mod durable;
+mod encryption;
 mod etcdctl;
 mod helm;
 mod monitoring;

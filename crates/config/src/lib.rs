@@ -45,6 +45,8 @@ pub use storage_errors::{cache_status, storage_status, stored_status, undecodabl
 pub use ttl_cache::TtlCache;
 pub use watch_termination::{OpenWatch, WatchTermination};
 
+pub use settings::encryption::EncryptionConfig;
+
 /// User names and groups of service accounts.
 pub mod service_account {
     pub use crate::identity::service_account::{controller, groups, split_user_name, user_name};

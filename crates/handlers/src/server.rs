@@ -8,6 +8,7 @@ use pintle_auth::{Authentication, Authorization, LastModes, Rbac};
 use pintle_config::{
     Config, ServerMetrics, SharedLeases, ShutdownSignals, Sources, StartHook, StartHooks, WatchTermination,
 };
+use pintle_encryption::Encryption;
 use pintle_meta::{Status, Value};
 use pintle_resources::{
     Aggregation, ClusterServices, Conversions, Crds, RecentRequests, ResourceEndpoint, ServedResources,
@@ -46,6 +47,8 @@ pub struct Server {
     pub cache: Arc<WatchCache>,
     /// CustomResourceDefinitions.
     pub crds: Crds,
+    /// Encryption at rest. `storage` applies it already.
+    pub encryption: Arc<Encryption>,
     /// Webhooks that convert custom objects.
     pub conversions: Conversions,
     /// Extension API servers.
@@ -166,6 +169,8 @@ pub struct ServerParts {
     pub upgraded_connections: UpgradedConnections,
     /// Client of the server itself.
     pub loopback: &'static dyn LoopbackClient,
+    /// Encryption at rest. `storage` applies it already.
+    pub encryption: Arc<Encryption>,
     /// Resources served at start.
     pub served: ServedResources,
     /// Listening address.
@@ -196,6 +201,7 @@ impl Server {
             storage: parts.storage,
             cache: parts.cache,
             aggregation: parts.aggregation,
+            encryption: parts.encryption,
             kubelets: parts.kubelets,
             loopback: parts.loopback,
             upgraded_connections: parts.upgraded_connections,

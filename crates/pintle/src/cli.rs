@@ -3,6 +3,7 @@
 use crate::child;
 use crate::ctl::{self, CtlArgs};
 use crate::dev::DevArgs;
+use crate::encryption::EncryptionArgs;
 use crate::failure::Failure;
 use crate::flags::{self, FlagTable, FlagValues};
 use crate::storage::StorageArgs;
@@ -27,6 +28,8 @@ pub(crate) enum CliCommand {
     Storage(Box<StorageArgs>),
     /// `pintle ctl`.
     Ctl(Box<CtlArgs>),
+    /// `pintle encryption`.
+    Encryption(EncryptionArgs),
     /// A command in a child process of `pintle dev`.
     Child(Box<CliCommand>),
 }
@@ -102,6 +105,9 @@ fn parse_command(mut words: Vec<String>) -> Result<CliCommand, Failure> {
             Some(("ctl", matches)) => Ok(CliCommand::Ctl(Box::new(
                 CtlArgs::from_arg_matches(matches).map_err(|error| usage(&error))?,
             ))),
+            Some(("encryption", matches)) => Ok(CliCommand::Encryption(
+                EncryptionArgs::from_arg_matches(matches).map_err(|error| usage(&error))?,
+            )),
             Some(("apiserver", matches)) => apiserver(FlagValues::read(&flags, matches)?),
             _ => Ok(CliCommand::Print(format!("pintle {}\n", version::own()))),
         },
@@ -146,6 +152,9 @@ fn command(flags: &FlagTable) -> Command {
     let ctl = CtlArgs::augment_args(Command::new("ctl"))
         .about("Administer a storage cluster, its keys and its files, with commands of etcdctl and etcdutl")
         .after_help(crate::ctl::EXAMPLES);
+    let encryption = EncryptionArgs::augment_args(Command::new("encryption"))
+        .about("Count stored values by their encryption key, or rewrite them with the current one")
+        .after_help(crate::encryption::EXAMPLES);
     Command::new("pintle")
         .about("A Kubernetes API server")
         .version(version::own())
@@ -157,6 +166,7 @@ fn command(flags: &FlagTable) -> Command {
         .subcommand(flags::command(flags))
         .subcommand(storage)
         .subcommand(ctl)
+        .subcommand(encryption)
         .subcommand(Command::new("version").about("Print the version"))
 }
 

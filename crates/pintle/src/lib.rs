@@ -13,6 +13,7 @@ mod cli;
 mod clock;
 mod ctl;
 mod dev;
+mod encryption;
 mod failure;
 mod flags;
 mod log_filter;
@@ -55,6 +56,7 @@ fn run(command: CliCommand) -> Result<(), Failure> {
         CliCommand::Apiserver(flags) => return apiserver::run(&flags),
         CliCommand::Storage(args) => return storage::run(&args),
         CliCommand::Ctl(args) => return ctl::run(&args),
+        CliCommand::Encryption(args) => return encryption::run(&args),
         CliCommand::Child(command) => {
             child::watch_parent();
             return run(*command);

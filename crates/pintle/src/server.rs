@@ -98,6 +98,7 @@ fn config(options: Options) -> Result<Config, Failure> {
         tls: tls_files(&options)?,
         membership: options.membership,
         expiry: options.expiry,
+        encryption: options.encryption,
         authentication: options.authentication,
         authorization: options.authorization,
         audit: options.audit,

@@ -106,6 +106,7 @@ fn defaults(directory: &Path) -> Config {
         storage_prefix: STORAGE_PREFIX.to_owned(),
         stored_as: StoredAs::Protobuf,
         expiry: Default::default(),
+        encryption: Default::default(),
         storage_in_process: false,
         compaction_interval: Duration::from_secs(300),
         storage_size_interval: Duration::from_secs(30),

@@ -23,6 +23,7 @@ use pintle_auth::{
 };
 use pintle_catalog::catalog;
 use pintle_config::{Config, ConfigReloads, ServerMetrics, ShutdownSignals, Sources, describe_metrics};
+use pintle_encryption::{ConfigError, Encryption};
 use pintle_handlers::loopback::Loopback;
 use pintle_handlers::{RequestHandler, Server, ServerParts};
 use pintle_meta::Str;
@@ -97,6 +98,9 @@ pub enum StartError {
     /// The audit policy or a backend is invalid.
     #[error("{0}")]
     Audit(#[from] AuditError),
+    /// The file of `--encryption-provider-config` is missing or invalid.
+    #[error("{0}")]
+    Encryption(#[from] ConfigError),
     /// A key file of service accounts is missing or invalid.
     #[error("{0}")]
     ServiceAccountKeys(#[from] KeyFileError),
@@ -149,6 +153,9 @@ async fn start_and_serve(
     ready: Box<dyn FnOnce(SocketAddr) + '_>,
     stopping: ShutdownSignals,
 ) -> Result<SocketAddr, StartError> {
+    let encryption = Encryption::start(&config).await?;
+    let storage = storage.map(|cluster| encryption.wrap(cluster));
+
     describe_metrics();
     let tls = server_tls(&config.tls, config.authentication.front_proxy.client_ca.as_deref())?;
     let kubelets = Kubelets::load(&config.kubelets)?;
@@ -192,6 +199,7 @@ async fn start_and_serve(
         address,
         metrics: ServerMetrics::new(exporter),
         stopping: ShutdownSignals { announced: stopping.announced, begun: phases.drain.clone() },
+        encryption,
         config,
         storage,
         cache,

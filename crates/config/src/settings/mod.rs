@@ -1,6 +1,8 @@
 //! Settings of the API server: plain values, validated by the code that parses the command line; and the decoder of
 //! configuration files.
 
+pub(crate) mod encryption;
+
 mod audit;
 mod authentication;
 mod authorization;
@@ -77,6 +79,8 @@ pub struct Config {
     pub storage_prefix: String,
     /// Encoding of stored objects. Existing objects are read in either encoding.
     pub stored_as: StoredAs,
+    /// Encryption at rest.
+    pub encryption: crate::EncryptionConfig,
     /// Time to live of objects that expire.
     pub expiry: ExpiryConfig,
     /// Whether storage runs in this process. Each value then has its own buffer, which can be kept without a copy.

@@ -53,6 +53,7 @@ pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionE
         shutdown_send_retry_after: flags.bool("shutdown-send-retry-after"),
         shutdown_watch_grace_period: errors.take(duration(flags, "shutdown-watch-termination-grace-period")),
         storage: storage::read(flags, &mut errors, &mut warnings),
+        encryption: super::encryption::read(flags, &mut warnings),
         log: log::read(flags, &mut errors),
         tracing: tracing_config::read(flags, &mut errors, &mut warnings),
         profiling: flags.bool("profiling"),

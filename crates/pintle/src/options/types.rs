@@ -79,6 +79,8 @@ pub(crate) struct Options {
     pub(crate) shutdown_watch_grace_period: Duration,
     /// Storage backend and its options.
     pub(crate) storage: StorageOptions,
+    /// Encryption at rest.
+    pub(crate) encryption: pintle_config::EncryptionConfig,
     /// Format, verbosity and streams of the log.
     pub(crate) log: LogOptions,
     /// Export of spans; `None` if tracing is off.

@@ -41,6 +41,12 @@ fn run(server: &Server, path: &str) -> Vec<Check> {
         checks.push(Check { name: "etcd-readiness", outcome: storage.readiness });
         checks.push(informer_sync(server));
     }
+    // A restart does not help a KMS plugin.
+    if path != "livez"
+        && let Some(outcome) = server.encryption.health()
+    {
+        checks.push(Check::with_outcome("kms-providers", outcome));
+    }
     // A restart would only delay a long start.
     let is_starting = path == "livez" && server.started.elapsed() <= server.config.livez_grace_period;
     let hook = |(hook, passed): (StartHook, bool)| {
