@@ -33,7 +33,8 @@ spec:
     - --snapshot-count=10000
     - --trusted-ca-file=/etc/kubernetes/pki/etcd/ca.crt
     - --watch-progress-notify-interval=5s
-    image: pintle:0.1.0
+    # kubeadm reads the version of etcd from the tag.
+    image: pintle:3.6.5-0_pintle.0.1.0
     imagePullPolicy: IfNotPresent
     livenessProbe:
       failureThreshold: 8

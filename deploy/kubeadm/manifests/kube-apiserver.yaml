@@ -43,7 +43,8 @@ spec:
     - --shutdown-watch-termination-grace-period=10s
     - --tls-cert-file=/etc/kubernetes/pki/apiserver.crt
     - --tls-private-key-file=/etc/kubernetes/pki/apiserver.key
-    image: pintle:0.1.0
+    # kubeadm reads the version of the cluster from the tag.
+    image: pintle:v1.36.2_pintle.0.1.0
     imagePullPolicy: IfNotPresent
     # Without the check of the storage, which a restart of this server does not repair.
     livenessProbe:

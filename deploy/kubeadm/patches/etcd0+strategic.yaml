@@ -2,7 +2,8 @@
 spec:
   containers:
   - name: etcd
-    image: pintle:0.1.0
+    # kubeadm reads the version of etcd from the tag.
+    image: pintle:3.6.5-0_pintle.0.1.0
     securityContext:
       runAsUser: 0
     startupProbe:

@@ -2,7 +2,8 @@
 spec:
   containers:
   - name: kube-apiserver
-    image: pintle:0.1.0
+    # kubeadm reads the version of the cluster from the tag.
+    image: pintle:v1.36.2_pintle.0.1.0
     livenessProbe:
       httpGet:
         path: /livez?exclude=etcd

@@ -36,6 +36,12 @@ async fn program_runs_with_the_files_of_the_image_only() {
     assert_eq!(json(&layout.join("oci-layout")).text_at(&["imageLayoutVersion"]), "1.0.0");
     let index = json(&layout.join("index.json"));
     let manifests = index.get("manifests").and_then(Value::as_list).unwrap();
+    let [apiserver, etcd] = super::kubeadm_tags().await;
+    let names = manifests.iter().map(|entry| entry.text_at(&["annotations", "io.containerd.image.name"]));
+    let tags = [env!("CARGO_PKG_VERSION"), &apiserver, &etcd];
+    assert_eq!(names.collect::<Vec<_>>(), tags.map(|tag| format!("docker.io/library/pintle:{tag}")));
+    assert!(manifests.iter().all(|entry| entry.get("digest") == manifests[0].get("digest")));
+
     let manifest = json(&blob(&layout, &manifests[0]).await);
     let config = json(&blob(&layout, manifest.get("config").unwrap()).await);
     assert_eq!(config.text_at(&["config", "User"]), "65532:65532");

@@ -69,17 +69,31 @@ async fn is_root() -> bool {
     is_root
 }
 
+/// Tags under which kubeadm reads the versions of kube-apiserver and etcd from the image. It takes what follows
+/// the underscore for build metadata; after a hyphen, the version would be a pre-release.
+async fn kubeadm_tags() -> [String; 2] {
+    let version = async |command| {
+        let output = succeeds(run(pintle_tests::pintle(), &[command, "--version"]).await);
+        output.lines().next().unwrap().rsplit(' ').next().unwrap().to_owned()
+    };
+    let suffix = concat!("_pintle.", env!("CARGO_PKG_VERSION"));
+    [format!("{}{suffix}", version("apiserver").await), format!("{}-0{suffix}", version("storage").await)]
+}
+
 /// Each file names the image of this version.
-#[test]
-fn files_name_the_image_of_this_version() {
-    let image = concat!("pintle:", env!("CARGO_PKG_VERSION"), "\n");
-    for file in [
-        "compose/compose.yaml",
-        "kubeadm/manifests/etcd.yaml",
-        "kubeadm/manifests/kube-apiserver.yaml",
-        "kubeadm/patches/etcd0+strategic.yaml",
-        "kubeadm/patches/kube-apiserver0+strategic.yaml",
+#[tokio::test]
+async fn files_name_the_image_of_this_version() {
+    let [apiserver, etcd] = kubeadm_tags().await;
+    for (file, tag) in [
+        ("compose/compose.yaml", env!("CARGO_PKG_VERSION")),
+        ("kubeadm/manifests/etcd.yaml", &etcd),
+        ("kubeadm/manifests/kube-apiserver.yaml", &apiserver),
+        ("kubeadm/patches/etcd0+strategic.yaml", &etcd),
+        ("kubeadm/patches/kube-apiserver0+strategic.yaml", &apiserver),
     ] {
-        assert!(read(file).contains(image), "{file} does not name the image {image}");
+        assert!(
+            read(file).contains(&format!("pintle:{tag}\n")),
+            "{file} does not name the image pintle:{tag}"
+        );
     }
 }

@@ -31,31 +31,22 @@ pub(super) fn layout(release: &Release, name: &str) -> Result<FileTree, Failure>
     let layer = root(release)?.tar("", release.time);
     let packed = gzip(&layer);
     let config = to_json(&config(release, &sha256(&layer)));
-    let tag = format!("{name}:{}", release.version);
+    let tags = tags(release)?;
     let manifest = to_json(&Value::from([
         ("schemaVersion", Value::Int(2)),
         ("mediaType", MANIFEST.into()),
         ("config", Value::from(descriptor(CONFIG, &config))),
         ("layers", Value::from_iter([Value::from(descriptor(LAYER, &packed))])),
     ]));
-    let [kind, digest, size] = descriptor(MANIFEST, &manifest);
-    let platform = [("architecture", release.architecture.into()), ("os", "linux".into())];
-    // containerd reads the whole name, other tools only the tag.
-    let annotations = [
-        ("io.containerd.image.name", qualified(&tag).into()),
-        ("org.opencontainers.image.ref.name", release.version.into()),
-    ];
-    let found =
-        [kind, digest, size, ("platform", Value::from(platform)), ("annotations", Value::from(annotations))];
     let index = Value::from([
         ("schemaVersion", Value::Int(2)),
         ("mediaType", "application/vnd.oci.image.index.v1+json".into()),
-        ("manifests", Value::from_iter([Value::from(found)])),
+        ("manifests", tags.iter().map(|tag| index_entry(release, &manifest, name, tag)).collect()),
     ]);
     // Not part of the image layout: `docker load` needs it unless Docker uses containerd's image store.
     let docker = Value::from_iter([Value::from([
         ("Config", path(&config).into()),
-        ("RepoTags", Value::from_iter([Value::from(tag)])),
+        ("RepoTags", tags.iter().map(|tag| Value::from(format!("{name}:{tag}"))).collect()),
         ("Layers", Value::from_iter([Value::from(path(&packed))])),
     ])]);
     let mut layout = FileTree::default();
@@ -66,6 +57,42 @@ pub(super) fn layout(release: &Release, name: &str) -> Result<FileTree, Failure>
         layout.file(&path(&blob), 0o644, blob);
     }
     Ok(layout)
+}
+
+/// The version of the release, and the tags in the patches for kubeadm. kubeadm takes the tags of its Pods for
+/// the versions of kube-apiserver and etcd.
+fn tags(release: &Release) -> Result<Vec<String>, Failure> {
+    let mut tags = vec![release.version.to_owned()];
+    for component in ["kube-apiserver", "etcd"] {
+        let path = format!("deploy/kubeadm/patches/{component}0+strategic.yaml");
+        let patch = read(Path::new(&path))?;
+        let patch = String::from_utf8_lossy(&patch);
+
+        let image = patch.lines().find_map(|line| line.trim().strip_prefix("image: "));
+        let Some((_, tag)) = image.and_then(|image| image.rsplit_once(':')) else {
+            return Err(Failure::Found(format!("{path} names no image with a tag")));
+        };
+        tags.push(tag.to_owned());
+    }
+    Ok(tags)
+}
+
+/// Entry of `index.json`, which has one for each tag.
+fn index_entry(release: &Release, manifest: &[u8], name: &str, tag: &str) -> Value {
+    let [kind, digest, size] = descriptor(MANIFEST, manifest);
+    let platform = [("architecture", release.architecture.into()), ("os", "linux".into())];
+    // containerd reads the whole name, other tools only the tag.
+    let annotations = [
+        ("io.containerd.image.name", qualified(&format!("{name}:{tag}")).into()),
+        ("org.opencontainers.image.ref.name", tag.into()),
+    ];
+    Value::from([
+        kind,
+        digest,
+        size,
+        ("platform", Value::from(platform)),
+        ("annotations", Value::from(annotations)),
+    ])
 }
 
 /// Root file system.
