@@ -27,8 +27,8 @@ use std::path::{Path, PathBuf};
 /// # Errors
 /// If the files can't be written.
 pub(crate) fn self_signed(directory: &Path, addresses: Vec<IpAddr>) -> Result<(PathBuf, PathBuf), Failure> {
-    let files = (directory.join("apiserver.crt"), directory.join("apiserver.key"));
-    if files.0.is_file() && files.1.is_file() {
+    let files = self_signed_files(directory);
+    if has_self_signed(directory) {
         return Ok(files);
     }
     make_directory(
@@ -39,6 +39,16 @@ pub(crate) fn self_signed(directory: &Path, addresses: Vec<IpAddr>) -> Result<(P
     let made = authority::self_signed_certificate(&spec, clock::now())?;
     file::write_pair(&files.0, &files.1, &made)?;
     Ok(files)
+}
+
+/// Whether [`self_signed`] finds its files, and so writes none.
+pub(crate) fn has_self_signed(directory: &Path) -> bool {
+    let (certificate, key) = self_signed_files(directory);
+    certificate.is_file() && key.is_file()
+}
+
+fn self_signed_files(directory: &Path) -> (PathBuf, PathBuf) {
+    (directory.join("apiserver.crt"), directory.join("apiserver.key"))
 }
 
 #[cfg(test)]

@@ -59,6 +59,23 @@ pub(crate) fn run(args: &StorageArgs) -> Result<(), Failure> {
     served
 }
 
+/// Validates the flags and reads the TLS files, as the start of a member does. Opens no port, and does not
+/// change the data directory.
+///
+/// # Errors
+/// The first that would stop the start.
+pub(crate) fn check(args: &StorageArgs) -> Result<(), Failure> {
+    args.tracing.options()?;
+    args.options()?;
+    args.retention()?;
+    args.peers()?;
+
+    let protocol = args.tls_protocol()?;
+    args.client_tls(&protocol)?;
+    args.peer_tls(&protocol)?;
+    Ok(())
+}
+
 /// Running node with its listeners.
 struct Member {
     node: Node,

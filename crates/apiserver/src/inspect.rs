@@ -1,0 +1,209 @@
+//! Reads stored values without a server, with the server's own decryption and decoding, for `pintle preflight`.
+//! Remarks never quote a value, which may be a secret. So they leave out the texts of decoding errors.
+
+use crate::StartError;
+use bytes::Bytes;
+use pintle_catalog::catalog;
+use pintle_catalog::custom::{self, CrdSource};
+use pintle_config::Config;
+use pintle_encryption::Encryption;
+use pintle_meta::Value;
+use pintle_resources::{API_EXTENSIONS_GROUP, CRD_PLURAL};
+use pintle_schema::form::{self, StoredError};
+use pintle_schema::protobuf::{self, Envelope, MAGIC};
+use pintle_schema::resource::Storage;
+use pintle_schema::{Resource, decode};
+use std::collections::HashMap;
+use std::sync::Arc;
+
+/// Keys that API servers keep for themselves: their addresses, and allocated node ports and ClusterIPs.
+const SERVER_PREFIXES: [&str; 3] = ["masterleases", "peerserverleases", "ranges"];
+
+const FLOW_CONTROL_GROUP: &str = "flowcontrol.apiserver.k8s.io";
+/// Annotation that is `true` in the flow control objects that API servers maintain.
+const AUTO_UPDATE: &str = "apf.kubernetes.io/autoupdate-spec";
+
+/// Revision of decoded objects, and generation of custom resources. Any positive one will do.
+const REVISION: u64 = 1;
+
+/// Reader of the stored values of one cluster.
+pub struct ValueInspector {
+    storage_prefix: String,
+    encryption: Arc<Encryption>,
+    /// Built-in resources and those of the CRDs so far, by the prefix of their keys.
+    resources: HashMap<String, Arc<Resource>>,
+}
+
+/// Result for one value.
+#[derive(Debug)]
+pub struct InspectedValue {
+    /// Name of its resource, such as `deployments.apps`; or the beginning of its key if it has none.
+    pub resource: String,
+    /// Empty if the value is as this server would write it.
+    pub remarks: Vec<ValueRemark>,
+}
+
+/// What is unusual about a stored value.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ValueRemark {
+    /// It can't be decrypted, and names this provider and key.
+    Undecryptable(String),
+    /// It is no object of its resource, for this reason.
+    Undecodable(String),
+    /// Its key belongs to no resource.
+    NoResource,
+    /// It is a FlowSchema or PriorityLevelConfiguration of an administrator.
+    CustomFlowControl,
+    /// It has this `apiVersion`, which is not the storage version.
+    OtherVersion(String),
+    /// It has fields that its built-in type lacks.
+    UnknownFields,
+    /// It would be encrypted differently now.
+    StaleEncryption,
+}
+
+impl ValueInspector {
+    /// Loads the encryption configuration, and connects to its KMS plugins.
+    ///
+    /// # Errors
+    /// As the start of a server with this configuration.
+    pub async fn new(config: &Config) -> Result<ValueInspector, StartError> {
+        let mut inspector = ValueInspector {
+            storage_prefix: config.storage_prefix.clone(),
+            encryption: Encryption::start(config).await?,
+            resources: HashMap::new(),
+        };
+        for resource in catalog().resources() {
+            inspector.add(Arc::clone(resource));
+        }
+        Ok(inspector)
+    }
+
+    /// Prefix of the keys of CRDs, which must be inspected before their objects.
+    pub fn crd_prefix(&self) -> String {
+        let crds = catalog().resources().iter().find(|resource| is_crd(resource));
+        let storage = crds.and_then(|crds| crds.storage.as_ref()).expect("CRDs are built in and stored");
+        format!("{}{}/", self.storage_prefix, storage.prefix)
+    }
+
+    /// Decrypts and decodes the value of a key below the storage prefix. No conversion webhook is called.
+    pub async fn inspect(&mut self, key: &[u8], stored: &[u8]) -> InspectedValue {
+        let path = String::from_utf8_lossy(key.strip_prefix(self.storage_prefix.as_bytes()).unwrap_or(key));
+        let (first, both) = first_segments(&path);
+
+        let Some(resource) = self.resources.get(both).or_else(|| self.resources.get(first)).cloned() else {
+            // The keys of custom resources begin with their group.
+            let name = if first.contains('.') { both } else { first };
+            let remarks =
+                if SERVER_PREFIXES.contains(&first) { Vec::new() } else { vec![ValueRemark::NoResource] };
+            return InspectedValue { resource: format!("{}{name}", self.storage_prefix), remarks };
+        };
+
+        let remarks = match self.encryption.decrypt(key, Bytes::copy_from_slice(stored)).await {
+            Ok(decrypted) => {
+                let mut remarks = self.inspect_plain(&resource, decrypted.value);
+                if decrypted.stale {
+                    remarks.push(ValueRemark::StaleEncryption);
+                }
+                remarks
+            }
+            Err(error) => vec![ValueRemark::Undecryptable(error.key().to_string())],
+        };
+        InspectedValue { resource: resource.group_resource().to_string(), remarks }
+    }
+
+    fn inspect_plain(&mut self, resource: &Arc<Resource>, bytes: Bytes) -> Vec<ValueRemark> {
+        let object = match decode_object(resource, &bytes) {
+            Ok(object) => object,
+            Err(error) => return vec![ValueRemark::Undecodable(reason(&error))],
+        };
+
+        let mut remarks = Vec::from_iter(remark_on_form(resource, &bytes));
+        if resource.group == FLOW_CONTROL_GROUP
+            && object.text_at(&["metadata", "annotations", AUTO_UPDATE]) != "true"
+        {
+            remarks.push(ValueRemark::CustomFlowControl);
+        }
+
+        if is_crd(resource) {
+            // Stored bytes take less memory than the decoded CRD.
+            let crds = Arc::clone(resource);
+            let source: CrdSource =
+                Arc::new(move || decode_object(&crds, &bytes).expect("these bytes were decoded before"));
+            if let Some(defined) = custom::resource(&object, REVISION, &source) {
+                self.add(Arc::new(defined));
+            }
+        }
+        remarks
+    }
+
+    /// Adds a stored resource. Of those that share their keys, as Events do, the first one stays.
+    fn add(&mut self, resource: Arc<Resource>) {
+        if let Some(storage) = &resource.storage {
+            self.resources.entry(storage.prefix.to_string()).or_insert(resource);
+        }
+    }
+}
+
+fn is_crd(resource: &Resource) -> bool {
+    resource.group == API_EXTENSIONS_GROUP && resource.names.plural == CRD_PLURAL
+}
+
+/// `a` and `a/b` for `a/b/c`. The prefix of a resource has one or two segments.
+fn first_segments(path: &str) -> (&str, &str) {
+    let mut ends = path.match_indices('/').map(|(position, _)| position);
+    let first = ends.next().unwrap_or(path.len());
+    let second = ends.next().unwrap_or(path.len());
+    (&path[..first], &path[..second])
+}
+
+fn storage_of(resource: &Resource) -> &Storage {
+    resource.storage.as_ref().expect("only stored resources are added")
+}
+
+/// Decodes a built-in object in its storage version. A custom object stays in its own, since a conversion may
+/// need a webhook.
+fn decode_object(resource: &Resource, bytes: &[u8]) -> Result<Value, StoredError> {
+    let storage = storage_of(resource);
+    let own = if resource.is_custom() { form::custom_version(resource, bytes) } else { None };
+    let version = own.or_else(|| resource.version(&storage.kind.version)).or(resource.versions.first());
+    form::from_stored(resource, storage, version.expect("a resource has a version"), bytes, REVISION)
+}
+
+/// Remark on the version or the fields of bytes that can be decoded.
+fn remark_on_form(resource: &Resource, bytes: &[u8]) -> Option<ValueRemark> {
+    let storage = storage_of(resource);
+    let storage_version = storage.kind.group_version().to_string();
+
+    if resource.is_custom() {
+        let version = form::custom_version(resource, bytes)?.group_version().to_string();
+        return (version != storage_version).then_some(ValueRemark::OtherVersion(version));
+    }
+
+    let envelope = if bytes.starts_with(MAGIC) { Envelope::read(bytes).ok() } else { None };
+    let version = match &envelope {
+        Some(envelope) => envelope.api_version.to_string(),
+        None => decode::type_meta(bytes).ok()?.api_version.to_string(),
+    };
+    if version != storage_version {
+        return Some(ValueRemark::OtherVersion(version));
+    }
+
+    let has_unknown = match &envelope {
+        Some(envelope) => protobuf::has_unknown(&storage.schema, envelope.raw).ok()?,
+        None => !decode::json(bytes, &storage.schema).ok()?.strict.is_empty(),
+    };
+    has_unknown.then_some(ValueRemark::UnknownFields)
+}
+
+/// Kind of a decoding error. Of the value, it has only `apiVersion` and `kind`.
+fn reason(error: &StoredError) -> String {
+    match error {
+        StoredError::UnknownKind { .. } => error.to_string(),
+        StoredError::UnknownVersion(version) => format!("the CRD has no version {:?}", version.as_str()),
+        StoredError::Json(_) => "neither protobuf nor JSON of this kind".to_owned(),
+        StoredError::Envelope(_) | StoredError::Protobuf(_) => "invalid protobuf".to_owned(),
+        StoredError::TooDeep(_) => "nested too deeply".to_owned(),
+        StoredError::Conversion(_) => "the conversion from its removed version fails".to_owned(),
+    }
+}

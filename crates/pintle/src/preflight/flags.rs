@@ -1,0 +1,111 @@
+//! Flags of kube-apiserver, read as `pintle apiserver` reads them.
+
+use super::report::{Area, Report};
+use crate::flags::{FlagError, FlagTable, FlagValues, normalize, support};
+use crate::options::{self, Options};
+
+const ERROR_HELP: &str = "Pintle would not start; change or remove the flag";
+const WARNING_HELP: &str = "make sure that the cluster does not depend on it";
+
+/// Reports what would stop the start, and what would have no effect. Returns the options of the known flags,
+/// if they are valid.
+pub(super) fn check(arguments: &[String], report: &mut Report) -> Option<Options> {
+    let well_formed = well_formed(arguments, report);
+    let well_formed: Vec<&str> = well_formed.iter().map(String::as_str).collect();
+    let flags = FlagValues::from_words(&well_formed).expect("each of these flags is accepted by itself");
+
+    let (options, warnings) = match options::read(&flags) {
+        Ok((options, warnings)) => (Some(options), warnings),
+        Err(errors) => {
+            for error in errors.0 {
+                report.error(Area::Flags, error, ERROR_HELP);
+            }
+            (None, support::warnings(&flags))
+        }
+    };
+    for warning in warnings {
+        report.warning(Area::Flags, warning, WARNING_HELP);
+    }
+    options
+}
+
+/// Returns the well-formed flags as `--name=value`, and reports all others. The server stops at the first of these.
+fn well_formed(arguments: &[String], report: &mut Report) -> Vec<String> {
+    let table = FlagTable::load();
+    let mut flags = Vec::new();
+    let mut rest = arguments;
+    while !rest.is_empty() {
+        let is_followed_by_value = rest.get(1).is_some_and(|word| !word.starts_with('-'));
+        let length = match normalize(&table, &rest[..1]) {
+            Err(FlagError::NoValue(_)) => rest.len().min(2),
+            Err(FlagError::Unknown(_)) if is_followed_by_value && !rest[0].contains('=') => 2,
+            _ => 1,
+        };
+        let (words, following) = rest.split_at(length);
+        rest = following;
+
+        match read_one(&table, words) {
+            Ok(flag) => flags.extend(flag),
+            Err(error) => report.error(Area::Flags, error, ERROR_HELP),
+        }
+    }
+    flags
+}
+
+/// Normalizes the words of one flag, and validates its value. `None` for a final `--`.
+fn read_one(table: &FlagTable, words: &[String]) -> Result<Option<String>, FlagError> {
+    let Some(flag) = normalize(table, words)?.pop() else { return Ok(None) };
+    // `--help`, with which no server starts.
+    if !flag.contains('=') {
+        return Err(FlagError::Argument(flag));
+    }
+
+    FlagValues::from_words(&[&flag])?;
+    Ok(Some(flag))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn messages(line: &str) -> (Option<Options>, Vec<String>) {
+        let line = format!("--advertise-address=192.0.2.1 --authorization-mode RBAC {line}");
+        let arguments: Vec<String> = line.split(' ').map(str::to_owned).collect();
+        let mut report = Report::default();
+        let options = check(&arguments, &mut report);
+        (options, report.findings.into_iter().map(|finding| finding.message).collect())
+    }
+
+    #[test]
+    fn all_malformed_flags_are_reported_and_the_others_are_read() {
+        let (options, messages) = messages(
+            "--cloud-provider aws --etcd-servers http://a:1 --insecure-port=0 --secure-port=https --help \
+             --etcd-prefix /a --event-ttl",
+        );
+        assert_eq!(
+            messages,
+            [
+                "unknown flag: --cloud-provider",
+                "unknown flag: --insecure-port",
+                "invalid argument \"https\" for \"--secure-port\" flag: expected a whole number",
+                "unexpected argument \"--help\": only flags are accepted",
+                "flag needs an argument: --event-ttl",
+            ]
+        );
+        assert_eq!(options.unwrap().storage.prefix, "/a/");
+    }
+
+    #[test]
+    fn flags_without_effect_are_reported_beside_errors() {
+        let (options, messages) =
+            messages("--etcd-servers=http://a:1 --secure-port=70000 --kubelet-read-only-port=1");
+        assert!(options.is_none());
+        assert_eq!(
+            messages,
+            [
+                "--secure-port must be from 0 to 65535, but is 70000",
+                "--kubelet-read-only-port has no effect: only the secure port of kubelets is used",
+            ]
+        );
+    }
+}

@@ -1,0 +1,177 @@
+//! Commands of kube-apiserver and etcd in a static Pod manifest, as they would run on this node.
+
+mod expand;
+#[cfg(test)]
+mod tests;
+
+use super::report::{Area, Report};
+use crate::failure::Failure;
+use crate::version::KUBERNETES_VERSION;
+use expand::{Mounts, Variables};
+use pintle_meta::{Object, Value};
+use pintle_schema::yaml;
+use std::path::Path;
+
+/// Program that Pintle replaces.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Component {
+    Apiserver,
+    Etcd,
+}
+
+/// Command that starts a component.
+#[derive(Debug)]
+pub(super) struct ContainerCommand {
+    pub(super) component: Component,
+    /// Arguments of the component, with the paths that its files have on the node.
+    pub(super) arguments: Vec<String>,
+    /// Environment of the container.
+    pub(super) environment: Vec<(String, String)>,
+    /// Program that the container starts, which may be a wrapper. `None` without a manifest.
+    program: Option<String>,
+    /// Image of the container; empty without a manifest.
+    image: String,
+}
+
+/// Reads the commands of all containers that run a component.
+///
+/// # Errors
+/// If the file is no Pod with such a container, or the value of a variable in the command is not known.
+pub(super) fn read(path: &Path) -> Result<Vec<ContainerCommand>, Failure> {
+    let text = std::fs::read(path)
+        .map_err(|error| Failure::file(path, &error, "pass the path of a static Pod manifest"))?;
+    parse(&text, &|name| std::env::var(name).ok()).map_err(|reason| Failure::File {
+        path: path.to_owned(),
+        reason,
+        help: "pass the static Pod manifest of kube-apiserver or etcd, or the flags of kube-apiserver after `--`"
+            .to_owned(),
+    })
+}
+
+/// `outside` has the values of variables that the kubelet would look up.
+fn parse(text: &[u8], outside: &dyn Fn(&str) -> Option<String>) -> Result<Vec<ContainerCommand>, String> {
+    // The parser's error may quote the file, which could be one with secrets.
+    let pod = yaml::parse(text).map_err(|_| "it is neither YAML nor JSON")?.value;
+    if pod.kind() != "Pod" {
+        return Err("it is not a Pod".to_owned());
+    }
+
+    let mut commands = Vec::new();
+    for container in pod.items_at(&["spec", "containers"]) {
+        commands.extend(ContainerCommand::of_container(&pod, container, outside)?);
+    }
+    if commands.is_empty() {
+        return Err("no container has kube-apiserver or etcd as a word of its command".to_owned());
+    }
+    Ok(commands)
+}
+
+impl Component {
+    fn name(self) -> &'static str {
+        match self {
+            Component::Apiserver => "kube-apiserver",
+            Component::Etcd => "etcd",
+        }
+    }
+
+    /// Component whose program a word of a command names.
+    fn of_word(word: &str) -> Option<Component> {
+        if word.starts_with('-') || word.contains(char::is_whitespace) {
+            return None;
+        }
+        let name = word.rsplit('/').next()?;
+        [Component::Apiserver, Component::Etcd].into_iter().find(|component| component.name() == name)
+    }
+}
+
+impl ContainerCommand {
+    /// Flags of kube-apiserver, which may follow the name of its program.
+    pub(super) fn of_command_line(words: &[String]) -> ContainerCommand {
+        let arguments = match words {
+            [program, flags @ ..] if Component::of_word(program) == Some(Component::Apiserver) => flags,
+            flags => flags,
+        };
+        ContainerCommand {
+            component: Component::Apiserver,
+            arguments: arguments.to_vec(),
+            environment: Vec::new(),
+            program: None,
+            image: String::new(),
+        }
+    }
+
+    /// `None` if the container runs no component.
+    fn of_container(
+        pod: &Value,
+        container: &Value,
+        outside: &dyn Fn(&str) -> Option<String>,
+    ) -> Result<Option<ContainerCommand>, String> {
+        let words: Vec<&str> =
+            container.texts_at(&["command"]).chain(container.texts_at(&["args"])).collect();
+        let found = words.iter().enumerate().find_map(|(at, word)| Some((at, Component::of_word(word)?)));
+        let Some((position, component)) = found else { return Ok(None) };
+
+        let variables = Variables::of(container, outside);
+        let mounts = Mounts::of(pod, container);
+        let mut arguments = Vec::new();
+        for word in &words[position + 1..] {
+            arguments.push(mounts.on_node(&variables.expand(word)?));
+        }
+        let environment = variables.known().map(|(name, value)| (name.to_owned(), mounts.on_node(value)));
+
+        Ok(Some(ContainerCommand {
+            component,
+            arguments,
+            environment: environment.collect(),
+            program: Some(words[0].to_owned()),
+            image: container.text_at(&["image"]).to_owned(),
+        }))
+    }
+
+    /// Checks that Pintle's image has the program that the container starts.
+    pub(super) fn check_program(&self, report: &mut Report) {
+        let name = self.component.name();
+        let Some(program) = &self.program else { return };
+        if program.strip_prefix("/usr/bin/").unwrap_or(program) != name {
+            report.warning(
+                Area::Manifest,
+                format!("the container starts {program}, which Pintle's image does not have"),
+                &format!(
+                    "when you change the image, let the command begin with {name}, followed by its flags"
+                ),
+            );
+        }
+    }
+
+    /// Checks that the move is within the version skew policy of Kubernetes. Only the image tells the version.
+    pub(super) fn check_version(&self, report: &mut Report) {
+        let own = minor_version(KUBERNETES_VERSION).expect("the version of this program is valid");
+        let name = self.image.split('@').next().unwrap_or_default();
+        let tag = name.rsplit_once(':').map(|(_, tag)| tag);
+        let Some(minor) = tag.and_then(minor_version) else {
+            let help = format!("make sure that it is 1.{} or 1.{own}", own - 1);
+            report.note(Area::Manifest, "the version of kube-apiserver is not known", &help);
+            return;
+        };
+
+        let message = format!("kube-apiserver is 1.{minor}, and Pintle is {KUBERNETES_VERSION}");
+        if minor > own {
+            report.error(Area::Manifest, message, "the move would be a downgrade; use a newer Pintle");
+        } else if minor + 1 < own {
+            let help = format!(
+                "components may only be one minor version apart; upgrade the cluster to 1.{} or 1.{own} first",
+                own - 1
+            );
+            report.warning(Area::Manifest, message, &help);
+        } else if minor < own {
+            let help = format!("the move is also an upgrade; read the release notes of Kubernetes 1.{own}");
+            report.note(Area::Manifest, message, &help);
+        }
+    }
+}
+
+/// 36 for `v1.36.2`.
+fn minor_version(version: &str) -> Option<u32> {
+    let (minor, _patch) = version.strip_prefix("v1.")?.split_once('.')?;
+    minor.parse().ok()
+}

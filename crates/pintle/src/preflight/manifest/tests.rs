@@ -1,0 +1,100 @@
+use super::super::report::Severity;
+use super::*;
+
+const POD: &str = "
+kind: Pod
+spec:
+  containers:
+  - name: sidecar
+    command: [/healthcheck, --log-file=/var/log/etcd]
+  - name: kube-apiserver
+    image: registry.example.com:5000/kube-apiserver:v1.36.1@sha256:00
+    command: [/go-runner, --also-stdout, /usr/local/bin/kube-apiserver]
+    args:
+    - --advertise-address=$(POD_IP)
+    - --oidc-username-prefix=$$(PREFIX)$(PREFIX)$(OTHER)$
+    - --tls-sni-cert-key=/pki/a.crt,/pki/keys/a.key:example.com
+    - --token-auth-file
+    - /tokens.csv
+    - --client-ca-file=/pki-other/ca.crt
+    - --etcd-servers=unix:///pki/etcd.sock
+    env:
+    - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+    - {name: PREFIX, value: 'oidc:'}
+    volumeMounts:
+    - {name: pki, mountPath: /pki/}
+    - {name: keys, mountPath: /pki/keys}
+    - {name: keys, mountPath: /tokens.csv, subPath: tokens}
+  volumes:
+  - {name: pki, hostPath: {path: /etc/pki}}
+  - {name: keys, hostPath: {path: /srv/keys/}}
+";
+
+fn with_address(name: &str) -> Option<String> {
+    (name == "POD_IP").then(|| "192.0.2.1".to_owned())
+}
+
+#[test]
+fn arguments_have_the_variables_and_paths_of_the_node() {
+    let commands = parse(POD.as_bytes(), &with_address).unwrap();
+    assert_eq!(commands.len(), 1);
+    assert_eq!(
+        commands[0].arguments,
+        [
+            "--advertise-address=192.0.2.1",
+            "--oidc-username-prefix=$(PREFIX)oidc:$(OTHER)$",
+            "--tls-sni-cert-key=/etc/pki/a.crt,/srv/keys/a.key:example.com",
+            "--token-auth-file",
+            "/srv/keys/tokens",
+            "--client-ca-file=/pki-other/ca.crt",
+            "--etcd-servers=unix:///etc/pki/etcd.sock",
+        ]
+    );
+}
+
+#[test]
+fn manifests_without_a_known_command_are_errors() {
+    let shell = "{kind: Pod, spec: {containers: [{command: [sh, -c, 'exec /bin/kube-apiserver']}]}}";
+    let cases = [
+        (POD, "only the kubelet knows $(POD_IP); set POD_IP in the environment"),
+        (shell, "no container has kube-apiserver or etcd as a word of its command"),
+        ("kind: Secret", "it is not a Pod"),
+        ("token: [secret", "it is neither YAML nor JSON"),
+    ];
+    for (text, expected) in cases {
+        assert_eq!(parse(text.as_bytes(), &|_| None).unwrap_err(), expected);
+    }
+}
+
+#[test]
+fn program_must_be_in_the_image() {
+    let mut command = parse(POD.as_bytes(), &with_address).unwrap().remove(0);
+    let mut report = Report::default();
+    command.check_program(&mut report);
+    assert!(report.findings[0].message.contains("starts /go-runner"), "{report:?}");
+
+    for program in ["kube-apiserver", "/usr/bin/kube-apiserver"] {
+        command.program = Some(program.to_owned());
+        let mut report = Report::default();
+        command.check_program(&mut report);
+        assert_eq!(report.findings, []);
+    }
+}
+
+#[test]
+fn version_of_the_image_is_within_the_skew_policy() {
+    let cases = [
+        ("registry.example.com:5000/kube-apiserver:v1.36.1@sha256:00", None),
+        ("pintle:v1.36.2_pintle.0.1.0", None),
+        ("kube-apiserver:v1.35.0", Some(Severity::Note)),
+        ("kube-apiserver:v1.34.9", Some(Severity::Warning)),
+        ("kube-apiserver:v1.37.0-rc.1", Some(Severity::Error)),
+        ("kube-apiserver@sha256:00", Some(Severity::Note)),
+    ];
+    for (image, expected) in cases {
+        let command = ContainerCommand { image: image.to_owned(), ..ContainerCommand::of_command_line(&[]) };
+        let mut report = Report::default();
+        command.check_version(&mut report);
+        assert_eq!(report.findings.first().map(|finding| finding.severity), expected, "{image}");
+    }
+}

@@ -1,0 +1,147 @@
+//! `pintle preflight`: lists what would differ if Pintle replaced a kube-apiserver and its etcd. It changes nothing.
+//!
+//! ```text
+//! manifest (commands) --> flags --> dry_run (files) --> values <-- source (etcd, or a snapshot)  --> report
+//!                     \-> etcd_flags
+//! ```
+//! The server's own code judges each flag, file and value; nothing is parsed a second time here.
+
+mod dry_run;
+mod etcd_auth;
+mod etcd_flags;
+mod flags;
+mod logged;
+mod manifest;
+mod progress;
+mod report;
+mod source;
+mod values;
+
+use crate::failure::Failure;
+use clap::{Args, ValueEnum};
+use manifest::{Component, ContainerCommand};
+use pintle_meta::value::STACK_SIZE;
+use report::{Area, Report};
+use std::path::PathBuf;
+
+/// After the help text.
+pub(crate) const EXAMPLES: &str = "\
+Run it on a control plane node, as a user who can read the files of the API server. It exits with 0 only if
+the move is safe.
+
+Examples:
+  pintle preflight /etc/kubernetes/manifests/kube-apiserver.yaml /etc/kubernetes/manifests/etcd.yaml
+  pintle preflight /etc/kubernetes/manifests/kube-apiserver.yaml --snapshot etcd.db
+  pintle preflight -- kube-apiserver --etcd-servers=https://10.0.0.1:2379 --etcd-cafile=ca.crt ...";
+
+/// Arguments of `pintle preflight`.
+#[derive(Debug, Args)]
+pub(crate) struct PreflightArgs {
+    /// Static Pod manifests of kube-apiserver and, to check its flags too, of etcd
+    #[arg(value_name = "MANIFEST", required_unless_present = "command")]
+    manifests: Vec<PathBuf>,
+    /// Snapshot to read instead of the running etcd; repeat it for each cluster of --etcd-servers-overrides
+    #[arg(long = "snapshot", value_name = "FILE")]
+    snapshots: Vec<PathBuf>,
+    /// Exit with 0 if there are warnings, but no errors
+    #[arg(long)]
+    allow_warnings: bool,
+    /// Output format
+    #[arg(long, short, value_name = "FORMAT", value_enum, default_value_t = Format::Text)]
+    output: Format,
+    /// Command line of kube-apiserver, instead of its manifest
+    #[arg(last = true, value_name = "FLAG")]
+    command: Vec<String>,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum Format {
+    /// For people, with the first keys of each finding
+    Text,
+    /// With all keys
+    Json,
+}
+
+/// Runs all checks, and prints the report.
+///
+/// # Errors
+/// If a manifest can't be read, or the move is not safe.
+pub(crate) fn run(args: &PreflightArgs) -> Result<(), Failure> {
+    let commands = commands(args)?;
+    let report = on_large_stack(|| check(&commands, &args.snapshots))?;
+
+    match args.output {
+        Format::Text => print!("{}", report.text(args.allow_warnings)),
+        Format::Json => println!("{}", report.json(args.allow_warnings)),
+    }
+    report.verdict(args.allow_warnings).map_err(Failure::Permanent)
+}
+
+/// Commands in the arguments, of which exactly one is that of an API server.
+fn commands(args: &PreflightArgs) -> Result<Vec<ContainerCommand>, Failure> {
+    let mut commands = Vec::new();
+    for path in &args.manifests {
+        commands.extend(manifest::read(path)?);
+    }
+    if !args.command.is_empty() {
+        commands.push(ContainerCommand::of_command_line(&args.command));
+    }
+
+    let apiservers = commands.iter().filter(|command| command.component == Component::Apiserver).count();
+    if apiservers != 1 {
+        return Err(Failure::Usage(format!(
+            "expected one command of kube-apiserver, but found {apiservers}\n\
+             help: pass either its manifest, or its flags after `--`"
+        )));
+    }
+    Ok(commands)
+}
+
+fn check(commands: &[ContainerCommand], snapshots: &[PathBuf]) -> Result<Report, Failure> {
+    let mut report = Report::default();
+    for command in commands {
+        command.check_program(&mut report);
+        match command.component {
+            Component::Apiserver => check_apiserver(command, snapshots, &mut report)?,
+            Component::Etcd => etcd_flags::check(command, &mut report),
+        }
+    }
+
+    if commands.iter().all(|command| command.component != Component::Etcd) {
+        report.note(Area::Flags, "the flags of etcd were not checked", "pass its static Pod manifest too");
+    }
+    Ok(report)
+}
+
+fn check_apiserver(
+    command: &ContainerCommand,
+    snapshots: &[PathBuf],
+    report: &mut Report,
+) -> Result<(), Failure> {
+    command.check_version(report);
+
+    let Some(options) = flags::check(&command.arguments, report) else {
+        report.not_checked("files and stored values");
+        return Ok(());
+    };
+    let storage = options.storage.clone();
+
+    let Some(config) = dry_run::check(options, report)? else {
+        report.not_checked("stored values");
+        return Ok(());
+    };
+    values::check(&config, &storage, snapshots, report)
+}
+
+/// Runs `work` with the stack that the threads of a server have for deeply nested objects.
+fn on_large_stack<T: Send>(work: impl FnOnce() -> Result<T, Failure> + Send) -> Result<T, Failure> {
+    std::thread::scope(|scope| {
+        let thread = std::thread::Builder::new().stack_size(STACK_SIZE).spawn_scoped(scope, work);
+        let thread = thread.map_err(no_threads)?;
+        thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })
+}
+
+fn no_threads(source: std::io::Error) -> Failure {
+    Failure::System { what: "can't start threads", source }
+}

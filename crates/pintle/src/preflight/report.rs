@@ -1,0 +1,208 @@
+//! Findings of the checks, and their output. A finding names flags, files and keys, never the content of a
+//! file or a stored value.
+
+use serde::Serialize;
+use std::fmt::Write;
+
+/// Number of keys that the text lists for a finding.
+const KEYS_IN_TEXT: usize = 10;
+
+/// What a finding means for the move, the least severe first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Severity {
+    /// Good to know; no obstacle.
+    Note,
+    /// Pintle runs, but behaves differently. The operator decides.
+    Warning,
+    /// Pintle would not start or can't read a value, or a check could not run.
+    Error,
+}
+
+/// What a finding is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Area {
+    Manifest,
+    Flags,
+    Files,
+    Storage,
+    Values,
+}
+
+/// One difference, and what to do about it.
+#[derive(Debug, PartialEq, Eq, Serialize)]
+pub(super) struct Finding {
+    pub(super) severity: Severity,
+    pub(super) area: Area,
+    pub(super) message: String,
+    pub(super) help: String,
+    /// Keys in storage that it applies to.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) keys: Vec<String>,
+}
+
+/// Results of all checks.
+#[derive(Debug, Default)]
+pub(super) struct Report {
+    /// The most severe first.
+    pub(super) findings: Vec<Finding>,
+    /// Number of stored values that were read.
+    pub(super) values: u64,
+}
+
+#[derive(Serialize)]
+struct JsonReport<'a> {
+    safe: bool,
+    values: u64,
+    findings: &'a [Finding],
+}
+
+impl Report {
+    /// Adds a finding, unless the report has it.
+    pub(super) fn add(&mut self, finding: Finding) {
+        if !self.findings.contains(&finding) {
+            let position = self.findings.partition_point(|other| other.severity >= finding.severity);
+            self.findings.insert(position, finding);
+        }
+    }
+
+    /// Adds an error.
+    pub(super) fn error(&mut self, area: Area, message: impl ToString, help: &str) {
+        self.add(Finding::new(Severity::Error, area, &message.to_string(), help));
+    }
+
+    /// Adds a warning.
+    pub(super) fn warning(&mut self, area: Area, message: impl ToString, help: &str) {
+        self.add(Finding::new(Severity::Warning, area, &message.to_string(), help));
+    }
+
+    /// Adds a note.
+    pub(super) fn note(&mut self, area: Area, message: impl ToString, help: &str) {
+        self.add(Finding::new(Severity::Note, area, &message.to_string(), help));
+    }
+
+    /// Adds the error that a check was impossible after earlier errors.
+    pub(super) fn not_checked(&mut self, what: &str) {
+        let help = "fix the errors above, and run this command again";
+        self.error(Area::Values, format!("{what} were not checked"), help);
+    }
+
+    /// Whether the move is safe.
+    ///
+    /// # Errors
+    /// The reason why it is not, with a hint.
+    pub(super) fn verdict(&self, allow_warnings: bool) -> Result<(), String> {
+        if self.count(Severity::Error) > 0 {
+            return Err("the move is not safe\nhelp: fix the errors, and run this command again".to_owned());
+        }
+        if self.count(Severity::Warning) > 0 && !allow_warnings {
+            let help = "remove the causes of the warnings, or accept them with --allow-warnings";
+            return Err(format!("Pintle would behave differently\nhelp: {help}"));
+        }
+        Ok(())
+    }
+
+    /// The report for people.
+    pub(super) fn text(&self, allow_warnings: bool) -> String {
+        let mut text: String = self.findings.iter().map(Finding::text).collect();
+        // Writing to a string does not fail.
+        let _ = writeln!(
+            text,
+            "Stored values read: {}. Errors: {}, warnings: {}, notes: {}.",
+            self.values,
+            self.count(Severity::Error),
+            self.count(Severity::Warning),
+            self.count(Severity::Note),
+        );
+
+        if self.verdict(allow_warnings).is_ok() {
+            text.push_str(
+                "The move is safe. docs/compatibility.md has the differences that apply to every cluster.\n",
+            );
+        }
+        text
+    }
+
+    /// The report for programs.
+    pub(super) fn json(&self, allow_warnings: bool) -> String {
+        let safe = self.verdict(allow_warnings).is_ok();
+        let report = JsonReport { safe, values: self.values, findings: &self.findings };
+        serde_json::to_string_pretty(&report).expect("the report has no maps, whose keys could be invalid")
+    }
+
+    fn count(&self, severity: Severity) -> usize {
+        self.findings.iter().filter(|finding| finding.severity == severity).count()
+    }
+}
+
+impl Finding {
+    /// A hint in `message` replaces `help`: the server's own errors know better what to do.
+    pub(super) fn new(severity: Severity, area: Area, message: &str, help: &str) -> Finding {
+        let (message, help) = message.split_once("\nhelp: ").unwrap_or((message, help));
+        Finding { severity, area, message: message.to_owned(), help: help.to_owned(), keys: Vec::new() }
+    }
+
+    fn text(&self) -> String {
+        let severity = match self.severity {
+            Severity::Note => "note",
+            Severity::Warning => "warning",
+            Severity::Error => "error",
+        };
+        let mut lines = vec![format!("{severity}: {}", printable(&self.message))];
+
+        lines.extend(self.keys.iter().take(KEYS_IN_TEXT).map(|key| format!("    {}", printable(key))));
+        if self.keys.len() > KEYS_IN_TEXT {
+            lines.push(format!("    and {} more; --output=json lists all", self.keys.len() - KEYS_IN_TEXT));
+        }
+
+        lines.push(format!("  help: {}\n\n", self.help));
+        lines.join("\n")
+    }
+}
+
+/// Escapes control characters. Users of the cluster choose names, which must not control the terminal.
+fn printable(text: &str) -> String {
+    let mut printable = String::with_capacity(text.len());
+    for character in text.chars() {
+        if character.is_control() {
+            printable.extend(character.escape_default());
+        } else {
+            printable.push(character);
+        }
+    }
+    printable
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_warnings_can_be_allowed() {
+        let mut report = Report::default();
+        report.note(Area::Flags, "a", "b");
+        assert!(report.verdict(false).is_ok());
+
+        report.warning(Area::Flags, "a", "b");
+        assert!(report.verdict(false).is_err());
+        assert!(report.verdict(true).is_ok());
+
+        report.error(Area::Flags, "a", "b");
+        assert!(report.verdict(true).is_err());
+        assert!(!report.text(true).contains("The move is safe"));
+    }
+
+    #[test]
+    fn text_has_the_most_severe_finding_first_and_few_keys() {
+        let mut report = Report::default();
+        report.note(Area::Flags, "first\nhelp: its own", "general");
+        let keys = vec!["/a\n\u{1b}[2J".to_owned(); KEYS_IN_TEXT + 2];
+        report.add(Finding { keys, ..Finding::new(Severity::Error, Area::Values, "second", "rewrite them") });
+
+        let text = report.text(false);
+        assert!(text.starts_with("error: second\n    /a\\n\\u{1b}[2J\n"), "{text}");
+        assert!(text.contains("    and 2 more; --output=json lists all\n  help: rewrite them\n"), "{text}");
+        assert!(text.contains("note: first\n  help: its own\n"), "{text}");
+    }
+}

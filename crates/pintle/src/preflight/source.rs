@@ -1,0 +1,110 @@
+//! Keys and values of one storage cluster, from its members or from a snapshot. This module only reads.
+
+use super::etcd_auth::{self, AuthState};
+use super::progress;
+use crate::backend;
+use crate::options::{EtcdServers, StorageBackend, StorageOptions};
+use pintle_raftstore::backup::BackupKeys;
+use pintle_storage::etcd::Etcd;
+use pintle_storage::key::successor;
+use pintle_storage::{KeyRange, RangeRequest, RangeResponse, Storage};
+use std::path::Path;
+use tokio::runtime::Handle;
+
+/// Number of keys in a response of etcd, as in the lists of kube-apiserver.
+const PAGE_SIZE: u64 = 500;
+
+/// The clusters of `--etcd-servers` and `--etcd-servers-overrides`; none with embedded storage.
+pub(super) fn etcd_clusters(storage: &StorageOptions) -> Vec<&EtcdServers> {
+    let StorageBackend::Etcd(main) = &storage.backend else { return Vec::new() };
+    let overrides = storage.overrides.iter().map(|cluster| &cluster.servers);
+    std::iter::once(main).chain(overrides).collect()
+}
+
+/// Origin of stored values. Its functions block, and return errors as texts for the report.
+pub(super) enum Source {
+    Etcd { client: Box<Etcd>, servers: EtcdServers, runtime: Handle },
+    Snapshot(Box<BackupKeys>),
+}
+
+impl Source {
+    /// Connects with the client that the API server would use. `prefix` is that of its keys.
+    pub(super) fn etcd(servers: &EtcdServers, prefix: &str, runtime: &Handle) -> Result<Source, String> {
+        let _entered = runtime.enter();
+        let client = backend::etcd::client(servers, prefix).map_err(|error| error.to_string())?;
+
+        // This request has a shorter timeout than those for ranges.
+        let _bar = progress::waiting("connecting");
+        runtime.block_on(client.revision()).map_err(|error| error.to_string())?;
+        Ok(Source::Etcd { client: Box::new(client), servers: servers.clone(), runtime: runtime.clone() })
+    }
+
+    /// Opens and verifies a snapshot of etcd, or a backup of Pintle.
+    pub(super) fn snapshot(path: &Path) -> Result<Source, String> {
+        let bar = progress::bytes("verifying");
+        let keys = BackupKeys::open(path, &mut |_, done, total| {
+            bar.set_length(total);
+            bar.set_position(done);
+        });
+        keys.map(|keys| Source::Snapshot(Box::new(keys))).map_err(|error| error.to_string())
+    }
+
+    /// Number of keys in a range.
+    pub(super) fn count(&self, range: &KeyRange) -> Result<u64, String> {
+        match self {
+            Source::Etcd { client, runtime, .. } => {
+                Ok(read(client, runtime, RangeRequest::new(range.clone()).count_only())?.count)
+            }
+            Source::Snapshot(keys) => Ok(keys.keys().filter(|key| range.contains(key)).count() as u64),
+        }
+    }
+
+    /// Passes each key that begins with `prefix`, and its value, to `visit`.
+    pub(super) fn visit(&self, prefix: &str, visit: &mut dyn FnMut(&[u8], &[u8])) -> Result<(), String> {
+        let range = KeyRange::prefix(prefix.to_owned());
+        match self {
+            Source::Etcd { client, runtime, .. } => visit_pages(client, runtime, range, visit),
+            Source::Snapshot(keys) => {
+                let visited = keys.visit(&mut |key, value| {
+                    if range.contains(key) {
+                        visit(key, value);
+                    }
+                });
+                visited.map_err(|error| error.to_string())
+            }
+        }
+    }
+
+    /// Whether the etcd has users and roles.
+    pub(super) fn auth(&self) -> Result<AuthState, String> {
+        match self {
+            Source::Etcd { client, servers, runtime } => runtime.block_on(etcd_auth::ask(client, servers)),
+            Source::Snapshot(keys) => Ok(AuthState::from(keys.etcd_auth())),
+        }
+    }
+}
+
+/// Each page is read at the current revision, so that a compaction can't end a long check.
+fn visit_pages(
+    client: &Etcd,
+    runtime: &Handle,
+    mut range: KeyRange,
+    visit: &mut dyn FnMut(&[u8], &[u8]),
+) -> Result<(), String> {
+    let (_, end) = range.to_etcd();
+    loop {
+        let page = read(client, runtime, RangeRequest::new(range).limit(PAGE_SIZE))?;
+        for entry in &page.kvs {
+            visit(&entry.key, entry.bytes()?);
+        }
+
+        match page.kvs.last() {
+            Some(last) if page.more => range = KeyRange::from_etcd(successor(&last.key), end.clone()),
+            _ => return Ok(()),
+        }
+    }
+}
+
+fn read(client: &Etcd, runtime: &Handle, request: RangeRequest) -> Result<RangeResponse, String> {
+    runtime.block_on(client.range(request)).map_err(|error| error.to_string())
+}

@@ -1,0 +1,240 @@
+//! Stored values, read as the API server would read them, and what else a storage cluster holds.
+
+use super::report::{Area, Finding, Report, Severity};
+use super::source::{Source, etcd_clusters};
+use super::{no_threads, progress};
+use crate::failure::Failure;
+use crate::flags::support::{Support, support};
+use crate::options::StorageOptions;
+use pintle_apiserver::{ValueInspector, ValueRemark};
+use pintle_config::Config;
+use pintle_storage::KeyRange;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use tokio::runtime::{Builder, Handle};
+
+/// The only key that API servers write outside of their prefix.
+const COMPACT_REV_KEY: &str = "compact_rev_key";
+
+/// Storage cluster or snapshot, with its name for the report.
+struct NamedSource {
+    name: String,
+    source: Source,
+}
+
+/// Reads all values of all storage clusters, or of their snapshots.
+///
+/// # Errors
+/// If no runtime can be created.
+pub(super) fn check(
+    config: &Config,
+    storage: &StorageOptions,
+    snapshots: &[PathBuf],
+    report: &mut Report,
+) -> Result<(), Failure> {
+    // Its thread keeps the connections alive while this one decodes.
+    let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().map_err(no_threads)?;
+
+    // The dry run has reported this error.
+    let Ok(inspector) = runtime.block_on(ValueInspector::new(config)) else {
+        report.not_checked("stored values");
+        return Ok(());
+    };
+    let mut scan = Scan { inspector, runtime: runtime.handle(), remarks: BTreeMap::new(), values: 0 };
+
+    let scanned = open(storage, snapshots, runtime.handle()).and_then(|sources| {
+        scan.read_all(&sources, &storage.prefix)?;
+        Ok(sources)
+    });
+    match scanned {
+        Ok(sources) => {
+            for source in &sources {
+                check_other_content(source, &storage.prefix, report);
+            }
+            if scan.values == 0 {
+                let message = format!("no key begins with {}", storage.prefix);
+                let help = "check --etcd-prefix, and that this is the cluster's storage";
+                report.error(Area::Storage, message, help);
+            }
+        }
+        Err(error) => {
+            let help = "run this command where the API server runs, or pass a snapshot with --snapshot";
+            report.error(Area::Storage, format!("can't read the stored values: {error}"), help);
+        }
+    }
+
+    scan.report(report);
+    Ok(())
+}
+
+fn open(
+    storage: &StorageOptions,
+    snapshots: &[PathBuf],
+    runtime: &Handle,
+) -> Result<Vec<NamedSource>, String> {
+    let clusters = etcd_clusters(storage);
+    if clusters.is_empty() {
+        return Err("--etcd-servers is not set\nhelp: pass the flags of kube-apiserver".to_owned());
+    }
+
+    let mut sources = Vec::new();
+    if snapshots.is_empty() {
+        for servers in clusters {
+            let name = servers.servers.join(",");
+            let source = Source::etcd(servers, &storage.prefix, runtime)
+                .map_err(|error| format!("{name}: {error}"))?;
+            sources.push(NamedSource { name, source });
+        }
+    } else if snapshots.len() == clusters.len() {
+        for path in snapshots {
+            sources.push(NamedSource { name: path.display().to_string(), source: Source::snapshot(path)? });
+        }
+    } else {
+        return Err(format!(
+            "the number of snapshots ({}) is not that of the etcd clusters ({})\n\
+             help: pass one --snapshot for --etcd-servers, and one for each cluster of --etcd-servers-overrides",
+            snapshots.len(),
+            clusters.len()
+        ));
+    }
+    Ok(sources)
+}
+
+/// Reports users, roles, and keys of other clients.
+fn check_other_content(named: &NamedSource, prefix: &str, report: &mut Report) {
+    const ASK_ADMINISTRATOR: &str =
+        "let an administrator of etcd save a snapshot, and pass it with --snapshot";
+    let NamedSource { name, source } = named;
+
+    match source.auth() {
+        Ok(auth) => auth.report(name, report),
+        Err(error) => {
+            let message = format!("can't list the users of {name}: {error}");
+            report.warning(Area::Storage, message, ASK_ADMINISTRATOR);
+        }
+    }
+
+    match count_other_keys(source, prefix) {
+        Ok(0) => {}
+        Ok(count) => report.warning(
+            Area::Storage,
+            format!("{name} has other clients: keys outside of {prefix}: {count}"),
+            "the keys are moved too. Stop these clients while you move the storage, and make sure that they only \
+             use what docs/etcd-api.md lists",
+        ),
+        Err(error) => {
+            let message = format!("can't count the keys of {name} outside of {prefix}: {error}");
+            report.warning(Area::Storage, message, ASK_ADMINISTRATOR);
+        }
+    }
+}
+
+/// Counts the ranges before and after the prefix: the number of keys with the prefix changes all the time.
+fn count_other_keys(source: &Source, prefix: &str) -> Result<u64, String> {
+    let (start, end) = KeyRange::prefix(prefix.to_owned()).to_etcd();
+    let before = source.count(&KeyRange::between("\0", start))?;
+    let after = source.count(&KeyRange::starting_at(end))?;
+    let own = source.count(&KeyRange::key(COMPACT_REV_KEY))?;
+    Ok((before + after).saturating_sub(own))
+}
+
+/// Remarks on the values that have been read.
+struct Scan<'a> {
+    inspector: ValueInspector,
+    runtime: &'a Handle,
+    /// Keys by resource and remark.
+    remarks: BTreeMap<(String, ValueRemark), Vec<String>>,
+    values: u64,
+}
+
+impl Scan<'_> {
+    fn read_all(&mut self, sources: &[NamedSource], prefix: &str) -> Result<(), String> {
+        let mut total = 0;
+        for NamedSource { name, source } in sources {
+            let count = source.count(&KeyRange::prefix(prefix.to_owned()));
+            total += count.map_err(|error| format!("{name}: {error}"))?;
+        }
+        let bar = progress::keys("reading", total);
+
+        // CRDs come first, because they define the resources of other keys.
+        let crds = self.inspector.crd_prefix();
+        for (prefix, wants_crds) in [(crds.as_str(), true), (prefix, false)] {
+            for NamedSource { name, source } in sources {
+                let visited = source.visit(prefix, &mut |key, value| {
+                    if key.starts_with(crds.as_bytes()) == wants_crds {
+                        self.read(key, value);
+                        bar.inc(1);
+                    }
+                });
+                visited.map_err(|error| format!("{name}: {error}"))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn read(&mut self, key: &[u8], value: &[u8]) {
+        let inspected = self.runtime.block_on(self.inspector.inspect(key, value));
+        self.values += 1;
+
+        for remark in inspected.remarks {
+            let keys = self.remarks.entry((inspected.resource.clone(), remark)).or_default();
+            keys.push(String::from_utf8_lossy(key).into_owned());
+        }
+    }
+
+    fn report(self, report: &mut Report) {
+        report.values = self.values;
+        for ((resource, remark), mut keys) in self.remarks {
+            let Some((severity, what, help)) = explain(&remark) else { continue };
+            let message = format!("{resource} ({}): {what}", keys.len());
+            keys.sort();
+            report.add(Finding { keys, ..Finding::new(severity, Area::Values, &message, help) });
+        }
+    }
+}
+
+/// Severity, text and hint of a remark; `None` if it makes no difference.
+fn explain(remark: &ValueRemark) -> Option<(Severity, String, &'static str)> {
+    const REWRITE: &str = "rewrite the objects with kube-apiserver (`kubectl get ... -o json | kubectl \
+                           replace -f -`), or delete their keys if it can't read them either";
+
+    Some(match remark {
+        ValueRemark::Undecryptable(key) => (
+            Severity::Error,
+            format!("can't be decrypted; written with {key}"),
+            "list this provider and key for the resource in --encryption-provider-config, with the secret that \
+             wrote the values; a KMS plugin must be running",
+        ),
+        ValueRemark::Undecodable(reason) => (Severity::Error, format!("can't be decoded: {reason}"), REWRITE),
+        ValueRemark::NoResource => (
+            Severity::Warning,
+            "no built-in resource or CRD has these keys; they are kept, but not served".to_owned(),
+            "if kubectl does not list these objects today, they are leftovers that you can ignore or delete",
+        ),
+        ValueRemark::CustomFlowControl if has_flow_control() => return None,
+        ValueRemark::CustomFlowControl => (
+            Severity::Warning,
+            "no effect, because API priority and fairness is not implemented yet".to_owned(),
+            "make sure that the cluster does not depend on these limits",
+        ),
+        ValueRemark::OtherVersion(version) => (
+            Severity::Note,
+            format!("stored as {version}"),
+            "nothing to do: they are converted when they are read, and the next write stores today's version",
+        ),
+        ValueRemark::UnknownFields => (
+            Severity::Note,
+            "fields that this version of Kubernetes does not have".to_owned(),
+            "they are not served. Nothing to do, unless a newer or modified kube-apiserver wrote them",
+        ),
+        ValueRemark::StaleEncryption => (
+            Severity::Note,
+            "not written with the first provider and key of the encryption configuration".to_owned(),
+            "keep the other providers and keys until you have rewritten them (docs/encryption.md)",
+        ),
+    })
+}
+
+fn has_flow_control() -> bool {
+    matches!(support("enable-priority-and-fairness"), Support::Implemented(_))
+}

@@ -1,0 +1,124 @@
+//! Flags and files of kube-apiserver and etcd, and users of etcd.
+
+use super::{Installation, SECRET, assert_messages, report};
+use pintle_storage::Storage;
+use pintle_tests::member::{fails, good};
+use pintle_tests::{Etcd, Planned, WebhookServer};
+use std::path::PathBuf;
+use tokio::process::Command;
+
+const AUDIT_EVERYTHING: &str = "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}";
+
+const ETCD_POD: &str = "{kind: Pod, spec: {containers: [{
+    command: [etcd, --data-dir=/var/lib/etcd, --wal-dir=/wal, --auto-tls=true]
+}]}}";
+
+#[tokio::test]
+async fn settings_are_judged_and_nothing_is_changed() {
+    if !Etcd::is_here() {
+        return;
+    }
+    let installation = Installation::start().await;
+
+    nothing_is_written_or_sent(&installation).await;
+    warnings_must_be_allowed(&installation).await;
+    all_invalid_flags_and_files_are_listed(&installation).await;
+    users_of_etcd_are_reported(&installation).await;
+}
+
+async fn nothing_is_written_or_sent(installation: &Installation) {
+    let webhook = WebhookServer::start(Planned::Body(200, String::new())).await;
+    let kubeconfig = webhook.kubeconfig(installation.files.path(), "audit.conf");
+    installation.files.write("audit.yaml", AUDIT_EVERYTHING);
+    let files = || {
+        let entries = installation.files.path().read_dir().unwrap();
+        let mut paths: Vec<PathBuf> = entries.map(|entry| entry.unwrap().path()).collect();
+        paths.sort();
+        paths
+    };
+    let files_before = files();
+    let revision = installation.client.revision().await.unwrap();
+
+    let flags = [
+        "--audit-policy-file=audit.yaml",
+        "--audit-log-path=audit.log",
+        "--audit-webhook-mode=blocking",
+        &format!("--audit-webhook-config-file={}", kubeconfig.display()),
+    ];
+    let text = good(installation.preflight(&[], &flags).await);
+    assert!(text.contains("Stored values read: 1. Errors: 0, warnings: 0"), "{text}");
+
+    let self_signed = ["--tls-cert-file=", "--tls-private-key-file=", "--cert-dir=generated"];
+    fails(&installation.preflight(&[], &self_signed).await, "the move is not safe");
+
+    assert_eq!(files(), files_before);
+    assert_eq!(installation.client.revision().await.unwrap(), revision);
+    assert_eq!(webhook.received(), [""; 0]);
+}
+
+async fn warnings_must_be_allowed(installation: &Installation) {
+    installation.files.write("tokens.csv", &format!("{SECRET},first,1\n{SECRET},second,2\n"));
+    let flags = ["--kubelet-read-only-port=1", "--token-auth-file=tokens.csv"];
+
+    let ended = installation.preflight(&["--output=json"], &flags).await;
+    fails(&ended, "--allow-warnings");
+    assert_messages(
+        &report(&ended),
+        "warning",
+        &["--kubelet-read-only-port has no effect", "duplicate token"],
+    );
+
+    good(installation.preflight(&["--allow-warnings"], &flags).await);
+}
+
+async fn all_invalid_flags_and_files_are_listed(installation: &Installation) {
+    installation.files.write("etcd.yaml", ETCD_POD);
+    installation.files.write("short.csv", &format!("{SECRET}\n"));
+    let flags = [
+        "--cloud-provider=aws",
+        "--audit-policy-file=no-policy.yaml",
+        "--token-auth-file=short.csv",
+        "--admission-control-config-file=no-admission.yaml",
+    ];
+
+    let report =
+        report(&installation.preflight(&["etcd.yaml", "--output=json", "--allow-warnings"], &flags).await);
+    let errors = [
+        "etcd: --wal-dir is not supported",
+        "etcd: --auto-tls is not supported",
+        "unknown flag: --cloud-provider",
+        "no-policy.yaml",
+        "short.csv",
+        "no-admission.yaml",
+    ];
+    assert_messages(&report, "error", &errors);
+    assert_eq!(report.get("safe"), Some(&false.into()));
+}
+
+async fn users_of_etcd_are_reported(installation: &Installation) {
+    if Command::new("etcdctl").arg("version").output().await.is_err() {
+        pintle_tests::skip("install etcdctl (Debian: etcd-client)");
+        return;
+    }
+    let etcdctl = async |line: &str| {
+        let mut command = Command::new("etcdctl");
+        command.env("ETCDCTL_API", "3");
+        installation.ctl(command, line).await;
+    };
+    etcdctl(&format!("user add root:{SECRET}")).await;
+    etcdctl("role add root").await;
+    etcdctl("user grant-role root root").await;
+
+    let ended = installation.preflight(&[], &[]).await;
+    assert!(ended.stdout.contains("(users: 1, roles: 1)"), "{ended:#?}");
+
+    etcdctl("auth enable").await;
+    etcdctl(&format!("--user=root:{SECRET} snapshot save enabled.db")).await;
+    let report = report(&installation.preflight(&["--snapshot=enabled.db", "--output=json"], &[]).await);
+    assert_messages(&report, "warning", &["enabled.db has authentication enabled (users: 1, roles: 1)"]);
+
+    // The certificate names no user of etcd.
+    let ended = installation.preflight(&["--allow-warnings"], &[]).await;
+    fails(&ended, "the move is not safe");
+    assert!(ended.stdout.contains("can't read the stored values"), "{ended:#?}");
+}

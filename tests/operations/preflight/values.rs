@@ -1,0 +1,148 @@
+//! Stored values, in a running etcd and in its snapshot.
+
+use super::{Installation, SECRET, assert_messages, config_map, messages, report};
+use pintle_tests::member::fails;
+use pintle_tests::{Cluster, Etcd};
+
+/// More than a page of etcd.
+const CONFIG_MAPS: usize = 600;
+
+/// Its key is after those of its objects.
+const CRD: &str = r#"{"kind": "CustomResourceDefinition", "apiVersion": "apiextensions.k8s.io/v1",
+    "metadata": {"name": "widgets.acme.io"},
+    "spec": {"group": "acme.io", "scope": "Cluster", "names": {"plural": "widgets", "kind": "Widget"}, "versions": [
+        {"name": "v1", "served": true, "storage": false, "schema": {"openAPIV3Schema": {"type": "object"}}},
+        {"name": "v2", "served": true, "storage": true, "schema": {"openAPIV3Schema": {"type": "object"}}}
+    ]},
+    "status": {
+        "acceptedNames": {"plural": "widgets", "singular": "widget", "kind": "Widget", "listKind": "WidgetList"},
+        "conditions": [{"type": "NamesAccepted", "status": "True"}, {"type": "Established", "status": "True"}],
+        "storedVersions": ["v1", "v2"]
+    }}"#;
+
+fn object(api_version: &str, kind: &str, more: &str) -> String {
+    format!(r#"{{"apiVersion":"{api_version}","kind":"{kind}","metadata":{{"name":"a"}}{more}}}"#)
+}
+
+fn unusual_values() -> Vec<(String, String)> {
+    let values = [
+        ("/registry/acme.io/widgets/current", object("acme.io/v2", "Widget", "")),
+        ("/registry/acme.io/widgets/old", object("acme.io/v1", "Widget", "")),
+        ("/registry/acme.io/widgets/removed", object("acme.io/v0", "Widget", "")),
+        ("/registry/apiextensions.k8s.io/customresourcedefinitions/widgets.acme.io", CRD.to_owned()),
+        ("/registry/cronjobs/default/beta", object("batch/v1beta1", "CronJob", "")),
+        ("/registry/cronjobs/default/alpha", object("batch/v2alpha1", "CronJob", "")),
+        ("/registry/flowschemas/own", object("flowcontrol.apiserver.k8s.io/v1", "FlowSchema", "")),
+        ("/registry/masterleases/192.0.2.1", object("v1", "Endpoints", "")),
+        ("/registry/podsecuritypolicy/left", object("policy/v1beta1", "PodSecurityPolicy", "")),
+        ("/registry/secrets/default/encrypted", format!("k8s:enc:aescbc:v1:lost:{SECRET}")),
+        // The error of the decoder quotes this value.
+        ("/registry/secrets/default/time", object("v1", "Secret", "").replace(r#""name":"a""#, &bad_time())),
+        ("/registry/services/specs/default/newer", object("v1", "Service", r#","future":true"#)),
+        ("/calico/config", SECRET.to_owned()),
+        ("compact_rev_key", "1".to_owned()),
+    ];
+    values.map(|(key, value)| (key.to_owned(), value)).into()
+}
+
+fn bad_time() -> String {
+    format!(r#""creationTimestamp":"{SECRET}""#)
+}
+
+#[tokio::test]
+async fn etcd_and_its_snapshot_have_the_same_findings() {
+    if !Etcd::is_here() {
+        return;
+    }
+    let installation = Installation::start().await;
+    let usual = |number| (format!("/registry/configmaps/default/{number}"), config_map(&format!("{number}")));
+    installation.put(&(0..CONFIG_MAPS).map(usual).collect::<Vec<_>>()).await;
+    // Only the current value of a key counts.
+    installation.put(&[("/registry/acme.io/widgets/current".to_owned(), "replaced".to_owned())]).await;
+    installation.put(&unusual_values()).await;
+    installation.save_snapshot("etcd.db").await;
+
+    for arguments in [&["--output=json"][..], &["--output=json", "--snapshot=etcd.db"]] {
+        let report = report(&installation.preflight(arguments, &[]).await);
+
+        let errors = [
+            "cronjobs.batch (1): can't be decoded: no kind \"CronJob\" is registered for version \"batch/v2alpha1\"",
+            "secrets (1): can't be decrypted",
+            "secrets (1): can't be decoded",
+            "widgets.acme.io (1): can't be decoded: the CRD has no version \"acme.io/v0\"",
+        ];
+        assert_messages(&report, "error", &errors);
+        let warnings = [
+            "keys outside of /registry/: 1",
+            "/registry/podsecuritypolicy (1): no built-in resource or CRD",
+            "flowschemas.flowcontrol.apiserver.k8s.io (1): no effect",
+        ];
+        assert_messages(&report, "warning", &warnings);
+        let notes = [
+            "cronjobs.batch (1): stored as batch/v1beta1",
+            "widgets.acme.io (1): stored as acme.io/v1",
+            "services (1): fields that",
+            "the version of kube-apiserver is not known",
+            "the flags of etcd were not checked",
+        ];
+        assert_messages(&report, "note", &notes);
+
+        let first = &report.items_at(&["findings"])[0];
+        assert_eq!(first.texts_at(&["keys"]).collect::<Vec<_>>(), ["/registry/cronjobs/default/alpha"]);
+        // With the first ConfigMap, and without the two keys outside of the prefix.
+        let count = i64::try_from(CONFIG_MAPS + unusual_values().len() - 1).unwrap();
+        assert_eq!(report.get("values"), Some(&count.into()));
+    }
+
+    incomplete_checks_are_not_safe(&installation).await;
+}
+
+async fn incomplete_checks_are_not_safe(installation: &Installation) {
+    let cases = [
+        ("--snapshot=ca.crt", "--v=0", "is not a backup of Pintle or etcd"),
+        ("--snapshot=etcd.db", "--etcd-cafile=missing.crt", "missing.crt"),
+        ("--snapshot=etcd.db", "--etcd-prefix=/other", "no key begins with /other/"),
+        ("--snapshot=etcd.db", "--etcd-servers-overrides=/events#https://127.0.0.1:1", "number of snapshots"),
+    ];
+    for (snapshot, flag, expected) in cases {
+        let ended = installation.preflight(&[snapshot, "--allow-warnings"], &[flag]).await;
+        fails(&ended, "the move is not safe");
+        assert!(ended.stdout.contains(expected), "{ended:#?}");
+    }
+}
+
+#[tokio::test]
+async fn encrypted_values_need_their_key() {
+    if !Etcd::is_here() {
+        return;
+    }
+    let installation = Installation::start().await;
+    let configuration = |name: &str, keys: &[char]| {
+        let key = |key: &char| format!("{{name: key-{key}, secret: {SECRET}{}}}", key.to_string().repeat(25));
+        let text = format!(
+            "{{apiVersion: apiserver.config.k8s.io/v1, kind: EncryptionConfiguration, resources: [\
+             {{resources: [secrets], providers: [{{aesgcm: {{keys: [{}]}}}}]}}]}}",
+            keys.iter().map(key).collect::<Vec<_>>().join(", ")
+        );
+        format!("--encryption-provider-config={}", installation.files.write(name, &text).display())
+    };
+    let writing = configuration("writing.yaml", &['a']);
+
+    let mut flags = installation.etcd_flags();
+    flags.push(writing.clone());
+    let mut cluster = Cluster::start_with(&flags.iter().map(String::as_str).collect::<Vec<_>>()).await;
+    let secret = format!(r#"{{"metadata": {{"name": "key"}}, "stringData": {{"password": "{SECRET}"}}}}"#);
+    cluster.ok("POST", "/api/v1/namespaces/default/secrets", &secret).await;
+
+    let check = async |flag: &str| report(&installation.preflight(&["--output=json"], &[flag]).await);
+    let same = check(&writing).await;
+    assert_eq!(same.get("safe"), Some(&true.into()), "{same:?}");
+
+    let rotated = check(&configuration("rotated.yaml", &['b', 'a'])).await;
+    assert_eq!(rotated.get("safe"), Some(&true.into()), "{rotated:?}");
+    assert!(messages(&rotated, "note").iter().any(|note| note.starts_with("secrets (1): not written with")));
+
+    let dropped = check(&configuration("dropped.yaml", &['b'])).await;
+    assert_messages(&dropped, "error", &["secrets (1): can't be decrypted"]);
+    assert!(messages(&dropped, "error")[0].contains("key-a"), "{dropped:?}");
+}
