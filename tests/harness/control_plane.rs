@@ -326,7 +326,7 @@ fn free_address() -> SocketAddr {
     (Ipv4Addr::LOCALHOST, free_ports(1).unwrap()[0]).into()
 }
 
-fn stock_command(name: &str) -> Command {
+pub(crate) fn stock_command(name: &str) -> Command {
     Command::new(find_program(name).expect("`is_here` returned true"))
 }
 

@@ -140,7 +140,7 @@ fn member(directory: &Directory, listener: &Listener) -> Child {
 }
 
 /// Program that restores snapshots: `$ETCDUTL` or etcdutl; before etcd 3.6 also etcdctl.
-fn restorer() -> Option<OsString> {
+pub(crate) fn restorer() -> Option<OsString> {
     let named = std::env::var_os("ETCDUTL").filter(|name| !name.is_empty());
     let programs = named.map_or_else(|| vec!["etcdutl".into(), "etcdctl".into()], |name| vec![name]);
     programs.into_iter().find(|program| {

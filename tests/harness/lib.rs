@@ -9,6 +9,7 @@
 //! Balancer    TCP load balancer for several servers
 //! Etcd        real etcd, when installed
 //! ControlPlane  kubeadm's control plane, of Pintle and the stock programs
+//! KubeadmNode  control plane node with kubeadm's manifests, and a stand-in for its kubelet
 //! Connection  minimal HTTP/1.1 or HTTP/2 client, for headers and bad input
 //! Route       every route that a server has, from its discovery
 //! Kubectl     real kubectl, when installed
@@ -30,6 +31,7 @@ mod control_plane;
 mod directory;
 mod etcd;
 mod http;
+mod kubeadm_node;
 mod kubectl;
 pub mod member;
 pub mod program;
@@ -48,8 +50,9 @@ pub use binary::{pintle, pintle_chaos, pintle_load, xtask};
 pub use certificates::{acceptor, issue, issue_clients};
 pub use control_plane::{ControlPlane, ControlPlaneServer, Implementation};
 pub use directory::Directory;
+pub use kubeadm_node::KubeadmNode;
 pub use kubectl::{Kubectl, KubectlOutput};
-pub use pintle_skip::{shared, skip};
+pub use pintle_skip::{is_long_run, shared, skip};
 pub use released::released;
 pub use routes::Route;
 pub use server::Server;

@@ -5,11 +5,11 @@ use super::{Api, DEPLOYMENT, DEPLOYMENTS, exists, name, resource_version};
 use pintle_tests::ControlPlane;
 use pintle_tests::Implementation::{Pintle, Stock};
 
-const EVENTS: &str = "/api/v1/namespaces/default/events";
-const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
-const WIDGETS: &str = "/apis/example.com/v1/namespaces/default/widgets";
+pub(super) const EVENTS: &str = "/api/v1/namespaces/default/events";
+pub(super) const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+pub(super) const WIDGETS: &str = "/apis/example.com/v1/namespaces/default/widgets";
 
-const CRD: &str = r#"{"metadata": {"name": "widgets.example.com"}, "spec": {
+pub(super) const CRD: &str = r#"{"metadata": {"name": "widgets.example.com"}, "spec": {
     "group": "example.com", "scope": "Namespaced", "names": {"plural": "widgets", "kind": "Widget"},
     "versions": [{"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": {
         "type": "object",
@@ -18,7 +18,7 @@ const CRD: &str = r#"{"metadata": {"name": "widgets.example.com"}, "spec": {
 }}"#;
 
 /// Collections, each with an object. Built-in kinds are stored as protobuf, custom resources as JSON.
-const OBJECTS: [(&str, &str); 6] = [
+pub(super) const OBJECTS: [(&str, &str); 6] = [
     (DEPLOYMENTS, DEPLOYMENT),
     ("/api/v1/namespaces/default/secrets", r#"{"metadata": {"name": "key"}, "data": {"key": "AP8="}}"#),
     (

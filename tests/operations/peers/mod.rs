@@ -5,6 +5,7 @@ mod checks;
 mod controllers;
 mod etcd;
 mod kube_apiserver;
+mod runbook;
 
 use pintle_meta::Value;
 use pintle_tests::{Cluster, ControlPlaneServer};
