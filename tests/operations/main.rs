@@ -8,5 +8,6 @@ mod etcdctl;
 mod helm;
 mod monitoring;
 mod peers;
+mod preflight;
 mod storage;
 mod tools;

@@ -4,6 +4,9 @@
 //! depends on consensus or disks.
 
 mod background;
+mod inspect;
 mod run;
 
 pub use run::{ServeConnections, StartError, run, run_without_port};
+
+pub use inspect::{InspectedValue, ValueInspector, ValueRemark};

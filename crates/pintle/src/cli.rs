@@ -5,6 +5,7 @@ use crate::ctl::{self, CtlArgs};
 use crate::dev::DevArgs;
 use crate::failure::Failure;
 use crate::flags::{self, FlagTable, FlagValues};
+use crate::preflight::PreflightArgs;
 use crate::storage::StorageArgs;
 use crate::storage::config::{Configuration, without_effect};
 use crate::version;
@@ -23,6 +24,8 @@ pub(crate) enum CliCommand {
     Dev(DevArgs),
     /// `pintle apiserver`, or `kube-apiserver`.
     Apiserver(FlagValues),
+    /// `pintle preflight`.
+    Preflight(PreflightArgs),
     /// `pintle storage`.
     Storage(Box<StorageArgs>),
     /// `pintle ctl`.
@@ -94,6 +97,9 @@ fn parse_command(mut words: Vec<String>) -> Result<CliCommand, Failure> {
             Some(("dev", matches)) => {
                 Ok(CliCommand::Dev(DevArgs::from_arg_matches(matches).map_err(|error| usage(&error))?))
             }
+            Some(("preflight", matches)) => Ok(CliCommand::Preflight(
+                PreflightArgs::from_arg_matches(matches).map_err(|error| usage(&error))?,
+            )),
             Some(("storage", matches)) => {
                 let mut args = StorageArgs::from_arg_matches(matches).map_err(|error| usage(&error))?;
                 args.log_lines = configuration.log_lines;
@@ -139,6 +145,9 @@ fn command(flags: &FlagTable) -> Command {
     let dev = DevArgs::augment_args(Command::new("dev"))
         .about("Run a development server with generated certificates and kubeconfig")
         .after_help(crate::dev::EXAMPLES);
+    let preflight = PreflightArgs::augment_args(Command::new("preflight"))
+        .about("List what would differ if Pintle replaced a kube-apiserver and its etcd; changes nothing")
+        .after_help(crate::preflight::EXAMPLES);
     let storage = StorageArgs::augment_args(Command::new("storage"))
         .about("Run a member of a storage cluster that serves the etcd API; takes etcd's flags")
         .after_help(crate::storage::EXAMPLES)
@@ -155,6 +164,7 @@ fn command(flags: &FlagTable) -> Command {
         .disable_help_subcommand(true)
         .subcommand(dev)
         .subcommand(flags::command(flags))
+        .subcommand(preflight)
         .subcommand(storage)
         .subcommand(ctl)
         .subcommand(Command::new("version").about("Print the version"))

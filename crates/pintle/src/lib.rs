@@ -21,6 +21,7 @@ mod log_streams;
 mod logging;
 mod options;
 mod pki;
+mod preflight;
 mod runtime;
 mod server;
 mod shutdown;
@@ -53,6 +54,7 @@ fn run(command: CliCommand) -> Result<(), Failure> {
         CliCommand::Print(text) => print!("{text}"),
         CliCommand::Dev(args) => return dev::run(&args),
         CliCommand::Apiserver(flags) => return apiserver::run(&flags),
+        CliCommand::Preflight(args) => return preflight::run(&args),
         CliCommand::Storage(args) => return storage::run(&args),
         CliCommand::Ctl(args) => return ctl::run(&args),
         CliCommand::Child(command) => {

@@ -91,7 +91,8 @@ async fn serve_on(
     }
 }
 
-fn config(options: Options) -> Result<Config, Failure> {
+/// Settings of the server. Writes a self-signed certificate if none is configured or found.
+pub(crate) fn config(options: Options) -> Result<Config, Failure> {
     Ok(Config {
         bind_address: options.bind_address,
         advertise_address: options.advertise_address,

@@ -237,7 +237,7 @@ struct ModuleOrder {
 }
 
 const MODULE_ORDERS: &[ModuleOrder] = &[
-    ModuleOrder { directory: "apiserver/src", levels: &[&["run"], &["background"]] },
+    ModuleOrder { directory: "apiserver/src", levels: &[&["inspect"], &["run"], &["background"]] },
     ModuleOrder { directory: "handlers/src", levels: &[&["test_server"], &["request"], &["server"]] },
     ModuleOrder { directory: "auth/src", levels: &[&["authorization"], &["authentication"]] },
     ModuleOrder {

@@ -4,6 +4,7 @@
 //! backup    snapshot file | zeros up to a whole block | SHA-256 of both       (streamed by Maintenance.Snapshot)
 //!           or a snapshot of etcd (a bbolt file)
 //! status    verifies a backup and describes its content
+//! keys      backup > its current keys and values
 //! restore   backup > data directory of one member of a new cluster
 //! export    backup > snapshot of etcd
 //! check     data directory of a stopped member > damaged files, and what a start would do
@@ -15,6 +16,7 @@ mod backup_file;
 mod check;
 mod error;
 mod export;
+mod keys;
 mod read_only;
 mod restore;
 mod status;
@@ -23,6 +25,7 @@ pub use crate::etcd_snapshot::EtcdAuth;
 pub use check::{CheckReport, CheckedFile, ExpectedStart, FileCondition, check};
 pub use error::BackupError;
 pub use export::{Exported, export};
+pub use keys::BackupKeys;
 pub use restore::{RestoreOptions, Restored, restore, restore_at};
 pub use status::{Status, status};
 

@@ -210,7 +210,7 @@ const SEGMENT_BYTES: u64 = 64 << 10;
 /// Selects the records of the restored state.
 pub(super) struct RecordFilter {
     /// The last change of each existing key. `None` if all records are kept.
-    last: Option<HashMap<Bytes, ChangeId>>,
+    pub(super) last: Option<HashMap<Bytes, ChangeId>>,
     pub(super) count: u64,
 }
 
