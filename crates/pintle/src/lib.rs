@@ -22,6 +22,7 @@ mod log_streams;
 mod logging;
 mod options;
 mod pki;
+mod preflight;
 mod runtime;
 mod server;
 mod shutdown;
@@ -54,6 +55,7 @@ fn run(command: CliCommand) -> Result<(), Failure> {
         CliCommand::Print(text) => print!("{text}"),
         CliCommand::Dev(args) => return dev::run(&args),
         CliCommand::Apiserver(flags) => return apiserver::run(&flags),
+        CliCommand::Preflight(args) => return preflight::run(&args),
         CliCommand::Storage(args) => return storage::run(&args),
         CliCommand::Ctl(args) => return ctl::run(&args),
         CliCommand::Encryption(args) => return encryption::run(&args),
