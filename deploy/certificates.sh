@@ -1,24 +1,41 @@
 #!/usr/bin/env bash
 # Creates the certificates of a cluster with openssl. Files have the names that kubeadm gives them.
 #
-#     deploy/certificates.sh DIRECTORY HOST...
+#     certificates.sh DIRECTORY HOST...
+#     certificates.sh --front-proxy DIRECTORY
 #
 # HOST is an IP address or DNS name of a storage member, an API server or their load balancer. DIRECTORY gets
 # `pki/`, and `admin.conf`: the kubeconfig of an administrator, who connects to the first HOST. Existing
 # certificates are kept. To renew one, delete its file and repeat the command.
 #
 # The first address of --service-cluster-ip-range is 10.96.0.1. Set SERVICE_ADDRESS if yours differs.
+#
+# --front-proxy creates only the CA and the client certificate for extension API servers, for a cluster whose
+# other certificates come from elsewhere.
 set -euo pipefail
 
-if [ $# -lt 2 ]; then
+usage() {
     sed -n '2,/^set/{/^set/d;s/^# \{0,1\}//;p;}' "$0" >&2
     exit 2
+}
+
+only_front_proxy=false
+if [ "${1-}" = --front-proxy ]; then
+    only_front_proxy=true
+    shift
+    [ $# -eq 1 ] || usage
+else
+    [ $# -ge 2 ] || usage
 fi
+for argument in "$@"; do
+    [[ $argument == [!-]* ]] || usage
+done
+
 directory=$1
 shift
 pki=$directory/pki
 umask 077
-mkdir -p "$pki/etcd"
+mkdir -p "$pki"
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 
@@ -84,7 +101,15 @@ certificate() {
         -set_serial "0x$(openssl rand -hex 16)" -extfile "$scratch/openssl.cnf" -extensions "$3" -out "$pki/$2.crt"
 }
 
+# The front proxy has its own CA: anyone with one of its certificates can act as any user.
+authority front-proxy-ca front-proxy-ca
+certificate front-proxy-ca front-proxy-client client /CN=front-proxy-client
+if $only_front_proxy; then
+    exit
+fi
+
 # Storage has its own CA: anyone with one of its certificates can read and change all data.
+mkdir -p "$pki/etcd"
 authority etcd/ca etcd-ca
 certificate etcd/ca etcd/server member /CN=etcd-server
 certificate etcd/ca etcd/peer member /CN=etcd-peer
@@ -96,8 +121,14 @@ certificate ca apiserver apiserver /CN=kube-apiserver
 certificate ca apiserver-kubelet-client client /O=system:masters/CN=kube-apiserver-kubelet-client
 certificate ca admin client /O=system:masters/CN=kubernetes-admin
 
-authority front-proxy-ca front-proxy-ca
-certificate front-proxy-ca front-proxy-client client /CN=front-proxy-client
+# The servers don't need these, so a directory without the key of this CA can still renew the certificates of other CAs.
+if [ -e "$pki/ca.key" ]; then
+    certificate ca controller-manager client /CN=system:kube-controller-manager
+    certificate ca scheduler client /CN=system:kube-scheduler
+    certificate ca monitoring client /O=system:monitoring/CN=prometheus
+else
+    echo "$pki/ca.key is missing: no certificates for the controller manager, the scheduler and Prometheus were created" >&2
+fi
 
 # Signs the tokens of service accounts.
 if [ ! -e "$pki/sa.key" ]; then

@@ -1,7 +1,8 @@
 # Configuration of Prometheus for a Pintle cluster. Replace the addresses, and put these files beside the configuration:
 #
 #   ca.crt                          CA of the API servers' certificates
-#   monitoring.crt, monitoring.key  client certificate of the group system:monitoring, which may read metrics
+#   monitoring.crt, monitoring.key  client certificate of the group system:monitoring, which may read metrics;
+#                                   certificates.sh creates it
 #   rules.yaml                      from this directory
 global:
   scrape_interval: 30s
