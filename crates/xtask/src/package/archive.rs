@@ -1,4 +1,4 @@
-//! Release archive for systems without a package: programs, deployment files and documentation.
+//! Release archive for systems without a package: programs, deployment files, the Helm chart and documentation.
 
 use super::compress::gzip;
 use super::file_tree::FileTree;
@@ -24,14 +24,15 @@ pub(super) fn archive(release: &Release) -> Result<Vec<u8>, Failure> {
     for file in ["LICENSE", "README.md"] {
         tree.file(file, 0o644, read(Path::new(file))?);
     }
-    for directory in ["deploy", "docs"] {
+    for directory in ["deploy", "docs", "helm"] {
         add_directory(&mut tree, Path::new(directory))?;
     }
     let prefix = format!("pintle-{}-linux-{}/", release.version, release.architecture);
     Ok(gzip(&tree.tar(&prefix, release.time)))
 }
 
-/// Adds all files below a directory, except certificates that somebody has created there.
+/// Adds all files below a directory, except certificates that somebody has created there. A symbolic link
+/// becomes a copy, so that the chart also works without the other directories.
 fn add_directory(tree: &mut FileTree, directory: &Path) -> Result<(), Failure> {
     let failed = |error| Failure::file(directory, error);
     for entry in fs::read_dir(directory).map_err(failed)? {

@@ -11,7 +11,7 @@ use time::format_description::well_known::Rfc2822;
 
 /// Installed files: path, and source in `deploy/`. Files in `etc` are configuration files, which an upgrade does not
 /// overwrite.
-const FILES: [(&str, &str); 9] = [
+const FILES: [(&str, &str); 12] = [
     ("etc/needrestart/conf.d/pintle.conf", "debian/needrestart.conf"),
     ("etc/pintle/apiserver.env", "systemd/apiserver.env"),
     ("etc/pintle/storage.env", "systemd/storage.env"),
@@ -21,6 +21,9 @@ const FILES: [(&str, &str); 9] = [
     ("usr/lib/tmpfiles.d/pintle.conf", "systemd/tmpfiles.conf"),
     ("usr/share/doc/pintle/copyright", "debian/copyright"),
     ("usr/share/lintian/overrides/pintle", "debian/lintian-overrides"),
+    ("usr/share/pintle/monitoring/dashboard.json", "monitoring/dashboard.json"),
+    ("usr/share/pintle/monitoring/prometheus.yml", "monitoring/prometheus.yml"),
+    ("usr/share/pintle/monitoring/rules.yaml", "monitoring/rules.yaml"),
 ];
 /// Scripts that dpkg runs.
 const SCRIPTS: [&str; 3] = ["postinst", "prerm", "postrm"];
@@ -40,6 +43,7 @@ pub(super) fn package(release: &Release) -> Result<Vec<u8>, Failure> {
     for (path, source) in FILES {
         data.file(path, 0o644, source_of(source)?);
     }
+    data.file("usr/share/pintle/certificates.sh", 0o755, source_of("certificates.sh")?);
     data.file("usr/share/doc/pintle/changelog.gz", 0o644, gzip(changelog(release).as_bytes()));
 
     let mut control = FileTree::default();
