@@ -31,6 +31,13 @@ x-apiserver: &apiserver
   - --tls-cert-file=/pki/apiserver.crt
   - --tls-private-key-file=/pki/apiserver.key
   - --client-ca-file=/pki/ca.crt
+  - --proxy-client-cert-file=/pki/front-proxy-client.crt
+  - --proxy-client-key-file=/pki/front-proxy-client.key
+  - --requestheader-client-ca-file=/pki/front-proxy-ca.crt
+  - --requestheader-allowed-names=front-proxy-client
+  - --requestheader-username-headers=X-Remote-User
+  - --requestheader-group-headers=X-Remote-Group
+  - --requestheader-extra-headers-prefix=X-Remote-Extra-
   - --authorization-mode=Node,RBAC
   - --service-cluster-ip-range=10.96.0.0/12
   - --service-account-issuer=https://kubernetes.default.svc.cluster.local
