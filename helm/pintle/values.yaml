@@ -5,6 +5,8 @@ image:
   repository: pintle
   # Default: the version of the chart.
   tag: ""
+  # sha256:... It decides which image runs, whatever the tag.
+  digest: ""
   pullPolicy: IfNotPresent
 
 # Secrets with the credentials of the registry: [{name: registry}].
@@ -13,8 +15,17 @@ imagePullSecrets: []
 # Prefix of all names. Default: the name of the release, followed by -pintle unless it contains pintle.
 fullnameOverride: ""
 
+# Labels of all objects and pods. A change restarts the pods.
+commonLabels: {}
+
 # DNS domain of the cluster in which the chart is installed.
 clusterDomain: cluster.local
+
+# IP families of the Services, in the cluster in which the chart is installed. Set one of them if it uses IPv6.
+# SingleStack, PreferDualStack or RequireDualStack.
+ipFamilyPolicy: ""
+# The primary family first: [IPv6] or [IPv4, IPv6].
+ipFamilies: []
 
 certificates:
   # cert-manager: the chart creates the CAs and certificates with cert-manager, which must be installed.
@@ -44,8 +55,9 @@ storage:
   # Number of members: 1, 3 or 5. Change it by one, after `pintle ctl member add --learner` or `pintle ctl member remove`
   # (docs/helm.md).
   replicas: 3
-  # Tag of the storage members' image if it differs from image.tag, for upgrades of storage before the API servers.
+  # Image of the storage members, for upgrades of storage before the API servers. With one of these, image.digest is not used.
   imageTag: ""
+  imageDigest: ""
   # State of the cluster for members with an empty volume: new or existing. Default: new at the installation, existing at
   # each upgrade. Set it to `existing` after the first installation if your tool renders the chart with `helm template`.
   initialClusterState: ""
@@ -58,6 +70,10 @@ storage:
   # Flags of `pintle storage`, without dashes. They replace those of the chart. A list repeats the flag.
   # Example: {quota-backend-bytes: 8589934592, auto-compaction-retention: 5m}
   extraArgs: {}
+  # More variables, volumes and mounts, as in the spec of a pod.
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
   resources:
     requests:
       cpu: 250m
@@ -71,8 +87,9 @@ storage:
 # API servers.
 apiserver:
   replicas: 2
-  # Tag of the API servers' image if it differs from image.tag.
+  # Image of the API servers. With one of these, image.digest is not used.
   imageTag: ""
+  imageDigest: ""
   # Client URLs of an etcd or storage cluster outside this chart: [https://10.0.0.1:2379]. Needs storage.enabled=false.
   etcdServers: []
   # Port of the API servers, of their Service, and of the endpoints of the Service `kubernetes`.
@@ -82,13 +99,17 @@ apiserver:
   advertiseAddress: ""
   # More host names and IP addresses for the serving certificate of cert-manager.
   certSANs: []
-  # Range of the ClusterIPs in the new cluster.
+  # Range of the ClusterIPs in the new cluster. For dual stack two, the primary first: 10.96.0.0/12,fd00:10:96::/112
   serviceClusterIPRange: 10.96.0.0/12
   # Issuer of service account tokens. Usually the address of the API servers inside the new cluster.
   serviceAccountIssuer: https://kubernetes.default.svc.cluster.local
   service:
-    # ClusterIP or LoadBalancer. The load balancer must forward TCP connections unchanged.
+    # ClusterIP, NodePort or LoadBalancer. The load balancer must forward TCP connections unchanged.
     type: ClusterIP
+    # Port on the nodes. Default: any free one. If advertiseAddress is that of a node, set apiserver.port to the same number.
+    nodePort: 0
+    # Local keeps the addresses of clients, for the audit log and for a NetworkPolicy. Default: Cluster.
+    externalTrafficPolicy: ""
     annotations: {}
     loadBalancerClass: ""
     # Client addresses that may connect: [192.0.2.0/24]. Default: all.
@@ -112,6 +133,12 @@ apiserver:
   # Flags of `pintle apiserver`, without dashes. They replace those of the chart. A list repeats the flag.
   # In a cluster without kube-controller-manager: {controllers: true}
   extraArgs: {}
+  # More variables, volumes and mounts, as in the spec of a pod.
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
+  # More containers in each pod, such as a KMS plugin or a collector of the audit log.
+  extraContainers: []
   # Whether API servers must run on different nodes: required or preferred.
   antiAffinity: preferred
   resources:

@@ -21,7 +21,10 @@ const INVALID: [(&str, &[&str]); 17] = [
         &["/certificates/source", "value must be one of 'cert-manager', 'secrets'"],
     ),
     ("--set=apiserver.port=70000", &["/apiserver/port", "maximum: got 70,000, want 65,535"]),
-    ("--set=apiserver.service.type=NodePort", &["/apiserver/service/type", "'ClusterIP', 'LoadBalancer'"]),
+    (
+        "--set=apiserver.service.type=ExternalName",
+        &["/apiserver/service/type", "'ClusterIP', 'NodePort', 'LoadBalancer'"],
+    ),
     (
         "--set=apiserver.advertiseAddress=api.example.com",
         &["/apiserver/advertiseAddress", "does not match pattern"],

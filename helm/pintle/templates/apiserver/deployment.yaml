@@ -25,8 +25,16 @@
   "tls-cert-file" (printf "%s/apiserver/tls.crt" $tls)
   "tls-private-key-file" (printf "%s/apiserver/tls.key" $tls)
 }}
+{{- if include "pintle.usesIPv6" . }}
+{{- $_ := set $flags "bind-address" "::" }}
+{{- end }}
 {{- if has (get $apiserver.extraArgs "anonymous-auth" | toString | lower) (list "false" "f" "0") }}
 {{- fail "apiserver.extraArgs.anonymous-auth: the probes of the kubelet have no credentials; to limit anonymous requests to the health checks, set authentication-config instead (docs/helm.md)" }}
+{{- end }}
+{{- $pod := dict "root" . "component" "apiserver" "values" $apiserver }}
+{{- with $apiserver.configFiles }}
+{{- /* Restarts the servers when a file changes: some are read only at the start. */}}
+{{- $_ := set $pod "annotations" (dict "checksum/config" (toYaml . | sha256sum)) }}
 {{- end }}
 apiVersion: apps/v1
 kind: Deployment
@@ -47,30 +55,16 @@ spec:
       {{- include "pintle.selector" (list . "apiserver") | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "pintle.selector" (list . "apiserver") | nindent 8 }}
-        {{- with $apiserver.podLabels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
-      {{- if or $apiserver.podAnnotations $apiserver.configFiles }}
-      annotations:
-        {{- with $apiserver.configFiles }}
-        # Restarts the servers when a file changes: some are read only at the start.
-        checksum/config: {{ toYaml . | sha256sum }}
-        {{- end }}
-        {{- with $apiserver.podAnnotations }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
-      {{- end }}
+      {{- include "pintle.pod.metadata" $pod | nindent 6 }}
     spec:
-      {{- include "pintle.pod" (list . "apiserver") | nindent 6 }}
-      {{- include "pintle.spread" (list . "apiserver") | nindent 6 }}
+      {{- include "pintle.pod" $pod | nindent 6 }}
+      {{- include "pintle.spread" $pod | nindent 6 }}
       # The shutdown delay, then the longest request or the end of the watches, and some time to close connections.
       terminationGracePeriodSeconds: {{ add $apiserver.shutdownDelaySeconds (max $apiserver.requestTimeoutSeconds $apiserver.shutdownWatchSeconds) 15 }}
       containers:
         - name: apiserver
-          image: {{ include "pintle.image" (list . $apiserver.imageTag) }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          image: {{ include "pintle.image" $pod }}
+          {{- include "pintle.container" $pod | nindent 10 }}
           command: [pintle, apiserver]
           args:
             {{- include "pintle.flags" (list $flags $apiserver.extraArgs) | trim | nindent 12 }}
@@ -79,6 +73,7 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: status.podIP
+            {{- include "pintle.extra" $apiserver.extraEnv | nindent 12 }}
           ports:
             - name: https
               containerPort: {{ $apiserver.port }}
@@ -100,12 +95,6 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 3
-          {{- with $apiserver.resources }}
-          resources:
-            {{- toYaml . | nindent 12 }}
-          {{- end }}
-          securityContext:
-            {{- include "pintle.container.securityContext" . | nindent 12 }}
           volumeMounts:
             {{- range list "apiserver" "ca" "kubelet-client" "service-account" "storage-client" }}
             - name: {{ . }}
@@ -117,6 +106,8 @@ spec:
               mountPath: /etc/pintle/config
               readOnly: true
             {{- end }}
+            {{- include "pintle.extra" $apiserver.extraVolumeMounts | nindent 12 }}
+        {{- include "pintle.extra" $apiserver.extraContainers | nindent 8 }}
       volumes:
         {{- include "pintle.certificates.volume" (list . "apiserver" (list "tls.crt" "tls.key")) | nindent 8 }}
         {{- include "pintle.certificates.volume" (list . "ca" (list "ca.crt")) | nindent 8 }}
@@ -128,3 +119,4 @@ spec:
           configMap:
             name: {{ include "pintle.fullname" $ }}-apiserver
         {{- end }}
+        {{- include "pintle.extra" $apiserver.extraVolumes | nindent 8 }}

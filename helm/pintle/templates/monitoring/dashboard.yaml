@@ -4,10 +4,7 @@ kind: ConfigMap
 metadata:
   name: {{ include "pintle.fullname" . }}-dashboard
   labels:
-    {{- include "pintle.labels" (list . "monitoring") | nindent 4 }}
-    {{- with .Values.monitoring.dashboard.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+    {{- include "pintle.labels" (list . "monitoring" .Values.monitoring.dashboard.labels) | nindent 4 }}
 data:
   pintle.json: |
     {{- .Files.Get "files/dashboard.json" | nindent 4 }}

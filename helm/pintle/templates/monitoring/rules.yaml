@@ -4,10 +4,7 @@ kind: PrometheusRule
 metadata:
   name: {{ include "pintle.fullname" . }}
   labels:
-    {{- include "pintle.labels" (list . "monitoring") | nindent 4 }}
-    {{- with .Values.monitoring.rules.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+    {{- include "pintle.labels" (list . "monitoring" .Values.monitoring.rules.labels) | nindent 4 }}
 spec:
   {{- .Files.Get "files/rules.yaml"
     | replace "job=\"apiserver" (printf "job=\"%s" (include "pintle.job" (list . "apiserver")))

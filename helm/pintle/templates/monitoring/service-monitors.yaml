@@ -6,10 +6,7 @@ kind: ServiceMonitor
 metadata:
   name: {{ $name }}-apiserver
   labels:
-    {{- include "pintle.labels" (list . "apiserver") | nindent 4 }}
-    {{- with .Values.monitoring.serviceMonitor.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+    {{- include "pintle.labels" (list . "apiserver" .Values.monitoring.serviceMonitor.labels) | nindent 4 }}
 spec:
   selector:
     matchLabels:
@@ -38,10 +35,7 @@ kind: ServiceMonitor
 metadata:
   name: {{ $name }}-storage
   labels:
-    {{- include "pintle.labels" (list . "storage") | nindent 4 }}
-    {{- with .Values.monitoring.serviceMonitor.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+    {{- include "pintle.labels" (list . "storage" .Values.monitoring.serviceMonitor.labels) | nindent 4 }}
 spec:
   selector:
     matchLabels:

@@ -1,5 +1,7 @@
 {{- if .Values.storage.enabled }}
 {{- $tls := "/etc/pintle/tls/storage-client" }}
+{{- $values := pick .Values.storage "imageTag" "imageDigest" "nodeSelector" "tolerations" "priorityClassName" }}
+{{- $pod := dict "root" . "component" "health-check" "values" $values }}
 # A rolling update restarts members although others are down, and can so lose the majority. This check stops an upgrade
 # unless all members are healthy; `helm upgrade --no-hooks` skips it. `helm test` runs it, too.
 apiVersion: batch/v1
@@ -17,21 +19,18 @@ spec:
   activeDeadlineSeconds: 120
   template:
     metadata:
-      labels:
-        {{- include "pintle.selector" (list . "health-check") | nindent 8 }}
+      {{- include "pintle.pod.metadata" $pod | nindent 6 }}
     spec:
       restartPolicy: Never
-      {{- include "pintle.pod" (list . "storage") | nindent 6 }}
+      {{- include "pintle.pod" $pod | nindent 6 }}
       containers:
         - name: health
-          image: {{ include "pintle.image" (list . .Values.storage.imageTag) }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          image: {{ include "pintle.image" $pod }}
+          {{- include "pintle.container" $pod | nindent 10 }}
           command: [pintle, ctl]
           args: [endpoint, health, --cluster]
           env:
             {{- include "pintle.ctl.env" (list (include "pintle.storage.endpoints" .) $tls) | nindent 12 }}
-          securityContext:
-            {{- include "pintle.container.securityContext" . | nindent 12 }}
           volumeMounts:
             - name: storage-client
               mountPath: {{ $tls }}

@@ -7,6 +7,7 @@ metadata:
     {{- include "pintle.labels" (list . "storage") | nindent 4 }}
 spec:
   clusterIP: None
+  {{- include "pintle.ipFamilies" . | trim | nindent 2 }}
   # Members must find each other before they are ready.
   publishNotReadyAddresses: true
   selector:

@@ -1,15 +1,17 @@
 {{- if .Values.storage.enabled }}
 {{- $host := include "pintle.storage.host" . }}
 {{- $tls := "/etc/pintle/tls/storage" }}
+{{- $any := include "pintle.usesIPv6" . | empty | ternary "0.0.0.0" "[::]" }}
+{{- $pod := dict "root" . "component" "storage" "values" .Values.storage }}
 {{- $flags := dict
   "name" "$(POD_NAME)"
   "data-dir" "/var/lib/pintle/data"
   "initial-cluster-token" (printf "%s.%s" (include "pintle.fullname" .) .Release.Namespace)
-  "listen-client-urls" "https://0.0.0.0:2379"
+  "listen-client-urls" (printf "https://%s:2379" $any)
   "advertise-client-urls" (printf "https://$(POD_NAME).%s:2379" $host)
-  "listen-peer-urls" "https://0.0.0.0:2380"
+  "listen-peer-urls" (printf "https://%s:2380" $any)
   "initial-advertise-peer-urls" (printf "https://$(POD_NAME).%s:2380" $host)
-  "listen-metrics-urls" "http://0.0.0.0:2381"
+  "listen-metrics-urls" (printf "http://%s:2381" $any)
   "cert-file" (printf "%s/tls.crt" $tls)
   "key-file" (printf "%s/tls.key" $tls)
   "trusted-ca-file" (printf "%s/ca.crt" $tls)
@@ -41,23 +43,15 @@ spec:
       {{- include "pintle.selector" (list . "storage") | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "pintle.selector" (list . "storage") | nindent 8 }}
-        {{- with .Values.storage.podLabels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
-      {{- with .Values.storage.podAnnotations }}
-      annotations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "pintle.pod.metadata" $pod | nindent 6 }}
     spec:
-      {{- include "pintle.pod" (list . "storage") | nindent 6 }}
-      {{- include "pintle.spread" (list . "storage") | nindent 6 }}
+      {{- include "pintle.pod" $pod | nindent 6 }}
+      {{- include "pintle.spread" $pod | nindent 6 }}
       terminationGracePeriodSeconds: 95
       containers:
         - name: storage
-          image: {{ include "pintle.image" (list . .Values.storage.imageTag) }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          image: {{ include "pintle.image" $pod }}
+          {{- include "pintle.container" $pod | nindent 10 }}
           command: [pintle, storage]
           args:
             {{- include "pintle.flags" (list $flags .Values.storage.extraArgs) | trim | nindent 12 }}
@@ -68,6 +62,7 @@ spec:
                   fieldPath: metadata.name
             # For `kubectl exec POD -- pintle ctl member list`.
             {{- include "pintle.ctl.env" (list "https://127.0.0.1:2379" $tls) | nindent 12 }}
+            {{- include "pintle.extra" .Values.storage.extraEnv | nindent 12 }}
           envFrom:
             - configMapRef:
                 name: {{ include "pintle.fullname" . }}-storage
@@ -96,24 +91,20 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 6
             failureThreshold: 3
-          {{- with .Values.storage.resources }}
-          resources:
-            {{- toYaml . | nindent 12 }}
-          {{- end }}
-          securityContext:
-            {{- include "pintle.container.securityContext" . | nindent 12 }}
           volumeMounts:
             - name: data
               mountPath: /var/lib/pintle
             - name: storage
               mountPath: {{ $tls }}
               readOnly: true
+            {{- include "pintle.extra" .Values.storage.extraVolumeMounts | nindent 12 }}
       volumes:
         {{- include "pintle.certificates.volume" (list . "storage" (list "tls.crt" "tls.key" "ca.crt")) | nindent 8 }}
+        {{- include "pintle.extra" .Values.storage.extraVolumes | nindent 8 }}
   volumeClaimTemplates:
     - metadata:
         name: data
-        # Can't be changed later, so it has no version.
+        # Can't be changed later, so it has no version and no common labels.
         labels:
           {{- include "pintle.selector" (list . "storage") | nindent 10 }}
       spec:

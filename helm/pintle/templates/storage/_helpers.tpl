@@ -1,0 +1,32 @@
+{{/* Host name of the storage members; the name of a pod and a dot before it name one member. */}}
+{{- define "pintle.storage.host" -}}
+{{ include "pintle.fullname" . }}-storage.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{/* Client URLs of the storage, separated by commas. */}}
+{{- define "pintle.storage.endpoints" -}}
+{{- if .Values.storage.enabled }}
+{{- if .Values.apiserver.etcdServers }}
+{{- fail "apiserver.etcdServers: set storage.enabled to false, because the API servers use either the storage of this chart or these servers" }}
+{{- end }}
+{{- $urls := list }}
+{{- range until (int .Values.storage.replicas) }}
+{{- $urls = append $urls (printf "https://%s-storage-%d.%s:2379" (include "pintle.fullname" $) . (include "pintle.storage.host" $)) }}
+{{- end }}
+{{- join "," $urls }}
+{{- else }}
+{{- join "," .Values.apiserver.etcdServers | required "apiserver.etcdServers: list the client URLs of your etcd, because storage.enabled is false" }}
+{{- end }}
+{{- end }}
+
+{{/* Variables for `pintle ctl`. Arguments: client URLs, directory with the certificates. */}}
+{{- define "pintle.ctl.env" -}}
+- name: ETCDCTL_ENDPOINTS
+  value: {{ first . }}
+- name: ETCDCTL_CACERT
+  value: {{ last . }}/ca.crt
+- name: ETCDCTL_CERT
+  value: {{ last . }}/tls.crt
+- name: ETCDCTL_KEY
+  value: {{ last . }}/tls.key
+{{- end }}
