@@ -41,6 +41,10 @@ certificates:
     serviceAccount: ""
     # -kubelet-client: client certificate of the API servers for kubelets. Keys: tls.crt, tls.key.
     kubeletClient: ""
+    # -front-proxy-client: client certificate of the API servers for extension API servers, such as metrics-server, with the
+    # common name front-proxy-client and a CA of its own. Keys: tls.crt, tls.key, ca.crt.
+    # With `source: secrets` it has no default name, and is used only if you set one.
+    frontProxyClient: ""
     # -storage: certificate of the storage members, for clients and for each other. Keys: tls.crt, tls.key, ca.crt.
     storage: ""
     # -storage-client: client certificate of the API servers for the storage. Keys: tls.crt, tls.key, ca.crt.

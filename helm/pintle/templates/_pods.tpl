@@ -120,15 +120,27 @@ securityContext:
 {{- with . }}{{ toYaml . }}{{ end }}
 {{- end }}
 
-{{/* Volume with certificates. Mounted as a directory, so that the files follow the Secret. Only the listed keys are mounted.
-Argument: (list . "storageClient" (list "tls.crt" "tls.key")) */}}
-{{- define "pintle.certificates.volume" -}}
-- name: {{ index . 1 | kebabcase }}
+{{/* Volumes with certificates. Only the listed keys of each Secret are mounted.
+Argument: (list . (dict "storageClient" (list "tls.crt" "tls.key"))) */}}
+{{- define "pintle.certificates.volumes" -}}
+{{- range $secret, $keys := last . }}
+- name: {{ kebabcase $secret }}
   secret:
-    secretName: {{ include "pintle.secret" (list (index . 0) (index . 1)) }}
+    secretName: {{ include "pintle.secret" (list (first $) $secret) }}
     defaultMode: 0440
     items:
-      {{- range index . 2 }}
+      {{- range $keys }}
       - {key: {{ . }}, path: {{ . }}}
       {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Mounts of these volumes in /etc/pintle/tls. They are directories, so that the files follow the Secret.
+Argument: (dict "storageClient" (list "tls.crt" "tls.key")) */}}
+{{- define "pintle.certificates.mounts" -}}
+{{- range $secret, $_ := . }}
+- name: {{ kebabcase $secret }}
+  mountPath: /etc/pintle/tls/{{ kebabcase $secret }}
+  readOnly: true
+{{- end }}
 {{- end }}

@@ -39,12 +39,26 @@ spec:
   {{- toYaml (index . 2) | nindent 2 }}
 {{- end }}
 
+{{- /* CA and its Issuer. Arguments: root, end of the Issuer's name, name of the Secret, common name. */}}
+{{- define "pintle.certificate.authority" }}
+{{- $root := index . 0 }}
+---
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata:
+  name: {{ include "pintle.fullname" $root }}-{{ index . 1 }}
+  labels:
+    {{- include "pintle.labels" (list $root "certificates") | nindent 4 }}
+spec:
+  ca:
+    secretName: {{ index . 2 }}
+{{- include "pintle.certificate.root" (list $root (index . 2) (dict
+  "commonName" (index . 3) "isCA" true "privateKey" (dict "algorithm" "ECDSA" "rotationPolicy" "Never"))) }}
+{{- end }}
+
 {{- if eq .Values.certificates.source "cert-manager" }}
 {{- $name := include "pintle.fullname" . }}
-{{- $ca := dict "isCA" true "privateKey" (dict "algorithm" "ECDSA" "rotationPolicy" "Never") }}
 {{- $client := dict "usages" (list "client auth") }}
-{{- /* The storage has its own CA: its clients can read and change everything. */}}
-{{- $storageCA := printf "%s-storage-ca" $name }}
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
@@ -53,17 +67,7 @@ metadata:
     {{- include "pintle.labels" (list . "certificates") | nindent 4 }}
 spec:
   selfSigned: {}
----
-apiVersion: cert-manager.io/v1
-kind: Issuer
-metadata:
-  name: {{ $name }}-ca
-  labels:
-    {{- include "pintle.labels" (list . "certificates") | nindent 4 }}
-spec:
-  ca:
-    secretName: {{ include "pintle.secret" (list . "ca") }}
-{{- include "pintle.certificate.root" (list . (include "pintle.secret" (list . "ca")) (merge (dict "commonName" "kubernetes-ca") $ca)) }}
+{{- include "pintle.certificate.authority" (list . "ca" (include "pintle.secret" (list . "ca")) "kubernetes-ca") }}
 {{- include "pintle.certificate.root" (list . (include "pintle.secret" (list . "serviceAccount")) (dict
   "commonName" "service-accounts" "privateKey" (dict "algorithm" "RSA" "size" 2048 "rotationPolicy" "Never"))) }}
 
@@ -93,18 +97,15 @@ spec:
   "commonName" "prometheus" "subject" (dict "organizations" (list "system:monitoring"))) $client)) }}
 {{- end }}
 
+{{- if include "pintle.apiserver.usesFrontProxy" . }}
+{{- /* The front proxy has its own CA: its clients can act as any user. */}}
+{{- include "pintle.certificate.authority" (list . "front-proxy-ca" (printf "%s-front-proxy-ca" $name) "front-proxy-ca") }}
+{{- include "pintle.certificate" (list . "frontProxyClient" "front-proxy-ca" (merge (dict "commonName" "front-proxy-client") $client)) }}
+{{- end }}
+
 {{- if .Values.storage.enabled }}
----
-apiVersion: cert-manager.io/v1
-kind: Issuer
-metadata:
-  name: {{ $storageCA }}
-  labels:
-    {{- include "pintle.labels" (list . "certificates") | nindent 4 }}
-spec:
-  ca:
-    secretName: {{ $storageCA }}
-{{- include "pintle.certificate.root" (list . $storageCA (merge (dict "commonName" "storage-ca") $ca)) }}
+{{- /* The storage has its own CA: its clients can read and change everything. */}}
+{{- include "pintle.certificate.authority" (list . "storage-ca" (printf "%s-storage-ca" $name) "storage-ca") }}
 {{- $host := include "pintle.storage.host" . }}
 {{- include "pintle.certificate" (list . "storage" "storage-ca" (dict
   "commonName" "storage" "usages" (list "server auth" "client auth")

@@ -21,3 +21,16 @@
 {{- printf "%s.%d" (join "." (initial $bytes)) (last $bytes | int | add1) }}
 {{- end }}
 {{- end }}
+
+{{/* Not empty if apiserver.extraArgs has certificates for the front proxy. The chart's allowed name would reject them. */}}
+{{- define "pintle.apiserver.hasOwnFrontProxy" -}}
+{{- if pick (.Values.apiserver.extraArgs | default dict) "requestheader-client-ca-file" "proxy-client-cert-file" }}true{{ end }}
+{{- end }}
+
+{{/* Not empty if the chart sets the flags of the front proxy. A pod never starts without a Secret that it mounts, and
+installations from before this Secret don't have it. So unless cert-manager creates it, the user must name it. */}}
+{{- define "pintle.apiserver.usesFrontProxy" -}}
+{{- if not (include "pintle.apiserver.hasOwnFrontProxy" .) }}
+{{- if or (eq .Values.certificates.source "cert-manager") .Values.certificates.secrets.frontProxyClient }}true{{ end }}
+{{- end }}
+{{- end }}

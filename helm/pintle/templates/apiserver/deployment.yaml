@@ -25,6 +25,25 @@
   "tls-cert-file" (printf "%s/apiserver/tls.crt" $tls)
   "tls-private-key-file" (printf "%s/apiserver/tls.key" $tls)
 }}
+{{- $certificates := dict
+  "apiserver" (list "tls.crt" "tls.key")
+  "ca" (list "ca.crt")
+  "kubeletClient" (list "tls.crt" "tls.key")
+  "serviceAccount" (list "tls.key")
+  "storageClient" (list "tls.crt" "tls.key" "ca.crt")
+}}
+{{- if include "pintle.apiserver.usesFrontProxy" . }}
+{{- $_ := set $certificates "frontProxyClient" (list "tls.crt" "tls.key" "ca.crt") }}
+{{- $flags = merge $flags (dict
+  "proxy-client-cert-file" (printf "%s/front-proxy-client/tls.crt" $tls)
+  "proxy-client-key-file" (printf "%s/front-proxy-client/tls.key" $tls)
+  "requestheader-allowed-names" "front-proxy-client"
+  "requestheader-client-ca-file" (printf "%s/front-proxy-client/ca.crt" $tls)
+  "requestheader-extra-headers-prefix" "X-Remote-Extra-"
+  "requestheader-group-headers" "X-Remote-Group"
+  "requestheader-username-headers" "X-Remote-User"
+) }}
+{{- end }}
 {{- if include "pintle.usesIPv6" . }}
 {{- $_ := set $flags "bind-address" "::" }}
 {{- end }}
@@ -96,11 +115,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 3
           volumeMounts:
-            {{- range list "apiserver" "ca" "kubelet-client" "service-account" "storage-client" }}
-            - name: {{ . }}
-              mountPath: {{ $tls }}/{{ . }}
-              readOnly: true
-            {{- end }}
+            {{- include "pintle.certificates.mounts" $certificates | trim | nindent 12 }}
             {{- with $apiserver.configFiles }}
             - name: config
               mountPath: /etc/pintle/config
@@ -109,11 +124,7 @@ spec:
             {{- include "pintle.extra" $apiserver.extraVolumeMounts | nindent 12 }}
         {{- include "pintle.extra" $apiserver.extraContainers | nindent 8 }}
       volumes:
-        {{- include "pintle.certificates.volume" (list . "apiserver" (list "tls.crt" "tls.key")) | nindent 8 }}
-        {{- include "pintle.certificates.volume" (list . "ca" (list "ca.crt")) | nindent 8 }}
-        {{- include "pintle.certificates.volume" (list . "kubeletClient" (list "tls.crt" "tls.key")) | nindent 8 }}
-        {{- include "pintle.certificates.volume" (list . "serviceAccount" (list "tls.key")) | nindent 8 }}
-        {{- include "pintle.certificates.volume" (list . "storageClient" (list "tls.crt" "tls.key" "ca.crt")) | nindent 8 }}
+        {{- include "pintle.certificates.volumes" (list . $certificates) | trim | nindent 8 }}
         {{- with $apiserver.configFiles }}
         - name: config
           configMap:

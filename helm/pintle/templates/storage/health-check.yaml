@@ -1,5 +1,6 @@
 {{- if .Values.storage.enabled }}
 {{- $tls := "/etc/pintle/tls/storage-client" }}
+{{- $certificates := dict "storageClient" (list "tls.crt" "tls.key" "ca.crt") }}
 {{- $values := pick .Values.storage "imageTag" "imageDigest" "nodeSelector" "tolerations" "priorityClassName" }}
 {{- $pod := dict "root" . "component" "health-check" "values" $values }}
 # A rolling update restarts members although others are down, and can so lose the majority. This check stops an upgrade
@@ -32,9 +33,7 @@ spec:
           env:
             {{- include "pintle.ctl.env" (list (include "pintle.storage.endpoints" .) $tls) | nindent 12 }}
           volumeMounts:
-            - name: storage-client
-              mountPath: {{ $tls }}
-              readOnly: true
+            {{- include "pintle.certificates.mounts" $certificates | trim | nindent 12 }}
       volumes:
-        {{- include "pintle.certificates.volume" (list . "storageClient" (list "tls.crt" "tls.key" "ca.crt")) | nindent 8 }}
+        {{- include "pintle.certificates.volumes" (list . $certificates) | trim | nindent 8 }}
 {{- end }}

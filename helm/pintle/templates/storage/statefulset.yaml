@@ -1,6 +1,7 @@
 {{- if .Values.storage.enabled }}
 {{- $host := include "pintle.storage.host" . }}
 {{- $tls := "/etc/pintle/tls/storage" }}
+{{- $certificates := dict "storage" (list "tls.crt" "tls.key" "ca.crt") }}
 {{- $any := include "pintle.usesIPv6" . | empty | ternary "0.0.0.0" "[::]" }}
 {{- $pod := dict "root" . "component" "storage" "values" .Values.storage }}
 {{- $flags := dict
@@ -94,12 +95,10 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /var/lib/pintle
-            - name: storage
-              mountPath: {{ $tls }}
-              readOnly: true
+            {{- include "pintle.certificates.mounts" $certificates | trim | nindent 12 }}
             {{- include "pintle.extra" .Values.storage.extraVolumeMounts | nindent 12 }}
       volumes:
-        {{- include "pintle.certificates.volume" (list . "storage" (list "tls.crt" "tls.key" "ca.crt")) | nindent 8 }}
+        {{- include "pintle.certificates.volumes" (list . $certificates) | trim | nindent 8 }}
         {{- include "pintle.extra" .Values.storage.extraVolumes | nindent 8 }}
   volumeClaimTemplates:
     - metadata:
