@@ -33,7 +33,8 @@ certificates:
   source: cert-manager
   # Names of the Secrets. Default: the prefix of all names, followed by the suffix in the comment.
   secrets:
-    # -ca: CA that signs the certificates of clients. Key: ca.crt.
+    # -ca: CA that signs the certificates of clients. Key: ca.crt; for controllerManager.signCertificates also
+    # tls.crt and tls.key.
     ca: ""
     # -apiserver: serving certificate of the API servers. Keys: tls.crt, tls.key.
     apiserver: ""
@@ -49,6 +50,10 @@ certificates:
     storage: ""
     # -storage-client: client certificate of the API servers for the storage. Keys: tls.crt, tls.key, ca.crt.
     storageClient: ""
+    # -controller-manager: client certificate of the user system:kube-controller-manager. Keys: tls.crt, tls.key.
+    controllerManager: ""
+    # -scheduler: client certificate of the user system:kube-scheduler. Keys: tls.crt, tls.key.
+    scheduler: ""
     # -monitoring: client certificate of Prometheus, in the group system:monitoring. Keys: tls.crt, tls.key, ca.crt.
     monitoring: ""
 
@@ -149,6 +154,62 @@ apiserver:
     requests:
       cpu: 250m
       memory: 512Mi
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+  podAnnotations: {}
+  podLabels: {}
+
+# The stock kube-controller-manager, for the new cluster.
+controllerManager:
+  enabled: false
+  image:
+    repository: registry.k8s.io/kube-controller-manager
+    tag: v1.36.2
+    digest: ""
+  # One is the leader; the others wait.
+  replicas: 2
+  # Whether it gets the key of the CA, to sign the certificates of kubelets.
+  signCertificates: true
+  # Range of pod IPs, from which it gives each node a part: 10.244.0.0/16. For dual stack two. Default: it gives none.
+  clusterCIDR: ""
+  # The others as for the API servers.
+  configFiles: {}
+  extraArgs: {}
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
+  antiAffinity: preferred
+  resources:
+    requests:
+      cpu: 200m
+      memory: 256Mi
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+  podAnnotations: {}
+  podLabels: {}
+
+# The stock kube-scheduler, for the new cluster.
+scheduler:
+  enabled: false
+  image:
+    repository: registry.k8s.io/kube-scheduler
+    tag: v1.36.2
+    digest: ""
+  # One is the leader; the others wait.
+  replicas: 2
+  # The others as for the API servers.
+  configFiles: {}
+  extraArgs: {}
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
+  antiAffinity: preferred
+  resources:
+    requests:
+      cpu: 100m
+      memory: 128Mi
   nodeSelector: {}
   tolerations: []
   priorityClassName: ""

@@ -3,6 +3,13 @@
 the values that the first version of the chart lacked: `(.Values.backup).enabled` is empty if there is no `backup`.
 */}}
 
+{{/* Fails if an enabled section lacks its defaults. Arguments: root, name of the section, one of its keys. */}}
+{{- define "pintle.requireDefaults" -}}
+{{- if not (hasKey (get (first .).Values (index . 1)) (last .)) }}
+{{- fail (printf "%s.%s is missing: upgrade with --reset-then-reuse-values instead of --reuse-values" (index . 1) (last .)) }}
+{{- end }}
+{{- end }}
+
 {{/* Prefix of all names: the release, without a "pintle" twice. */}}
 {{- define "pintle.fullname" -}}
 {{- if .Values.fullnameOverride }}

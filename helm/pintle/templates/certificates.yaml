@@ -92,6 +92,12 @@ spec:
   "commonName" "kube-apiserver-kubelet-client" "subject" (dict "organizations" (list "system:masters"))) $client)) }}
 {{- include "pintle.certificate" (list . "admin" "ca" (merge (dict
   "commonName" "kubernetes-admin" "subject" (dict "organizations" (list "system:masters"))) $client)) }}
+{{- if (.Values.controllerManager).enabled }}
+{{- include "pintle.certificate" (list . "controllerManager" "ca" (merge (dict "commonName" "system:kube-controller-manager") $client)) }}
+{{- end }}
+{{- if (.Values.scheduler).enabled }}
+{{- include "pintle.certificate" (list . "scheduler" "ca" (merge (dict "commonName" "system:kube-scheduler") $client)) }}
+{{- end }}
 {{- if .Values.monitoring.serviceMonitor.enabled }}
 {{- include "pintle.certificate" (list . "monitoring" "ca" (merge (dict
   "commonName" "prometheus" "subject" (dict "organizations" (list "system:monitoring"))) $client)) }}
