@@ -8,5 +8,6 @@ mod checks;
 mod etcdctl;
 mod keys;
 mod members;
+mod rotation;
 
 use pintle_tests::member;

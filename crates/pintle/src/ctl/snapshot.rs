@@ -25,9 +25,13 @@ const SILENCE_MAX: Duration = Duration::from_secs(600);
 /// Version of the storage schema, as numbered by etcd.
 const STORAGE_VERSION: &str = "3.6.0";
 
-/// Saves a backup of a member. The file gets its name only when it is complete, verified and synced.
+/// Saves a backup of any member.
 pub(super) async fn save(cluster: &Cluster, file: &Path) -> Result<(), Failure> {
-    let connection = cluster.connect_any().await?;
+    save_from(cluster.connect_any().await?, file).await
+}
+
+/// Saves a backup of this member. The file gets its name only when it is complete, verified and synced.
+pub(super) async fn save_from(connection: Connection, file: &Path) -> Result<(), Failure> {
     let mut part = file.as_os_str().to_owned();
     part.push(".part");
     let part = PathBuf::from(part);

@@ -1,0 +1,152 @@
+//! `snapshot rotate`: backups on a schedule, without a shell.
+//!
+//! Nobody watches such a run, so it never lets a stale or incomplete backup push out a good one.
+
+use super::cluster::{Cluster, Connection, within};
+use super::{failed, snapshot};
+use crate::clock;
+use crate::failure::Failure;
+use crate::pki::make_directory;
+use pintle_storage::dial::Endpoint;
+use pintle_wire::etcdserverpb::RangeRequest;
+use std::fs::{self, File, OpenOptions, TryLockError};
+use std::path::{Path, PathBuf};
+use time::OffsetDateTime;
+
+/// Name of a backup, with `0` for any digit. Names sort by time.
+const NAME_PATTERN: &str = "backup-00000000T000000Z.db";
+const HELP: &str = "choose a writable directory with enough free space";
+
+/// Flags of `snapshot rotate`.
+#[derive(Clone, Debug, clap::Args)]
+pub(super) struct SnapshotRotateArgs {
+    /// Directory of the backups of one cluster; created if missing
+    #[arg(value_name = "DIR")]
+    directory: PathBuf,
+    /// Number of backups to keep, including the new one
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..))]
+    keep: u16,
+}
+
+/// Saves a backup under the current time, deletes the oldest ones, and prints those that remain.
+pub(super) async fn run(cluster: &Cluster, args: &SnapshotRotateArgs) -> Result<(), Failure> {
+    let directory = &args.directory;
+    make_directory(directory, HELP)?;
+    let _lock = lock(directory)?;
+
+    // A killed run leaves its file behind, and no later one has the same name.
+    let names = file_names(directory)?;
+    for part in names.iter().filter(|name| name.strip_suffix(".part").is_some_and(is_backup)) {
+        delete(&directory.join(part))?;
+    }
+
+    let connection = connect_current(cluster).await?;
+    let new = backup_name(clock::now());
+    snapshot::save_from(connection, &directory.join(&new)).await?;
+
+    // The new backup stays also if the clock has gone back.
+    let earlier: Vec<&String> = names.iter().filter(|name| is_backup(name) && **name != new).collect();
+    let excess = earlier.len().saturating_sub(usize::from(args.keep) - 1);
+    let (expired, kept) = earlier.split_at(excess);
+    for name in expired {
+        delete(&directory.join(name))?;
+    }
+
+    println!("Backups in {}:", directory.display());
+    for name in kept {
+        println!("  {name}");
+    }
+    println!("  {new}");
+    Ok(())
+}
+
+/// Excludes other runs, until the file is closed.
+fn lock(directory: &Path) -> Result<File, Failure> {
+    let path = directory.join(".lock");
+    let file = OpenOptions::new().create(true).truncate(false).write(true).open(&path);
+    let file = file.map_err(|error| Failure::file(&path, &error, HELP))?;
+
+    match file.try_lock() {
+        Ok(()) => Ok(file),
+        Err(TryLockError::WouldBlock) => Err(failed(format!(
+            "another backup is being saved in {}\nhelp: wait until it has ended",
+            directory.display()
+        ))),
+        Err(TryLockError::Error(error)) => {
+            Err(Failure::file(&path, &error, "choose a directory on a file system with locks"))
+        }
+    }
+}
+
+/// Connects to the first member that has all acknowledged writes. One that is cut off from the majority would
+/// send the same old data for ever.
+async fn connect_current(cluster: &Cluster) -> Result<Connection, Failure> {
+    let mut errors = Vec::new();
+    for address in cluster.addresses(false).await? {
+        match connect_and_read(cluster, &address).await {
+            Ok(connection) => return Ok(connection),
+            Err(error) => errors.push(format!("{address}: {error}")),
+        }
+    }
+
+    Err(failed(format!(
+        "no member serves a linearizable read; no backup was saved or deleted\n{}\n\
+         help: check --endpoints; without a majority, `pintle ctl snapshot save` saves what one member has",
+        errors.join("\n")
+    )))
+}
+
+async fn connect_and_read(cluster: &Cluster, address: &Endpoint) -> Result<Connection, String> {
+    let mut connection = cluster.connect(address).await?;
+    let limit = connection.timeout();
+    let read = RangeRequest { key: "health".into(), ..RangeRequest::default() };
+    within(limit, connection.kv.range(read)).await?;
+    Ok(connection)
+}
+
+/// Sorted names in a directory. Those that are not UTF-8 are no backups, and are left out.
+fn file_names(directory: &Path) -> Result<Vec<String>, Failure> {
+    let unreadable = |error| Failure::file(directory, &error, HELP);
+    let mut names = Vec::new();
+    for entry in fs::read_dir(directory).map_err(unreadable)? {
+        if let Ok(name) = entry.map_err(unreadable)?.file_name().into_string() {
+            names.push(name);
+        }
+    }
+
+    names.sort();
+    Ok(names)
+}
+
+fn delete(path: &Path) -> Result<(), Failure> {
+    fs::remove_file(path).map_err(|error| Failure::file(path, &error, "delete it, or move it elsewhere"))?;
+    println!("Deleted {}", path.display());
+    Ok(())
+}
+
+fn backup_name(time: OffsetDateTime) -> String {
+    let (year, month, day) = time.to_calendar_date();
+    let (hour, minute, second) = time.to_hms();
+    format!("backup-{year:04}{:02}{day:02}T{hour:02}{minute:02}{second:02}Z.db", u8::from(month))
+}
+
+fn is_backup(name: &str) -> bool {
+    let matches = |(byte, pattern): (u8, u8)| byte == pattern || (pattern == b'0' && byte.is_ascii_digit());
+    name.len() == NAME_PATTERN.len() && name.bytes().zip(NAME_PATTERN.bytes()).all(matches)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_generated_names_are_backups() {
+        let name = backup_name(OffsetDateTime::from_unix_timestamp(1_767_323_045).unwrap());
+        assert_eq!(name, "backup-20260102T030405Z.db");
+        assert!(is_backup(&name));
+
+        for other in ["backup.db", "backup-20260102T030405Z.db.gz", "backup-before-upgradeXX.db", ".lock"] {
+            assert!(!is_backup(other), "{other}");
+        }
+    }
+}
