@@ -216,6 +216,30 @@ scheduler:
   podAnnotations: {}
   podLabels: {}
 
+# Scheduled backups of the storage, also of that in apiserver.etcdServers (docs/helm-backup.md). The pods have the image,
+# nodeSelector, tolerations and priorityClassName of the storage members.
+backup:
+  enabled: false
+  # PersistentVolumeClaim that you have created for the backups. It needs space for one more than `keep`.
+  claimName: ""
+  schedule: "0 */6 * * *"
+  timeZone: Etc/UTC
+  # Number of backups that are kept.
+  keep: 28
+  # Time limit of one backup.
+  timeoutSeconds: 3600
+  resources:
+    requests:
+      cpu: 100m
+      memory: 128Mi
+  podAnnotations: {}
+  podLabels: {}
+  restore:
+    # Name of a backup in the claim. While it is set, API servers and storage members are stopped, and Jobs restore it.
+    file: ""
+    # Raise it by one for each restore, and never lower it: it selects the members' data directory.
+    count: 0
+
 # Objects for the Prometheus operator and Grafana. ServiceMonitors and rules need the operator's CRDs.
 monitoring:
   serviceMonitor:

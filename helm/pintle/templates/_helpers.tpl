@@ -3,10 +3,13 @@
 the values that the first version of the chart lacked: `(.Values.backup).enabled` is empty if there is no `backup`.
 */}}
 
-{{/* Fails if an enabled section lacks its defaults. Arguments: root, name of the section, one of its keys. */}}
+{{/* Fails if an enabled section lacks its defaults. Arguments: root, name of the section, keys that it needs. */}}
 {{- define "pintle.requireDefaults" -}}
-{{- if not (hasKey (get (first .).Values (index . 1)) (last .)) }}
-{{- fail (printf "%s.%s is missing: upgrade with --reset-then-reuse-values instead of --reuse-values" (index . 1) (last .)) }}
+{{- $section := index . 1 }}
+{{- range rest (rest .) }}
+{{- if not (hasKey (get (first $).Values $section) .) }}
+{{- fail (printf "%s.%s is missing: upgrade with --reset-then-reuse-values instead of --reuse-values" $section .) }}
+{{- end }}
 {{- end }}
 {{- end }}
 

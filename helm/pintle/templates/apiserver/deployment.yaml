@@ -62,7 +62,7 @@ metadata:
   labels:
     {{- include "pintle.labels" (list . "apiserver") | nindent 4 }}
 spec:
-  replicas: {{ $apiserver.replicas }}
+  replicas: {{ if include "pintle.isRestoring" . }}0{{ else }}{{ $apiserver.replicas }}{{ end }}
   # A server stops when another one has become ready.
   strategy:
     type: RollingUpdate

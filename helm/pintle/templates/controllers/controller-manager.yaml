@@ -1,5 +1,5 @@
 {{- if (.Values.controllerManager).enabled }}
-{{- include "pintle.requireDefaults" (list . "controllerManager" "replicas") }}
+{{- include "pintle.requireDefaults" (list . "controllerManager" "image" "replicas" "signCertificates") }}
 {{- $values := .Values.controllerManager }}
 {{- $tls := "/etc/pintle/tls" }}
 {{- /* It creates this directory at its start. */}}

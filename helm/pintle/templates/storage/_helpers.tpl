@@ -19,6 +19,35 @@
 {{- end }}
 {{- end }}
 
+{{/* Names and peer URLs of all members, for --initial-cluster. */}}
+{{- define "pintle.storage.members" -}}
+{{- $members := list }}
+{{- range until (int .Values.storage.replicas) }}
+{{- $pod := printf "%s-storage-%d" (include "pintle.fullname" $) . }}
+{{- $members = append $members (printf "%s=https://%s.%s:2380" $pod $pod (include "pintle.storage.host" $)) }}
+{{- end }}
+{{- join "," $members }}
+{{- end }}
+
+{{/* Flags that say which data a member has, as a map. A restore makes a new cluster, which needs a new token, and leaves
+the old data in its directory. */}}
+{{- define "pintle.storage.identity" -}}
+{{- $suffix := "" }}
+{{- with ((.Values.backup).restore).count }}
+{{- $suffix = printf "-%d" (int .) }}
+{{- end }}
+{{- include "pintle.union" (list
+  (dict
+    "data-dir" (printf "/var/lib/pintle/data%s" $suffix)
+    "initial-cluster-token" (printf "%s.%s%s" (include "pintle.fullname" .) .Release.Namespace $suffix))
+  (pick (.Values.storage.extraArgs | default dict) "data-dir" "initial-cluster-token")) }}
+{{- end }}
+
+{{/* Values of the storage that also apply to Jobs, as a map. */}}
+{{- define "pintle.storage.jobValues" -}}
+{{- pick .Values.storage "imageTag" "imageDigest" "nodeSelector" "tolerations" "priorityClassName" | toYaml }}
+{{- end }}
+
 {{/* Variables for `pintle ctl`. Arguments: client URLs, directory with the certificates. */}}
 {{- define "pintle.ctl.env" -}}
 - name: ETCDCTL_ENDPOINTS

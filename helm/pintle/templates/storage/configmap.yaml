@@ -7,12 +7,11 @@ metadata:
   labels:
     {{- include "pintle.labels" (list . "storage") | nindent 4 }}
 data:
-  {{- $members := list }}
-  {{- range until (int .Values.storage.replicas) }}
-  {{- $pod := printf "%s-storage-%d" (include "pintle.fullname" $) . }}
-  {{- $members = append $members (printf "%s=https://%s.%s:2380" $pod $pod (include "pintle.storage.host" $)) }}
-  {{- end }}
-  ETCD_INITIAL_CLUSTER: {{ join "," $members | quote }}
+  ETCD_INITIAL_CLUSTER: {{ include "pintle.storage.members" . | quote }}
   # After the installation, an emptied member must join the others, and never begin a new cluster.
+  {{- if ((.Values.backup).restore).count }}
+  ETCD_INITIAL_CLUSTER_STATE: existing
+  {{- else }}
   ETCD_INITIAL_CLUSTER_STATE: {{ .Values.storage.initialClusterState | default (ternary "existing" "new" .Release.IsUpgrade) }}
+  {{- end }}
 {{- end }}

@@ -1,8 +1,7 @@
-{{- if .Values.storage.enabled }}
+{{- if and .Values.storage.enabled (not (include "pintle.isRestoring" .)) }}
 {{- $tls := "/etc/pintle/tls/storage-client" }}
 {{- $certificates := dict "storageClient" (list "tls.crt" "tls.key" "ca.crt") }}
-{{- $values := pick .Values.storage "imageTag" "imageDigest" "nodeSelector" "tolerations" "priorityClassName" }}
-{{- $pod := dict "root" . "component" "health-check" "values" $values }}
+{{- $pod := dict "root" . "component" "health-check" "values" (include "pintle.storage.jobValues" . | fromYaml) }}
 # A rolling update restarts members although others are down, and can so lose the majority. This check stops an upgrade
 # unless all members are healthy; `helm upgrade --no-hooks` skips it. `helm test` runs it, too.
 apiVersion: batch/v1

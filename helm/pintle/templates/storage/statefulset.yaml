@@ -6,8 +6,6 @@
 {{- $pod := dict "root" . "component" "storage" "values" .Values.storage }}
 {{- $flags := dict
   "name" "$(POD_NAME)"
-  "data-dir" "/var/lib/pintle/data"
-  "initial-cluster-token" (printf "%s.%s" (include "pintle.fullname" .) .Release.Namespace)
   "listen-client-urls" (printf "https://%s:2379" $any)
   "advertise-client-urls" (printf "https://$(POD_NAME).%s:2379" $host)
   "listen-peer-urls" (printf "https://%s:2380" $any)
@@ -23,6 +21,7 @@
   "peer-client-cert-auth" true
   "peer-cert-allowed-hostname" $host
 }}
+{{- $flags = merge $flags (include "pintle.storage.identity" . | fromYaml) }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -31,7 +30,7 @@ metadata:
     {{- include "pintle.labels" (list . "storage") | nindent 4 }}
 spec:
   serviceName: {{ include "pintle.fullname" . }}-storage
-  replicas: {{ .Values.storage.replicas }}
+  replicas: {{ if include "pintle.isRestoring" . }}0{{ else }}{{ .Values.storage.replicas }}{{ end }}
   # Members need each other to become ready.
   podManagementPolicy: Parallel
   updateStrategy:

@@ -1,0 +1,14 @@
+{{/* Not empty while a backup is restored. API servers and storage members are stopped then. */}}
+{{- define "pintle.isRestoring" -}}
+{{- if ((.Values.backup).restore).file }}true{{ end }}
+{{- end }}
+
+{{/* Directory of this release's backups. Their volume is mounted at /backups. */}}
+{{- define "pintle.backup.directory" -}}
+/backups/{{ include "pintle.fullname" . }}
+{{- end }}
+
+{{/* Name of the claim of that volume. */}}
+{{- define "pintle.backup.claim" -}}
+{{- .Values.backup.claimName | required "backup.claimName: create a PersistentVolumeClaim for the backups, and name it here" | quote }}
+{{- end }}

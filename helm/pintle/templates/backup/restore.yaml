@@ -1,0 +1,63 @@
+{{- if include "pintle.isRestoring" . }}
+{{- $restore := .Values.backup.restore }}
+{{- if not .Values.storage.enabled }}
+{{- fail "backup.restore.file: the chart restores only its own storage, but storage.enabled is false" }}
+{{- end }}
+{{- if not $restore.count }}
+{{- fail "backup.restore.count: set it to 1 for the first restore, and raise it for each later one" }}
+{{- end }}
+{{- $name := include "pintle.fullname" . }}
+{{- $values := merge (pick .Values.storage "resources") (include "pintle.storage.jobValues" . | fromYaml) }}
+{{- $pod := dict "root" . "component" "restore" "values" $values }}
+{{- /* More than the sum of all earlier increases, so that revisions never decrease, whichever backup is restored. */}}
+{{- $increase := 1000000000 }}
+{{- range until (sub $restore.count 1 | int) }}
+{{- $increase = mul $increase 2 }}
+{{- end }}
+{{- range until (int .Values.storage.replicas) }}
+{{- $member := printf "%s-storage-%d" $name . }}
+{{- $flags := dict
+  "name" $member
+  "initial-advertise-peer-urls" (printf "https://%s.%s:2380" $member (include "pintle.storage.host" $))
+  "initial-cluster" (include "pintle.storage.members" $)
+  "bump-revision" $increase
+}}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-restore-{{ int $restore.count }}-{{ . }}
+  labels:
+    {{- include "pintle.labels" (list $ "restore") | nindent 4 }}
+spec:
+  # A second attempt would fail in the same way, or find the files of an interrupted one.
+  backoffLimit: 0
+  template:
+    metadata:
+      {{- include "pintle.pod.metadata" $pod | nindent 6 }}
+    spec:
+      restartPolicy: Never
+      {{- include "pintle.pod" $pod | nindent 6 }}
+      containers:
+        - name: restore
+          image: {{ include "pintle.image" $pod }}
+          {{- include "pintle.container" $pod | nindent 10 }}
+          command: [pintle, ctl, snapshot, restore]
+          args:
+            - {{ include "pintle.backup.directory" $ }}/{{ $restore.file }}
+            {{- include "pintle.flags" (list $flags (include "pintle.storage.identity" $ | fromYaml)) | trim | nindent 12 }}
+          volumeMounts:
+            - name: backups
+              mountPath: /backups
+              readOnly: true
+            - name: data
+              mountPath: /var/lib/pintle
+      volumes:
+        - name: backups
+          persistentVolumeClaim:
+            claimName: {{ include "pintle.backup.claim" $ }}
+        - name: data
+          persistentVolumeClaim:
+            claimName: data-{{ $member }}
+{{- end }}
+{{- end }}
