@@ -240,6 +240,17 @@ backup:
     # Raise it by one for each restore, and never lower it: it selects the members' data directory.
     count: 0
 
+# NetworkPolicies for incoming connections. Only pods of this release may then connect to the storage.
+# The lists have peers as in a NetworkPolicy: [{ipBlock: {cidr: 192.0.2.0/24}}].
+networkPolicy:
+  enabled: false
+  # Who may connect to the API servers, besides the controller manager and the scheduler. Include the nodes of the new
+  # cluster and Prometheus. Default: everybody.
+  apiserverFrom: []
+  # Who may read the metrics of the other pods. Default: all pods. Empty: nobody.
+  metricsFrom:
+    - namespaceSelector: {}
+
 # Objects for the Prometheus operator and Grafana. ServiceMonitors and rules need the operator's CRDs.
 monitoring:
   serviceMonitor:
