@@ -32,6 +32,10 @@ async fn package_has_no_lint() {
         "./usr/bin/pintle-load",
         "./lib/systemd/system/pintle-storage.service",
         "./etc/pintle/storage.env",
+        "./usr/share/pintle/certificates.sh",
+        "./usr/share/pintle/monitoring/dashboard.json",
+        "./usr/share/pintle/monitoring/prometheus.yml",
+        "./usr/share/pintle/monitoring/rules.yaml",
     ] {
         let line = contents
             .lines()
@@ -79,8 +83,33 @@ async fn package_is_installed_disabled_and_removal_keeps_data() {
     dpkg(&root, &["--install", package.to_str().unwrap()]).await;
     assert_eq!(fs::read_to_string(&settings).unwrap(), "ETCD_NAME=changed\n");
 
+    front_proxy_is_added_once(&root, &package).await;
+
     dpkg(&root, &["--remove", "pintle"]).await;
     assert!(!root.join("usr/bin/pintle").exists() && settings.exists());
     dpkg(&root, &["--purge", "pintle"]).await;
     assert!(!settings.exists() && data.join("member.json").exists());
+}
+
+/// An upgrade completes the certificates that the new `apiserver.env` needs, and replaces none.
+async fn front_proxy_is_added_once(root: &Path, package: &Path) {
+    let install = ["--install", package.to_str().unwrap()];
+    let pki = root.join("etc/pintle/pki");
+    assert_eq!(fs::read_dir(&pki).unwrap().count(), 0, "a new machine gets its certificates from elsewhere");
+
+    fs::write(pki.join("apiserver.crt"), "of the administrator").unwrap();
+    dpkg(root, &install).await;
+    for (file, mode) in [
+        ("front-proxy-ca.crt", 0o640),
+        ("front-proxy-ca.key", 0o600),
+        ("front-proxy-client.crt", 0o640),
+        ("front-proxy-client.key", 0o640),
+    ] {
+        assert_eq!(pki.join(file).metadata().unwrap().permissions().mode() & 0o777, mode, "{file}");
+    }
+    assert_eq!(fs::read_dir(&pki).unwrap().count(), 5);
+
+    let key = fs::read(pki.join("front-proxy-client.key")).unwrap();
+    dpkg(root, &install).await;
+    assert!(fs::read(pki.join("front-proxy-client.key")).unwrap() == key, "the key was replaced");
 }

@@ -112,6 +112,25 @@ impl Machine {
         }
     }
 
+    /// Waits until the API server has published the CA and the name of the front proxy, which extension API servers
+    /// need to accept its requests.
+    pub(crate) async fn publishes_front_proxy(&self, storage_host: &str) {
+        let url = format!("https://{storage_host}:{}", self.ports.client);
+        let get = "get /registry/configmaps/kube-system/extension-apiserver-authentication";
+        let authority = std::fs::read_to_string(self.path("pki/front-proxy-ca.crt")).unwrap();
+        let line_of_authority = authority.lines().nth(1).unwrap();
+
+        let started = Instant::now();
+        loop {
+            let stored = self.etcdctl(&url, get).await;
+            if stored.contains(line_of_authority) && stored.contains("front-proxy-client") {
+                return;
+            }
+            assert!(started.elapsed() < READY_MAX, "{stored}");
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
     /// Runs etcdctl for these client URLs, with the certificate of API servers, until it succeeds.
     pub(crate) async fn etcdctl(&self, urls: &str, line: &str) -> String {
         let started = Instant::now();

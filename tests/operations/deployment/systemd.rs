@@ -70,4 +70,5 @@ async fn services_start_with_the_installed_settings() {
     machine.start("storage", storage);
     machine.start("apiserver", apiserver);
     machine.ready("127.0.0.1").await;
+    machine.publishes_front_proxy("127.0.0.1").await;
 }

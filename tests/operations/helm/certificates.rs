@@ -13,14 +13,27 @@ const HOSTS: [&str; 2] =
     ["pintle-storage.default.svc.cluster.local", "*.pintle-storage.default.svc.cluster.local"];
 
 /// Secrets, and the files of their keys.
-const SECRETS: [(&str, &[(&str, &str)]); 6] = [
-    ("pintle-ca", &[("ca.crt", "ca.crt")]),
+const SECRETS: [(&str, &[(&str, &str)]); 9] = [
+    ("pintle-ca", &[("ca.crt", "ca.crt"), ("tls.crt", "ca.crt"), ("tls.key", "ca.key")]),
     ("pintle-apiserver", &[("tls.crt", "apiserver.crt"), ("tls.key", "apiserver.key")]),
     ("pintle-service-account", &[("tls.key", "sa.key")]),
     (
         "pintle-kubelet-client",
         &[("tls.crt", "apiserver-kubelet-client.crt"), ("tls.key", "apiserver-kubelet-client.key")],
     ),
+    (
+        "pintle-front-proxy-client",
+        &[
+            ("tls.crt", "front-proxy-client.crt"),
+            ("tls.key", "front-proxy-client.key"),
+            ("ca.crt", "front-proxy-ca.crt"),
+        ],
+    ),
+    (
+        "pintle-controller-manager",
+        &[("tls.crt", "controller-manager.crt"), ("tls.key", "controller-manager.key")],
+    ),
+    ("pintle-scheduler", &[("tls.crt", "scheduler.crt"), ("tls.key", "scheduler.key")]),
     (
         "pintle-storage",
         &[("tls.crt", "etcd/server.crt"), ("tls.key", "etcd/server.key"), ("ca.crt", "etcd/ca.crt")],

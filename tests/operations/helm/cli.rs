@@ -16,6 +16,10 @@ pub(crate) fn chart() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().join("helm/pintle")
 }
 
+/// Flag of Helm for values that turn on every optional part, except those that need CRDs.
+pub(crate) const ALL_VALUES: &str =
+    concat!("--values=", env!("CARGO_MANIFEST_DIR"), "/operations/helm/all-values.yaml");
+
 /// Whether Helm is installed; prints `SKIPPED` when it is not.
 pub(crate) async fn is_here() -> bool {
     let here =
@@ -44,7 +48,11 @@ pub(crate) async fn run(words: &[&str]) -> Ended {
 
 /// Renders the chart as the release `pintle` in the namespace `default`, and returns its objects.
 pub(crate) async fn template(flags: &[&str]) -> Vec<Value> {
-    let chart = chart();
+    template_of_chart(&chart(), flags).await
+}
+
+/// Like `template`, for a copy of the chart.
+pub(crate) async fn template_of_chart(chart: &Path, flags: &[&str]) -> Vec<Value> {
     let ended = run(&[&["template", "pintle", chart.to_str().unwrap()], flags].concat()).await;
     assert_eq!(ended.code, Some(0), "{flags:?}: {}", ended.stderr);
     objects(&ended.stdout)

@@ -1,7 +1,8 @@
 //! The chart is installed on our own server and upgraded. The server has no controllers, so the test reports
 //! the result of the hook's Job.
 
-use super::cli::{self, chart};
+use super::cli::{self, ALL_VALUES, chart};
+use pintle_tests::member::{fails, good};
 use pintle_tests::program::{self, Ended};
 use pintle_tests::{Directory, Kubectl, Server, kubectl_here};
 use std::time::Duration;
@@ -68,6 +69,28 @@ async fn chart_is_installed_and_upgraded() {
 
     let removed = run(&server, &["uninstall", "pintle"]).await;
     assert_eq!(removed.code, Some(0), "{removed:#?}");
+    server.stop().await;
+}
+
+/// The server validates each object. The chart reads the number of restores from it.
+#[tokio::test]
+async fn all_parts_are_installed_and_a_restore_is_not_forgotten() {
+    if !cli::is_here().await {
+        return;
+    }
+    let server = Server::in_memory();
+    let chart = chart();
+    let chart = chart.to_str().unwrap();
+    let install = ["install", "pintle", chart, ALL_VALUES, "--set=certificates.source=secrets"];
+    let restore = ["--set=backup.restore.file=a.db,backup.restore.count=2"];
+    good(run(&server, &[&install[..], &restore].concat()).await);
+
+    let raise =
+        ["upgrade", "pintle", chart, "--reuse-values", "--set=backup.restore.file=,backup.restore.count=3"];
+    fails(&run(&server, &raise).await, "backup.restore.file: name the backup");
+
+    good(run(&server, &["uninstall", "pintle"]).await);
+    fails(&run(&server, &install).await, "backup.restore.count: set it to 2");
     server.stop().await;
 }
 

@@ -1,12 +1,18 @@
 //! The Helm chart: rendered with several values, installed on a running server, and its pods run as
 //! processes.
 
+mod archive;
+mod backups;
 mod certificates;
 mod cli;
 mod cluster;
+mod compatibility;
+mod controllers;
 mod installation;
 mod notes;
+mod options;
 mod pods;
 mod probe;
+mod release;
 mod templates;
 mod values;

@@ -14,9 +14,14 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Addresses in command lines: of the container itself, and of storage members by their host names.
-const ADDRESSES: &str =
-    r"(?:0\.0\.0\.0|127\.0\.0\.1|([-a-z0-9]+)\.pintle-storage\.default\.svc\.[.a-z]+):(\d+)";
+/// Addresses in command lines and files: of the container itself, of storage members by their host names, and of
+/// the API server's Service.
+const ADDRESSES: &str = concat!(
+    r"(?:0\.0\.0\.0|127\.0\.0\.1",
+    r"|(?<member>[-a-z0-9]+)\.pintle-storage\.default\.svc\.[.a-z]+",
+    r"|pintle-(?<service>apiserver)\.default\.svc",
+    r"):(?<port>\d+)",
+);
 
 /// A node with the Secrets and volumes of all pods. Each port of a pod is a free local port.
 pub(crate) struct Node {
@@ -25,7 +30,7 @@ pub(crate) struct Node {
     addresses: Regex,
 }
 
-/// Pod of a workload. All pods of the chart have one container.
+/// Pod of a workload. Only its first container is run.
 pub(crate) struct Pod<'a> {
     pub(crate) name: String,
     /// Rendered objects, for ConfigMaps.
@@ -36,12 +41,17 @@ pub(crate) struct Pod<'a> {
 impl<'a> Pod<'a> {
     /// Pod `name` of the workload `owner`.
     pub(crate) fn of(objects: &'a [Value], (kind, owner): (&str, &str), name: &str) -> Pod<'a> {
-        let spec = find(objects, kind, owner).at(&["spec", "template", "spec"]).unwrap();
+        let spec = template_of(find(objects, kind, owner)).unwrap().get("spec").unwrap();
         Pod { name: name.to_owned(), objects, spec }
     }
 
-    fn container(&self) -> &'a Value {
+    /// The container.
+    pub(crate) fn container(&self) -> &'a Value {
         &list(self.spec, "containers")[0]
+    }
+
+    fn volume(&self, name: &str) -> Option<&'a Value> {
+        list(self.spec, "volumes").iter().find(|volume| volume.text_at(&["name"]) == name)
     }
 
     fn data(&self, config_map: &str) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
@@ -114,62 +124,78 @@ impl Node {
 
     /// Command with these words in the container, as by `kubectl exec`.
     pub(crate) fn command_with(&self, pod: &Pod<'_>, words: &[&str]) -> Command {
-        assert_eq!(words[0], "pintle", "the image has no other program");
-        let (variables, mounts) = (pod.variables(), self.mounts(pod));
-        let local = |text: &str| {
-            let text =
-                mounts.iter().fold(text.to_owned(), |text, (path, directory)| text.replace(path, directory));
-            let address = |found: &Captures<'_>| {
-                let owner = found.get(1).map_or(pod.name.as_str(), |name| name.as_str());
-                self.address(owner, found[2].parse().unwrap()).to_string()
-            };
-            self.addresses.replace_all(&text, address).into_owned()
-        };
-        let mut command = Command::new(pintle());
+        for mount in list(pod.container(), "volumeMounts") {
+            self.fill(pod, mount);
+        }
+
+        let mut command = program(words[0]);
+        let variables = pod.variables();
         for word in &words[1..] {
             let expand =
                 |word: String, (name, value): (&String, &String)| word.replace(&format!("$({name})"), value);
-            command.arg(local(&variables.iter().fold((*word).to_owned(), expand)));
+            command.arg(self.local(pod, &variables.iter().fold((*word).to_owned(), expand)));
         }
-        command.env_clear().envs(variables.iter().map(|(name, value)| (name, local(value))));
+        command.envs(variables.iter().map(|(name, value)| (name, self.local(pod, value))));
         command
     }
 
-    /// Mounted paths, and the directories with their contents.
-    fn mounts(&self, pod: &Pod<'_>) -> Vec<(String, String)> {
-        let mounts = list(pod.container(), "volumeMounts").iter().map(|mount| {
-            assert_eq!(mount.text_at(&["subPath"]), "", "such a mount is never updated");
-            let name = mount.text_at(&["name"]);
-            let directory = self.directory.path().join("volumes").join(&pod.name).join(name);
-            fs::create_dir_all(&directory).unwrap();
-            let volume = list(pod.spec, "volumes").iter().find(|volume| volume.text_at(&["name"]) == name);
-            // Without a volume in the pod, it is one of the claims of a StatefulSet.
-            if let Some(volume) = volume {
-                self.fill(pod, volume, &directory);
-            }
-            (mount.text_at(&["mountPath"]).to_owned(), directory.to_str().unwrap().to_owned())
-        });
-        mounts.collect()
+    /// Replaces the paths and addresses of a pod by those of this machine.
+    fn local(&self, pod: &Pod<'_>, text: &str) -> String {
+        let mut text = text.to_owned();
+        for mount in list(pod.container(), "volumeMounts") {
+            text = text.replace(mount.text_at(&["mountPath"]), self.mounted(pod, mount).to_str().unwrap());
+        }
+
+        let address = |found: &Captures<'_>| {
+            let host = found.name("member").or_else(|| found.name("service"));
+            let owner = host.map_or(pod.name.as_str(), |host| host.as_str());
+            self.address(owner, found["port"].parse().unwrap()).to_string()
+        };
+        self.addresses.replace_all(&text, address).into_owned()
     }
 
-    /// Writes the files of a Secret or ConfigMap. Those of missing Secrets are missing, too.
-    fn fill(&self, pod: &Pod<'_>, volume: &Value, directory: &Path) {
-        let config_map = volume.text_at(&["configMap", "name"]);
-        if !config_map.is_empty() {
-            return pod.data(config_map).for_each(|(key, text)| write(&directory.join(key), text));
+    /// Directory with the content of a PersistentVolumeClaim.
+    pub(crate) fn claim(&self, name: &str) -> PathBuf {
+        self.directory.path().join("claims").join(name)
+    }
+
+    /// Directory with the content of a mount.
+    fn mounted(&self, pod: &Pod<'_>, mount: &Value) -> PathBuf {
+        let name = mount.text_at(&["name"]);
+        let Some(volume) = pod.volume(name) else {
+            // One of the claims of a StatefulSet.
+            return self.claim(&format!("{name}-{}", pod.name));
+        };
+        match volume.text_at(&["persistentVolumeClaim", "claimName"]) {
+            "" => self.directory.path().join("volumes").join(&pod.name).join(name),
+            claim => self.claim(claim),
         }
-        let secret = volume.get("secret").unwrap();
-        for item in list(secret, "items") {
-            let from = self.secret_file(secret.text_at(&["secretName"]), item.text_at(&["key"]));
+    }
+
+    /// Creates the directory of a mount, with the files of its Secret or ConfigMap. Those of missing Secrets are
+    /// missing, too.
+    fn fill(&self, pod: &Pod<'_>, mount: &Value) {
+        assert_eq!(mount.text_at(&["subPath"]), "", "such a mount is never updated");
+        let directory = self.mounted(pod, mount);
+        fs::create_dir_all(&directory).unwrap();
+        let Some(volume) = pod.volume(mount.text_at(&["name"])) else { return };
+
+        if let Some(config_map) = volume.get("configMap") {
+            for (key, text) in pod.data(config_map.text_at(&["name"])) {
+                write(&directory.join(key), &self.local(pod, text));
+            }
+        }
+        for item in volume.items_at(&["secret", "items"]) {
+            let from = self.secret_file(volume.text_at(&["secret", "secretName"]), item.text_at(&["key"]));
             if from.exists() {
                 fs::copy(from, directory.join(item.text_at(&["path"]))).unwrap();
             }
         }
     }
 
-    /// Deletes the data of a pod.
+    /// Deletes the data of a storage member.
     pub(crate) fn empty(&self, pod: &Pod<'_>) {
-        fs::remove_dir_all(self.directory.path().join("volumes").join(&pod.name)).unwrap();
+        fs::remove_dir_all(self.claim(&format!("data-{}", pod.name))).unwrap();
     }
 
     /// Result of a probe: `startupProbe`, `livenessProbe` or `readinessProbe`.
@@ -185,6 +211,27 @@ impl Node {
             _ => probe::http(address, path).await,
         }
     }
+}
+
+/// Template of the pods, if the object is a workload.
+pub(crate) fn template_of(object: &Value) -> Option<&Value> {
+    let workload = object.at(&["spec", "jobTemplate"]).unwrap_or(object);
+    workload.at(&["spec", "template"])
+}
+
+/// Program of an image, without the environment of the test.
+fn program(name: &str) -> Command {
+    if name == "pintle" {
+        let mut command = Command::new(pintle());
+        command.env_clear();
+        return command;
+    }
+
+    assert!(name.starts_with("kube-"), "no image has the program {name}");
+    let configured = std::env::var_os("KUBERNETES_SERVER_BIN").filter(|directory| !directory.is_empty());
+    let mut command = Command::new(name);
+    command.env_clear().env("PATH", configured.or_else(|| std::env::var_os("PATH")).unwrap());
+    command
 }
 
 /// Items of a field; none if it is missing.

@@ -1,7 +1,7 @@
 //! The rendered objects, with several values.
 
-use super::cli::{self, chart, find, template};
-use super::pods::{Node, Pod};
+use super::cli::{self, ALL_VALUES, chart, find, template};
+use super::pods::{Node, Pod, template_of};
 use pintle_meta::{Object, Value};
 use pintle_schema::yaml;
 use pintle_tests::{Directory, program};
@@ -13,8 +13,9 @@ use tokio::process::Command;
 const COMMAND_MAX: Duration = Duration::from_secs(60);
 
 /// Values, as flags of Helm, with which the chart must work.
-const VALUES: [&[&str]; 6] = [
+const VALUES: [&[&str]; 7] = [
     &[],
+    &[ALL_VALUES],
     &["--set=certificates.source=secrets", "--set=fullnameOverride=control-plane", "--namespace=tenants"],
     &["--set=storage.replicas=1", "--set=storage.antiAffinity=preferred", "--is-upgrade"],
     &[
@@ -92,20 +93,20 @@ async fn cert_manager_creates_all_mounted_secrets() {
     if !cli::is_here().await {
         return;
     }
-    let objects = template(&["--set=monitoring.serviceMonitor.enabled=true"]).await;
+    let objects = template(&[ALL_VALUES, "--set=monitoring.serviceMonitor.enabled=true"]).await;
     let certificates = objects.iter().filter(|object| object.kind() == "Certificate");
     let created: BTreeSet<&str> =
         certificates.map(|object| object.text_at(&["spec", "secretName"])).collect();
-    let mut mounted = BTreeSet::new();
-    for (kind, end) in PODS {
-        let spec = find(&objects, kind, &format!("pintle{end}")).at(&["spec", "template", "spec"]).unwrap();
-        let volumes = spec.get("volumes").and_then(Value::as_list).unwrap();
-        mounted.extend(volumes.iter().map(|volume| volume.text_at(&["secret", "secretName"])));
-    }
+    let volumes = objects.iter().filter_map(template_of).flat_map(|pod| pod.items_at(&["spec", "volumes"]));
+    let mounted: BTreeSet<&str> =
+        volumes.filter_map(|volume| volume.at(&["secret", "secretName"])?.as_str()).collect();
     assert_eq!(mounted.difference(&created).count(), 0, "{mounted:?} {created:?}");
     // Used outside the chart: by administrators, by Prometheus, and by cert-manager itself.
     let others: Vec<_> = created.difference(&mounted).collect();
-    assert_eq!(others, [&"pintle-admin", &"pintle-monitoring", &"pintle-storage-ca"]);
+    assert_eq!(
+        others,
+        [&"pintle-admin", &"pintle-front-proxy-ca", &"pintle-monitoring", &"pintle-storage-ca"]
+    );
 
     let serving = find(&objects, "Certificate", "pintle-apiserver");
     let addresses = serving.at(&["spec", "ipAddresses"]).and_then(Value::as_list).unwrap();

@@ -3,7 +3,7 @@
 use super::cli::{self, chart};
 
 /// Flags of Helm, and parts of the error.
-const INVALID: [(&str, &[&str]); 17] = [
+const INVALID: [(&str, &[&str]); 26] = [
     ("--set=storage.replica=3", &["/storage", "additional properties 'replica' not allowed"]),
     ("--set=storage.replicas=0", &["/storage/replicas", "minimum: got 0, want 1"]),
     ("--set-string=storage.replicas=3", &["/storage/replicas", "got string, want integer"]),
@@ -37,6 +37,13 @@ const INVALID: [(&str, &[&str]); 17] = [
         "--set=apiserver.etcdServers={http://10.0.0.1:2379}",
         &["/apiserver/etcdServers/0", "does not match pattern"],
     ),
+    (
+        r"--set=apiserver.serviceClusterIPRange=10.96.0.0/12\,10.112.0.0/12",
+        &["/apiserver/serviceClusterIPRange", "does not match pattern"],
+    ),
+    ("--set=image.digest=1234abcd", &["/image/digest", "does not match pattern"]),
+    ("--set=backup.keep=0", &["/backup/keep", "minimum: got 0, want 1"]),
+    ("--set=backup.restore.file=../other/backup.db", &["/backup/restore/file", "does not match pattern"]),
     // Errors that concern several values.
     (
         "--set=storage.enabled=false",
@@ -54,6 +61,14 @@ const INVALID: [(&str, &[&str]); 17] = [
         "--set=apiserver.extraArgs.anonymous-auth=false",
         &["apiserver.extraArgs.anonymous-auth: the probes of the kubelet have no credentials"],
     ),
+    (
+        r"--set=commonLabels.app\.kubernetes\.io/name=other",
+        &["commonLabels: remove app.kubernetes.io/name, which the chart sets itself"],
+    ),
+    ("--set=ipFamilies={IPv4,IPv6}", &["ipFamilies: two families need ipFamilyPolicy"]),
+    ("--set=apiserver.service.nodePort=30443", &["apiserver.service.nodePort: set apiserver.service.type"]),
+    ("--set=backup.enabled=true", &["backup.claimName: create a PersistentVolumeClaim"]),
+    ("--set=backup.claimName=backups,backup.restore.file=a.db", &["backup.restore.count: set it to 1"]),
     ("--kube-version=1.26.0", &["chart requires kubeVersion: >=1.27.0-0"]),
 ];
 

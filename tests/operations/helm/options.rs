@@ -1,0 +1,96 @@
+//! What optional values do to the rendered objects.
+
+use super::cli::{self, ALL_VALUES, find, template};
+use super::pods::{Pod, template_of};
+use pintle_meta::{Object, Value};
+
+const APISERVER: (&str, &str) = ("Deployment", "pintle-apiserver");
+const STORAGE: (&str, &str) = ("StatefulSet", "pintle-storage");
+
+fn container<'a>(objects: &'a [Value], owner: (&str, &str)) -> &'a Value {
+    Pod::of(objects, owner, "pod").container()
+}
+
+fn has_flag(container: &Value, flag: &str) -> bool {
+    container.texts_at(&["args"]).any(|argument| argument == flag)
+}
+
+/// Components of the release that the NetworkPolicy lets connect to a port.
+fn allowed<'a>(objects: &'a [Value], policy: &str, port: &str) -> Vec<&'a str> {
+    let rules = find(objects, "NetworkPolicy", policy).items_at(&["spec", "ingress"]);
+    let rule = rules.iter().find(|rule| rule.items_at(&["ports"])[0].text_at(&["port"]) == port).unwrap();
+    let labels = rule.items_at(&["from"]).iter().filter_map(|peer| peer.at(&["podSelector", "matchLabels"]));
+    labels.map(|labels| labels.text_at(&["app.kubernetes.io/component"])).collect()
+}
+
+#[tokio::test]
+async fn common_labels_are_everywhere_but_in_immutable_fields() {
+    if !cli::is_here().await {
+        return;
+    }
+    let objects = template(&[ALL_VALUES]).await;
+
+    for object in objects.iter().chain(objects.iter().filter_map(template_of)) {
+        assert_eq!(object.text_at(&["metadata", "labels", "cost-center"]), "0123", "{object:?}");
+    }
+    for object in &objects {
+        assert_eq!(object.at(&["spec", "selector", "matchLabels", "team"]), None, "{}", object.name());
+        for claim in object.items_at(&["spec", "volumeClaimTemplates"]) {
+            assert_eq!(claim.at(&["metadata", "labels", "team"]), None);
+        }
+    }
+}
+
+#[tokio::test]
+async fn own_tag_of_a_component_drops_the_common_digest() {
+    if !cli::is_here().await {
+        return;
+    }
+    let objects = template(&[ALL_VALUES]).await;
+
+    let pinned = format!("pintle:{}@sha256:{}", env!("CARGO_PKG_VERSION"), "1".repeat(64));
+    assert_eq!(container(&objects, STORAGE).text_at(&["image"]), pinned);
+    assert_eq!(container(&objects, ("CronJob", "pintle-backup")).text_at(&["image"]), pinned);
+    assert_eq!(container(&objects, APISERVER).text_at(&["image"]), "pintle:0.0.9");
+}
+
+#[tokio::test]
+async fn servers_listen_on_the_families_of_their_services() {
+    if !cli::is_here().await {
+        return;
+    }
+    let flags = [
+        "--set=ipFamilyPolicy=RequireDualStack,ipFamilies={IPv6,IPv4}",
+        "--set=apiserver.service.type=NodePort,apiserver.service.nodePort=30443",
+    ];
+    let objects = template(&flags).await;
+
+    assert!(has_flag(container(&objects, APISERVER), "--bind-address=::"));
+    assert!(has_flag(container(&objects, STORAGE), "--listen-peer-urls=https://[::]:2380"));
+    for name in ["pintle-apiserver", "pintle-storage"] {
+        let service = find(&objects, "Service", name);
+        assert_eq!(service.text_at(&["spec", "ipFamilyPolicy"]), "RequireDualStack");
+        assert_eq!(service.texts_at(&["spec", "ipFamilies"]).collect::<Vec<_>>(), ["IPv6", "IPv4"]);
+    }
+    let ports = find(&objects, "Service", "pintle-apiserver").items_at(&["spec", "ports"]);
+    assert_eq!(ports[0].get("nodePort"), Some(&Value::Int(30443)));
+}
+
+#[tokio::test]
+async fn network_policies_allow_the_connections_of_the_release() {
+    if !cli::is_here().await {
+        return;
+    }
+    let objects = template(&[ALL_VALUES, "--set-json=networkPolicy.metricsFrom=[]"]).await;
+
+    assert_eq!(allowed(&objects, "pintle-apiserver", "https"), ["controller-manager", "scheduler"]);
+    assert_eq!(
+        allowed(&objects, "pintle-storage", "client"),
+        ["apiserver", "backup", "health-check", "storage"]
+    );
+    assert_eq!(allowed(&objects, "pintle-storage", "peer"), ["storage"]);
+    for policy in objects.iter().filter(|object| object.kind() == "NetworkPolicy") {
+        let is_open = |rule: &Value| rule.items_at(&["from"]).is_empty();
+        assert!(!policy.items_at(&["spec", "ingress"]).iter().any(is_open), "{}", policy.name());
+    }
+}

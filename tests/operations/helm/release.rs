@@ -1,0 +1,137 @@
+//! A release of the chart whose pods run as processes.
+
+use super::certificates;
+use super::cli::template;
+use super::pods::{Node, Pod};
+use pintle_meta::Value;
+use pintle_storage::suite::free_ports;
+use pintle_tests::member::Member;
+use pintle_tests::program::{self, Ended};
+use pintle_tests::{Connection, Protocol, Reply, request};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// Time limit for each condition that a test waits for.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
+/// The administrator's token, in a file of the chart's ConfigMap.
+const TOKENS: &str = "apiserver.configFiles.tokens\\.csv=a-token\\,admin\\,1\\,system:masters";
+/// Pods of the storage.
+pub(crate) const MEMBERS: [&str; 3] = ["pintle-storage-0", "pintle-storage-1", "pintle-storage-2"];
+
+/// A release of the chart, whose pods are processes.
+pub(crate) struct Cluster {
+    pub(crate) node: Node,
+    pub(crate) objects: Vec<Value>,
+    port: u16,
+    /// Running pods by name.
+    pub(crate) running: BTreeMap<String, Member>,
+}
+
+impl Cluster {
+    pub(crate) async fn new() -> Cluster {
+        let node = Node::new();
+        certificates::create(&node).await;
+        let port = free_ports(1).unwrap()[0];
+        node.publish("apiserver", port);
+        let mut cluster = Cluster { node, objects: Vec::new(), port, running: BTreeMap::new() };
+        cluster.render(&[]).await;
+        cluster
+    }
+
+    /// Renders the chart again, with these flags besides the usual ones.
+    pub(crate) async fn render(&mut self, flags: &[&str]) {
+        let port = format!("apiserver.port={}", self.port);
+        let values = [
+            "certificates.source=secrets",
+            "certificates.secrets.frontProxyClient=pintle-front-proxy-client",
+            "storage.extraArgs.disk-reserve-bytes=0",
+            "apiserver.extraArgs.bind-address=127.0.0.1",
+            "apiserver.extraArgs.token-auth-file=/etc/pintle/config/tokens.csv",
+            TOKENS,
+            &port,
+        ];
+        let values = values.iter().flat_map(|value| ["--set", value]).collect::<Vec<_>>();
+        self.objects = template(&[&values, flags].concat()).await;
+    }
+
+    /// Pod of a StatefulSet by its name, or of another workload by the end of that one's name.
+    pub(crate) fn pod(&self, name: &str) -> Pod<'_> {
+        if name.starts_with("pintle-") {
+            let (owner, _ordinal) = name.rsplit_once('-').unwrap();
+            return Pod::of(&self.objects, ("StatefulSet", owner), name);
+        }
+
+        let kind = match name {
+            "apiserver" | "controller-manager" | "scheduler" => "Deployment",
+            "backup" => "CronJob",
+            _ => "Job",
+        };
+        Pod::of(&self.objects, (kind, &format!("pintle-{name}")), name)
+    }
+
+    pub(crate) fn start(&mut self, names: &[&str]) {
+        for name in names {
+            let pod = self.pod(name);
+            let started = Member::spawn(self.node.command(&pod), self.node.log(&pod));
+            self.running.insert((*name).to_owned(), started);
+        }
+    }
+
+    pub(crate) async fn stop(&mut self, names: &[&str]) {
+        for name in names {
+            self.running.remove(*name).unwrap().stop().await;
+        }
+    }
+
+    pub(crate) async fn passes(&self, name: &str, probe: &str) -> bool {
+        self.node.passes(&self.pod(name), probe).await
+    }
+
+    /// Waits until each of these pods passes its probes, in a kubelet's order.
+    pub(crate) async fn ready(&self, names: &[&str]) {
+        let deadline = Instant::now() + TIMEOUT;
+        for name in names {
+            for probe in ["startupProbe", "livenessProbe", "readinessProbe"] {
+                while !self.passes(name, probe).await {
+                    assert!(Instant::now() < deadline, "the {probe} of {name} fails");
+                    sleep(Duration::from_millis(50)).await;
+                }
+            }
+        }
+    }
+
+    /// Runs the pod of a Job to its end.
+    pub(crate) async fn run(&self, name: &str) -> Ended {
+        let command = self.node.command(&self.pod(name));
+        program::run(command.into(), "", TIMEOUT).await
+    }
+
+    /// Runs `pintle ctl` in the first member, as `kubectl exec` would.
+    pub(crate) async fn ctl(&self, words: &[&str]) -> Ended {
+        let words = [&["pintle", "ctl"], words].concat();
+        program::run(self.node.command_with(&self.pod(MEMBERS[0]), &words).into(), "", TIMEOUT).await
+    }
+
+    /// Sends a request to the API server as the administrator.
+    pub(crate) async fn send(&self, method: &str, path: &str, body: &str) -> Reply {
+        let address = self.node.address("apiserver", self.port);
+        let trusted = self.node.secret_file("pintle-ca", "ca.crt");
+        let mut connection = Connection::to(address, &trusted, Protocol::H2).await.unwrap();
+        let headers = [("authorization", "Bearer a-token"), ("content-type", "application/json")];
+        connection.send(request(method, path, &headers, body.to_owned())).await.unwrap()
+    }
+
+    /// Waits until the response to a GET contains this text.
+    pub(crate) async fn until(&self, path: &str, part: &str) {
+        let deadline = Instant::now() + TIMEOUT;
+        loop {
+            let reply = self.send("GET", path, "").await;
+            if reply.status == 200 && reply.text().contains(part) {
+                return;
+            }
+            assert!(Instant::now() < deadline, "no {part} in {path}: {}", reply.text());
+            sleep(Duration::from_millis(200)).await;
+        }
+    }
+}
