@@ -235,7 +235,7 @@ backup:
   podAnnotations: {}
   podLabels: {}
   restore:
-    # Name of a backup in the claim. While it is set, API servers and storage members are stopped, and Jobs restore it.
+    # Name of a backup in the claim. While it is set, the servers are stopped, and Jobs restore it.
     file: ""
     # Raise it by one for each restore, and never lower it: it selects the members' data directory.
     count: 0

@@ -1,4 +1,5 @@
-{{/* Not empty while a backup is restored. API servers and storage members are stopped then. */}}
+{{/* Not empty while a backup is restored. All servers are stopped then, also the controller manager and the
+scheduler: they would be unready, and `helm upgrade --wait` would never end. */}}
 {{- define "pintle.isRestoring" -}}
 {{- if ((.Values.backup).restore).file }}true{{ end }}
 {{- end }}

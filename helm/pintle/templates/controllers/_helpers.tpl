@@ -41,7 +41,7 @@ metadata:
   labels:
     {{- $labels | nindent 4 }}
 spec:
-  replicas: {{ .values.replicas }}
+  replicas: {{ if include "pintle.isRestoring" $root }}0{{ else }}{{ .values.replicas }}{{ end }}
   # Only the leader works, so a pod may stop first. That also frees its node for the new one.
   strategy:
     type: RollingUpdate
