@@ -129,6 +129,12 @@ apiserver:
   shutdownWatchSeconds: 10
   # Timeout of requests other than watches and connections to pods.
   requestTimeoutSeconds: 60
+  # Encryption at rest (docs/helm.md). The keys are never values, because Helm stores and prints those.
+  encryption:
+    # Secret that you have created, with an EncryptionConfiguration. The servers read it again when it changes.
+    secretName: ""
+    # Key of the configuration in the Secret. Default: encryption.yaml.
+    key: ""
   # Files for flags, by name. They are mounted at /etc/pintle/config. Example for an audit log:
   #   configFiles:
   #     audit.yaml: |

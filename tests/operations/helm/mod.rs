@@ -8,6 +8,7 @@ mod cli;
 mod cluster;
 mod compatibility;
 mod controllers;
+mod encryption;
 mod installation;
 mod notes;
 mod options;

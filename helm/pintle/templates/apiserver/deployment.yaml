@@ -44,6 +44,11 @@
   "requestheader-username-headers" "X-Remote-User"
 ) }}
 {{- end }}
+{{- $encryption := $apiserver.encryption | default dict }}
+{{- if $encryption.secretName }}
+{{- $_ := set $flags "encryption-provider-config" "/etc/pintle/encryption/config" }}
+{{- $_ := set $flags "encryption-provider-config-automatic-reload" true }}
+{{- end }}
 {{- if include "pintle.usesIPv6" . }}
 {{- $_ := set $flags "bind-address" "::" }}
 {{- end }}
@@ -121,6 +126,11 @@ spec:
               mountPath: /etc/pintle/config
               readOnly: true
             {{- end }}
+            {{- if $encryption.secretName }}
+            - name: encryption
+              mountPath: /etc/pintle/encryption
+              readOnly: true
+            {{- end }}
             {{- include "pintle.extra" $apiserver.extraVolumeMounts | nindent 12 }}
         {{- include "pintle.extra" $apiserver.extraContainers | nindent 8 }}
       volumes:
@@ -129,5 +139,13 @@ spec:
         - name: config
           configMap:
             name: {{ include "pintle.fullname" $ }}-apiserver
+        {{- end }}
+        {{- with $encryption.secretName }}
+        - name: encryption
+          secret:
+            secretName: {{ quote . }}
+            defaultMode: 0440
+            items:
+              - {key: {{ $encryption.key | default "encryption.yaml" | quote }}, path: config}
         {{- end }}
         {{- include "pintle.extra" $apiserver.extraVolumes | nindent 8 }}
