@@ -48,6 +48,8 @@ certificates:
     frontProxyClient: ""
     # -storage: certificate of the storage members, for clients and for each other. Keys: tls.crt, tls.key, ca.crt.
     storage: ""
+    # -events: the same for the members of the second storage cluster, from the same CA.
+    events: ""
     # -storage-client: client certificate of the API servers for the storage. Keys: tls.crt, tls.key, ca.crt.
     storageClient: ""
     # -controller-manager: client certificate of the user system:kube-controller-manager. Keys: tls.crt, tls.key.
@@ -92,6 +94,17 @@ storage:
   priorityClassName: ""
   podAnnotations: {}
   podLabels: {}
+
+# Second storage cluster, for Events and Leases, which get most writes. To change `enabled` in a release that exists, follow
+# docs/helm-second-storage.md. Any value of `storage` may be set here; the others are taken from there.
+events:
+  enabled: false
+  replicas: 3
+  # Default: new when these members are added, existing afterwards. With `helm template`, set it as for `storage`.
+  initialClusterState: ""
+  volume:
+    size: 10Gi
+    storageClassName: ""
 
 # API servers.
 apiserver:

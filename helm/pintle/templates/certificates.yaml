@@ -112,10 +112,12 @@ spec:
 {{- if .Values.storage.enabled }}
 {{- /* The storage has its own CA: its clients can read and change everything. */}}
 {{- include "pintle.certificate.authority" (list . "storage-ca" (printf "%s-storage-ca" $name) "storage-ca") }}
-{{- $host := include "pintle.storage.host" . }}
-{{- include "pintle.certificate" (list . "storage" "storage-ca" (dict
-  "commonName" "storage" "usages" (list "server auth" "client auth")
+{{- range include "pintle.storage.clusters" . | fromYamlArray }}
+{{- $host := include "pintle.storage.host" (list $ .) }}
+{{- include "pintle.certificate" (list $ . "storage-ca" (dict
+  "commonName" . "usages" (list "server auth" "client auth")
   "dnsNames" (list "localhost" $host (printf "*.%s" $host)) "ipAddresses" (list "127.0.0.1"))) }}
+{{- end }}
 {{- include "pintle.certificate" (list . "storageClient" "storage-ca" (merge (dict "commonName" "kube-apiserver") $client)) }}
 {{- end }}
 {{- end }}

@@ -44,16 +44,17 @@ spec:
         {{- toYaml . | nindent 8 }}
       {{- end }}
 
-{{- if .Values.storage.enabled }}
-{{- include "pintle.networkPolicy" (list . "storage") }}
+{{- range include "pintle.storage.clusters" . | fromYamlArray }}
+{{- include "pintle.networkPolicy" (list $ .) }}
     - ports: [{port: client}]
       from:
-        {{- /* The hook runs before an upgrade changes this policy, so the list does not depend on values. */}}
-        {{- include "pintle.peers" (list . "apiserver" "backup" "health-check" "storage") | trim | nindent 8 }}
+        {{- /* The hook runs before an upgrade changes this policy, so the list does not depend on values. Objects are moved
+        between the clusters from a pod of a member. */}}
+        {{- include "pintle.peers" (list $ "apiserver" "backup" "events" "health-check" "storage") | trim | nindent 8 }}
     - ports: [{port: peer}]
       from:
-        {{- include "pintle.peers" (list . "storage") | trim | nindent 8 }}
-{{- include "pintle.networkPolicy.metrics" (list . "metrics") }}
+        {{- include "pintle.peers" (list $ .) | trim | nindent 8 }}
+{{- include "pintle.networkPolicy.metrics" (list $ "metrics") }}
 {{- end }}
 
 {{- range list "controllerManager" "scheduler" }}

@@ -7,6 +7,9 @@ storage:
   extraEnv: [{name: TZ, value: UTC}]
   extraVolumes: [{name: scratch, emptyDir: {}}]
   extraVolumeMounts: [{name: scratch, mountPath: /scratch}]
+events:
+  enabled: true
+  extraArgs: {quota-backend-bytes: 8589934592}
 apiserver:
   imageTag: 0.0.9
   serviceClusterIPRange: 10.96.0.0/12,fd00:10:96::/112

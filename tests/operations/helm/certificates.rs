@@ -9,11 +9,15 @@ use tokio::process::Command;
 /// Time limit of the script.
 const TIMEOUT: Duration = Duration::from_secs(120);
 /// Host names of the storage members.
-const HOSTS: [&str; 2] =
-    ["pintle-storage.default.svc.cluster.local", "*.pintle-storage.default.svc.cluster.local"];
+const HOSTS: [&str; 4] = [
+    "pintle-storage.default.svc.cluster.local",
+    "*.pintle-storage.default.svc.cluster.local",
+    "pintle-events.default.svc.cluster.local",
+    "*.pintle-events.default.svc.cluster.local",
+];
 
 /// Secrets, and the files of their keys.
-const SECRETS: [(&str, &[(&str, &str)]); 9] = [
+const SECRETS: [(&str, &[(&str, &str)]); 10] = [
     ("pintle-ca", &[("ca.crt", "ca.crt"), ("tls.crt", "ca.crt"), ("tls.key", "ca.key")]),
     ("pintle-apiserver", &[("tls.crt", "apiserver.crt"), ("tls.key", "apiserver.key")]),
     ("pintle-service-account", &[("tls.key", "sa.key")]),
@@ -36,6 +40,10 @@ const SECRETS: [(&str, &[(&str, &str)]); 9] = [
     ("pintle-scheduler", &[("tls.crt", "scheduler.crt"), ("tls.key", "scheduler.key")]),
     (
         "pintle-storage",
+        &[("tls.crt", "etcd/server.crt"), ("tls.key", "etcd/server.key"), ("ca.crt", "etcd/ca.crt")],
+    ),
+    (
+        "pintle-events",
         &[("tls.crt", "etcd/server.crt"), ("tls.key", "etcd/server.key"), ("ca.crt", "etcd/ca.crt")],
     ),
     (

@@ -94,6 +94,29 @@ async fn all_parts_are_installed_and_a_restore_is_not_forgotten() {
     server.stop().await;
 }
 
+#[tokio::test]
+async fn second_storage_cluster_is_not_added_in_a_rolling_update() {
+    if !cli::is_here().await {
+        return;
+    }
+    kubectl_here!(kubectl, server);
+    let chart = chart();
+    let chart = chart.to_str().unwrap();
+    good(run(&server, &["install", "pintle", chart, "--set=certificates.source=secrets"]).await);
+
+    let upgrade = ["upgrade", "pintle", chart, "--reuse-values", "--no-hooks", "--set=events.enabled=true"];
+    fails(&run(&server, &upgrade).await, "stop the API servers with apiserver.replicas=0");
+
+    let state = "get configmap pintle-events -o jsonpath={.data.ETCD_INITIAL_CLUSTER_STATE}";
+    for (replicas, expected) in
+        [("--set=apiserver.replicas=0", "new"), ("--set=apiserver.replicas=2", "existing")]
+    {
+        good(run(&server, &[&upgrade[..], &[replicas]].concat()).await);
+        assert_eq!(kubectl.run(state).await.good(), expected);
+    }
+    server.stop().await;
+}
+
 async fn run(server: &Server, words: &[&str]) -> Ended {
     let mut command = cli::command(words);
     command.env("KUBECONFIG", server.kubeconfig());

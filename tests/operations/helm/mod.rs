@@ -9,6 +9,7 @@ mod cluster;
 mod compatibility;
 mod controllers;
 mod encryption;
+mod events;
 mod installation;
 mod notes;
 mod options;

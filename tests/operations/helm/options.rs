@@ -86,9 +86,10 @@ async fn network_policies_allow_the_connections_of_the_release() {
     assert_eq!(allowed(&objects, "pintle-apiserver", "https"), ["controller-manager", "scheduler"]);
     assert_eq!(
         allowed(&objects, "pintle-storage", "client"),
-        ["apiserver", "backup", "health-check", "storage"]
+        ["apiserver", "backup", "events", "health-check", "storage"]
     );
     assert_eq!(allowed(&objects, "pintle-storage", "peer"), ["storage"]);
+    assert_eq!(allowed(&objects, "pintle-events", "peer"), ["events"]);
     for policy in objects.iter().filter(|object| object.kind() == "NetworkPolicy") {
         let is_open = |rule: &Value| rule.items_at(&["from"]).is_empty();
         assert!(!policy.items_at(&["spec", "ingress"]).iter().any(is_open), "{}", policy.name());

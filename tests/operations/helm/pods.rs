@@ -18,7 +18,7 @@ use std::process::Command;
 /// the API server's Service.
 const ADDRESSES: &str = concat!(
     r"(?:0\.0\.0\.0|127\.0\.0\.1",
-    r"|(?<member>[-a-z0-9]+)\.pintle-storage\.default\.svc\.[.a-z]+",
+    r"|(?<member>[-a-z0-9]+)\.pintle-(?:storage|events)\.default\.svc\.[.a-z]+",
     r"|pintle-(?<service>apiserver)\.default\.svc",
     r"):(?<port>\d+)",
 );

@@ -49,8 +49,12 @@ const VALUES: [&[&str]; 7] = [
 ];
 
 /// Pods, by the kind of their owner and the end of its name.
-const PODS: [(&str, &str); 3] =
-    [("StatefulSet", "-storage"), ("Deployment", "-apiserver"), ("Job", "-storage-health")];
+const PODS: [(&str, &str); 4] = [
+    ("StatefulSet", "-storage"),
+    ("StatefulSet", "-events"),
+    ("Deployment", "-apiserver"),
+    ("Job", "-storage-health"),
+];
 
 #[tokio::test]
 async fn program_accepts_the_rendered_command_lines() {

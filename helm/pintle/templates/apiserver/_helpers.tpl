@@ -34,3 +34,14 @@ installations from before this Secret don't have it. So unless cert-manager crea
 {{- if or (eq .Values.certificates.source "cert-manager") .Values.certificates.secrets.frontProxyClient }}true{{ end }}
 {{- end }}
 {{- end }}
+
+{{/* Fails if an upgrade adds or removes the second storage cluster in a rolling update. Old and new servers would have
+different Leases, so each controller could have two leaders. */}}
+{{- define "pintle.apiserver.checkStorageSwitch" -}}
+{{- $installed := lookup "apps/v1" "Deployment" .Release.Namespace (printf "%s-apiserver" (include "pintle.fullname" .)) }}
+{{- $hadEvents := include "pintle.storage.isInstalled" (list . "events") }}
+{{- $changes := ne (empty $hadEvents) (empty (.Values.events).enabled) }}
+{{- if and $changes ($installed.spec).replicas .Values.apiserver.replicas }}
+{{- fail "events.enabled: to change it, stop the API servers with apiserver.replicas=0, and move the Events and Leases (docs/helm-second-storage.md)" }}
+{{- end }}
+{{- end }}

@@ -44,6 +44,14 @@
   "requestheader-username-headers" "X-Remote-User"
 ) }}
 {{- end }}
+{{- include "pintle.apiserver.checkStorageSwitch" . }}
+{{- $readyz := "/readyz" }}
+{{- if (.Values.events).enabled }}
+{{- $urls := include "pintle.storage.urls" (list . "events") | replace "," ";" }}
+{{- $_ := set $flags "etcd-servers-overrides" (printf "/events#%s,coordination.k8s.io/leases#%s" $urls $urls) }}
+{{- /* All servers would be unready at once, although they can serve all other resources. */}}
+{{- $readyz = "/readyz?exclude=etcd-override-0&exclude=etcd-override-readiness-0" }}
+{{- end }}
 {{- $encryption := $apiserver.encryption | default dict }}
 {{- if $encryption.secretName }}
 {{- $_ := set $flags "encryption-provider-config" "/etc/pintle/encryption/config" }}
@@ -115,7 +123,7 @@ spec:
             timeoutSeconds: 15
             failureThreshold: 8
           readinessProbe:
-            httpGet: {path: /readyz, port: https, scheme: HTTPS}
+            httpGet: {path: {{ quote $readyz }}, port: https, scheme: HTTPS}
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 3

@@ -1,7 +1,7 @@
 {{- if (.Values.backup).enabled }}
 {{- include "pintle.requireDefaults" (list . "backup" "schedule" "timeZone" "keep" "timeoutSeconds") }}
 {{- $backup := .Values.backup }}
-{{- $values := merge (pick $backup "resources" "podLabels" "podAnnotations") (include "pintle.storage.jobValues" . | fromYaml) }}
+{{- $values := merge (pick $backup "resources" "podLabels" "podAnnotations") (include "pintle.storage.jobValues" (list . "storage") | fromYaml) }}
 {{- $pod := dict "root" . "component" "backup" "values" $values }}
 {{- $certificates := dict "storageClient" (list "tls.crt" "tls.key" "ca.crt") }}
 apiVersion: batch/v1

@@ -5,7 +5,7 @@
 {{- fail (printf "backup.restore.count: set it to %d, or the members start with their data from before that restore; if you want that, first lower the count in the ConfigMap %s" $installed $name) }}
 {{- end }}
 {{- if and (gt $count $installed) (not (include "pintle.isRestoring" .)) }}
-{{- if lookup "apps/v1" "StatefulSet" .Release.Namespace (printf "%s-storage" (include "pintle.fullname" .)) }}
+{{- if include "pintle.storage.isInstalled" (list . "storage") }}
 {{- fail "backup.restore.file: name the backup to restore, or the members start without data, because backup.restore.count was raised" }}
 {{- end }}
 {{- end }}

@@ -6,8 +6,9 @@
 {{- if not $restore.count }}
 {{- fail "backup.restore.count: set it to 1 for the first restore, and raise it for each later one" }}
 {{- end }}
+{{- $cluster := list . "storage" }}
 {{- $name := include "pintle.fullname" . }}
-{{- $values := merge (pick .Values.storage "resources") (include "pintle.storage.jobValues" . | fromYaml) }}
+{{- $values := merge (pick .Values.storage "resources") (include "pintle.storage.jobValues" $cluster | fromYaml) }}
 {{- $pod := dict "root" . "component" "restore" "values" $values }}
 {{- /* More than the sum of all earlier increases, so that revisions never decrease, whichever backup is restored. */}}
 {{- $increase := 1000000000 }}
@@ -18,8 +19,8 @@
 {{- $member := printf "%s-storage-%d" $name . }}
 {{- $flags := dict
   "name" $member
-  "initial-advertise-peer-urls" (printf "https://%s.%s:2380" $member (include "pintle.storage.host" $))
-  "initial-cluster" (include "pintle.storage.members" $)
+  "initial-advertise-peer-urls" (printf "https://%s.%s:2380" $member (include "pintle.storage.host" $cluster))
+  "initial-cluster" (include "pintle.storage.members" $cluster)
   "bump-revision" $increase
 }}
 ---
@@ -45,7 +46,7 @@ spec:
           command: [pintle, ctl, snapshot, restore]
           args:
             - {{ include "pintle.backup.directory" $ }}/{{ $restore.file }}
-            {{- include "pintle.flags" (list $flags (include "pintle.storage.identity" $ | fromYaml)) | trim | nindent 12 }}
+            {{- include "pintle.flags" (list $flags (include "pintle.storage.identity" $cluster | fromYaml)) | trim | nindent 12 }}
           volumeMounts:
             - name: backups
               mountPath: /backups

@@ -28,23 +28,23 @@ spec:
         - targetLabel: job
           replacement: {{ include "pintle.job" (list $ "apiserver") }}{{ $suffix }}
     {{- end }}
-{{- if .Values.storage.enabled }}
+{{- range include "pintle.storage.clusters" . | fromYamlArray }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  name: {{ $name }}-storage
+  name: {{ $name }}-{{ . }}
   labels:
-    {{- include "pintle.labels" (list . "storage" .Values.monitoring.serviceMonitor.labels) | nindent 4 }}
+    {{- include "pintle.labels" (list $ . $.Values.monitoring.serviceMonitor.labels) | nindent 4 }}
 spec:
   selector:
     matchLabels:
-      {{- include "pintle.selector" (list . "storage") | nindent 6 }}
+      {{- include "pintle.selector" (list $ .) | nindent 6 }}
   endpoints:
     - port: metrics
-      interval: {{ .Values.monitoring.serviceMonitor.interval }}
+      interval: {{ $.Values.monitoring.serviceMonitor.interval }}
       relabelings:
         - targetLabel: job
-          replacement: {{ include "pintle.job" (list . "storage") }}
+          replacement: {{ include "pintle.job" (list $ "storage") }}
 {{- end }}
 {{- end }}

@@ -1,19 +1,61 @@
-{{/* Host name of the storage members; the name of a pod and a dot before it name one member. */}}
-{{- define "pintle.storage.host" -}}
-{{ include "pintle.fullname" . }}-storage.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{/*
+A release has up to two storage clusters: "storage", and "events" for Events and Leases. Each name is that of a section of the
+values, of a component, and of a Secret. Unless a comment names other arguments, a template takes (list . "storage").
+*/}}
+
+{{/* Names of the enabled clusters, as a list. Argument: root. */}}
+{{- define "pintle.storage.clusters" -}}
+{{- $clusters := list }}
+{{- if .Values.storage.enabled }}
+{{- $clusters = append $clusters "storage" }}
+{{- end }}
+{{- if (.Values.events).enabled }}
+{{- if not .Values.storage.enabled }}
+{{- fail "events.enabled: it needs storage.enabled; for servers outside this chart, set apiserver.extraArgs.etcd-servers-overrides" }}
+{{- end }}
+{{- include "pintle.requireDefaults" (list . "events" "replicas" "initialClusterState" "volume") }}
+{{- $clusters = append $clusters "events" }}
+{{- end }}
+{{- toYaml $clusters }}
 {{- end }}
 
-{{/* Client URLs of the storage, separated by commas. */}}
+{{/* Values of a cluster, as a map. Those that `events` lacks come from `storage`. */}}
+{{- define "pintle.storage.values" -}}
+{{- $values := (first .).Values }}
+{{- include "pintle.union" (list $values.storage (get $values (last .))) }}
+{{- end }}
+
+{{/* Those values that also apply to Jobs, as a map. */}}
+{{- define "pintle.storage.jobValues" -}}
+{{- pick (include "pintle.storage.values" . | fromYaml) "imageTag" "imageDigest" "nodeSelector" "tolerations" "priorityClassName" | toYaml }}
+{{- end }}
+
+{{/* Name of a cluster's objects. */}}
+{{- define "pintle.storage.name" -}}
+{{ include "pintle.fullname" (first .) }}-{{ last . }}
+{{- end }}
+
+{{/* Host name of the members; the name of a pod and a dot before it name one member. */}}
+{{- define "pintle.storage.host" -}}
+{{ include "pintle.storage.name" . }}.{{ (first .).Release.Namespace }}.svc.{{ (first .).Values.clusterDomain }}
+{{- end }}
+
+{{/* Client URLs of the members, separated by commas. */}}
+{{- define "pintle.storage.urls" -}}
+{{- $urls := list }}
+{{- range until (int (get (first .).Values (last .)).replicas) }}
+{{- $urls = append $urls (printf "https://%s-%d.%s:2379" (include "pintle.storage.name" $) . (include "pintle.storage.host" $)) }}
+{{- end }}
+{{- join "," $urls }}
+{{- end }}
+
+{{/* Client URLs of the main storage, also if it is outside this chart. Argument: root. */}}
 {{- define "pintle.storage.endpoints" -}}
 {{- if .Values.storage.enabled }}
 {{- if .Values.apiserver.etcdServers }}
 {{- fail "apiserver.etcdServers: set storage.enabled to false, because the API servers use either the storage of this chart or these servers" }}
 {{- end }}
-{{- $urls := list }}
-{{- range until (int .Values.storage.replicas) }}
-{{- $urls = append $urls (printf "https://%s-storage-%d.%s:2379" (include "pintle.fullname" $) . (include "pintle.storage.host" $)) }}
-{{- end }}
-{{- join "," $urls }}
+{{- include "pintle.storage.urls" (list . "storage") }}
 {{- else }}
 {{- join "," .Values.apiserver.etcdServers | required "apiserver.etcdServers: list the client URLs of your etcd, because storage.enabled is false" }}
 {{- end }}
@@ -22,30 +64,44 @@
 {{/* Names and peer URLs of all members, for --initial-cluster. */}}
 {{- define "pintle.storage.members" -}}
 {{- $members := list }}
-{{- range until (int .Values.storage.replicas) }}
-{{- $pod := printf "%s-storage-%d" (include "pintle.fullname" $) . }}
+{{- range until (int (get (first .).Values (last .)).replicas) }}
+{{- $pod := printf "%s-%d" (include "pintle.storage.name" $) . }}
 {{- $members = append $members (printf "%s=https://%s.%s:2380" $pod $pod (include "pintle.storage.host" $)) }}
 {{- end }}
 {{- join "," $members }}
 {{- end }}
 
-{{/* Flags that say which data a member has, as a map. A restore makes a new cluster, which needs a new token, and leaves
-the old data in its directory. */}}
+{{/* Not empty if the release has this cluster already. `helm template` can't know that. */}}
+{{- define "pintle.storage.isInstalled" -}}
+{{- if lookup "apps/v1" "StatefulSet" (first .).Release.Namespace (include "pintle.storage.name" .) }}true{{ end }}
+{{- end }}
+
+{{/* State of the cluster for members with an empty volume: new or existing. An upgrade can add the second cluster. */}}
+{{- define "pintle.storage.state" -}}
+{{- $root := first . }}
+{{- if eq (last .) "events" }}
+{{- $root.Values.events.initialClusterState | default (include "pintle.storage.isInstalled" . | empty | ternary "new" "existing") }}
+{{- else if (($root.Values.backup).restore).count }}
+{{- "existing" }}
+{{- else }}
+{{- $root.Values.storage.initialClusterState | default (ternary "existing" "new" $root.Release.IsUpgrade) }}
+{{- end }}
+{{- end }}
+
+{{/* Flags that say which data a member has, as a map. A restore makes a new main cluster, which needs a new token, and
+leaves the old data in its directory. */}}
 {{- define "pintle.storage.identity" -}}
+{{- $root := first . }}
+{{- $count := (($root.Values.backup).restore).count | int }}
 {{- $suffix := "" }}
-{{- with ((.Values.backup).restore).count }}
-{{- $suffix = printf "-%d" (int .) }}
+{{- if and $count (eq (last .) "storage") }}
+{{- $suffix = printf "-%d" $count }}
 {{- end }}
 {{- include "pintle.union" (list
   (dict
     "data-dir" (printf "/var/lib/pintle/data%s" $suffix)
-    "initial-cluster-token" (printf "%s.%s%s" (include "pintle.fullname" .) .Release.Namespace $suffix))
-  (pick (.Values.storage.extraArgs | default dict) "data-dir" "initial-cluster-token")) }}
-{{- end }}
-
-{{/* Values of the storage that also apply to Jobs, as a map. */}}
-{{- define "pintle.storage.jobValues" -}}
-{{- pick .Values.storage "imageTag" "imageDigest" "nodeSelector" "tolerations" "priorityClassName" | toYaml }}
+    "initial-cluster-token" (printf "%s.%s%s" (include "pintle.fullname" $root) $root.Release.Namespace $suffix))
+  (pick ((include "pintle.storage.values" . | fromYaml).extraArgs | default dict) "data-dir" "initial-cluster-token")) }}
 {{- end }}
 
 {{/* Variables for `pintle ctl`. Arguments: client URLs, directory with the certificates. */}}

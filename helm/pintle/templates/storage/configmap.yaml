@@ -1,17 +1,15 @@
-{{- if .Values.storage.enabled }}
+{{- range $component := include "pintle.storage.clusters" . | fromYamlArray }}
+{{- $cluster := list $ $component }}
+---
 # Members with an empty volume read this. All others know the cluster from their volume, and ignore it.
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ include "pintle.fullname" . }}-storage
+  name: {{ include "pintle.storage.name" $cluster }}
   labels:
-    {{- include "pintle.labels" (list . "storage") | nindent 4 }}
+    {{- include "pintle.labels" $cluster | nindent 4 }}
 data:
-  ETCD_INITIAL_CLUSTER: {{ include "pintle.storage.members" . | quote }}
+  ETCD_INITIAL_CLUSTER: {{ include "pintle.storage.members" $cluster | quote }}
   # After the installation, an emptied member must join the others, and never begin a new cluster.
-  {{- if ((.Values.backup).restore).count }}
-  ETCD_INITIAL_CLUSTER_STATE: existing
-  {{- else }}
-  ETCD_INITIAL_CLUSTER_STATE: {{ .Values.storage.initialClusterState | default (ternary "existing" "new" .Release.IsUpgrade) }}
-  {{- end }}
+  ETCD_INITIAL_CLUSTER_STATE: {{ include "pintle.storage.state" $cluster }}
 {{- end }}

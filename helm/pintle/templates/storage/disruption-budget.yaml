@@ -1,13 +1,15 @@
-{{- if .Values.storage.enabled }}
+{{- range $component := include "pintle.storage.clusters" . | fromYamlArray }}
+{{- $cluster := list $ $component }}
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ include "pintle.fullname" . }}-storage
+  name: {{ include "pintle.storage.name" $cluster }}
   labels:
-    {{- include "pintle.labels" (list . "storage") | nindent 4 }}
+    {{- include "pintle.labels" $cluster | nindent 4 }}
 spec:
   maxUnavailable: 1
   selector:
     matchLabels:
-      {{- include "pintle.selector" (list . "storage") | nindent 6 }}
+      {{- include "pintle.selector" $cluster | nindent 6 }}
 {{- end }}

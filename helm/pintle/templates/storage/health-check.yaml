@@ -1,17 +1,25 @@
-{{- if and .Values.storage.enabled (not (include "pintle.isRestoring" .)) }}
+{{- if not (include "pintle.isRestoring" .) }}
+{{- range $component := include "pintle.storage.clusters" . | fromYamlArray }}
+{{- $cluster := list $ $component }}
 {{- $tls := "/etc/pintle/tls/storage-client" }}
 {{- $certificates := dict "storageClient" (list "tls.crt" "tls.key" "ca.crt") }}
-{{- $pod := dict "root" . "component" "health-check" "values" (include "pintle.storage.jobValues" . | fromYaml) }}
+{{- $pod := dict "root" $ "component" "health-check" "values" (include "pintle.storage.jobValues" $cluster | fromYaml) }}
+---
 # A rolling update restarts members although others are down, and can so lose the majority. This check stops an upgrade
 # unless all members are healthy; `helm upgrade --no-hooks` skips it. `helm test` runs it, too.
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ include "pintle.fullname" . }}-storage-health
+  name: {{ include "pintle.storage.name" $cluster }}-health
   labels:
-    {{- include "pintle.labels" (list . "health-check") | nindent 4 }}
+    {{- include "pintle.labels" (list $ "health-check") | nindent 4 }}
   annotations:
+    {{- if and (eq $component "events") (eq (include "pintle.storage.state" $cluster) "new") }}
+    # This upgrade creates the members.
+    helm.sh/hook: test
+    {{- else }}
     helm.sh/hook: pre-upgrade,test
+    {{- end }}
     # A failed Job is kept until the next one, for its log.
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
@@ -30,9 +38,10 @@ spec:
           command: [pintle, ctl]
           args: [endpoint, health, --cluster]
           env:
-            {{- include "pintle.ctl.env" (list (include "pintle.storage.endpoints" .) $tls) | nindent 12 }}
+            {{- include "pintle.ctl.env" (list (include "pintle.storage.urls" $cluster) $tls) | nindent 12 }}
           volumeMounts:
             {{- include "pintle.certificates.mounts" $certificates | trim | nindent 12 }}
       volumes:
-        {{- include "pintle.certificates.volumes" (list . $certificates) | trim | nindent 8 }}
+        {{- include "pintle.certificates.volumes" (list $ $certificates) | trim | nindent 8 }}
+{{- end }}
 {{- end }}

@@ -1,17 +1,19 @@
-{{- if .Values.storage.enabled }}
+{{- range $component := include "pintle.storage.clusters" . | fromYamlArray }}
+{{- $cluster := list $ $component }}
+---
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ include "pintle.fullname" . }}-storage
+  name: {{ include "pintle.storage.name" $cluster }}
   labels:
-    {{- include "pintle.labels" (list . "storage") | nindent 4 }}
+    {{- include "pintle.labels" $cluster | nindent 4 }}
 spec:
   clusterIP: None
-  {{- include "pintle.ipFamilies" . | trim | nindent 2 }}
+  {{- include "pintle.ipFamilies" $ | trim | nindent 2 }}
   # Members must find each other before they are ready.
   publishNotReadyAddresses: true
   selector:
-    {{- include "pintle.selector" (list . "storage") | nindent 4 }}
+    {{- include "pintle.selector" $cluster | nindent 4 }}
   ports:
     - name: client
       port: 2379

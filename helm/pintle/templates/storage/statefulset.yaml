@@ -1,9 +1,12 @@
-{{- if .Values.storage.enabled }}
-{{- $host := include "pintle.storage.host" . }}
-{{- $tls := "/etc/pintle/tls/storage" }}
-{{- $certificates := dict "storage" (list "tls.crt" "tls.key" "ca.crt") }}
-{{- $any := include "pintle.usesIPv6" . | empty | ternary "0.0.0.0" "[::]" }}
-{{- $pod := dict "root" . "component" "storage" "values" .Values.storage }}
+{{- range $component := include "pintle.storage.clusters" . | fromYamlArray }}
+{{- $cluster := list $ $component }}
+{{- $values := include "pintle.storage.values" $cluster | fromYaml }}
+{{- $isStopped := and (eq $component "storage") (include "pintle.isRestoring" $) }}
+{{- $host := include "pintle.storage.host" $cluster }}
+{{- $tls := printf "/etc/pintle/tls/%s" $component }}
+{{- $certificates := dict $component (list "tls.crt" "tls.key" "ca.crt") }}
+{{- $any := include "pintle.usesIPv6" $ | empty | ternary "0.0.0.0" "[::]" }}
+{{- $pod := dict "root" $ "component" $component "values" $values }}
 {{- $flags := dict
   "name" "$(POD_NAME)"
   "listen-client-urls" (printf "https://%s:2379" $any)
@@ -21,16 +24,17 @@
   "peer-client-cert-auth" true
   "peer-cert-allowed-hostname" $host
 }}
-{{- $flags = merge $flags (include "pintle.storage.identity" . | fromYaml) }}
+{{- $flags = merge $flags (include "pintle.storage.identity" $cluster | fromYaml) }}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ include "pintle.fullname" . }}-storage
+  name: {{ include "pintle.storage.name" $cluster }}
   labels:
-    {{- include "pintle.labels" (list . "storage") | nindent 4 }}
+    {{- include "pintle.labels" $cluster | nindent 4 }}
 spec:
-  serviceName: {{ include "pintle.fullname" . }}-storage
-  replicas: {{ if include "pintle.isRestoring" . }}0{{ else }}{{ .Values.storage.replicas }}{{ end }}
+  serviceName: {{ include "pintle.storage.name" $cluster }}
+  replicas: {{ if $isStopped }}0{{ else }}{{ $values.replicas }}{{ end }}
   # Members need each other to become ready.
   podManagementPolicy: Parallel
   updateStrategy:
@@ -40,7 +44,7 @@ spec:
     whenScaled: Retain
   selector:
     matchLabels:
-      {{- include "pintle.selector" (list . "storage") | nindent 6 }}
+      {{- include "pintle.selector" $cluster | nindent 6 }}
   template:
     metadata:
       {{- include "pintle.pod.metadata" $pod | nindent 6 }}
@@ -54,7 +58,7 @@ spec:
           {{- include "pintle.container" $pod | nindent 10 }}
           command: [pintle, storage]
           args:
-            {{- include "pintle.flags" (list $flags .Values.storage.extraArgs) | trim | nindent 12 }}
+            {{- include "pintle.flags" (list $flags $values.extraArgs) | trim | nindent 12 }}
           env:
             - name: POD_NAME
               valueFrom:
@@ -62,10 +66,10 @@ spec:
                   fieldPath: metadata.name
             # For `kubectl exec POD -- pintle ctl member list`.
             {{- include "pintle.ctl.env" (list "https://127.0.0.1:2379" $tls) | nindent 12 }}
-            {{- include "pintle.extra" .Values.storage.extraEnv | nindent 12 }}
+            {{- include "pintle.extra" $values.extraEnv | nindent 12 }}
           envFrom:
             - configMapRef:
-                name: {{ include "pintle.fullname" . }}-storage
+                name: {{ include "pintle.storage.name" $cluster }}
           ports:
             - name: client
               containerPort: 2379
@@ -95,22 +99,22 @@ spec:
             - name: data
               mountPath: /var/lib/pintle
             {{- include "pintle.certificates.mounts" $certificates | trim | nindent 12 }}
-            {{- include "pintle.extra" .Values.storage.extraVolumeMounts | nindent 12 }}
+            {{- include "pintle.extra" $values.extraVolumeMounts | nindent 12 }}
       volumes:
-        {{- include "pintle.certificates.volumes" (list . $certificates) | trim | nindent 8 }}
-        {{- include "pintle.extra" .Values.storage.extraVolumes | nindent 8 }}
+        {{- include "pintle.certificates.volumes" (list $ $certificates) | trim | nindent 8 }}
+        {{- include "pintle.extra" $values.extraVolumes | nindent 8 }}
   volumeClaimTemplates:
     - metadata:
         name: data
         # Can't be changed later, so it has no version and no common labels.
         labels:
-          {{- include "pintle.selector" (list . "storage") | nindent 10 }}
+          {{- include "pintle.selector" $cluster | nindent 10 }}
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with .Values.storage.volume.storageClassName }}
+        {{- with $values.volume.storageClassName }}
         storageClassName: {{ . }}
         {{- end }}
         resources:
           requests:
-            storage: {{ .Values.storage.volume.size }}
+            storage: {{ $values.volume.size }}
 {{- end }}

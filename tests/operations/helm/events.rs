@@ -1,0 +1,56 @@
+//! The second storage cluster, for Events and Leases.
+
+use super::cli;
+use super::release::{Cluster, MEMBERS, TIMEOUT};
+use pintle_tests::member::good;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+const EVENTS: &str = "pintle-events-0";
+const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/default/leases";
+const ONE_MEMBER_EACH: &str = "--set=storage.replicas=1,events.replicas=1";
+
+/// The steps of docs/helm-second-storage.md.
+#[tokio::test]
+async fn upgrade_adds_the_cluster_and_its_outage_leaves_servers_ready() {
+    if !cli::is_here().await {
+        return;
+    }
+    let mut cluster = Cluster::new().await;
+    let no_delay = "--set=apiserver.shutdownDelaySeconds=0,apiserver.shutdownWatchSeconds=0";
+    cluster.render(&[ONE_MEMBER_EACH, no_delay]).await;
+    cluster.start(&[MEMBERS[0], "apiserver"]);
+    cluster.ready(&[MEMBERS[0], "apiserver"]).await;
+    assert_eq!(cluster.send("POST", LEASES, r#"{"metadata": {"name": "moved"}}"#).await.status, 201);
+
+    cluster.stop(&["apiserver"]).await;
+    cluster.render(&[ONE_MEMBER_EACH, "--is-upgrade", "--set=events.enabled=true"]).await;
+    cluster.start(&[EVENTS]);
+    cluster.ready(&[EVENTS]).await;
+
+    let to = "--to=https://pintle-events-0.pintle-events.default.svc.cluster.local:2379";
+    let deadline = Instant::now() + TIMEOUT;
+    loop {
+        let moved = cluster.ctl(&["move-resources", to, "/events", "coordination.k8s.io/leases"]).await;
+        // A key of the stopped server may have to expire.
+        if !moved.stderr.contains("an API server is running") {
+            good(moved);
+            break;
+        }
+        assert!(Instant::now() < deadline, "{moved:?}");
+        sleep(Duration::from_secs(1)).await;
+    }
+
+    cluster.start(&["apiserver"]);
+    cluster.ready(&["apiserver"]).await;
+    assert_eq!(cluster.send("GET", &format!("{LEASES}/moved"), "").await.status, 200);
+    assert_eq!(good(cluster.ctl(&["get", "/registry/leases/", "--prefix", "--keys-only"]).await), "");
+
+    drop(cluster.running.remove(EVENTS));
+    let deadline = Instant::now() + TIMEOUT;
+    while cluster.send("GET", "/readyz", "").await.status == 200 {
+        assert!(Instant::now() < deadline, "the outage is not noticed");
+        sleep(Duration::from_millis(200)).await;
+    }
+    cluster.ready(&["apiserver"]).await;
+}
