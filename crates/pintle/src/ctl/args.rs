@@ -2,6 +2,7 @@
 
 use super::key_args::{DelArgs, GetArgs, LeaseCommand, PutArgs, WatchArgs};
 use super::print::Format;
+use super::rotate::SnapshotRotateArgs;
 use crate::flags::value::duration;
 use clap::{Args, Subcommand};
 use std::path::PathBuf;
@@ -242,6 +243,9 @@ pub(super) enum SnapshotCommand {
         #[arg(value_name = "FILE")]
         file: PathBuf,
     },
+    /// Save a snapshot under the current time in a directory, and delete the oldest ones there
+    #[command(after_help = "Example:\n  pintle ctl snapshot rotate /var/backups/pintle --keep 28")]
+    Rotate(SnapshotRotateArgs),
     /// Verify a backup, and print its status
     Status(SnapshotStatusArgs),
     /// Restore a backup or an etcd snapshot to the data directory of a new member

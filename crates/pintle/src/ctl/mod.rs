@@ -26,6 +26,7 @@ mod member;
 mod move_leader;
 mod print;
 mod progress;
+mod rotate;
 mod scratch_dir;
 mod snapshot;
 mod watch;
@@ -99,6 +100,7 @@ async fn run_command(
         CtlCommand::Lease(command) => lease::run(cluster, *command, format).await,
         CtlCommand::Compact(args) => compaction::compact(cluster, args, format).await,
         CtlCommand::Snapshot(SnapshotCommand::Save { file }) => snapshot::save(cluster, file).await,
+        CtlCommand::Snapshot(SnapshotCommand::Rotate(args)) => rotate::run(cluster, args).await,
         CtlCommand::Alarm(AlarmCommand::List) => alarm::list(cluster, format).await,
         CtlCommand::Alarm(AlarmCommand::Disarm) => alarm::disarm(cluster, format).await,
         CtlCommand::Defrag(all) => defrag::defrag(cluster, *all).await,
