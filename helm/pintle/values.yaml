@@ -5,6 +5,8 @@ image:
   repository: pintle
   # Default: the version of the chart.
   tag: ""
+  # sha256:... It decides which image runs, whatever the tag.
+  digest: ""
   pullPolicy: IfNotPresent
 
 # Secrets with the credentials of the registry: [{name: registry}].
@@ -13,8 +15,17 @@ imagePullSecrets: []
 # Prefix of all names. Default: the name of the release, followed by -pintle unless it contains pintle.
 fullnameOverride: ""
 
+# Labels of all objects and pods. A change restarts the pods.
+commonLabels: {}
+
 # DNS domain of the cluster in which the chart is installed.
 clusterDomain: cluster.local
+
+# IP families of the Services, in the cluster in which the chart is installed. Set one of them if it uses IPv6.
+# SingleStack, PreferDualStack or RequireDualStack.
+ipFamilyPolicy: ""
+# The primary family first: [IPv6] or [IPv4, IPv6].
+ipFamilies: []
 
 certificates:
   # cert-manager: the chart creates the CAs and certificates with cert-manager, which must be installed.
@@ -22,7 +33,8 @@ certificates:
   source: cert-manager
   # Names of the Secrets. Default: the prefix of all names, followed by the suffix in the comment.
   secrets:
-    # -ca: CA that signs the certificates of clients. Key: ca.crt.
+    # -ca: CA that signs the certificates of clients. Key: ca.crt; for controllerManager.signCertificates also
+    # tls.crt and tls.key.
     ca: ""
     # -apiserver: serving certificate of the API servers. Keys: tls.crt, tls.key.
     apiserver: ""
@@ -30,10 +42,20 @@ certificates:
     serviceAccount: ""
     # -kubelet-client: client certificate of the API servers for kubelets. Keys: tls.crt, tls.key.
     kubeletClient: ""
+    # -front-proxy-client: client certificate of the API servers for extension API servers, such as metrics-server, with the
+    # common name front-proxy-client and a CA of its own. Keys: tls.crt, tls.key, ca.crt.
+    # With `source: secrets` it has no default name, and is used only if you set one.
+    frontProxyClient: ""
     # -storage: certificate of the storage members, for clients and for each other. Keys: tls.crt, tls.key, ca.crt.
     storage: ""
+    # -events: the same for the members of the second storage cluster, from the same CA.
+    events: ""
     # -storage-client: client certificate of the API servers for the storage. Keys: tls.crt, tls.key, ca.crt.
     storageClient: ""
+    # -controller-manager: client certificate of the user system:kube-controller-manager. Keys: tls.crt, tls.key.
+    controllerManager: ""
+    # -scheduler: client certificate of the user system:kube-scheduler. Keys: tls.crt, tls.key.
+    scheduler: ""
     # -monitoring: client certificate of Prometheus, in the group system:monitoring. Keys: tls.crt, tls.key, ca.crt.
     monitoring: ""
 
@@ -44,8 +66,9 @@ storage:
   # Number of members: 1, 3 or 5. Change it by one, after `pintle ctl member add --learner` or `pintle ctl member remove`
   # (docs/helm.md).
   replicas: 3
-  # Tag of the storage members' image if it differs from image.tag, for upgrades of storage before the API servers.
+  # Image of the storage members, for upgrades of storage before the API servers. With one of these, image.digest is not used.
   imageTag: ""
+  imageDigest: ""
   # State of the cluster for members with an empty volume: new or existing. Default: new at the installation, existing at
   # each upgrade. Set it to `existing` after the first installation if your tool renders the chart with `helm template`.
   initialClusterState: ""
@@ -58,6 +81,10 @@ storage:
   # Flags of `pintle storage`, without dashes. They replace those of the chart. A list repeats the flag.
   # Example: {quota-backend-bytes: 8589934592, auto-compaction-retention: 5m}
   extraArgs: {}
+  # More variables, volumes and mounts, as in the spec of a pod.
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
   resources:
     requests:
       cpu: 250m
@@ -68,11 +95,23 @@ storage:
   podAnnotations: {}
   podLabels: {}
 
+# Second storage cluster, for Events and Leases, which get most writes. To change `enabled` in a release that exists, follow
+# docs/helm-second-storage.md. Any value of `storage` may be set here; the others are taken from there.
+events:
+  enabled: false
+  replicas: 3
+  # Default: new when these members are added, existing afterwards. With `helm template`, set it as for `storage`.
+  initialClusterState: ""
+  volume:
+    size: 10Gi
+    storageClassName: ""
+
 # API servers.
 apiserver:
   replicas: 2
-  # Tag of the API servers' image if it differs from image.tag.
+  # Image of the API servers. With one of these, image.digest is not used.
   imageTag: ""
+  imageDigest: ""
   # Client URLs of an etcd or storage cluster outside this chart: [https://10.0.0.1:2379]. Needs storage.enabled=false.
   etcdServers: []
   # Port of the API servers, of their Service, and of the endpoints of the Service `kubernetes`.
@@ -82,13 +121,17 @@ apiserver:
   advertiseAddress: ""
   # More host names and IP addresses for the serving certificate of cert-manager.
   certSANs: []
-  # Range of the ClusterIPs in the new cluster.
+  # Range of the ClusterIPs in the new cluster. For dual stack two, the primary first: 10.96.0.0/12,fd00:10:96::/112
   serviceClusterIPRange: 10.96.0.0/12
   # Issuer of service account tokens. Usually the address of the API servers inside the new cluster.
   serviceAccountIssuer: https://kubernetes.default.svc.cluster.local
   service:
-    # ClusterIP or LoadBalancer. The load balancer must forward TCP connections unchanged.
+    # ClusterIP, NodePort or LoadBalancer. The load balancer must forward TCP connections unchanged.
     type: ClusterIP
+    # Port on the nodes. Default: any free one. If advertiseAddress is that of a node, set apiserver.port to the same number.
+    nodePort: 0
+    # Local keeps the addresses of clients, for the audit log and for a NetworkPolicy. Default: Cluster.
+    externalTrafficPolicy: ""
     annotations: {}
     loadBalancerClass: ""
     # Client addresses that may connect: [192.0.2.0/24]. Default: all.
@@ -99,6 +142,12 @@ apiserver:
   shutdownWatchSeconds: 10
   # Timeout of requests other than watches and connections to pods.
   requestTimeoutSeconds: 60
+  # Encryption at rest (docs/helm.md). The keys are never values, because Helm stores and prints those.
+  encryption:
+    # Secret that you have created, with an EncryptionConfiguration. The servers read it again when it changes.
+    secretName: ""
+    # Key of the configuration in the Secret. Default: encryption.yaml.
+    key: ""
   # Files for flags, by name. They are mounted at /etc/pintle/config. Example for an audit log:
   #   configFiles:
   #     audit.yaml: |
@@ -112,6 +161,12 @@ apiserver:
   # Flags of `pintle apiserver`, without dashes. They replace those of the chart. A list repeats the flag.
   # In a cluster without kube-controller-manager: {controllers: true}
   extraArgs: {}
+  # More variables, volumes and mounts, as in the spec of a pod.
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
+  # More containers in each pod, such as a KMS plugin or a collector of the audit log.
+  extraContainers: []
   # Whether API servers must run on different nodes: required or preferred.
   antiAffinity: preferred
   resources:
@@ -123,6 +178,97 @@ apiserver:
   priorityClassName: ""
   podAnnotations: {}
   podLabels: {}
+
+# The stock kube-controller-manager, for the new cluster.
+controllerManager:
+  enabled: false
+  image:
+    repository: registry.k8s.io/kube-controller-manager
+    tag: v1.36.2
+    digest: ""
+  # One is the leader; the others wait.
+  replicas: 2
+  # Whether it gets the key of the CA, to sign the certificates of kubelets.
+  signCertificates: true
+  # Range of pod IPs, from which it gives each node a part: 10.244.0.0/16. For dual stack two. Default: it gives none.
+  clusterCIDR: ""
+  # The others as for the API servers.
+  configFiles: {}
+  extraArgs: {}
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
+  antiAffinity: preferred
+  resources:
+    requests:
+      cpu: 200m
+      memory: 256Mi
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+  podAnnotations: {}
+  podLabels: {}
+
+# The stock kube-scheduler, for the new cluster.
+scheduler:
+  enabled: false
+  image:
+    repository: registry.k8s.io/kube-scheduler
+    tag: v1.36.2
+    digest: ""
+  # One is the leader; the others wait.
+  replicas: 2
+  # The others as for the API servers.
+  configFiles: {}
+  extraArgs: {}
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
+  antiAffinity: preferred
+  resources:
+    requests:
+      cpu: 100m
+      memory: 128Mi
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+  podAnnotations: {}
+  podLabels: {}
+
+# Scheduled backups of the storage, also of that in apiserver.etcdServers (docs/helm-backup.md). The pods have the image,
+# nodeSelector, tolerations and priorityClassName of the storage members.
+backup:
+  enabled: false
+  # PersistentVolumeClaim that you have created for the backups. It needs space for one more than `keep`.
+  claimName: ""
+  schedule: "0 */6 * * *"
+  timeZone: Etc/UTC
+  # Number of backups that are kept.
+  keep: 28
+  # Time limit of one backup.
+  timeoutSeconds: 3600
+  resources:
+    requests:
+      cpu: 100m
+      memory: 128Mi
+  podAnnotations: {}
+  podLabels: {}
+  restore:
+    # Name of a backup in the claim. While it is set, the servers are stopped, and Jobs restore it.
+    file: ""
+    # Raise it by one for each restore, and never lower it: it selects the members' data directory.
+    count: 0
+
+# NetworkPolicies for incoming connections. Only pods of this release may then connect to the storage.
+# The lists have peers as in a NetworkPolicy: [{ipBlock: {cidr: 192.0.2.0/24}}].
+networkPolicy:
+  enabled: false
+  # Who may connect to the API servers, besides the controller manager and the scheduler. Include the nodes of the new
+  # cluster and Prometheus. Default: everybody.
+  apiserverFrom: []
+  # Who may read the metrics of the other pods. Default: all pods. Empty: nobody.
+  metricsFrom:
+    - namespaceSelector: {}
 
 # Objects for the Prometheus operator and Grafana. ServiceMonitors and rules need the operator's CRDs.
 monitoring:

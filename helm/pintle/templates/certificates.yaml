@@ -39,12 +39,26 @@ spec:
   {{- toYaml (index . 2) | nindent 2 }}
 {{- end }}
 
+{{- /* CA and its Issuer. Arguments: root, end of the Issuer's name, name of the Secret, common name. */}}
+{{- define "pintle.certificate.authority" }}
+{{- $root := index . 0 }}
+---
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata:
+  name: {{ include "pintle.fullname" $root }}-{{ index . 1 }}
+  labels:
+    {{- include "pintle.labels" (list $root "certificates") | nindent 4 }}
+spec:
+  ca:
+    secretName: {{ index . 2 }}
+{{- include "pintle.certificate.root" (list $root (index . 2) (dict
+  "commonName" (index . 3) "isCA" true "privateKey" (dict "algorithm" "ECDSA" "rotationPolicy" "Never"))) }}
+{{- end }}
+
 {{- if eq .Values.certificates.source "cert-manager" }}
 {{- $name := include "pintle.fullname" . }}
-{{- $ca := dict "isCA" true "privateKey" (dict "algorithm" "ECDSA" "rotationPolicy" "Never") }}
 {{- $client := dict "usages" (list "client auth") }}
-{{- /* The storage has its own CA: its clients can read and change everything. */}}
-{{- $storageCA := printf "%s-storage-ca" $name }}
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
@@ -53,17 +67,7 @@ metadata:
     {{- include "pintle.labels" (list . "certificates") | nindent 4 }}
 spec:
   selfSigned: {}
----
-apiVersion: cert-manager.io/v1
-kind: Issuer
-metadata:
-  name: {{ $name }}-ca
-  labels:
-    {{- include "pintle.labels" (list . "certificates") | nindent 4 }}
-spec:
-  ca:
-    secretName: {{ include "pintle.secret" (list . "ca") }}
-{{- include "pintle.certificate.root" (list . (include "pintle.secret" (list . "ca")) (merge (dict "commonName" "kubernetes-ca") $ca)) }}
+{{- include "pintle.certificate.authority" (list . "ca" (include "pintle.secret" (list . "ca")) "kubernetes-ca") }}
 {{- include "pintle.certificate.root" (list . (include "pintle.secret" (list . "serviceAccount")) (dict
   "commonName" "service-accounts" "privateKey" (dict "algorithm" "RSA" "size" 2048 "rotationPolicy" "Never"))) }}
 
@@ -88,27 +92,32 @@ spec:
   "commonName" "kube-apiserver-kubelet-client" "subject" (dict "organizations" (list "system:masters"))) $client)) }}
 {{- include "pintle.certificate" (list . "admin" "ca" (merge (dict
   "commonName" "kubernetes-admin" "subject" (dict "organizations" (list "system:masters"))) $client)) }}
+{{- if (.Values.controllerManager).enabled }}
+{{- include "pintle.certificate" (list . "controllerManager" "ca" (merge (dict "commonName" "system:kube-controller-manager") $client)) }}
+{{- end }}
+{{- if (.Values.scheduler).enabled }}
+{{- include "pintle.certificate" (list . "scheduler" "ca" (merge (dict "commonName" "system:kube-scheduler") $client)) }}
+{{- end }}
 {{- if .Values.monitoring.serviceMonitor.enabled }}
 {{- include "pintle.certificate" (list . "monitoring" "ca" (merge (dict
   "commonName" "prometheus" "subject" (dict "organizations" (list "system:monitoring"))) $client)) }}
 {{- end }}
 
+{{- if include "pintle.apiserver.usesFrontProxy" . }}
+{{- /* The front proxy has its own CA: its clients can act as any user. */}}
+{{- include "pintle.certificate.authority" (list . "front-proxy-ca" (printf "%s-front-proxy-ca" $name) "front-proxy-ca") }}
+{{- include "pintle.certificate" (list . "frontProxyClient" "front-proxy-ca" (merge (dict "commonName" "front-proxy-client") $client)) }}
+{{- end }}
+
 {{- if .Values.storage.enabled }}
----
-apiVersion: cert-manager.io/v1
-kind: Issuer
-metadata:
-  name: {{ $storageCA }}
-  labels:
-    {{- include "pintle.labels" (list . "certificates") | nindent 4 }}
-spec:
-  ca:
-    secretName: {{ $storageCA }}
-{{- include "pintle.certificate.root" (list . $storageCA (merge (dict "commonName" "storage-ca") $ca)) }}
-{{- $host := include "pintle.storage.host" . }}
-{{- include "pintle.certificate" (list . "storage" "storage-ca" (dict
-  "commonName" "storage" "usages" (list "server auth" "client auth")
+{{- /* The storage has its own CA: its clients can read and change everything. */}}
+{{- include "pintle.certificate.authority" (list . "storage-ca" (printf "%s-storage-ca" $name) "storage-ca") }}
+{{- range include "pintle.storage.clusters" . | fromYamlArray }}
+{{- $host := include "pintle.storage.host" (list $ .) }}
+{{- include "pintle.certificate" (list $ . "storage-ca" (dict
+  "commonName" . "usages" (list "server auth" "client auth")
   "dnsNames" (list "localhost" $host (printf "*.%s" $host)) "ipAddresses" (list "127.0.0.1"))) }}
+{{- end }}
 {{- include "pintle.certificate" (list . "storageClient" "storage-ca" (merge (dict "commonName" "kube-apiserver") $client)) }}
 {{- end }}
 {{- end }}

@@ -25,8 +25,48 @@
   "tls-cert-file" (printf "%s/apiserver/tls.crt" $tls)
   "tls-private-key-file" (printf "%s/apiserver/tls.key" $tls)
 }}
+{{- $certificates := dict
+  "apiserver" (list "tls.crt" "tls.key")
+  "ca" (list "ca.crt")
+  "kubeletClient" (list "tls.crt" "tls.key")
+  "serviceAccount" (list "tls.key")
+  "storageClient" (list "tls.crt" "tls.key" "ca.crt")
+}}
+{{- if include "pintle.apiserver.usesFrontProxy" . }}
+{{- $_ := set $certificates "frontProxyClient" (list "tls.crt" "tls.key" "ca.crt") }}
+{{- $flags = merge $flags (dict
+  "proxy-client-cert-file" (printf "%s/front-proxy-client/tls.crt" $tls)
+  "proxy-client-key-file" (printf "%s/front-proxy-client/tls.key" $tls)
+  "requestheader-allowed-names" "front-proxy-client"
+  "requestheader-client-ca-file" (printf "%s/front-proxy-client/ca.crt" $tls)
+  "requestheader-extra-headers-prefix" "X-Remote-Extra-"
+  "requestheader-group-headers" "X-Remote-Group"
+  "requestheader-username-headers" "X-Remote-User"
+) }}
+{{- end }}
+{{- include "pintle.apiserver.checkStorageSwitch" . }}
+{{- $readyz := "/readyz" }}
+{{- if (.Values.events).enabled }}
+{{- $urls := include "pintle.storage.urls" (list . "events") | replace "," ";" }}
+{{- $_ := set $flags "etcd-servers-overrides" (printf "/events#%s,coordination.k8s.io/leases#%s" $urls $urls) }}
+{{- /* All servers would be unready at once, although they can serve all other resources. */}}
+{{- $readyz = "/readyz?exclude=etcd-override-0&exclude=etcd-override-readiness-0" }}
+{{- end }}
+{{- $encryption := $apiserver.encryption | default dict }}
+{{- if $encryption.secretName }}
+{{- $_ := set $flags "encryption-provider-config" "/etc/pintle/encryption/config" }}
+{{- $_ := set $flags "encryption-provider-config-automatic-reload" true }}
+{{- end }}
+{{- if include "pintle.usesIPv6" . }}
+{{- $_ := set $flags "bind-address" "::" }}
+{{- end }}
 {{- if has (get $apiserver.extraArgs "anonymous-auth" | toString | lower) (list "false" "f" "0") }}
 {{- fail "apiserver.extraArgs.anonymous-auth: the probes of the kubelet have no credentials; to limit anonymous requests to the health checks, set authentication-config instead (docs/helm.md)" }}
+{{- end }}
+{{- $pod := dict "root" . "component" "apiserver" "values" $apiserver }}
+{{- with $apiserver.configFiles }}
+{{- /* Restarts the servers when a file changes: some are read only at the start. */}}
+{{- $_ := set $pod "annotations" (dict "checksum/config" (toYaml . | sha256sum)) }}
 {{- end }}
 apiVersion: apps/v1
 kind: Deployment
@@ -35,7 +75,7 @@ metadata:
   labels:
     {{- include "pintle.labels" (list . "apiserver") | nindent 4 }}
 spec:
-  replicas: {{ $apiserver.replicas }}
+  replicas: {{ if include "pintle.isRestoring" . }}0{{ else }}{{ $apiserver.replicas }}{{ end }}
   # A server stops when another one has become ready.
   strategy:
     type: RollingUpdate
@@ -47,30 +87,16 @@ spec:
       {{- include "pintle.selector" (list . "apiserver") | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "pintle.selector" (list . "apiserver") | nindent 8 }}
-        {{- with $apiserver.podLabels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
-      {{- if or $apiserver.podAnnotations $apiserver.configFiles }}
-      annotations:
-        {{- with $apiserver.configFiles }}
-        # Restarts the servers when a file changes: some are read only at the start.
-        checksum/config: {{ toYaml . | sha256sum }}
-        {{- end }}
-        {{- with $apiserver.podAnnotations }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
-      {{- end }}
+      {{- include "pintle.pod.metadata" $pod | nindent 6 }}
     spec:
-      {{- include "pintle.pod" (list . "apiserver") | nindent 6 }}
-      {{- include "pintle.spread" (list . "apiserver") | nindent 6 }}
+      {{- include "pintle.pod" $pod | nindent 6 }}
+      {{- include "pintle.spread" $pod | nindent 6 }}
       # The shutdown delay, then the longest request or the end of the watches, and some time to close connections.
       terminationGracePeriodSeconds: {{ add $apiserver.shutdownDelaySeconds (max $apiserver.requestTimeoutSeconds $apiserver.shutdownWatchSeconds) 15 }}
       containers:
         - name: apiserver
-          image: {{ include "pintle.image" (list . $apiserver.imageTag) }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          image: {{ include "pintle.image" $pod }}
+          {{- include "pintle.container" $pod | nindent 10 }}
           command: [pintle, apiserver]
           args:
             {{- include "pintle.flags" (list $flags $apiserver.extraArgs) | trim | nindent 12 }}
@@ -79,6 +105,7 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: status.podIP
+            {{- include "pintle.extra" $apiserver.extraEnv | nindent 12 }}
           ports:
             - name: https
               containerPort: {{ $apiserver.port }}
@@ -96,35 +123,37 @@ spec:
             timeoutSeconds: 15
             failureThreshold: 8
           readinessProbe:
-            httpGet: {path: /readyz, port: https, scheme: HTTPS}
+            httpGet: {path: {{ quote $readyz }}, port: https, scheme: HTTPS}
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 3
-          {{- with $apiserver.resources }}
-          resources:
-            {{- toYaml . | nindent 12 }}
-          {{- end }}
-          securityContext:
-            {{- include "pintle.container.securityContext" . | nindent 12 }}
           volumeMounts:
-            {{- range list "apiserver" "ca" "kubelet-client" "service-account" "storage-client" }}
-            - name: {{ . }}
-              mountPath: {{ $tls }}/{{ . }}
-              readOnly: true
-            {{- end }}
+            {{- include "pintle.certificates.mounts" $certificates | trim | nindent 12 }}
             {{- with $apiserver.configFiles }}
             - name: config
               mountPath: /etc/pintle/config
               readOnly: true
             {{- end }}
+            {{- if $encryption.secretName }}
+            - name: encryption
+              mountPath: /etc/pintle/encryption
+              readOnly: true
+            {{- end }}
+            {{- include "pintle.extra" $apiserver.extraVolumeMounts | nindent 12 }}
+        {{- include "pintle.extra" $apiserver.extraContainers | nindent 8 }}
       volumes:
-        {{- include "pintle.certificates.volume" (list . "apiserver" (list "tls.crt" "tls.key")) | nindent 8 }}
-        {{- include "pintle.certificates.volume" (list . "ca" (list "ca.crt")) | nindent 8 }}
-        {{- include "pintle.certificates.volume" (list . "kubeletClient" (list "tls.crt" "tls.key")) | nindent 8 }}
-        {{- include "pintle.certificates.volume" (list . "serviceAccount" (list "tls.key")) | nindent 8 }}
-        {{- include "pintle.certificates.volume" (list . "storageClient" (list "tls.crt" "tls.key" "ca.crt")) | nindent 8 }}
+        {{- include "pintle.certificates.volumes" (list . $certificates) | trim | nindent 8 }}
         {{- with $apiserver.configFiles }}
         - name: config
           configMap:
             name: {{ include "pintle.fullname" $ }}-apiserver
         {{- end }}
+        {{- with $encryption.secretName }}
+        - name: encryption
+          secret:
+            secretName: {{ quote . }}
+            defaultMode: 0440
+            items:
+              - {key: {{ $encryption.key | default "encryption.yaml" | quote }}, path: config}
+        {{- end }}
+        {{- include "pintle.extra" $apiserver.extraVolumes | nindent 8 }}

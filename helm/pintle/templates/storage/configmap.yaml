@@ -1,18 +1,15 @@
-{{- if .Values.storage.enabled }}
+{{- range $component := include "pintle.storage.clusters" . | fromYamlArray }}
+{{- $cluster := list $ $component }}
+---
 # Members with an empty volume read this. All others know the cluster from their volume, and ignore it.
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ include "pintle.fullname" . }}-storage
+  name: {{ include "pintle.storage.name" $cluster }}
   labels:
-    {{- include "pintle.labels" (list . "storage") | nindent 4 }}
+    {{- include "pintle.labels" $cluster | nindent 4 }}
 data:
-  {{- $members := list }}
-  {{- range until (int .Values.storage.replicas) }}
-  {{- $pod := printf "%s-storage-%d" (include "pintle.fullname" $) . }}
-  {{- $members = append $members (printf "%s=https://%s.%s:2380" $pod $pod (include "pintle.storage.host" $)) }}
-  {{- end }}
-  ETCD_INITIAL_CLUSTER: {{ join "," $members | quote }}
+  ETCD_INITIAL_CLUSTER: {{ include "pintle.storage.members" $cluster | quote }}
   # After the installation, an emptied member must join the others, and never begin a new cluster.
-  ETCD_INITIAL_CLUSTER_STATE: {{ .Values.storage.initialClusterState | default (ternary "existing" "new" .Release.IsUpgrade) }}
+  ETCD_INITIAL_CLUSTER_STATE: {{ include "pintle.storage.state" $cluster }}
 {{- end }}

@@ -1,15 +1,19 @@
-{{- if .Values.storage.enabled }}
-{{- $host := include "pintle.storage.host" . }}
-{{- $tls := "/etc/pintle/tls/storage" }}
+{{- range $component := include "pintle.storage.clusters" . | fromYamlArray }}
+{{- $cluster := list $ $component }}
+{{- $values := include "pintle.storage.values" $cluster | fromYaml }}
+{{- $isStopped := and (eq $component "storage") (include "pintle.isRestoring" $) }}
+{{- $host := include "pintle.storage.host" $cluster }}
+{{- $tls := printf "/etc/pintle/tls/%s" $component }}
+{{- $certificates := dict $component (list "tls.crt" "tls.key" "ca.crt") }}
+{{- $any := include "pintle.usesIPv6" $ | empty | ternary "0.0.0.0" "[::]" }}
+{{- $pod := dict "root" $ "component" $component "values" $values }}
 {{- $flags := dict
   "name" "$(POD_NAME)"
-  "data-dir" "/var/lib/pintle/data"
-  "initial-cluster-token" (printf "%s.%s" (include "pintle.fullname" .) .Release.Namespace)
-  "listen-client-urls" "https://0.0.0.0:2379"
+  "listen-client-urls" (printf "https://%s:2379" $any)
   "advertise-client-urls" (printf "https://$(POD_NAME).%s:2379" $host)
-  "listen-peer-urls" "https://0.0.0.0:2380"
+  "listen-peer-urls" (printf "https://%s:2380" $any)
   "initial-advertise-peer-urls" (printf "https://$(POD_NAME).%s:2380" $host)
-  "listen-metrics-urls" "http://0.0.0.0:2381"
+  "listen-metrics-urls" (printf "http://%s:2381" $any)
   "cert-file" (printf "%s/tls.crt" $tls)
   "key-file" (printf "%s/tls.key" $tls)
   "trusted-ca-file" (printf "%s/ca.crt" $tls)
@@ -20,15 +24,17 @@
   "peer-client-cert-auth" true
   "peer-cert-allowed-hostname" $host
 }}
+{{- $flags = merge $flags (include "pintle.storage.identity" $cluster | fromYaml) }}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ include "pintle.fullname" . }}-storage
+  name: {{ include "pintle.storage.name" $cluster }}
   labels:
-    {{- include "pintle.labels" (list . "storage") | nindent 4 }}
+    {{- include "pintle.labels" $cluster | nindent 4 }}
 spec:
-  serviceName: {{ include "pintle.fullname" . }}-storage
-  replicas: {{ .Values.storage.replicas }}
+  serviceName: {{ include "pintle.storage.name" $cluster }}
+  replicas: {{ if $isStopped }}0{{ else }}{{ $values.replicas }}{{ end }}
   # Members need each other to become ready.
   podManagementPolicy: Parallel
   updateStrategy:
@@ -38,29 +44,21 @@ spec:
     whenScaled: Retain
   selector:
     matchLabels:
-      {{- include "pintle.selector" (list . "storage") | nindent 6 }}
+      {{- include "pintle.selector" $cluster | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "pintle.selector" (list . "storage") | nindent 8 }}
-        {{- with .Values.storage.podLabels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
-      {{- with .Values.storage.podAnnotations }}
-      annotations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "pintle.pod.metadata" $pod | nindent 6 }}
     spec:
-      {{- include "pintle.pod" (list . "storage") | nindent 6 }}
-      {{- include "pintle.spread" (list . "storage") | nindent 6 }}
+      {{- include "pintle.pod" $pod | nindent 6 }}
+      {{- include "pintle.spread" $pod | nindent 6 }}
       terminationGracePeriodSeconds: 95
       containers:
         - name: storage
-          image: {{ include "pintle.image" (list . .Values.storage.imageTag) }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          image: {{ include "pintle.image" $pod }}
+          {{- include "pintle.container" $pod | nindent 10 }}
           command: [pintle, storage]
           args:
-            {{- include "pintle.flags" (list $flags .Values.storage.extraArgs) | trim | nindent 12 }}
+            {{- include "pintle.flags" (list $flags $values.extraArgs) | trim | nindent 12 }}
           env:
             - name: POD_NAME
               valueFrom:
@@ -68,9 +66,10 @@ spec:
                   fieldPath: metadata.name
             # For `kubectl exec POD -- pintle ctl member list`.
             {{- include "pintle.ctl.env" (list "https://127.0.0.1:2379" $tls) | nindent 12 }}
+            {{- include "pintle.extra" $values.extraEnv | nindent 12 }}
           envFrom:
             - configMapRef:
-                name: {{ include "pintle.fullname" . }}-storage
+                name: {{ include "pintle.storage.name" $cluster }}
           ports:
             - name: client
               containerPort: 2379
@@ -96,32 +95,26 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 6
             failureThreshold: 3
-          {{- with .Values.storage.resources }}
-          resources:
-            {{- toYaml . | nindent 12 }}
-          {{- end }}
-          securityContext:
-            {{- include "pintle.container.securityContext" . | nindent 12 }}
           volumeMounts:
             - name: data
               mountPath: /var/lib/pintle
-            - name: storage
-              mountPath: {{ $tls }}
-              readOnly: true
+            {{- include "pintle.certificates.mounts" $certificates | trim | nindent 12 }}
+            {{- include "pintle.extra" $values.extraVolumeMounts | nindent 12 }}
       volumes:
-        {{- include "pintle.certificates.volume" (list . "storage" (list "tls.crt" "tls.key" "ca.crt")) | nindent 8 }}
+        {{- include "pintle.certificates.volumes" (list $ $certificates) | trim | nindent 8 }}
+        {{- include "pintle.extra" $values.extraVolumes | nindent 8 }}
   volumeClaimTemplates:
     - metadata:
         name: data
-        # Can't be changed later, so it has no version.
+        # Can't be changed later, so it has no version and no common labels.
         labels:
-          {{- include "pintle.selector" (list . "storage") | nindent 10 }}
+          {{- include "pintle.selector" $cluster | nindent 10 }}
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with .Values.storage.volume.storageClassName }}
+        {{- with $values.volume.storageClassName }}
         storageClassName: {{ . }}
         {{- end }}
         resources:
           requests:
-            storage: {{ .Values.storage.volume.size }}
+            storage: {{ $values.volume.size }}
 {{- end }}

@@ -1,0 +1,117 @@
+{{/*
+A release has up to two storage clusters: "storage", and "events" for Events and Leases. Each name is that of a section of the
+values, of a component, and of a Secret. Unless a comment names other arguments, a template takes (list . "storage").
+*/}}
+
+{{/* Names of the enabled clusters, as a list. Argument: root. */}}
+{{- define "pintle.storage.clusters" -}}
+{{- $clusters := list }}
+{{- if .Values.storage.enabled }}
+{{- $clusters = append $clusters "storage" }}
+{{- end }}
+{{- if (.Values.events).enabled }}
+{{- if not .Values.storage.enabled }}
+{{- fail "events.enabled: it needs storage.enabled; for servers outside this chart, set apiserver.extraArgs.etcd-servers-overrides" }}
+{{- end }}
+{{- include "pintle.requireDefaults" (list . "events" "replicas" "initialClusterState" "volume") }}
+{{- $clusters = append $clusters "events" }}
+{{- end }}
+{{- toYaml $clusters }}
+{{- end }}
+
+{{/* Values of a cluster, as a map. Those that `events` lacks come from `storage`. */}}
+{{- define "pintle.storage.values" -}}
+{{- $values := (first .).Values }}
+{{- include "pintle.union" (list $values.storage (get $values (last .))) }}
+{{- end }}
+
+{{/* Those values that also apply to Jobs, as a map. */}}
+{{- define "pintle.storage.jobValues" -}}
+{{- pick (include "pintle.storage.values" . | fromYaml) "imageTag" "imageDigest" "nodeSelector" "tolerations" "priorityClassName" | toYaml }}
+{{- end }}
+
+{{/* Name of a cluster's objects. */}}
+{{- define "pintle.storage.name" -}}
+{{ include "pintle.fullname" (first .) }}-{{ last . }}
+{{- end }}
+
+{{/* Host name of the members; the name of a pod and a dot before it name one member. */}}
+{{- define "pintle.storage.host" -}}
+{{ include "pintle.storage.name" . }}.{{ (first .).Release.Namespace }}.svc.{{ (first .).Values.clusterDomain }}
+{{- end }}
+
+{{/* Client URLs of the members, separated by commas. */}}
+{{- define "pintle.storage.urls" -}}
+{{- $urls := list }}
+{{- range until (int (get (first .).Values (last .)).replicas) }}
+{{- $urls = append $urls (printf "https://%s-%d.%s:2379" (include "pintle.storage.name" $) . (include "pintle.storage.host" $)) }}
+{{- end }}
+{{- join "," $urls }}
+{{- end }}
+
+{{/* Client URLs of the main storage, also if it is outside this chart. Argument: root. */}}
+{{- define "pintle.storage.endpoints" -}}
+{{- if .Values.storage.enabled }}
+{{- if .Values.apiserver.etcdServers }}
+{{- fail "apiserver.etcdServers: set storage.enabled to false, because the API servers use either the storage of this chart or these servers" }}
+{{- end }}
+{{- include "pintle.storage.urls" (list . "storage") }}
+{{- else }}
+{{- join "," .Values.apiserver.etcdServers | required "apiserver.etcdServers: list the client URLs of your etcd, because storage.enabled is false" }}
+{{- end }}
+{{- end }}
+
+{{/* Names and peer URLs of all members, for --initial-cluster. */}}
+{{- define "pintle.storage.members" -}}
+{{- $members := list }}
+{{- range until (int (get (first .).Values (last .)).replicas) }}
+{{- $pod := printf "%s-%d" (include "pintle.storage.name" $) . }}
+{{- $members = append $members (printf "%s=https://%s.%s:2380" $pod $pod (include "pintle.storage.host" $)) }}
+{{- end }}
+{{- join "," $members }}
+{{- end }}
+
+{{/* Not empty if the release has this cluster already. `helm template` can't know that. */}}
+{{- define "pintle.storage.isInstalled" -}}
+{{- if lookup "apps/v1" "StatefulSet" (first .).Release.Namespace (include "pintle.storage.name" .) }}true{{ end }}
+{{- end }}
+
+{{/* State of the cluster for members with an empty volume: new or existing. An upgrade can add the second cluster. */}}
+{{- define "pintle.storage.state" -}}
+{{- $root := first . }}
+{{- if eq (last .) "events" }}
+{{- $root.Values.events.initialClusterState | default (include "pintle.storage.isInstalled" . | empty | ternary "new" "existing") }}
+{{- else if (($root.Values.backup).restore).count }}
+{{- "existing" }}
+{{- else }}
+{{- $root.Values.storage.initialClusterState | default (ternary "existing" "new" $root.Release.IsUpgrade) }}
+{{- end }}
+{{- end }}
+
+{{/* Flags that say which data a member has, as a map. A restore makes a new main cluster, which needs a new token, and
+leaves the old data in its directory. */}}
+{{- define "pintle.storage.identity" -}}
+{{- $root := first . }}
+{{- $count := (($root.Values.backup).restore).count | int }}
+{{- $suffix := "" }}
+{{- if and $count (eq (last .) "storage") }}
+{{- $suffix = printf "-%d" $count }}
+{{- end }}
+{{- include "pintle.union" (list
+  (dict
+    "data-dir" (printf "/var/lib/pintle/data%s" $suffix)
+    "initial-cluster-token" (printf "%s.%s%s" (include "pintle.fullname" $root) $root.Release.Namespace $suffix))
+  (pick ((include "pintle.storage.values" . | fromYaml).extraArgs | default dict) "data-dir" "initial-cluster-token")) }}
+{{- end }}
+
+{{/* Variables for `pintle ctl`. Arguments: client URLs, directory with the certificates. */}}
+{{- define "pintle.ctl.env" -}}
+- name: ETCDCTL_ENDPOINTS
+  value: {{ first . }}
+- name: ETCDCTL_CACERT
+  value: {{ last . }}/ca.crt
+- name: ETCDCTL_CERT
+  value: {{ last . }}/tls.crt
+- name: ETCDCTL_KEY
+  value: {{ last . }}/tls.key
+{{- end }}
