@@ -49,7 +49,7 @@ pub use storage_errors::{cache_status, storage_status, stored_status, undecodabl
 pub use ttl_cache::TtlCache;
 pub use watch_termination::{OpenWatch, WatchTermination};
 
-pub use settings::encryption::EncryptionConfig;
+pub use settings::EncryptionConfig;
 
 /// User names and groups of service accounts.
 pub mod service_account {

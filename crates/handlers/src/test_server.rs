@@ -7,7 +7,7 @@ use pintle_config::{
     AdmissionConfig, AuthorizationConfig, AuthorizationMode, Build, Cidr, Config, Connections, ServerMetrics,
     ShutdownSignals, Sources, StoredAs, TlsFiles, TlsVersion,
 };
-use pintle_resources::{Documents, ServedResources};
+use pintle_resources::ServedResources;
 use pintle_storage::StorageClusters;
 use pintle_telemetry::Exporter;
 use pintle_transport::Kubelets;

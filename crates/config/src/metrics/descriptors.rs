@@ -65,6 +65,11 @@ const TRANSFORMATION_SECONDS: &[f64] = &[
     83.88608,
 ];
 const KEY_GENERATION_SECONDS: &[f64] = TRANSFORMATION_SECONDS.split_at(14).0;
+/// Powers of two from 100 µs.
+const KMS_SECONDS: &[f64] = &[
+    0.0001, 0.0002, 0.0004, 0.0008, 0.0016, 0.0032, 0.0064, 0.0128, 0.0256, 0.0512, 0.1024, 0.2048, 0.4096,
+    0.8192, 1.6384, 3.2768, 6.5536, 13.1072, 26.2144, 52.4288,
+];
 /// Powers of two from a millisecond.
 const ACCESS_SECONDS: &[f64] = &[
     0.001, 0.002, 0.004, 0.008, 0.016, 0.032, 0.064, 0.128, 0.256, 0.512, 1.024, 2.048, 4.096, 8.192, 16.384,
@@ -264,6 +269,60 @@ pub(crate) const DESCRIPTORS: &[Descriptor] = &[
         Counter,
         Alpha,
         "Attempts to connect through a proxy of the egress selector.",
+    ),
+    new(
+        "apiserver_encryption_config_controller_automatic_reload_last_timestamp_seconds",
+        Gauge,
+        Alpha,
+        "Time of the last reload of the encryption configuration, by status.",
+    ),
+    new(
+        "apiserver_encryption_config_controller_automatic_reloads_total",
+        Counter,
+        Alpha,
+        "Reloads of the encryption configuration, by status.",
+    ),
+    new(
+        "apiserver_encryption_config_controller_last_config_info",
+        Gauge,
+        Alpha,
+        "Hash of the encryption configuration that is in use.",
+    ),
+    new(
+        "apiserver_envelope_encryption_dek_source_cache_size",
+        Gauge,
+        Alpha,
+        "Seeds that a KMS provider has in its cache.",
+    ),
+    new(
+        "apiserver_envelope_encryption_invalid_key_id_from_status_total",
+        Counter,
+        Alpha,
+        "Invalid key IDs in the status of a KMS plugin.",
+    ),
+    new(
+        "apiserver_envelope_encryption_key_id_hash_last_timestamp_seconds",
+        Gauge,
+        Alpha,
+        "Time at which a key ID of a KMS plugin was last used.",
+    ),
+    new(
+        "apiserver_envelope_encryption_key_id_hash_status_last_timestamp_seconds",
+        Gauge,
+        Alpha,
+        "Time at which a key ID was last in the status of a KMS plugin.",
+    ),
+    new(
+        "apiserver_envelope_encryption_key_id_hash_total",
+        Counter,
+        Alpha,
+        "Values that were encrypted or decrypted with a key ID of a KMS plugin.",
+    ),
+    new(
+        "apiserver_envelope_encryption_kms_operations_latency_seconds",
+        Histogram(KMS_SECONDS),
+        Alpha,
+        "Duration of calls to a KMS plugin.",
     ),
     new(
         "apiserver_externaljwt_fetch_keys_data_timestamp",

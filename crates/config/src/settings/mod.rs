@@ -1,14 +1,13 @@
 //! Settings of the API server: plain values, validated by the code that parses the command line; and the decoder of
 //! configuration files.
 
-pub(crate) mod encryption;
-
 mod audit;
 mod authentication;
 mod authorization;
 mod deletion;
 mod document;
 mod egress;
+mod encryption;
 mod expiry;
 mod ignored;
 mod membership;
@@ -24,6 +23,7 @@ pub use authorization::{AuthorizationConfig, AuthorizationMode, AuthorizationWeb
 pub use deletion::DeletionConfig;
 pub use document::ConfigurationKind;
 pub use egress::{Egress, EgressSelector, Network, TcpProxy};
+pub use encryption::EncryptionConfig;
 pub use expiry::ExpiryConfig;
 pub use ignored::{after_json_object, check_single_document, unknown_fields, warn_ignored};
 pub use membership::{EndpointReconciler, MembershipConfig};
@@ -96,7 +96,7 @@ pub struct Config {
     /// Encoding of stored objects. Existing objects are read in either encoding.
     pub stored_as: StoredAs,
     /// Encryption at rest.
-    pub encryption: crate::EncryptionConfig,
+    pub encryption: EncryptionConfig,
     /// Time to live of objects that expire.
     pub expiry: ExpiryConfig,
     /// Whether storage runs in this process. Each value then has its own buffer, which can be kept without a copy.

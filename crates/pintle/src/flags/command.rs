@@ -20,8 +20,7 @@ Examples:
   A development server with generated certificates:
     pintle dev
 
-All flags of kube-apiserver are accepted. The log warns about those without effect; flags whose omission would be
-less secure are rejected.";
+All flags of kube-apiserver are accepted. The log warns about those without effect.";
 
 /// The command `pintle apiserver`.
 pub(crate) fn command(flags: &FlagTable) -> Command {

@@ -1,6 +1,6 @@
-//! How far each flag is supported: implemented, accepted without effect, or rejected at start.
+//! How far each flag is supported: implemented, or accepted without effect.
 //!
-//! When a feature is built, its flags move from `PENDING` or `REJECTED` to `IMPLEMENTED`; nothing else changes. The reasons
+//! When a feature is built, its flags move from `PENDING` to `IMPLEMENTED`; nothing else changes. The reasons
 //! for the flags about security are in docs/decisions/unimplemented-flags.md.
 
 use super::flag_values::FlagValues;
@@ -14,8 +14,6 @@ pub(crate) enum Support {
     Pending(PendingFeature),
     /// Accepted with a warning that gives this reason: there is nothing to configure.
     NoEffect(&'static str),
-    /// Rejected at start for this reason: ignoring the flag would be less secure than what it requests.
-    Rejected(&'static str),
 }
 
 /// Implemented flags with their help texts.
@@ -53,6 +51,14 @@ const IMPLEMENTED: &[(&str, &str)] = &[
     (
         "peer-advertise-port",
         "Port at which other API servers reach this one; that of --secure-port if not set",
+    ),
+    (
+        "encryption-provider-config",
+        "File with an EncryptionConfiguration: the resources that are encrypted in storage, and their keys",
+    ),
+    (
+        "encryption-provider-config-automatic-reload",
+        "Load --encryption-provider-config again when it changes, unless it drops a key that is in use",
     ),
     ("event-ttl", "Time after their last write at which Events are deleted; 0 keeps them"),
     (
@@ -470,16 +476,6 @@ const PENDING: &[PendingFeature] = &[
         instead: "let the load balancer wait for /readyz",
     },
     PendingFeature {
-        name: "encryption at rest",
-        flags: &["encryption-provider-config-automatic-reload"],
-        instead: "there is no file to reload",
-    },
-    PendingFeature {
-        name: "enabling and disabling of API versions",
-        flags: &["runtime-config"],
-        instead: "the default ones are served",
-    },
-    PendingFeature {
         name: "serving of log files",
         flags: &["enable-logs-handler"],
         instead: "kube-apiserver deprecates /logs, which exposes /var/log of its host",
@@ -519,18 +515,8 @@ const NO_EFFECT: &[(&str, &str)] = &[
     ),
 ];
 
-/// Flags that are rejected because ignoring them would be less secure, with the reason.
-const REJECTED: &[(&str, &str)] = &[
-    (
-        "encryption-provider-config",
-        "encryption at rest is not implemented yet, and Secrets would be stored unencrypted",
-    ),
-    (
-];
-
 /// The support of one flag.
 pub(crate) fn support(name: &str) -> Support {
-    let rejected = REJECTED.iter().find(|(flag, _)| *flag == name).map(|(_, why)| Support::Rejected(why));
     let implemented = || {
         let found = IMPLEMENTED.iter().find(|(flag, _)| *flag == name);
         found.map(|(_, help)| Support::Implemented(help))
@@ -543,7 +529,7 @@ pub(crate) fn support(name: &str) -> Support {
         let found = PENDING.iter().find(|feature| feature.flags.iter().any(|pattern| matches(pattern, name)));
         found.copied().map(Support::Pending)
     };
-    let found = rejected.or_else(implemented).or_else(no_effect).or_else(pending);
+    let found = implemented().or_else(no_effect).or_else(pending);
     found.expect("a test checks that each flag is in a table")
 }
 
@@ -558,20 +544,9 @@ pub(crate) fn warnings(values: &FlagValues) -> Vec<String> {
             Some(format!("--{name} has no effect: {feature} is not implemented yet; {instead}"))
         }
         Support::NoEffect(why) => Some(format!("--{name} has no effect: {why}")),
-        Support::Implemented(_) | Support::Rejected(_) => None,
+        Support::Implemented(_) => None,
     };
     values.names().filter_map(warning).collect()
-}
-
-/// An error for each flag on the command line that is rejected. Its zero value requests nothing and is accepted.
-pub(crate) fn rejections(values: &FlagValues) -> Vec<String> {
-    let is_set =
-        |name: &&str| !matches!(values.text(name), "" | "false" | "0" | "f" | "F" | "FALSE" | "False");
-    let rejected = values.names().filter(is_set).filter_map(|name| match support(name) {
-        Support::Rejected(why) => Some(format!("--{name}: {why}")),
-        _ => None,
-    });
-    rejected.collect()
 }
 
 #[cfg(test)]
@@ -585,7 +560,7 @@ mod tests {
         flags.iter().for_each(|flag| {
             support(flag.name);
         });
-        let named = IMPLEMENTED.iter().chain(REJECTED).chain(NO_EFFECT).map(|(name, _)| *name);
+        let named = IMPLEMENTED.iter().chain(NO_EFFECT).map(|(name, _)| *name);
         let named = named.chain(PENDING.iter().flat_map(|feature| feature.flags.iter().copied()));
         for pattern in named {
             assert!(flags.iter().any(|flag| matches(pattern, flag.name)), "{pattern} is no flag");
@@ -607,23 +582,6 @@ mod tests {
                  request is rejected because of load",
                 "--storage-initialization-timeout has no effect: the server is not ready until its storage is \
                  initialized, however long that takes",
-            ]
-        );
-    }
-
-    #[test]
-    fn flags_whose_omission_is_less_secure_are_rejected() {
-        let values = FlagValues::from_words(&[
-            "--encryption-provider-config=e.yaml",
-            "--disable-http2-serving=false",
-            "--etcd-servers-overrides=",
-        ])
-        .unwrap();
-        assert_eq!(
-            rejections(&values),
-            [
-                "--encryption-provider-config: encryption at rest is not implemented yet, and Secrets would be \
-                 stored unencrypted"
             ]
         );
     }

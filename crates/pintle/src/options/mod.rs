@@ -3,12 +3,11 @@
 //! `FlagValues` (text by flag) is converted to `Options`. All errors of a command line are reported at once, each with its
 //! flag.
 
-mod encryption;
-
 mod admission;
 mod audit;
 mod authentication;
 mod authorization;
+mod encryption;
 mod feature_gates;
 mod log;
 mod membership;

@@ -5,9 +5,8 @@ use super::{
     admission, audit, authentication, authorization, log, membership, network, storage, tls, tracing_config,
 };
 use super::{deletion, egress, metric_selection, serving};
-use crate::flags::{FlagValues, support, value};
+use crate::flags::{FlagValues, support};
 use pintle_config::ControllersConfig;
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -16,7 +15,7 @@ use std::time::Duration;
 /// # Errors
 /// All validation errors of the command line.
 pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionErrors> {
-    let mut errors = OptionErrors(support::rejections(flags));
+    let mut errors = OptionErrors(Vec::new());
     let mut warnings = support::warnings(flags);
     let ip = flags.ip("bind-address").unwrap_or([0, 0, 0, 0].into());
     let bind_address = SocketAddr::new(ip, errors.take(network::port(flags)));
@@ -79,7 +78,6 @@ fn pending(flags: &FlagValues, errors: &mut OptionErrors) -> PendingOptions {
             errors.take(count(flags, "max-mutating-requests-inflight")),
         ),
         priority_and_fairness: flags.bool("enable-priority-and-fairness"),
-        runtime_config: errors.take(runtime_config(flags)),
     }
 }
 
@@ -100,18 +98,6 @@ fn watch_history(flags: &FlagValues) -> Result<usize, String> {
     const FLAG: &str = "watch-history-bytes";
     usize::try_from(flags.int(FLAG))
         .map_err(|_| format!("--{FLAG} can not be negative, but is {}", flags.int(FLAG)))
-}
-
-/// `api/all`, `api/ga`, ... or `group/version`, each with a value; enabled without one.
-fn runtime_config(flags: &FlagValues) -> Result<BTreeMap<String, bool>, String> {
-    let switch = |(key, value): (String, String)| {
-        let on = if value.is_empty() { Some(true) } else { value::bool(&value) };
-        match on {
-            Some(on) => Ok((key, on)),
-            None => Err(format!("--runtime-config: {key}={value}: expected true or false")),
-        }
-    };
-    flags.switches("runtime-config").into_iter().map(switch).collect()
 }
 
 #[cfg(test)]
@@ -163,15 +149,10 @@ mod tests {
         assert_eq!(options.bind_address.to_string(), "127.0.0.1:0");
         assert!(options.authentication.anonymous);
         assert_eq!(options.storage.prefix, "/my/cluster/");
-        assert_eq!(options.pending.runtime_config.values().copied().collect::<Vec<_>>(), [true, false]);
+        assert!(options.runtime_config.enables("storage.k8s.io", "v1beta1", "volumeattributesclasses"));
+        assert!(!options.runtime_config.enables("apps", "v1", "deployments"));
         assert!(options.log.json && options.log.level == 9 && options.tracing.is_none());
-        assert_eq!(
-            warnings,
-            [
-                "--runtime-config has no effect: enabling and disabling of API versions is not implemented yet; \
-              the default ones are served"
-            ]
-        );
+        assert_eq!(warnings, [""; 0]);
     }
 
     #[test]
@@ -189,12 +170,12 @@ mod tests {
             errors.unwrap_err(),
             [
                 "--secure-port must be from 0 to 65535, but is 70000",
+                "--runtime-config: apps/v1=off: expected true or false",
                 "--request-timeout can not be negative, but is -1s",
                 "--goaway-chance must be from 0 to 0.02, but is 0.5",
                 "--watch-history-bytes can not be negative, but is -1",
                 "--logging-format must be text or json, but is \"xml\"",
                 "--max-requests-inflight must be a number from 0 to 4294967295, but is -1",
-                "--runtime-config: apps/v1=off: expected true or false",
             ]
         );
     }

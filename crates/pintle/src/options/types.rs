@@ -17,7 +17,6 @@ pub(crate) use pintle_config::MembershipConfig;
 pub(crate) use pintle_config::NamedCertificate;
 pub(crate) use pintle_config::StoredAs;
 pub(crate) use pintle_config::TlsVersion;
-use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -112,8 +111,6 @@ pub(crate) struct PendingOptions {
     pub(crate) max_in_flight: (u32, u32),
     /// Whether API priority and fairness is enabled.
     pub(crate) priority_and_fairness: bool,
-    /// API versions that are enabled or disabled, by `api/...`, `group/version` or `group/version/resource`.
-    pub(crate) runtime_config: BTreeMap<String, bool>,
 }
 
 /// TLS options of the server.

@@ -9,8 +9,8 @@ use parking_lot::Mutex;
 use pintle_storage::memory::{Memory, Options};
 use pintle_storage::{
     Error, Event, KeyRange, KeyValue, Lease, LeaseId, LeaseTimeToLive, Op, Payload, RangeRequest,
-    RangeResponse, Reason, Revision, ScanStream, Status, Storage, StorageFuture, Txn, TxnResponse, WatchRequest,
-    WatchStream, WatchUpdate,
+    RangeResponse, Reason, Revision, ScanStream, Status, Storage, StorageFuture, Txn, TxnResponse,
+    WatchRequest, WatchStream, WatchUpdate,
 };
 use pintle_watchcache::{
     Config, Delivery, Entry, EventKind, IndexedField, ResourceConfig, ResourceView, WatchCache, WatchEvent,
