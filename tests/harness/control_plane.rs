@@ -8,6 +8,7 @@ use crate::directory::Directory;
 use crate::http::{Connection, Protocol, request};
 use crate::member::{Member, good};
 use crate::tls::dial;
+use crate::turn::wait_for_turn;
 use crate::{program, skip};
 use pintle_storage::suite::free_ports;
 use std::io;
@@ -120,6 +121,8 @@ impl ControlPlane {
 
     /// Lets kubeadm write the certificates. No component runs yet.
     pub async fn new() -> ControlPlane {
+        wait_for_turn();
+
         let directory = Directory::new();
         let root = directory.path().display();
 

@@ -14,6 +14,7 @@
 //! Kubectl     real kubectl, when installed
 //! WebhookServer  responds to an API server as the test plans
 //! program     any other program, with a time limit
+//! wait_for_turn  keeps tests with many busy processes from running all at once
 //! skip        reports that a test lacks a program; `shared` finds reference data
 //! ```
 //!
@@ -37,6 +38,7 @@ mod released;
 mod routes;
 mod server;
 mod tls;
+mod turn;
 mod webhook;
 
 pub use crate::apiserver::{Apiserver, TOKEN};
@@ -54,4 +56,5 @@ pub use released::released;
 pub use routes::Route;
 pub use server::Server;
 pub use tls::{Tls, Who};
+pub use turn::wait_for_turn;
 pub use webhook::{Planned, WebhookServer};

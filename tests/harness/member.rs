@@ -3,6 +3,7 @@
 use crate::binary::pintle;
 use crate::directory::Directory;
 use crate::program::{self, Ended};
+use crate::turn::wait_for_turn;
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::suite::free_ports;
 use std::fs::File;
@@ -34,8 +35,13 @@ pub struct Member {
 }
 
 impl Plan {
-    /// Plans `count` members, whose IDs are derived from `token` (`--initial-cluster-token`).
+    /// Plans `count` members, whose IDs are derived from `token` (`--initial-cluster-token`). A test with
+    /// several members waits for its turn.
     pub fn new(count: usize, token: &str) -> Plan {
+        if count > 1 {
+            wait_for_turn();
+        }
+
         let urls =
             || free_ports(count).unwrap().iter().map(|port| format!("http://127.0.0.1:{port}")).collect();
         let (peers, clients) = (urls(), urls());

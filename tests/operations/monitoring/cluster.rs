@@ -1,11 +1,13 @@
 //! Three storage members and two API servers, with clients that write and watch.
 
 use pintle_tests::member::{Member, Plan};
-use pintle_tests::{Apiserver, Directory, Protocol, issue, issue_clients, request};
-use std::path::Path;
+use pintle_tests::{Apiserver, Connection, Directory, Protocol, issue, issue_clients, request};
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::task::JoinSet;
 
+/// Time limit for a server to become ready.
+const START_MAX: Duration = Duration::from_secs(120);
 /// Interval of the writes.
 const WRITE_INTERVAL: Duration = Duration::from_millis(500);
 const CONFIG_MAP: &str =
@@ -47,7 +49,9 @@ impl Cluster {
                 &format!("--tls-private-key-file={}", path.join("apiserver.key").display()),
             ]);
             servers.push(server.address().to_string());
-            clients.spawn(use_server(server, path.to_owned()));
+            // Prometheus is forbidden to scrape until the default roles are stored.
+            let connection = connect_when_ready(&server, path).await;
+            clients.spawn(use_server(server, connection, path.to_owned()));
         }
         Cluster {
             storage: plan.clients,
@@ -60,22 +64,29 @@ impl Cluster {
     }
 }
 
-/// Watches ConfigMaps, and creates and lists some, until the task is dropped.
-async fn use_server(server: Apiserver, certificates: std::path::PathBuf) {
-    let connect = async || {
-        let certificate = |name: &str| certificates.join(name);
-        server.connect_with(&certificate("ca.crt"), &certificate("admin.crt"), Protocol::H2).await
+async fn connect(server: &Apiserver, certificates: &Path) -> Connection {
+    server.connect_with(&certificates.join("ca.crt"), &certificates.join("admin.crt"), Protocol::H2).await
+}
+
+async fn connect_when_ready(server: &Apiserver, certificates: &Path) -> Connection {
+    let mut connection = connect(server, certificates).await;
+
+    let ready = async {
+        while connection.get("/readyz", &[]).await.status != 200 {
+            tokio::time::sleep(WRITE_INTERVAL).await;
+        }
     };
-    let send =
-        async |connection: &mut pintle_tests::Connection, method: &str, path: &str, body: &'static str| {
-            let headers = [("content-type", "application/json")];
-            connection.send(request(method, path, &headers, body)).await.unwrap().status
-        };
-    let mut connection = connect().await;
-    while send(&mut connection, "GET", "/readyz", "").await != 200 {
-        tokio::time::sleep(WRITE_INTERVAL).await;
-    }
-    let mut watcher = connect().await;
+    tokio::time::timeout(START_MAX, ready).await.expect("the server becomes ready");
+    connection
+}
+
+/// Watches ConfigMaps, and creates and lists some, until the task is dropped.
+async fn use_server(server: Apiserver, mut connection: Connection, certificates: PathBuf) {
+    let send = async |connection: &mut Connection, method: &str, path: &str, body: &'static str| {
+        let headers = [("content-type", "application/json")];
+        connection.send(request(method, path, &headers, body)).await.unwrap().status
+    };
+    let mut watcher = connect(&server, &certificates).await;
     let watch = format!("{CONFIG_MAPS}?watch=true");
     let mut watched = watcher.open(request("GET", &watch, &[], "")).await.unwrap().into_body();
     loop {

@@ -15,7 +15,7 @@ use tokio::process::Command;
 use tokio::time::{Instant, sleep};
 
 /// Time limit for one command, and for the first series of an expression.
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Running Prometheus; killed on drop.
 pub(crate) struct Prometheus {
@@ -89,10 +89,11 @@ impl Prometheus {
     }
 }
 
-/// The configuration of `deploy/monitoring` with the addresses of this cluster, and shorter intervals.
+/// The configuration of `deploy/monitoring` with the addresses of this cluster, and shorter intervals. A scrape
+/// times out after one interval, so that has to be enough for a busy machine.
 fn configuration(cluster: &Cluster) -> String {
     let text = source("prometheus.yml")
-        .replace("scrape_interval: 30s", "scrape_interval: 1s\n  evaluation_interval: 1s");
+        .replace("scrape_interval: 30s", "scrape_interval: 5s\n  evaluation_interval: 1s");
     let members: Vec<&str> = cluster.storage.iter().map(|url| url.trim_start_matches("http://")).collect();
     let text = replace(&text, ":6443", &cluster.servers);
     replace(&text, ":2381", &members)
