@@ -66,6 +66,8 @@ struct Ports {
 impl KubeadmNode {
     /// Lets kubeadm write the files of `count` nodes. No process runs yet.
     pub async fn cluster(count: u8) -> Vec<KubeadmNode> {
+        crate::wait_for_turn();
+
         let [client, peer, metrics, api] = free_ports(4).unwrap()[..] else { panic!("four ports") };
         let members = (1..=count).map(|number| format!("node-{number}=https://127.0.2.{number}:{peer}"));
         let initial_cluster = members.collect::<Vec<_>>().join(",");

@@ -7,7 +7,7 @@ use pintle_meta::Value;
 use pintle_storage::suite::free_ports;
 use pintle_tests::member::Member;
 use pintle_tests::program::{self, Ended};
-use pintle_tests::{Connection, Protocol, Reply, request};
+use pintle_tests::{Connection, Protocol, Reply, request, wait_for_turn};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -30,6 +30,8 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     pub(crate) async fn new() -> Cluster {
+        wait_for_turn();
+
         let node = Node::new();
         certificates::create(&node).await;
         let port = free_ports(1).unwrap()[0];
