@@ -3,8 +3,8 @@
 //! Most tests wait for servers and timers, so many run in parallel. Those with several busy processes would starve
 //! each other until elections and health checks time out.
 
+use parking_lot::{Condvar, Mutex};
 use std::num::NonZero;
-use std::sync::{Condvar, Mutex};
 
 /// Number of tests that have a turn.
 static RUNNING: Mutex<usize> = Mutex::new(0);
@@ -21,7 +21,8 @@ impl Turn {
     fn take() -> Turn {
         let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
 
-        let mut running = ENDED.wait_while(RUNNING.lock().unwrap(), |running| *running >= cores).unwrap();
+        let mut running = RUNNING.lock();
+        ENDED.wait_while(&mut running, |running| *running >= cores);
         *running += 1;
         Turn
     }
@@ -29,7 +30,7 @@ impl Turn {
 
 impl Drop for Turn {
     fn drop(&mut self) {
-        *RUNNING.lock().unwrap() -= 1;
+        *RUNNING.lock() -= 1;
         ENDED.notify_one();
     }
 }
