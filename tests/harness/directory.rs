@@ -54,3 +54,13 @@ impl Drop for Directory {
         }
     }
 }
+
+/// Whether a file, or any file in a directory, contains `text`.
+pub fn files_contain(path: &Path, text: &str) -> bool {
+    let mut grep = std::process::Command::new("grep");
+    grep.args(["-rqF", text]).arg(path).env("LC_ALL", "C");
+
+    let code = grep.status().unwrap().code();
+    assert!(matches!(code, Some(0 | 1)), "grep failed: {code:?}");
+    code == Some(0)
+}

@@ -51,7 +51,7 @@ pub use crate::http::{Connection, Protocol, Reply, request, was_not_processed};
 pub use binary::{pintle, pintle_chaos, pintle_load, xtask};
 pub use certificates::{acceptor, issue, issue_clients};
 pub use control_plane::{ControlPlane, ControlPlaneServer, Implementation};
-pub use directory::Directory;
+pub use directory::{Directory, files_contain};
 pub use kubeadm_node::KubeadmNode;
 pub use kubectl::{Kubectl, KubectlOutput};
 pub use pintle_skip::{is_long_run, shared, skip};

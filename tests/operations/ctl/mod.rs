@@ -8,6 +8,7 @@ mod checks;
 mod etcdctl;
 mod keys;
 mod members;
+mod purge;
 mod rotation;
 
 use pintle_tests::member;

@@ -106,7 +106,7 @@ Examples:
     )]
     Compact(CompactionArgs),
     /// Defragment the storage of members, which returns disk space that compactions have freed
-    Defrag(MembersArgs),
+    Defrag(DefragArgs),
     /// List and disarm alarms
     #[command(subcommand, after_help = "Example:\n  pintle ctl alarm list")]
     Alarm(AlarmCommand),
@@ -172,6 +172,16 @@ pub(super) struct MembersArgs {
     /// Use all endpoints of the cluster's member list
     #[arg(long)]
     pub(super) cluster: bool,
+}
+
+/// Flags of `defrag`.
+#[derive(Clone, Copy, Debug, Args)]
+pub(super) struct DefragArgs {
+    #[command(flatten)]
+    pub(super) all: MembersArgs,
+    /// Also replace the Raft log and the snapshots, so that no file has a compacted value anymore
+    #[arg(long)]
+    pub(super) purge_log: bool,
 }
 
 /// Flags of `endpoint hashkv`.

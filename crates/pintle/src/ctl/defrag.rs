@@ -1,24 +1,27 @@
 //! `defrag`: defragments the storage of members, which returns the disk space that compactions have freed.
 
-use super::args::MembersArgs;
+use super::args::DefragArgs;
 use super::cluster::{Cluster, within};
 use super::endpoint::took;
 use super::failed;
 use crate::failure::Failure;
+use pintle_raftstore::etcd_api::PURGE_LOG;
 use pintle_storage::dial::Endpoint;
 use pintle_wire::etcdserverpb::DefragmentRequest;
 use std::time::Duration;
 use tokio::time::Instant;
+use tonic::Request;
+use tonic::metadata::MetadataValue;
 
 /// Timeout of a defragmentation, which rewrites the storage of a member.
 const DEFRAG_MAX: Duration = Duration::from_secs(600);
 
 /// Defragments the members one after the other.
-pub(super) async fn defrag(cluster: &Cluster, all: MembersArgs) -> Result<(), Failure> {
+pub(super) async fn defrag(cluster: &Cluster, args: DefragArgs) -> Result<(), Failure> {
     let mut failures = 0;
-    for address in cluster.addresses(all.cluster).await? {
+    for address in cluster.addresses(args.all.cluster).await? {
         let begun = Instant::now();
-        let outcome = defragment(cluster, &address).await;
+        let outcome = defragment(cluster, &address, args.purge_log).await;
         let took = took(begun.elapsed());
         match outcome {
             Ok(()) => println!("Finished defragmenting etcd member[{address}]. took {took}"),
@@ -34,7 +37,20 @@ pub(super) async fn defrag(cluster: &Cluster, all: MembersArgs) -> Result<(), Fa
     }
 }
 
-async fn defragment(cluster: &Cluster, address: &Endpoint) -> Result<(), String> {
+async fn defragment(cluster: &Cluster, address: &Endpoint, purges_log: bool) -> Result<(), String> {
+    let mut request = Request::new(DefragmentRequest {});
+    if purges_log {
+        request.metadata_mut().insert(PURGE_LOG, MetadataValue::from_static("true"));
+    }
+
     let mut connection = cluster.connect(address).await?;
-    within(DEFRAG_MAX, connection.maintenance.defragment(DefragmentRequest {})).await.map(drop)
+    let has_purged = async {
+        let response = connection.maintenance.defragment(request).await?;
+        let has_purged = response.metadata().contains_key(PURGE_LOG);
+        Ok(response.map(|_| has_purged))
+    };
+    if !within(DEFRAG_MAX, has_purged).await? && purges_log {
+        return Err("it has kept its log: --purge-log needs a current release of Pintle".to_owned());
+    }
+    Ok(())
 }

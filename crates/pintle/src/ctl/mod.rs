@@ -108,7 +108,7 @@ async fn run_command(
         CtlCommand::Snapshot(SnapshotCommand::Rotate(args)) => rotate::run(cluster, args).await,
         CtlCommand::Alarm(AlarmCommand::List) => alarm::list(cluster, format).await,
         CtlCommand::Alarm(AlarmCommand::Disarm) => alarm::disarm(cluster, format).await,
-        CtlCommand::Defrag(all) => defrag::defrag(cluster, *all).await,
+        CtlCommand::Defrag(args) => defrag::defrag(cluster, *args).await,
         CtlCommand::Snapshot(_) | CtlCommand::Check(_) | CtlCommand::Certs(_) | CtlCommand::Version => Ok(()),
     }
 }

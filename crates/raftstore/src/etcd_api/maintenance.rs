@@ -1,6 +1,6 @@
 //! The Maintenance service.
 
-use super::{Service, snapshot};
+use super::{PURGE_LOG, Service, snapshot};
 use crate::node::ETCD_VERSION;
 use crate::node::{Alarm, AlarmKind, NodeError};
 use crate::store::{DefragmentError, ReadError};
@@ -15,6 +15,7 @@ use pintle_wire::etcdserverpb::{
     StatusResponse,
 };
 use std::sync::Arc;
+use tonic::metadata::MetadataValue;
 use tonic::{Request, Response, Status, async_trait};
 
 /// Storage version reported to clients, as etcd numbers its own.
@@ -94,14 +95,26 @@ impl Maintenance for Service {
         &self,
         request: Request<DefragmentRequest>,
     ) -> Result<Response<DefragmentResponse>, Status> {
+        let purges_log = request.metadata().contains_key(PURGE_LOG);
         self.admit_to_learner(request)?;
+
+        // First, because it also waits until this member has applied the last compaction.
+        if purges_log {
+            self.node.purge_log().await?;
+        }
+
         let store = Arc::clone(self.node.store());
         blocking(move || store.defragment()).await?.map_err(|error| match error {
             DefragmentError::NoSpace { .. } => Status::resource_exhausted(error.to_string()),
             DefragmentError::Interrupted => Status::unavailable(error.to_string()),
             DefragmentError::Disk(_) | DefragmentError::Damaged(_) => Status::internal(error.to_string()),
         })?;
-        Ok(Response::new(DefragmentResponse { header: Some(self.node.header()) }))
+
+        let mut response = Response::new(DefragmentResponse { header: Some(self.node.header()) });
+        if purges_log {
+            response.metadata_mut().insert(PURGE_LOG, MetadataValue::from_static("true"));
+        }
+        Ok(response)
     }
 
     async fn hash(&self, request: Request<HashRequest>) -> Result<Response<HashResponse>, Status> {

@@ -33,6 +33,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use tonic::service::Routes;
 
+/// Metadata of a `Defragment` request that also asks to remove the earlier log and snapshots. The response repeats it,
+/// because etcd and earlier releases ignore it.
+pub const PURGE_LOG: &str = "pintle-purge-log";
+
 /// Extra size allowed for a message around its request, as in etcd.
 const OVERHEAD: usize = 512 << 10;
 /// Maximum size of a response in bytes. A range can have many keys.

@@ -25,12 +25,14 @@ mod progress;
 mod range_checksum;
 mod reader;
 mod recover;
+mod rotation;
 mod search;
 mod segment;
 mod writer;
 
 pub use backlog::Backlog;
 pub use reader::LogReader;
+pub use rotation::Rotation;
 
 use crate::files::Files;
 use bytes::Bytes;
@@ -153,6 +155,7 @@ pub type Callback = Box<dyn FnOnce(Result<(), LogError>) + Send>;
 pub struct Log {
     index: Arc<RwLock<Index>>,
     reader: LogReader,
+    rotation: Arc<Rotation>,
     writer: Writer,
 }
 
@@ -165,8 +168,9 @@ impl Log {
         let recovered = recover::recover(&*files, &options)?;
         let index = Arc::new(RwLock::new(recovered.index));
         let reader = LogReader::new(Arc::clone(&index));
+        let rotation = Arc::clone(&recovered.segments.rotation);
         let writer = Writer::start(files, options, Arc::clone(&index), recovered.segments);
-        Ok(Log { index, reader, writer })
+        Ok(Log { index, reader, rotation, writer })
     }
 
     /// A reader of this log.
@@ -197,6 +201,11 @@ impl Log {
     /// The size as it changes.
     pub fn gauge(&self) -> LogSize {
         self.writer.size()
+    }
+
+    /// Ends the open segment on request.
+    pub fn rotation(&self) -> &Arc<Rotation> {
+        &self.rotation
     }
 
     /// The commands that are not completed yet.

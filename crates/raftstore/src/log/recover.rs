@@ -14,7 +14,7 @@ use super::index::{EntryLocation, Index};
 use super::progress::Progress;
 use super::search::find_record;
 use super::segment::{self, OpenSegment, SealedSegment, Segments};
-use super::{OpenError, Options};
+use super::{OpenError, Options, Rotation};
 use crate::files::{File, Files};
 use crate::histograms::LOG_SYNC;
 use bytes::{Bytes, BytesMut};
@@ -69,7 +69,9 @@ pub(super) fn recover(files: &dyn Files, options: &Options) -> Result<Recovered,
     files.sync().map_err(|source| OpenError::Io { file: DIRECTORY.to_owned(), source })?;
     let size = Arc::new(AtomicU64::new(total));
     let sync_seconds = metrics::histogram!(LOG_SYNC);
-    let segments = Segments { sealed: sealed_segments, open, size, sync_seconds };
+    let newest = open.as_ref().map(|open| open.number).or(sealed_segments.back().map(|sealed| sealed.number));
+    let rotation = Arc::new(Rotation::new(newest.unwrap_or_default()));
+    let segments = Segments { sealed: sealed_segments, open, size, rotation, sync_seconds };
     Ok(Recovered { index, segments })
 }
 

@@ -1,7 +1,7 @@
 //! Segment files of a log: the open one, the sealed ones, and the change from one to the next.
 
 use super::format::{FRAME, RecordBuilder, RecordKind};
-use super::{Backlog, HardState, Options};
+use super::{Backlog, HardState, Options, Rotation};
 use crate::crash_point::CrashPoint;
 use crate::files::{File, Files};
 use crate::histograms::timed;
@@ -21,6 +21,7 @@ pub(super) struct Segments {
     pub(super) open: Option<OpenSegment>,
     /// Size of all files in bytes.
     pub(super) size: Arc<AtomicU64>,
+    pub(super) rotation: Arc<Rotation>,
     /// Durations of syncs, which dominate write latency.
     pub(super) sync_seconds: Histogram,
 }
@@ -64,7 +65,7 @@ pub(super) fn number(name: &str) -> Option<u64> {
 }
 
 impl Segments {
-    /// Writes a record and syncs it; begins a new segment when the open one is full. `last` is the index of the last
+    /// Writes a record and syncs it; begins a new segment when the open one is full or ended. `last` is the index of the last
     /// entry in the record, 0 when it has none; `before` is the hard state before it.
     pub(super) fn write(
         &mut self,
@@ -76,7 +77,8 @@ impl Segments {
         backlog: &Backlog,
     ) -> io::Result<Written> {
         let length = record.len() as u64;
-        if self.open.as_ref().is_none_or(|open| open.at + length + SEAL > open.size) {
+        let is_full = |open: &OpenSegment| open.at + length + SEAL > open.size;
+        if self.open.as_ref().is_none_or(|open| is_full(open) || self.rotation.is_ended(open.number)) {
             self.begin_next(files, options, length, before, backlog)?;
         }
         let open = self.open.as_mut().expect("a segment is open");
@@ -117,6 +119,7 @@ impl Segments {
         backlog.note_sync();
         self.size.fetch_add(size, Ordering::Relaxed);
         self.open = Some(OpenSegment { number, file, size, at, last: 0 });
+        self.rotation.note_created(number);
         Ok(())
     }
 
@@ -134,6 +137,7 @@ impl Segments {
             files.sync()?;
             backlog.note_sync();
             self.size.fetch_sub(full.size, Ordering::Relaxed);
+            self.rotation.note_removed(full.number);
             self.sealed.pop_front();
         }
         Ok(())

@@ -128,7 +128,7 @@ impl Inner {
     }
 
     /// Writes a snapshot of about this size, unless it would fill the disk.
-    async fn write_snapshot_in_space(&self, bytes: u64) -> Result<u64> {
+    pub(super) async fn write_snapshot_in_space(&self, bytes: u64) -> Result<u64> {
         if self.disk_quota.has(bytes) { self.write_snapshot().await } else { Err(Error::NoSpace.into()) }
     }
 

@@ -33,6 +33,7 @@ mod peer;
 mod peer_access;
 mod peer_url;
 mod propose;
+mod purge;
 mod quorum;
 mod read;
 mod reconfigure;
@@ -58,7 +59,7 @@ pub use telemetry::describe;
 pub use versions::{CLUSTER_VERSION_MAX, ETCD_VERSION};
 
 use crate::executor;
-use crate::log::{Backlog, LogReader, LogSize};
+use crate::log::{Backlog, LogReader, LogSize, Rotation};
 use crate::raft::{Consensus, DiskQuota, DiskStall, Lag, Leadership, Peers, Progress, RaftTimeouts};
 use crate::store::{HashKv, Store};
 use crate::watch::{WatchOptions, Watcher};
@@ -100,6 +101,7 @@ struct Inner {
     log: LogSize,
     log_reader: LogReader,
     log_backlog: Arc<Backlog>,
+    log_rotation: Arc<Rotation>,
     disk_quota: DiskQuota,
     bootstrap: Bootstrap,
     data_dir: Arc<dyn DataDir>,

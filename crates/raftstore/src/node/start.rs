@@ -267,6 +267,7 @@ impl Node {
         let (disk_quota, gauge) = (DiskQuota::default(), log.gauge());
         let log_reader = log.reader();
         let log_backlog = Arc::clone(log.backlog());
+        let log_rotation = Arc::clone(log.rotation());
         let has_data = log.range().is_some() || store.applied().is_some();
         let bootstrap = Bootstrap::of(&options, &identity, data_dir.bootstrap_state()?, has_data);
         let consensus = Consensus::start(
@@ -297,6 +298,7 @@ impl Node {
             log: gauge,
             log_reader,
             log_backlog,
+            log_rotation,
             disk_quota,
             bootstrap,
             data_dir,

@@ -1,0 +1,52 @@
+//! Removes earlier log entries and snapshots on request. They have values that were compacted since, such as the
+//! plain text of Secrets that are now encrypted.
+
+use super::{Node, Result};
+use pintle_storage::{Error, Reason};
+use pintle_wire::etcdserverpb::TxnRequest;
+use pintle_wire::pintle::command::command::Command;
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
+
+/// Time for the background task to purge the log after a snapshot. A leader first completes the replication of the
+/// entries.
+const PURGE_WAIT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// More than one attempt is needed if the old segments end with entries that were not committed yet.
+const ATTEMPTS_MAX: u32 = 3;
+
+impl Node {
+    /// Returns when this member has none of the log segments and snapshots anymore that it has now. A follower that
+    /// lags behind this member then needs a snapshot.
+    ///
+    /// # Errors
+    /// [`NodeError`](super::NodeError) without a leader, or if a snapshot can't be written. The node continues to run.
+    pub async fn purge_log(&self) -> Result<()> {
+        let rotation = &self.inner.log_rotation;
+        let last_old_segment = rotation.request();
+
+        for _ in 0..ATTEMPTS_MAX {
+            // Two snapshots are kept, and the log back to the older one.
+            self.write_later_snapshot().await?;
+            self.write_later_snapshot().await?;
+
+            let removal = async {
+                while !rotation.is_removed(last_old_segment) {
+                    sleep(POLL_INTERVAL).await;
+                }
+            };
+            if timeout(PURGE_WAIT, removal).await.is_ok() {
+                return Ok(());
+            }
+        }
+        Err(Error::NotApplied(Reason::Unavailable("the log is still being replicated; try again".into()))
+            .into())
+    }
+
+    /// Writes a snapshot that is later than all existing ones. That takes a new entry, which changes nothing.
+    async fn write_later_snapshot(&self) -> Result<()> {
+        self.inner.propose(Command::Txn(TxnRequest::default())).await?;
+        self.inner.write_snapshot_in_space(self.inner.store.size_in_use()).await?;
+        Ok(())
+    }
+}

@@ -1,0 +1,30 @@
+//! `defrag --purge-log`: no file keeps a compacted value.
+
+use pintle_storage::Storage;
+use pintle_tests::member::{Member, Plan, good};
+use pintle_tests::{Directory, files_contain};
+
+#[tokio::test]
+async fn compacted_value_is_removed_from_leader_and_followers() {
+    let directory = Directory::new();
+    let plan = Plan::new(3, "purged");
+    let start = |index| plan.start(index, &directory.path().join(Plan::name(index)));
+    let members: Vec<Member> = (0..3).map(start).collect();
+    plan.healthy().await;
+
+    good(plan.ctl("put key earlier-value").await);
+    good(plan.ctl("put key current-value").await);
+    let revision = plan.storage().revision().await.unwrap();
+    good(plan.ctl(&format!("compaction --physical {}", revision.get())).await);
+    good(plan.ctl("defrag").await);
+    assert!(files_contain(directory.path(), "earlier-value"));
+
+    good(plan.ctl("defrag --purge-log").await);
+    assert!(!files_contain(directory.path(), "earlier-value"));
+
+    drop(members);
+    let _members: Vec<Member> = (0..3).map(start).collect();
+    plan.healthy().await;
+    assert_eq!(good(plan.ctl("get key").await), "key\ncurrent-value\n");
+    assert_eq!(plan.storage().revision().await.unwrap(), revision);
+}
