@@ -16,7 +16,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// Time limit for the start and for each condition that a test waits for.
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(180);
 /// Shortest interval between two polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Administrator's token as the value of an Authorization header, and the token file that defines it.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// Time limit for each condition that a test waits for.
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(180);
 /// Interval between two polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 

@@ -87,7 +87,11 @@ impl<'a> Life<'a> {
         let list = self.client.document("GET", &self.collection, b"", 200).await;
         let found = list["items"].as_list().unwrap().iter().filter(|item| item.name() == name).count();
         assert_eq!(found, 1, "{}: {}", self.collection, text(&list));
-        let in_json = self.client.in_json(&self.collection).await;
+
+        // The server also writes by itself, for example its Lease.
+        let version = list.resource_version();
+        let same_list = format!("{}?resourceVersion={version}&resourceVersionMatch=Exact", self.collection);
+        let in_json = self.client.in_json(&same_list).await;
         assert_eq!(differences(&list, &in_json), [""; 0], "{}", self.collection);
     }
 

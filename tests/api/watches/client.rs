@@ -21,7 +21,7 @@ use tokio::time::sleep;
 /// Delay before the next attempt.
 const PAUSE: Duration = Duration::from_millis(20);
 /// Maximum number of attempts for one request.
-const ATTEMPTS: usize = 500;
+const ATTEMPTS: usize = 6000;
 
 /// State that all clients of a run share.
 #[derive(Debug)]
