@@ -6,6 +6,7 @@ mod api_services;
 
 use super::rbac_policy::{PREDECESSORS, Predecessor, Reconciliation, reconcile, successor};
 use super::{authentication_trust, repair, service_ranges, settings};
+use futures_util::{StreamExt, stream};
 use pintle_auth::rbac::GROUP as RBAC;
 use pintle_config::{AuthorizationMode, StartHook, WorkQueue};
 use pintle_handlers::{Server, loopback};
@@ -17,6 +18,9 @@ use std::time::Duration;
 
 /// Delays after failures to create an object.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
+
+/// Objects that are created at the same time, so that storage commits them together.
+const PARALLEL_CREATES: usize = 32;
 
 /// Wait after a failure to copy a role or binding.
 const PRIME_RETRY: Duration = Duration::from_secs(1);
@@ -120,11 +124,17 @@ async fn start(server: &Arc<Server>, wanted: &[BootstrapObject], queue: &WorkQue
 
     api_services::sync_stored(server, wanted).await;
 
-    for (at, object) in wanted.iter().enumerate() {
-        queue.run(make_with_retries(server, object, queue)).await;
-        let hooks = object.start_hooks();
-        if wanted[at + 1..].iter().all(|later| later.start_hooks() != hooks) {
-            hooks.iter().for_each(|hook| server.start_hooks.pass(*hook));
+    // An object only depends on those of earlier resources.
+    let mut remaining = wanted;
+    for objects in wanted.chunk_by(|one, next| one.resource == next.resource) {
+        let create = |object| make_with_retries(server, object, queue);
+        queue.run(stream::iter(objects).for_each_concurrent(PARALLEL_CREATES, create)).await;
+
+        remaining = &remaining[objects.len()..];
+        for hooks in objects.iter().map(BootstrapObject::start_hooks) {
+            if remaining.iter().all(|later| later.start_hooks() != hooks) {
+                hooks.iter().for_each(|hook| server.start_hooks.pass(*hook));
+            }
         }
     }
     authentication_trust::update(server).await;
