@@ -191,10 +191,14 @@ fn cidrs(spec: &Value) -> Lookup<&str> {
 
 /// Whether `part` is a smaller network within `whole`.
 fn is_strict_subset(part: Cidr, whole: Cidr) -> bool {
-    let (part, whole) = (part.network().to_canonical(), whole.network().to_canonical());
-    part.is_ipv6() == whole.is_ipv6()
-        && part.prefix > whole.prefix
-        && Cidr { prefix: whole.prefix, ..part }.network() == whole
+    // kube-apiserver compares the lengths as they are written, also those of IPv4-mapped ranges.
+    if part.prefix <= whole.prefix {
+        return false;
+    }
+
+    let part = part.network().to_canonical();
+    let whole = whole.network().to_canonical();
+    part.is_ipv6() == whole.is_ipv6() && Cidr { prefix: whole.prefix, ..part }.network() == whole
 }
 
 #[cfg(test)]
@@ -226,6 +230,14 @@ mod tests {
                 "spec.ingress[0].from[2].ipBlock.cidr: Required value",
             ],
         );
+    }
+
+    #[test]
+    fn exception_is_longer_than_an_ipv4_mapped_range_as_written() {
+        let old = from(r#"{"ipBlock":{"cidr":"::ffff:1.1.1.0/120"}}"#);
+        let new = from(r#"{"ipBlock":{"cidr":"::ffff:1.1.1.0/120","except":["1.1.1.0/25"]}}"#);
+        let error = "spec.ingress[0].from[0].ipBlock.except[0]: Invalid value: \"1.1.1.0/25\": must be a strict subset of `cidr`";
+        check_update(KIND, "", &old, &new, &[error]);
     }
 
     #[test]
