@@ -61,10 +61,8 @@ fn allocations(service: &Value, from: usize) -> ClusterIpChange {
     }
     let of = |family: &Value| family.as_str().and_then(IpFamily::parse);
     let families = families(service).iter().filter_map(of).enumerate().skip(from);
-    let wanted = |(at, family)| {
-        let named = ips(service).get(at).and_then(Value::as_str);
-        ClusterIpRequest { at, family, address: named.and_then(parse_ip) }
-    };
+    let wanted =
+        |(at, family)| ClusterIpRequest { at, family, address: ips(service).get(at).and_then(address_of) };
     ClusterIpChange { wanted: families.map(wanted).collect(), released: Vec::new() }
 }
 
@@ -73,12 +71,19 @@ pub fn allocated_cluster_ips(service: &Value) -> Vec<IpAddr> {
     if is_external_name(service) || is_headless(service) {
         return Vec::new();
     }
-    ips(service).iter().filter_map(Value::as_str).filter_map(parse_ip).collect()
+    ips(service).iter().filter_map(address_of).collect()
 }
 
-/// Sets the cluster IP at this index. Those before it are set already.
+/// An IPv4-mapped address, which is valid without `StrictIPCIDRValidation`, is allocated as IPv4.
+fn address_of(cluster_ip: &Value) -> Option<IpAddr> {
+    parse_ip(cluster_ip.as_str()?).map(|address| address.to_canonical())
+}
+
+/// Sets the cluster IP at this index. Those before it are set already. A requested address keeps its spelling.
 pub fn set_cluster_ip(service: &mut Value, at: usize, address: IpAddr) {
-    let text = Value::from(address.to_string());
+    let requested = ips(service).get(at).filter(|requested| address_of(requested) == Some(address));
+    let text = requested.cloned().unwrap_or_else(|| address.to_string().into());
+
     let mut list = ips(service).to_vec();
     list.truncate(at);
     list.push(text.clone());

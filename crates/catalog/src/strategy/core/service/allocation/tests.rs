@@ -32,6 +32,21 @@ fn allocation(cluster: &[IpFamily], old: Option<&str>, spec: &str) -> String {
 }
 
 #[test]
+fn ambiguous_cluster_ips_are_allocated_as_ipv4_and_keep_their_spelling() {
+    let address = std::net::IpAddr::from([10, 0, 0, 7]);
+    for text in ["10.0.0.007", "::ffff:10.0.0.7"] {
+        let sent =
+            service(&format!(r#"{{"clusterIP":"{text}","clusterIPs":["{text}"],"ipFamilies":["IPv4"]}}"#));
+        assert_eq!(cluster_ip_change(&sent, None).wanted[0].address, Some(address));
+        assert_eq!(allocated_cluster_ips(&sent), [address]);
+
+        let mut made = sent.clone();
+        set_cluster_ip(&mut made, 0, address);
+        assert_eq!(made, sent);
+    }
+}
+
+#[test]
 fn new_services_get_configured_ip_families() {
     for (cluster, spec, wanted) in [
         (&[V4][..], r#"{"type":"ClusterIP"}"#, "SingleStack IPv4  +IPv4 -"),
