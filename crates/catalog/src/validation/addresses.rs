@@ -68,6 +68,13 @@ pub(in crate::validation) fn ip_warning(address: &FieldValue<'_>) -> Option<Stri
     if is_usual { None } else { names::ip_address_warning(&address.path(), address.text()) }
 }
 
+/// [`ip_warning`] for the addresses of the load balancer in the status of a Service or an Ingress.
+pub(in crate::validation) fn balancer_warnings(object: &FieldValue<'_>) -> Vec<String> {
+    let points = object.get("status.loadBalancer.ingress");
+    // kube-apiserver reports the item, not its `ip`.
+    points.items().filter_map(|point| ip_warning(&point.with_value(&point.value()["ip"]))).collect()
+}
+
 /// Warnings about a CIDR that is not in canonical form.
 pub(in crate::validation) fn cidr_warnings(range: &FieldValue<'_>) -> Vec<String> {
     let is_usual = names::cidr(range.text()).is_empty();

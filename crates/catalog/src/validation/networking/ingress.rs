@@ -2,7 +2,7 @@
 
 use super::ingress_backend::{backend, rule_value};
 use crate::feature_gates::{FeatureGates, Gate};
-use crate::validation::addresses::legacy_ip;
+use crate::validation::addresses::{balancer_warnings, legacy_ip};
 use crate::validation::lookup::Lookup;
 use pintle_meta::net::parse_ip;
 use pintle_meta::{FieldError, Value, names};
@@ -61,10 +61,7 @@ impl Validation for Ingress {
         _old: &FieldValue<'_>,
         _subresource: &str,
     ) -> Vec<String> {
-        let points = object.get("status.loadBalancer.ingress");
-        let warning =
-            |point: FieldValue<'_>| names::ip_address_warning(&point.path(), point.value().text_at(&["ip"]));
-        points.items().filter_map(warning).collect()
+        balancer_warnings(object)
     }
 }
 

@@ -14,7 +14,7 @@ mod warnings;
 pub(crate) use addresses::cluster_ips;
 
 use crate::feature_gates::{FeatureGates, Gate};
-use crate::validation::addresses::{endpoint_ip, legacy_ip};
+use crate::validation::addresses::{balancer_warnings, endpoint_ip, legacy_ip};
 use crate::validation::lookup::Lookup;
 use pintle_meta::{Value, names};
 use pintle_schema::validation::{
@@ -66,11 +66,11 @@ impl Validation for Service {
 
     fn subresource_warnings(
         &self,
-        _object: &FieldValue<'_>,
+        object: &FieldValue<'_>,
         _old: &FieldValue<'_>,
         _subresource: &str,
     ) -> Vec<String> {
-        Vec::new()
+        balancer_warnings(object)
     }
 }
 

@@ -1,6 +1,10 @@
 //! Tests of the validation and warnings of services.
 
+use super::Service;
+use crate::fields::definition;
 use crate::validation::testing::{check_create, check_update, create_warnings};
+use pintle_meta::value::parse;
+use pintle_schema::validation::{FieldValue, Validation};
 
 const KIND: &str = "v1/Service";
 
@@ -163,5 +167,17 @@ fn fields_without_effect_cause_warnings() {
             "spec.externalIPs is ignored for headless services",
             "spec.SessionAffinity is ignored for headless services",
         ]
+    );
+}
+
+#[test]
+fn ambiguous_address_of_a_load_balancer_causes_a_warning() {
+    let text = br#"{"status":{"loadBalancer":{"ingress":[{"hostname":"h"},{"ip":"010.1.1.1"}]}}}"#;
+    let service = parse(text).unwrap();
+    let service = FieldValue::root(&service, definition("io.k8s.api.core.v1.Service"));
+
+    assert_eq!(
+        Service.subresource_warnings(&service, &service, "status"),
+        [r#"status.loadBalancer.ingress[1]: non-standard IP address "010.1.1.1" is invalid: use "10.1.1.1""#]
     );
 }

@@ -6,6 +6,15 @@ use pintle_meta::field::go_quote;
 use pintle_schema::validation::FieldValue;
 use std::fmt;
 
+/// Files of projected sources without `items`: the source, its field with the path, and its name in warnings.
+const SINGLE_FILES: [(&str, &str, &str); 5] = [
+    ("serviceAccountToken", "path", "ServiceAccountToken"),
+    ("clusterTrustBundle", "path", "ClusterTrustBundle"),
+    ("podCertificate", "certificateChainPath", "PodCertificate chain"),
+    ("podCertificate", "keyPath", "PodCertificate key"),
+    ("podCertificate", "credentialBundlePath", "PodCertificate credential bundle"),
+];
+
 /// Source of files: `ConfigMap "name"`.
 #[derive(Clone, Copy)]
 struct Source<'a> {
@@ -76,17 +85,29 @@ fn projected(volume: &Value, parts: &[Value], warnings: &mut Vec<String>) {
             warnings.push(format!("volume {name} (Projected) has no sources provided"));
             continue;
         }
-        let token = part.get("serviceAccountToken").filter(|token| !token.is_null());
-        let token = token.map(|token| Source {
-            kind: "ServiceAccountToken",
-            name: None,
-            items: std::slice::from_ref(token),
-        });
-        let source = sources(part, "name").next().or(token);
-        for item in source.map_or(&[][..], |source| source.items) {
-            add(File { path: item.text_at(&["path"]), source }, &mut files, volume, &all, warnings);
+        for file in projected_files(part) {
+            add(file, &mut files, volume, &all, warnings);
         }
     }
+}
+
+/// Files of one source of a projected volume.
+fn projected_files(part: &Value) -> Vec<File<'_>> {
+    if let Some(source) = sources(part, "name").next() {
+        let paths = source.items.iter().map(|item| item.text_at(&["path"]));
+        return paths.map(|path| File { path, source: Some(source) }).collect();
+    }
+
+    let mut files = Vec::new();
+    for (member, path, kind) in SINGLE_FILES {
+        let Some(holder) = part.get(member) else { continue };
+        let name = match member {
+            "clusterTrustBundle" => holder["name"].as_str().or(holder["signerName"].as_str()),
+            _ => None,
+        };
+        files.push(File { path: holder.text_at(&[path]), source: Some(Source { kind, name, items: &[] }) });
+    }
+    files
 }
 
 /// Adds a file, and warns about each that overlaps it.
@@ -111,4 +132,28 @@ fn add<'a>(
 /// Whether the path is `directory` or below it.
 fn is_in(path: &str, directory: &str) -> bool {
     path.strip_prefix(directory).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pintle_meta::value::parse;
+
+    #[test]
+    fn files_of_trust_bundles_and_pod_certificates_can_overlap() {
+        let sources = br#"[{"clusterTrustBundle":{"signerName":"a.io/b","path":"p"}},
+            {"podCertificate":{"keyPath":"p/k","credentialBundlePath":"b"}},
+            {"clusterTrustBundle":{"name":"x","path":"b/x"}}]"#;
+        let volume = Value::from([("name", "v".into())]);
+
+        let mut warnings = Vec::new();
+        projected(&volume, parse(sources).unwrap().items_at(&[]), &mut warnings);
+        assert_eq!(
+            warnings,
+            [
+                r#"volume "v" (Projected): overlapping paths: "p/k" (PodCertificate key) with "p" (ClusterTrustBundle "a.io/b")"#,
+                r#"volume "v" (Projected): overlapping paths: "b/x" (ClusterTrustBundle "x") with "b" (PodCertificate credential bundle)"#,
+            ]
+        );
+    }
 }
