@@ -13,30 +13,54 @@ use pintle_meta::value::parse;
 use pintle_tests::{Apiserver, Connection, Directory, Protocol, TOKEN, request};
 use std::cmp::Reverse;
 
+const IN_MEMORY: &str = "--embedded-storage=memory";
+
 #[tokio::test]
-async fn gates_that_are_off_by_default_can_be_enabled() {
-    replay(include_str!("enabled.txt"), true).await;
+async fn gates_can_be_enabled_and_stored_values_survive_a_restart_without_them() {
+    let data = Directory::new();
+    let storage = format!("--embedded-storage={}", data.path().display());
+
+    replay(include_str!("enabled.txt"), true, &storage).await;
+    replay(include_str!("stored.txt"), false, &storage).await;
 }
 
 #[tokio::test]
 async fn gates_that_are_on_by_default_can_be_disabled() {
-    replay(include_str!("disabled.txt"), false).await;
+    replay(include_str!("disabled.txt"), false, IN_MEMORY).await;
 }
 
 #[tokio::test]
 async fn gates_can_be_disabled_without_those_that_they_depend_on() {
-    replay(include_str!("disabled_alone.txt"), false).await;
+    replay(include_str!("disabled_alone.txt"), false, IN_MEMORY).await;
 }
 
 #[tokio::test]
-async fn log_and_metrics_say_which_gates_are_in_effect() {
+async fn gate_that_is_less_secure_to_ignore_stops_the_start() {
+    let ended = Apiserver::run(&[IN_MEMORY, "--feature-gates=ProcMountType=false"]).await;
+
+    assert_ne!(ended.code, Some(0));
+    assert!(ended.stderr.contains("ProcMountType=false can not be honored"), "{}", ended.stderr);
+}
+
+#[tokio::test]
+async fn log_metrics_and_http_show_which_gates_are_in_effect() {
     let server = Apiserver::start(&[
-        "--embedded-storage=memory",
+        IN_MEMORY,
         "--feature-gates=kube:HPAScaleToZero=true,EnvFiles=false,MemoryQoS=true,CBORServingAndStorage=true",
         "--feature-gates=Nonsense=true,other:EnvFiles=true",
+        "--feature-gates=APIResponseCompression=false,UnauthenticatedHTTP2DOSMitigation=false,WatchList=false",
     ]);
     server.until("/readyz", 200).await;
 
+    metrics_have_the_gates(&server).await;
+    log_names_gates_without_effect(&server);
+    large_response_is_not_compressed(&server).await;
+    unauthenticated_connection_stays_open(&server).await;
+    initial_events_have_no_end(&server).await;
+    server.stop().await;
+}
+
+async fn metrics_have_the_gates(server: &Apiserver) {
     let metrics = server.get("/metrics").await;
     for series in [
         r#"kubernetes_feature_enabled{name="HPAScaleToZero",stage="ALPHA"} 1"#,
@@ -47,19 +71,46 @@ async fn log_and_metrics_say_which_gates_are_in_effect() {
     ] {
         assert!(metrics.text().lines().any(|line| line == series), "{series}");
     }
+}
 
+fn log_names_gates_without_effect(server: &Apiserver) {
     let log = server.log();
     let warnings: Vec<&str> = log.lines().filter(|line| line.contains("--feature-gates: ")).collect();
     assert_eq!(warnings.len(), 3, "{log}");
     for name in ["other:EnvFiles", "Nonsense", "CBORServingAndStorage=true"] {
         assert!(warnings.iter().any(|line| line.contains(&format!("{name} has no effect"))), "{name}: {log}");
     }
-    server.stop().await;
+}
+
+async fn large_response_is_not_compressed(server: &Apiserver) {
+    let object = format!(r#"{{"metadata":{{"name":"large"}},"data":{{"a":"{}"}}}}"#, "a".repeat(200_000));
+    let headers =
+        [("authorization", TOKEN), ("content-type", "application/json"), ("accept-encoding", "gzip")];
+    let create = request("POST", "/api/v1/namespaces/default/configmaps", &headers, object);
+
+    let reply = server.connect(Protocol::H2).await.send(create).await.unwrap();
+    assert_eq!(reply.status, 201);
+    assert!(!reply.headers.contains_key("content-encoding"));
+}
+
+async fn unauthenticated_connection_stays_open(server: &Apiserver) {
+    let mut connection = server.connect(Protocol::H2).await;
+    for _ in 0..5 {
+        assert_eq!(connection.get("/version", &[]).await.status, 200);
+    }
+}
+
+/// With `WatchList`, an annotated bookmark follows the existing objects.
+async fn initial_events_have_no_end(server: &Apiserver) {
+    let events = server.get("/api/v1/namespaces?watch=true&allowWatchBookmarks=true&timeoutSeconds=1").await;
+    assert_eq!(events.status, 200);
+    assert!(!events.text().contains("k8s.io/initial-events-end"), "{}", events.text());
 }
 
 /// Sends the requests of a file to a new server, and reports all responses that differ.
-async fn replay(file: &str, is_enabled: bool) {
-    let server = start(file, is_enabled).await;
+async fn replay(file: &str, is_enabled: bool, storage: &str) {
+    let files = Directory::new();
+    let server = start(file, is_enabled, storage, &files).await;
     let mut connection = server.connect(Protocol::H2).await;
     let mut variables: Vec<(String, String)> = Vec::new();
     let mut differences = Vec::new();
@@ -84,16 +135,15 @@ async fn replay(file: &str, is_enabled: bool) {
     server.stop().await;
 }
 
-async fn start(file: &str, is_enabled: bool) -> Apiserver {
+async fn start(file: &str, is_enabled: bool, storage: &str, files: &Directory) -> Apiserver {
     let gates = file.lines().filter_map(|line| line.strip_prefix("# ")).filter(|name| !name.contains(' '));
     let gates: Vec<String> = gates.map(|name| format!("{name}={is_enabled}")).collect();
-    let files = Directory::new();
     let key = files.write("tokens.key", &rcgen::KeyPair::generate().unwrap().serialize_pem());
 
     let server = Apiserver::start(&[
         &format!("--feature-gates={}", gates.join(",")),
         "--runtime-config=api/all=true",
-        "--embedded-storage=memory",
+        storage,
         "--authorization-mode=Node,RBAC",
         "--enable-admission-plugins=NodeRestriction",
         "--disable-admission-plugins=ServiceAccount",

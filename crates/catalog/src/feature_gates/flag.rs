@@ -1,13 +1,21 @@
 //! From the settings of `--feature-gates` to the gates that a server runs with.
 //!
 //! kube-apiserver does not start with an unknown gate, a changed locked gate or a disabled dependency. Here they are
-//! warnings, so that a command line keeps working after Kubernetes has locked or removed one of its gates.
+//! warnings, so that a command line keeps working after Kubernetes has locked or removed one of its gates. Only a
+//! setting without which the server would be less secure stops the start.
 
 use super::{FeatureGates, Gate, Stage, Support};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Gates that stay enabled without their dependencies, because the server would be less secure without them.
 const PROTECTIVE: [Gate; 1] = [Gate::DRAResourceClaimGranularStatusAuthorization];
+
+/// Locked gates that administrators disabled to withhold a privilege, and what users can do with it.
+const PRIVILEGES: [(Gate, &str); 3] = [
+    (Gate::DRAAdminAccess, "ResourceClaims can set `adminAccess`"),
+    (Gate::ProcMountType, "containers can set `procMount: Unmasked`"),
+    (Gate::UserNamespacesSupport, "pods can set `hostUsers: false`, which relaxes pod security"),
+];
 
 /// Settings of `--feature-gates`. The last setting of a gate counts.
 #[derive(Clone, Debug, Default)]
@@ -23,6 +31,8 @@ pub struct ResolvedGates {
     pub gates: FeatureGates,
     /// Settings that do not have the effect that they have in kube-apiserver.
     pub warnings: Vec<String>,
+    /// Settings that can not be honored, and that it would be less secure to ignore. The server must not start.
+    pub errors: Vec<String>,
 }
 
 impl GateFlag {
@@ -84,6 +94,14 @@ impl ResolvedGates {
         let name = gate.name();
         let definition = gate.definition();
         let is_default = is_enabled == definition.default;
+
+        if !is_enabled && let Some((_, privilege)) = PRIVILEGES.iter().find(|(other, _)| *other == gate) {
+            self.errors.push(format!(
+                "{name}=false can not be honored: Kubernetes 1.36 has locked the gate, so {privilege}; forbid that \
+                 with a ValidatingAdmissionPolicy, and remove the setting"
+            ));
+            return;
+        }
 
         let ignored_because = match definition.support {
             Support::Switchable | Support::Elsewhere | Support::Without(_) => {

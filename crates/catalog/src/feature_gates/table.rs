@@ -3,6 +3,7 @@
 //!
 //! A gate is `Switchable` only if every place where kube-apiserver reads it has a counterpart here.
 //! `CRDObservedGenerationTracking` needs none: kube-apiserver drops its fields only from a status that it has reset.
+//! Nor does `DeclarativeValidationBeta`: no declarative rule of 1.36 is at that stage.
 
 use super::Definition;
 use super::Stage::{Alpha, Beta, Deprecated, Stable};
@@ -53,7 +54,7 @@ gates! {
     AllowUnsafeMalformedObjectDeletion: Alpha, OFF, Switchable;
     AnonymousAuthConfigurableEndpoints: Stable, ON, Locked;
     AnyVolumeDataSource: Stable, ON, Locked;
-    APIResponseCompression: Beta, ON, AlwaysOn;
+    APIResponseCompression: Beta, ON, Switchable;
     APIServerIdentity: Beta, ON, AlwaysOn;
     APIServerTracing: Stable, ON, Locked;
     APIServingWithRoutine: Alpha, OFF, Internal;
@@ -96,7 +97,7 @@ gates! {
     CustomCPUCFSQuotaPeriod: Stable, ON, Elsewhere;
     CustomResourceFieldSelectors: Stable, ON, Locked;
     DeclarativeValidation: Stable, ON, Locked;
-    DeclarativeValidationBeta: Beta, ON, AlwaysOn;
+    DeclarativeValidationBeta: Beta, ON, Switchable;
     DeclarativeValidationTakeover: Deprecated, OFF, Internal;
     DeploymentReplicaSetTerminatingReplicas: Beta, ON, Switchable;
     DetectCacheInconsistency: Beta, ON, Internal;
@@ -267,7 +268,7 @@ gates! {
     TopologyManagerPolicyBetaOptions: Beta, ON, Elsewhere;
     TopologyManagerPolicyOptions: Stable, ON, Locked;
     TranslateStreamCloseWebsocketRequests: Beta, ON, AlwaysOn;
-    UnauthenticatedHTTP2DOSMitigation: Beta, ON, Missing;
+    UnauthenticatedHTTP2DOSMitigation: Beta, ON, Switchable;
     UnknownVersionInteroperabilityProxy: Beta, ON, Missing, needs APIServerIdentity;
     UnlockWhileProcessingFIFO: Beta, ON, Elsewhere;
     UserNamespacesHostNetworkSupport: Alpha, OFF, Switchable, needs NodeDeclaredFeatures;

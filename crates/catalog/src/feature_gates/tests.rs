@@ -30,6 +30,7 @@ fn defaults_and_gates_of_other_components_cause_no_warning() {
         ("RotateKubeletServerCertificate", false),
         ("CustomCPUCFSQuotaPeriod", true),
         ("WatchListClient", false),
+        ("UnauthenticatedHTTP2DOSMitigation", true),
     ]);
     assert_eq!(resolved.warnings, [""; 0]);
     assert!(!resolved.gates.is_enabled(Gate::RotateKubeletServerCertificate));
@@ -49,6 +50,18 @@ fn settings_without_effect_cause_a_warning_and_change_nothing() {
         assert_eq!(resolved.gates, FeatureGates::default(), "{name}");
         assert!(matches!(&resolved.warnings[..], [only] if only.starts_with(name)), "{resolved:?}");
     }
+}
+
+#[test]
+fn disabling_a_locked_privilege_is_an_error() {
+    for name in ["DRAAdminAccess", "ProcMountType", "UserNamespacesSupport"] {
+        let resolved = resolve(&[(name, false)]);
+        assert!(matches!(&resolved.errors[..], [only] if only.starts_with(name)), "{resolved:?}");
+        assert_eq!(resolve(&[(name, true)]).errors, [""; 0]);
+    }
+
+    let others = [("AllAlpha", true), ("AllBeta", false), ("SidecarContainers", false), ("Nonsense", false)];
+    assert_eq!(resolve(&others).errors, [""; 0]);
 }
 
 #[test]

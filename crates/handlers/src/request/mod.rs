@@ -24,7 +24,7 @@ use futures_util::FutureExt;
 use measure::Measurement;
 use pintle_audit::Audit;
 use pintle_auth::{Authenticated, Identified, Unauthenticated, Unauthorized, authorize, impersonate};
-use pintle_config::{ANONYMOUS, UNAUTHENTICATED};
+use pintle_config::{ANONYMOUS, Gate, UNAUTHENTICATED};
 use pintle_meta::Status;
 use pintle_resources::{Received, RequestTrace, Warnings, handler_span};
 use pintle_transport::{ClientConnection, Handler, Incoming, LongRunning, Response, response};
@@ -153,7 +153,10 @@ async fn respond_to(
     if let Some(record) = record {
         response = record.responded(response).await;
     }
-    let response = respond::finish(respond::compressed(&head.headers, response), &audit_id, &warnings);
+    if server.config.feature_gates.is_enabled(Gate::APIResponseCompression) {
+        response = respond::compressed(&head.headers, response);
+    }
+    let response = respond::finish(response, &audit_id, &warnings);
     measurement.responded(response)
 }
 
@@ -208,7 +211,8 @@ async fn authenticate(
     .await;
     // CVE-2023-44487: over HTTP/2, unauthenticated clients could cause much work at little cost. They get one request
     // for each connection.
-    if received.head.version == http::Version::HTTP_2 && is_unauthenticated(&identified) {
+    let is_mitigated = server.config.feature_gates.is_enabled(Gate::UnauthenticatedHTTP2DOSMitigation);
+    if is_mitigated && received.head.version == http::Version::HTTP_2 && is_unauthenticated(&identified) {
         received.client.goaway.cancel();
     }
     identified

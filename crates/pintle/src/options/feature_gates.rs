@@ -1,5 +1,6 @@
 //! `--feature-gates`.
 
+use super::OptionErrors;
 use crate::flags::FlagValues;
 use pintle_config::{FeatureGates, GateFlag};
 
@@ -7,7 +8,11 @@ use pintle_config::{FeatureGates, GateFlag};
 const COMPONENT: &str = "kube";
 
 /// The gates that the server runs with.
-pub(super) fn read(flags: &FlagValues, warnings: &mut Vec<String>) -> FeatureGates {
+pub(super) fn read(
+    flags: &FlagValues,
+    errors: &mut OptionErrors,
+    warnings: &mut Vec<String>,
+) -> FeatureGates {
     let mut flag = GateFlag::default();
     for (component, name, is_enabled) in flags.gates("feature-gates") {
         if component.is_empty() || component == COMPONENT {
@@ -20,6 +25,9 @@ pub(super) fn read(flags: &FlagValues, warnings: &mut Vec<String>) -> FeatureGat
     }
 
     let resolved = flag.resolve();
+    for error in resolved.errors {
+        errors.add(format!("--feature-gates: {error}"));
+    }
     for warning in resolved.warnings {
         warnings.push(format!("--feature-gates: {warning}"));
     }

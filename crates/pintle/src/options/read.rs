@@ -44,7 +44,7 @@ pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionE
         service_cidrs: errors.take(network::service_ranges(flags.text("service-cluster-ip-range"))),
         service_node_ports: errors.take(network::node_ports(flags)),
         allow_privileged: flags.bool("allow-privileged"),
-        feature_gates: super::feature_gates::read(flags, &mut warnings),
+        feature_gates: super::feature_gates::read(flags, &mut errors, &mut warnings),
         request_timeout: errors.take(duration(flags, "request-timeout")),
         min_request_timeout: Duration::from_secs(errors.take(count(flags, "min-request-timeout")).into()),
         connections: network::connections(flags, &mut errors),

@@ -81,18 +81,19 @@ impl ListOptions {
             initial_events: query.flag_if_given("sendInitialEvents"),
         };
 
-        let match_name = query.first("resourceVersionMatch").unwrap_or_default();
-        let match_name = options.default_watch_list(watch, match_name);
+        let has_watch_list = gates.is_enabled(Gate::WatchList);
+        let mut match_name = query.first("resourceVersionMatch").unwrap_or_default();
+        if watch && has_watch_list {
+            match_name = options.default_watch_list(match_name);
+        }
         options.version_match = match match_name {
             "Exact" => ResourceVersionMatch::Exact,
             "NotOlderThan" => ResourceVersionMatch::NotOlderThan,
             _ => ResourceVersionMatch::Unset,
         };
 
-        let lacks_gate =
-            query.flag_if_given("sendInitialEvents").is_some() && !gates.is_enabled(Gate::WatchList);
         let errors = if watch {
-            options.watch_errors(match_name, lacks_gate)
+            options.watch_errors(match_name, has_watch_list)
         } else {
             options.list_errors(match_name)
         };
@@ -105,9 +106,9 @@ impl ListOptions {
 
     /// Without a resourceVersion, or with 0, a watch starts with the existing objects. Returns
     /// `resourceVersionMatch`.
-    fn default_watch_list<'a>(&mut self, watch: bool, match_name: &'a str) -> &'a str {
+    fn default_watch_list<'a>(&mut self, match_name: &'a str) -> &'a str {
         let has_revision = !matches!(self.resource_version.as_str(), "" | "0");
-        if !watch || self.initial_events.is_some() || !match_name.is_empty() || has_revision {
+        if self.initial_events.is_some() || !match_name.is_empty() || has_revision {
             return match_name;
         }
         self.initial_events = Some(true);
@@ -142,15 +143,14 @@ impl ListOptions {
         errors
     }
 
-    /// `lacks_gate`: the client sets `sendInitialEvents`, but the gate `WatchList` is off.
-    fn watch_errors(&self, match_name: &str, lacks_gate: bool) -> Vec<FieldError> {
+    fn watch_errors(&self, match_name: &str, has_watch_list: bool) -> Vec<FieldError> {
         const PATH: &str = "resourceVersionMatch";
         let mut errors = Vec::new();
         if self.initial_events.is_some() && match_name != "NotOlderThan" {
             let detail = "sendInitialEvents requires setting resourceVersionMatch to NotOlderThan";
             errors.push(FieldError::forbidden(PATH, detail));
         }
-        if lacks_gate {
+        if self.initial_events.is_some() && !has_watch_list {
             let detail =
                 "sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled";
             errors.push(FieldError::forbidden("sendInitialEvents", detail));
