@@ -167,7 +167,7 @@ gates! {
     LogarithmicScaleDown: Stable, ON, Locked;
     LoggingAlphaOptions: Alpha, OFF, AlwaysOn;
     LoggingBetaOptions: Beta, ON, AlwaysOn;
-    ManifestBasedAdmissionControlConfig: Alpha, OFF, Missing;
+    ManifestBasedAdmissionControlConfig: Alpha, OFF, Switchable;
     MatchLabelKeysInPodAffinity: Stable, ON, Locked;
     MatchLabelKeysInPodTopologySpread: Beta, ON, Switchable;
     MatchLabelKeysInPodTopologySpreadSelectorMerge: Beta, ON, Switchable, needs MatchLabelKeysInPodTopologySpread;
