@@ -37,6 +37,11 @@ impl Lister {
     /// `None` if the resource is not stored.
     pub(super) fn of(server: &Server, resource: &Arc<Resource>) -> Option<Lister> {
         let storage = resource.storage.as_ref()?;
+        // Events of the group events.k8s.io are stored as those of the core group, even if these are turned off.
+        if storage.kind.group != resource.group {
+            return Some(Lister::built_in(server, &storage.kind.group, &resource.names.plural));
+        }
+
         let at = resource.versions.iter().position(|version| version.kind == storage.kind)?;
         Some(Lister {
             endpoint: ResourceEndpoint::new(Arc::clone(resource), at),

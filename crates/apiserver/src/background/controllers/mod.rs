@@ -85,4 +85,6 @@ fn all(server: &Arc<Server>) -> Vec<BoxFuture<'static, ()>> {
 }
 
 #[cfg(test)]
+mod runtime_config_tests;
+#[cfg(test)]
 mod tests;

@@ -83,11 +83,7 @@ fn lister_of(server: &Server, kind: &GroupVersionKind) -> Option<Lister> {
     let served = server.served();
     let resources = &served.group(&kind.group)?.version(&kind.version)?.resources;
     let (resource, _) = resources.iter().find(|(resource, _)| is_kind(kind, &resource.names.kind))?;
-    // Events of the group events.k8s.io are stored as those of the core group.
-    Lister::of(server, resource).or_else(|| {
-        let stored = &resource.storage.as_ref()?.kind;
-        Lister::find(server, &stored.group, &resource.names.plural)
-    })
+    Lister::of(server, resource)
 }
 
 async fn of_stored(lister: &Lister, reference: &Value, namespace: &str) -> Result<OwnerState, Status> {

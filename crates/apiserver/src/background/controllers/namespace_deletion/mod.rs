@@ -105,21 +105,23 @@ impl Deleter<'_> {
         self.check_discovery(&mut progress)?;
 
         // Pods go first, so that none runs without its NetworkPolicies (CVE-2024-7598).
-        let pods = Lister::built_in(server, "", "pods");
-        let deleted = content::delete_stored(self.client, &pods, namespace, revision).await;
-        let may_be_down = deleted.remaining.is_err() && pods.view.cluster() != revision.cluster();
-        progress.add(deleted);
-        if may_be_down {
-            return Ok(progress);
-        }
-        if progress.has_remaining() {
-            return Ok(progress.waiting_for_pods());
+        let mut listers = Lister::namespaced(server);
+        if let Some(pods) = Lister::find(server, "", "pods") {
+            listers.retain(|lister| lister.prefix != pods.prefix);
+
+            let deleted = content::delete_stored(self.client, &pods, namespace, revision).await;
+            let may_be_down = deleted.remaining.is_err() && pods.view.cluster() != revision.cluster();
+            progress.add(deleted);
+            if may_be_down {
+                return Ok(progress);
+            }
+            if progress.has_remaining() {
+                return Ok(progress.waiting_for_pods());
+            }
         }
 
-        for lister in Lister::namespaced(server) {
-            if lister.prefix != pods.prefix {
-                progress.add(content::delete_stored(self.client, &lister, namespace, revision).await);
-            }
+        for lister in listers {
+            progress.add(content::delete_stored(self.client, &lister, namespace, revision).await);
         }
         for client in extensions::with_verbs(self.client, &["delete"]) {
             if !client.resource.is_namespaced() {
