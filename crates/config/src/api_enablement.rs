@@ -76,6 +76,13 @@ impl RuntimeConfig {
         keys.into_iter().find_map(|key| self.0.get(key).copied()).unwrap_or(stage == GA)
     }
 
+    /// Whether an API may be on that an invalid `key` is meant for. Alpha and beta versions are off unless a key turns
+    /// them on.
+    pub fn may_enable(&self, key: &str) -> bool {
+        let mut enabled = self.0.iter().filter(|(_, is_enabled)| **is_enabled);
+        stage(key) == GA || enabled.any(|(other, _)| other == ALL || stage(other) != GA)
+    }
+
     /// Whether the flag enables a built-in resource in this version, and the gate that it needs is on.
     pub fn serves(&self, gates: FeatureGates, group: &str, version: &str, plural: &str) -> bool {
         let has_gate = RuntimeConfig::required_gate(group, plural).is_none_or(|gate| gates.is_enabled(gate));
@@ -96,7 +103,7 @@ impl RuntimeConfig {
     }
 }
 
-/// Key of all versions that are as stable as this one.
+/// Key of all versions that are as stable as this version, or as the one in this key.
 fn stage(version: &str) -> &'static str {
     if version.contains("alpha") {
         ALPHA

@@ -4,8 +4,8 @@ use super::OptionErrors;
 use crate::flags::{FlagValues, value};
 use pintle_config::{RuntimeConfig, RuntimeConfigKeyError};
 
-/// Reads the flag. A key that kube-apiserver rejects is an error only if it turns something off: the API that it was
-/// meant for would still be served.
+/// Reads the flag. A key that kube-apiserver rejects is an error only if it turns something off, and the API that it
+/// was meant for may still be served.
 pub(super) fn read(
     flags: &FlagValues,
     errors: &mut OptionErrors,
@@ -13,6 +13,7 @@ pub(super) fn read(
 ) -> RuntimeConfig {
     let switches = flags.switches("runtime-config");
     let mut config = RuntimeConfig::default();
+    let mut invalid = Vec::new();
 
     for (key, text) in &switches {
         let is_enabled = if text.is_empty() { Some(true) } else { value::bool(text) };
@@ -35,10 +36,16 @@ pub(super) fn read(
             Ok(()) => {}
             // Command lines often keep the beta resources of earlier releases, and kube-apiserver accepts them.
             Err(RuntimeConfigKeyError::UnknownResource(_)) if is_enabled => {}
-            Err(error) if is_enabled || matches!(error, RuntimeConfigKeyError::UnknownResource(_)) => {
-                warnings.push(format!("--runtime-config: {key} has no effect: {error}"));
-            }
-            Err(error) => errors.add(format!("--runtime-config: {key} can not be turned off: {error}")),
+            Err(error) => invalid.push((key, is_enabled, error)),
+        }
+    }
+
+    for (key, is_enabled, error) in invalid {
+        let upstream_accepts = matches!(error, RuntimeConfigKeyError::UnknownResource(_));
+        if is_enabled || upstream_accepts || !config.may_enable(key) {
+            warnings.push(format!("--runtime-config: {key} has no effect: {error}"));
+        } else {
+            errors.add(format!("--runtime-config: {key} can not be turned off: {error}"));
         }
     }
     config
@@ -85,10 +92,10 @@ mod tests {
         assert_eq!(
             outcome.warnings,
             [
-                "--runtime-config: apps/v1/deployment has no effect: this version has no resource \"deployment\"",
-                "--runtime-config: batch/v2alpha1 has no effect: there is no built-in API version batch/v2alpha1",
                 "--runtime-config: v1/pods stands for the whole core group, as in kube-apiserver; write \
                  /v1/RESOURCE for one resource",
+                "--runtime-config: apps/v1/deployment has no effect: this version has no resource \"deployment\"",
+                "--runtime-config: batch/v2alpha1 has no effect: there is no built-in API version batch/v2alpha1",
             ]
         );
     }
@@ -103,5 +110,16 @@ mod tests {
             assert_eq!(outcome(switches).errors.len(), 1, "{switches}");
         }
         assert_eq!(outcome("api/all=false,v1=true").errors, [""; 0]);
+    }
+
+    #[test]
+    fn unknown_alpha_or_beta_version_can_be_turned_off_while_none_is_on() {
+        let harmless = outcome("api/ga,autoscaling/v2beta2=false,settings.k8s.io/v1alpha1=false");
+        assert_eq!(harmless.errors, [""; 0]);
+        assert_eq!(harmless.warnings.len(), 2);
+
+        for enabled in ["api/all", "api/beta", "storage.k8s.io/v1beta1"] {
+            assert_eq!(outcome(&format!("storage/v1beta1=false,{enabled}")).errors.len(), 1, "{enabled}");
+        }
     }
 }
