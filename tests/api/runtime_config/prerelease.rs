@@ -26,7 +26,16 @@ async fn apply(cluster: &mut Cluster, manager: &str, version: &str, members: &st
 
 #[tokio::test]
 async fn mutating_policy_of_v1alpha1_is_deprecated_and_takes_effect() {
-    let mut cluster = start(&["admissionregistration.k8s.io/v1alpha1=true"], &[]).await;
+    let directory = Directory::new();
+    let audit_policy =
+        "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata, users: [admin]}]";
+    let policy_flag =
+        format!("--audit-policy-file={}", directory.write("policy.yaml", audit_policy).display());
+    let log = directory.path().join("audit.log");
+    let log_flag = format!("--audit-log-path={}", log.display());
+    let mut cluster =
+        start(&["admissionregistration.k8s.io/v1alpha1=true"], &[&policy_flag, &log_flag]).await;
+
     assert_eq!(listed_versions(&mut cluster, "admissionregistration.k8s.io").await, ["v1", "v1alpha1"]);
     let api_service =
         cluster.ok("GET", &format!("{API_SERVICES}/v1alpha1.admissionregistration.k8s.io"), "").await;
@@ -34,7 +43,9 @@ async fn mutating_policy_of_v1alpha1_is_deprecated_and_takes_effect() {
 
     let policy = r#"{"metadata":{"name":"p"},"spec":{"reinvocationPolicy":"Never",
         "matchConstraints":{"resourceRules":[
-            {"apiGroups":[""],"apiVersions":["v1"],"operations":["CREATE"],"resources":["secrets"]}]},
+            {"apiGroups":[""],"apiVersions":["v1"],"operations":["CREATE"],"resources":["secrets"]},
+            {"apiGroups":["autoscaling"],"apiVersions":["v2"],"operations":["CREATE"],"resources":["*"]},
+            {"apiGroups":["events.k8s.io"],"apiVersions":["v1"],"operations":["CREATE"],"resources":["*"]}]},
         "mutations":[{"patchType":"ApplyConfiguration",
             "applyConfiguration":{"expression":"Object{metadata: Object.metadata{labels: {'by': 'p'}}}"}}]}}"#;
     let created =
@@ -53,30 +64,38 @@ async fn mutating_policy_of_v1alpha1_is_deprecated_and_takes_effect() {
     assert_eq!(secret.text_at(&["metadata", "labels", "by"]), "p");
     assert_eq!(cluster.names(&format!("{ADMISSION}/v1/mutatingadmissionpolicies")).await, ["p"]);
 
+    check_mutation_of_other_versions(&mut cluster).await;
+
     let metrics = cluster.send("GET", "/metrics", "").await;
     assert!(metrics.text().contains(r#"removed_release="1.38",resource="mutatingadmissionpolicies""#));
-}
 
-#[tokio::test]
-async fn audit_event_names_the_release_that_removes_a_version() {
-    let directory = Directory::new();
-    let policy = "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata, verbs: [list]}]";
-    let policy_flag = format!("--audit-policy-file={}", directory.write("policy.yaml", policy).display());
-    let log = directory.path().join("audit.log");
-    let log_flag = format!("--audit-log-path={}", log.display());
-    let mut cluster = start(&["storage.k8s.io/v1beta1=true"], &[&policy_flag, &log_flag]).await;
-
-    cluster.ok("GET", "/apis/storage.k8s.io/v1beta1/volumeattributesclasses", "").await;
     // The shutdown writes all events.
     drop(cluster.client);
     cluster.server.stop().await;
-
     let events = std::fs::read_to_string(log).unwrap();
-    assert!(events.contains(r#""k8s.io/removed-release":"1.37""#), "{events}");
+    assert!(events.contains(r#""k8s.io/removed-release":"1.38""#), "{events}");
+}
+
+/// Requests in a version that is only equivalent to that of a rule. The messages are those of kube-apiserver.
+async fn check_mutation_of_other_versions(cluster: &mut Cluster) {
+    let object = r#"{"metadata":{"name":"a"}}"#;
+    for (path, why) in [
+        (
+            "/apis/autoscaling/v1/namespaces/default/horizontalpodautoscalers",
+            "converting (v2.HorizontalPodAutoscaler) to (v1.HorizontalPodAutoscaler): unknown conversion",
+        ),
+        (
+            "/api/v1/namespaces/default/events",
+            r#"v1.Event is not suitable for converting to "v1" in scheme "pkg/api/legacyscheme/scheme.go:30""#,
+        ),
+    ] {
+        let message = cluster.error(403, "POST", path, object).await;
+        assert_eq!(message, format!("policy 'p' with binding 'b' denied request: {why}"));
+    }
 }
 
 #[tokio::test]
-async fn claims_are_converted_for_clients_managers_and_policies() {
+async fn claims_are_converted_for_clients_managers_quotas_and_policies() {
     let mut cluster = start(&["api/beta=true", "resource.k8s.io/v1beta2=false"], &[]).await;
     assert_eq!(listed_versions(&mut cluster, "resource.k8s.io").await, ["v1", "v1beta1"]);
 
@@ -95,7 +114,12 @@ async fn claims_are_converted_for_clients_managers_and_policies() {
     let both = claim("v1beta1", r#""selectors":[],"firstAvailable":[{"name":"s","deviceClassName":"gpu"}]"#);
     cluster.error(422, "POST", &dry_run, &both).await;
 
-    // The rule names two versions, of which only the second one is served.
+    check_quota_of_devices(&mut cluster).await;
+    check_equivalent_policy(&mut cluster).await;
+}
+
+/// The rule names two versions, of which only the second one is served.
+async fn check_equivalent_policy(cluster: &mut Cluster) {
     let policy = r#"{"metadata":{"name":"p"},"spec":{
         "matchConstraints":{"resourceRules":[{"apiGroups":["resource.k8s.io"],"apiVersions":["v1beta2","v1beta1"],
             "operations":["UPDATE"],"resources":["resourceclaims"]}]},
@@ -110,11 +134,9 @@ async fn claims_are_converted_for_clients_managers_and_policies() {
     assert!(message.ends_with("denied request: v1beta1 gpu"), "{message}");
 }
 
-#[tokio::test]
-async fn claims_of_v1beta1_are_charged_for_their_devices() {
+async fn check_quota_of_devices(cluster: &mut Cluster) {
     const QUOTAS: &str = "/api/v1/namespaces/default/resourcequotas";
     const DEVICES: &str = "gpu.deviceclass.resource.k8s.io/devices";
-    let mut cluster = start(&["resource.k8s.io/v1beta1=true"], &[]).await;
 
     let hard = format!(r#""hard":{{"{DEVICES}":"1"}}"#);
     cluster.ok("POST", QUOTAS, &format!(r#"{{"metadata":{{"name":"q"}},"spec":{{{hard}}}}}"#)).await;

@@ -2,7 +2,7 @@
 //!
 //! Upstream: mutating.dispatcher
 
-use super::patch::{PatchFailure, patched};
+use super::patch::{PatchFailure, check_conversion, patched};
 use super::{Binding, Invocation, Policy, invocations, yield_after};
 use crate::dynamic::Reinvocation;
 use crate::dynamic::configurations::PolicyCandidate;
@@ -89,6 +89,9 @@ async fn run(
             (patched(&evaluation, *purpose, expression, &versioned), evaluation.spent())
         };
         let (outcome, cost) = context.with_decisions(evaluate).await;
+        let outcome = outcome.and_then(|object| {
+            check_conversion(invocation.endpoint, context.request.endpoint).map(|()| object)
+        });
 
         let error = match &outcome {
             Ok(_) => None,

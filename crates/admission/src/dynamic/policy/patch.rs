@@ -7,6 +7,7 @@ use crate::dynamic::expression::{Evaluation, Expression, OUT_OF_BUDGET, OutOfBud
 use pintle_catalog::admission_expressions::Purpose;
 use pintle_cel::{Key, Val};
 use pintle_meta::{Map, Value};
+use pintle_resources::ResourceEndpoint;
 use pintle_schema::managed_fields::merge_configuration;
 use pintle_schema::patch::PatchError;
 use pintle_schema::patch::json::JsonPatch;
@@ -54,6 +55,32 @@ pub(super) fn patched<'a>(
         .map_err(|why| format!("error applying patch: {why}"))?;
     let (object, _unknown_fields) = versioned.decode(merged)?;
     Ok(versioned.defaulted(object))
+}
+
+/// Checks that an object that was patched in the version of `matched` can return to that of the request. kube-apiserver
+/// converts it directly, which it can't between two versions of a built-in kind.
+///
+/// Upstream: mutating.dispatcher.dispatchOne
+pub(super) fn check_conversion(
+    matched: &ResourceEndpoint,
+    requested: &ResourceEndpoint,
+) -> Result<(), PatchFailure> {
+    let from = matched.document_kind();
+    let to = requested.document_kind();
+    if from == to || requested.resource.is_custom() {
+        return Ok(());
+    }
+
+    let source = format!("{}.{}", from.version, from.kind);
+    let why = if from.group == to.group {
+        format!("converting ({source}) to ({}.{}): unknown conversion", to.version, to.kind)
+    } else {
+        let target = to.group_version();
+        format!(
+            r#"{source} is not suitable for converting to "{target}" in scheme "pkg/api/legacyscheme/scheme.go:30""#
+        )
+    };
+    Err(PatchFailure::Policy(why))
 }
 
 fn apply_json_patch(
