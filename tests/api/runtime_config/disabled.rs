@@ -2,6 +2,7 @@
 
 use super::{API_SERVICES, listed_resources, listed_versions, start};
 use pintle_meta::Value;
+use pintle_tests::Cluster;
 
 const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 const PODS: &str = "/api/v1/namespaces/default/pods";
@@ -54,7 +55,9 @@ async fn disabled_apis_are_neither_served_nor_listed() {
 #[tokio::test]
 async fn server_works_without_the_apis_that_it_uses_itself() {
     let keys = ["api/all=false", "v1=true", "/v1/serviceaccounts=false"];
-    let mut cluster = start(&keys, &["--controllers"]).await;
+    let mut cluster = start(&keys, &["--controllers", "--disable-admission-plugins=ServiceAccount"]).await;
+
+    check_eviction_fails(&mut cluster).await;
 
     // ServiceCIDRs and IPAddresses
     let service = r#"{"metadata":{"name":"a"},"spec":{"ports":[{"port":80}]}}"#;
@@ -76,9 +79,8 @@ async fn server_works_without_the_apis_that_it_uses_itself() {
     cluster.ok("GET", &format!("{CONFIG_MAPS}/of-job"), "").await;
 }
 
-#[tokio::test]
-async fn running_pod_is_not_evicted_without_disruption_budgets() {
-    let mut cluster = start(&["policy/v1=false"], &["--disable-admission-plugins=ServiceAccount"]).await;
+/// Without PodDisruptionBudgets, nothing tells whether a running Pod may go.
+async fn check_eviction_fails(cluster: &mut Cluster) {
     let pod = r#"{"metadata":{"name":"a"},"spec":{"containers":[{"name":"app","image":"app:1"}]}}"#;
     cluster.ok("POST", PODS, pod).await;
     cluster.ok("PATCH", &format!("{PODS}/a/status"), r#"{"status":{"phase":"Running"}}"#).await;
