@@ -126,6 +126,9 @@ impl ClientTls {
                 _ => builder.with_no_client_auth(),
             };
             config.alpn_protocols = vec![protocol.as_bytes().to_vec()];
+            // As in Go. A resumed session has the certificates of the first connection, and some servers that
+            // verify clients with OpenSSL abort the handshake.
+            config.resumption = Resumption::disabled();
             Ok(config)
         };
         Ok(ClientTls { config: Reloaded::load(sources, make)?, protocols: None, identity: None })
@@ -177,10 +180,7 @@ impl ClientTls {
                 protocols.iter().map(|name| name.as_bytes().to_vec()).collect();
         }
         if let Some(identity) = &self.identity {
-            let config = Arc::make_mut(&mut config);
-            config.client_auth_cert_resolver = Arc::<Identity>::clone(identity);
-            // A resumed session would have the certificate of the first connection.
-            config.resumption = Resumption::disabled();
+            Arc::make_mut(&mut config).client_auth_cert_resolver = Arc::<Identity>::clone(identity);
         }
         config
     }

@@ -3,6 +3,7 @@
 
 use crate::grpc::{self, Call, Message};
 use pintle_tests::{Directory, acceptor, issue};
+use rustls::HandshakeKind;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -112,7 +113,14 @@ async fn accept_tls(listener: TcpListener, tls: tokio_rustls::TlsAcceptor, route
     while let Ok((stream, _)) = listener.accept().await {
         let handshake = tls.accept(stream);
         let route = Arc::clone(&route);
-        tunnels.spawn(async move { http_connect(handshake.await.ok()?, route).await });
+        tunnels.spawn(async move {
+            let client = handshake.await.ok()?;
+            // Like a proxy with OpenSSL that verifies clients and has no session ID context.
+            if client.get_ref().1.handshake_kind() == Some(HandshakeKind::Resumed) {
+                return None;
+            }
+            http_connect(client, route).await
+        });
     }
 }
 
