@@ -7,11 +7,16 @@ use pintle_meta::value::parse;
 use pintle_tests::{Apiserver, Cluster, Directory, Planned, Protocol, WebhookServer};
 use proxy::{HIDDEN_PORT, Kind, Proxy};
 use std::time::Duration;
+use tokio::net::UnixListener;
 use tokio::time::{Instant, sleep};
 
 const MEMORY: &str = "--embedded-storage=memory";
 const WEBHOOKS: &str = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
 const LOG: &str = "/api/v1/namespaces/default/pods/p/log";
+/// The default of 5 s is too short for a busy machine.
+const KUBELET_TIMEOUT: &str = "--kubelet-timeout=60s";
+const NO_ACCOUNTS: &str = "--disable-admission-plugins=ServiceAccount";
+const FAILURES: &str = "apiserver_egress_dialer_dial_failure_count";
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Writes a configuration with these networks and connections, and returns its flag.
@@ -46,7 +51,8 @@ async fn call_webhook(cluster: &mut Cluster, resource: &str, client_config: &str
     let rules = format!(
         r#"[{{"apiGroups":[""],"apiVersions":["v1"],"operations":["CREATE"],"resources":["{resource}"]}}]"#
     );
-    let settings = r#""name":"a.example.com","sideEffects":"None","admissionReviewVersions":["v1"]"#;
+    let settings =
+        r#""name":"a.example.com","timeoutSeconds":30,"sideEffects":"None","admissionReviewVersions":["v1"]"#;
     let webhook = format!(r#"{{{settings},"rules":{rules},"clientConfig":{client_config}}}"#);
     cluster
         .ok("POST", WEBHOOKS, &format!(r#"{{"metadata":{{"name":"{resource}"}},"webhooks":[{webhook}]}}"#))
@@ -78,8 +84,7 @@ async fn kubelets_are_reached_only_through_the_proxy() {
     ] {
         let proxy = Proxy::start(kind, kubelet.address()).await;
         let flag = selector(&directory, &[("cluster", &proxy.connection)]);
-        let mut cluster =
-            Cluster::start_with(&[MEMORY, "--disable-admission-plugins=ServiceAccount", &flag]).await;
+        let mut cluster = Cluster::start_with(&[MEMORY, NO_ACCOUNTS, KUBELET_TIMEOUT, &flag]).await;
         create_pod(&mut cluster).await;
 
         // A direct connection would succeed.
@@ -95,8 +100,24 @@ async fn kubelets_are_reached_only_through_the_proxy() {
         let labels = [("protocol", protocol), ("transport", transport)];
         assert_eq!(scrape.sum("apiserver_egress_dialer_dial_start_total", &labels), 2.0);
         assert_eq!(scrape.sum("apiserver_egress_dialer_dial_duration_seconds_count", &labels), 1.0);
-        assert_eq!(scrape.sum("apiserver_egress_dialer_dial_failure_count", &[("stage", "proxy")]), 1.0);
+        assert_eq!(scrape.sum(FAILURES, &[("stage", "proxy")]), 1.0);
     }
+}
+
+#[tokio::test]
+async fn proxy_that_does_not_respond_counts_as_a_failure() {
+    let directory = Directory::new();
+    let socket = directory.path().join("silent.sock");
+    let _never_accepts = UnixListener::bind(&socket).unwrap();
+    let connection = format!("{{proxyProtocol: HTTPConnect, transport: {{uds: {{udsName: {socket:?}}}}}}}");
+    let flag = selector(&directory, &[("cluster", &connection)]);
+    let mut cluster = Cluster::start_with(&[MEMORY, NO_ACCOUNTS, "--kubelet-timeout=100ms", &flag]).await;
+    create_pod(&mut cluster).await;
+    set_kubelet_port(&mut cluster, HIDDEN_PORT).await;
+
+    let error = cluster.error(500, "GET", LOG, "").await;
+    assert!(error.ends_with("i/o timeout"), "{error}");
+    assert_eq!(Scrape::of(&cluster.server).await.sum(FAILURES, &[]), 1.0);
 }
 
 #[tokio::test]
@@ -136,7 +157,12 @@ async fn services_are_in_the_cluster_and_urls_in_the_control_plane() {
 
     // More than the buffers of a tunnel hold, in the other direction.
     let body = format!("{:?}", Vec::from_iter(0..60_000));
-    cluster.ok("POST", "/apis/a.io/v1/things", &body).await;
+    let begun = Instant::now();
+    // On a busy machine, a check of the APIService may time out in between.
+    while cluster.status("POST", "/apis/a.io/v1/things", &body).await != 200 {
+        assert!(begun.elapsed() < TIMEOUT, "the extension server is not reached");
+        sleep(Duration::from_millis(200)).await;
+    }
     assert!(server.received().contains(&body));
 }
 

@@ -6,9 +6,10 @@ use crate::http_client::innermost_error;
 use bytes::Bytes;
 use http::header::HOST;
 use http::uri::Authority;
-use http::{Request, StatusCode, Uri};
+use http::{Request, Response, StatusCode, Uri};
 use http_body_util::Empty;
 use hyper::client::conn::http1;
+use hyper::ext::ReasonPhrase;
 use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
 use std::io;
@@ -36,10 +37,11 @@ pub(super) async fn open(
 
     let mut tunnel = pin!(async {
         let response = sender.send_request(request).await.map_err(unreadable)?;
-        let status = response.status();
-        if status != StatusCode::OK {
-            let code = status.as_u16();
-            let text = format!("proxy error from {proxy} while dialing {address}, code {code}: {status}");
+        if response.status() != StatusCode::OK {
+            let code = response.status().as_u16();
+            let reason = reason(&response);
+            let text =
+                format!("proxy error from {proxy} while dialing {address}, code {code}: {code} {reason}");
             return Err(io::Error::other(text));
         }
         hyper::upgrade::on(response).await.map(TokioIo::new).map_err(unreadable)
@@ -49,6 +51,14 @@ pub(super) async fn open(
         tunnel = &mut tunnel => tunnel,
         // The connection ends when it has become the tunnel. If it fails, the request gets its error.
         _ = connection.with_upgrades() => tunnel.await,
+    }
+}
+
+/// Text of the status line, in which proxies say why they open no tunnel.
+fn reason<B>(response: &Response<B>) -> String {
+    match response.extensions().get::<ReasonPhrase>() {
+        Some(phrase) => String::from_utf8_lossy(phrase.as_bytes()).into_owned(),
+        None => response.status().canonical_reason().unwrap_or_default().to_owned(),
     }
 }
 
@@ -89,6 +99,10 @@ mod tests {
         assert_eq!(
             through("HTTP/1.1 502 Bad Gateway\r\nContent-Length: 0\r\n\r\n").await.unwrap_err(),
             "proxy error from proxy:8131 while dialing [fd00::1]:10250, code 502: 502 Bad Gateway"
+        );
+        assert_eq!(
+            through("HTTP/1.0 403 Access violation\r\n\r\n").await.unwrap_err(),
+            "proxy error from proxy:8131 while dialing [fd00::1]:10250, code 403: 403 Access violation"
         );
         assert_eq!(
             through("").await.unwrap_err(),

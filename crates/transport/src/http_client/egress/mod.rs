@@ -31,6 +31,12 @@ struct Dial {
     transport: &'static str,
 }
 
+/// Counts a failure when it is dropped at a stage: after an error, and also when the caller stops waiting.
+struct Attempt {
+    dial: Dial,
+    stage: Option<&'static str>,
+}
+
 /// Opens a tunnel to `address` with HTTP CONNECT to a proxy on a TCP port.
 pub(super) async fn connect_over_tcp(proxy: &TcpProxy, address: &str) -> io::Result<Tunnel> {
     let name = authority(&proxy.host, &proxy.port.to_string());
@@ -79,15 +85,28 @@ impl Dial {
         let started = Instant::now();
         counter!("apiserver_egress_dialer_dial_start_total", &labels).increment(1);
 
-        let connection = connect.await.inspect_err(|_| self.failed("connect"))?;
-        let tunnel = open(connection).await.inspect_err(|_| self.failed("proxy"))?;
+        let mut attempt = Attempt { dial: self, stage: Some("connect") };
+        let connection = connect.await?;
 
+        attempt.stage = Some("proxy");
+        let tunnel = open(connection).await?;
+
+        attempt.succeed();
         histogram!("apiserver_egress_dialer_dial_duration_seconds", &labels).record(started.elapsed());
         Ok(tunnel)
     }
+}
 
-    fn failed(self, stage: &'static str) {
-        let labels = [("protocol", self.protocol), ("stage", stage), ("transport", self.transport)];
+impl Attempt {
+    fn succeed(mut self) {
+        self.stage = None;
+    }
+}
+
+impl Drop for Attempt {
+    fn drop(&mut self) {
+        let Some(stage) = self.stage else { return };
+        let labels = [("protocol", self.dial.protocol), ("stage", stage), ("transport", self.dial.transport)];
         counter!("apiserver_egress_dialer_dial_failure_count", &labels).increment(1);
     }
 }
