@@ -108,15 +108,27 @@ fn tcp_proxy(tcp: &Value, path: &str) -> Result<TcpProxy, FieldError> {
         _ => return Err(invalid_url("supported connection protocols are http:// and https://")),
     };
 
-    let server: Authority = url.host.parse().map_err(|_| invalid_url("must have a host"))?;
     let default_port = if tls.is_some() { 443 } else { 80 };
+    let (host, port) = host_and_port(&url.host, default_port)
+        .ok_or_else(|| invalid_url("must have a host, and no port above 65535"))?;
     let server_name = config.text_at(&["tlsServerName"]);
     Ok(TcpProxy {
-        host: server.host().trim_matches(['[', ']']).to_owned(),
-        port: server.port_u16().unwrap_or(default_port),
+        host,
+        port,
         tls,
         server_name: if server_name.is_empty() { None } else { Some(server_name.to_owned()) },
     })
+}
+
+fn host_and_port(authority: &str, default_port: u16) -> Option<(String, u16)> {
+    let authority: Authority = authority.parse().ok()?;
+    let host = authority.host();
+    if host.is_empty() {
+        return None;
+    }
+
+    let port = if authority.as_str() == host { default_port } else { authority.port_u16()? };
+    Some((host.trim_matches(['[', ']']).to_owned(), port))
 }
 
 fn client_tls(config: &Value, path: &str) -> Result<ClientTls, FieldError> {
@@ -169,6 +181,8 @@ mod tests {
             ("HTTPConnect", "null", "One of TCP or UDS must be set"),
             ("HTTPConnect", "{tcp: {}, uds: {}}", "TCP and UDS cannot both be set"),
             ("HTTPConnect", "{tcp: {url: 'ftp://a'}}", "supported connection protocols are"),
+            ("HTTPConnect", "{tcp: {url: 'http://a:81310'}}", "must have a host, and no port above 65535"),
+            ("HTTPConnect", "{tcp: {url: 'http://:8131'}}", "must have a host, and no port above 65535"),
             ("HTTPConnect", "{tcp: {url: 'https://a'}}", "Using TLS requires clientCert and clientKey"),
             (
                 "HTTPConnect",
