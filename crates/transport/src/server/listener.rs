@@ -48,8 +48,36 @@ impl Listener {
     }
 }
 
+/// Upstream: net.favoriteAddrFamily
 fn listen(address: SocketAddr, share_port: bool) -> io::Result<TcpListener> {
-    let (socket, address) = socket_for(address)?;
+    if !address.ip().is_unspecified() {
+        let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
+        return listen_with(socket, address, share_port);
+    }
+
+    let port = address.port();
+    let only_ipv4 = || listen_with(TcpSocket::new_v4()?, (Ipv4Addr::UNSPECIFIED, port).into(), share_port);
+    let Some(socket) = dual_stack_socket() else { return only_ipv4() };
+
+    match listen_with(socket, (Ipv6Addr::UNSPECIFIED, port).into(), share_port) {
+        // Another process may have the port on an IPv6 address, which was not asked for.
+        Err(error) if address.is_ipv4() => {
+            let listener = only_ipv4()?;
+            tracing::warn!(port, %error, "listening on IPv6 failed; accepting only IPv4 connections");
+            Ok(listener)
+        }
+        listener => listener,
+    }
+}
+
+/// Socket for both IP families; `None` if the system has no IPv6.
+fn dual_stack_socket() -> Option<TcpSocket> {
+    let socket = TcpSocket::new_v6().ok()?;
+    SockRef::from(&socket).set_only_v6(false).ok()?;
+    Some(socket)
+}
+
+fn listen_with(socket: TcpSocket, address: SocketAddr, share_port: bool) -> io::Result<TcpListener> {
     // Connections of an earlier process must not delay a restart.
     socket.set_reuseaddr(true)?;
     if share_port {
@@ -58,22 +86,6 @@ fn listen(address: SocketAddr, share_port: bool) -> io::Result<TcpListener> {
 
     socket.bind(address)?;
     socket.listen(BACKLOG_MAX)
-}
-
-/// A socket, and the address to bind it to. Upstream: net.favoriteAddrFamily
-fn socket_for(address: SocketAddr) -> io::Result<(TcpSocket, SocketAddr)> {
-    if !address.ip().is_unspecified() {
-        let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
-        return Ok((socket, address));
-    }
-
-    if let Ok(socket) = TcpSocket::new_v6()
-        && SockRef::from(&socket).set_only_v6(false).is_ok()
-    {
-        return Ok((socket, (Ipv6Addr::UNSPECIFIED, address.port()).into()));
-    }
-    // The system has no IPv6.
-    Ok((TcpSocket::new_v4()?, (Ipv4Addr::UNSPECIFIED, address.port()).into()))
 }
 
 /// Options of all connections.
@@ -193,5 +205,21 @@ mod tests {
                 TcpStream::connect((Ipv6Addr::LOCALHOST, port)).await.unwrap();
             }
         }
+    }
+
+    #[tokio::test]
+    async fn port_that_is_taken_on_ipv6_is_still_served_on_ipv4() {
+        // By chance, another test may have the same port on IPv4.
+        for _ in 0..20 {
+            let Ok(taken) = TcpListener::bind((Ipv6Addr::LOCALHOST, 0)).await else { return };
+            let port = taken.local_addr().unwrap().port();
+            assert!(Listener::bind((Ipv6Addr::UNSPECIFIED, port).into(), false).is_err());
+
+            if let Ok(_listener) = Listener::bind((Ipv4Addr::UNSPECIFIED, port).into(), false) {
+                TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await.unwrap();
+                return;
+            }
+        }
+        panic!("0.0.0.0 can't be bound beside ::1");
     }
 }
