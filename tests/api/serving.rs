@@ -1,8 +1,9 @@
-//! Flags that change how the API is served: its address in discovery, headers for browsers, protocols, deletes
-//! and metrics.
+//! Flags that change how the API is served: its address in discovery, headers for browsers, protocols, shared
+//! ports, deletes and metrics.
 
 use crate::metrics::scrape::Scrape;
 use pintle_meta::Value;
+use pintle_meta::value::parse;
 use pintle_tests::{Apiserver, Cluster, Directory, Protocol, TOKEN, request};
 use rustls::crypto::aws_lc_rs::{default_provider, kx_group};
 use rustls::crypto::{CryptoProvider, SupportedKxGroup};
@@ -11,11 +12,14 @@ use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::net::TcpStream;
+use tokio::time::{Instant, sleep};
 use tokio_rustls::TlsConnector;
 
 const MEMORY: &str = "--embedded-storage=memory";
 const MAPS: &str = "/api/v1/namespaces/default/configmaps";
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Connects with one key exchange, offers both versions of HTTP, and returns the one that the server chooses.
 async fn handshake(server: &Apiserver, key_exchange: &'static dyn SupportedKxGroup) -> io::Result<String> {
@@ -86,6 +90,23 @@ async fn clients_are_told_the_external_address_and_browsers_their_rules() {
 }
 
 #[tokio::test]
+async fn servers_that_share_a_port_are_different_candidates_in_elections() {
+    let holder = async |server: &Apiserver| {
+        let path = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/pintle-controllers";
+        let lease = parse(&server.until(path, 200).await.body).unwrap();
+        lease.text_at(&["spec", "holderIdentity"]).to_owned()
+    };
+    let flags = [MEMORY, "--permit-port-sharing", "--controllers"];
+    let first = Apiserver::start(&flags);
+    let first_holder = holder(&first).await;
+
+    let port = format!("--secure-port={}", first.address().port());
+    let second = Apiserver::start(&[&flags[..], &[port.as_str()]].concat());
+    first.kill();
+    assert_ne!(holder(&second).await, first_holder);
+}
+
+#[tokio::test]
 async fn deletes_follow_their_flags() {
     let mut cluster =
         Cluster::start_with(&[MEMORY, "--enable-garbage-collector=false", "--delete-collection-workers=2"])
@@ -126,8 +147,19 @@ async fn metrics_and_label_values_are_selected() {
         cluster.ok("GET", &format!("/api/v1/{resource}"), "").await;
     }
 
-    let scrape = Scrape::of(&cluster.server).await;
-    assert!(!scrape.types.contains_key("apiserver_request_duration_seconds"));
-    let lists = |resource| scrape.sum("apiserver_request_total", &[("verb", "LIST"), ("resource", resource)]);
-    assert_eq!([lists("pods"), lists("nodes"), lists("unexpected")], [1.0, 0.0, 2.0]);
+    // A request is counted after its response is sent.
+    let begun = Instant::now();
+    loop {
+        let scrape = Scrape::of(&cluster.server).await;
+        assert!(!scrape.types.contains_key("apiserver_request_duration_seconds"));
+
+        let lists = ["pods", "nodes", "unexpected"].map(|resource| {
+            scrape.sum("apiserver_request_total", &[("verb", "LIST"), ("resource", resource)])
+        });
+        if lists == [1.0, 0.0, 2.0] {
+            break;
+        }
+        assert!(begun.elapsed() < TIMEOUT, "{lists:?}");
+        sleep(Duration::from_millis(100)).await;
+    }
 }

@@ -46,8 +46,7 @@ pub(super) async fn lead<F: Future<Output = ()>>(
     end: impl Future<Output = ()>,
 ) {
     let _delays_the_shutdown = server.pre_shutdown_hooks.token();
-    // The same after a restart, so that a server that has crashed need not wait for its own Lease.
-    let identity = format!("{}_{}", server.config.membership.hostname, server.advertised_address());
+    let identity = identity(server);
     let mut candidate =
         Candidate { server, name, identity, observed: Observation::default(), is_holder: false };
     let is_leader = gauge!("leader_election_master_status", "name" => name);
@@ -72,6 +71,17 @@ pub(super) async fn lead<F: Future<Output = ()>>(
     if !matches!(timeout(RELEASE_TIMEOUT, candidate.release()).await, Ok(Ok(()))) {
         tracing::info!(lease = name, "Lease not released; another server takes over when it has expired");
     }
+}
+
+/// `holderIdentity` of this server. It is the same after a restart, so that a server that has crashed need not wait
+/// for its own Lease.
+fn identity(server: &Server) -> String {
+    let identity = format!("{}_{}", server.config.membership.hostname, server.advertised_address());
+    if server.config.serving.share_port {
+        // Another server may run with the same host name and address.
+        return format!("{identity}_{}", server.sources.uuid());
+    }
+    identity
 }
 
 struct Candidate<'a> {
