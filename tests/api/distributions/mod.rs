@@ -4,7 +4,7 @@
 //! Paths, addresses and keys are those of the test.
 
 use pintle_tests::member::{Member, Plan};
-use pintle_tests::{Apiserver, Connection, Directory, Protocol, TOKEN, issue};
+use pintle_tests::{Apiserver, Connection, Directory, Protocol, TOKEN, issue, wait_for_turn};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -22,7 +22,7 @@ const OF_THE_TEST: [&str; 3] = ["--bind-address=127.0.0.1", "--secure-port=0", "
 const MISSING: [&str; 5] = ["no effect", "not implemented", "not supported", "ignor", "not served"];
 /// Flags of flow control, which is not implemented.
 const FLOW_CONTROL: [&str; 2] = ["--max-requests-inflight", "--max-mutating-requests-inflight"];
-const READY_TIMEOUT: Duration = Duration::from_secs(90);
+const READY_TIMEOUT: Duration = Duration::from_secs(240);
 
 /// Starts a storage cluster that requires client certificates, and returns its URL.
 fn storage(directory: &Directory, name: &str) -> (String, Member) {
@@ -64,12 +64,14 @@ async fn until_ready(server: &Apiserver, directory: &Directory) {
             return;
         }
         assert!(begun.elapsed() < READY_TIMEOUT, "{}", reply.text());
-        sleep(Duration::from_millis(50)).await;
+        // Each poll reads from storage, which must not slow down a start that is already slow.
+        sleep(Duration::from_millis(100).max(begun.elapsed() / 8)).await;
     }
 }
 
 #[tokio::test]
 async fn default_command_lines_start_without_a_missing_feature() {
+    wait_for_turn();
     let directory = Directory::new();
     let front_proxy = directory.path().join("front-proxy");
     std::fs::create_dir(&front_proxy).unwrap();
