@@ -15,6 +15,8 @@ pub(super) struct Graph {
     finalizing: HashMap<Str, (Key, &'static str)>,
     /// Objects whose invalid references have been reported.
     reported: BTreeSet<Key>,
+    /// Objects that can't be decrypted, so that their owners are unknown.
+    undecryptable: BTreeSet<Key>,
 }
 
 #[derive(Debug, Default)]
@@ -63,10 +65,25 @@ impl Graph {
         affected
     }
 
+    /// Notes whether an object exists that can't be decrypted.
+    pub(super) fn set_undecryptable(&mut self, key: Key, is_undecryptable: bool) {
+        if is_undecryptable {
+            self.undecryptable.insert(key);
+        } else {
+            self.undecryptable.remove(&key);
+        }
+    }
+
+    /// An object that can't be decrypted, and may be a dependent of an owner in `namespace`.
+    pub(super) fn undecryptable_in(&self, namespace: &str) -> Option<Key> {
+        self.undecryptable.iter().find(|key| namespace.is_empty() || key.namespace == namespace).cloned()
+    }
+
     /// Forgets the objects of a resource whose watch has ended. Returns the owners that waited for them.
     pub(super) fn forget(&mut self, resource: &GroupResource) -> Vec<Key> {
         let is_of_it = |key: &Key| key.group == resource.group && key.plural == resource.resource;
         self.finalizing.retain(|_, (key, _)| !is_of_it(key));
+        self.undecryptable.retain(|key| !is_of_it(key));
         let own: Vec<Key> = self.references.keys().filter(|key| is_of_it(key)).cloned().collect();
         own.iter().flat_map(|key| self.replace_references(key, Vec::new())).collect()
     }
