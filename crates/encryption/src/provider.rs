@@ -69,15 +69,22 @@ impl Provider {
         has_same_key && self.name == other.name
     }
 
-    /// When it last encrypted a value. Never for `identity`, whose values need no key.
+    /// When it last made a value for storage.
     pub(crate) fn last_encryption(&self) -> Option<Instant> {
         *self.last_encryption.lock()
+    }
+
+    /// Counts the last encryption of the same key in an earlier keyring as its own.
+    pub(crate) fn inherit_last_encryption(&self, earlier: &Provider) {
+        let inherited = earlier.last_encryption();
+        let mut last = self.last_encryption.lock();
+        *last = inherited.max(*last);
     }
 
     pub(crate) fn encrypt(&self, key: &[u8], value: &Bytes) -> Result<Output, Cause> {
         let prefix = self.prefix.as_bytes();
         let output = match &self.kind {
-            Kind::Identity => return Ok(Output::new(value.clone())),
+            Kind::Identity => Output::new(value.clone()),
             Kind::Key { cipher, .. } => {
                 Output::new(cipher.encrypt(prefix, key, value).map_err(|_| Cause::Cipher(self.name.clone()))?)
             }

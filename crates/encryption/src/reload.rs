@@ -37,8 +37,19 @@ pub enum ReloadError {
         key: KeyName,
         /// The resource, or a wildcard.
         resource: GroupResource,
-        /// A value that needs it.
+        /// Storage key of a value that needs it.
         needed_by: String,
+    },
+    /// The file drops or changes a key with which a write may be on its way to storage.
+    #[error(
+        "the new file lacks {key} for {resource}, or changes it, but this server has written with it in the last \
+         {WRITE_TIMEOUT:?}; the file is loaded after that, unless the key is still the first one"
+    )]
+    RecentlyUsed {
+        /// The key.
+        key: KeyName,
+        /// The resource, or a wildcard.
+        resource: GroupResource,
     },
     /// Storage does not say whether a key is in use.
     #[error("the new file drops a key, and stored values can't be checked for it: {0}")]
@@ -88,14 +99,14 @@ impl Encryption {
             let is_recent = provider.last_encryption().is_some_and(|last| last + WRITE_TIMEOUT > begun);
 
             if is_recent && !new.unmeasured(resource).providers.iter().any(has_moved) {
-                return Err(ReloadError::KeyInUse {
+                return Err(ReloadError::RecentlyUsed {
                     key: provider.name.clone(),
                     resource: resource.clone(),
-                    needed_by: "a recent write".to_owned(),
                 });
             }
         }
 
+        inherit_last_encryptions(&keyring, &new);
         *keyring = Arc::new(new);
         Ok(())
     }
@@ -112,6 +123,18 @@ fn dropped(old: &Keyring, new: &Keyring) -> Vec<Dropped> {
         }
     }
     dropped
+}
+
+/// A key is dropped by a later reload than the one that ends its writes, so that one must know of them.
+fn inherit_last_encryptions(old: &Keyring, new: &Keyring) {
+    for resource in new.resources() {
+        let earlier = old.unmeasured(resource).providers;
+        for provider in new.unmeasured(resource).providers {
+            for same in earlier.iter().filter(|other| other.is_same(provider)) {
+                provider.inherit_last_encryption(same);
+            }
+        }
+    }
 }
 
 /// Fails if only the old keyring can read a value. One that is unreadable already does not count, because the

@@ -73,11 +73,17 @@ async fn wrong_key_can_be_replaced_although_values_are_unreadable() {
 
 #[tokio::test(start_paused = true)]
 async fn key_of_a_write_in_flight_is_not_dropped() {
-    let server = Server::new(&for_secrets(&[&key("aescbc", "old", 1)])).await;
-    let _not_stored_yet = server.encryption.encrypt_txn(Txn::new().then(Op::put(SECRET, VALUE))).unwrap();
+    let new = key("aescbc", "new", 2);
+    for old in [key("aescbc", "old", 1), IDENTITY.to_owned()] {
+        let server = Server::new(&for_secrets(&[&old])).await;
+        let _not_stored_yet = server.encryption.encrypt_txn(Txn::new().then(Op::put(SECRET, VALUE))).unwrap();
 
-    let next = for_secrets(&[&key("aescbc", "new", 2)]);
-    assert_fails(server.reload(&next).await, "a recent write needs it");
-    tokio::time::advance(Duration::from_secs(11)).await;
-    server.reload(&next).await.unwrap();
+        let only_new = for_secrets(&[&new]);
+        assert_fails(server.reload(&only_new).await, "has written with it in the last 10s");
+        server.reload(&for_secrets(&[&new, &old])).await.unwrap();
+        assert_fails(server.reload(&only_new).await, "has written with it in the last 10s");
+
+        tokio::time::advance(Duration::from_secs(11)).await;
+        server.reload(&only_new).await.unwrap();
+    }
 }

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 const READ_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Delays between attempts with the same file. Its plugin may start, or the values of a key may be rewritten.
-const RETRY: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(10));
+const RETRY: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(4));
 
 /// An attempt may read many stored values, so the next one waits at least this many times its duration.
 const PAUSE_FACTOR: u32 = 4;
