@@ -5,7 +5,6 @@ use crate::encryption::Encryption;
 use crate::error::EncryptError;
 use crate::keyring::Keyring;
 use crate::provider::is_encrypted;
-use futures_util::future::BoxFuture;
 use futures_util::{StreamExt, TryStreamExt};
 use pintle_storage::{
     Error, Event, KeyRange, KeyValue, Lease, LeaseId, LeaseTimeToLive, MemberStatus, Op, OpResponse, Payload,
@@ -201,18 +200,6 @@ impl Storage for EncryptedStorage {
 
     fn status(&self) -> StorageFuture<'_, Status> {
         self.inner.status()
-    }
-
-    fn replaced(&self) -> BoxFuture<'_, Arc<dyn Storage>> {
-        Box::pin(async move {
-            let successor = self.inner.replaced().await;
-            for cluster in self.encryption.clusters.lock().iter_mut() {
-                if Arc::ptr_eq(cluster, &self.inner) {
-                    *cluster = Arc::clone(&successor);
-                }
-            }
-            Arc::new(EncryptedStorage::new(successor, Arc::clone(&self.encryption))) as Arc<dyn Storage>
-        })
     }
 
     fn members(&self) -> StorageFuture<'_, Vec<MemberStatus>> {
