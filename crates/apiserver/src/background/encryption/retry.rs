@@ -7,18 +7,27 @@ use pintle_meta::Str;
 use pintle_retry::{Backoff, Outage, OutageChange};
 use std::collections::BTreeSet;
 use std::time::Duration;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 /// Delays between attempts that nothing has asked for. A plugin may fail a call and still be healthy.
 const RETRY: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
+
+/// An attempt reads all values between the first and the last that are missing, also if their key is lost for
+/// good. So the next one waits at least this many times its duration.
+const PAUSE_FACTOR: u32 = 10;
 
 /// Runs until the future is dropped.
 pub(super) async fn run(server: &Server) {
     let mut backoff = RETRY;
     let mut outage = Outage::default();
+    let mut duration = Duration::ZERO;
     loop {
-        let is_requested = timeout(backoff.next_delay(), server.encryption.retry_requested()).await.is_ok();
+        let pause = backoff.next_delay().max(duration * PAUSE_FACTOR);
+        let is_requested = timeout(pause, server.encryption.retry_requested()).await.is_ok();
+
+        let begun = Instant::now();
         let outcome = server.encryption.retry(reload_all(server)).await;
+        duration = if outcome.is_ok() { Duration::ZERO } else { begun.elapsed() };
         if is_requested || outcome.is_ok() {
             backoff.reset();
         }
