@@ -1,10 +1,10 @@
 //! Turning encryption on: what is left in the data directory and in backups.
 
-use super::{ConfigFile, IDENTITY, SECRETS, contains, encryption, key, marker, object, rows};
+use super::{ConfigFile, IDENTITY, SECRETS, encryption, key, marker, object, rows};
 use pintle_meta::value::to_json;
 use pintle_meta::{Object, Value};
 use pintle_tests::member::{ctl, good};
-use pintle_tests::{Cluster, Directory};
+use pintle_tests::{Cluster, Directory, files_contain};
 
 #[tokio::test]
 async fn no_plain_text_is_left_after_the_procedure() {
@@ -26,8 +26,8 @@ async fn no_plain_text_is_left_after_the_procedure() {
     let save = [endpoints.as_str(), "snapshot", "save", backup.to_str().unwrap()];
     good(ctl(&save).await);
     for path in [&data, &backup] {
-        assert!(contains(path, &marker("old")), "the search finds plain text");
-        assert!(!contains(path, &marker("new")), "{path:?}");
+        assert!(files_contain(path, &marker("old")), "the search finds plain text");
+        assert!(!files_contain(path, &marker("new")), "{path:?}");
     }
 
     let status = good(encryption(&api.server, "status").await);
@@ -39,16 +39,12 @@ async fn no_plain_text_is_left_after_the_procedure() {
     let list = api.ok("GET", SECRETS, "").await;
     assert_eq!(list.items_at(&["items"]).len(), 3);
     good(ctl(&[&endpoints, "compaction", "--physical", list.resource_version()]).await);
+    good(ctl(&[&endpoints, "defrag", "--purge-log"]).await);
     std::fs::remove_file(&backup).unwrap();
     good(ctl(&save).await);
-    let restored = directory.path().join("restored");
-    good(
-        ctl(&["snapshot", "restore", backup.to_str().unwrap(), "--data-dir", restored.to_str().unwrap()])
-            .await,
-    );
-    for path in [&backup, &restored] {
-        assert!(contains(path, "k8s:enc:aescbc:v1:key1:"), "{path:?}");
-        assert!(!contains(path, &marker("")), "{path:?}");
+    for path in [&data, &backup] {
+        assert!(files_contain(path, "k8s:enc:aescbc:v1:key1:"), "{path:?}");
+        assert!(!files_contain(path, &marker("")), "{path:?}");
     }
 }
 

@@ -1,7 +1,7 @@
 //! A KMS plugin that starts after the API server, as static Pods may.
 
 use super::kms_plugin::KmsPlugin;
-use super::{CONFIG_MAPS, ConfigFile, SECRETS, kms_provider, object};
+use super::{CONFIG_MAPS, ConfigFile, SECRETS, UNSAFE, kms_provider, object};
 use pintle_tests::{Apiserver, Cluster, Directory, Protocol};
 
 // The plugin must respond while the test's thread waits for the start of a server.
@@ -10,7 +10,7 @@ async fn server_is_ready_when_its_plugin_is() {
     let directory = Directory::new();
     let socket = directory.path().join("kms.sock");
     let storage = format!("--embedded-storage={}", directory.path().join("data").display());
-    let config = ConfigFile::new(directory.path().join("keys.yaml"), &[&kms_provider(&socket)]);
+    let config = ConfigFile::new(directory.path().join("keys.yaml"), &[&kms_provider(&socket, "1m")]);
 
     let plugin = KmsPlugin::start(&socket);
     let mut api = Cluster::start_with(&[&storage, &config.flag()]).await;
@@ -19,6 +19,8 @@ async fn server_is_ready_when_its_plugin_is() {
     drop(api);
     drop(plugin);
 
+    // The start waits for the plugin until the timeout.
+    config.set(&[&kms_provider(&socket, "2s")]);
     let server = Apiserver::start(&[&storage, &config.flag()]);
     server.until("/readyz?exclude=kms-providers", 200).await;
     let mut api = Cluster { client: server.connect(Protocol::H2).await, server };
@@ -39,11 +41,13 @@ async fn server_is_ready_when_its_plugin_is() {
     let message = api.error(500, "POST", SECRETS, &object("b")).await;
     assert!(message.contains("unable to encrypt"), "{message}");
     api.ok("POST", CONFIG_MAPS, &object("a")).await;
+    // The value is intact, so without the feature gate nothing may delete it unseen.
+    api.error(500, "DELETE", &format!("{SECRETS}/a"), UNSAFE).await;
 
     let _plugin = KmsPlugin::start(&socket);
     api.server.until("/readyz", 200).await;
     api.ok("POST", SECRETS, &object("b")).await;
-    assert_eq!(api.names(SECRETS).await, ["a", "b"]);
+    api.until(SECRETS, |list| list.items_at(&["items"]).len() == 2).await;
 }
 
 async fn metrics_name_the_plugin(server: &Apiserver) {

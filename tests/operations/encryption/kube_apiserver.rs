@@ -1,10 +1,10 @@
 //! Beside kube-apiserver on one etcd with TLS, with every provider.
 
 use super::kms_plugin::KmsPlugin;
-use super::{CONFIG_MAPS, ConfigFile, SECRETS, contains, key, kms_provider, marker, object};
+use super::{CONFIG_MAPS, ConfigFile, SECRETS, key, kms_provider, marker, object};
 use pintle_meta::Object;
 use pintle_tests::Implementation::{Pintle, Stock};
-use pintle_tests::{Cluster, ControlPlane, ControlPlaneServer, Etcd};
+use pintle_tests::{Cluster, ControlPlane, ControlPlaneServer, Etcd, files_contain};
 
 type Api = Cluster<ControlPlaneServer>;
 
@@ -24,7 +24,7 @@ async fn each_reads_what_the_other_wrote() {
     let _plugin = KmsPlugin::start(&plane.path("kms.sock"));
     let config = ConfigFile(plane.path("keys.yaml"));
     config.set_rules(&[
-        ("secrets", kms_provider(&plane.path("kms.sock"))),
+        ("secrets", kms_provider(&plane.path("kms.sock"), "1m")),
         ("configmaps", key("aescbc", "cbc")),
         ("'*.coordination.k8s.io'", key("secretbox", "box")),
         ("'*.*'", key("aesgcm", "gcm")),
@@ -38,8 +38,8 @@ async fn each_reads_what_the_other_wrote() {
     objects_are_read_as_written(&mut pintle, &mut stock, "pintle").await;
     quota_and_node_ports_are_shared(&mut pintle, &mut stock).await;
 
-    assert!(contains(&plane.path("data"), "k8s:enc:kms:v2:plugin:"));
-    assert!(!contains(&plane.path("data"), &marker("")));
+    assert!(files_contain(&plane.path("data"), "k8s:enc:kms:v2:plugin:"));
+    assert!(!files_contain(&plane.path("data"), &marker("")));
 }
 
 async fn objects_are_read_as_written(writer: &mut Api, reader: &mut Api, name: &str) {

@@ -25,6 +25,9 @@ const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 const RELOAD: &str = "--encryption-provider-config-automatic-reload";
 const IDENTITY: &str = "identity: {}";
 
+/// Options of a delete.
+const UNSAFE: &str = r#"{"ignoreStoreReadErrorWithClusterBreakingPotential": true}"#;
+
 /// Time limit for each condition that a test waits for.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -67,8 +70,11 @@ fn key(provider: &str, name: &str) -> String {
     format!("{provider}: {{keys: [{{name: {name}, secret: '{secret}'}}]}}")
 }
 
-fn kms_provider(socket: &Path) -> String {
-    format!("kms: {{apiVersion: v2, name: plugin, endpoint: 'unix://{}'}}", socket.display())
+fn kms_provider(socket: &Path, timeout: &str) -> String {
+    format!(
+        "kms: {{apiVersion: v2, name: plugin, endpoint: 'unix://{}', timeout: {timeout}}}",
+        socket.display()
+    )
 }
 
 /// Object of any kind without required fields. Its [`marker`] is plain text in every storage encoding.
@@ -78,15 +84,6 @@ fn object(name: &str) -> String {
 
 fn marker(name: &str) -> String {
     format!("plain-text-of-{name}")
-}
-
-/// Whether a file, or any file in a directory, contains `text`.
-fn contains(path: &Path, text: &str) -> bool {
-    let status =
-        std::process::Command::new("grep").args(["-rqF", text]).arg(path).env("LC_ALL", "C").status();
-    let code = status.unwrap().code();
-    assert!(matches!(code, Some(0 | 1)), "grep failed: {code:?}");
-    code == Some(0)
 }
 
 /// Runs `pintle encryption COMMAND` as the administrator of a server.

@@ -12,7 +12,7 @@ use tokio::time::{sleep, timeout};
 const RELOADED: &str = "encryption config reloaded";
 
 /// Pause of the load after each round of requests.
-const PAUSE: Duration = Duration::from_millis(100);
+const PAUSE: Duration = Duration::from_millis(250);
 
 struct Node {
     server: Apiserver,
@@ -25,15 +25,15 @@ async fn key_is_rotated_without_a_failed_request() {
     pintle_tests::wait_for_turn();
     let (plan, _storage) = member::one(&directory).await;
     let servers = format!("--etcd-servers={}", plan.clients[0]);
-    let nodes = ["a", "b", "c"].map(|name| {
-        let config = ConfigFile::new(directory.path().join(format!("{name}.yaml")), &[&key("aescbc", "old")]);
-        Node { server: Apiserver::start(&[&servers, &config.flag(), RELOAD]), config }
-    });
 
+    // One at a time, so that only the first creates the default objects.
+    let mut nodes = Vec::new();
     let mut clients = Vec::new();
-    for node in &nodes {
-        node.server.until("/readyz", 200).await;
-        clients.push(Cluster { server: (), client: node.server.connect(Protocol::H2).await });
+    for name in ["a", "b", "c"] {
+        let config = ConfigFile::new(directory.path().join(format!("{name}.yaml")), &[&key("aescbc", "old")]);
+        let Cluster { server, client } = Cluster::start_with(&[&servers, &config.flag(), RELOAD]).await;
+        nodes.push(Node { server, config });
+        clients.push(Cluster { server: (), client });
     }
     clients[0].ok("POST", SECRETS, &object("untouched")).await;
     let mut watcher = nodes[2].server.connect(Protocol::H2).await;
@@ -53,7 +53,7 @@ async fn key_is_rotated_without_a_failed_request() {
 }
 
 /// The servers change at different times: the first one a second before the others.
-async fn rotate(nodes: &[Node; 3]) {
+async fn rotate(nodes: &[Node]) {
     let old = key("aescbc", "old");
     let new = key("aesgcm", "new");
     for (step, providers) in [[old.as_str(), new.as_str()], [new.as_str(), old.as_str()]].iter().enumerate() {

@@ -1,10 +1,9 @@
 //! Values that can't be decrypted: they stop only their resource, are named, come back, and can be deleted.
 
-use super::{CONFIG_MAPS, ConfigFile, RELOAD, SECRETS, encryption, key, object, rows};
+use super::{CONFIG_MAPS, ConfigFile, RELOAD, SECRETS, UNSAFE, encryption, key, object, rows};
 use pintle_tests::member::{ctl, fails, good};
 use pintle_tests::{Apiserver, Cluster, Directory, TOKEN, request};
 
-const UNSAFE: &str = r#"{"ignoreStoreReadErrorWithClusterBreakingPotential": true}"#;
 const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/default";
 
 #[tokio::test]

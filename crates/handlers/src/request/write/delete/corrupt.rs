@@ -10,14 +10,14 @@ use pintle_auth::{Attributes, Decision, Evaluation};
 use pintle_config::{Gate, storage_status};
 use pintle_meta::Status;
 use pintle_meta::status::Details;
-use pintle_storage::{Compare, Op, Revision, Txn};
+use pintle_storage::{Compare, KeyValue, Op, Revision, Txn};
 use pintle_transport::Response;
 
 const VERB: &str = "unsafe-delete-ignore-read-errors";
 const AUDIT_ANNOTATION: &str = "apiserver.k8s.io/unsafe-delete-ignore-read-error";
 
-/// Whether the option is rejected for objects that can be read. Without the gate it is ignored for them, as in
-/// kube-apiserver. For corrupt ones it always applies, so that no restart is needed to get rid of one.
+/// Without the gate the option is ignored, as in kube-apiserver, unless the object is certainly corrupt. So no
+/// restart is needed to get rid of one.
 pub(super) fn is_gate_on(ctx: &WriteContext) -> bool {
     ctx.server.config.feature_gates.is_enabled(Gate::AllowUnsafeMalformedObjectDeletion)
 }
@@ -58,8 +58,20 @@ pub(super) async fn delete(ctx: &WriteContext, options: &DeleteOptions) -> Resul
 /// Revision of the object in storage, if it exists and can't be read.
 async fn corrupt_revision(ctx: &WriteContext) -> Result<Option<Revision>, Status> {
     let Some(kv) = live::read(ctx, &ctx.name).await? else { return Ok(None) };
+    if !is_gate_on(ctx) && may_fail_by_an_outage(ctx, &kv) {
+        return Ok(None);
+    }
+
     let is_corrupt = live::from_storage(ctx, &kv).await.is_err();
     Ok(is_corrupt.then_some(kv.mod_revision))
+}
+
+/// Whether an intact value may be unreadable, because a KMS plugin or a conversion webhook is down.
+fn may_fail_by_an_outage(ctx: &WriteContext, kv: &KeyValue) -> bool {
+    match kv.bytes() {
+        Ok(_) => ctx.endpoint.resource.strategy.conversion_webhook().is_some(),
+        Err(_) => ctx.server.encryption.health().is_some_and(|health| health.is_err()),
+    }
 }
 
 /// Upstream: handlers.authorizeUnsafeDelete
