@@ -35,6 +35,7 @@ mod testing;
 mod webhook;
 
 pub use addresses::is_endpoint_ip;
+pub use admissionregistration::STATIC_SUFFIX;
 pub use certificates::parse_certificate_request;
 pub(crate) use core::cluster_ips;
 pub(crate) use pod::uses_restart_rules;

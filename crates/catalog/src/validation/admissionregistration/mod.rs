@@ -6,7 +6,10 @@ mod conditions;
 mod matching;
 mod policy;
 mod policy_binding;
+mod reserved_name;
 mod webhook_configuration;
+
+pub use reserved_name::STATIC_SUFFIX;
 
 use pintle_schema::Validation;
 use pintle_schema::validation::{ErrorList, FieldValue};
@@ -18,7 +21,7 @@ const REINVOCATION_POLICIES: [&str; 2] = ["IfNeeded", "Never"];
 
 /// Validation of a kind in this group; `None` if only its metadata is validated.
 pub(super) fn of(kind: &str) -> Option<Box<dyn Validation>> {
-    Some(match kind {
+    let of_kind: Box<dyn Validation> = match kind {
         "MutatingAdmissionPolicy" => Box::new(policy::MutatingAdmissionPolicy),
         "MutatingAdmissionPolicyBinding" => Box::new(policy_binding::MutatingAdmissionPolicyBinding),
         "MutatingWebhookConfiguration" | "ValidatingWebhookConfiguration" => {
@@ -27,7 +30,8 @@ pub(super) fn of(kind: &str) -> Option<Box<dyn Validation>> {
         "ValidatingAdmissionPolicy" => Box::new(policy::ValidatingAdmissionPolicy),
         "ValidatingAdmissionPolicyBinding" => Box::new(policy_binding::ValidatingAdmissionPolicyBinding),
         _ => return None,
-    })
+    };
+    Some(Box::new(reserved_name::WithReservedNames(of_kind)))
 }
 
 /// Required value out of `allowed`.
