@@ -32,7 +32,7 @@ mod watched_resources;
 pub use access_check::AccessCheck;
 pub use attributes::{Attributes, Operation};
 pub use configuration_file::AdmissionConfigError;
-pub use dynamic::{WebhookState, type_warnings};
+pub use dynamic::{ManifestLoad, ManifestNames, WebhookState, type_warnings};
 pub use lister::{Call, Finding, Lister};
 pub use plugin::{Mutates, PluginPhases, Rejection, Retry, Validates};
 pub use plugin_registry::{PLUGINS, PluginEntry};
@@ -44,7 +44,7 @@ use configuration_file::ConfigurationFile;
 use dynamic::{DynamicAdmission, Reinvocation};
 use pintle_auth::Authorization;
 use pintle_config::AdmissionPhase::{Admit, Validate};
-use pintle_config::{AdmissionConfig, AdmissionDurations};
+use pintle_config::{AdmissionConfig, AdmissionDurations, AdmissionPhase, FeatureGates};
 use pintle_meta::{Status, Value};
 use pintle_resources::ClusterServices;
 use pintle_schema::Resource;
@@ -72,15 +72,16 @@ impl Admission {
     /// Starts the plugins that `config` enables. They read other objects from `cache`.
     ///
     /// # Errors
-    /// If the configuration file is missing, or invalid for a plugin that is enabled.
+    /// If the configuration file is missing, or it or a manifest is invalid for a plugin that is enabled.
     pub fn new(
         config: &AdmissionConfig,
+        gates: FeatureGates,
         cache: &Arc<WatchCache>,
         authorization: &Arc<Authorization>,
         services: &Arc<ClusterServices>,
     ) -> Result<Admission, AdmissionConfigError> {
         let file = ConfigurationFile::read(config)?;
-        let dynamic = |phase| DynamicAdmission::new(phase, &file, cache, authorization, services);
+        let dynamic = |phase| DynamicAdmission::new(phase, &file, gates, cache, authorization, services);
         Ok(Admission {
             plugins: PluginChains::new(&file, cache, authorization)?,
             mutating: dynamic(Admit)?,
@@ -161,6 +162,22 @@ impl Admission {
     /// States of all webhooks that requests have used since their configuration last changed.
     pub fn webhook_states(&self) -> Vec<WebhookState> {
         [&self.mutating, &self.validating].into_iter().flat_map(DynamicAdmission::webhook_states).collect()
+    }
+
+    /// The manifests in use, for each plugin that has a `staticManifestsDir`.
+    pub fn loaded_manifests(&self) -> Vec<ManifestLoad> {
+        [&self.mutating, &self.validating].into_iter().flat_map(DynamicAdmission::loaded_manifests).collect()
+    }
+
+    /// Reads all directories of manifests, and returns the result for those that have changed. It blocks.
+    pub fn reload_manifests(&self) -> Vec<ManifestLoad> {
+        [&self.mutating, &self.validating].into_iter().flat_map(DynamicAdmission::reload_manifests).collect()
+    }
+
+    /// Names in the manifests of a phase.
+    pub fn manifest_names(&self, phase: AdmissionPhase) -> ManifestNames {
+        let dynamic = if phase == Admit { &self.mutating } else { &self.validating };
+        dynamic.manifest_names()
     }
 
     /// Records that this server wrote an object of `resource`, so that later requests wait until the watch

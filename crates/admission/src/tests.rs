@@ -29,7 +29,14 @@ impl Cluster {
         cache.wait_ready().await;
         let services = ClusterServices::new(&cache, false, &Default::default());
         let admission = Arc::new(
-            Admission::new(&AdmissionConfig::default(), &cache, &Arc::default(), &services).unwrap(),
+            Admission::new(
+                &AdmissionConfig::default(),
+                FeatureGates::default(),
+                &cache,
+                &Arc::default(),
+                &services,
+            )
+            .unwrap(),
         );
         let aggregation =
             Arc::new(pintle_resources::Aggregation::new(&Default::default(), &services).unwrap());

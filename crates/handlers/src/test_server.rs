@@ -36,8 +36,14 @@ pub fn test_server(
         pintle_resources::ClusterServices::new(&cache, false, &config.egress),
     );
     Arc::new(Server::new(ServerParts {
-        admission: pintle_admission::Admission::new(&config.admission, &cache, &authorization, &services)
-            .expect("default settings are valid"),
+        admission: pintle_admission::Admission::new(
+            &config.admission,
+            config.feature_gates,
+            &cache,
+            &authorization,
+            &services,
+        )
+        .expect("default settings are valid"),
         aggregation: pintle_resources::Aggregation::new(&config.aggregation, &services)
             .expect("default settings are valid"),
         services,

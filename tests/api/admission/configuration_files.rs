@@ -99,8 +99,12 @@ async fn restrictions_that_would_not_apply_stop_the_start() {
             json!({"apiVersion": "apiserver.config.k8s.io/v1", "kind": kind, field: "/manifests"});
         format!("{ADMISSION}plugins: {}", json!([{"name": plugin, "configuration": configuration}]))
     };
-    let static_manifests =
-        |plugin, kind| (settings(plugin, kind, "staticManifestsDir"), "staticManifestsDir is not supported");
+    let static_manifests = |plugin, kind| {
+        (
+            settings(plugin, kind, "staticManifestsDir"),
+            "requires the ManifestBasedAdmissionControlConfig feature gate",
+        )
+    };
     let object = json!({"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AdmissionConfiguration"});
 
     for (text, problem) in [

@@ -8,6 +8,7 @@
 
 mod breaker;
 mod configuration_files;
+mod manifests;
 mod plugins;
 mod policies;
 mod quota;

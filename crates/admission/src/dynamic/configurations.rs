@@ -4,7 +4,7 @@
 use super::matching::Matcher;
 use super::policy::{Binding, Policy};
 use super::webhook::Webhook;
-use super::{GROUP, MUTATING, VALIDATING};
+use super::{GROUP, MUTATING, ManifestNames, VALIDATING};
 use crate::{AdmissionRequest, Attributes, Operation};
 use parking_lot::RwLock;
 use pintle_config::AdmissionPhase;
@@ -20,12 +20,14 @@ pub(super) struct Configurations {
     is_mutating: bool,
     policies: Vec<BoundPolicy>,
     pub(super) webhooks: Vec<Arc<Webhook>>,
+    /// Number of the first `webhooks`, which come from manifests.
+    static_webhooks: usize,
     /// Filled by the first request of each kind.
     index: RwLock<foldhash::HashMap<RequestKind, Option<Arc<Candidates>>>>,
 }
 
 /// Policy with at least one binding.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct BoundPolicy {
     pub(super) policy: Arc<Policy>,
     pub(super) bindings: Vec<Arc<Binding>>,
@@ -74,8 +76,34 @@ impl Configurations {
             is_mutating: phase == AdmissionPhase::Admit,
             policies,
             webhooks,
+            static_webhooks: 0,
             index: RwLock::default(),
         }
+    }
+
+    /// Marks all webhooks as coming from manifests.
+    pub(super) fn into_static(self) -> Configurations {
+        Configurations { static_webhooks: self.webhooks.len(), ..self }
+    }
+
+    /// Puts the policies and webhooks of the manifests first.
+    pub(super) fn after(mut self, manifests: &Configurations) -> Configurations {
+        self.policies.splice(..0, manifests.policies.iter().cloned());
+        self.webhooks.splice(..0, manifests.webhooks.iter().cloned());
+        self.static_webhooks = manifests.webhooks.len();
+        self
+    }
+
+    pub(super) fn names(&self) -> ManifestNames {
+        let mut names = ManifestNames::default();
+        for binding in self.policies.iter().flat_map(|bound| &bound.bindings) {
+            names.policies.push(binding.policy.clone());
+            names.bindings.push(binding.name.clone());
+        }
+        for webhook in &self.webhooks {
+            names.webhooks.push((webhook.configuration.clone(), webhook.name.clone()));
+        }
+        names
     }
 
     pub(super) fn candidates(&self, request: &AdmissionRequest<'_>) -> Option<Arc<Candidates>> {
@@ -127,10 +155,9 @@ impl Configurations {
     }
 
     fn webhooks_for(&self, request: &AdmissionRequest<'_>) -> Vec<WebhookCandidate> {
-        // No webhook may prevent its own repair. Upstream: rules.IsExemptAdmissionConfigurationResource
-        if request.attributes.resource.group == GROUP && !request.endpoint.resource.is_custom() {
-            return Vec::new();
-        }
+        // No webhook of the API may prevent its own repair. Upstream: rules.IsExemptAdmissionConfigurationResource
+        let is_exempt = request.attributes.resource.group == GROUP && !request.endpoint.resource.is_custom();
+        let webhooks = if is_exempt { &self.webhooks[..self.static_webhooks] } else { &self.webhooks[..] };
 
         let candidate = |(position, webhook): (usize, &Arc<Webhook>)| {
             Some(WebhookCandidate {
@@ -139,7 +166,7 @@ impl Configurations {
                 position,
             })
         };
-        self.webhooks.iter().enumerate().filter_map(candidate).collect()
+        webhooks.iter().enumerate().filter_map(candidate).collect()
     }
 }
 

@@ -1,9 +1,9 @@
 //! Dynamic admission: the policies and webhooks that objects of the group admissionregistration.k8s.io
-//! configure.
+//! configure, in the API or in manifest files.
 //!
 //! ```text
 //! watch cache > Configurations (compiled once) > Candidates (by resource and operation) > AdmissionContext
-//!                                                                                          policy/, webhook/
+//! manifests/                                                                               policy/, webhook/
 //! ```
 //! A request that no rule matches costs one lookup.
 
@@ -11,6 +11,7 @@ mod authorizer;
 mod configurations;
 mod context;
 mod expression;
+mod manifests;
 mod matching;
 mod policy;
 mod printed;
@@ -18,6 +19,7 @@ mod reinvocation;
 mod source;
 mod webhook;
 
+pub use manifests::{ManifestLoad, ManifestNames};
 pub use policy::type_warnings;
 pub(super) use reinvocation::Reinvocation;
 pub use webhook::WebhookState;
@@ -27,8 +29,9 @@ use super::configuration_file::{AdmissionConfigError, ConfigurationFile};
 use configurations::Candidates;
 use context::AdmissionContext;
 use futures_util::FutureExt;
+use manifests::ManifestDirectory;
 use pintle_auth::Authorization;
-use pintle_config::{AdmissionDurations, AdmissionPhase, ConfigurationKind};
+use pintle_config::{AdmissionDurations, AdmissionPhase, ConfigurationKind, FeatureGates, Gate};
 use pintle_meta::{Object, Status, Value};
 use pintle_resources::{CachedResource, ClusterServices};
 use pintle_schema::Resource;
@@ -94,25 +97,43 @@ impl DynamicAdmission {
     pub(super) fn new(
         phase: AdmissionPhase,
         file: &ConfigurationFile<'_>,
+        gates: FeatureGates,
         cache: &Arc<WatchCache>,
         authorization: &Arc<Authorization>,
         services: &Arc<ClusterServices>,
     ) -> Result<DynamicAdmission, AdmissionConfigError> {
-        let names = if phase == AdmissionPhase::Admit { &MUTATING } else { &VALIDATING };
+        let names: &'static PhaseNames = if phase == AdmissionPhase::Admit { &MUTATING } else { &VALIDATING };
 
         let kind = ConfigurationKind {
             group: "apiserver.config.k8s.io",
             versions: &["v1"],
             kind: names.policy_settings,
         };
+        let mut directories = Vec::new();
         let policies = file.start(names.policy_plugin, |settings| {
-            reject_static_manifests(&settings.decode(&[kind], "AdmissionPolicyConfiguration")?)
+            let configuration = settings.decode(&[kind], "AdmissionPolicyConfiguration")?;
+            let Some(path) = manifests::configured_path(&configuration, gates)? else { return Ok(()) };
+
+            if phase == AdmissionPhase::Admit && !gates.is_enabled(Gate::MutatingAdmissionPolicy) {
+                settings.warn("staticManifestsDir: the feature gate MutatingAdmissionPolicy is off");
+            } else {
+                directories.push(ManifestDirectory::load(names.policy_plugin, path, &names.resources[..2])?);
+            }
+            Ok(())
         })?;
-        let clients =
-            file.start(names.webhook_plugin, |settings| webhook::Clients::new(settings, services))?;
+
+        let clients = file.start(names.webhook_plugin, |settings| {
+            let configuration = webhook::Clients::configuration(settings)?;
+            let clients = webhook::Clients::new(&configuration, settings.flags.circuit_breaker, services)?;
+
+            if let Some(path) = manifests::configured_path(&configuration, gates)? {
+                directories.push(ManifestDirectory::load(names.webhook_plugin, path, &names.resources[2..])?);
+            }
+            Ok(clients)
+        })?;
 
         Ok(DynamicAdmission {
-            source: Source::new(phase, names.resources, cache, policies.is_some(), clients),
+            source: Source::new(phase, names.resources, cache, policies.is_some(), clients, directories),
             cluster: Cluster {
                 cache: Arc::clone(cache),
                 namespaces: CachedResource::new(cache, "", "namespaces"),
@@ -133,10 +154,14 @@ impl DynamicAdmission {
     ) -> Result<Option<Arc<Candidates>>, Status> {
         let attributes = &request.attributes;
         // A dead webhook must not stop the server's start, and no policy may prevent its own repair.
+        // Manifests are repaired in their files, so they apply to policies too.
         if attributes.is_loopback || configurations::is_policy(&attributes.resource) {
             // This only releases the connections of deleted webhooks, so it need not succeed.
             _ = self.source.current().now_or_never();
-            return Ok(None);
+            if attributes.is_loopback {
+                return Ok(None);
+            }
+            return Ok(self.source.of_manifests().candidates(request));
         }
         Ok(self.source.current().await?.candidates(request))
     }
@@ -151,7 +176,7 @@ impl DynamicAdmission {
     ) -> Result<(), Status> {
         let mut context =
             AdmissionContext::new(&self.cluster, request, request.attributes.name, object).await;
-        let has_gate = request.attributes.gates.is_enabled(pintle_config::Gate::MutatingAdmissionPolicy);
+        let has_gate = request.attributes.gates.is_enabled(Gate::MutatingAdmissionPolicy);
         if has_gate && !candidates.policies.is_empty() {
             let policies = policy::mutate(&candidates.policies, &mut context, rounds);
             measure(&self.policy_durations, request, policies).await?;
@@ -194,22 +219,23 @@ impl DynamicAdmission {
         self.source.last().webhooks.iter().map(|webhook| webhook.state()).collect()
     }
 
+    pub(super) fn loaded_manifests(&self) -> Vec<ManifestLoad> {
+        self.source.loaded_manifests()
+    }
+
+    pub(super) fn reload_manifests(&self) -> Vec<ManifestLoad> {
+        self.source.reload_manifests()
+    }
+
+    pub(super) fn manifest_names(&self) -> ManifestNames {
+        self.source.of_manifests().names()
+    }
+
     pub(super) fn wrote(&self, resource: &Resource, revision: Revision) {
         if resource.group == GROUP {
             self.source.wrote(&resource.names.plural, revision);
         }
     }
-}
-
-/// Rejects the settings of a plugin if they name a directory of policies or webhooks, which would not be
-/// enforced.
-fn reject_static_manifests(settings: &Value) -> Result<(), String> {
-    if settings.text_at(&["staticManifestsDir"]).is_empty() {
-        return Ok(());
-    }
-    let why = "staticManifestsDir is not supported, so its manifests would not be enforced; create them \
-               through the API instead";
-    Err(why.to_owned())
 }
 
 async fn measure(

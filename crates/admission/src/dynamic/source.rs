@@ -1,13 +1,14 @@
 //! Keeps the compiled configurations of one phase as current as the watch cache. The first request after a change compiles
-//! what has changed.
+//! what has changed. Those of manifests are compiled when they are loaded, and come first.
 
 use super::GROUP;
 use super::configurations::{BoundPolicy, Configurations};
+use super::manifests::{ManifestDirectory, ManifestLoad};
 use super::policy::{Binding, Policy};
 use super::webhook::{Clients, Webhook};
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use pintle_config::AdmissionPhase;
-use pintle_meta::{Status, Str, Value};
+use pintle_meta::{Object, Status, Str, Value};
 use pintle_resources::CachedResource;
 use pintle_storage::Revision;
 use pintle_watchcache::{Freshness, WatchCache};
@@ -30,13 +31,20 @@ pub(super) struct Source {
     compiled: tokio::sync::Mutex<Compiled>,
     /// Newest revision at which this server wrote an object of each of `resources`.
     written: [AtomicU64; 3],
+    /// Locked during a reload, and never by a request.
+    directories: Mutex<Vec<ManifestDirectory>>,
+    /// Configurations of `directories` alone.
+    manifests: RwLock<Arc<Configurations>>,
+    /// Incremented after each change of `manifests`.
+    manifests_generation: AtomicU64,
 }
 
-/// State of the watch cache. Configurations are current as long as it stays the same.
+/// State of the watch cache and the manifests. Configurations are current as long as it stays the same.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Inputs {
     last_changes: [Revision; 3],
     written: [Revision; 3],
+    manifests_generation: u64,
 }
 
 #[derive(Debug, Default)]
@@ -56,8 +64,9 @@ impl Source {
         cache: &WatchCache,
         has_policies: bool,
         clients: Option<Clients>,
+        directories: Vec<ManifestDirectory>,
     ) -> Source {
-        Source {
+        let source = Source {
             phase,
             resources: plurals.map(|plural| CachedResource::new(cache, GROUP, plural)),
             has_policies,
@@ -65,7 +74,12 @@ impl Source {
             current: RwLock::default(),
             compiled: tokio::sync::Mutex::default(),
             written: Default::default(),
-        }
+            directories: Mutex::new(directories),
+            manifests: RwLock::default(),
+            manifests_generation: AtomicU64::default(),
+        };
+        source.compile_manifests(&source.directories.lock());
+        source
     }
 
     /// The configurations that the watch cache has, with all that this server has written.
@@ -87,10 +101,47 @@ impl Source {
         }
     }
 
+    /// The configurations of the manifests alone.
+    pub(super) fn of_manifests(&self) -> Arc<Configurations> {
+        Arc::clone(&self.manifests.read())
+    }
+
+    pub(super) fn loaded_manifests(&self) -> Vec<ManifestLoad> {
+        self.directories.lock().iter().map(ManifestDirectory::loaded).collect()
+    }
+
+    /// Loads the directories that have changed, for all later requests.
+    pub(super) fn reload_manifests(&self) -> Vec<ManifestLoad> {
+        let mut directories = self.directories.lock();
+        let loads: Vec<ManifestLoad> = directories.iter_mut().filter_map(ManifestDirectory::reload).collect();
+        if loads.iter().any(|load| load.hash.is_ok()) {
+            self.compile_manifests(&directories);
+        }
+        loads
+    }
+
+    fn compile_manifests(&self, directories: &[ManifestDirectory]) {
+        let [policies, bindings, webhooks] = &self.resources;
+        let mut compiled = Compiled {
+            policies: compile_static(policies, directories, Policy::new),
+            bindings: compile_static(bindings, directories, Binding::new),
+            webhooks: ByName::new(),
+        };
+        if let Some(clients) = &self.clients {
+            let read = |configuration: &Value| Webhook::all_of(configuration, self.phase, clients);
+            compiled.webhooks = compile_static(webhooks, directories, read);
+        }
+
+        let configurations = compiled.configurations(self.phase).into_static();
+        *self.manifests.write() = Arc::new(configurations);
+        self.manifests_generation.fetch_add(1, Ordering::Release);
+    }
+
     fn inputs(&self) -> Inputs {
         Inputs {
             last_changes: self.resources.each_ref().map(|resource| resource.view().last_change()),
             written: self.written.each_ref().map(|written| Revision::new(written.load(Ordering::Relaxed))),
+            manifests_generation: self.manifests_generation.load(Ordering::Acquire),
         }
     }
 
@@ -116,7 +167,7 @@ impl Source {
             let read = |configuration: &Value| Webhook::all_of(configuration, self.phase, clients);
             compiled.webhooks = compile(webhooks, webhook_written, &compiled.webhooks, read).await?;
         }
-        let configurations = Arc::new(compiled.configurations(self.phase));
+        let configurations = Arc::new(compiled.configurations(self.phase).after(&self.of_manifests()));
         *self.current.write() = (Some(inputs), Arc::clone(&configurations));
         Ok(configurations)
     }
@@ -134,6 +185,17 @@ impl Compiled {
         let webhooks = self.webhooks.values().flat_map(|(_, webhooks)| webhooks.iter().cloned());
         Configurations::new(phase, bound.collect(), webhooks.collect())
     }
+}
+
+/// Compiles the objects of a resource in manifests, which have no revision.
+fn compile_static<T>(
+    resource: &CachedResource,
+    directories: &[ManifestDirectory],
+    make: impl Fn(&Value) -> T,
+) -> ByName<T> {
+    let plural = &resource.resource().names.plural;
+    let objects = directories.iter().flat_map(|directory| directory.objects(plural));
+    objects.map(|object| (object.name().into(), (Revision::new(0), Arc::new(make(object))))).collect()
 }
 
 /// Compiles the objects of a resource that are new or have changed since `known`.

@@ -3,6 +3,7 @@
 //! encryption at rest, labels of used legacy tokens, and controllers for clusters without a controller manager. All loops end on shutdown.
 //! They write objects only through the pipeline that requests use.
 
+mod admission_manifests;
 mod api_services;
 pub(crate) mod authentication_config;
 mod authentication_trust;
@@ -49,6 +50,9 @@ pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &Cancellati
     spawn(legacy_tokens::run(shared()).boxed());
     spawn(membership::expired_leases::run(shared()).boxed());
     membership::start(server);
+    if let Some(reloading) = admission_manifests::start(shared()) {
+        spawn(reloading.boxed());
+    }
     if server.config.encryption.file.is_some() {
         spawn(encryption::start(shared()).boxed());
     }

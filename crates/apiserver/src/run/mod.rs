@@ -188,7 +188,13 @@ async fn start_and_serve(
     );
     services.set_loopback(address, authenticators.loopback_token);
     let server = Arc::new(Server::new(ServerParts {
-        admission: Admission::new(&config.admission, &cache, &authorization, &services)?,
+        admission: Admission::new(
+            &config.admission,
+            config.feature_gates,
+            &cache,
+            &authorization,
+            &services,
+        )?,
         aggregation: Aggregation::new(&config.aggregation, &services)?,
         services,
         authentication: authenticators.authentication,

@@ -1,14 +1,15 @@
 //! Removes the series of deleted webhooks, policies, bindings, conversions and APIServices, so that their number is
 //! bounded by the objects that exist.
 //!
-//! A series stays as long as any object in the watch cache has its labels. Those who record such a series
-//! must look it up each time: a handle that they kept would not be exported again.
+//! A series stays as long as any object in the watch cache or in a manifest has its labels. Those who record
+//! such a series must look it up each time: a handle that they kept would not be exported again.
 
 use futures_util::future::{join_all, select_all};
 use metrics::{Key, Label};
-use pintle_config::webhook_type;
+use pintle_admission::ManifestNames;
+use pintle_config::{AdmissionPhase, webhook_type};
 use pintle_handlers::Server;
-use pintle_meta::Status;
+use pintle_meta::{Status, Str};
 use pintle_resources::{CachedResource, ServedResources};
 use pintle_watchcache::{Delivery, EventKind, Freshness, Snapshot, Start, WatchCache, WatchRequest, Watcher};
 use std::collections::HashMap;
@@ -49,6 +50,8 @@ struct Phase<'a> {
 struct Objects<'a> {
     resource: &'a CachedResource,
     entries: Snapshot,
+    /// Names of those in manifests.
+    manifests: Vec<Str>,
 }
 
 impl StaleSeries {
@@ -101,9 +104,10 @@ impl StaleSeries {
     }
 
     async fn existing(&self, server: &Server) -> Result<Existing<'_>, Status> {
+        let manifests = |phase| server.admission.manifest_names(phase);
         Ok(Existing {
-            mutating: Phase::list(&self.mutating).await?,
-            validating: Phase::list(&self.validating).await?,
+            mutating: Phase::list(&self.mutating, manifests(AdmissionPhase::Admit)).await?,
+            validating: Phase::list(&self.validating, manifests(AdmissionPhase::Validate)).await?,
             crds: Objects::list(&self.crds).await?,
             api_services: Objects::list(&self.api_services).await?,
             served: server.served(),
@@ -173,7 +177,10 @@ impl Existing<'_> {
 }
 
 impl Phase<'_> {
-    async fn list([policies, bindings, webhooks]: &[CachedResource; 3]) -> Result<Phase<'_>, Status> {
+    async fn list(
+        [policies, bindings, webhooks]: &[CachedResource; 3],
+        manifests: ManifestNames,
+    ) -> Result<Phase<'_>, Status> {
         let entries = webhooks.list("", Freshness::Any).await?;
         let mut configurations: HashMap<String, Vec<String>> = HashMap::new();
         for entry in entries.iter() {
@@ -183,10 +190,13 @@ impl Phase<'_> {
                 configurations.entry(name).or_default().push(entry.name().to_owned());
             }
         }
+        for (configuration, name) in manifests.webhooks {
+            configurations.entry(name.to_string()).or_default().push(configuration.to_string());
+        }
 
         Ok(Phase {
-            policies: Objects::list(policies).await?,
-            bindings: Objects::list(bindings).await?,
+            policies: Objects { manifests: manifests.policies, ..Objects::list(policies).await? },
+            bindings: Objects { manifests: manifests.bindings, ..Objects::list(bindings).await? },
             configurations,
         })
     }
@@ -194,11 +204,12 @@ impl Phase<'_> {
 
 impl Objects<'_> {
     async fn list(resource: &CachedResource) -> Result<Objects<'_>, Status> {
-        Ok(Objects { resource, entries: resource.list("", Freshness::Any).await? })
+        Ok(Objects { resource, entries: resource.list("", Freshness::Any).await?, manifests: Vec::new() })
     }
 
     fn has(&self, name: &str) -> bool {
         self.entries.get(&self.resource.key("", name)).is_some()
+            || self.manifests.iter().any(|other| other == name)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Reloads of the configuration files of authentication, authorization and encryption.
+//! Reloads of the configuration files of authentication, authorization and encryption, and of admission manifests.
 //!
 //! Upstream: metrics.RecordAuthenticationConfigAutomaticReloadSuccess, metrics.RecordAuthorizationConfigAutomaticReloadSuccess
 
@@ -10,28 +10,42 @@ use std::time::Duration;
 /// Metrics of the reloads of one file.
 #[derive(Clone, Debug)]
 pub struct ConfigReloads {
-    /// `authentication`, `authorization` or `encryption`.
+    /// `authentication`, `authorization`, `encryption` or `manifest_admission`.
     file: &'static str,
+    /// Admission plugin that has the manifests.
+    plugin: Option<&'static str>,
     server_id_hash: String,
 }
 
 impl ConfigReloads {
     /// Metrics of `file`, which is `authentication`, `authorization` or `encryption`.
     pub fn new(file: &'static str, server_id: &str) -> ConfigReloads {
-        let mut server_id_hash = "sha256:".to_owned();
-        for byte in digest(&SHA256, server_id.as_bytes()).as_ref() {
+        ConfigReloads { file, plugin: None, server_id_hash: ConfigReloads::hash(server_id.as_bytes()) }
+    }
+
+    /// Metrics of the manifests of an admission plugin.
+    pub fn of_manifests(plugin: &'static str, server_id: &str) -> ConfigReloads {
+        ConfigReloads { plugin: Some(plugin), ..ConfigReloads::new("manifest_admission", server_id) }
+    }
+
+    /// `sha256:HEX`, as labels have it.
+    pub fn hash(content: &[u8]) -> String {
+        let mut hash = "sha256:".to_owned();
+        for byte in digest(&SHA256, content).as_ref() {
             // Writing to a String can't fail.
-            let _written = write!(server_id_hash, "{byte:02x}");
+            let _written = write!(hash, "{byte:02x}");
         }
-        ConfigReloads { file, server_id_hash }
+        hash
     }
 
     /// Records a reload. `now` is the time since the Unix epoch.
     pub fn record(&self, succeeded: bool, now: Duration) {
-        let labels = vec![
+        let mut labels = vec![
             Label::from_static_parts("status", if succeeded { "success" } else { "failure" }),
             Label::new("apiserver_id_hash", self.server_id_hash.clone()),
         ];
+        labels.extend(self.plugin.map(|plugin| Label::from_static_parts("plugin", plugin)));
+
         let prefix = format!("apiserver_{}_config_controller_automatic_reload", self.file);
         counter!(format!("{prefix}s_total"), labels.clone()).increment(1);
         gauge!(format!("{prefix}_last_timestamp_seconds"), labels).set(now);

@@ -356,6 +356,24 @@ pub(crate) const DESCRIPTORS: &[Descriptor] = &[
     ),
     new("apiserver_longrunning_requests", Gauge, Stable, "Open long-running requests, such as watches."),
     new(
+        "apiserver_manifest_admission_config_controller_automatic_reload_last_timestamp_seconds",
+        Gauge,
+        Alpha,
+        "Time of the last load of the manifests of an admission plugin, by status.",
+    ),
+    new(
+        "apiserver_manifest_admission_config_controller_automatic_reloads_total",
+        Counter,
+        Alpha,
+        "Loads of the manifests of an admission plugin, by status.",
+    ),
+    new(
+        "apiserver_manifest_admission_config_controller_last_config_info",
+        Gauge,
+        Alpha,
+        "Hash of the manifests that an admission plugin uses.",
+    ),
+    new(
         "apiserver_mutating_admission_policy_check_duration_seconds",
         Histogram(POLICY_SECONDS),
         Alpha,

@@ -8,6 +8,13 @@ use super::descriptors::{DESCRIPTORS, Descriptor, MetricType, Stability};
 use published::{matches, not_served, own, published};
 use std::collections::BTreeSet;
 
+/// Metrics that the table lacks, although kube-apiserver serves them with a `staticManifestsDir`.
+const MISSING_IN_TABLE: [&str; 3] = [
+    "apiserver_manifest_admission_config_controller_automatic_reload_last_timestamp_seconds",
+    "apiserver_manifest_admission_config_controller_automatic_reloads_total",
+    "apiserver_manifest_admission_config_controller_last_config_info",
+];
+
 fn definition(name: &str) -> Option<&'static Descriptor> {
     DESCRIPTORS.iter().find(|definition| definition.name == name)
 }
@@ -43,7 +50,8 @@ fn every_metric_is_served_or_listed() {
     }
     let is_published = |name: &str| published.iter().any(|row| row.name == name);
     let unpublished = DESCRIPTORS.iter().map(|definition| definition.name).filter(|name| !is_published(name));
-    assert_eq!(unpublished.collect::<BTreeSet<_>>(), own());
+    let expected: BTreeSet<_> = own().into_iter().chain(MISSING_IN_TABLE).collect();
+    assert_eq!(unpublished.collect::<BTreeSet<_>>(), expected);
     for pattern in patterns {
         assert!(published.iter().any(|row| matches(&pattern, &row.name)), "kube-apiserver has no {pattern}");
     }

@@ -45,7 +45,7 @@ pub(super) struct Policy {
 /// Binding of either kind.
 #[derive(Debug)]
 pub(super) struct Binding {
-    name: Str,
+    pub(super) name: Str,
     pub(super) policy: Str,
     pub(super) resources: MatchResources,
     param_ref: Option<ParamRef>,

@@ -3,7 +3,6 @@
 
 use super::breaker::{Breaker, Outage, Probed};
 use crate::configuration_file::PluginSettings;
-use crate::dynamic::reject_static_manifests;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use pintle_config::ConfigurationKind;
@@ -69,13 +68,16 @@ struct Pending<'a> {
 }
 
 impl Clients {
+    /// Decodes the settings of a webhook plugin.
+    pub(in crate::dynamic) fn configuration(settings: &PluginSettings<'_>) -> Result<Value, String> {
+        settings.decode(&KINDS, KINDS[0].kind)
+    }
+
     pub(in crate::dynamic) fn new(
-        settings: &PluginSettings<'_>,
+        configuration: &Value,
+        has_breakers: bool,
         services: &Arc<ClusterServices>,
     ) -> Result<Clients, String> {
-        let configuration = settings.decode(&KINDS, KINDS[0].kind)?;
-        reject_static_manifests(&configuration)?;
-
         let users = match configuration.text_at(&["kubeConfigFile"]) {
             "" => KubeconfigUsers::default(),
             path if Path::new(path).is_absolute() => {
@@ -87,12 +89,7 @@ impl Clients {
                 ));
             }
         };
-        Ok(Clients {
-            services: Arc::clone(services),
-            users,
-            has_breakers: settings.flags.circuit_breaker,
-            servers: Mutex::default(),
-        })
+        Ok(Clients { services: Arc::clone(services), users, has_breakers, servers: Mutex::default() })
     }
 
     /// The server of a webhook with this `clientConfig` and timeout.

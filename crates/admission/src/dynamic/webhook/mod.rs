@@ -27,8 +27,8 @@ use std::time::Duration;
 /// One webhook of a configuration.
 #[derive(Debug)]
 pub(super) struct Webhook {
-    name: Str,
-    configuration: Str,
+    pub(super) name: Str,
+    pub(super) configuration: Str,
     is_mutating: bool,
     pub(super) resources: MatchResources,
     conditions: Vec<Expression>,

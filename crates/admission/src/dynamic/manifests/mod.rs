@@ -1,0 +1,189 @@
+//! Directory of `staticManifestsDir`: the policies and bindings, or the webhook configurations, that one plugin
+//! reads from files. A directory is loaded as a whole, or not at all.
+//!
+//! Upstream: manifest.LoadFiles, source.StaticPolicySource, source.staticWebhookSource
+
+mod objects;
+#[cfg(test)]
+mod tests;
+
+use objects::{InvalidManifest, Objects};
+use pintle_config::{ConfigReloads, FeatureGates, Gate};
+use pintle_meta::{Str, Value};
+use std::io;
+use std::path::{Path, PathBuf};
+
+/// Extensions of the files that are read, in any case.
+const EXTENSIONS: [&str; 3] = [".yaml", ".yml", ".json"];
+
+/// Directory of one plugin, with its last valid content.
+#[derive(Debug)]
+pub(super) struct ManifestDirectory {
+    plugin: &'static str,
+    path: PathBuf,
+    /// Resources whose objects it may have.
+    plurals: &'static [&'static str],
+    objects: Objects,
+    /// Hash of the files that `objects` came from.
+    hash: String,
+    /// Hash of the files at the last read, valid or not, or the error of that read.
+    last_read: Result<String, String>,
+}
+
+/// Result of loading the manifests of a plugin.
+#[derive(Debug)]
+pub struct ManifestLoad {
+    /// Name of the plugin.
+    pub plugin: &'static str,
+    /// `sha256:HEX` of the files, or "" if there are none. After an error, the previous manifests stay.
+    pub hash: Result<String, String>,
+}
+
+/// Names in the manifests of one phase that metrics have as labels.
+#[derive(Debug, Default)]
+pub struct ManifestNames {
+    /// Policies that have a binding.
+    pub policies: Vec<Str>,
+    /// Bindings.
+    pub bindings: Vec<Str>,
+    /// Names of a configuration and of one of its webhooks.
+    pub webhooks: Vec<(Str, Str)>,
+}
+
+/// Directory that can't be loaded.
+#[derive(Debug, thiserror::Error)]
+enum LoadError {
+    #[error("failed to read {0:?}: {1}")]
+    Read(PathBuf, io::Error),
+    #[error("error loading {0:?}: {1}")]
+    Invalid(PathBuf, InvalidManifest),
+}
+
+/// Files of a directory that are not empty, in the order of their names.
+struct Files(Vec<(PathBuf, Vec<u8>)>);
+
+/// The directory in the configuration of a plugin; `None` if it has none.
+///
+/// Upstream: manifest.ValidateStaticManifestsDir
+pub(super) fn configured_path(configuration: &Value, gates: FeatureGates) -> Result<Option<&Path>, String> {
+    let text = configuration.text_at(&["staticManifestsDir"]);
+    if text.is_empty() {
+        return Ok(None);
+    }
+
+    let gate = Gate::ManifestBasedAdmissionControlConfig;
+    if !gates.is_enabled(gate) {
+        return Err(format!(
+            "staticManifestsDir: Forbidden: staticManifestsDir requires the {} feature gate to be enabled",
+            gate.name()
+        ));
+    }
+
+    let path = Path::new(text);
+    let problem = match path.metadata() {
+        _ if !path.is_absolute() => "must be an absolute file path".to_owned(),
+        Err(error) => format!("unable to read: {error}"),
+        Ok(metadata) if !metadata.is_dir() => "must be a directory".to_owned(),
+        Ok(_) => return Ok(Some(path)),
+    };
+    Err(format!("staticManifestsDir: Invalid value: {text:?}: {problem}"))
+}
+
+impl ManifestDirectory {
+    /// Loads the directory of a plugin, which may have objects of the resources `plurals`.
+    pub(super) fn load(
+        plugin: &'static str,
+        path: &Path,
+        plurals: &'static [&'static str],
+    ) -> Result<ManifestDirectory, String> {
+        let files = Files::read(path).map_err(|error| error.to_string())?;
+        let objects = files.objects(plurals).map_err(|error| error.to_string())?;
+
+        let hash = files.hash();
+        let last_read = Ok(hash.clone());
+        Ok(ManifestDirectory { plugin, path: path.to_owned(), plurals, objects, hash, last_read })
+    }
+
+    /// Reads the files again; `None` if they are as at the last read.
+    pub(super) fn reload(&mut self) -> Option<ManifestLoad> {
+        let files = Files::read(&self.path);
+        let read = files.as_ref().map(Files::hash).map_err(ToString::to_string);
+        if read == self.last_read {
+            return None;
+        }
+        self.last_read = read;
+
+        let replaced = files.and_then(|files| {
+            self.objects = files.objects(self.plurals)?;
+            self.hash = files.hash();
+            Ok(self.hash.clone())
+        });
+        Some(ManifestLoad { plugin: self.plugin, hash: replaced.map_err(|error| error.to_string()) })
+    }
+
+    /// The load whose objects are in use.
+    pub(super) fn loaded(&self) -> ManifestLoad {
+        ManifestLoad { plugin: self.plugin, hash: Ok(self.hash.clone()) }
+    }
+
+    /// Objects of a resource, valid and with their defaults.
+    pub(super) fn objects(&self, plural: &str) -> impl Iterator<Item = &Value> {
+        self.objects.of(plural).map(|manifest| &manifest.object)
+    }
+}
+
+impl Files {
+    fn read(directory: &Path) -> Result<Files, LoadError> {
+        let paths =
+            manifest_paths(directory).map_err(|error| LoadError::Read(directory.to_owned(), error))?;
+
+        let mut files = Vec::new();
+        for path in paths {
+            match std::fs::read(&path) {
+                Ok(text) if text.is_empty() => {}
+                Ok(text) => files.push((path, text)),
+                Err(error) => return Err(LoadError::Read(path, error)),
+            }
+        }
+        Ok(Files(files))
+    }
+
+    /// The same hash as in kube-apiserver, so that the metrics of both can be compared.
+    fn hash(&self) -> String {
+        if self.0.is_empty() {
+            return String::new();
+        }
+
+        let mut content = Vec::new();
+        for (_, text) in &self.0 {
+            content.extend_from_slice(text);
+            content.push(0);
+        }
+        ConfigReloads::hash(&content)
+    }
+
+    fn objects(&self, plurals: &[&str]) -> Result<Objects, LoadError> {
+        let mut objects = Objects::new(plurals);
+        for (path, text) in &self.0 {
+            objects.add_file(path, text).map_err(|problem| LoadError::Invalid(path.clone(), problem))?;
+        }
+
+        objects.check_bindings()?;
+        Ok(objects)
+    }
+}
+
+/// Sorted paths of the manifests in a directory, without those in subdirectories.
+fn manifest_paths(directory: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut paths = Vec::new();
+    for entry in std::fs::read_dir(directory)? {
+        let entry = entry?;
+        let name = entry.file_name().to_string_lossy().to_lowercase();
+        if EXTENSIONS.iter().any(|extension| name.ends_with(extension)) && !entry.file_type()?.is_dir() {
+            paths.push(entry.path());
+        }
+    }
+
+    paths.sort();
+    Ok(paths)
+}
