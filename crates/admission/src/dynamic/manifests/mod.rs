@@ -3,6 +3,7 @@
 //!
 //! Upstream: manifest.LoadFiles, source.StaticPolicySource, source.staticWebhookSource
 
+mod documents;
 mod objects;
 #[cfg(test)]
 mod tests;

@@ -3,15 +3,16 @@
 //!
 //! Upstream: loader.LoadManifests, loader.LoadPolicyManifests
 
-use super::LoadError;
+use super::{LoadError, documents};
 use crate::dynamic::GROUP;
 use pintle_catalog::catalog;
 use pintle_catalog::validation::STATIC_SUFFIX;
 use pintle_meta::field::aggregate;
-use pintle_meta::{GroupVersionKind, Object, Str, Value};
+use pintle_meta::value::ParseError;
+use pintle_meta::{GroupVersion, GroupVersionKind, Object, Str, Value};
 use pintle_schema::decode::{self, DecodeError};
 use pintle_schema::validation::{ErrorList, FieldValue};
-use pintle_schema::yaml::{self, YamlError};
+use pintle_schema::yaml::YamlError;
 use pintle_schema::{Resource, Struct, ValidationContext, form};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -41,7 +42,13 @@ pub(super) struct Manifest {
 #[derive(Debug, thiserror::Error)]
 pub(super) enum InvalidManifest {
     #[error("{0}")]
-    Syntax(#[from] YamlError),
+    Yaml(#[from] YamlError),
+    #[error("a document that starts with a brace must be one JSON object: {0}")]
+    Json(#[from] ParseError),
+    #[error("line {line}: only a comment may follow the document separator")]
+    Separator { line: usize },
+    #[error("a document has no object; remove it, or move its comments into another document")]
+    NoObject,
     #[error("{0}")]
     Decoding(#[from] DecodeError),
     #[error("strict decoding error: {}", .0.join(", "))]
@@ -74,18 +81,7 @@ impl Objects {
 
     /// Adds the objects in all documents of a file.
     pub(super) fn add_file(&mut self, file: &Path, text: &[u8]) -> Result<(), InvalidManifest> {
-        let documents = yaml::documents(text);
-        if let Some(error) = documents.error {
-            return Err(error.into());
-        }
-
-        for document in documents.valid {
-            if !document.parsed.duplicates.is_empty() {
-                return Err(InvalidManifest::Strict(document.parsed.duplicates));
-            }
-            self.add_document(file, document.parsed.value)?;
-        }
-        Ok(())
+        documents::read(text)?.into_iter().try_for_each(|document| self.add_document(file, document))
     }
 
     /// Checks that the policy of each binding is in the directory.
@@ -108,7 +104,9 @@ impl Objects {
     /// Adds an object, or the items of a list.
     fn add_document(&mut self, file: &Path, document: Value) -> Result<(), InvalidManifest> {
         let found = decode::type_meta_of(&document)?;
-        if found.kind == "List" && !found.api_version.is_empty() {
+        let has_version =
+            GroupVersion::parse(&found.api_version).is_ok_and(|found| !found.version.is_empty());
+        if found.kind == "List" && has_version {
             return self.add_generic_list(file, document);
         }
 

@@ -14,6 +14,11 @@ fn manifest(kind: &str, name: &str, members: &str) -> String {
     format!("{{{API_VERSION}, kind: {kind}, metadata: {{name: {name}.static.k8s.io}}, {members}}}")
 }
 
+/// File with one document. Without the comment, flow style would be read as JSON.
+fn yaml(document: &str) -> String {
+    format!("# YAML\n{document}\n")
+}
+
 fn policy(name: &str) -> String {
     let spec = format!(
         "spec: {{matchConstraints: {{resourceRules: {RULES}}}, validations: [{{expression: 'true'}}]}}"
@@ -42,12 +47,12 @@ fn files(texts: &[&str]) -> Files {
 
 #[test]
 fn documents_and_lists_give_sorted_objects_with_defaults() {
-    let documents = format!("# Licence\n---\n{}\n---\n{}\n", policy("c"), binding("a"));
+    let documents = format!("---\n{}--- # next\r\n\n---\n{}---\n", yaml(&policy("c")), yaml(&binding("a")));
     let typed = format!("{{{API_VERSION}, kind: ValidatingAdmissionPolicyList, items: [{}]}}", policy("b"));
     let generic =
         format!("{{apiVersion: v1, kind: List, metadata: {{}}, items: [{}, {typed}]}}", policy("a"));
 
-    let objects = files(&[&documents, &generic]).objects(&VALIDATING.resources[..2]).unwrap();
+    let objects = files(&[&documents, &yaml(&generic)]).objects(&VALIDATING.resources[..2]).unwrap();
 
     let policies: Vec<&Value> =
         objects.of(VALIDATING.resources[0]).map(|manifest| &manifest.object).collect();
@@ -72,6 +77,7 @@ fn one_invalid_file_fails_the_directory() {
         ),
         (in_spec(policy("b"), "typo: 1"), r#"unknown field "spec.typo""#),
         (in_spec(policy("b"), "validations: []"), r#"key "validations" already set"#),
+        ("{apiVersion: a/b/c, kind: List}".to_owned(), r#"unsupported resource type "List""#),
         ("{apiVersion: v1, kind: List, item: []}".to_owned(), r#"unknown field "item""#),
         (format!("{{apiVersion: v1, kind: List, items: {}}}", policy("b")), "must be an array"),
         (policy("b").replace("'true'", "'1 +'"), "spec.validations[0].expression: Invalid value"),
@@ -87,16 +93,42 @@ fn one_invalid_file_fails_the_directory() {
         ),
         (binding("b"), r#"policy "b.static.k8s.io" does not exist"#),
     ] {
-        let error =
-            files(&[&policy("a"), &text]).objects(&VALIDATING.resources[..2]).unwrap_err().to_string();
+        let error = files(&[&yaml(&policy("a")), &yaml(&text)])
+            .objects(&VALIDATING.resources[..2])
+            .unwrap_err()
+            .to_string();
         assert!(error.starts_with(r#"error loading "1.yaml": "#), "{error}");
         assert!(error.contains(problem), "{problem}: {error}");
     }
 }
 
 #[test]
+fn documents_are_split_and_parsed_as_in_kube_apiserver() {
+    for (text, problem) in [
+        ("# Licence\n", "has no object"),
+        ("# Licence\n---\na: 1", "has no object"),
+        ("---\n", "has no object"),
+        ("a: 1\n---\n---\n", "has no object"),
+        ("a: 1\n---\nnull", "has no object"),
+        ("a: 1\n--- b: 1", "line 2: only a comment"),
+        ("  a: 1\n  b: 1", "yaml: "),
+        ("{a: 1}", "one JSON object"),
+        ("{}\n{}", "one JSON object"),
+        (r#"{"a": 1, "a": 2}"#, "already set"),
+    ] {
+        let error = documents::read(text.as_bytes()).unwrap_err().to_string();
+        assert!(error.contains(problem), "{text}: {error}");
+    }
+
+    assert!(documents::read(b" \n\n").unwrap().is_empty());
+    // YAML has no surrogate pairs.
+    let read = documents::read(br#"{"a": "\ud83d\ude00"}"#).unwrap();
+    assert_eq!(read[0].text_at(&["a"]), "\u{1f600}");
+}
+
+#[test]
 fn webhook_needs_a_url() {
-    let load = |client| files(&[&webhook(client)]).objects(&MUTATING.resources[2..]);
+    let load = |client| files(&[&yaml(&webhook(client))]).objects(&MUTATING.resources[2..]);
 
     load("{url: 'https://127.0.0.1:1'}").unwrap();
     let error = load("{service: {namespace: a, name: a}}").unwrap_err().to_string();
@@ -125,7 +157,8 @@ fn path_must_be_that_of_a_directory() {
 
 #[test]
 fn reserved_name_is_an_error_only_for_a_create_with_the_gate() {
-    let objects = files(&[&policy("a"), &binding("a")]).objects(&VALIDATING.resources[..2]).unwrap();
+    let objects =
+        files(&[&yaml(&policy("a")), &yaml(&binding("a"))]).objects(&VALIDATING.resources[..2]).unwrap();
 
     for plural in &VALIDATING.resources[..2] {
         let resource =
