@@ -63,7 +63,7 @@ pub struct Attributes<'a> {
     pub user: &'a User,
     /// Whether the request is a dry run: nothing is stored.
     pub is_dry_run: bool,
-    /// Whether this is one of the few writes of the server itself that skip policies and webhooks.
+    /// Whether this is one of the few writes of the server itself that skip the policies and webhooks of the API.
     pub is_loopback: bool,
     /// Feature gates of the server.
     pub gates: FeatureGates,

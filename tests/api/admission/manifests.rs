@@ -12,6 +12,10 @@ use tokio::time::{Instant, sleep};
 const GATE: &str = "--feature-gates=ManifestBasedAdmissionControlConfig=true";
 const METRICS: &str = "apiserver_manifest_admission_config_controller";
 const RESERVED: &str = "are reserved for static manifest-based configurations";
+const ENDPOINTS: &str = "/api/v1/namespaces/default/endpoints";
+const SERVICES: &str = "/api/v1/namespaces/default/services";
+const TOKEN_TRACKING: &str =
+    "/api/v1/namespaces/kube-system/configmaps/kube-apiserver-legacy-service-account-token-tracking";
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Configuration file, and for each of the four plugins a directory with its name.
@@ -111,18 +115,30 @@ async fn manifests_apply_first_and_also_to_admission_configurations() {
     let mutating = backend.webhook("validatingwebhookconfigurations", &json!({"timeoutSeconds": 30}));
     let validating = dead_webhook("*", &json!({"objectSelector": {"matchLabels": {"call": "static"}}}));
 
+    let deletes = with(rules("endpoints")[0].clone(), &json!({"operations": ["DELETE"]}));
+    let keeping = dead_webhook("endpoints", &json!({"name": "keep.example.com", "rules": [deletes]}));
+
     let manifests = Manifests::new();
     manifests.write("MutatingAdmissionPolicy", &add_label());
     manifests.write("ValidatingAdmissionPolicy", &deny("*", "denied"));
-    for (phase, webhook) in [("Mutating", mutating), ("Validating", validating)] {
-        let configuration =
-            manifest(&format!("{phase}WebhookConfiguration"), &json!({"webhooks": [webhook]}));
+    for (phase, webhooks) in [("Mutating", vec![mutating]), ("Validating", vec![validating, keeping])] {
+        let configuration = manifest(&format!("{phase}WebhookConfiguration"), &json!({"webhooks": webhooks}));
         manifests.write(&format!("{phase}AdmissionWebhook"), &[configuration]);
     }
     let mut cluster = start(&[&manifests.flag(), GATE]).await;
 
     let created = cluster.ok("POST", CONFIG_MAPS, &named("a")).await;
     assert_eq!(created.text_at(&["metadata", "labels", "by"]), "policy");
+
+    // Manifests apply to bootstrap objects, but not to the Endpoints that go with their Service.
+    let bootstrap_object = cluster.ok("GET", TOKEN_TRACKING, "").await;
+    assert_eq!(bootstrap_object.text_at(&["metadata", "labels", "by"]), "policy");
+    let service = json!({"metadata": {"name": "a"}, "spec": {"clusterIP": "None"}});
+    cluster.ok("POST", SERVICES, &service.to_string()).await;
+    cluster.ok("POST", ENDPOINTS, &named("a")).await;
+    cluster.error(500, "DELETE", &format!("{ENDPOINTS}/a"), "").await;
+    cluster.ok("DELETE", &format!("{SERVICES}/a"), "").await;
+    cluster.error(404, "GET", &format!("{ENDPOINTS}/a"), "").await;
 
     // Its name is before that of the manifest, and it fails wherever it is called.
     let selector = json!({"matchExpressions": [{"key": "call", "operator": "Exists"}]});
@@ -173,11 +189,16 @@ async fn valid_changes_are_loaded_and_invalid_ones_keep_the_previous_manifests()
     cluster.error(422, "POST", CONFIG_MAPS, &named("first")).await;
 
     let [_, binding] = deny("configmaps", "second");
-    manifests.write("ValidatingAdmissionPolicy", &[binding]);
+    let file = manifests.write("ValidatingAdmissionPolicy", &[binding]);
     wait_for_loads(&mut cluster, "failure", 1).await;
     cluster.error(422, "POST", CONFIG_MAPS, &named("first")).await;
 
-    let file = manifests.write("ValidatingAdmissionPolicy", &deny("configmaps", "second"));
+    let header = manifests.0.write("new", "# Licence\n");
+    std::fs::rename(header, &file).unwrap();
+    wait_for_loads(&mut cluster, "failure", 2).await;
+    cluster.error(422, "POST", CONFIG_MAPS, &named("first")).await;
+
+    manifests.write("ValidatingAdmissionPolicy", &deny("configmaps", "second"));
     wait_for_loads(&mut cluster, "success", 2).await;
     cluster.ok("POST", CONFIG_MAPS, &named("first")).await;
     cluster.error(422, "POST", CONFIG_MAPS, &named("second")).await;

@@ -24,8 +24,8 @@ pub use policy::type_warnings;
 pub(super) use reinvocation::Reinvocation;
 pub use webhook::WebhookState;
 
-use super::AdmissionRequest;
 use super::configuration_file::{AdmissionConfigError, ConfigurationFile};
+use super::{AdmissionRequest, Operation};
 use configurations::Candidates;
 use context::AdmissionContext;
 use futures_util::FutureExt;
@@ -154,11 +154,11 @@ impl DynamicAdmission {
     ) -> Result<Option<Arc<Candidates>>, Status> {
         let attributes = &request.attributes;
         // A dead webhook must not stop the server's start, and no policy may prevent its own repair.
-        // Manifests are repaired in their files, so they apply to policies too.
+        // Manifests are repaired in their files, so they apply to both.
         if attributes.is_loopback || configurations::is_policy(&attributes.resource) {
             // This only releases the connections of deleted webhooks, so it need not succeed.
             _ = self.source.current().now_or_never();
-            if attributes.is_loopback {
+            if is_deletion_in_storage(request) {
                 return Ok(None);
             }
             return Ok(self.source.of_manifests().candidates(request));
@@ -236,6 +236,14 @@ impl DynamicAdmission {
             self.source.wrote(&resource.names.plural, revision);
         }
     }
+}
+
+/// Whether the server deletes what kube-apiserver deletes directly in storage: a custom object with its CRD,
+/// or Endpoints with their Service.
+fn is_deletion_in_storage(request: &AdmissionRequest<'_>) -> bool {
+    let attributes = &request.attributes;
+    let is_dependent = request.endpoint.resource.is_custom() || attributes.resource.resource == "endpoints";
+    attributes.is_loopback && matches!(attributes.operation, Operation::Delete { .. }) && is_dependent
 }
 
 async fn measure(

@@ -42,7 +42,8 @@ tokio::task_local! {
 }
 
 /// Runs `work`, whose loopback writes skip policies and webhooks. It is for the start of the server, which a
-/// dead webhook must not block, and for what kube-apiserver deletes directly in storage.
+/// dead webhook must not block, and for what kube-apiserver deletes directly in storage. Those of admission
+/// manifests still see the start.
 pub async fn without_webhooks<T>(work: impl Future<Output = T>) -> T {
     SKIPS_WEBHOOKS.scope((), work).await
 }
