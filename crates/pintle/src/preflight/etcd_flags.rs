@@ -53,3 +53,19 @@ fn parse(words: &[String]) -> Result<StorageArgs, Failure> {
         Failure::Usage(text.lines().next().unwrap_or_default().trim_start_matches("error: ").to_owned())
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn metrics_with_tls_would_stop_the_member() {
+        let command =
+            ContainerCommand::of_command_line(&["--listen-metrics-urls=https://127.0.0.1:2381".to_owned()]);
+        let mut report = Report::default();
+        check(&command, &mut report);
+
+        assert!(report.verdict(true).is_err());
+        assert!(report.findings[0].message.contains("only http:// is served"), "{report:?}");
+    }
+}

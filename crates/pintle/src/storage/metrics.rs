@@ -24,9 +24,16 @@ pub(crate) fn export(node: &Node) -> ScrapeHook {
 /// # Errors
 /// If the scheme is another one, or the address can't be bound.
 pub(super) async fn bind(url: &str) -> Result<TcpListener, Failure> {
-    let address =
-        url.strip_prefix("http://").ok_or_else(|| failed(format!("{url}: only http:// is served")))?;
-    TcpListener::bind(address.trim_end_matches('/')).await.map_err(|error| failed(format!("{url}: {error}")))
+    TcpListener::bind(address(url)?).await.map_err(|error| failed(format!("{url}: {error}")))
+}
+
+/// Host and port of a URL of `--listen-metrics-urls`.
+///
+/// # Errors
+/// If its scheme is not `http`.
+pub(super) fn address(url: &str) -> Result<&str, Failure> {
+    let address = url.strip_prefix("http://").map(|address| address.trim_end_matches('/'));
+    address.ok_or_else(|| failed(format!("--listen-metrics-urls: {url}: only http:// is served")))
 }
 
 /// Adds /metrics and the health checks to the gRPC services of a client URL.

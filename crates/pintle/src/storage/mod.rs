@@ -69,6 +69,9 @@ pub(crate) fn check(args: &StorageArgs) -> Result<(), Failure> {
     args.options()?;
     args.retention()?;
     args.peers()?;
+    for url in &args.listen_metrics_urls {
+        metrics::address(url)?;
+    }
 
     let protocol = args.tls_protocol()?;
     args.client_tls(&protocol)?;
