@@ -7,6 +7,7 @@ use pintle_catalog::catalog;
 use pintle_catalog::custom::{self, CrdSource};
 use pintle_config::Config;
 use pintle_encryption::Encryption;
+use pintle_handlers::key_prefixes::{MASTER_LEASES, PEER_LEASES, RANGES};
 use pintle_meta::Value;
 use pintle_resources::{API_EXTENSIONS_GROUP, CRD_PLURAL};
 use pintle_schema::form::{self, StoredError};
@@ -17,7 +18,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 /// Keys that API servers keep for themselves: their addresses, and allocated node ports and ClusterIPs.
-const SERVER_PREFIXES: [&str; 3] = ["masterleases", "peerserverleases", "ranges"];
+const SERVER_PREFIXES: [&str; 3] = [MASTER_LEASES, PEER_LEASES, RANGES];
 
 const FLOW_CONTROL_GROUP: &str = "flowcontrol.apiserver.k8s.io";
 /// Annotation that is `true` in the flow control objects that API servers maintain.
@@ -39,11 +40,11 @@ pub struct ValueInspector {
 pub struct InspectedValue {
     /// Name of its resource, such as `deployments.apps`; or the beginning of its key if it has none.
     pub resource: String,
-    /// Empty if the value is as this server would write it.
+    /// Empty for most values.
     pub remarks: Vec<ValueRemark>,
 }
 
-/// What is unusual about a stored value.
+/// What matters for a move about a stored value.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ValueRemark {
     /// It can't be decrypted, and names this provider and key.
@@ -54,6 +55,8 @@ pub enum ValueRemark {
     NoResource,
     /// It is a FlowSchema or PriorityLevelConfiguration of an administrator.
     CustomFlowControl,
+    /// It is a Node, whose kubelet has this version.
+    KubeletVersion(String),
     /// It has this `apiVersion`, which is not the storage version.
     OtherVersion(String),
     /// It has fields that its built-in type lacks.
@@ -123,6 +126,10 @@ impl ValueInspector {
             && object.text_at(&["metadata", "annotations", AUTO_UPDATE]) != "true"
         {
             remarks.push(ValueRemark::CustomFlowControl);
+        }
+        if resource.group.is_empty() && resource.names.plural == "nodes" {
+            let version = object.text_at(&["status", "nodeInfo", "kubeletVersion"]);
+            remarks.push(ValueRemark::KubeletVersion(version.to_owned()));
         }
 
         if is_crd(resource) {

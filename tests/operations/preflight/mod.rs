@@ -34,7 +34,8 @@ impl Installation {
 
         let file = |name: &str| Some(files.path().join(name).into());
         let tls = TlsFiles { ca: file("ca.crt"), certificate: file("client.crt"), key: file("client.key") };
-        let client = Client::new(Options { tls, ..Options::new([etcd.url()]) }).unwrap();
+        let client =
+            Client::new(Options { tls, call_timeout: TIMEOUT, ..Options::new([etcd.url()]) }).unwrap();
         let serving = async { while client.revision().await.is_err() {} };
         timeout(TIMEOUT, serving).await.expect("etcd responds");
 

@@ -3,7 +3,7 @@
 use super::{Installation, SECRET, assert_messages, report};
 use pintle_storage::Storage;
 use pintle_tests::member::{fails, good};
-use pintle_tests::{Etcd, Planned, WebhookServer};
+use pintle_tests::{Etcd, Planned, WebhookServer, pintle};
 use std::path::PathBuf;
 use tokio::process::Command;
 
@@ -24,6 +24,16 @@ async fn settings_are_judged_and_nothing_is_changed() {
     warnings_must_be_allowed(&installation).await;
     all_invalid_flags_and_files_are_listed(&installation).await;
     users_of_etcd_are_reported(&installation).await;
+}
+
+#[test]
+fn verdict_does_not_need_a_reader() {
+    let (reader, writer) = std::io::pipe().unwrap();
+    drop(reader);
+
+    let mut command = std::process::Command::new(pintle());
+    let output = command.args(["preflight", "--", "--no-such-flag"]).stdout(writer).output().unwrap();
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
 }
 
 async fn nothing_is_written_or_sent(installation: &Installation) {

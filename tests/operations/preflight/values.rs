@@ -24,6 +24,10 @@ fn object(api_version: &str, kind: &str, more: &str) -> String {
     format!(r#"{{"apiVersion":"{api_version}","kind":"{kind}","metadata":{{"name":"a"}}{more}}}"#)
 }
 
+fn node(version: &str) -> String {
+    object("v1", "Node", &format!(r#","status":{{"nodeInfo":{{"kubeletVersion":"{version}"}}}}"#))
+}
+
 fn unusual_values() -> Vec<(String, String)> {
     let values = [
         ("/registry/acme.io/widgets/current", object("acme.io/v2", "Widget", "")),
@@ -34,6 +38,8 @@ fn unusual_values() -> Vec<(String, String)> {
         ("/registry/cronjobs/default/alpha", object("batch/v2alpha1", "CronJob", "")),
         ("/registry/flowschemas/own", object("flowcontrol.apiserver.k8s.io/v1", "FlowSchema", "")),
         ("/registry/masterleases/192.0.2.1", object("v1", "Endpoints", "")),
+        ("/registry/minions/current", node("v1.36.0")),
+        ("/registry/minions/old", node("v1.32.0")),
         ("/registry/podsecuritypolicy/left", object("policy/v1beta1", "PodSecurityPolicy", "")),
         ("/registry/secrets/default/encrypted", format!("k8s:enc:aescbc:v1:lost:{SECRET}")),
         // The error of the decoder quotes this value.
@@ -76,12 +82,16 @@ async fn etcd_and_its_snapshot_have_the_same_findings() {
             "keys outside of /registry/: 1",
             "/registry/podsecuritypolicy (1): no built-in resource or CRD",
             "flowschemas.flowcontrol.apiserver.k8s.io (1): no effect",
+            "nodes (1): the kubelet is 1.32",
+            // A command line does not tell whether kube-apiserver is newer.
+            "services (1): fields that",
         ];
         assert_messages(&report, "warning", &warnings);
         let notes = [
             "cronjobs.batch (1): stored as batch/v1beta1",
+            // As in kube-apiserver, their storage version is v1beta1.
+            "customresourcedefinitions.apiextensions.k8s.io (1): stored as apiextensions.k8s.io/v1",
             "widgets.acme.io (1): stored as acme.io/v1",
-            "services (1): fields that",
             "the version of kube-apiserver is not known",
             "the flags of etcd were not checked",
         ];

@@ -14,6 +14,7 @@ mod logged;
 mod manifest;
 mod progress;
 mod report;
+mod skew;
 mod source;
 mod values;
 
@@ -22,12 +23,13 @@ use clap::{Args, ValueEnum};
 use manifest::{Component, ContainerCommand};
 use pintle_meta::value::STACK_SIZE;
 use report::{Area, Report};
+use std::io::{self, Write};
 use std::path::PathBuf;
 
 /// After the help text.
 pub(crate) const EXAMPLES: &str = "\
-Run it on a control plane node, as a user who can read the files of the API server. It exits with 0 only if
-the move is safe.
+Run it on a control plane node, as a user who can read the files of the API server.
+It exits with 0 only if the move is safe.
 
 Examples:
   pintle preflight /etc/kubernetes/manifests/kube-apiserver.yaml /etc/kubernetes/manifests/etcd.yaml
@@ -70,11 +72,21 @@ pub(crate) fn run(args: &PreflightArgs) -> Result<(), Failure> {
     let commands = commands(args)?;
     let report = on_large_stack(|| check(&commands, &args.snapshots))?;
 
-    match args.output {
-        Format::Text => print!("{}", report.text(args.allow_warnings)),
-        Format::Json => println!("{}", report.json(args.allow_warnings)),
-    }
+    print(&match args.output {
+        Format::Text => report.text(args.allow_warnings),
+        Format::Json => report.json(args.allow_warnings) + "\n",
+    })?;
     report.verdict(args.allow_warnings).map_err(Failure::Permanent)
+}
+
+/// A reader such as `head` may leave early. The exit status still is the verdict.
+fn print(text: &str) -> Result<(), Failure> {
+    match io::stdout().write_all(text.as_bytes()) {
+        Err(source) if source.kind() != io::ErrorKind::BrokenPipe => {
+            Err(Failure::System { what: "can't print the report", source })
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Commands in the arguments, of which exactly one is that of an API server.
@@ -118,7 +130,7 @@ fn check_apiserver(
     snapshots: &[PathBuf],
     report: &mut Report,
 ) -> Result<(), Failure> {
-    command.check_version(report);
+    let is_version_known = skew::check_apiserver(&command.image, report);
 
     let Some(options) = flags::check(&command.arguments, report) else {
         report.not_checked("files and stored values");
@@ -130,7 +142,7 @@ fn check_apiserver(
         report.not_checked("stored values");
         return Ok(());
     };
-    values::check(&config, &storage, snapshots, report)
+    values::check(&config, &storage, snapshots, is_version_known, report)
 }
 
 /// Runs `work` with the stack that the threads of a server have for deeply nested objects.
@@ -142,6 +154,6 @@ fn on_large_stack<T: Send>(work: impl FnOnce() -> Result<T, Failure> + Send) -> 
     })
 }
 
-fn no_threads(source: std::io::Error) -> Failure {
+fn no_threads(source: io::Error) -> Failure {
     Failure::System { what: "can't start threads", source }
 }

@@ -156,7 +156,7 @@ impl Finding {
             lines.push(format!("    and {} more; --output=json lists all", self.keys.len() - KEYS_IN_TEXT));
         }
 
-        lines.push(format!("  help: {}\n\n", self.help));
+        lines.push(format!("  help: {}\n\n", printable(&self.help)));
         lines.join("\n")
     }
 }

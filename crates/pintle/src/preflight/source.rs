@@ -5,14 +5,20 @@ use super::progress;
 use crate::backend;
 use crate::options::{EtcdServers, StorageBackend, StorageOptions};
 use pintle_raftstore::backup::BackupKeys;
-use pintle_storage::etcd::Etcd;
+use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::key::successor;
 use pintle_storage::{KeyRange, RangeRequest, RangeResponse, Storage};
 use std::path::Path;
+use std::time::Duration;
 use tokio::runtime::Handle;
 
 /// Number of keys in a response of etcd, as in the lists of kube-apiserver.
 const PAGE_SIZE: u64 = 500;
+
+/// Time limits for a connection, and for a request with its retries. They are longer than a server's, which
+/// tries again later.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
+const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The clusters of `--etcd-servers` and `--etcd-servers-overrides`; none with embedded storage.
 pub(super) fn etcd_clusters(storage: &StorageOptions) -> Vec<&EtcdServers> {
@@ -31,7 +37,12 @@ impl Source {
     /// Connects with the client that the API server would use. `prefix` is that of its keys.
     pub(super) fn etcd(servers: &EtcdServers, prefix: &str, runtime: &Handle) -> Result<Source, String> {
         let _entered = runtime.enter();
-        let client = backend::etcd::client(servers, prefix).map_err(|error| error.to_string())?;
+        let options = Options {
+            connect_timeout: CONNECT_TIMEOUT,
+            call_timeout: CALL_TIMEOUT,
+            ..backend::etcd::options(servers, prefix)
+        };
+        let client = Etcd::new(options).map_err(|error| error.to_string())?;
 
         // This request has a shorter timeout than those for ranges.
         let _bar = progress::waiting("connecting");

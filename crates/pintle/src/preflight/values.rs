@@ -2,7 +2,7 @@
 
 use super::report::{Area, Finding, Report, Severity};
 use super::source::{Source, etcd_clusters};
-use super::{no_threads, progress};
+use super::{no_threads, progress, skew};
 use crate::failure::Failure;
 use crate::flags::support::{Support, support};
 use crate::options::StorageOptions;
@@ -22,7 +22,7 @@ struct NamedSource {
     source: Source,
 }
 
-/// Reads all values of all storage clusters, or of their snapshots.
+/// Reads all values of all storage clusters, or of their snapshots. `is_version_known` is about kube-apiserver.
 ///
 /// # Errors
 /// If no runtime can be created.
@@ -30,6 +30,7 @@ pub(super) fn check(
     config: &Config,
     storage: &StorageOptions,
     snapshots: &[PathBuf],
+    is_version_known: bool,
     report: &mut Report,
 ) -> Result<(), Failure> {
     // Its thread keeps the connections alive while this one decodes.
@@ -58,12 +59,16 @@ pub(super) fn check(
             }
         }
         Err(error) => {
-            let help = "run this command where the API server runs, or pass a snapshot with --snapshot";
+            let help = if snapshots.is_empty() {
+                "run this command where the API server runs, or pass a snapshot with --snapshot"
+            } else {
+                "save a snapshot with `pintle ctl snapshot save` or `etcdctl snapshot save`"
+            };
             report.error(Area::Storage, format!("can't read the stored values: {error}"), help);
         }
     }
 
-    scan.report(report);
+    scan.report(is_version_known, report);
     Ok(())
 }
 
@@ -182,10 +187,10 @@ impl Scan<'_> {
         }
     }
 
-    fn report(self, report: &mut Report) {
+    fn report(self, is_version_known: bool, report: &mut Report) {
         report.values = self.values;
         for ((resource, remark), mut keys) in self.remarks {
-            let Some((severity, what, help)) = explain(&remark) else { continue };
+            let Some((severity, what, help)) = explain(&remark, is_version_known) else { continue };
             let message = format!("{resource} ({}): {what}", keys.len());
             keys.sort();
             report.add(Finding { keys, ..Finding::new(severity, Area::Values, &message, help) });
@@ -194,16 +199,17 @@ impl Scan<'_> {
 }
 
 /// Severity, text and hint of a remark; `None` if it makes no difference.
-fn explain(remark: &ValueRemark) -> Option<(Severity, String, &'static str)> {
+fn explain(remark: &ValueRemark, is_version_known: bool) -> Option<(Severity, String, &'static str)> {
     const REWRITE: &str = "rewrite the objects with kube-apiserver (`kubectl get ... -o json | kubectl \
                            replace -f -`), or delete their keys if it can't read them either";
+    const UNKNOWN_FIELDS: &str = "fields that this version of Kubernetes does not have";
 
     Some(match remark {
         ValueRemark::Undecryptable(key) => (
             Severity::Error,
             format!("can't be decrypted; written with {key}"),
             "list this provider and key for the resource in --encryption-provider-config, with the secret that \
-             wrote the values; a KMS plugin must be running",
+             wrote the values; a KMS plugin must be running. If that is so, the values are damaged",
         ),
         ValueRemark::Undecodable(reason) => (Severity::Error, format!("can't be decoded: {reason}"), REWRITE),
         ValueRemark::NoResource => (
@@ -220,12 +226,23 @@ fn explain(remark: &ValueRemark) -> Option<(Severity, String, &'static str)> {
         ValueRemark::OtherVersion(version) => (
             Severity::Note,
             format!("stored as {version}"),
-            "nothing to do: they are converted when they are read, and the next write stores today's version",
+            "nothing to do: they are converted when they are read, and the next write uses the storage version",
+        ),
+        ValueRemark::KubeletVersion(version) => (
+            Severity::Warning,
+            skew::kubelet_problem(version)?,
+            "upgrade older kubelets first. If they are newer, so is the cluster, and it needs a newer Pintle",
+        ),
+        // Old objects have fields that Kubernetes has removed since.
+        ValueRemark::UnknownFields if is_version_known => (
+            Severity::Note,
+            UNKNOWN_FIELDS.to_owned(),
+            "nothing to do, unless a modified kube-apiserver wrote them: the next write drops them",
         ),
         ValueRemark::UnknownFields => (
-            Severity::Note,
-            "fields that this version of Kubernetes does not have".to_owned(),
-            "they are not served. Nothing to do, unless a newer or modified kube-apiserver wrote them",
+            Severity::Warning,
+            UNKNOWN_FIELDS.to_owned(),
+            "the next write drops them. That is harmless unless kube-apiserver is newer than Pintle, or modified",
         ),
         ValueRemark::StaleEncryption => (
             Severity::Note,

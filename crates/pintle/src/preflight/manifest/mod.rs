@@ -6,7 +6,6 @@ mod tests;
 
 use super::report::{Area, Report};
 use crate::failure::Failure;
-use crate::version::KUBERNETES_VERSION;
 use expand::{Mounts, Variables};
 use pintle_meta::{Object, Value};
 use pintle_schema::yaml;
@@ -27,10 +26,10 @@ pub(super) struct ContainerCommand {
     pub(super) arguments: Vec<String>,
     /// Environment of the container.
     pub(super) environment: Vec<(String, String)>,
+    /// Image of the container; empty without a manifest.
+    pub(super) image: String,
     /// Program that the container starts, which may be a wrapper. `None` without a manifest.
     program: Option<String>,
-    /// Image of the container; empty without a manifest.
-    image: String,
 }
 
 /// Reads the commands of all containers that run a component.
@@ -142,36 +141,4 @@ impl ContainerCommand {
             );
         }
     }
-
-    /// Checks that the move is within the version skew policy of Kubernetes. Only the image tells the version.
-    pub(super) fn check_version(&self, report: &mut Report) {
-        let own = minor_version(KUBERNETES_VERSION).expect("the version of this program is valid");
-        let name = self.image.split('@').next().unwrap_or_default();
-        let tag = name.rsplit_once(':').map(|(_, tag)| tag);
-        let Some(minor) = tag.and_then(minor_version) else {
-            let help = format!("make sure that it is 1.{} or 1.{own}", own - 1);
-            report.note(Area::Manifest, "the version of kube-apiserver is not known", &help);
-            return;
-        };
-
-        let message = format!("kube-apiserver is 1.{minor}, and Pintle is {KUBERNETES_VERSION}");
-        if minor > own {
-            report.error(Area::Manifest, message, "the move would be a downgrade; use a newer Pintle");
-        } else if minor + 1 < own {
-            let help = format!(
-                "components may only be one minor version apart; upgrade the cluster to 1.{} or 1.{own} first",
-                own - 1
-            );
-            report.warning(Area::Manifest, message, &help);
-        } else if minor < own {
-            let help = format!("the move is also an upgrade; read the release notes of Kubernetes 1.{own}");
-            report.note(Area::Manifest, message, &help);
-        }
-    }
-}
-
-/// 36 for `v1.36.2`.
-fn minor_version(version: &str) -> Option<u32> {
-    let (minor, _patch) = version.strip_prefix("v1.")?.split_once('.')?;
-    minor.parse().ok()
 }

@@ -1,4 +1,3 @@
-use super::super::report::Severity;
 use super::*;
 
 const POD: &str = "
@@ -78,23 +77,5 @@ fn program_must_be_in_the_image() {
         let mut report = Report::default();
         command.check_program(&mut report);
         assert_eq!(report.findings, []);
-    }
-}
-
-#[test]
-fn version_of_the_image_is_within_the_skew_policy() {
-    let cases = [
-        ("registry.example.com:5000/kube-apiserver:v1.36.1@sha256:00", None),
-        ("pintle:v1.36.2_pintle.0.1.0", None),
-        ("kube-apiserver:v1.35.0", Some(Severity::Note)),
-        ("kube-apiserver:v1.34.9", Some(Severity::Warning)),
-        ("kube-apiserver:v1.37.0-rc.1", Some(Severity::Error)),
-        ("kube-apiserver@sha256:00", Some(Severity::Note)),
-    ];
-    for (image, expected) in cases {
-        let command = ContainerCommand { image: image.to_owned(), ..ContainerCommand::of_command_line(&[]) };
-        let mut report = Report::default();
-        command.check_version(&mut report);
-        assert_eq!(report.findings.first().map(|finding| finding.severity), expected, "{image}");
     }
 }
