@@ -59,21 +59,51 @@ manifest() {
     fi
 }
 
-# value COMPONENT PATTERN: the rest of the last line in the manifest that begins with the pattern.
-value() {
+# field COMPONENT JSONPATH: a field of the Pod.
+field() {
     local file
     file=$(manifest "$1") || exit
-    sed -n "s|^[ -]*$2||p" "$file" | tail -n 1 | tr -d "\"'"
+    kubectl patch --local --type=merge --patch='{}' --filename="$file" --output="jsonpath={$2}"
+}
+
+# container_field COMPONENT JSONPATH: a field of the component's container. The Pod may have others.
+container_field() {
+    field "$1" ".spec.containers[?(@.name=='$1')]$2"
+}
+
+# Each step that needs `etcd_flag` begins with this.
+read_etcd_command() {
+    etcd_command=$(container_field etcd "['command','args'][*]")
 }
 
 etcd_flag() {
-    value etcd "--$1="
+    tr ' ' '\n' <<< "$etcd_command" | sed -n "s/^--$1=//p" | tail -n 1
+}
+
+# Directory of the node that etcd sees as its --data-dir. The two often differ after the restore of a backup.
+data_directory() {
+    local path mount volume source
+    path=$(etcd_flag data-dir)
+
+    mount=${path%/}
+    while [[ $mount == /* ]]; do
+        volume=$(container_field etcd ".volumeMounts[?(@.mountPath=='$mount')].name") || exit
+        if [ -n "$volume" ]; then
+            source=$(field etcd ".spec.volumes[?(@.name=='$volume')].hostPath.path") || exit
+            [ -d "$source" ] || break
+            echo "$source${path#"$mount"}"
+            return
+        fi
+        mount=${mount%/*}
+    done
+    fail "--data-dir=$path of etcd is in no hostPath volume" "move this member as in docs/etcd-migration.md"
 }
 
 implementation() {
     local image
-    image=$(value "$1" 'image: ') || exit
-    if [[ $image == *pintle* ]]; then echo pintle; else echo stock; fi
+    image=$(container_field "$1" .image) || exit
+    # Without the registry and the project, which may also have the stock images.
+    if [[ ${image##*/} == *pintle* ]]; then echo pintle; else echo stock; fi
 }
 
 # Changes the manifest of a stopped component. Its flags and volumes stay as they are.
@@ -83,7 +113,7 @@ switch_to() {
     local patch=(kubectl patch --local --type=strategic --output=yaml --filename="$file")
 
     if [ "$target" = pintle ]; then
-        value "$component" 'image: ' > "$state/$component.image"
+        container_field "$component" .image > "$state/$component.image"
         "${patch[@]}" --patch-file="$patches/$name" > "$file.new"
         # For `kubeadm upgrade --patches`.
         install -D --mode=0644 "$patches/$name" "$kubernetes/patches/$name"
@@ -92,24 +122,31 @@ switch_to() {
         "${patch[@]}" --patch="spec: {containers: [{name: $component, image: '$image'}]}" > "$file.new"
         rm -f "$kubernetes/patches/$name"
     fi
+    # This is the only copy of the manifest.
+    sync "$file.new" "$state/$component.image"
     mv "$file.new" "$file"
 }
 
-# Fails if `switch_to` would, so that nothing is stopped or replaced in vain.
+# Fails if `switch_to` or the kubelet would, so that nothing is stopped or replaced in vain.
 require_switch() {
     local component=$1 target=$2
-    local name=${component}0+strategic.yaml
+    local name=${component}0+strategic.yaml image
 
     if [ "$target" = stock ]; then
         [ -s "$state/$component.image" ] ||
             fail "the stock image of $component is not known" "write its name to $state/$component.image"
-    elif ! grep -qs '^ *image: .*pintle' "$patches/$name"; then
+        image=$(cat "$state/$component.image")
+    elif ! image=$(grep -s '^ *image: .*pintle[^/]*$' "$patches/$name" | sed 's/^ *image: //' | tr -d "\"'"); then
         fail "$patches/$name is missing, or names no image of Pintle" \
             "copy all of deploy/kubeadm, and keep the tag of the image"
     elif [ -e "$kubernetes/patches/$name" ] && ! cmp -s "$patches/$name" "$kubernetes/patches/$name"; then
         fail "$kubernetes/patches/$name is another patch" \
             "give it another suffix, such as ${component}1+strategic.yaml"
     fi
+
+    # The kubelet may have deleted the stock image since the move.
+    crictl inspecti "$image" > /dev/null 2>&1 || crictl pull "$image" ||
+        fail "the image $image is not on this node" "import or pull it, and repeat this step"
 }
 
 # Containers. The kubelet runs those whose manifests are in its directory.
@@ -147,7 +184,8 @@ require_stopped() {
 
 start_apiserver() {
     local endpoint
-    endpoint=$(value kube-apiserver 'kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint: ')
+    endpoint=$(field kube-apiserver \
+        '.metadata.annotations.kubeadm\.kubernetes\.io/kube-apiserver\.advertise-address\.endpoint')
 
     start kube-apiserver
     wait_until "the API server at $endpoint is ready" kubectl --kubeconfig="$kubernetes/admin.conf" \
@@ -159,14 +197,22 @@ start_apiserver() {
 # Runs `pintle ctl` on the member of this node.
 ctl() {
     local urls ca
-    urls=$(etcd_flag advertise-client-urls) || exit
-    ca=$(etcd_flag trusted-ca-file) || exit
-    pintle ctl --endpoints="$urls" --cacert="$ca" \
+    urls=$(etcd_flag advertise-client-urls)
+    ca=$(etcd_flag trusted-ca-file)
+    pintle ctl --endpoints="$urls" --dial-timeout=30s --command-timeout=30s --cacert="$ca" \
         --cert="${ca%/*}/healthcheck-client.crt" --key="${ca%/*}/healthcheck-client.key" "$@"
 }
 
 revision_of_output() {
     sed -n 's/^"Revision" : //p'
+}
+
+current_revision() {
+    ctl get health --write-out=fields | revision_of_output
+}
+
+snapshot_revision() {
+    pintle ctl snapshot status "$1/snapshot.db" --write-out=fields | revision_of_output
 }
 
 # An older snapshot would lose writes that the API server of this node has acknowledged.
@@ -178,35 +224,37 @@ require_complete_snapshot() {
     [ -s "$directory/members" ] ||
         fail "$directory/members is missing" "copy the whole directory that \`save\` has written"
 
-    saved=$(pintle ctl snapshot status "$directory/snapshot.db" --write-out=fields | revision_of_output)
+    saved=$(snapshot_revision "$directory")
     stopped=$(cat "$state/revision")
     if ((saved < stopped)); then
         fail "the snapshot ends at revision $saved, but the API server of this node ran until revision $stopped" \
-            "stop the API servers of all nodes, then save a new snapshot; run start-storage where the member is stopped"
+            "run start-storage where the member is stopped, stop the API servers of all nodes, and save a new snapshot"
     fi
 }
 
 # Writes the data of this member to a new directory.
 restore_into() {
     local target=$1 directory=$2 new=$3 token member
-    # The manifest names the token and this member, but not always the other members.
-    token=$(etcd_flag initial-cluster-token)
+    # The manifest names this member, but not always the others.
     member=(
         --data-dir="$new"
         --name="$(etcd_flag name)"
         --initial-advertise-peer-urls="$(etcd_flag initial-advertise-peer-urls)"
         --initial-cluster="$(cat "$directory/members")"
-        --initial-cluster-token="${token:-etcd-cluster}"
     )
 
     if [ "$target" = pintle ]; then
-        pintle ctl snapshot restore "$directory/snapshot.db" "${member[@]}" --write-out=json > /dev/null
+        token=$(etcd_flag initial-cluster-token)
+        pintle ctl snapshot restore "$directory/snapshot.db" "${member[@]}" \
+            --initial-cluster-token="${token:-etcd-cluster}" --write-out=json > /dev/null
         # etcd needs a directory of this name. If it is ever started here, it fails instead of serving no objects.
         echo "This directory has the data of Pintle. This file keeps etcd from starting on it." > "$new/member"
     else
+        # As in Pintle, members of different snapshots must reject each other. etcd only derives IDs from the token.
+        token=restored-$(snapshot_revision "$directory")
         rm -f "$directory/etcd.db"
         pintle ctl snapshot export "$directory/snapshot.db" "$directory/etcd.db" > /dev/null
-        "$etcdutl" snapshot restore "$directory/etcd.db" "${member[@]}"
+        "$etcdutl" snapshot restore "$directory/etcd.db" "${member[@]}" --initial-cluster-token="$token"
         rm "$directory/etcd.db"
     fi
 }
@@ -228,19 +276,28 @@ step_apiserver() {
 }
 
 step_stop_apiserver() {
-    local revision
+    local running revision
+    read_etcd_command
     if [ -s "$state/revision" ] && [ ! -e "$manifests/kube-apiserver.yaml" ]; then
         return
     fi
-    ctl endpoint health
+    rm -f "$state/revision"
+
+    # What later steps need, while the API is still up.
+    data_directory > /dev/null
+    current_revision > /dev/null
+    running=$(containers etcd)
+    [ -n "$running" ] || fail "crictl lists no container of etcd, although the member responds" \
+        "set the kubelet's runtime in /etc/crictl.yaml or CONTAINER_RUNTIME_ENDPOINT"
 
     stop kube-apiserver
-    revision=$(ctl get health --write-out=fields | revision_of_output)
+    revision=$(current_revision)
     echo "$revision" > "$state/revision"
 }
 
 step_save() {
     local directory=$1 members
+    read_etcd_command
     require_stopped kube-apiserver stop-apiserver
     [ ! -s "$directory/members" ] || fail "$directory has a snapshot already" "choose a new directory"
 
@@ -263,18 +320,18 @@ step_stop_storage() {
 # Also if the member stays what it is: after a move that only some nodes have made, all need the same new data.
 step_restore() {
     local target=$1 directory=$2 current data old entry
+    read_etcd_command
     current=$(implementation etcd)
     require_stopped etcd "stop-storage $directory"
     require_complete_snapshot "$directory"
     [ "$current" = "$target" ] || require_switch etcd "$target"
-    data=$(etcd_flag data-dir)
-    [ -d "$data" ] ||
-        fail "--data-dir=$data of etcd is no directory" "use the same path in the container and on the node"
+    data=$(data_directory)
 
     # The data directory may be a mount point, so its content is replaced.
     rm -rf "$data/restoring"
     restore_into "$target" "$directory" "$data/restoring"
     touch "$state/restoring"
+    sync "$state"
     old=$(mktemp -d "$data/replaced-$(date -u +%Y%m%dT%H%M%SZ)-XXX")
     for entry in "$data"/*; do
         case ${entry##*/} in
@@ -298,6 +355,7 @@ step_start_storage() {
 }
 
 step_start_apiserver() {
+    read_etcd_command
     wait_until "the member of this node is healthy" ctl endpoint health
     rm -f "$state/revision"
     start_apiserver

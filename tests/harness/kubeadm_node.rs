@@ -37,9 +37,27 @@ const SHARED_FILES: [&str; 8] = [
 /// Flags that kubeadm writes, and that Debian's etcd 3.4 lacks.
 const NEWER_ETCD_FLAGS: [&str; 2] = ["--feature-gates=", "--watch-progress-notify-interval="];
 
-/// Lists the running container whose name matches the last argument.
-const CRICTL: &str =
-    "#!/bin/sh\nfor name; do :; done\nls \"$KUBERNETES_DIR/running\" | grep \"$name\" || true\n";
+/// Has all images, and lists the running container whose name matches the last argument. Another runtime has
+/// neither.
+const CRICTL: &str = r#"#!/bin/sh
+[ "$CONTAINER_RUNTIME_ENDPOINT" != other ] || exec test "$1" = ps
+[ "$1" = ps ] || exit 0
+for name; do :; done
+ls "$KUBERNETES_DIR/running" | grep "$name" || true
+"#;
+
+/// Container of an operator, with an image and a flag that are not those of the component. It is never started.
+const SIDECAR: &str = "  - name: sidecar
+    image: registry.example.com/sidecar:1
+    command:
+    - sidecar
+    - --name=sidecar
+";
+
+/// Directory of the node that has the data of etcd.
+const DATA: &str = "data";
+/// Its path in the container, which differs as it does after many restores of a backup.
+const MOUNTED_DATA: &str = "mounted";
 
 /// Node of a cluster. Its processes are killed on drop.
 #[derive(Debug)]
@@ -50,7 +68,7 @@ pub struct KubeadmNode {
     /// From 1.
     number: u8,
     ports: Ports,
-    /// All members, for the first start of etcd. As in a real cluster, the manifest does not list them.
+    /// All members, for the first start of etcd. As in a real cluster, the manifest lacks those that joined later.
     initial_cluster: Option<String>,
 }
 
@@ -69,8 +87,6 @@ impl KubeadmNode {
         crate::wait_for_turn();
 
         let [client, peer, metrics, api] = free_ports(4).unwrap()[..] else { panic!("four ports") };
-        let members = (1..=count).map(|number| format!("node-{number}=https://127.0.2.{number}:{peer}"));
-        let initial_cluster = members.collect::<Vec<_>>().join(",");
 
         let mut nodes = Vec::new();
         for number in 1..=count {
@@ -79,7 +95,7 @@ impl KubeadmNode {
                 directory: Directory::new(),
                 number,
                 ports: Ports { client, peer, metrics, api },
-                initial_cluster: Some(initial_cluster.clone()),
+                initial_cluster: Some(members(count, peer)),
             };
             node.write_files(nodes.first()).await;
             node.install_tools();
@@ -131,6 +147,8 @@ impl KubeadmNode {
 
     /// Starts the components that have a manifest, and kills the others.
     pub fn sync_pods(&mut self) {
+        self.restart_stock_apiserver();
+
         for component in COMPONENTS {
             let marker = self.path(&format!("running/{component}"));
             let is_wanted = self.manifest(component).exists();
@@ -147,19 +165,41 @@ impl KubeadmNode {
         }
     }
 
+    /// kube-apiserver exits if its start takes too long, as it can on a busy machine.
+    fn restart_stock_apiserver(&mut self) {
+        const COMPONENT: &str = "kube-apiserver";
+        let has_ended = self.running.get_mut(COMPONENT).is_some_and(Member::has_ended);
+        if has_ended && self.manifest(COMPONENT).exists() && !self.runs_pintle(COMPONENT) {
+            self.running.remove(COMPONENT);
+        }
+    }
+
+    fn runs_pintle(&self, component: &str) -> bool {
+        self.image(component).starts_with("pintle:")
+    }
+
     fn process(&mut self, component: &str) -> Command {
-        let mut arguments = self.command(component).split_off(1);
-        let mut process = if self.image(component).contains("pintle") {
+        let on_node = |flag: &String| flag.replace(&self.path_text(MOUNTED_DATA), &self.path_text(DATA));
+        let mut arguments: Vec<String> = self.command(component)[1..].iter().map(on_node).collect();
+
+        let mut process = if self.runs_pintle(component) {
             Command::new(self.path(&format!("image/{component}")))
         } else if component == "etcd" {
             arguments.retain(|flag| !NEWER_ETCD_FLAGS.iter().any(|newer| flag.starts_with(newer)));
-            arguments.extend(self.initial_cluster.take().map(|all| format!("--initial-cluster={all}")));
+            if let Some(all) = self.initial_cluster.take() {
+                arguments
+                    .extend([format!("--initial-cluster={all}"), "--initial-cluster-state=new".to_owned()]);
+            }
             crate::etcd::command()
         } else {
             stock_command(component)
         };
         process.args(arguments);
         process
+    }
+
+    fn path_text(&self, name: &str) -> String {
+        self.path(name).display().to_string()
     }
 
     fn manifest(&self, component: &str) -> PathBuf {
@@ -194,11 +234,35 @@ impl KubeadmNode {
         self.kubeadm_phase("etcd local --dry-run").await;
         for component in COMPONENTS {
             self.localize(&format!("dry-run/{component}.yaml"), &self.manifest(component));
+            self.edit(component, "  hostNetwork:", &format!("{SIDECAR}  hostNetwork:"));
+        }
+        self.edit(
+            "etcd",
+            &format!(" path: {}", self.path_text(MOUNTED_DATA)),
+            &format!(" path: {}", self.path_text(DATA)),
+        );
+
+        // As `kubeadm join` writes it.
+        if first.is_some() {
+            let own = format!("--initial-cluster=node-{}={}", self.number, self.peer_url());
+            let earlier = members(self.number, self.ports.peer);
+            self.edit(
+                "etcd",
+                &own,
+                &format!("--initial-cluster={earlier}\n    - --initial-cluster-state=existing"),
+            );
         }
     }
 
+    /// Replaces a text that is in the manifest of a component.
+    fn edit(&self, component: &str, old: &str, new: &str) {
+        let text = fs::read_to_string(self.manifest(component)).unwrap();
+        assert!(text.contains(old), "no {old:?} in {text}");
+        fs::write(self.manifest(component), text.replace(old, new)).unwrap();
+    }
+
     /// kubeadm rejects a loopback address for the node, so it gets one that is reserved for documentation. The
-    /// version only names the images.
+    /// version and the repository only name the stock images.
     fn kubeadm_config(&self) -> String {
         let number = self.number;
         let port = self.ports.api;
@@ -214,6 +278,7 @@ kind: ClusterConfiguration
 kubernetesVersion: v1.36.2
 encryptionAlgorithm: ECDSA-P256
 certificatesDir: '{root}/pki'
+imageRepository: registry.example.com/pintle
 apiServer:
   certSANs: [127.0.2.{number}]
   extraArgs:
@@ -221,7 +286,7 @@ apiServer:
   - {{name: token-auth-file, value: '{root}/pki/tokens.csv'}}
 etcd:
   local:
-    dataDir: '{root}/data'
+    dataDir: '{root}/{MOUNTED_DATA}'
     serverCertSANs: [127.0.1.{number}, 127.0.2.{number}]
     peerCertSANs: [127.0.2.{number}]
 "
@@ -264,4 +329,10 @@ etcd:
         let crictl = self.directory.write("bin/crictl", CRICTL);
         fs::set_permissions(crictl, fs::Permissions::from_mode(0o755)).unwrap();
     }
+}
+
+/// `--initial-cluster` for the first `count` nodes.
+fn members(count: u8, peer_port: u16) -> String {
+    let members = (1..=count).map(|number| format!("node-{number}=https://127.0.2.{number}:{peer_port}"));
+    members.collect::<Vec<_>>().join(",")
 }

@@ -157,6 +157,11 @@ impl Member {
         std::fs::read_to_string(&self.log).unwrap()
     }
 
+    /// Whether the process has exited.
+    pub fn has_ended(&mut self) -> bool {
+        self.child.try_wait().unwrap().is_some()
+    }
+
     /// Sends SIGTERM and waits for a successful exit.
     pub async fn stop(mut self) {
         let signal = Command::new("kill").arg(self.child.id().to_string()).status().unwrap();

@@ -35,8 +35,10 @@ async fn objects_are_equal_after_the_move_and_after_the_way_back() {
 
     nodes.run_on_all(&format!("{MIGRATE} start-apiserver")).await;
     create_objects(&mut nodes.connect(0).await).await;
+    let original_members = members_have_their_urls(&mut nodes).await;
 
     nodes.follow("1. Check").await;
+    wrong_runtime_stops_nothing(&mut nodes).await;
     nodes.follow("2. API servers").await;
     if count > 1 {
         move_of_one_member_is_undone(&mut nodes).await;
@@ -46,7 +48,8 @@ async fn objects_are_equal_after_the_move_and_after_the_way_back() {
     members_have_their_urls(&mut nodes).await;
 
     nodes.follow("Storage back to etcd").await;
-    members_have_their_urls(&mut nodes).await;
+    // With their old IDs, members would accept a peer that has other data.
+    assert_ne!(members_have_their_urls(&mut nodes).await, original_members);
     nodes.follow("API servers back to kube-apiserver").await;
     assert_eq!(nodes.containers(), original);
     assert!(nodes.nodes[0].path("patches").read_dir().unwrap().next().is_none());
@@ -66,6 +69,18 @@ async fn create_objects(api: &mut Cluster<()>) {
     api.ok("POST", kube_apiserver::EVENTS, EVENT).await;
 }
 
+/// Without the image, the component would not start. Without its container, it would seem to have stopped.
+async fn wrong_runtime_stops_nothing(nodes: &mut Nodes) {
+    let cases = [
+        ("apiserver pintle", "is not on this node"),
+        ("stop-apiserver", "crictl lists no container of etcd"),
+    ];
+    for (step, error) in cases {
+        fails(&nodes.run(0, &format!("CONTAINER_RUNTIME_ENDPOINT=other {MIGRATE} {step}")).await, error);
+        assert!(nodes.nodes[0].path("manifests/kube-apiserver.yaml").exists());
+    }
+}
+
 /// The way back from step 3.4. The other nodes still have the data of the old etcd cluster.
 async fn move_of_one_member_is_undone(nodes: &mut Nodes) {
     let before = objects(&mut nodes.connect(0).await).await;
@@ -82,16 +97,19 @@ async fn move_of_one_member_is_undone(nodes: &mut Nodes) {
     nodes.serve(&before, "the undone move").await;
 }
 
-async fn members_have_their_urls(nodes: &mut Nodes) {
+/// Returns the member list.
+async fn members_have_their_urls(nodes: &mut Nodes) -> String {
     let pki = "/etc/kubernetes/pki/etcd";
     let tls = format!("--cacert={pki}/ca.crt --cert={pki}/peer.crt --key={pki}/peer.key");
-    let line = format!("pintle ctl --endpoints={} {tls} member list", nodes.nodes[0].client_url());
+    let timeouts = "--dial-timeout=60s --command-timeout=60s";
+    let line = format!("pintle ctl --endpoints={} {tls} {timeouts} member list", nodes.nodes[0].client_url());
     let members = good(nodes.run(0, &line).await);
 
     assert_eq!(members.lines().count(), nodes.nodes.len(), "{members}");
     for node in &nodes.nodes {
         assert!(members.contains(&format!(", {}, {}, ", node.peer_url(), node.client_url())), "{members}");
     }
+    members
 }
 
 /// The snapshot of the first move is still there, and lacks the writes since then.
