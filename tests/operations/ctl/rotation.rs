@@ -2,11 +2,16 @@
 
 use super::member::{Plan, ctl, fails, good};
 use pintle_tests::Directory;
+use pintle_tests::program::Ended;
 use std::fs::{self, File};
+use std::time::Duration;
+use tokio::time::Instant;
 
-const OLD: &str = "backup-20000101T000000Z.db";
+const OLD: &str = "backup-20000101T000000Z-1.db";
+/// Saved before the cluster lost its data.
+const AHEAD: &str = "backup-19990101T000000Z-5000.db";
 /// Saved while the clock was wrong.
-const FUTURE: [&str; 2] = ["backup-29990101T000000Z.db", "backup-29990102T000000Z.db"];
+const FUTURE: [&str; 2] = ["backup-29990101T000000Z-1.db", "backup-29990102T000000Z-1.db"];
 
 fn names(directory: &Directory) -> Vec<String> {
     let entries = fs::read_dir(directory.path()).unwrap();
@@ -15,6 +20,19 @@ fn names(directory: &Directory) -> Vec<String> {
     names.retain(|name| name != ".lock");
     names.sort();
     names
+}
+
+/// Runs `pintle ctl` until it succeeds: on a busy machine, an election can fail a linearizable read.
+async fn until_good(plan: &Plan, line: &str) -> Ended {
+    let deadline = Instant::now() + Duration::from_secs(120);
+    loop {
+        let ended = plan.ctl(line).await;
+        if ended.code == Some(0) {
+            return ended;
+        }
+        assert!(ended.stderr.contains("no member serves") && Instant::now() < deadline, "{ended:?}");
+        plan.healthy().await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -26,22 +44,24 @@ async fn only_a_current_backup_replaces_the_oldest_ones() {
     plan.healthy().await;
 
     let backups = Directory::new();
-    for name in [OLD, FUTURE[0], FUTURE[1], "backup-20000102T000000Z.db.part", "before-upgrade.db"] {
+    for name in [AHEAD, OLD, FUTURE[0], FUTURE[1], "backup-20000102T000000Z-1.db.part", "before-upgrade.db"] {
         backups.write(name, "");
     }
-    let rotate = format!("snapshot rotate {} --keep 2", backups.path().display());
+    let rotate = format!("snapshot rotate {} --keep 2 --dial-timeout 1m", backups.path().display());
 
     let other_run = File::create(backups.path().join(".lock")).unwrap();
     other_run.lock().unwrap();
     fails(&plan.ctl(&rotate).await, "another backup is being saved");
-    assert_eq!(names(&backups).len(), 5);
+    assert_eq!(names(&backups).len(), 6);
     other_run.unlock().unwrap();
 
-    let output = good(plan.ctl(&rotate).await);
+    let rotated = until_good(&plan, &format!("{rotate} --command-timeout 30s")).await;
+    assert!(rotated.stderr.contains("a higher revision than the cluster (1)"), "{rotated:?}");
     let remaining = names(&backups);
-    assert_eq!(remaining[1..], [FUTURE[1], "before-upgrade.db"]);
-    assert!(output.ends_with(&format!("  {}\n  {}\n", FUTURE[1], remaining[0])), "{output}");
-    good(ctl(&["snapshot", "status", backups.path().join(&remaining[0]).to_str().unwrap()]).await);
+    let new = remaining[1].as_str();
+    assert_eq!(remaining, [AHEAD, new, FUTURE[1], "before-upgrade.db"]);
+    assert!(rotated.stdout.ends_with(&format!("  {AHEAD}\n  {}\n  {new}\n", FUTURE[1])), "{rotated:?}");
+    good(ctl(&["snapshot", "status", backups.path().join(new).to_str().unwrap()]).await);
 
     // The first member still sends snapshots, but can't know whether they are current.
     drop(second);

@@ -1,6 +1,7 @@
 //! `snapshot rotate`: backups on a schedule, without a shell.
 //!
-//! Nobody watches such a run, so it never lets a stale or incomplete backup push out a good one.
+//! Nobody watches such a run, so it never lets a stale or incomplete backup, or that of an emptied cluster,
+//! push out a good one.
 
 use super::cluster::{Cluster, Connection, within};
 use super::{failed, snapshot};
@@ -13,8 +14,8 @@ use std::fs::{self, File, OpenOptions, TryLockError};
 use std::path::{Path, PathBuf};
 use time::OffsetDateTime;
 
-/// Name of a backup, with `0` for any digit. Names sort by time.
-const NAME_PATTERN: &str = "backup-00000000T000000Z.db";
+/// Name of a backup up to its revision, with `0` for any digit. Names sort by time.
+const PREFIX_PATTERN: &str = "backup-00000000T000000Z-";
 const HELP: &str = "choose a writable directory with enough free space";
 
 /// Flags of `snapshot rotate`.
@@ -28,7 +29,7 @@ pub(super) struct SnapshotRotateArgs {
     keep: u16,
 }
 
-/// Saves a backup under the current time, deletes the oldest ones, and prints those that remain.
+/// Saves a backup under the current time and revision, deletes the oldest ones, and prints those that remain.
 pub(super) async fn run(cluster: &Cluster, args: &SnapshotRotateArgs) -> Result<(), Failure> {
     let directory = &args.directory;
     make_directory(directory, HELP)?;
@@ -36,24 +37,33 @@ pub(super) async fn run(cluster: &Cluster, args: &SnapshotRotateArgs) -> Result<
 
     // A killed run leaves its file behind, and no later one has the same name.
     let names = file_names(directory)?;
-    for part in names.iter().filter(|name| name.strip_suffix(".part").is_some_and(is_backup)) {
+    for part in names.iter().filter(|name| name.strip_suffix(".part").and_then(revision_of).is_some()) {
         delete(&directory.join(part))?;
     }
 
-    let connection = connect_current(cluster).await?;
-    let new = backup_name(clock::now());
+    let (connection, revision) = connect_current(cluster).await?;
+    let new = backup_name(clock::now(), revision);
     snapshot::save_from(connection, &directory.join(&new)).await?;
 
     // The new backup stays also if the clock has gone back.
-    let earlier: Vec<&String> = names.iter().filter(|name| is_backup(name) && **name != new).collect();
-    let excess = earlier.len().saturating_sub(usize::from(args.keep) - 1);
-    let (expired, kept) = earlier.split_at(excess);
+    let earlier = names.iter().filter(|name| revision_of(name).is_some() && **name != new);
+    // The revision of a cluster never decreases. If it was lost and began again without data, these are all that is left.
+    let (ahead, rotated): (Vec<_>, Vec<_>) = earlier.partition(|name| revision_of(name) > Some(revision));
+    if !ahead.is_empty() {
+        eprintln!(
+            "warning: some backups have a higher revision than the cluster ({revision}); they are kept, and don't count \
+             for --keep\nhelp: if the cluster has lost its data, restore one; otherwise move them elsewhere"
+        );
+    }
+
+    let excess = rotated.len().saturating_sub(usize::from(args.keep) - 1);
+    let (expired, kept) = rotated.split_at(excess);
     for name in expired {
         delete(&directory.join(name))?;
     }
 
     println!("Backups in {}:", directory.display());
-    for name in kept {
+    for name in ahead.iter().chain(kept) {
         println!("  {name}");
     }
     println!("  {new}");
@@ -78,13 +88,13 @@ fn lock(directory: &Path) -> Result<File, Failure> {
     }
 }
 
-/// Connects to the first member that has all acknowledged writes. One that is cut off from the majority would
-/// send the same old data for ever.
-async fn connect_current(cluster: &Cluster) -> Result<Connection, Failure> {
+/// Connects to the first member that has all acknowledged writes, and returns its revision, too. One that is cut
+/// off from the majority would send the same old data for ever.
+async fn connect_current(cluster: &Cluster) -> Result<(Connection, i64), Failure> {
     let mut errors = Vec::new();
     for address in cluster.addresses(false).await? {
         match connect_and_read(cluster, &address).await {
-            Ok(connection) => return Ok(connection),
+            Ok(current) => return Ok(current),
             Err(error) => errors.push(format!("{address}: {error}")),
         }
     }
@@ -96,12 +106,14 @@ async fn connect_current(cluster: &Cluster) -> Result<Connection, Failure> {
     )))
 }
 
-async fn connect_and_read(cluster: &Cluster, address: &Endpoint) -> Result<Connection, String> {
+async fn connect_and_read(cluster: &Cluster, address: &Endpoint) -> Result<(Connection, i64), String> {
     let mut connection = cluster.connect(address).await?;
     let limit = connection.timeout();
     let read = RangeRequest { key: "health".into(), ..RangeRequest::default() };
-    within(limit, connection.kv.range(read)).await?;
-    Ok(connection)
+    let response = within(limit, connection.kv.range(read)).await?;
+
+    let header = response.header.ok_or("the response has no header")?;
+    Ok((connection, header.revision))
 }
 
 /// Sorted names in a directory. Those that are not UTF-8 are no backups, and are left out.
@@ -124,15 +136,20 @@ fn delete(path: &Path) -> Result<(), Failure> {
     Ok(())
 }
 
-fn backup_name(time: OffsetDateTime) -> String {
+fn backup_name(time: OffsetDateTime, revision: i64) -> String {
     let (year, month, day) = time.to_calendar_date();
     let (hour, minute, second) = time.to_hms();
-    format!("backup-{year:04}{:02}{day:02}T{hour:02}{minute:02}{second:02}Z.db", u8::from(month))
+    format!("backup-{year:04}{:02}{day:02}T{hour:02}{minute:02}{second:02}Z-{revision}.db", u8::from(month))
 }
 
-fn is_backup(name: &str) -> bool {
+/// Revision in the name of a backup; none for any other name.
+fn revision_of(name: &str) -> Option<i64> {
+    let (prefix, revision) = name.strip_suffix(".db")?.split_at_checked(PREFIX_PATTERN.len())?;
     let matches = |(byte, pattern): (u8, u8)| byte == pattern || (pattern == b'0' && byte.is_ascii_digit());
-    name.len() == NAME_PATTERN.len() && name.bytes().zip(NAME_PATTERN.bytes()).all(matches)
+    if !prefix.bytes().zip(PREFIX_PATTERN.bytes()).all(matches) {
+        return None;
+    }
+    revision.parse().ok()
 }
 
 #[cfg(test)]
@@ -141,12 +158,18 @@ mod tests {
 
     #[test]
     fn only_generated_names_are_backups() {
-        let name = backup_name(OffsetDateTime::from_unix_timestamp(1_767_323_045).unwrap());
-        assert_eq!(name, "backup-20260102T030405Z.db");
-        assert!(is_backup(&name));
+        let name = backup_name(OffsetDateTime::from_unix_timestamp(1_767_323_045).unwrap(), 81_520);
+        assert_eq!(name, "backup-20260102T030405Z-81520.db");
+        assert_eq!(revision_of(&name), Some(81_520));
 
-        for other in ["backup.db", "backup-20260102T030405Z.db.gz", "backup-before-upgradeXX.db", ".lock"] {
-            assert!(!is_backup(other), "{other}");
+        for other in [
+            "backup.db",
+            "backup-20260102T030405Z-81520.db.gz",
+            "backup-20260102T030405Z-81520-good.db",
+            "backup-before-upgradeXX-2.db",
+            ".lock",
+        ] {
+            assert_eq!(revision_of(other), None, "{other}");
         }
     }
 }
