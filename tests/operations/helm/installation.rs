@@ -4,12 +4,14 @@
 use super::cli::{self, ALL_VALUES, chart};
 use pintle_tests::member::{fails, good};
 use pintle_tests::program::{self, Ended};
-use pintle_tests::{Directory, Kubectl, Server, kubectl_here};
+use pintle_tests::{Directory, Kubectl, Server, kubectl_here, wait_for_turn};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// Time limit for Helm, and for the Job to appear.
 const TIMEOUT: Duration = Duration::from_secs(120);
+/// Saves the download of the OpenAPI documents, where another command has validated the objects.
+const NO_OPENAPI: &str = "--disable-openapi-validation";
 
 const SUCCEEDED: &str = r#"{"status":{"startTime":"2026-01-01T00:00:00Z","completionTime":"2026-01-01T00:00:01Z","succeeded":1,
     "conditions":[{"type":"SuccessCriteriaMet","status":"True"},{"type":"Complete","status":"True"}]}}"#;
@@ -78,16 +80,26 @@ async fn all_parts_are_installed_and_a_restore_is_not_forgotten() {
     if !cli::is_here().await {
         return;
     }
-    let server = Server::in_memory();
+    wait_for_turn();
+    kubectl_here!(kubectl, server);
     let chart = chart();
     let chart = chart.to_str().unwrap();
     let install = ["install", "pintle", chart, ALL_VALUES, "--set=certificates.source=secrets"];
     let restore = ["--set=backup.restore.file=a.db,backup.restore.count=2"];
     good(run(&server, &[&install[..], &restore].concat()).await);
 
-    let raise =
-        ["upgrade", "pintle", chart, "--reuse-values", "--set=backup.restore.file=,backup.restore.count=3"];
-    fails(&run(&server, &raise).await, "backup.restore.file: name the backup");
+    let raise = ["--set=backup.restore.file=,backup.restore.count=3"];
+    fails(&upgrade(&server, &raise).await, "backup.restore.file: name the backup");
+
+    let end = ["--set=backup.restore.file="];
+    fails(&upgrade(&server, &end).await, "until the Job pintle-restore-2-0 is complete");
+
+    for job in ["pintle-restore-2-0", "pintle-restore-2-1", "pintle-restore-2-2"] {
+        set_status(&kubectl, job, SUCCEEDED).await;
+    }
+    good(upgrade(&server, &end).await);
+    let repeat = ["--set=backup.restore.file=b.db"];
+    fails(&upgrade(&server, &repeat).await, "backup.restore.count: set it to 3");
 
     good(run(&server, &["uninstall", "pintle"]).await);
     fails(&run(&server, &install).await, "backup.restore.count: set it to 2");
@@ -99,19 +111,20 @@ async fn second_storage_cluster_is_not_added_in_a_rolling_update() {
     if !cli::is_here().await {
         return;
     }
+    wait_for_turn();
     kubectl_here!(kubectl, server);
     let chart = chart();
     let chart = chart.to_str().unwrap();
-    good(run(&server, &["install", "pintle", chart, "--set=certificates.source=secrets"]).await);
+    good(run(&server, &["install", "pintle", chart, NO_OPENAPI, "--set=certificates.source=secrets"]).await);
 
-    let upgrade = ["upgrade", "pintle", chart, "--reuse-values", "--no-hooks", "--set=events.enabled=true"];
-    fails(&run(&server, &upgrade).await, "stop the API servers with apiserver.replicas=0");
+    let enable = "--set=events.enabled=true";
+    fails(&upgrade(&server, &[enable]).await, "stop the API servers with apiserver.replicas=0");
 
     let state = "get configmap pintle-events -o jsonpath={.data.ETCD_INITIAL_CLUSTER_STATE}";
     for (replicas, expected) in
         [("--set=apiserver.replicas=0", "new"), ("--set=apiserver.replicas=2", "existing")]
     {
-        good(run(&server, &[&upgrade[..], &[replicas]].concat()).await);
+        good(upgrade(&server, &[enable, replicas]).await);
         assert_eq!(kubectl.run(state).await.good(), expected);
     }
     server.stop().await;
@@ -123,6 +136,13 @@ async fn run(server: &Server, words: &[&str]) -> Ended {
     program::run(command, "", TIMEOUT).await
 }
 
+/// Upgrades the release with these flags, without the health check.
+async fn upgrade(server: &Server, flags: &[&str]) -> Ended {
+    let chart = chart();
+    let words = ["upgrade", "pintle", chart.to_str().unwrap(), "--reuse-values", "--no-hooks", NO_OPENAPI];
+    run(server, &[&words, flags].concat()).await
+}
+
 /// Waits for a new Job of the hook, and sets its status.
 async fn finish(kubectl: &Kubectl<'_>, status: &str) {
     let deadline = Instant::now() + TIMEOUT;
@@ -130,21 +150,16 @@ async fn finish(kubectl: &Kubectl<'_>, status: &str) {
         let conditions =
             kubectl.run("get job pintle-storage-health -o jsonpath=conditions:{.status.conditions}").await;
         if conditions.ended.stdout == "conditions:" {
-            let words = [
-                "patch",
-                "job",
-                "pintle-storage-health",
-                "--subresource=status",
-                "--type=merge",
-                "-p",
-                status,
-            ];
-            kubectl.words(&words, "").await.good();
-            return;
+            return set_status(kubectl, "pintle-storage-health", status).await;
         }
         assert!(Instant::now() < deadline, "there is no new Job: {conditions:?}");
         sleep(Duration::from_millis(100)).await;
     }
+}
+
+async fn set_status(kubectl: &Kubectl<'_>, job: &str, status: &str) {
+    let words = ["patch", "job", job, "--subresource=status", "--type=merge", "-p", status];
+    kubectl.words(&words, "").await.good();
 }
 
 /// Compares the state for members with an empty volume, and the tag of the storage image.

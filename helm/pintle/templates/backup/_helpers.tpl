@@ -4,6 +4,15 @@ scheduler: they would be unready, and `helm upgrade --wait` would never end. */}
 {{- if ((.Values.backup).restore).file }}true{{ end }}
 {{- end }}
 
+{{/* Names of the Jobs of the restore backup.restore.count, as a list in the order of the members. */}}
+{{- define "pintle.restore.jobs" -}}
+{{- $jobs := list }}
+{{- range until (int .Values.storage.replicas) }}
+{{- $jobs = append $jobs (printf "%s-restore-%d-%d" (include "pintle.fullname" $) (int $.Values.backup.restore.count) .) }}
+{{- end }}
+{{- toYaml $jobs }}
+{{- end }}
+
 {{/* Directory of this release's backups. Their volume is mounted at /backups. */}}
 {{- define "pintle.backup.directory" -}}
 /backups/{{ include "pintle.fullname" . }}

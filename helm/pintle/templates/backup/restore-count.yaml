@@ -4,11 +4,24 @@
 {{- if lt $count $installed }}
 {{- fail (printf "backup.restore.count: set it to %d, or the members start with their data from before that restore; if you want that, first lower the count in the ConfigMap %s" $installed $name) }}
 {{- end }}
-{{- if and (gt $count $installed) (not (include "pintle.isRestoring" .)) }}
-{{- if include "pintle.storage.isInstalled" (list . "storage") }}
+
+{{- $members := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "pintle.storage.name" (list . "storage")) }}
+{{- if include "pintle.isRestoring" . }}
+{{- if and (eq $count $installed) ($members.spec).replicas }}
+{{- fail (printf "backup.restore.count: set it to %d for a new restore, because the members run with the data of %d; or empty backup.restore.file" (add1 $count) $count) }}
+{{- end }}
+{{- else if and (gt $count $installed) $members }}
 {{- fail "backup.restore.file: name the backup to restore, or the members start without data, because backup.restore.count was raised" }}
+{{- else if $count }}
+{{- /* This upgrade would delete the Jobs, and start members without their data. */}}
+{{- range include "pintle.restore.jobs" . | fromYamlArray }}
+{{- $job := lookup "batch/v1" "Job" $.Release.Namespace . }}
+{{- if and $job (not ($job.status).succeeded) }}
+{{- fail (printf "backup.restore.file: keep it until the Job %s is complete; if it has failed, restore again with a higher backup.restore.count" .) }}
 {{- end }}
 {{- end }}
+{{- end }}
+
 {{- if $count }}
 # Remembers which directory of the volumes has the current data. Like them, it is kept after `helm uninstall`.
 apiVersion: v1

@@ -15,8 +15,8 @@
 {{- range until (sub $restore.count 1 | int) }}
 {{- $increase = mul $increase 2 }}
 {{- end }}
-{{- range until (int .Values.storage.replicas) }}
-{{- $member := printf "%s-storage-%d" $name . }}
+{{- range $ordinal, $job := include "pintle.restore.jobs" . | fromYamlArray }}
+{{- $member := printf "%s-storage-%d" $name $ordinal }}
 {{- $flags := dict
   "name" $member
   "initial-advertise-peer-urls" (printf "https://%s.%s:2380" $member (include "pintle.storage.host" $cluster))
@@ -27,7 +27,7 @@
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ $name }}-restore-{{ int $restore.count }}-{{ . }}
+  name: {{ $job }}
   labels:
     {{- include "pintle.labels" (list $ "restore") | nindent 4 }}
 spec:
