@@ -79,11 +79,11 @@ ipFamilies: {{ toJson . }}
 {{/* Name of a Secret with certificates. Argument: (list . "storageClient") */}}
 {{- define "pintle.secret" -}}
 {{- $root := first . -}}
-{{- get $root.Values.certificates.secrets (last .) | default (printf "%s-%s" (include "pintle.fullname" $root) (last . | kebabcase)) }}
+{{- get ($root.Values.certificates.secrets | default dict) (last .) | default (printf "%s-%s" (include "pintle.fullname" $root) (last . | kebabcase)) }}
 {{- end }}
 
 {{/* Label `job` of the series of a component. Argument: (list . "apiserver") */}}
 {{- define "pintle.job" -}}
 {{- $root := first . -}}
-{{ get $root.Values.monitoring.jobs (last .) | default (printf "%s-%s" (include "pintle.fullname" $root) (last .)) }}
+{{ get ($root.Values.monitoring.jobs | default dict) (last .) | default (printf "%s-%s" (include "pintle.fullname" $root) (last .)) }}
 {{- end }}

@@ -24,7 +24,7 @@ imagePullSecrets:
   {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- with .values.priorityClassName }}
-priorityClassName: {{ . }}
+priorityClassName: {{ quote . }}
 {{- end }}
 {{- with .values.nodeSelector }}
 nodeSelector:
@@ -126,7 +126,7 @@ Argument: (list . (dict "storageClient" (list "tls.crt" "tls.key"))) */}}
 {{- range $secret, $keys := last . }}
 - name: {{ kebabcase $secret }}
   secret:
-    secretName: {{ include "pintle.secret" (list (first $) $secret) }}
+    secretName: {{ include "pintle.secret" (list (first $) $secret) | quote }}
     defaultMode: 0440
     items:
       {{- range $keys }}

@@ -5,11 +5,11 @@
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
-  name: {{ include "pintle.secret" (list $root (index . 1)) }}
+  name: {{ include "pintle.secret" (list $root (index . 1)) | quote }}
   labels:
     {{- include "pintle.labels" (list $root "certificates") | nindent 4 }}
 spec:
-  secretName: {{ include "pintle.secret" (list $root (index . 1)) }}
+  secretName: {{ include "pintle.secret" (list $root (index . 1)) | quote }}
   issuerRef:
     name: {{ include "pintle.fullname" $root }}-{{ index . 2 }}
   privateKey:
@@ -26,13 +26,13 @@ fields of its spec. */}}
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
-  name: {{ index . 1 }}
+  name: {{ index . 1 | quote }}
   labels:
     {{- include "pintle.labels" (list $root "certificates") | nindent 4 }}
   annotations:
     helm.sh/resource-policy: keep
 spec:
-  secretName: {{ index . 1 }}
+  secretName: {{ index . 1 | quote }}
   issuerRef:
     name: {{ include "pintle.fullname" $root }}-self-signed
   duration: 87600h
@@ -51,7 +51,7 @@ metadata:
     {{- include "pintle.labels" (list $root "certificates") | nindent 4 }}
 spec:
   ca:
-    secretName: {{ index . 2 }}
+    secretName: {{ index . 2 | quote }}
 {{- include "pintle.certificate.root" (list $root (index . 2) (dict
   "commonName" (index . 3) "isCA" true "privateKey" (dict "algorithm" "ECDSA" "rotationPolicy" "Never"))) }}
 {{- end }}

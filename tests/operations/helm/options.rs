@@ -95,3 +95,20 @@ async fn network_policies_allow_the_connections_of_the_release() {
         assert!(!policy.items_at(&["spec", "ingress"]).iter().any(is_open), "{}", policy.name());
     }
 }
+
+#[tokio::test]
+async fn names_stay_strings_and_maps_may_be_null() {
+    if !cli::is_here().await {
+        return;
+    }
+    let flags = [
+        "--set-string=storage.priorityClassName=1000,storage.volume.storageClassName=2",
+        "--set=apiserver.extraArgs=null,certificates.secrets=null",
+    ];
+    let objects = template(&flags).await;
+
+    let storage = find(&objects, "StatefulSet", "pintle-storage");
+    assert_eq!(template_of(storage).unwrap().text_at(&["spec", "priorityClassName"]), "1000");
+    let claims = storage.items_at(&["spec", "volumeClaimTemplates"]);
+    assert_eq!(claims[0].text_at(&["spec", "storageClassName"]), "2");
+}

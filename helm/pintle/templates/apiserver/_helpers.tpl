@@ -31,7 +31,7 @@
 installations from before this Secret don't have it. So unless cert-manager creates it, the user must name it. */}}
 {{- define "pintle.apiserver.usesFrontProxy" -}}
 {{- if not (include "pintle.apiserver.hasOwnFrontProxy" .) }}
-{{- if or (eq .Values.certificates.source "cert-manager") .Values.certificates.secrets.frontProxyClient }}true{{ end }}
+{{- if or (eq .Values.certificates.source "cert-manager") (.Values.certificates.secrets).frontProxyClient }}true{{ end }}
 {{- end }}
 {{- end }}
 

@@ -60,7 +60,7 @@
 {{- if include "pintle.usesIPv6" . }}
 {{- $_ := set $flags "bind-address" "::" }}
 {{- end }}
-{{- if has (get $apiserver.extraArgs "anonymous-auth" | toString | lower) (list "false" "f" "0") }}
+{{- if has (get ($apiserver.extraArgs | default dict) "anonymous-auth" | toString | lower) (list "false" "f" "0") }}
 {{- fail "apiserver.extraArgs.anonymous-auth: the probes of the kubelet have no credentials; to limit anonymous requests to the health checks, set authentication-config instead (docs/helm.md)" }}
 {{- end }}
 {{- $pod := dict "root" . "component" "apiserver" "values" $apiserver }}

@@ -35,7 +35,7 @@ spec:
             - name: backup
               image: {{ include "pintle.image" $pod }}
               {{- include "pintle.container" $pod | nindent 14 }}
-              command: [pintle, ctl]
+              command: {{ include "pintle.ctl.command" $ }}
               args: [snapshot, rotate, {{ include "pintle.backup.directory" . }}, --keep={{ int $backup.keep }}]
               env:
                 {{- include "pintle.ctl.env" (list (include "pintle.storage.endpoints" .) "/etc/pintle/tls/storage-client") | nindent 16 }}

@@ -2,7 +2,7 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: {{ include "pintle.fullname" . }}
+  name: {{ include "pintle.fullname" . | quote }}
   labels:
     {{- include "pintle.labels" (list . "monitoring" .Values.monitoring.rules.labels) | nindent 4 }}
 spec:

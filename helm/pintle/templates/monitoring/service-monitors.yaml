@@ -1,6 +1,6 @@
 {{- if .Values.monitoring.serviceMonitor.enabled }}
 {{- $name := include "pintle.fullname" . }}
-{{- $secret := include "pintle.secret" (list . "monitoring") }}
+{{- $secret := include "pintle.secret" (list . "monitoring") | quote }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
@@ -26,7 +26,7 @@ spec:
         keySecret: {name: {{ $secret }}, key: tls.key}
       relabelings:
         - targetLabel: job
-          replacement: {{ include "pintle.job" (list $ "apiserver") }}{{ $suffix }}
+          replacement: {{ print (include "pintle.job" (list $ "apiserver")) $suffix | quote }}
     {{- end }}
 {{- range include "pintle.storage.clusters" . | fromYamlArray }}
 ---
@@ -45,6 +45,6 @@ spec:
       interval: {{ $.Values.monitoring.serviceMonitor.interval }}
       relabelings:
         - targetLabel: job
-          replacement: {{ include "pintle.job" (list $ "storage") }}
+          replacement: {{ include "pintle.job" (list $ "storage") | quote }}
 {{- end }}
 {{- end }}

@@ -104,6 +104,11 @@ leaves the old data in its directory. */}}
   (pick ((include "pintle.storage.values" . | fromYaml).extraArgs | default dict) "data-dir" "initial-cluster-token")) }}
 {{- end }}
 
+{{/* Command of a Job that connects to members. Nobody waits for it, so a busy node should delay it rather than fail it. */}}
+{{- define "pintle.ctl.command" -}}
+[pintle, ctl, --dial-timeout=30s, --command-timeout=30s]
+{{- end }}
+
 {{/* Variables for `pintle ctl`. Arguments: client URLs, directory with the certificates. */}}
 {{- define "pintle.ctl.env" -}}
 - name: ETCDCTL_ENDPOINTS

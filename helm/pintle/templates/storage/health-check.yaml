@@ -35,7 +35,7 @@ spec:
         - name: health
           image: {{ include "pintle.image" $pod }}
           {{- include "pintle.container" $pod | nindent 10 }}
-          command: [pintle, ctl]
+          command: {{ include "pintle.ctl.command" $ }}
           args: [endpoint, health, --cluster]
           env:
             {{- include "pintle.ctl.env" (list (include "pintle.storage.urls" $cluster) $tls) | nindent 12 }}

@@ -112,7 +112,7 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         {{- with $values.volume.storageClassName }}
-        storageClassName: {{ . }}
+        storageClassName: {{ quote . }}
         {{- end }}
         resources:
           requests:
