@@ -53,10 +53,13 @@ async fn package_has_no_lint() {
 }
 
 /// Runs dpkg with another directory in place of `/`. Scripts run outside of it, because it has no shell.
-async fn dpkg(root: &Path, words: &[&str]) {
+/// Returns the warnings.
+async fn dpkg(root: &Path, words: &[&str]) -> String {
     let root = format!("--root={}", root.display());
     let options = [root.as_str(), "--force-script-chrootless", "--force-depends", "--force-confold"];
-    succeeds(run("dpkg", &[&options[..], words].concat()).await);
+    let ended = run("dpkg", &[&options[..], words].concat()).await;
+    assert_eq!(ended.code, Some(0), "{ended:#?}");
+    ended.stderr
 }
 
 #[tokio::test]
@@ -110,6 +113,8 @@ async fn front_proxy_is_added_once(root: &Path, package: &Path) {
     assert_eq!(fs::read_dir(&pki).unwrap().count(), 5);
 
     let key = fs::read(pki.join("front-proxy-client.key")).unwrap();
-    dpkg(root, &install).await;
+    fs::remove_file(pki.join("front-proxy-ca.crt")).unwrap();
+    let warnings = dpkg(root, &install).await;
+    assert!(warnings.contains("front-proxy-ca.crt is missing"), "{warnings}");
     assert!(fs::read(pki.join("front-proxy-client.key")).unwrap() == key, "the key was replaced");
 }
