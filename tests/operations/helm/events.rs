@@ -29,9 +29,10 @@ async fn upgrade_adds_the_cluster_and_its_outage_leaves_servers_ready() {
     cluster.ready(&[EVENTS]).await;
 
     let to = "--to=https://pintle-events-0.pintle-events.default.svc.cluster.local:2379";
+    let words = ["move-resources", "/events", "coordination.k8s.io/leases", "--keep-revision", to];
     let deadline = Instant::now() + TIMEOUT;
     loop {
-        let moved = cluster.ctl(&["move-resources", to, "/events", "coordination.k8s.io/leases"]).await;
+        let moved = cluster.ctl(&words).await;
         // A key of the stopped server may have to expire.
         if !moved.stderr.contains("an API server is running") {
             good(moved);
