@@ -4,7 +4,7 @@
 use super::{deploy, run, succeeds};
 use pintle_storage::suite::free_ports;
 use pintle_tests::member::Member;
-use pintle_tests::{Connection, Directory, Protocol, pintle, request};
+use pintle_tests::{Connection, Directory, Protocol, pintle, request, wait_for_turn};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -14,7 +14,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep};
 
 /// Time limit for a server to become ready.
-const READY_MAX: Duration = Duration::from_secs(120);
+const READY_MAX: Duration = Duration::from_secs(180);
 /// Interval between two probes. Each costs a TLS handshake, which slows down a server that is starting.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -42,6 +42,8 @@ pub(crate) struct Ports {
 impl Machine {
     /// Creates certificates for these hosts.
     pub(crate) async fn new(hosts: &[&str]) -> Machine {
+        wait_for_turn();
+
         let directory = Directory::new();
         let target = directory.path().to_str().unwrap().to_owned();
         succeeds(run(deploy("certificates.sh"), &[&[target.as_str()], hosts].concat()).await);

@@ -4,17 +4,29 @@
 use super::cli::{self, find};
 use super::probe;
 use super::release::{Cluster, MEMBERS, TIMEOUT};
+use pintle_tests::member::good;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-const NAMESPACE: &str = r#"{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "kept"}}"#;
+const SECRET: &str = r#"{"metadata": {"name": "a"}, "stringData": {"password": "plain-text"}}"#;
+const ENCRYPTION: &str = "apiVersion: apiserver.config.k8s.io/v1
+kind: EncryptionConfiguration
+resources:
+  - resources: [secrets]
+    providers:
+      - secretbox: {keys: [{name: first, secret: MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=}]}
+";
 
 #[tokio::test]
-async fn data_survives_the_deletion_of_all_pods() {
+async fn encrypted_data_survives_the_deletion_of_all_pods() {
     if !cli::is_here().await {
         return;
     }
     let mut cluster = Cluster::new().await;
+    cluster.node.secret("keys", "encryption.yaml", ENCRYPTION);
+    let encryption = "--set=apiserver.encryption.secretName=keys";
+    cluster.render(&[encryption]).await;
+
     // A member that waits for the others must not be restarted.
     cluster.start(&MEMBERS[..1]);
     let deadline = Instant::now() + TIMEOUT;
@@ -29,7 +41,7 @@ async fn data_survives_the_deletion_of_all_pods() {
     cluster.start(&["apiserver"]);
     cluster.ready(&MEMBERS).await;
     cluster.ready(&["apiserver"]).await;
-    assert_eq!(cluster.send("POST", "/api/v1/namespaces", NAMESPACE).await.status, 201);
+    assert_eq!(cluster.send("POST", "/api/v1/namespaces/default/secrets", SECRET).await.status, 201);
     let trust = "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication";
     cluster.until(trust, "requestheader-client-ca-file\":\"-----BEGIN").await;
     let metrics = cluster.node.address(MEMBERS[0], 2381);
@@ -37,11 +49,14 @@ async fn data_survives_the_deletion_of_all_pods() {
 
     cluster.stop(&MEMBERS).await;
     assert!(cluster.passes("apiserver", "livenessProbe").await, "a restart would not repair the storage");
-    cluster.render(&["--is-upgrade"]).await;
+    cluster.render(&["--is-upgrade", encryption]).await;
     cluster.start(&MEMBERS);
     cluster.ready(&MEMBERS).await;
     cluster.ready(&["apiserver"]).await;
-    assert_eq!(cluster.send("GET", "/api/v1/namespaces/kept", "").await.status, 200);
+    cluster.until("/api/v1/namespaces/default/secrets/a", "password").await;
+    let get = ["get", "/registry/secrets/default/a", "--consistency=s", "--print-value-only"];
+    let stored = good(cluster.ctl(&get).await);
+    assert!(stored.starts_with("k8s:enc:secretbox:v1:first:"), "{stored}");
 }
 
 #[tokio::test]

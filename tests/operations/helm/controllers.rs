@@ -14,13 +14,14 @@ const POD: &str = r#"{"metadata": {"name": "web"}, "spec": {
 }}"#;
 
 /// Enables a program on a free port. Unlike a kubelet, the probes of the test verify the serving certificate, so the
-/// program gets that of the API server.
+/// program gets that of the API server. Its Lease is long, because it exits if a busy machine delays a renewal.
 fn enabled(section: &str, port: u16) -> String {
     format!(
         r#"--set-json={section}={{
             "enabled": true,
             "extraArgs": {{
                 "bind-address": "127.0.0.1", "secure-port": {port},
+                "leader-elect-lease-duration": "10m", "leader-elect-renew-deadline": "9m",
                 "tls-cert-file": "/serving/tls.crt", "tls-private-key-file": "/serving/tls.key"
             }},
             "extraVolumeMounts": [{{"name": "serving", "mountPath": "/serving"}}],

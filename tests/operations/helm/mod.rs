@@ -8,7 +8,6 @@ mod cli;
 mod cluster;
 mod compatibility;
 mod controllers;
-mod encryption;
 mod events;
 mod installation;
 mod notes;

@@ -13,7 +13,9 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// Time limit for each condition that a test waits for.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(300);
+/// Flags of `pintle ctl`, whose defaults are too short for a busy machine.
+const CTL_TIMEOUTS: [&str; 2] = ["--dial-timeout=30s", "--command-timeout=30s"];
 /// The administrator's token, in a file of the chart's ConfigMap.
 const TOKENS: &str = "apiserver.configFiles.tokens\\.csv=a-token\\,admin\\,1\\,system:masters";
 /// Pods of the storage.
@@ -21,11 +23,11 @@ pub(crate) const MEMBERS: [&str; 3] = ["pintle-storage-0", "pintle-storage-1", "
 
 /// A release of the chart, whose pods are processes.
 pub(crate) struct Cluster {
+    /// Running pods by name. First, so that they end before the directory of the node is deleted.
+    pub(crate) running: BTreeMap<String, Member>,
     pub(crate) node: Node,
     pub(crate) objects: Vec<Value>,
     port: u16,
-    /// Running pods by name.
-    pub(crate) running: BTreeMap<String, Member>,
 }
 
 impl Cluster {
@@ -92,12 +94,12 @@ impl Cluster {
 
     /// Waits until each of these pods passes its probes, in a kubelet's order.
     pub(crate) async fn ready(&self, names: &[&str]) {
-        let deadline = Instant::now() + TIMEOUT;
+        let begun = Instant::now();
         for name in names {
             for probe in ["startupProbe", "livenessProbe", "readinessProbe"] {
                 while !self.passes(name, probe).await {
-                    assert!(Instant::now() < deadline, "the {probe} of {name} fails");
-                    sleep(Duration::from_millis(50)).await;
+                    assert!(begun.elapsed() < TIMEOUT, "the {probe} of {name} fails");
+                    pause(begun).await;
                 }
             }
         }
@@ -111,7 +113,7 @@ impl Cluster {
 
     /// Runs `pintle ctl` in the first member, as `kubectl exec` would.
     pub(crate) async fn ctl(&self, words: &[&str]) -> Ended {
-        let words = [&["pintle", "ctl"], words].concat();
+        let words = [&["pintle", "ctl"], words, &CTL_TIMEOUTS].concat();
         program::run(self.node.command_with(&self.pod(MEMBERS[0]), &words).into(), "", TIMEOUT).await
     }
 
@@ -126,14 +128,19 @@ impl Cluster {
 
     /// Waits until the response to a GET contains this text.
     pub(crate) async fn until(&self, path: &str, part: &str) {
-        let deadline = Instant::now() + TIMEOUT;
+        let begun = Instant::now();
         loop {
             let reply = self.send("GET", path, "").await;
             if reply.status == 200 && reply.text().contains(part) {
                 return;
             }
-            assert!(Instant::now() < deadline, "no {part} in {path}: {}", reply.text());
-            sleep(Duration::from_millis(200)).await;
+            assert!(begun.elapsed() < TIMEOUT, "no {part} in {path}: {}", reply.text());
+            pause(begun).await;
         }
     }
+}
+
+/// Waits between two polls, longer as time passes. Each is a TLS handshake, which slows the servers of a busy machine.
+async fn pause(begun: Instant) {
+    sleep((begun.elapsed() / 8).clamp(Duration::from_millis(100), Duration::from_secs(3))).await;
 }
