@@ -1,8 +1,8 @@
 //! Writes of a server whose resources are in two storage clusters. The second one has higher revisions.
 
+use super::test_server;
 use crate::request::write::loopback;
 use crate::server::Server;
-use crate::test_server::test_server;
 use futures_util::future::join_all;
 use pintle_meta::value::parse;
 use pintle_meta::{Status, Value};
