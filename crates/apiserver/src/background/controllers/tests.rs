@@ -7,6 +7,7 @@ use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
 use pintle_resources::ResourceEndpoint;
 use pintle_storage::memory::Memory;
+use pintle_storage::{Op, Storage, StorageClusters, Txn};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
@@ -66,6 +67,37 @@ async fn namespace_waits_for_a_crd_that_is_not_served_yet() {
     assert_eq!(cluster.get("tabs", &content).await, None);
 }
 
+#[tokio::test(start_paused = true)]
+async fn orphaning_waits_for_another_storage_cluster_that_is_behind() {
+    let cluster = Cluster::start_with_override("podtemplates").await;
+    let owner = cluster.create("configmaps", OBJECT).await;
+
+    cluster.storage.pause_watches("/registry/podtemplates/n/a");
+    let template = r#""template":{"spec":{"containers":[{"name":"c","image":"i"}]}}"#;
+    let dependent = cluster.create("podtemplates", &dependent_of(&owner, template)).await;
+    cluster.delete("configmaps", &owner, "Orphan").await;
+    sleep(SETTLE).await;
+    cluster.storage.resume_watches();
+    sleep(SETTLE).await;
+
+    assert_eq!(cluster.get("configmaps", &owner).await, None);
+    assert_eq!(cluster.get("podtemplates", &dependent).await.unwrap().owner_references(), []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn owner_in_another_storage_cluster_waits_for_a_crd_that_is_not_served_yet() {
+    let mut cluster = Cluster::start_with_override("configmaps").await;
+    let owner = cluster.create("configmaps", OBJECT).await;
+
+    cluster.define_tabs_on_the_other_server().await;
+    let dependent = cluster.create("tabs", &dependent_of(&owner, r#""kind":"Tab""#)).await;
+    cluster.delete("configmaps", &owner, "Orphan").await;
+    cluster.resume_crds_later().await;
+
+    assert_eq!(cluster.get("configmaps", &owner).await, None);
+    assert_eq!(cluster.get("tabs", &dependent).await.unwrap().owner_references(), []);
+}
+
 fn dependent_of(owner: &Value, fields: &str) -> String {
     let reference = format!(r#"{{"apiVersion":"v1","kind":"ConfigMap","name":"a","uid":"{}"}}"#, owner.uid());
 
@@ -91,6 +123,33 @@ impl Cluster {
         leader.cache.wait_ready().await;
         other.cache.wait_ready().await;
 
+        Cluster::run(storage, leader, other, halt).await
+    }
+
+    /// Keeps one resource in a second cluster, whose revisions are higher. The field `storage` is that cluster.
+    async fn start_with_override(prefix: &str) -> Cluster {
+        let second = Arc::new(Memory::new());
+        for _ in 0..100 {
+            second.txn(Txn::new().then(Op::put("other", ""))).await.unwrap();
+        }
+        let clusters =
+            StorageClusters::from(Arc::new(Memory::new())).with_override(second.clone(), &[prefix]);
+
+        let halt = CancellationToken::new();
+        let leader = test_server(clusters.clone(), &TaskTracker::new(), halt.clone());
+        let other = test_server(clusters, &TaskTracker::new(), halt.clone());
+        leader.cache.wait_ready().await;
+        other.cache.wait_ready().await;
+
+        Cluster::run(second, leader, other, halt).await
+    }
+
+    async fn run(
+        storage: Arc<Memory>,
+        leader: Arc<Server>,
+        other: Arc<Server>,
+        halt: CancellationToken,
+    ) -> Cluster {
         let mut crds_of_leader = JoinSet::new();
         crds_of_leader.spawn(crds::run(Arc::clone(&leader)));
         let mut loops = JoinSet::new();

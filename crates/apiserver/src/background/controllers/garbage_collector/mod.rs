@@ -77,7 +77,7 @@ impl Collector<'_> {
         if !self.has_seen(&[found.changed]).await? {
             return Ok(Some(CATCH_UP));
         }
-        // Other storage clusters may add dependents.
+        // Other storage clusters, and resources that are not served yet, may add dependents.
         self.wait_until_seen(found.changed).await?;
         if is_blocked() {
             return Ok(None);

@@ -132,8 +132,10 @@ impl Collector<'_> {
     /// cluster, its current revision stands in for that one.
     ///
     /// # Errors
-    /// If another cluster does not respond: it may have dependents.
+    /// If another cluster does not respond, or the served resources stay behind: they may have dependents.
     pub(super) async fn wait_until_seen(&self, revision: ClusterRevision) -> Result<(), Status> {
+        wait_for_resources(self.client.server, revision).await?;
+
         let mut revisions: Vec<ClusterRevision> = Vec::new();
         for Lister { view, .. } in Lister::all(self.client.server) {
             if view.is_cached() && revisions.iter().all(|known| known.cluster() != view.cluster()) {
@@ -148,18 +150,15 @@ impl Collector<'_> {
         Ok(())
     }
 
-    /// Whether the graph has every stored dependent that existed at `revisions`, in their clusters. Each
-    /// resource has its own watch, so it may know of the deletion of an owner before the creation of a
-    /// dependent.
+    /// Whether the graph has every dependent that existed at `revisions`, in their clusters and in the resources
+    /// that are served now. Each resource has its own watch, so it may know of the deletion of an owner before
+    /// the creation of a dependent.
     ///
     /// # Errors
-    /// If the watch cache or the served resources stay behind `revisions`.
+    /// If the watch cache stays behind `revisions`.
     pub(super) async fn has_seen(&self, revisions: &[ClusterRevision]) -> Result<bool, Status> {
         let server = self.client.server;
         let revision_in = |cluster| revisions.iter().find_map(|revision| revision.in_cluster(cluster));
-        for revision in revisions {
-            wait_for_resources(server, *revision).await?;
-        }
 
         let mut awaited = Vec::new();
         for lister in Lister::all(server) {
