@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use pintle_storage::Revision;
+use pintle_storage::{ClusterIndex, Revision};
 
 use super::list::ListRequest;
 use super::view::ResourceView;
@@ -57,10 +57,11 @@ impl ResourceView {
         Ok(Watcher::new(source, (scope, filter), watcher_state, registration, after, initial))
     }
 
-    /// Fails for a revision that only the storage before a restore had. Its watch would silently miss all
-    /// changes up to that revision.
+    /// Fails for a revision that only another storage had: the one before a restore, or the cluster from which
+    /// an override has taken the resource. Its watch would silently miss all changes up to that revision.
     async fn reject_lost_revision(&self, revision: Revision) -> Result<()> {
-        if !self.context.storage_was_replaced || revision <= self.reflector.synced.get() {
+        let may_be_lost = self.context.storage_was_replaced || self.cluster() != ClusterIndex::MAIN;
+        if !may_be_lost || revision <= self.reflector.synced.get() {
             return Ok(());
         }
         if revision > self.context.current_revision.revision().await? {
