@@ -4,18 +4,21 @@ use super::{CONFIG_MAPS, config_map, until_logged};
 use futures_util::future::try_join_all;
 use pintle_meta::{Object, Value};
 use pintle_storage::{KeyRange, Op, RangeRequest, Storage, Txn};
-use pintle_tests::member::{Plan, fails, good};
-use pintle_tests::{Apiserver, Cluster, Directory};
+use pintle_tests::member::{Member, Plan, ctl, fails, good};
+use pintle_tests::{Apiserver, Cluster, Directory, wait_for_turn};
+use std::path::Path;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 const EVENTS: &str = "/api/v1/namespaces/default/events";
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/default/leases";
 const WITHOUT_SECOND: &str = "/readyz?exclude=etcd-override-0&exclude=etcd-override-readiness-0";
+const SERVER_KEYS: [&str; 2] = ["/registry/peerserverleases/", "/registry/masterleases/"];
 const EVENT: &str = r#"{"metadata":{"name":"e"},"involvedObject":{"namespace":"default"}}"#;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn outage_of_a_cluster_stops_only_its_resources() {
+    wait_for_turn();
     let directory = Directory::new();
     let second = Plan::new(1, "second");
     let flags = ["--embedded-storage=memory", &overrides(&second, &[])];
@@ -52,6 +55,7 @@ async fn outage_of_a_cluster_stops_only_its_resources() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn controllers_work_across_clusters() {
+    wait_for_turn();
     let directory = Directory::new();
     let second = Plan::new(1, "second");
     let _member = second.start(0, &directory.path().join("second"));
@@ -132,6 +136,7 @@ async fn orphan_is_kept(cluster: &mut Cluster, name: &str) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn objects_that_were_left_behind_are_reported_and_can_be_moved() {
+    wait_for_turn();
     let directory = Directory::new();
     let main = Plan::new(1, "main");
     let second = Plan::new(1, "second");
@@ -143,22 +148,24 @@ async fn objects_that_were_left_behind_are_reported_and_can_be_moved() {
     let mut cluster = Cluster::start_with(&[&servers]).await;
     cluster.ok("POST", EVENTS, EVENT).await;
     let lease = cluster.ok("POST", LEASES, &named("l")).await;
-    let announced = async {
-        while count(&main, "/registry/peerserverleases/").await == 0 {
-            sleep(Duration::from_millis(50)).await;
-        }
-    };
-    timeout(Duration::from_secs(60), announced).await.unwrap();
-    second.healthy().await;
-    fails(&main.ctl(&format!("{move_to_second} /events")).await, "an API server is running");
+    until_count(&main, SERVER_KEYS[0], |keys| keys > 0).await;
     cluster.server.stop().await;
+    // A key that the server could not delete in time expires.
+    for prefix in SERVER_KEYS {
+        until_count(&main, prefix, |keys| keys == 0).await;
+    }
 
     // The Leases are moved in time, and the Events are forgotten.
+    second.healthy().await;
     good(main.ctl(&format!("{move_to_second} coordination.k8s.io/leases")).await);
     let mut cluster = Cluster::start_with(&[&servers, &overrides(&second, &[])]).await;
     assert_eq!(cluster.ok("GET", &format!("{LEASES}/l"), "").await.uid(), lease.uid());
-    let watch = format!("{LEASES}?watch=true&timeoutSeconds=10&resourceVersion={}", lease.resource_version());
-    assert!(cluster.server.get(&watch).await.text().contains(r#""code":410"#));
+    // A version from before the move, and one that only a cluster with a higher revision can have had.
+    for version in [lease.resource_version(), "5000000"] {
+        let watch = format!("{LEASES}?watch=true&timeoutSeconds=60&resourceVersion={version}");
+        let expired = cluster.send("GET", &watch, "").await;
+        assert!(expired.text().contains(r#""code":410"#), "{version}: {}", expired.text());
+    }
 
     until_logged(&cluster.server, "objects were left behind", 1).await;
     assert!(cluster.server.log().contains("resource=/events objects=1 found_in=etcd-0 served_from=etcd-1"));
@@ -166,6 +173,73 @@ async fn objects_that_were_left_behind_are_reported_and_can_be_moved() {
     good(main.ctl(&format!("{move_to_second} --merge /events")).await);
     assert_eq!(cluster.names(EVENTS).await, ["e"]);
     assert_eq!(count(&main, "/registry/events/").await, 0);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn objects_move_out_of_a_cluster_with_billions_of_revisions() {
+    wait_for_turn();
+    let directory = Directory::new();
+    let main = Plan::new(1, "main");
+    let second = Plan::new(1, "second");
+    let main_member = main.start(0, &directory.path().join("main"));
+    let second_member = second.start(0, &directory.path().join("second"));
+    main.healthy().await;
+    second.healthy().await;
+    good(main.ctl("put /registry/events/default/e event").await);
+    good(main.ctl("put /registry/leases/default/l lease").await);
+    let _main = restore(&main, main_member, &directory.path().join("old"), "3000000000").await;
+    let move_to_second = format!("move-resources --to={}", second.clients[0]);
+
+    good(main.ctl(&format!("{move_to_second} --keep-revision /events")).await);
+    assert_eq!(count(&second, "/registry/events/").await, 1);
+
+    // The key of a running API server does not stop a dry run.
+    let storage = main.storage();
+    let lease = storage.lease_grant(Duration::from_secs(3600), None).await.unwrap().id;
+    storage.txn(Txn::new().then(Op::put_leased(format!("{}a", SERVER_KEYS[0]), "", lease))).await.unwrap();
+    let move_leases = format!("{move_to_second} coordination.k8s.io/leases");
+    fails(&main.ctl(&move_leases).await, "an API server is running");
+    let rejected = main.ctl(&format!("{move_leases} --dry-run")).await;
+    fails(&rejected, "revisions behind");
+
+    let (_, help) = rejected.stderr.split_once("--bump-revision=").unwrap();
+    let (bump, _) = help.split_once(' ').unwrap();
+    let _second = restore(&second, second_member, &directory.path().join("raised"), bump).await;
+    assert!(good(main.ctl(&format!("{move_leases} --dry-run")).await).starts_with("would move 1 objects"));
+    assert_eq!(count(&second, "/registry/leases/").await, 0);
+
+    storage.lease_revoke(lease).await.unwrap();
+    let seen = storage.revision().await.unwrap();
+    good(main.ctl(&move_leases).await);
+    let moved =
+        second.storage().range(RangeRequest::new(KeyRange::prefix("/registry/leases/"))).await.unwrap();
+    assert!(moved.kvs[0].mod_revision > seen);
+    assert_eq!(count(&main, "/registry/").await, 0);
+}
+
+/// Replaces a member by one in `directory` that has its data, and a revision that is higher by `bump`.
+async fn restore(plan: &Plan, member: Member, directory: &Path, bump: &str) -> Member {
+    let backup = directory.with_extension("db").display().to_string();
+    good(plan.ctl(&format!("snapshot save {backup}")).await);
+    drop(member);
+
+    let mut restored = Plan::new(1, "restored");
+    restored.peers.clone_from(&plan.peers);
+    restored.clients.clone_from(&plan.clients);
+    let flags = [
+        format!("--data-dir={}", directory.display()),
+        format!("--bump-revision={bump}"),
+        format!("--name={}", Plan::name(0)),
+        format!("--initial-advertise-peer-urls={}", plan.peers[0]),
+        format!("--initial-cluster-token={}", restored.token()),
+    ];
+    let mut words = vec!["snapshot", "restore", &backup, "--mark-compacted"];
+    words.extend(flags.iter().map(String::as_str));
+    good(ctl(&words).await);
+
+    let member = restored.start(0, directory);
+    restored.healthy().await;
+    member
 }
 
 /// The flag that puts Events, Leases and `more` resources into this cluster.
@@ -177,6 +251,15 @@ fn overrides(plan: &Plan, more: &[&str]) -> String {
 
 async fn count(plan: &Plan, prefix: &'static str) -> u64 {
     plan.storage().range(RangeRequest::new(KeyRange::prefix(prefix)).count_only()).await.unwrap().count
+}
+
+async fn until_count(plan: &Plan, prefix: &'static str, condition: impl Fn(u64) -> bool) {
+    let polling = async {
+        while !condition(count(plan, prefix).await) {
+            sleep(Duration::from_millis(50)).await;
+        }
+    };
+    timeout(Duration::from_secs(60), polling).await.expect(prefix);
 }
 
 fn named(name: &str) -> String {

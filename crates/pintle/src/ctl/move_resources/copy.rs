@@ -135,6 +135,11 @@ fn batch_len(objects: &[KeyValue]) -> usize {
     fitting.count().max(1)
 }
 
+/// Number of keys in a range.
+pub(super) async fn count(storage: &dyn Storage, range: &KeyRange) -> Result<u64, StorageError> {
+    Ok(storage.range(RangeRequest::new(range.clone()).count_only()).await?.count)
+}
+
 /// Key for a message.
 pub(super) fn key_text(kv: &KeyValue) -> String {
     String::from_utf8_lossy(&kv.key).escape_debug().to_string()

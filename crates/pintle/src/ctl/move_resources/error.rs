@@ -15,20 +15,23 @@ pub(crate) enum MoveError {
     Target(StorageError),
     #[error("--endpoints and --to lead to the same cluster\nhelp: set --to to the members of the other one")]
     SameCluster,
+    #[error("neither cluster has a key below {0}\nhelp: set --etcd-prefix to that of the API servers")]
+    NoKeys(String),
     #[error(
         "an API server is running: it renews the key {0}\nhelp: stop all API servers, and wait 15 seconds if one was \
-         killed; if all of them serve these resources from --to already, use --merge"
+         killed"
     )]
     ApiServerRuns(String),
     #[error(
-        "the cluster of --to has {0}, which is no copy of an object of --endpoints\nhelp: to keep its objects, use \
-         --merge; if they are left from an earlier attempt, delete them there with `pintle ctl del --prefix`"
+        "the cluster of --to has {0}, which is no copy of an object of --endpoints\nhelp: if its objects are left from \
+         an earlier attempt, delete them there with `pintle ctl del --prefix`; if API servers wrote them, and they \
+         should replace those of --endpoints, use --merge"
     )]
     OtherObject(String),
     #[error(
-        "the cluster of --to is {0} revisions behind, and clients would miss changes if resource versions went \
-         back\nhelp: save a snapshot of that cluster, and restore it with `pintle ctl snapshot restore \
-         --bump-revision={0}`"
+        "the cluster of --to is {0} revisions behind, which is too many to raise by writes\nhelp: use \
+         --keep-revision, and see its help for the clients to restart; or save a snapshot of that cluster, and \
+         restore it with `--bump-revision={0} --mark-compacted`"
     )]
     FarBehind(u64),
     #[error(

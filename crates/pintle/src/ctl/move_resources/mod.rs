@@ -6,6 +6,7 @@
 //!
 //! Keys and values are not changed, so encrypted values stay readable, and the command needs no keys.
 
+mod checks;
 mod copy;
 mod error;
 mod transfer;
@@ -17,8 +18,9 @@ use super::failed;
 use crate::backend::etcd;
 use crate::failure::Failure;
 use crate::options::{EtcdServers, storage_prefix};
+use checks::Revisions;
 use pintle_apiserver::OverriddenResource;
-use pintle_storage::etcd::{Etcd, Options};
+use pintle_storage::etcd::Etcd;
 
 /// Flags of `move-resources`.
 #[derive(Clone, Debug, clap::Args)]
@@ -32,9 +34,17 @@ pub(super) struct MoveResourcesArgs {
     /// Prefix of all keys, as in the flag of the API servers
     #[arg(long, value_name = "PREFIX", default_value = "/registry")]
     etcd_prefix: String,
-    /// All API servers serve the resources from --to already: keep its objects, and add those that it lacks
+    /// API servers have served the resources from --to: keep its objects, add those that it lacks, and discard
+    /// the others. For Events and Leases, API servers may keep running
     #[arg(long)]
     merge: bool,
+    /// Do not raise the revision of --to. Afterwards, restart all clients that watch the resources, unless
+    /// Pintle serves them through --etcd-servers-overrides
+    #[arg(long, conflicts_with = "merge")]
+    keep_revision: bool,
+    /// Only check both clusters and count the objects; API servers may keep running
+    #[arg(long)]
+    dry_run: bool,
 }
 
 fn resource(text: &str) -> Result<OverriddenResource, String> {
@@ -50,18 +60,29 @@ pub(super) async fn run(reach: &ConnectionArgs, args: &MoveResourcesArgs) -> Res
     let prefix = storage_prefix(&args.etcd_prefix);
     let source = client(reach, &reach.endpoints, &prefix)?;
     let target = client(reach, &args.to, &prefix)?;
-    let transfer = Transfer::new(&source, &target, &prefix, &args.resources);
-
-    let moved = if args.merge {
-        transfer.merge().await.map_err(failed)?
-    } else {
-        transfer.check_no_api_servers().await.map_err(failed)?;
-        transfer.run().await.map_err(failed)?
+    let transfer = Transfer {
+        merges: args.merge,
+        keeps_revision: args.keep_revision,
+        ..Transfer::new(&source, &target, &prefix, &args.resources)
     };
+    let to = args.to.join(",");
 
-    println!("moved {} objects to {}", moved.copied, args.to.join(","));
+    // A cluster that does not respond would hold up the first list for a minute.
+    transfer.revisions().await.map_err(failed)?;
+
+    if args.dry_run {
+        let behind = transfer.check().await.map_err(failed)?;
+        let objects = transfer.count().await.map_err(failed)?;
+        println!("would move {objects} objects to {to}, after {behind} writes that raise its revision");
+        return Ok(());
+    }
+
+    transfer.check_no_api_servers(Revisions::ZERO).await.map_err(failed)?;
+    let moved = transfer.run().await.map_err(failed)?;
+
+    println!("moved {} objects to {to}", moved.copied);
     if moved.present > 0 {
-        println!("{} more were there already, and were kept as they are", moved.present);
+        println!("{} more existed there already, so their originals were only deleted", moved.present);
     }
     Ok(())
 }
@@ -76,11 +97,11 @@ fn client(reach: &ConnectionArgs, endpoints: &[String], prefix: &str) -> Result<
         certificate: reach.cert.clone().zip(reach.key.clone()),
     };
 
-    let options = Options {
-        connect_timeout: reach.dial_timeout,
-        call_timeout: reach.dial_timeout.saturating_add(reach.command_timeout),
-        ..etcd::options(&servers, prefix)
-    };
+    let mut options = etcd::options(&servers, prefix);
+    options.connect_timeout = reach.dial_timeout;
+    options.call_timeout = reach.dial_timeout.saturating_add(reach.command_timeout);
+    options.range_timeout = options.range_timeout.max(options.call_timeout);
+
     Etcd::new(options).map_err(|error| {
         failed(format!("{error}\nhelp: check --endpoints, --to, --cacert, --cert and --key"))
     })

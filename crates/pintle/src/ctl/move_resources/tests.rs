@@ -1,21 +1,30 @@
 //! Moves between two storages in memory: nothing is lost, whatever they hold and wherever a move fails.
 
+use super::checks::Revisions;
 use super::copy::Moved;
 use super::error::MoveError;
 use super::transfer::Transfer;
 use super::*;
 use pintle_storage::memory::{Memory, TxnHook};
-use pintle_storage::{
-    Error, KeyRange, KeyValue, Op, RangeRequest, Reason, Revision, Storage, Txn, TxnResponse,
-};
+use pintle_storage::{Error, KeyRange, KeyValue, Op, RangeRequest, Reason, Storage, Txn, TxnResponse};
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 const LEASE: &str = "/registry/leases/n/a";
+const SERVER_KEY: &str = "/registry/masterleases/10.0.0.1";
 
 fn transfer<'a>(source: &'a dyn Storage, target: &'a dyn Storage) -> Transfer<'a> {
     let resources = ["/events", "coordination.k8s.io/leases"].map(|text| resource(text).unwrap());
     Transfer::new(source, target, "/registry/", &resources)
+}
+
+fn merge<'a>(source: &'a dyn Storage, target: &'a dyn Storage) -> Transfer<'a> {
+    Transfer { merges: true, ..transfer(source, target) }
+}
+
+async fn renew_server_key(storage: &dyn Storage) {
+    let lease = storage.lease_grant(Duration::from_secs(3600), None).await.unwrap().id;
+    storage.txn(Txn::new().then(Op::put_leased(SERVER_KEY, "", lease))).await.unwrap();
 }
 
 async fn put(storage: &dyn Storage, key: &str, value: &str) {
@@ -81,7 +90,7 @@ async fn move_within_one_cluster_is_rejected() {
     put(&storage, LEASE, "1").await;
 
     assert_eq!(transfer(&storage, &storage).run().await, Err(MoveError::SameCluster));
-    assert_eq!(transfer(&storage, &storage).merge().await, Err(MoveError::SameCluster));
+    assert_eq!(merge(&storage, &storage).run().await, Err(MoveError::SameCluster));
     assert_eq!(contents(&storage).await, [format!("{LEASE}=1")]);
 }
 
@@ -101,7 +110,7 @@ async fn other_objects_of_the_target_are_only_kept_by_a_merge() {
         assert_eq!(all(&source).await.len(), 2);
         assert_eq!(contents(&target).await, [format!("{key}=new")]);
 
-        assert_eq!(transfer(&source, &target).merge().await, Ok(moved));
+        assert_eq!(merge(&source, &target).run().await, Ok(moved));
         assert!(all(&source).await.is_empty());
         assert!(contents(&target).await.contains(&format!("{key}=new")));
     }
@@ -109,17 +118,42 @@ async fn other_objects_of_the_target_are_only_kept_by_a_merge() {
 
 #[tokio::test]
 async fn running_api_server_is_noticed() {
-    const KEY: &str = "/registry/masterleases/10.0.0.1";
     let main = Memory::new();
     let second = Memory::new();
-    put(&main, KEY, "from a backup").await;
-    assert_eq!(transfer(&main, &second).check_no_api_servers().await, Ok(()));
+    put(&main, SERVER_KEY, "from a backup").await;
+    assert_eq!(transfer(&main, &second).check_no_api_servers(Revisions::ZERO).await, Ok(()));
 
-    let lease = main.lease_grant(Duration::from_secs(3600), None).await.unwrap().id;
-    main.txn(Txn::new().then(Op::put_leased(KEY, "", lease))).await.unwrap();
-    for transfer in [transfer(&main, &second), transfer(&second, &main)] {
-        assert_eq!(transfer.check_no_api_servers().await, Err(MoveError::ApiServerRuns(KEY.to_owned())));
+    renew_server_key(&main).await;
+    let deployments = [resource("apps/deployments").unwrap()];
+    let merge_of_owners =
+        Transfer { merges: true, ..Transfer::new(&main, &second, "/registry/", &deployments) };
+    for transfer in [transfer(&main, &second), transfer(&second, &main), merge_of_owners] {
+        let checked = transfer.check_no_api_servers(Revisions::ZERO).await;
+        assert_eq!(checked, Err(MoveError::ApiServerRuns(SERVER_KEY.to_owned())));
     }
+
+    assert_eq!(merge(&main, &second).check_no_api_servers(Revisions::ZERO).await, Ok(()));
+}
+
+#[tokio::test]
+async fn api_server_that_starts_during_a_move_sees_no_deletion() {
+    let target = WritesToSource { memory: Memory::new(), source: Memory::new(), write: Write::ServerKey };
+    put(&target.source, LEASE, "old").await;
+
+    let moved = transfer(&target.source, &target).run().await;
+    assert_eq!(moved, Err(MoveError::ApiServerRuns(SERVER_KEY.to_owned())));
+    assert!(contents(&target.source).await.contains(&format!("{LEASE}=old")));
+}
+
+#[tokio::test]
+async fn wrong_storage_prefix_is_rejected() {
+    let source = Memory::new();
+    put(&source, "/other/leases/n/a", "1").await;
+
+    assert_eq!(
+        transfer(&source, &Memory::new()).run().await,
+        Err(MoveError::NoKeys("/registry/".to_owned()))
+    );
 }
 
 #[tokio::test]
@@ -146,21 +180,11 @@ async fn move_can_be_repeated_after_a_failure_at_any_write() {
 
 #[tokio::test]
 async fn write_to_the_source_during_a_move_is_not_lost() {
-    let target = WritesToSource { memory: Memory::new(), source: Memory::new() };
+    let target = WritesToSource { memory: Memory::new(), source: Memory::new(), write: Write::Object };
     put(&target.source, LEASE, "old").await;
 
     assert_eq!(transfer(&target.source, &target).run().await, Err(MoveError::SourceChanged));
     assert_eq!(contents(&target.source).await, [format!("{LEASE}=new")]);
-}
-
-#[tokio::test]
-async fn target_that_is_far_behind_is_rejected() {
-    let target = Memory::new();
-    let source = Memory::new();
-    let far = Revision::new(2 * transfer::RAISE_MAX);
-
-    let raised = transfer(&source, &target).raise_target_above(far).await;
-    assert_eq!(raised, Err(MoveError::FarBehind(far.get())));
 }
 
 #[test]
@@ -190,10 +214,16 @@ impl TxnHook for Failing {
     }
 }
 
-/// Changes an object of the source while its copy is written.
+/// Writes to the source while a copy is written.
 struct WritesToSource {
     memory: Memory,
     source: Memory,
+    write: Write,
+}
+
+enum Write {
+    Object,
+    ServerKey,
 }
 
 impl TxnHook for WritesToSource {
@@ -203,7 +233,10 @@ impl TxnHook for WritesToSource {
 
     async fn on_txn(&self, txn: Txn) -> Result<TxnResponse, Error> {
         if matches!(txn.success.first(), Some(Op::Txn(_))) {
-            put(&self.source, LEASE, "new").await;
+            match self.write {
+                Write::Object => put(&self.source, LEASE, "new").await,
+                Write::ServerKey => renew_server_key(&self.source).await,
+            }
         }
         self.memory.txn(txn).await
     }

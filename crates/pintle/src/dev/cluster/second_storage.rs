@@ -47,7 +47,9 @@ pub(super) async fn move_objects(plan: &Plan, credentials: &StorageCredentials) 
     let main = client(&plan.nodes)?;
     let second = client(&plan.second_nodes)?;
     let resources = RESOURCES.map(|text| OverriddenResource::parse(text).expect("it has one slash"));
-    let transfer = Transfer::new(&main, &second, STORAGE_PREFIX, &resources);
+    let mut transfer = Transfer::new(&main, &second, STORAGE_PREFIX, &resources);
+    // The main cluster may be far ahead. The API servers end watches from its revisions.
+    transfer.keeps_revision = true;
 
     let failed = |error| {
         Failure::Storage(format!(
