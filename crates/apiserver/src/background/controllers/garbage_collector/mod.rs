@@ -7,6 +7,8 @@ mod graph;
 mod monitor;
 mod owner;
 mod resource;
+#[cfg(test)]
+mod tests;
 
 use super::extensions;
 use super::lister::{Key, remove_finalizer, watch_all};
@@ -167,6 +169,12 @@ impl Collector<'_> {
 
     /// A dependent that can't be changed does not hold up the others.
     async fn orphan_dependents(&self, owner: &Value) -> Result<(), Status> {
+        // A dependent that is not orphaned would be deleted when its key is back.
+        if let Some(key) = self.graph.lock().undecryptable_in(owner.namespace()) {
+            let object = format!("{} {}/{}", key.plural, key.namespace, key.name);
+            return Err(Status::internal(format!("{object} can't be decrypted, and may be a dependent")));
+        }
+
         let mut dependents: Vec<Key> =
             self.graph.lock().dependents(owner.uid()).map(|(key, _)| key.clone()).collect();
         dependents.extend(self.list_extension_dependents(owner).await?);

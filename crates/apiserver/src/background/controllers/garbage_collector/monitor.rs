@@ -55,6 +55,12 @@ impl Collector<'_> {
     /// Returns the objects to check.
     fn apply(&self, lister: &Lister, event: &WatchEvent) -> Vec<Key> {
         let entry = &event.entry;
+        let is_undecryptable = |entry: &Arc<Entry>| entry.value().is_err();
+        if is_undecryptable(entry) || event.previous.as_ref().is_some_and(is_undecryptable) {
+            let stays_so = is_undecryptable(entry) && event.kind != EventKind::Deleted;
+            self.graph.lock().set_undecryptable(lister.key(entry), stays_so);
+        }
+
         if event.kind == EventKind::Deleted {
             let kind = || lister.preferred(self.client.server).version().kind.clone();
             return self.graph.lock().remove(&lister.key(entry), &entry.uid(), kind);
