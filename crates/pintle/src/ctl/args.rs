@@ -179,7 +179,7 @@ pub(super) struct MembersArgs {
 pub(super) struct DefragArgs {
     #[command(flatten)]
     pub(super) all: MembersArgs,
-    /// Also replace the Raft log and the snapshots, so that no file has a compacted value anymore
+    /// Also replace the Raft log and the snapshots, which keep compacted values
     #[arg(long)]
     pub(super) purge_log: bool,
 }

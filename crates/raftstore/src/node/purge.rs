@@ -16,13 +16,21 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const ATTEMPTS_MAX: u32 = 3;
 
 impl Node {
-    /// Returns when this member has none of the log segments and snapshots anymore that it has now. A follower that
-    /// lags behind this member then needs a snapshot.
+    /// Returns when this member's log has no entry anymore that is committed now, and its snapshots are newer. A
+    /// follower that lags behind this member then needs a snapshot.
     ///
     /// # Errors
-    /// [`NodeError`](super::NodeError) without a leader, or if a snapshot can't be written. The node continues to run.
+    /// [`NodeError`](super::NodeError) without a leader, or without space for two snapshots. The node continues to run.
     pub async fn purge_log(&self) -> Result<()> {
-        let rotation = &self.inner.log_rotation;
+        let inner = &self.inner;
+        // A new segment takes space until the snapshots let the old one go.
+        if !inner.disk_quota.has(inner.bounds.log.segment_bytes + 2 * inner.store.size_in_use()) {
+            return Err(Error::NoSpace.into());
+        }
+
+        // A member that lags would get old values after the rotation.
+        self.apply_new_entry().await?;
+        let rotation = &inner.log_rotation;
         let last_old_segment = rotation.request();
 
         for _ in 0..ATTEMPTS_MAX {
@@ -43,10 +51,15 @@ impl Node {
             .into())
     }
 
-    /// Writes a snapshot that is later than all existing ones. That takes a new entry, which changes nothing.
+    /// Writes a snapshot that is later than all existing ones.
     async fn write_later_snapshot(&self) -> Result<()> {
-        self.inner.propose(Command::Txn(TxnRequest::default())).await?;
+        self.apply_new_entry().await?;
         self.inner.write_snapshot_in_space(self.inner.store.size_in_use()).await?;
         Ok(())
+    }
+
+    /// Proposes an entry that changes nothing, and waits until this member has applied it.
+    async fn apply_new_entry(&self) -> Result<()> {
+        self.inner.propose(Command::Txn(TxnRequest::default())).await.map(drop)
     }
 }
