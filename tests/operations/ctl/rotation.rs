@@ -59,8 +59,9 @@ async fn only_a_current_backup_replaces_the_oldest_ones() {
     assert!(rotated.stderr.contains("a higher revision than the cluster (1)"), "{rotated:?}");
     let remaining = names(&backups);
     let new = remaining[1].as_str();
-    assert_eq!(remaining, [AHEAD, new, FUTURE[1], "before-upgrade.db"]);
-    assert!(rotated.stdout.ends_with(&format!("  {AHEAD}\n  {}\n  {new}\n", FUTURE[1])), "{rotated:?}");
+    let ahead = format!("ahead-{AHEAD}");
+    assert_eq!(remaining, [ahead.as_str(), new, FUTURE[1], "before-upgrade.db"]);
+    assert!(rotated.stdout.ends_with(&format!("  {ahead}\n  {}\n  {new}\n", FUTURE[1])), "{rotated:?}");
     good(ctl(&["snapshot", "status", backups.path().join(new).to_str().unwrap()]).await);
 
     // The first member still sends snapshots, but can't know whether they are current.

@@ -16,6 +16,8 @@ use time::OffsetDateTime;
 
 /// Name of a backup up to its revision, with `0` for any digit. Names sort by time.
 const PREFIX_PATTERN: &str = "backup-00000000T000000Z-";
+/// Takes a backup out of the rotation.
+const AHEAD_PREFIX: &str = "ahead-";
 const HELP: &str = "choose a writable directory with enough free space";
 
 /// Flags of `snapshot rotate`.
@@ -49,11 +51,8 @@ pub(super) async fn run(cluster: &Cluster, args: &SnapshotRotateArgs) -> Result<
     let earlier = names.iter().filter(|name| revision_of(name).is_some() && **name != new);
     // The revision of a cluster never decreases. If it was lost and began again without data, these are all that is left.
     let (ahead, rotated): (Vec<_>, Vec<_>) = earlier.partition(|name| revision_of(name) > Some(revision));
-    if !ahead.is_empty() {
-        eprintln!(
-            "warning: some backups have a higher revision than the cluster ({revision}); they are kept, and don't count \
-             for --keep\nhelp: if the cluster has lost its data, restore one; otherwise move them elsewhere"
-        );
+    for name in ahead {
+        take_out_of_rotation(directory, name, revision)?;
     }
 
     let excess = rotated.len().saturating_sub(usize::from(args.keep) - 1);
@@ -63,10 +62,25 @@ pub(super) async fn run(cluster: &Cluster, args: &SnapshotRotateArgs) -> Result<
     }
 
     println!("Backups in {}:", directory.display());
-    for name in ahead.iter().chain(kept) {
+    let names = file_names(directory)?;
+    let ahead = names.iter().filter(|name| name.strip_prefix(AHEAD_PREFIX).and_then(revision_of).is_some());
+    for name in ahead.chain(kept.iter().copied()) {
         println!("  {name}");
     }
     println!("  {new}");
+    Ok(())
+}
+
+/// Renames a backup, because the revision of the cluster may catch up with it.
+fn take_out_of_rotation(directory: &Path, name: &str, revision: i64) -> Result<(), Failure> {
+    let path = directory.join(name);
+    let new_name = format!("{AHEAD_PREFIX}{name}");
+    fs::rename(&path, directory.join(&new_name)).map_err(|error| Failure::file(&path, &error, HELP))?;
+
+    eprintln!(
+        "warning: {name} has a higher revision than the cluster ({revision}); it is now {new_name}, and is never \
+         deleted\nhelp: if the cluster has lost its data, restore it; otherwise delete it"
+    );
     Ok(())
 }
 
