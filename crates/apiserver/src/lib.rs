@@ -1,4 +1,4 @@
-//! Kubernetes API server: stateless, any number of them on one storage cluster.
+//! Kubernetes API server: stateless, any number of them on the same storage.
 //!
 //! [`run`] puts the stages together and serves them; `background/` has the loops that run beside requests. Nothing here
 //! depends on consensus or disks.

@@ -3,6 +3,8 @@
 //! ```text
 //! cli --> dev (certificates, kubeconfig) --+
 //!     \-> apiserver <-- flags, options ----+--> server --> backend
+//!     \-> storage
+//!     \-> ctl, encryption, preflight        administration
 //! ```
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
 

@@ -129,7 +129,8 @@ async fn access_reviews_ask_the_authorizers() {
     cluster.server.stop().await;
 }
 
-/// The feature gate AllowUnsafeMalformedObjectDeletion is off, so the option has no effect and needs no verb.
+/// The feature gate AllowUnsafeMalformedObjectDeletion is off, so for a readable object the option has no effect and
+/// needs no verb.
 #[tokio::test]
 async fn unsafe_deletion_does_not_skip_finalizers() {
     let cluster = Cluster::start(&[]).await;
