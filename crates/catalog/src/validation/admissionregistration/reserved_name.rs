@@ -33,7 +33,7 @@ impl Validation for WithReservedNames {
         self.0.validate_update(object, old, ctx, errors);
     }
 
-    /// Upstream: admissionregistration.WarningsForStaticSuffix
+    /// See upstream: admissionregistration.WarningsForStaticSuffix
     fn warnings(&self, object: &FieldValue<'_>, old: Option<&FieldValue<'_>>) -> Vec<String> {
         let mut warnings = self.0.warnings(object, old);
         if is_reserved(object) {
