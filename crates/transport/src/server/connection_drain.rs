@@ -22,8 +22,8 @@ type Error = Box<dyn std::error::Error + Send + Sync>;
 /// not end together.
 const AGE_SPREAD: u32 = 5;
 
-/// Maximum time that the drain of a new connection waits for its first request.
-const FIRST_MAX: Duration = Duration::from_secs(1);
+/// Time that a new connection gets for its first request in spite of a drain, as in Go's server.
+pub(super) const FIRST_REQUEST_MAX: Duration = Duration::from_secs(5);
 
 /// Drain signals of one connection.
 #[derive(Clone, Debug)]
@@ -64,9 +64,9 @@ impl ConnectionDrain {
     /// Waits until the drain has to start. The first request of a new connection may not have arrived yet: hyper would
     /// close the connection without a response if the drain started earlier.
     async fn due(&self) {
-        self.goaway.cancelled().await;
         // A client without a request by then waits for no response.
-        let _ = timeout(FIRST_MAX, self.begun.cancelled()).await;
+        let _ = timeout(FIRST_REQUEST_MAX, self.begun.cancelled()).await;
+        self.goaway.cancelled().await;
     }
 
     /// Starts the drain with probability `chance`. The client then opens another connection for new requests, and keeps
@@ -232,7 +232,7 @@ mod tests {
         let stop = CancellationToken::new();
         let mut client = connect(&ConnectionDrain::new(&stop), None, None);
         stop.cancel();
-        tokio::task::yield_now().await;
+        sleep(Duration::from_secs(4)).await;
         ask(&mut client).await;
         assert_eq!(client.read(&mut [0; 1]).await.unwrap(), 0);
     }

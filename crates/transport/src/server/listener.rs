@@ -1,5 +1,6 @@
 //! HTTPS listener: accepts connections, performs the TLS handshake, serves them, and drains them on shutdown.
 
+use super::connection_drain::FIRST_REQUEST_MAX;
 use super::tls_records::RecordSizedStream;
 use super::{Handler, ShutdownPhases, plain_http, serve_connection, tcp_keepalive};
 use futures_util::FutureExt;
@@ -11,6 +12,7 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::time::{Instant, sleep, sleep_until};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -103,7 +105,9 @@ pub struct ServeOptions {
 pub async fn serve<H: Handler>(listener: Listener, tls: ServerTls, options: ServeOptions, handler: H) {
     let (connections, phases) = (TaskTracker::new(), options.phases.clone());
     let closed = CancellationToken::new();
-    let open = |(stream, address)| {
+    let mut first_requests_due = Instant::now();
+    let mut open = |(stream, address)| {
+        first_requests_due = Instant::now() + FIRST_REQUEST_MAX;
         let served = connect(options.clone(), handler.clone(), tls.clone(), stream, address);
         connections.spawn(closed.clone().run_until_cancelled_owned(served));
     };
@@ -117,7 +121,7 @@ pub async fn serve<H: Handler>(listener: Listener, tls: ServerTls, options: Serv
             Err(error) => {
                 // Probably out of file descriptors: give connections time to close.
                 tracing::warn!(%error, "accept failed; retrying in 100 ms");
-                tokio::time::sleep(Duration::from_millis(100)).await;
+                sleep(Duration::from_millis(100)).await;
             }
         }
     }
@@ -130,7 +134,9 @@ pub async fn serve<H: Handler>(listener: Listener, tls: ServerTls, options: Serv
     connections.close();
     let close = async {
         phases.close.cancelled().await;
-        tokio::time::sleep(LINGER_MAX).await;
+        // On a busy server, the last connections may still be in their handshakes.
+        sleep_until(first_requests_due).await;
+        sleep(LINGER_MAX).await;
         closed.cancel();
     };
     tokio::select! {
