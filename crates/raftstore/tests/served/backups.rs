@@ -68,13 +68,13 @@ pub(crate) async fn backup_of(url: &str) -> Vec<u8> {
 /// Returns restore options for the member at `index`, with the name and URLs used by these tests.
 pub(crate) fn order(backup: &Path, directory: PathBuf, index: usize, peer_urls: &[String]) -> RestoreOptions {
     let members = options(Path::new(""), index, peer_urls).members;
+    let (backup, name, token) = (backup.to_owned(), index.to_string(), Some("test".to_owned()));
     RestoreOptions {
-        backup: backup.to_owned(),
+        backup,
         directory,
-        name: index.to_string(),
+        name,
         members,
-        // Not that of the backed up cluster: a new member may get one of its ports, and so its ID.
-        token: Some("second".to_owned()),
+        token,
         bump: BUMP,
         mark_compacted: true,
         discard_auth: false,
@@ -247,7 +247,6 @@ async fn options_that_would_confuse_two_clusters_are_rejected() {
     let status = backup::status(&file, &mut |_, _, _| {}).unwrap();
     let urls = status.members.values().next().unwrap().peer_urls.clone();
     let order = order(&file, directory.0.join("member"), 0, &urls);
-    let order = RestoreOptions { token: Some("test".to_owned()), ..order };
     assert!(matches!(restore(&order), Err(BackupError::SameIds { .. })), "old URLs and the old token");
     let unmarked = RestoreOptions { mark_compacted: false, token: None, ..order.clone() };
     assert!(matches!(restore(&unmarked), Err(BackupError::BumpWithoutMark)));
