@@ -74,6 +74,7 @@ fn received(target: &str) -> Received {
         annotations: Arc::new(AuditAnnotations::enabled()),
         audit: None,
         measured: Default::default(),
+        usage: Arc::default(),
         deadline: None,
         stages: Arc::default(),
     }

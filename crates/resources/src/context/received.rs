@@ -1,6 +1,7 @@
 //! A request before authentication.
 
 use super::{AuditAnnotations, AuditContext, MeasuredRequest, Query, RequestInfo, Stages};
+use pintle_flowcontrol::RequestUsage;
 use pintle_transport::{ClientConnection, Incoming, LongTarget};
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -30,6 +31,8 @@ pub struct Received {
     pub audit: Option<Arc<AuditContext>>,
     /// What its metrics need to know.
     pub measured: Arc<MeasuredRequest>,
+    /// Its flow, its CPU time and its waits.
+    pub usage: Arc<RequestUsage>,
     /// When the request times out; `None` for watches and streams.
     pub deadline: Option<Instant>,
     /// Times of its stages.

@@ -66,6 +66,7 @@ pub(crate) fn receive(
         annotations: Arc::new(annotations),
         audit: None,
         measured: Arc::new(MeasuredRequest::new()),
+        usage: Arc::default(),
         deadline: None,
         stages: Arc::default(),
     });
