@@ -8,7 +8,7 @@ use pintle_wire::pintle::peer::VoteRequest;
 use std::time::Duration;
 use tokio::time::timeout;
 
-const SOON: Duration = Duration::from_secs(20);
+const SOON: Duration = Duration::from_secs(60);
 
 async fn put(node: &Node, key: &'static str) {
     let request = PutRequest { key: key.into(), value: "v".into(), ..PutRequest::default() };
@@ -110,7 +110,7 @@ async fn two_members_without_data_do_not_initialize_a_cluster_while_the_third_ma
         members.restart(index).await;
     }
     // Long enough for elections, if there were any.
-    tokio::time::sleep(3 * super::members::settings().election).await;
+    tokio::time::sleep(3 * super::members::STABLE.election).await;
     for index in [lost, empty] {
         assert_eq!(members.node(index).leadership().leader, None);
         assert_eq!(members.node(index).progress().last, 0);

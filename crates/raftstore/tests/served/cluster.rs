@@ -16,7 +16,7 @@ fn wire_put(key: &str) -> PutRequest {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn any_member_accepts_writes_and_all_others_read_them_immediately() {
-    let members = Members::start_stable(3).await;
+    let members = Members::start(3).await;
     for round in 0..30 {
         let (writer, reader) = (round % 3, (round + 1) % 3);
         let key = format!("key-{round}");
@@ -59,6 +59,10 @@ async fn leadership_can_be_transferred() {
     let leader = members.leader().await;
     let next = (leader + 1) % 3;
     let id = members.node(next).identity().member;
+    // A member refuses the leadership while it lacks entries.
+    members.node(leader).put(wire_put("before")).await.unwrap();
+    members.node(next).linearize().await.unwrap();
+
     members.node((leader + 2) % 3).move_leader(id).await.unwrap();
     assert_eq!(members.leader().await, next);
     members.node(leader).put(wire_put("after")).await.unwrap();
@@ -66,7 +70,7 @@ async fn leadership_can_be_transferred() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_return_the_same_hash_for_a_revision() {
-    let members = Members::start_stable(3).await;
+    let members = Members::start(3).await;
     for number in 0..50 {
         members.node(number % 3).put(wire_put(&format!("key-{}", number % 7))).await.unwrap();
     }

@@ -2,7 +2,7 @@
 
 use super::backups::put;
 use super::disk_space::until;
-use super::members::{Members, options};
+use super::members::{self, Members, options};
 use pintle_raftstore::node::{Node, NodeError, Options, StartError};
 use pintle_raftstore::peers::{GrpcTransport, PeerTls};
 use pintle_raftstore::serve::Listener;
@@ -30,7 +30,7 @@ async fn grown(count: usize) -> Members {
     let mut members = Members::start(1).await;
     announce(&members, 0).await;
     for _ in 1..count {
-        let socket = Listener::bind("http://127.0.0.1:0").await.unwrap();
+        let socket = members::socket("http").await;
         add_member(&members, &socket, false).await;
         let index = members.join(socket).await;
         announce(&members, index).await;
@@ -93,7 +93,7 @@ async fn a_wiped_founder_does_not_found_a_second_cluster() {
 async fn a_wiped_founder_is_contacted_before_any_election() {
     const ELECTION: Duration = Duration::from_secs(2);
     let mut members = grown(1).await;
-    let socket = Listener::bind("http://127.0.0.1:0").await.unwrap();
+    let socket = members::socket("http").await;
     members.node(0).add_member(vec![socket.url.clone()], true).await.unwrap();
     let learner = members.join(socket).await;
     announce(&members, learner).await;
@@ -167,7 +167,7 @@ async fn an_unproven_member_does_not_vote_when_its_flags_say_that_it_was_added()
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_wiped_member_does_not_take_its_old_id_from_a_member_that_is_behind() {
     let mut members = grown(3).await;
-    let socket = Listener::bind("http://127.0.0.1:0").await.unwrap();
+    let socket = members::socket("http").await;
     add_member(&members, &socket, true).await;
     members.node(2).linearize().await.unwrap();
     members.stop(2).await;

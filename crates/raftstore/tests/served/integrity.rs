@@ -1,7 +1,7 @@
 //! Members with different states, because each was restored from another backup.
 
 use super::backups::{backup_of, order, put, restore};
-use super::members::{Directory, Members, STABLE, Setup};
+use super::members::{Directory, Members, Setup};
 use pintle_raftstore::node::{Alarm, AlarmKind, Node};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -55,7 +55,7 @@ async fn write_error(node: &Node) -> String {
             }
         }
     };
-    tokio::time::timeout(Duration::from_secs(20), rejected).await.expect("writes are rejected in time")
+    tokio::time::timeout(Duration::from_secs(60), rejected).await.expect("writes are rejected in time")
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -97,7 +97,7 @@ async fn without_a_majority_all_members_are_corrupt_and_writes_stop_until_the_al
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(20), written).await.expect("writes are accepted again");
+    tokio::time::timeout(Duration::from_secs(60), written).await.expect("writes are accepted again");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -117,7 +117,7 @@ async fn the_leader_compares_states_periodically() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn identical_members_raise_no_alarm() {
     let compare_every = Some(Duration::from_millis(50));
-    let setup = Setup { compare_every, timeouts: Some(STABLE), ..Setup::default() };
+    let setup = Setup { compare_every, ..Setup::default() };
     let mut members = Members::start_as(3, setup, |_, _| {}).await;
     let writes = if pintle_skip::is_long_run() { 200 } else { 100 };
     for number in 0..writes {

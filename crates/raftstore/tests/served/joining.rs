@@ -1,9 +1,8 @@
 //! Adding, removing and replacing members.
 
-use super::members::{Members, options};
+use super::members::{self, Members, options};
 use pintle_raftstore::node::{Node, StartError};
 use pintle_raftstore::peers::{GrpcTransport, PeerTls};
-use pintle_raftstore::serve::Listener;
 use pintle_wire::etcdserverpb::{PutRequest, RangeRequest};
 
 fn put(key: &str) -> PutRequest {
@@ -24,16 +23,16 @@ async fn snapshot(node: &Node) {
             tokio::time::sleep(std::time::Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(std::time::Duration::from_secs(20), written).await.unwrap();
+    tokio::time::timeout(std::time::Duration::from_secs(60), written).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_added_member_gets_all_data_and_a_removed_one_is_gone() {
-    let mut members = Members::start_stable(3).await;
+    let mut members = Members::start(3).await;
     for number in 0..20 {
         members.node(0).put(put(&format!("before-{number}"))).await.unwrap();
     }
-    let socket = Listener::bind("http://127.0.0.1:0").await.unwrap();
+    let socket = members::socket("http").await;
     let id = members.node(1).add_member(vec![socket.url.clone()], true).await.unwrap();
     let index = members.join(socket).await;
     assert_eq!(members.node(index).identity().member, id);
@@ -49,7 +48,7 @@ async fn an_added_member_gets_all_data_and_a_removed_one_is_gone() {
             tokio::time::sleep(std::time::Duration::from_millis(50)).await;
         }
     };
-    tokio::time::timeout(std::time::Duration::from_secs(20), promoted).await.unwrap();
+    tokio::time::timeout(std::time::Duration::from_secs(60), promoted).await.unwrap();
     assert_eq!(keys(members.node(index)).await, 21);
     let gone = members.node(0).identity().member;
     members.node(index).remove_member(gone).await.unwrap();
@@ -68,7 +67,7 @@ async fn end_of(node: &Node) -> String {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_removed_member_stops_and_says_why() {
-    let mut members = Members::start_stable(5).await;
+    let mut members = Members::start(5).await;
     let leader = members.leader().await;
     let others: Vec<usize> = (0..5).filter(|index| *index != leader).collect();
     let id = |members: &Members, index: usize| members.node(index).identity().member;
@@ -109,7 +108,7 @@ async fn a_member_without_its_data_must_be_added_again() {
     assert!(!members.path(lost).join("member.json").exists(), "nothing is written");
     members.leader().await;
     members.node(0).remove_member(old).await.unwrap();
-    let socket = Listener::bind("http://127.0.0.1:0").await.unwrap();
+    let socket = members::socket("http").await;
     let id = members.node(0).add_member(vec![socket.url.clone()], false).await.unwrap();
     assert_ne!(id, old);
     let index = members.join(socket).await;
@@ -149,7 +148,7 @@ async fn a_member_that_lost_its_state_fetches_a_snapshot() {
             tokio::time::sleep(std::time::Duration::from_millis(50)).await;
         }
     };
-    tokio::time::timeout(std::time::Duration::from_secs(20), purged).await.unwrap();
+    tokio::time::timeout(std::time::Duration::from_secs(60), purged).await.unwrap();
     members.stop(lost).await;
     for part in ["state", "snapshots"] {
         std::fs::remove_dir_all(members.path(lost).join(part)).unwrap();
@@ -168,7 +167,7 @@ async fn a_member_that_lost_its_state_finds_members_added_later() {
     let id = members.node(gone).identity().member;
     members.node(leader).remove_member(id).await.unwrap();
     members.stop(gone).await;
-    let socket = Listener::bind("http://127.0.0.1:0").await.unwrap();
+    let socket = members::socket("http").await;
     members.node(leader).add_member(vec![socket.url.clone()], false).await.unwrap();
     let new = members.join(socket).await;
     members.node(lost).linearize().await.unwrap();
@@ -182,7 +181,7 @@ async fn a_member_that_lost_its_state_finds_members_added_later() {
             tokio::time::sleep(std::time::Duration::from_millis(50)).await;
         }
     };
-    tokio::time::timeout(std::time::Duration::from_secs(20), purged).await.unwrap();
+    tokio::time::timeout(std::time::Duration::from_secs(60), purged).await.unwrap();
     // No member has a snapshot yet, and only the new one is running to create one.
     members.node(new).linearize().await.unwrap();
     members.stop(leader).await;

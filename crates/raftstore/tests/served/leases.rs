@@ -1,6 +1,6 @@
 //! Leases across elections.
 
-use super::members::{Members, Setup};
+use super::members::{Members, QUICK, Setup};
 use super::versions::{announce, rises};
 use pintle_raftstore::key_index::LeaseRecord;
 use pintle_wire::etcdserverpb::PutRequest;
@@ -9,8 +9,7 @@ use std::time::Duration;
 const LEASE: i64 = 7;
 
 async fn start(lease_checkpoint_interval: Duration) -> Members {
-    let interval = Some(lease_checkpoint_interval);
-    let setup = Setup { lease_checkpoint_interval: interval, ..Setup::default() };
+    let setup = Setup { lease_checkpoint_interval: Some(lease_checkpoint_interval), ..Setup::default() };
     Members::start_as(3, setup, |_, _| {}).await
 }
 
@@ -32,7 +31,9 @@ async fn elect_another_leader(members: &Members) {
 /// Each leader stays for a second. If it gave the lease its whole TTL of four seconds, the lease would never end.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn frequent_elections_do_not_keep_a_lease() {
-    let members = start(Duration::from_millis(100)).await;
+    let lease_checkpoint_interval = Some(Duration::from_millis(100));
+    let setup = Setup { lease_checkpoint_interval, timeouts: Some(QUICK), ..Setup::default() };
+    let members = Members::start_as(3, setup, |_, _| {}).await;
     for index in 0..3 {
         announce(&members, index).await;
     }

@@ -8,6 +8,7 @@ use pintle_raftstore::node::{Node, Options, ResourceLimits};
 use pintle_raftstore::peers::{self, GrpcTransport, PeerTls};
 use pintle_raftstore::raft::RaftTimeouts;
 use pintle_raftstore::serve::{AllowedClients, Listener, ServerTls, serve};
+use pintle_storage::suite::free_ports;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -54,6 +55,7 @@ pub(crate) struct Members {
 #[derive(Default)]
 pub(crate) struct Setup {
     pub(crate) tls: Option<Tls>,
+    /// By default [`STABLE`] for a cluster that starts with several members, and [`QUICK`] otherwise.
     pub(crate) timeouts: Option<RaftTimeouts>,
     pub(crate) compare_every: Option<Duration>,
     pub(crate) lease_checkpoint_interval: Option<Duration>,
@@ -76,9 +78,8 @@ const SINGLE: RaftTimeouts =
 
 /// Timeouts for quick elections. The heartbeat interval is also the timeout of a heartbeat: with a shorter
 /// one, a busy machine spends its time on heartbeats that come too late.
-pub(crate) fn settings() -> RaftTimeouts {
-    RaftTimeouts { heartbeat: Duration::from_millis(100), election: Duration::from_millis(750) }
-}
+pub(crate) const QUICK: RaftTimeouts =
+    RaftTimeouts { heartbeat: Duration::from_millis(100), election: Duration::from_millis(750) };
 
 impl Members {
     /// Starts a new cluster and waits until it has a leader.
@@ -91,13 +92,12 @@ impl Members {
         Members::start_as(count, Setup::default(), ready).await
     }
 
-    /// Like [`start`](Self::start), for tests that fail if a slow leader is replaced.
-    pub(crate) async fn start_stable(count: usize) -> Members {
-        let timeouts = if count == 1 { SINGLE } else { STABLE };
-        Members::start_as(count, Setup { timeouts: Some(timeouts), ..Setup::default() }, |_, _| {}).await
+    /// Starts a member to which no other is added.
+    pub(crate) async fn start_single() -> Members {
+        Members::start_as(1, Setup { timeouts: Some(SINGLE), ..Setup::default() }, |_, _| {}).await
     }
 
-    /// Like [`start_stable`](Self::start_stable), with TLS.
+    /// Like [`start`](Self::start), with TLS.
     pub(crate) async fn start_with_tls(count: usize, tls: Tls) -> Members {
         let setup = Setup { tls: Some(tls), timeouts: Some(STABLE), ..Setup::default() };
         Members::start_as(count, setup, |_, _| {}).await
@@ -106,9 +106,13 @@ impl Members {
     /// Like [`start`](Self::start), with all options.
     pub(crate) async fn start_as(
         count: usize,
-        setup: Setup,
+        mut setup: Setup,
         ready: impl FnOnce(&[String], &Path),
     ) -> Members {
+        if count > 1 {
+            setup.timeouts.get_or_insert(STABLE);
+        }
+
         let scheme = if setup.tls.is_some() { "https" } else { "http" };
         // Bind the sockets first: member IDs depend on the URLs.
         let (peers, clients) = (sockets(count, scheme).await, sockets(count, scheme).await);
@@ -180,7 +184,7 @@ impl Members {
 
     /// Starts a member that was added with the URL of `peer`. Returns its index.
     pub(crate) async fn join(&mut self, peer: Listener) -> usize {
-        let client = Listener::bind("http://127.0.0.1:0").await.unwrap();
+        let client = socket("http").await;
         self.peer_urls.push(peer.url.clone());
         self.client_urls.push(client.url.clone());
         let index = self.running.len();
@@ -266,9 +270,15 @@ async fn taken(url: &str) {
 async fn sockets(count: usize, scheme: &str) -> Vec<Listener> {
     let mut sockets = Vec::new();
     for _ in 0..count {
-        sockets.push(Listener::bind(&format!("{scheme}://127.0.0.1:0")).await.unwrap());
+        sockets.push(socket(scheme).await);
     }
     sockets
+}
+
+/// Binds a port that stays free while its member is stopped, and that no other member of this process gets.
+pub(crate) async fn socket(scheme: &str) -> Listener {
+    let port = free_ports(1).unwrap()[0];
+    Listener::bind(&format!("{scheme}://127.0.0.1:{port}")).await.unwrap()
 }
 
 impl Drop for Running {
@@ -289,7 +299,7 @@ pub(crate) fn options(directory: &Path, index: usize, peer_urls: &[String]) -> O
         members,
         existing: false,
         token: "test".to_owned(),
-        settings: settings(),
+        settings: QUICK,
         limits: pintle_storage::Limits::default(),
         bounds: ResourceLimits { reserve_bytes: 0, log, ..ResourceLimits::default() },
         since_epoch: || Duration::from_secs(1_000_000_000),

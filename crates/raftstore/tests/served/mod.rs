@@ -50,7 +50,7 @@ impl Subject for ClusterClient {
 }
 
 async fn served(count: usize) -> Arc<dyn Subject> {
-    let members = Members::start_stable(count).await;
+    let members = if count == 1 { Members::start_single().await } else { Members::start(count).await };
     let storage = Arc::new(Etcd::new(Options::new(members.client_urls())).unwrap());
     Arc::new(ClusterClient { storage, _members: members })
 }

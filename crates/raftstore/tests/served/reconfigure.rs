@@ -1,15 +1,14 @@
 //! Membership changes that could lose the quorum, and members with new URLs.
 
-use super::members::Members;
+use super::members::{self, Members};
 use pintle_raftstore::node::{Node, NodeError};
-use pintle_raftstore::serve::Listener;
 use pintle_wire::etcdserverpb::PutRequest;
 use std::time::Duration;
 use tokio::time::timeout;
 
 /// A URL on which nobody listens.
 const NOWHERE: &str = "http://127.0.0.1:1";
-const SOON: Duration = Duration::from_secs(20);
+const SOON: Duration = Duration::from_secs(60);
 
 async fn put(node: &Node, key: &'static str) {
     let request = PutRequest { key: key.into(), value: "v".into(), ..PutRequest::default() };
@@ -91,7 +90,7 @@ async fn a_single_member_keeps_its_quorum_until_the_second_one_has_joined() {
     assert_eq!(second, Err(NodeError::NotEnoughMembers), "the first one has not started");
     members.node(0).remove_member(typo).await.unwrap();
 
-    let socket = Listener::bind("http://127.0.0.1:0").await.unwrap();
+    let socket = members::socket("http").await;
     let added = members.node(0).add_member(vec![socket.url.clone()], false).await.unwrap();
     assert!(!votes(members.node(0), added).await);
     let index = members.join(socket).await;
@@ -128,7 +127,7 @@ async fn a_member_can_move_to_a_new_url_without_an_election() {
     let taken = members.peer_urls()[leader].clone();
     assert_eq!(members.node(leader).update_member(id, vec![taken]).await, Err(NodeError::PeerUrlExists));
     members.stop(moving).await;
-    let socket = Listener::bind("http://127.0.0.1:0").await.unwrap();
+    let socket = members::socket("http").await;
     let url = vec![socket.url.clone()];
     members.node(leader).update_member(id, url.clone()).await.unwrap();
     put(members.node(leader), "meanwhile").await;

@@ -38,7 +38,7 @@ async fn is_over(node: &Node, id: i64, ttl: i64) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_nested_transaction_is_rejected_or_applied_by_every_member() {
-    let members = Members::start_stable(3).await;
+    let members = Members::start(3).await;
     let (mut accepted, mut rejected) = (0, 0);
     for levels in 40..60 {
         let key = format!("nested-{levels}");
@@ -143,7 +143,7 @@ async fn reads_during_deletion(node: &Node, keys: usize) -> usize {
 async fn a_long_deletion_is_atomic_and_does_not_block_others() {
     // More than the store reads or scans in one step: at most 8192.
     let keys: usize = if pintle_skip::is_long_run() { 60_000 } else { 10_000 };
-    let members = Members::start_stable(3).await;
+    let members = Members::start(3).await;
     let node = members.node(members.leader().await);
 
     // On a busy machine, a deletion can end before the first read without having blocked it.

@@ -43,7 +43,7 @@ async fn a_backup_writes_nothing_to_the_members_disk() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_former_leader_starts_with_a_newer_snapshot_and_a_longer_log() {
     // The leader accepts entries only for one election timeout after the others have stopped.
-    let mut members = Members::start_stable(3).await;
+    let mut members = Members::start(3).await;
     let former = members.leader().await;
     members.node(former).put(put("before", "1")).await.unwrap();
     let others: Vec<usize> = (0..3).filter(|index| *index != former).collect();

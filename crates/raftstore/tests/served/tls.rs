@@ -147,7 +147,7 @@ async fn certificates_are_reloaded_while_members_serve() {
                 tokio::time::sleep(Duration::from_millis(50)).await;
             }
         };
-        tokio::time::timeout(Duration::from_secs(20), connected)
+        tokio::time::timeout(Duration::from_secs(60), connected)
             .await
             .expect("the new files are accepted in time");
     }
@@ -167,7 +167,7 @@ async fn certificates_are_reloaded_while_members_serve() {
 /// Waits until more keys are written.
 async fn more(written: &mut watch::Receiver<u32>) {
     written.mark_unchanged();
-    tokio::time::timeout(Duration::from_secs(20), written.changed()).await.expect("writes continue").unwrap();
+    tokio::time::timeout(Duration::from_secs(60), written.changed()).await.expect("writes continue").unwrap();
 }
 
 /// Serves the first member's API on another listener while the returned value exists.

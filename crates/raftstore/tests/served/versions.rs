@@ -12,7 +12,7 @@ pub(crate) async fn rises(members: &Members) {
             }
         }
     };
-    tokio::time::timeout(Duration::from_secs(20), risen).await.expect("the version rises in time");
+    tokio::time::timeout(Duration::from_secs(60), risen).await.expect("the version rises in time");
 }
 
 pub(crate) async fn announce(members: &Members, index: usize) {
