@@ -75,10 +75,14 @@ impl Scan {
         let range = KeyRange::between(part.start.clone(), part.end.clone());
         let response = storage.range(RangeRequest::new(range).limit(PAGE_SIZE)).await?;
 
-        match response.kvs.last() {
-            Some(last) if response.more => part.start = successor(&last.key),
-            _ => drop(self.parts.pop_front()),
+        if response.more
+            && let Some(last) = response.kvs.last()
+        {
+            part.start = successor(&last.key);
+        } else {
+            self.parts.pop_front();
         }
+
         let remaining = response.count.saturating_sub(response.kvs.len() as u64);
         Ok(Some(Page { storage, kvs: response.kvs, remaining }))
     }

@@ -31,10 +31,8 @@ pub fn test_server(
         tasks,
         halt,
     );
-    let (authorization, services) = (
-        Arc::new(Authorization::default()),
-        pintle_resources::ClusterServices::new(&cache, false, &config.egress),
-    );
+    let authorization = Arc::new(Authorization::default());
+    let services = pintle_resources::ClusterServices::new(&cache, false, &config.egress);
     Arc::new(Server::new(ServerParts {
         admission: pintle_admission::Admission::new(
             &config.admission,

@@ -182,10 +182,8 @@ async fn start_and_serve(
         tls.clone(),
         service_accounts,
     )?;
-    let (authorization, services) = (
-        Arc::new(authorizers.authorization),
-        ClusterServices::new(&cache, config.route_to_endpoints, &config.egress),
-    );
+    let authorization = Arc::new(authorizers.authorization);
+    let services = ClusterServices::new(&cache, config.route_to_endpoints, &config.egress);
     services.set_loopback(address, authenticators.loopback_token);
     let server = Arc::new(Server::new(ServerParts {
         admission: Admission::new(
