@@ -1,6 +1,5 @@
 //! Calls to one scripted member: timeouts, lost connections, and retries.
 
-use std::net::TcpListener;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::SeqCst;
@@ -10,7 +9,7 @@ use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::{Compare, Error, KeyRange, Limits, Op, RangeRequest, Reason, Revision, Storage, Txn};
 use tonic::Status;
 
-use super::fake::{Fake, until};
+use super::fake::{Fake, SHORT_TIMEOUT, free_address, until};
 use super::watches::{events, everything, open, revisions};
 
 fn write() -> Txn {
@@ -23,10 +22,8 @@ fn read() -> RangeRequest {
 
 #[tokio::test]
 async fn unreachable_member_is_named_in_error() {
-    let free = TcpListener::bind("127.0.0.1:0").expect("a port is free");
-    let endpoint = format!("http://{}", free.local_addr().expect("it is bound"));
-    drop(free);
-    let options = Options { call_timeout: Duration::from_millis(500), ..Options::new([endpoint.as_str()]) };
+    let endpoint = format!("http://{}", free_address());
+    let options = Options { call_timeout: SHORT_TIMEOUT, ..Options::new([endpoint.as_str()]) };
     let client = Etcd::new(options).expect("the options are valid");
     let error = client.txn(write()).await.expect_err("no member is running");
     assert!(
@@ -188,7 +185,7 @@ async fn write_response_without_header_is_unknown() {
 async fn client_reconnects_to_restarted_member() {
     let fake = Fake::start();
     let address = fake.address();
-    let options = Options { call_timeout: Duration::from_millis(500), ..fake.options() };
+    let options = Options { call_timeout: SHORT_TIMEOUT, ..fake.options() };
     let client = Etcd::new(options).expect("the options are valid");
     assert_eq!(client.revision().await, Ok(Revision::new(7)));
     drop(fake);

@@ -9,7 +9,7 @@ use pintle_storage::{Error, KeyRange, Op, RangeRequest, Reason, Revision, Storag
 use pintle_wire::etcdserverpb::TxnResponse;
 use tonic::Status;
 
-use super::fake::{Fake, header, two, until};
+use super::fake::{Fake, SHORT_TIMEOUT, header, two, until};
 
 fn write() -> Txn {
     Txn::new().then(Op::put("/a", "1"))
@@ -79,8 +79,7 @@ async fn rejected_request_is_not_retried() {
 
 #[tokio::test]
 async fn read_is_retried_before_timeout_of_silent_member() {
-    let (one, other, client) =
-        two(|options| Options { call_timeout: Duration::from_millis(400), ..options }).await;
+    let (one, other, client) = two(|options| Options { call_timeout: SHORT_TIMEOUT, ..options }).await;
     one.on_range(|_| None);
     assert_eq!(client.revision().await, Ok(Revision::new(7)));
     assert_eq!(other.ranges(), 1);

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use pintle_storage::etcd::{Etcd, Options};
+use pintle_storage::suite::free_ports;
 use pintle_wire::etcdserverpb as wire;
 use pintle_wire::etcdserverpb::kv_server::{Kv, KvServer};
 use pintle_wire::etcdserverpb::lease_server::{Lease, LeaseServer};
@@ -18,6 +19,9 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::{ReceiverStream, TcpListenerStream};
 use tonic::transport::Server;
 use tonic::{Request, Response, Status, Streaming};
+
+/// Timeout for calls that a test lets expire. On a busy machine, it still lets them reach the member first.
+pub(crate) const SHORT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Response to a call; `None` never responds.
 pub(crate) type ScriptedResponse<A> = Option<Result<A, Status>>;
@@ -88,12 +92,12 @@ impl<Q, A> Call<Q, A> {
 
 impl Fake {
     pub(crate) fn start() -> Fake {
-        Fake::start_with(SocketAddr::from(([127, 0, 0, 1], 0)), None)
+        Fake::start_with(free_address(), None)
     }
 
     /// Starts a member that closes connections of this age gracefully.
     pub(crate) fn start_retiring(age: Duration) -> Fake {
-        Fake::start_with(SocketAddr::from(([127, 0, 0, 1], 0)), Some(age))
+        Fake::start_with(free_address(), Some(age))
     }
 
     /// Starts a member at the address of a previous one, which may still be shutting down.
@@ -181,6 +185,12 @@ pub(crate) async fn two(options: impl FnOnce(Options) -> Options) -> (Fake, Fake
     let client = Etcd::new(options).expect("the options are valid");
     until(|| client.connected() == 2).await;
     (one, other, client)
+}
+
+/// Address that no other socket takes while its member is down.
+pub(crate) fn free_address() -> SocketAddr {
+    let ports = free_ports(1).expect("a port is free");
+    SocketAddr::from(([127, 0, 0, 1], ports[0]))
 }
 
 /// Waits until the condition is true.

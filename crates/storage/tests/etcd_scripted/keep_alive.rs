@@ -6,7 +6,7 @@ use pintle_storage::{Error, Lease, LeaseId, Reason, Storage};
 use pintle_wire::etcdserverpb as wire;
 use tonic::Status;
 
-use super::fake::{Fake, two};
+use super::fake::{Fake, SHORT_TIMEOUT, two};
 
 fn id(number: i64) -> LeaseId {
     LeaseId::new(number).expect("it is not zero")
@@ -114,8 +114,7 @@ async fn keep_alive_waits_for_an_election() {
 #[tokio::test]
 async fn silent_keep_alive_stream_is_closed_after_timeout() {
     let mut fake = Fake::start();
-    let options =
-        pintle_storage::etcd::Options { call_timeout: Duration::from_millis(200), ..fake.options() };
+    let options = pintle_storage::etcd::Options { call_timeout: SHORT_TIMEOUT, ..fake.options() };
     let client = pintle_storage::etcd::Etcd::new(options).expect("the options are valid");
     let play = async {
         let mut call = fake.keep_alives.next().await;

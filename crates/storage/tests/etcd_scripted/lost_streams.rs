@@ -4,10 +4,9 @@ use futures_util::StreamExt;
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::{Error, Reason, Revision, Storage};
 use pintle_wire::etcdserverpb as wire;
-use std::time::Duration;
 use tonic::Status;
 
-use super::fake::{Fake, header, until};
+use super::fake::{Fake, SHORT_TIMEOUT, header, until};
 use super::watches::{create, events, everything, open, revisions};
 
 #[tokio::test]
@@ -53,7 +52,7 @@ async fn dropping_the_client_ends_its_watches() {
 #[tokio::test]
 async fn watch_request_is_cancelled_after_timeout() {
     let mut fake = Fake::start();
-    let options = Options { call_timeout: Duration::from_millis(200), ..fake.options() };
+    let options = Options { call_timeout: SHORT_TIMEOUT, ..fake.options() };
     let client = Etcd::new(options).expect("the options are valid");
     until(|| client.connected() == 1).await;
     let result = client.watch(everything()).await;
