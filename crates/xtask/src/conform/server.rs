@@ -6,15 +6,19 @@ use crate::failure::Failure;
 use crate::program;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Read, Write};
-use std::net::TcpListener;
+use std::net::{Ipv4Addr, TcpListener};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 /// Timeout of the start.
-const READY_MAX: Duration = Duration::from_secs(60);
+const READY_MAX: Duration = Duration::from_secs(180);
+/// Ports below those that the system gives to other sockets, and above the fixed port of webhooks.
+const PORTS: Range<u16> = 20_000..32_000;
 /// Log line of a ready server.
 const READY_WORDS: &str = "serving address=";
 
@@ -78,10 +82,20 @@ impl Drop for Server {
     }
 }
 
-/// Finds a free port. If another program takes it before the server does, the start fails.
+/// Finds a port on which nothing listens, and which this process has not returned before.
 pub(super) fn free_port() -> Result<u16, Failure> {
-    let taken = TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr());
-    Ok(taken.map_err(|error| Failure::Found(format!("no free port: {error}")))?.port())
+    static TRIED: AtomicUsize = AtomicUsize::new(0);
+    // Processes that run at the same time start at different ports.
+    let first = std::process::id() as usize * 64;
+
+    for _ in PORTS {
+        let offset = (first + TRIED.fetch_add(1, Ordering::Relaxed)) % PORTS.len();
+        let port = PORTS.start + offset as u16;
+        if TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok() {
+            return Ok(port);
+        }
+    }
+    Err(Failure::Found(format!("no port between {} and {} is free", PORTS.start, PORTS.end)))
 }
 
 /// Copies the log line by line until the server ends, and signals the ready line.
