@@ -4,14 +4,12 @@
 use crate::binary;
 use crate::directory::Directory;
 use crate::http::{Connection, Protocol, Reply, request};
+use crate::log;
 use crate::program;
 use crate::tls::{Tls, dial};
-use std::fs::File;
-use std::io::{BufRead, BufReader, Write};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStderr, Stdio};
-use std::sync::mpsc::{SyncSender, sync_channel};
+use std::process::{Child, Stdio};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -19,6 +17,8 @@ use tokio::time::{Instant, sleep};
 const TIMEOUT: Duration = Duration::from_secs(180);
 /// Shortest interval between two polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Interval between two reads of the log during the start. Some tests need a request before the server is ready.
+const LOG_POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Administrator's token as the value of an Authorization header, and the token file that defines it.
 pub const TOKEN: &str = "Bearer a-token-for-tests";
 const TOKENS: &str = "a-token-for-tests,admin,1,system:masters\n";
@@ -54,16 +54,26 @@ impl Apiserver {
         let directory = Directory::new();
         let mut command = command(program, &directory, flags);
         command.envs(env.iter().copied());
-        let mut child =
-            command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
-        let log = File::create(directory.path().join("log")).unwrap();
-        let stderr = child.stderr.take().unwrap();
-        let (sender, receiver) = sync_channel(1);
-        // Ends when the server closes its standard error.
-        std::thread::spawn(move || copy_log(stderr, log, &sender));
+        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log::open(&directory.path().join("log")));
+
+        let child = command.spawn().unwrap();
         let mut server = Apiserver { child, directory, address: ([127, 0, 0, 1], 0).into() };
-        server.address = receiver.recv_timeout(TIMEOUT).expect("the server listens in time");
+        server.address = server.wait_for_address();
         server
+    }
+
+    fn wait_for_address(&mut self) -> SocketAddr {
+        let begun = Instant::now();
+        loop {
+            let exit_status = self.child.try_wait().unwrap();
+            if let Some(address) = self.log().lines().find_map(listen_address) {
+                return address;
+            }
+
+            assert_eq!(exit_status, None, "the server has exited before it listened");
+            assert!(begun.elapsed() < TIMEOUT, "the server did not listen in time");
+            std::thread::sleep(LOG_POLL_INTERVAL);
+        }
     }
 
     /// Runs a server that is expected to exit by itself.
@@ -168,7 +178,7 @@ impl Apiserver {
 
     /// Log written so far.
     pub fn log(&self) -> String {
-        std::fs::read_to_string(self.directory.path().join("log")).unwrap()
+        log::read(&self.directory.path().join("log"))
     }
 }
 
@@ -198,14 +208,9 @@ fn command(program: &Path, directory: &Directory, flags: &[&str]) -> std::proces
     command
 }
 
-/// Copies the server's log to a file, and sends the listen address when it is logged.
-fn copy_log(stderr: ChildStderr, mut log: File, sender: &SyncSender<SocketAddr>) {
-    for line in BufReader::new(stderr).lines() {
-        let Ok(line) = line else { return };
-        let _ = writeln!(log, "{line}");
-        if let Some((_, address)) = LISTENING.iter().find_map(|message| line.split_once(message)) {
-            let address = address.split('"').next().unwrap_or_default();
-            let _ = sender.try_send(address.trim().parse().unwrap());
-        }
-    }
+/// The listen address, if this line of the log reports it.
+fn listen_address(line: &str) -> Option<SocketAddr> {
+    let (_, rest) = LISTENING.iter().find_map(|message| line.split_once(message))?;
+    let address = rest.split('"').next()?;
+    Some(address.trim().parse().unwrap())
 }

@@ -19,7 +19,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// Time limit for a run of kubeadm, and for the start of a component.
-const TIMEOUT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(300);
 /// Interval between two polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -272,6 +272,8 @@ impl ControlPlane {
         }
         command.args(["--bind-address=127.0.0.1", &format!("--secure-port={}", free_address().port())]);
         command.arg("--leader-elect=true");
+        // The program exits if a busy machine delays a renewal beyond the deadline.
+        command.args(["--leader-elect-lease-duration=10m", "--leader-elect-renew-deadline=9m"]);
         command
     }
 

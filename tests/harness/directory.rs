@@ -13,9 +13,18 @@ pub struct Directory {
 impl Directory {
     /// Creates an empty directory.
     pub fn new() -> Directory {
+        Directory::below(&std::env::temp_dir())
+    }
+
+    /// Like `new`, in cargo's target directory. For files of gigabytes, since `$TMPDIR` may be in memory.
+    pub fn on_disk() -> Directory {
+        Directory::below(&binary::target().join("tmp"))
+    }
+
+    fn below(parent: &Path) -> Directory {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         let count = COUNT.fetch_add(1, Ordering::Relaxed);
-        let path = std::env::temp_dir().join(format!("pintle-tests-{}-{count}", std::process::id()));
+        let path = parent.join(format!("pintle-tests-{}-{count}", std::process::id()));
         let _ = std::fs::remove_dir_all(&path);
         std::fs::create_dir_all(&path).unwrap();
         Directory { path }
@@ -60,7 +69,10 @@ pub fn files_contain(path: &Path, text: &str) -> bool {
     let mut grep = std::process::Command::new("grep");
     grep.args(["-rqF", text]).arg(path).env("LC_ALL", "C");
 
-    let code = grep.status().unwrap().code();
-    assert!(matches!(code, Some(0 | 1)), "grep failed: {code:?}");
-    code == Some(0)
+    let output = grep.output().unwrap();
+    let errors = String::from_utf8_lossy(&output.stderr);
+    // A running server may delete a file that grep has listed.
+    let is_complete = errors.lines().all(|line| line.ends_with("No such file or directory"));
+    assert!(path.exists() && output.status.code().is_some() && is_complete, "grep failed: {output:?}");
+    output.status.success()
 }

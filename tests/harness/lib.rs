@@ -34,6 +34,7 @@ mod etcd;
 mod http;
 mod kubeadm_node;
 mod kubectl;
+mod log;
 pub mod member;
 pub mod program;
 mod released;

@@ -2,11 +2,12 @@
 
 use crate::binary::pintle;
 use crate::directory::Directory;
+use crate::log;
 use crate::program::{self, Ended};
 use crate::turn::wait_for_turn;
 use pintle_storage::etcd::{Etcd, Options};
 use pintle_storage::suite::free_ports;
-use std::fs::File;
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -14,6 +15,8 @@ use tokio::time::{Instant, sleep};
 
 /// Time limit for one command.
 const COMMAND_MAX: Duration = Duration::from_secs(120);
+/// Timeout of clients for a connection and for a request. Their defaults are too short for a busy machine.
+const CLIENT_TIMEOUT: Duration = Duration::from_secs(45);
 /// Time limit for a cluster to become healthy.
 const HEALTHY_MAX: Duration = Duration::from_secs(120);
 
@@ -111,7 +114,9 @@ impl Plan {
 
     /// Client with all members as endpoints.
     pub fn storage(&self) -> Etcd {
-        Etcd::new(Options::new(self.clients.clone())).unwrap()
+        let defaults = Options::new(self.clients.clone());
+        Etcd::new(Options { connect_timeout: CLIENT_TIMEOUT, call_timeout: CLIENT_TIMEOUT, ..defaults })
+            .unwrap()
     }
 }
 
@@ -126,8 +131,15 @@ pub async fn one(directory: &Directory) -> (Plan, Member) {
 /// Runs `pintle ctl` with these arguments.
 pub async fn ctl(words: &[&str]) -> Ended {
     let mut command = tokio::process::Command::new(pintle());
-    command.arg("ctl").args(words);
+    command.arg("ctl").args(timeout_flags(words)).args(words);
     program::run(command, "", COMMAND_MAX).await
+}
+
+/// Long timeouts for `pintle ctl` or etcdctl, except for those that these arguments set.
+pub fn timeout_flags(words: &[impl AsRef<OsStr>]) -> Vec<String> {
+    let is_set = |flag: &str| words.iter().any(|word| word.as_ref().to_string_lossy().starts_with(flag));
+    let missing = ["--dial-timeout", "--command-timeout"].into_iter().filter(|flag| !is_set(flag));
+    missing.map(|flag| format!("{flag}={}s", CLIENT_TIMEOUT.as_secs())).collect()
 }
 
 /// Asserts success, and returns standard output.
@@ -147,14 +159,14 @@ pub fn fails(ended: &Ended, part: &str) {
 impl Member {
     /// Starts a member with this command, and appends its log to a file.
     pub fn spawn(mut command: Command, log: PathBuf) -> Member {
-        let stderr = File::options().create(true).append(true).open(&log).unwrap();
+        let stderr = log::open(&log);
         let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(stderr).spawn().unwrap();
         Member { child, log }
     }
 
     /// Log written so far.
     pub fn log(&self) -> String {
-        std::fs::read_to_string(&self.log).unwrap()
+        log::read(&self.log)
     }
 
     /// Whether the process has exited.

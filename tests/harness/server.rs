@@ -2,7 +2,7 @@
 
 use crate::binary;
 use crate::directory::Directory;
-use std::fs::File;
+use crate::log;
 use std::io::{BufRead, BufReader, Read};
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -55,7 +55,7 @@ impl Server {
 
     fn start_by(mut command: Command, directory: Arc<Directory>, flags: &[&str]) -> Server {
         command.args(["dev", "--port=0", "--data-dir"]).arg(directory.path()).args(flags);
-        let log = File::options().create(true).append(true).open(directory.path().join("log")).unwrap();
+        let log = log::open(&directory.path().join("log"));
         let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(log).spawn().unwrap();
         let stdout = child.stdout.take().unwrap();
         let (sender, receiver) = sync_channel(1);
@@ -103,7 +103,7 @@ impl Server {
 
     /// Log written so far.
     pub fn log(&self) -> String {
-        std::fs::read_to_string(self.directory.path().join("log")).unwrap()
+        log::read(&self.directory.path().join("log"))
     }
 
     /// Sends SIGTERM and waits for a successful exit. Open connections must not delay it for ever.

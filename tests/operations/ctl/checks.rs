@@ -64,7 +64,7 @@ fn all_in(directory: &Path) -> Vec<PathBuf> {
 /// The copy contains every Secret: other users can't read it, and it does not outlive the command.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn check_removes_its_private_copy_of_the_state_on_a_signal() {
-    let directory = Directory::new();
+    let directory = Directory::on_disk();
     let (_, member) = one(&directory).await;
     member.stop().await;
     let (path, scratch) = (directory.path().join("first"), directory.path().join("scratch"));

@@ -2,7 +2,7 @@
 //! that of `pintle ctl`.
 
 use super::backups::{everything, put, restored};
-use super::member::{Plan, good, one};
+use super::member::{Plan, good, one, timeout_flags};
 use pintle_storage::Storage;
 use pintle_tests::Directory;
 use pintle_tests::program::{self, Ended};
@@ -13,13 +13,14 @@ use tokio::process::Command;
 /// Command of etcdctl for a cluster.
 pub(crate) fn command(plan: &Plan, words: &[&str]) -> Command {
     let mut command = Command::new(program());
-    command.env("ETCDCTL_API", "3").args(["--endpoints", &plan.clients.join(",")]).args(words);
+    command.env("ETCDCTL_API", "3").args(["--endpoints", &plan.clients.join(",")]);
+    command.args(timeout_flags(words)).args(words);
     command
 }
 
 /// Runs such a command.
 pub(crate) async fn run(plan: &Plan, words: &[&str]) -> Ended {
-    program::run(command(plan, words), "", Duration::from_secs(60)).await
+    program::run(command(plan, words), "", Duration::from_secs(120)).await
 }
 
 fn program() -> OsString {

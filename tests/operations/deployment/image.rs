@@ -80,7 +80,7 @@ async fn program_runs_with_the_files_of_the_image_only() {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(60), serves).await.unwrap();
+    tokio::time::timeout(Duration::from_secs(180), serves).await.unwrap();
     server.stop().await;
 }
 

@@ -5,6 +5,7 @@ use super::{deploy, run, succeeds};
 use pintle_storage::suite::free_ports;
 use pintle_tests::member::Member;
 use pintle_tests::{Connection, Directory, Protocol, pintle, request, wait_for_turn};
+use regex::{Captures, Regex};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -69,9 +70,16 @@ impl Machine {
     /// Replaces the usual ports.
     pub(crate) fn with_ports(&self, text: &str) -> String {
         let Ports { client, peer, metrics, api } = self.ports;
-        let text = text.replace(":2379", &format!(":{client}")).replace(":2380", &format!(":{peer}"));
-        text.replace(":2381", &format!(":{metrics}"))
-            .replace("secure-port=6443", &format!("secure-port={api}"))
+        let free_port = |usual: &Captures<'_>| match &usual[0] {
+            ":2379" => format!(":{client}"),
+            ":2380" => format!(":{peer}"),
+            ":2381" => format!(":{metrics}"),
+            _ => format!("secure-port={api}"),
+        };
+
+        // In one pass, because a free port may begin with the digits of a usual one.
+        let usual_ports = Regex::new(":2379|:2380|:2381|secure-port=6443").unwrap();
+        usual_ports.replace_all(text, free_port).into_owned()
     }
 
     /// A link to the program with this name, without the environment of the test.

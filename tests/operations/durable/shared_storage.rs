@@ -1,13 +1,19 @@
 //! Two API servers on one storage: each serves the other's writes, and neither needs the other.
 
 use super::{CONFIG_MAPS, config_map, resource_version};
-use pintle_tests::{Apiserver, Directory, Etcd};
+use http_body_util::BodyExt;
+use hyper::body::Incoming;
+use pintle_meta::Object;
+use pintle_meta::value::parse;
+use pintle_tests::{Apiserver, Directory, Etcd, Protocol, TOKEN, request, wait_for_turn};
 
 #[tokio::test]
 async fn two_api_servers_share_etcd() {
     if !Etcd::is_here() {
         return;
     }
+    wait_for_turn();
+
     let etcd = Etcd::start();
     let servers = format!("--etcd-servers={}", etcd.url());
     share(&servers).await;
@@ -16,6 +22,8 @@ async fn two_api_servers_share_etcd() {
 /// The same on the embedded storage of a third API server.
 #[tokio::test]
 async fn two_api_servers_share_embedded_storage() {
+    wait_for_turn();
+
     let directory = Directory::new();
     let owner = Apiserver::start(&[&format!("--embedded-storage={}", directory.path().display())]);
     share(&format!("--etcd-servers=unix://{}", directory.path().join("etcd.sock").display())).await;
@@ -33,26 +41,19 @@ async fn share(servers: &str) {
     assert_eq!((read.status, resource_version(read.text())), (200, written), "{}", read.text());
     let list = other.get(CONFIG_MAPS).await;
     assert!(list.text().contains(r#""name":"first""#) && resource_version(list.text()) >= written);
-    // A watch on the other server starts from that version. It ends with its timeout.
-    let watching = async {
-        let path = format!("{CONFIG_MAPS}?watch=true&timeoutSeconds=3&resourceVersion={written}");
-        other.get(&path).await
-    };
-    let writing = async { one.post(CONFIG_MAPS, config_map("second")).await };
-    let (watched, second) = tokio::join!(watching, writing);
+    // A watch on the other server starts from that version.
+    let mut watcher = other.connect(Protocol::H2).await;
+    let path = format!("{CONFIG_MAPS}?watch=true&timeoutSeconds=180&resourceVersion={written}");
+    let watch = watcher.open(request("GET", &path, &[("authorization", TOKEN)], "")).await.unwrap();
+    let second = one.post(CONFIG_MAPS, config_map("second")).await;
     assert_eq!(second.status, 201, "{}", second.text());
-    let events: Vec<&str> = watched.text().lines().collect();
-    assert_eq!(events.len(), 1, "{events:#?}");
-    assert!(
-        events[0].contains(r#""type":"ADDED""#) && events[0].contains(r#""name":"second""#),
-        "{events:#?}"
-    );
     // Both servers create the same name at the same time: one of the requests conflicts.
     let (mine, yours) =
         tokio::join!(one.post(CONFIG_MAPS, config_map("race")), other.post(CONFIG_MAPS, config_map("race")));
     let mut outcomes = [mine.status, yours.status];
     outcomes.sort_unstable();
     assert_eq!(outcomes, [201, 409]);
+    assert_eq!(first_events(watch.into_body(), 2).await, ["ADDED second", "ADDED race"]);
     one.kill();
     assert_eq!(other.post(CONFIG_MAPS, config_map("third")).await.status, 201);
     let list = other.get(CONFIG_MAPS).await;
@@ -62,4 +63,16 @@ async fn share(servers: &str) {
             .all(|name| list.text().contains(&format!(r#""name":"{name}""#)))
     );
     other.stop().await;
+}
+
+/// Waits for `count` events of a watch, and returns their types and the names of their objects.
+async fn first_events(mut watch: Incoming, count: usize) -> Vec<String> {
+    let mut text = String::new();
+    while text.matches('\n').count() < count {
+        let frame = watch.frame().await.expect("the watch is still open").unwrap();
+        text.push_str(std::str::from_utf8(frame.data_ref().unwrap()).unwrap());
+    }
+
+    let events = text.lines().take(count).map(|line| parse(line.as_bytes()).unwrap());
+    events.map(|event| format!("{} {}", event.text_at(&["type"]), event["object"].name())).collect()
 }

@@ -1,6 +1,7 @@
 //! Two clusters of one member each, without data: one of etcd, one of pintle.
 
 use pintle_storage::suite::free_ports;
+use pintle_tests::member::timeout_flags;
 use pintle_tests::program::{self, Ended};
 use pintle_tests::{Directory, pintle};
 use std::ffi::{OsStr, OsString};
@@ -11,9 +12,9 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// Time limit for a member to become healthy.
-const HEALTHY_MAX: Duration = Duration::from_secs(60);
+const HEALTHY_MAX: Duration = Duration::from_secs(120);
 /// Time limit for one command.
-const COMMAND_MAX: Duration = Duration::from_secs(60);
+const COMMAND_MAX: Duration = Duration::from_secs(120);
 
 /// Running member, and etcdctl for it; killed on drop.
 pub(crate) struct Side {
@@ -88,7 +89,8 @@ impl Side {
     /// etcdctl command for an endpoint of this member.
     pub(crate) fn command_at(&self, endpoint: &str, words: &[impl AsRef<OsStr>]) -> tokio::process::Command {
         let mut command = tokio::process::Command::new(etcdctl());
-        command.env("ETCDCTL_API", "3").args(["--endpoints", endpoint]).args(&self.flags).args(words);
+        command.env("ETCDCTL_API", "3").args(["--endpoints", endpoint]).args(&self.flags);
+        command.args(timeout_flags(words)).args(words);
         command
     }
 
