@@ -139,8 +139,11 @@ async fn deleted_object_has_the_resource_version_of_its_deletion() {
         let gone = delete(&mut connection, &format!("{path}/a"), "").await;
         let gone = parse(&gone.body).unwrap();
         assert!(version(&gone) > version(&created), "{gone:?}");
-        let list = connection.get(path, &[]).await;
-        assert_eq!(parse(&list.body).unwrap().resource_version(), gone.resource_version());
+
+        // Not the latest list, because the server also writes by itself, for example its Lease.
+        let list_at = |version: u64| format!("{path}?resourceVersion={version}&resourceVersionMatch=Exact");
+        assert!(names(&mut connection, &list_at(version(&gone) - 1)).await.contains(&"a".to_owned()));
+        assert!(!names(&mut connection, &list_at(version(&gone))).await.contains(&"a".to_owned()));
     }
     server.stop().await;
 }

@@ -3,7 +3,7 @@
 
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
-use pintle_tests::{Apiserver, Connection, Directory, Protocol, TOKEN, request};
+use pintle_tests::{Apiserver, Connection, Directory, Protocol, TOKEN, request, wait_for_turn};
 use std::collections::BTreeSet;
 
 const SERVICES: &str = "/api/v1/namespaces/default/services";
@@ -21,6 +21,8 @@ struct Cluster {
 
 impl Cluster {
     async fn start() -> Cluster {
+        wait_for_turn();
+
         let directory = Directory::new();
         let flags = [&format!("--embedded-storage={}", directory.path().display()), PORT_RANGE];
         let storage = Apiserver::start(&flags);

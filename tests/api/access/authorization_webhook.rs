@@ -79,12 +79,14 @@ async fn failure_policy_decides_when_the_webhook_fails() {
     let tokens = flag("token-auth-file", &directory.write("tokens.csv", TOKENS));
     let failing = WebhookServer::start(Planned::Never).await;
     let allowing = WebhookServer::start(review("v1", r#""allowed":true"#)).await;
-    let closed = WebhookServer::start(Planned::Never).await.kubeconfig(directory.path(), "closed");
     let files =
         [failing.kubeconfig(directory.path(), "failing"), allowing.kubeconfig(directory.path(), "allowing")];
-    let entry = |name: &str, file: &Path, policy: &str| {
+    // Nothing listens on port 1.
+    let closed = std::fs::read_to_string(&files[0]).unwrap();
+    let closed = directory.write("closed", &closed.replace(&failing.address().to_string(), "127.0.0.1:1"));
+    let entry = |name: &str, file: &Path, policy: &str, timeout: &str| {
         format!(
-            "- {{type: Webhook, name: {name}, webhook: {{timeout: 1s, subjectAccessReviewVersion: v1, \
+            "- {{type: Webhook, name: {name}, webhook: {{timeout: {timeout}, subjectAccessReviewVersion: v1, \
              failurePolicy: {policy}, connectionInfo: {{type: KubeConfigFile, kubeConfigFile: {file:?}}}}}}}\n"
         )
     };
@@ -103,8 +105,8 @@ async fn failure_policy_decides_when_the_webhook_fails() {
                 "config.yaml",
                 &format!(
                     "apiVersion: apiserver.config.k8s.io/v1\nkind: AuthorizationConfiguration\nauthorizers:\n{}{}",
-                    entry(name, file, policy),
-                    entry("allowing", &files[1], "Deny")
+                    entry(name, file, policy, "1s"),
+                    entry("allowing", &files[1], "Deny", "30s")
                 ),
             );
             let server = Apiserver::start(&[MEMORY, &flag("authorization-config", &config), &tokens]);

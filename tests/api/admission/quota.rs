@@ -3,7 +3,7 @@
 use super::{Backend, CONFIG_MAPS, PODS, configure, named, respond, start};
 use futures_util::future::join_all;
 use pintle_meta::{Object, Value};
-use pintle_tests::{Cluster, Directory, Planned, Protocol, TOKEN, member, request};
+use pintle_tests::{Cluster, Directory, Planned, Protocol, TOKEN, member, request, wait_for_turn};
 use serde_json::json;
 
 const QUOTAS: &str = "/api/v1/namespaces/default/resourcequotas";
@@ -157,6 +157,8 @@ async fn clients_of_three_servers_create_exactly_as_many_objects_as_the_limit_al
     const CLIENTS: usize = 50;
     let limit = if pintle_skip::is_long_run() { 1_000 } else { 200 };
     let creates = 10 * limit;
+    wait_for_turn();
+
     let directory = Directory::new();
     let (storage, _member) = member::one(&directory).await;
     let flag = format!("--etcd-servers={}", storage.clients[0]);

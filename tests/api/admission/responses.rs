@@ -44,7 +44,7 @@ impl RawBackend {
         let address = self.listener.local_addr().unwrap();
         let authorities = base64::encode(&std::fs::read(self.directory.path().join("ca.crt")).unwrap());
         let client = json!({"url": format!("https://{address}{path}"), "caBundle": authorities});
-        let own = json!({"clientConfig": client, "failurePolicy": "Ignore"});
+        let own = json!({"clientConfig": client, "failurePolicy": "Ignore", "timeoutSeconds": 30});
         with(with(webhook_at(address, "configmaps"), &own), more)
     }
 }

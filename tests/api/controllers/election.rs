@@ -1,7 +1,7 @@
 //! Which server runs the controllers, and when none does.
 
 use super::{create, create_garbage, start};
-use pintle_tests::{Cluster, Directory, member};
+use pintle_tests::{Cluster, Directory, member, wait_for_turn};
 use serde_json::json;
 use std::time::Duration;
 
@@ -19,6 +19,8 @@ async fn until_logged(cluster: &Cluster, text: &str) {
 
 #[tokio::test]
 async fn another_server_does_the_work_of_one_that_is_killed_or_stopped() {
+    wait_for_turn();
+
     let directory = Directory::new();
     let (storage, _member) = member::one(&directory).await;
     let flags = [&format!("--etcd-servers={}", storage.clients[0]), "--controllers"];

@@ -5,7 +5,7 @@ use crate::metrics::scrape::Scrape;
 use http_body_util::BodyExt;
 use pintle_meta::value::parse;
 use pintle_meta::{Object, Value};
-use pintle_tests::{Directory, Protocol, TOKEN, member, request};
+use pintle_tests::{Directory, Protocol, TOKEN, member, request, wait_for_turn};
 
 const OPEN: &str = r#"{"type":"object","x-kubernetes-preserve-unknown-fields":true}"#;
 const FOOS: &str = "/apis/example.com/v1/foos";
@@ -30,6 +30,7 @@ fn terminating(crd: &Value) -> (&str, &str) {
 #[tokio::test]
 async fn watchers_of_all_servers_get_the_deletion_of_each_object() {
     const COUNT: usize = 10;
+    wait_for_turn();
 
     let directory = Directory::new();
     let (storage, _member) = member::one(&directory).await;

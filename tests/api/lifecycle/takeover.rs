@@ -5,7 +5,8 @@ use http_body_util::BodyExt;
 use pintle_meta::Value;
 use pintle_meta::value::parse;
 use pintle_tests::{
-    Apiserver, Balancer, Connection, Directory, Protocol, TOKEN, member, request, was_not_processed,
+    Apiserver, Balancer, Connection, Directory, Protocol, TOKEN, member, request, wait_for_turn,
+    was_not_processed,
 };
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -22,6 +23,8 @@ const WATCHES: usize = 300;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn another_server_takes_over_without_a_failed_request() {
+    wait_for_turn();
+
     let directory = Directory::new();
     let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     let certificate = directory.write("server.crt", &made.cert.pem());

@@ -3,9 +3,9 @@
 
 use pintle_meta::Value;
 use pintle_meta::value::parse;
-use pintle_storage::etcd::{Etcd, Options};
+use pintle_storage::etcd::Etcd;
 use pintle_tests::member::{Member, Plan};
-use pintle_tests::{Apiserver, Directory};
+use pintle_tests::{Apiserver, Directory, wait_for_turn};
 
 /// Key of the Endpoints object.
 pub(crate) const ENDPOINTS: &str = "/registry/services/endpoints/default/kubernetes";
@@ -19,6 +19,8 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     pub(crate) async fn start(token: &str) -> Cluster {
+        wait_for_turn();
+
         let count = if pintle_skip::is_long_run() { 3 } else { 1 };
         let directory = Directory::new();
         let plan = Plan::new(count, token);
@@ -40,7 +42,7 @@ impl Cluster {
 
     /// Client of the storage.
     pub(crate) fn storage(&self) -> Etcd {
-        Etcd::new(Options::new(self.plan.clients.clone())).unwrap()
+        self.plan.storage()
     }
 }
 

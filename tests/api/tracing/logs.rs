@@ -24,15 +24,15 @@ async fn send_invalid_token(server: &Apiserver) {
     assert_eq!(server.connect(Protocol::H2).await.get("/api", &invalid).await.status, 401);
 }
 
-/// Waits for a line, and returns the log up to then.
-async fn log_with(server: &Apiserver, text: &str) -> String {
+/// Waits for a line with all these parts, and returns it.
+async fn line_with(server: &Apiserver, parts: &[&str]) -> String {
     let started = Instant::now();
     loop {
         let log = server.log();
-        if log.contains(text) {
-            return log;
+        if let Some(line) = log.lines().find(|line| parts.iter().all(|part| line.contains(part))) {
+            return line.to_owned();
         }
-        assert!(started.elapsed() < TIMEOUT, "no {text:?} in the log:\n{log}");
+        assert!(started.elapsed() < TIMEOUT, "no {parts:?} in the log:\n{log}");
         sleep(Duration::from_millis(50)).await;
     }
 }
@@ -50,7 +50,8 @@ async fn level_can_be_changed_while_the_server_runs() {
     send_invalid_token(&server).await;
     assert_eq!(put_level(&server, TOKEN, "PUT", "4").await.status, 200);
     send_invalid_token(&server).await;
-    assert_eq!(log_with(&server, REJECTED).await.matches(REJECTED).count(), 1);
+    line_with(&server, &[REJECTED]).await;
+    assert_eq!(server.log().matches(REJECTED).count(), 1);
 
     let reply = put_level(&server, TOKEN, "PUT", "high").await;
     let text = "failed set klog.logging.verbosity high: strconv.ParseInt: parsing \"high\": invalid syntax\n";
@@ -99,25 +100,33 @@ async fn split_log_writes_information_to_standard_output() {
 
 #[tokio::test]
 async fn slow_requests_are_logged_with_their_stages() {
+    const CONTINUE: &[u8] = b"HTTP/1.1 100 Continue\r\n\r\n";
     let server = Apiserver::start(&["--embedded-storage=memory"]);
     server.until("/readyz", 200).await;
     let body = r#"{"metadata":{"name":"slow"}}"#;
     let head = format!(
         "POST /api/v1/namespaces?fieldValidation=Strict HTTP/1.1\r\nhost: a\r\nauthorization: {TOKEN}\r\n\
-         content-type: application/json\r\ncontent-length: {}\r\nconnection: close\r\n\r\n",
+         content-type: application/json\r\ncontent-length: {}\r\nconnection: close\r\n\
+         expect: 100-continue\r\n\r\n",
         body.len()
     );
     let mut client = server.tls("http/1.1").await;
     client.write_all(head.as_bytes()).await.unwrap();
     client.flush().await.unwrap();
+
+    // The server's clock has started when it asks for the body.
+    let mut interim = [0; CONTINUE.len()];
+    client.read_exact(&mut interim).await.unwrap();
+    assert_eq!(interim, CONTINUE);
+
     // Longer than the time from which requests are logged.
     sleep(Duration::from_millis(700)).await;
     client.write_all(body.as_bytes()).await.unwrap();
     let mut response = Vec::new();
     client.read_to_end(&mut response).await.unwrap();
     assert!(response.starts_with(b"HTTP/1.1 201"));
-    let log = log_with(&server, "slow request").await;
-    let line = log.lines().find(|line| line.contains("slow request") && line.contains("POST")).unwrap();
+
+    let line = line_with(&server, &["slow request", "POST"]).await;
     for part in ["path=\"/api/v1/namespaces\"", "status=201", "authorization ", "read body ", "storage "] {
         assert!(line.contains(part), "no {part:?} in {line}");
     }

@@ -3,7 +3,7 @@
 use super::client::World;
 use parking_lot::Mutex;
 use pintle_tests::member::{Member, Plan};
-use pintle_tests::{Apiserver, Balancer, Directory, pintle};
+use pintle_tests::{Apiserver, Balancer, Directory, pintle, wait_for_turn};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -33,6 +33,8 @@ pub(crate) enum Loss {
 impl Fleet {
     /// Starts `members` storage members and the API servers, all with this program.
     pub(crate) async fn start(program: &Path, members: usize) -> Fleet {
+        wait_for_turn();
+
         let directory = Directory::new();
         let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
         directory.write("server.crt", &made.cert.pem());

@@ -1,6 +1,6 @@
 //! Running cluster of processes, observed through its output.
 
-use pintle_tests::{Directory, Kubectl, KubectlOutput, pintle};
+use pintle_tests::{Directory, Kubectl, KubectlOutput, pintle, wait_for_turn};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{BufRead, BufReader};
@@ -44,6 +44,8 @@ impl Cluster {
 
     /// Starts a cluster of so many processes with this command, and waits until all are ready.
     pub(crate) fn start_by(mut command: Command, directory: &Arc<Directory>, processes: usize) -> Cluster {
+        wait_for_turn();
+
         let log = File::options().create(true).append(true).open(directory.path().join("log")).unwrap();
         let mut parent = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(log).spawn().unwrap();
         let stdout = BufReader::new(parent.stdout.take().unwrap());

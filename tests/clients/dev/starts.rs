@@ -1,7 +1,7 @@
 //! Shutdown of a cluster, and restart on its data.
 
 use super::cluster::{Cluster, command, is_there, until_gone};
-use pintle_tests::{Directory, Kubectl, pintle, wait_for_turn};
+use pintle_tests::{Directory, Kubectl, pintle};
 use std::process::Command;
 use std::sync::Arc;
 
@@ -47,7 +47,6 @@ async fn second_storage_takes_over_the_leases_of_an_earlier_start() {
     if !Kubectl::is_here().await {
         return;
     }
-    wait_for_turn();
     let directory = Arc::new(Directory::new());
     let start = |flags: &[&str], processes| {
         let mut command = Command::new(pintle());

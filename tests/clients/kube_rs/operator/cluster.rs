@@ -3,7 +3,7 @@
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
 use pintle_tests::member::{self, Member};
-use pintle_tests::{Apiserver, Balancer, Directory, TOKEN, issue};
+use pintle_tests::{Apiserver, Balancer, Directory, TOKEN, issue, wait_for_turn};
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -22,6 +22,8 @@ pub(super) struct Cluster {
 impl Cluster {
     /// Starts all processes, and waits until they are ready.
     pub(super) async fn start() -> Cluster {
+        wait_for_turn();
+
         let directory = Directory::new();
         issue(directory.path(), &["apiserver"]);
         let (plan, storage) = member::one(&directory).await;
