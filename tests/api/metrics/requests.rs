@@ -102,8 +102,7 @@ async fn random_requests_create_no_series() {
     let seed = rand::random::<u64>();
     let mut random = StdRng::seed_from_u64(seed);
     let mut counted = Vec::new();
-    let more = if pintle_skip::is_long_run() { 10_000 } else { 1_000 };
-    for requests in [500, more] {
+    for requests in [500, 10_000] {
         for _ in 0..requests {
             let (path, agent) = (path(&mut random), word(&mut random));
             let headers = [("authorization", TOKEN), ("user-agent", agent.as_str())];
