@@ -4,6 +4,7 @@ use crate::configuration::{ConfigError, ConfigFile};
 use crate::error::DecryptError;
 use crate::keyring::Keyring;
 use crate::measure::sha256;
+use crate::plain_writes::PlainWrites;
 use crate::retries::Retries;
 use crate::storage::EncryptedStorage;
 use crate::transformer::Decrypted;
@@ -19,6 +20,8 @@ use tokio::sync::Notify;
 pub struct Encryption {
     /// Held while a value is encrypted, so that a reload knows of all uses of a key.
     pub(crate) keyring: RwLock<Arc<Keyring>>,
+    /// Empty without a configuration file.
+    pub(crate) plain_writes: PlainWrites,
     /// Without the layer.
     pub(crate) clusters: Mutex<Vec<Arc<dyn Storage>>>,
     pub(crate) retries: Arc<Retries>,
@@ -42,6 +45,7 @@ impl Encryption {
     pub fn without_keys(storage_prefix: &str) -> Encryption {
         Encryption {
             keyring: RwLock::new(Arc::new(Keyring::empty(storage_prefix))),
+            plain_writes: PlainWrites::default(),
             clusters: Mutex::default(),
             retries: Arc::default(),
             counts_outdated: Notify::new(),

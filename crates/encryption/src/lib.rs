@@ -22,6 +22,7 @@ mod keyring;
 mod kms;
 mod measure;
 mod output;
+mod plain_writes;
 mod provider;
 mod reload;
 mod resources;

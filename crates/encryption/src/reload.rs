@@ -16,7 +16,7 @@ use tokio::task::coop::consume_budget;
 use tokio::time::Instant;
 
 /// Time after its encryption in which a value may still be on its way to storage, where no scan finds it.
-const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Why the previous keys stay in use.
 #[derive(Debug, thiserror::Error)]
@@ -103,6 +103,13 @@ impl Encryption {
                     key: provider.name.clone(),
                     resource: resource.clone(),
                 });
+            }
+        }
+
+        let identity = KeyName::identity();
+        for resource in self.plain_writes.missed_by_scan(begun) {
+            if !new.unmeasured(&resource).providers.iter().any(|provider| provider.name == identity) {
+                return Err(ReloadError::RecentlyUsed { key: identity, resource });
             }
         }
 

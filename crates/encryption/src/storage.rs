@@ -33,26 +33,32 @@ impl EncryptedStorage {
 impl Encryption {
     /// Encrypts the values of all puts.
     pub(crate) fn encrypt_txn(&self, mut txn: Txn) -> Result<Txn> {
-        match encrypt_puts(&self.keyring.read(), &mut txn) {
+        match self.encrypt_puts(&self.keyring.read(), &mut txn) {
             Ok(()) => Ok(txn),
             Err(error) => Err(Error::NotApplied(Reason::Unavailable(error.to_string().into()))),
         }
     }
-}
 
-fn encrypt_puts(keyring: &Keyring, txn: &mut Txn) -> std::result::Result<(), EncryptError> {
-    for op in txn.success.iter_mut().chain(&mut txn.failure) {
-        match op {
-            Op::Put { key, value, .. } => {
-                if let Some(transformer) = keyring.configured(key) {
-                    *value = transformer.encrypt(key, value)?;
-                }
+    fn encrypt_puts(&self, keyring: &Keyring, txn: &mut Txn) -> std::result::Result<(), EncryptError> {
+        for op in txn.success.iter_mut().chain(&mut txn.failure) {
+            match op {
+                Op::Put { key, value, .. } => match keyring.configured(key) {
+                    Some(transformer) => *value = transformer.encrypt(key, value)?,
+                    None => self.record_plain_write(keyring, key),
+                },
+                Op::Txn(nested) => self.encrypt_puts(keyring, nested)?,
+                Op::Delete { .. } | Op::Range(_) => {}
             }
-            Op::Txn(nested) => encrypt_puts(keyring, nested)?,
-            Op::Delete { .. } | Op::Range(_) => {}
+        }
+        Ok(())
+    }
+
+    fn record_plain_write(&self, keyring: &Keyring, key: &[u8]) {
+        let has_file = !keyring.hash.is_empty();
+        if has_file && let Some(resource) = keyring.resource_of(key) {
+            self.plain_writes.record(resource);
         }
     }
-    Ok(())
 }
 
 async fn decrypt(keyring: &Keyring, kv: &mut KeyValue) {

@@ -33,7 +33,7 @@ async fn key_in_use_is_not_dropped() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn plain_values_need_the_provider_identity() {
     let aescbc = key("aescbc", "a", 1);
     let server = Server::new(&config(&[("configmaps", &[&aescbc])])).await;
@@ -45,7 +45,23 @@ async fn plain_values_need_the_provider_identity() {
     assert_eq!(server.is_stale(SECRET).await, Ok(true));
 
     server.put(SECRET).await;
+    tokio::time::advance(Duration::from_secs(11)).await;
     server.reload(&all).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn resource_with_a_plain_write_in_flight_needs_the_provider_identity() {
+    let aescbc = key("aescbc", "a", 1);
+    let server = Server::new(&config(&[("configmaps", &[&aescbc])])).await;
+    let _not_stored_yet = server.encryption.encrypt_txn(Txn::new().then(Op::put(SECRET, VALUE))).unwrap();
+
+    let without_identity = for_secrets(&[&aescbc]);
+    assert_fails(server.reload(&without_identity).await, "has written with it in the last 10s");
+    server.reload(&for_secrets(&[&aescbc, IDENTITY])).await.unwrap();
+    assert_fails(server.reload(&without_identity).await, "has written with it in the last 10s");
+
+    tokio::time::advance(Duration::from_secs(11)).await;
+    server.reload(&without_identity).await.unwrap();
 }
 
 #[tokio::test]
