@@ -11,7 +11,7 @@ const OLD: &str = "backup-20000101T000000Z-1.db";
 /// Saved before the cluster lost its data.
 const AHEAD: &str = "backup-19990101T000000Z-5000.db";
 /// Saved while the clock was wrong.
-const FUTURE: [&str; 2] = ["backup-29990101T000000Z-1.db", "backup-29990102T000000Z-1.db"];
+const FUTURE: [&str; 2] = ["backup-29990102T000000Z-0.db", "backup-29990101T000000Z-1.db"];
 
 fn names(directory: &Directory) -> Vec<String> {
     let entries = fs::read_dir(directory.path()).unwrap();

@@ -1,7 +1,7 @@
 //! `snapshot rotate`: backups on a schedule, without a shell.
 //!
-//! Nobody watches such a run, so it never lets a stale or incomplete backup, or that of an emptied cluster,
-//! push out a good one.
+//! Nobody watches such a run, so it never lets a stale or incomplete backup, or one with a lower revision, push out a
+//! good one.
 
 use super::cluster::{Cluster, Connection, within};
 use super::{failed, snapshot};
@@ -50,11 +50,13 @@ pub(super) async fn run(cluster: &Cluster, args: &SnapshotRotateArgs) -> Result<
     // The new backup stays also if the clock has gone back.
     let earlier = names.iter().filter(|name| revision_of(name).is_some() && **name != new);
     // The revision of a cluster never decreases. If it was lost and began again without data, these are all that is left.
-    let (ahead, rotated): (Vec<_>, Vec<_>) = earlier.partition(|name| revision_of(name) > Some(revision));
+    let (ahead, mut rotated): (Vec<_>, Vec<_>) = earlier.partition(|name| revision_of(name) > Some(revision));
     for name in ahead {
         take_out_of_rotation(directory, name, revision)?;
     }
 
+    // The time in a name may be from a wrong clock, so it only orders backups of the same revision.
+    rotated.sort_by_key(|name| revision_of(name));
     let excess = rotated.len().saturating_sub(usize::from(args.keep) - 1);
     let (expired, kept) = rotated.split_at(excess);
     for name in expired {
