@@ -1,7 +1,7 @@
 //! Removes earlier log entries and snapshots on request. They have values that were compacted since, such as the
 //! plain text of Secrets that are now encrypted.
 
-use super::{Node, Result};
+use super::{Node, NodeError, Result};
 use pintle_storage::{Error, Reason};
 use pintle_wire::etcdserverpb::TxnRequest;
 use pintle_wire::pintle::command::command::Command;
@@ -20,7 +20,7 @@ impl Node {
     /// follower that lags behind this member then needs a snapshot.
     ///
     /// # Errors
-    /// [`NodeError`](super::NodeError) without a leader, or without space for two snapshots. The node continues to run.
+    /// [`NodeError`] without a leader, or without space for two snapshots. The node continues to run.
     pub async fn purge_log(&self) -> Result<()> {
         let inner = &self.inner;
         // A new segment takes space until the snapshots let the old one go.
@@ -28,8 +28,10 @@ impl Node {
             return Err(Error::NoSpace.into());
         }
 
-        // A member that lags would get old values after the rotation.
+        // A member that lags, or whose disk does, would write old values after the rotation.
         self.apply_new_entry().await?;
+        inner.consensus.wait_flushed().await.map_err(NodeError::from_read)?;
+
         let rotation = &inner.log_rotation;
         let last_old_segment = rotation.request();
 

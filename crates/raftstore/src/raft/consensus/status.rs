@@ -164,6 +164,23 @@ impl Consensus {
         }
     }
 
+    /// Waits until the log is durable up to the last applied entry. A majority without this member can commit an
+    /// entry earlier.
+    ///
+    /// # Errors
+    /// [`Stopped`](ConsensusError::Stopped).
+    pub async fn wait_flushed(&self) -> Result<(), ConsensusError> {
+        let applied = self.progress().applied;
+        let mut progress = self.raft.watch_log_progress();
+        let flushed = progress.wait_until(|point| {
+            let last = point.as_ref().and_then(|point| point.last_log_id);
+            last.is_some_and(|last| last.index >= applied)
+        });
+
+        flushed.await.map_err(|_| ConsensusError::Stopped("it has ended".to_owned()))?;
+        Ok(())
+    }
+
     /// Last entry that another member has acknowledged to this leader. `None` if this member is not the leader.
     pub fn match_index(&self, id: u64) -> Option<u64> {
         let metrics = self.metrics.borrow_watched();
