@@ -3,7 +3,6 @@
 use super::connection_drain::FIRST_REQUEST_MAX;
 use super::tls_records::RecordSizedStream;
 use super::{Handler, ShutdownPhases, plain_http, serve_connection, tcp_keepalive};
-use futures_util::FutureExt;
 use pintle_config::{ClientCertificate, Connections, Sources};
 use pintle_tls::ServerTls;
 use socket2::SockRef;
@@ -126,11 +125,9 @@ pub async fn serve<H: Handler>(listener: Listener, tls: ServerTls, options: Serv
         }
     }
     // Otherwise the kernel would reset them.
-    for _ in 0..BACKLOG_MAX {
-        let Some(Ok(accepted)) = listener.tcp.accept().now_or_never() else { break };
-        open(accepted);
+    if let Err(error) = accept_queued(listener.tcp, open) {
+        tracing::warn!(%error, "accept failed during the shutdown; the remaining new connections are reset");
     }
-    drop(listener);
     connections.close();
     let close = async {
         phases.close.cancelled().await;
@@ -143,6 +140,23 @@ pub async fn serve<H: Handler>(listener: Listener, tls: ServerTls, options: Serv
         () = connections.wait() => {}
         () = close => connections.wait().await,
     }
+}
+
+/// Accepts the connections in the kernel's queue, and closes the port. tokio's `accept` may not know of them yet, and
+/// yields after some.
+fn accept_queued(listener: TcpListener, mut open: impl FnMut((TcpStream, SocketAddr))) -> io::Result<()> {
+    let listener = listener.into_std()?;
+    for _ in 0..BACKLOG_MAX {
+        let (stream, address) = match listener.accept() {
+            Ok(accepted) => accepted,
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
+            Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => continue,
+            Err(error) => return Err(error),
+        };
+        stream.set_nonblocking(true)?;
+        open((TcpStream::from_std(stream)?, address));
+    }
+    Ok(())
 }
 
 async fn connect<H: Handler>(
@@ -197,6 +211,21 @@ mod tests {
 
         let exclusive = Listener::bind(any_port, false).unwrap();
         assert_eq!(Listener::bind(exclusive.address, true).unwrap_err().kind(), io::ErrorKind::AddrInUse);
+    }
+
+    #[tokio::test]
+    async fn all_queued_connections_are_accepted_before_the_port_closes() {
+        // More than tokio lets a task accept without yielding.
+        const QUEUED: usize = 200;
+        let listener = Listener::bind((Ipv4Addr::LOCALHOST, 0).into(), false).unwrap();
+        let connect = |_| std::net::TcpStream::connect(listener.address).unwrap();
+        let _clients: Vec<_> = (0..QUEUED).map(connect).collect();
+
+        let mut accepted = 0;
+        accept_queued(listener.tcp, |_| accepted += 1).unwrap();
+
+        // The kernel may still be queueing the last ones.
+        assert!(accepted > QUEUED * 3 / 4, "{accepted} connections were accepted");
     }
 
     #[tokio::test]
