@@ -2,6 +2,7 @@
 
 use crate::cpu::CpuAccount;
 use crate::memory::MemoryAccount;
+use crate::priority::SeatAccount;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 /// A flow, with what it uses. All its requests, and their responses, share one.
@@ -19,6 +20,7 @@ pub struct Flow {
     pub cpu: CpuAccount,
     /// Memory of the flow.
     pub memory: MemoryAccount,
+    pub(crate) seats: SeatAccount,
     shares: AtomicU32,
 }
 
@@ -32,6 +34,7 @@ impl Flow {
             is_exempt,
             cpu: CpuAccount::default(),
             memory: MemoryAccount::default(),
+            seats: SeatAccount::default(),
             shares: AtomicU32::new(shares),
         }
     }

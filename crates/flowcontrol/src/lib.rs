@@ -2,6 +2,7 @@
 //!
 //! This crate knows nothing of HTTP, objects or storage.
 
+mod current;
 mod flow;
 mod usage;
 
@@ -9,5 +10,8 @@ pub mod cpu;
 
 pub mod memory;
 
+pub mod priority;
+
+pub use current::{WebhookWait, wait_for_client, wait_for_webhook};
 pub use flow::Flow;
 pub use usage::{Rejection, RequestUsage, Wait, Waiting};

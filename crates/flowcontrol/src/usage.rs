@@ -1,6 +1,9 @@
 //! What one request has used, and what it has waited for.
 
 use crate::Flow;
+use crate::current::WebhookCalls;
+use crate::priority::Ticket;
+use parking_lot::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -13,6 +16,9 @@ pub struct RequestUsage {
     pub flow: OnceLock<Arc<Flow>>,
     /// Set if flow control rejects the request.
     pub rejection: OnceLock<Rejection>,
+    /// Set if the request needs a seat.
+    pub(crate) ticket: OnceLock<Arc<Ticket>>,
+    pub(crate) webhook_calls: Mutex<Option<WebhookCalls>>,
     cpu_nanos: AtomicU64,
     waited_nanos: [AtomicU64; 3],
 }
@@ -22,7 +28,7 @@ pub struct RequestUsage {
 pub enum Rejection {
     /// The queue of its flow was full.
     QueueFull,
-    /// Its level had no seat, and does not queue.
+    /// Its level had no seat and does not queue, or too many requests of its flow wait for clients and webhooks.
     ConcurrencyLimit,
     /// It waited too long.
     TimeOut,
@@ -76,6 +82,10 @@ impl RequestUsage {
     pub fn wait_for(&self, wait: Wait) -> Waiting<'_> {
         Waiting { usage: self, wait, started: Instant::now() }
     }
+
+    pub(crate) fn add_wait(&self, wait: Wait, time: Duration) {
+        self.waited_nanos[wait as usize].fetch_add(nanos(time), Ordering::Relaxed);
+    }
 }
 
 /// A wait in progress.
@@ -89,8 +99,7 @@ pub struct Waiting<'a> {
 
 impl Drop for Waiting<'_> {
     fn drop(&mut self) {
-        let waited = nanos(self.started.elapsed());
-        self.usage.waited_nanos[self.wait as usize].fetch_add(waited, Ordering::Relaxed);
+        self.usage.add_wait(self.wait, self.started.elapsed());
     }
 }
 

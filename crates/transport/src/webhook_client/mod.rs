@@ -150,6 +150,7 @@ impl WebhookClient {
             url.parse().map_err(|error| WebhookError::Unreachable { url, reason: format!("{error}") })?;
 
         let deadline = Instant::now() + timeout;
+        let _waiting = pintle_flowcontrol::wait_for_webhook();
         for _ in 0..RETRIES_MAX {
             match self.send(&parsed, body.clone(), deadline).await {
                 Err(WebhookError::Rejected { code, retry_after: Some(delay), .. })

@@ -59,6 +59,7 @@ impl WebhookRetry {
                 Err(error) if may_retry(&error) => {
                     tracing::debug!(%error, "webhook request failed; retrying");
                     let wait = delays.next_delay();
+                    let _waiting = pintle_flowcontrol::wait_for_webhook();
                     tokio::time::sleep(wait + sources.part_of(wait.mul_f64(self.jitter))).await;
                 }
                 done => return done,
