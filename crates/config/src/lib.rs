@@ -51,6 +51,8 @@ pub use watch_termination::{OpenWatch, WatchTermination};
 
 pub use settings::EncryptionConfig;
 
+pub use settings::ConcurrencyConfig;
+
 /// User names and groups of service accounts.
 pub mod service_account {
     pub use crate::identity::service_account::{controller, groups, split_user_name, user_name};

@@ -11,6 +11,7 @@ use pintle_config::{
     Config, ServerMetrics, SharedLeases, ShutdownSignals, Sources, StartHook, StartHooks, WatchTermination,
 };
 use pintle_encryption::Encryption;
+use pintle_flowcontrol::priority::{FlowControl, Mode};
 use pintle_meta::{Status, Value};
 use pintle_resources::{
     Aggregation, ClusterServices, Conversions, Crds, RecentRequests, ResourceEndpoint, ServedResources,
@@ -37,6 +38,8 @@ pub struct Server {
     pub authorization: Arc<Authorization>,
     /// Modes of impersonation that clients used last.
     pub impersonation_modes: LastModes,
+    /// Flows, seats and queues.
+    pub flow_control: FlowControl,
     /// Roles and bindings, also if no authorizer uses them: writes of them are checked.
     pub rbac: Rbac,
     /// Audit logging.
@@ -193,6 +196,7 @@ impl Server {
             admission: parts.admission,
             shared_leases: SharedLeases::new(parts.config.expiry),
             crds: Crds::new(&parts.cache),
+            flow_control: FlowControl::new(flow_control_mode(&parts.config)),
             conversions: Conversions::new(&parts.cache, &parts.services),
             config: parts.config,
             sources: Sources,
@@ -261,6 +265,15 @@ impl Server {
     /// Whether all bootstrap objects exist.
     pub fn is_bootstrapped(&self) -> bool {
         self.start_hooks.has_passed(StartHook::BootstrapObjects)
+    }
+}
+
+fn flow_control_mode(config: &Config) -> Mode {
+    let limits = config.serving.concurrency;
+    if limits.priority_and_fairness {
+        Mode::PriorityAndFairness(limits.reads.saturating_add(limits.writes))
+    } else {
+        Mode::MaxInFlight { reads: limits.reads, writes: limits.writes }
     }
 }
 

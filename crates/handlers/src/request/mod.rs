@@ -2,14 +2,17 @@
 //! be left out.
 //!
 //! ```text
-//! receive > authenticate > impersonate > authorize > route -+-> read   (get, list, watch: from the watch cache)
-//!                                             +-> write  (decode, compute, mutate, validate, admit, commit)
-//!                                             +-> discovery, openapi, health, version
+//! receive > authenticate > impersonate > flow control > authorize > route
+//!
+//! route -+-> read   (get, list, watch: from the watch cache)
+//!        +-> write  (decode, compute, mutate, validate, admit, commit)
+//!        +-> discovery, openapi, health, version
 //! ```
 //! [`respond_to`] is around them: it opens the audit record once the user is known, and turns every outcome
 //! into a response.
 
 mod browser_headers;
+mod flow_control;
 mod measure;
 pub(crate) mod read;
 pub(crate) mod receive;
@@ -79,6 +82,7 @@ async fn respond_to(
         return respond::finish(response::empty(204), &received.audit_id, &warnings);
     }
     let measurement = Measurement::begin(&server, &received);
+    let usage = Arc::clone(&received.usage);
     let (head, audit_id, deadline) =
         (Arc::clone(&received.head), received.audit_id.clone(), received.deadline);
     let mut trace = RequestTrace::start(&received);
@@ -106,6 +110,7 @@ async fn respond_to(
                 Outcome::Completed(Ok(respond::internal_error(&head.uri, "failed to store audit event")))
             } else {
                 let processed = pin!(process(Arc::clone(&server), authenticated, Arc::clone(&warnings)));
+                let processed = pin!(usage.scope(processed));
                 guard(deadline, processed.instrument(trace.span())).await
             }
         }
@@ -157,6 +162,7 @@ async fn respond_to(
         response = respond::compressed(&head.headers, response);
     }
     let response = respond::finish(response, &audit_id, &warnings);
+    let response = flow_control::finish(&server, &head, &usage, response);
     measurement.responded(response)
 }
 
@@ -234,6 +240,10 @@ async fn process(
             authenticated
         ));
         stages.run("impersonation", work).await?
+    };
+    // Before authorization, which may be expensive or call a webhook. The permit lasts until the response begins.
+    let Ok(_permit) = flow_control::admit(&server, &acting.received, &acting.user).await else {
+        return Ok(flow_control::too_many_requests());
     };
     let authorized = {
         let work = pin!(authorize(&server.authorization, acting));

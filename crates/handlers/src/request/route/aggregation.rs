@@ -71,7 +71,10 @@ pub(super) async fn proxy(
         fields.insert(header::CONNECTION, HeaderValue::from_static("Upgrade"));
         fields.insert(header::UPGRADE, protocol.clone());
     }
-    let response = match extension.send(&user, forwarded).await {
+    let waiting = pintle_flowcontrol::wait_for_webhook();
+    let response = extension.send(&user, forwarded).await;
+    drop(waiting);
+    let response = match response {
         Ok(response) => response,
         Err(why) => return Ok(response::text(503, format!("error trying to reach service: {why}\n"))),
     };

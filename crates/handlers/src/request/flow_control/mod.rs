@@ -1,0 +1,120 @@
+//! Stage of flow control, between impersonation and authorization: a request gets its flow and a permit, or
+//! 429. [`finish`] then adds to the response what the client learns of that.
+//!
+//! Upstream: filters.WithPriorityAndFairness, filters.WithMaxInFlightLimit
+
+mod rejection;
+
+pub(super) use rejection::too_many_requests;
+
+use super::receive;
+use crate::server::Server;
+use http::request::Parts;
+use http::{HeaderName, HeaderValue, StatusCode};
+use http_body::Body as _;
+use pintle_config::User;
+use pintle_flowcontrol::priority::{Permit, Request, Schema, StreamedResponse};
+use pintle_flowcontrol::{Rejection, RequestUsage};
+use pintle_resources::{Query, Received, RequestInfo};
+use pintle_transport::{BodyObserver, LongRunning, LongTarget, Response, observed};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+const SCHEMA_UID: HeaderName = HeaderName::from_static("x-kubernetes-pf-flowschema-uid");
+const LEVEL_UID: HeaderName = HeaderName::from_static("x-kubernetes-pf-prioritylevel-uid");
+
+/// Longest wait for a seat.
+const WAIT_MAX: Duration = Duration::from_secs(60);
+
+/// Classifies a request that acts as `user`, and waits until it may execute.
+///
+/// # Errors
+/// Why it is rejected. Its response is [`too_many_requests`].
+pub(super) async fn admit(server: &Server, received: &Received, user: &User) -> Result<Permit, Rejection> {
+    let info = &received.info;
+    let request = Request {
+        user: &user.name,
+        groups: &user.groups,
+        verb: &info.verb,
+        path: &info.path,
+        is_resource: info.is_resource,
+        group: &info.group,
+        resource: &info.resource,
+        subresource: &info.subresource,
+        namespace: &info.namespace,
+        is_read: info.is_read(),
+        is_long_running: received.deadline.is_none(),
+    };
+    let classified =
+        server.flow_control.classify(&request, Arc::<Parts>::clone(&received.head), &received.usage);
+
+    // Before it queues, where it takes memory, too.
+    receive::reserve_memory(received).map_err(|_| Rejection::Memory)?;
+
+    let is_busy = || server.cpu.is_contended() || server.memory.is_tight();
+    classified.admit(wait_deadline(server, received), is_busy).await
+}
+
+/// A request waits for a quarter of its time limit.
+///
+/// Upstream: filters.getRequestWaitContext
+fn wait_deadline(server: &Server, received: &Received) -> Instant {
+    // Not the request's deadline: that of a write has a shorter limit, which kube-apiserver applies later.
+    let limit = match received.query.first("timeout").and_then(positive_duration) {
+        Some(requested) if received.deadline.is_some() => requested.min(server.config.request_timeout),
+        _ => server.config.request_timeout,
+    };
+    received.measured.arrived + WAIT_MAX.min(limit / 4)
+}
+
+fn positive_duration(text: &str) -> Option<Duration> {
+    let nanos = pintle_meta::time::Duration::parse(text).ok()?.nanos();
+    u64::try_from(nanos).ok().filter(|nanos| *nanos > 0).map(Duration::from_nanos)
+}
+
+/// Completes a rejection, adds the UIDs of FlowSchema and level, and counts a streamed response until its end.
+pub(super) fn finish(
+    server: &Server,
+    head: &Parts,
+    usage: &RequestUsage,
+    mut response: Response,
+) -> Response {
+    if let Some(rejection) = usage.rejection.get()
+        && response.status() == StatusCode::TOO_MANY_REQUESTS
+    {
+        rejection::complete(server, head, usage.schema(), *rejection, &mut response);
+    }
+
+    let (Some(schema), Some(flow)) = (usage.schema(), usage.flow.get()) else { return response };
+    add_uids(schema, &mut response);
+
+    let is_streamed = response.body().size_hint().exact().is_none();
+    if !is_streamed || response.extensions().get::<LongRunning>().is_some() {
+        return response;
+    }
+    response.map(|body| observed(body, Streaming { _counted: StreamedResponse::new(flow) }))
+}
+
+fn add_uids(schema: &Schema, response: &mut Response) {
+    let headers = response.headers_mut();
+    for (name, uid) in [(SCHEMA_UID, &schema.uid), (LEVEL_UID, &schema.level_uid)] {
+        let uid = HeaderValue::from_maybe_shared(uid.clone()).unwrap_or(HeaderValue::from_static(""));
+        // That of an extension API server comes second.
+        if let Some(of_extension) = headers.insert(&name, uid) {
+            headers.append(name, of_extension);
+        }
+    }
+}
+
+struct Streaming {
+    _counted: StreamedResponse,
+}
+
+impl BodyObserver for Streaming {}
+
+/// Parses a request again. Few are rejected or dumped, so none keeps a copy of its `RequestInfo` for that.
+pub(super) fn request_info(head: &Parts) -> Option<RequestInfo> {
+    let path = head.extensions.get::<LongTarget>().map_or(head.uri.path(), |target| target.parts().0);
+    RequestInfo::of(&head.method, path, head.extensions.get::<Query>()?).ok()
+}
