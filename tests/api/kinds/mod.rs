@@ -21,7 +21,9 @@ async fn every_resource_supports_all_verbs_under_its_storage_key() {
     let table = parse(&std::fs::read(facts.join("storage-keys.json")).unwrap()).unwrap();
     let directory = Directory::new();
     let (plan, _member) = member::one(&directory).await;
-    let server = Apiserver::start(&[&format!("--etcd-servers={}", plan.clients[0])]);
+    let storage = format!("--etcd-servers={}", plan.clients[0]);
+    // With priority and fairness, the server itself changes FlowSchemas.
+    let server = Apiserver::start(&[&storage, "--enable-priority-and-fairness=false"]);
     server.until("/readyz", 200).await;
     for (path, object) in [
         ("/api/v1/namespaces", r#"{"metadata":{"name":"ns1"}}"#),

@@ -58,6 +58,11 @@ impl<'a> Story<'a> {
         self.path = format!("{collection}/{}", created.text_at(&["metadata", "name"]));
         let ignored = self.ignored(None);
         self.check(&created, &sent, "creator", &ignored);
+
+        // The server writes the status of a new FlowSchema.
+        if self.resource.names.plural == "flowschemas" {
+            while self.get().await? == created {}
+        }
         Some(created)
     }
 

@@ -45,7 +45,15 @@ impl<'a> Life<'a> {
         let before = self.client.document("GET", &self.collection, b"", 200).await;
         let created = self.client.document("POST", &self.collection, &enveloped(&self.object), 201).await;
         let path = format!("{}/{}", self.collection, created.name());
-        self.check_write(&path, created.clone()).await;
+        let mut current = created.clone();
+        // The server writes the status of a new FlowSchema.
+        if self.resource.names.plural == "flowschemas" {
+            self.states.push(created.clone());
+            while current.resource_version() == created.resource_version() {
+                current = self.client.document("GET", &path, b"", 200).await;
+            }
+        }
+        self.check_write(&path, current).await;
         self.update(&path).await;
         let patch = r#"{"metadata":{"annotations":{"patched":"yes"}}}"#;
         let patched = self.client.patch(&path, patch).await;

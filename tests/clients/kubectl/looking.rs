@@ -81,6 +81,7 @@ async fn flowschema_table_is_sorted_by_precedence() {
     let names: Vec<&str> = table.good().lines().filter_map(|line| line.split_whitespace().next()).collect();
     assert_eq!(names[..3], ["exempt", "probes", "system-leader-election"]);
     assert_eq!(names.last(), Some(&"catch-all"));
+    assert!(table.good().lines().all(|line| line.ends_with("False")), "no priority level is missing");
     let names = run!(kubectl, "get flowschemas -o name");
     assert!(names.good().starts_with("flowschema.flowcontrol.apiserver.k8s.io/catch-all\n"));
     server.stop().await;

@@ -1,13 +1,11 @@
-//! Common commands of the real kubectl, and those that the server does not support yet.
+//! Common commands of the real kubectl.
 //!
-//! Every command must exit with status 0, print the expected output, and no warning. `gaps.rs` lists the
-//! unsupported ones.
+//! Every command must exit with status 0, print the expected output, and no warning.
 
 mod access;
 mod applying;
 mod changing;
 mod deleting;
-mod gaps;
 mod generating;
 mod looking;
 mod making;

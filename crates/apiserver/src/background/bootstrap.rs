@@ -1,9 +1,11 @@
 //! Creates the bootstrap objects of a cluster: namespaces, priority classes, flow control, RBAC policy, APIServices,
-//! the Service `kubernetes`. Existing objects are not changed, except that roles and bindings are reconciled, and a status
-//! is added that an interrupted start did not write. APIServices follow the served versions.
+//! the Service `kubernetes`. Existing objects are not changed, except that roles, bindings and flow control objects
+//! are reconciled, and a status is added that an interrupted start did not write. APIServices follow the served
+//! versions.
 
 mod api_services;
 
+use super::flow_control::{self, ensurer};
 use super::rbac_policy::{PREDECESSORS, Predecessor, Reconciliation, reconcile, successor};
 use super::{authentication_trust, repair, service_ranges, settings};
 use futures_util::{StreamExt, stream};
@@ -26,7 +28,8 @@ const PARALLEL_CREATES: usize = 32;
 const PRIME_RETRY: Duration = Duration::from_secs(1);
 
 /// Resources whose bootstrap objects are recreated after a deletion.
-const RECREATED: [&str; 3] = ["namespaces", "servicecidrs", "services"];
+const RECREATED: [&str; 5] =
+    ["namespaces", flow_control::LEVELS, flow_control::SCHEMAS, "servicecidrs", "services"];
 /// Interval at which they are checked.
 const RECREATED_EVERY: Duration = Duration::from_secs(60);
 
@@ -45,9 +48,7 @@ impl BootstrapObject {
     fn is_wanted(&self, served: &ServedResources) -> bool {
         match self.group.as_str() {
             API_REGISTRATION_GROUP => api_services::is_served(&self.object, served),
-            RBAC | "scheduling.k8s.io" | "flowcontrol.apiserver.k8s.io" => {
-                served.is_served(&self.group, &self.resource)
-            }
+            RBAC | "scheduling.k8s.io" | flow_control::GROUP => served.is_served(&self.group, &self.resource),
             _ => true,
         }
     }
@@ -57,7 +58,7 @@ impl BootstrapObject {
         match (self.group.as_str(), self.resource.as_str()) {
             (RBAC, _) => &[StartHook::RbacBootstrapRoles],
             ("scheduling.k8s.io", _) => &[StartHook::SystemPriorityClasses],
-            ("flowcontrol.apiserver.k8s.io", _) => &[StartHook::PriorityAndFairnessConfig],
+            (flow_control::GROUP, _) => &[StartHook::PriorityAndFairnessConfig],
             ("apiregistration.k8s.io", _) => {
                 &[StartHook::Autoregistration, StartHook::AutoregisterCompletion]
             }
@@ -104,8 +105,16 @@ async fn recreate(server: &Arc<Server>, wanted: &[BootstrapObject], queue: &Work
                 tracing::warn!(resource = %wanted.resource, name, %status, "bootstrap object creation failed; retrying");
             }
         }
+        remove_obsolete_flow_control(server, wanted).await;
         service_ranges::extend(server).await;
     }
+}
+
+async fn remove_obsolete_flow_control(server: &Arc<Server>, wanted: &[BootstrapObject]) {
+    let is_default = |plural: &str, name: &str| {
+        wanted.iter().any(|default| default.resource == plural && default.object.name() == name)
+    };
+    ensurer::remove_obsolete(server, is_default).await;
 }
 
 /// Creates all bootstrap objects, and passes their start hooks.
@@ -137,6 +146,8 @@ async fn start(server: &Arc<Server>, wanted: &[BootstrapObject], queue: &WorkQue
             }
         }
     }
+    remove_obsolete_flow_control(server, wanted).await;
+    flow_control::write_first_status(server).await;
     authentication_trust::update(server).await;
     service_ranges::extend(server).await;
     // Before the first allocation: Services of older versions may have ClusterIPs that are not allocated yet.
@@ -225,6 +236,10 @@ async fn make(server: &Arc<Server>, wanted: &BootstrapObject) -> Result<(), Stat
     let Some(endpoint) = served.preferred(&wanted.group, &wanted.resource) else {
         return Ok(());
     };
+    if wanted.group == flow_control::GROUP {
+        return ensurer::ensure(server, &endpoint, &wanted.object).await;
+    }
+
     let has_status = |object: &Value| object.get("status").is_some_and(|status| !status.is_empty());
     let found = match loopback::get_cached(server, &endpoint, &wanted.object).await? {
         Some(found) => Some(found),

@@ -13,6 +13,7 @@ mod compaction;
 mod controllers;
 mod crds;
 mod encryption;
+mod flow_control;
 mod leader;
 mod legacy_tokens;
 mod membership;
@@ -52,6 +53,9 @@ pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &Cancellati
     membership::start(server);
     if let Some(reloading) = admission_manifests::start(shared()) {
         spawn(reloading.boxed());
+    }
+    if server.flow_control.has_levels() {
+        spawn(flow_control::run(shared()).boxed());
     }
     if server.config.encryption.file.is_some() {
         spawn(encryption::start(shared()).boxed());

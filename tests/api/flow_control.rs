@@ -1,0 +1,283 @@
+//! API Priority and Fairness as clients and operators see it. The administrator impersonates the other users.
+
+use pintle_meta::{Object, Value, base64};
+use pintle_tests::{
+    Apiserver, Cluster, Connection, Directory, Planned, Protocol, Reply, TOKEN, WebhookServer,
+};
+use pintle_tests::{Tls, member, request};
+use std::time::Duration;
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
+
+const SCHEMAS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
+const LEVELS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/prioritylevelconfigurations";
+const DUMPS: &str = "/debug/api_priority_and_fairness";
+const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
+const SCHEMA_UID: &str = "x-kubernetes-pf-flowschema-uid";
+const LEVEL_UID: &str = "x-kubernetes-pf-prioritylevel-uid";
+const TOO_MANY: &str = "Too many requests, please try again later.\n";
+
+/// Time limit for each condition that a test waits for.
+const TIMEOUT: Duration = Duration::from_secs(180);
+
+/// Creates a FlowSchema that sends all requests of a user to the level of the same name.
+async fn create_schema(cluster: &mut Cluster, user: &str) -> Value {
+    let schema = format!(
+        r#"{{"metadata":{{"name":"{user}"}},"spec":{{"priorityLevelConfiguration":{{"name":"{user}"}},
+        "distinguisherMethod":{{"type":"ByUser"}},"rules":[{{"subjects":[{{"kind":"User","user":{{"name":"{user}"}}}}],
+        "resourceRules":[{{"verbs":["*"],"apiGroups":["*"],"resources":["*"],"clusterScope":true,"namespaces":["*"]}}],
+        "nonResourceRules":[{{"verbs":["*"],"nonResourceURLs":["*"]}}]}}]}}}}"#
+    );
+    cluster.ok("POST", SCHEMAS, &schema).await
+}
+
+/// Creates a level that has no seats and borrows none, and waits until the FlowSchema of its name has found it.
+async fn create_level(cluster: &mut Cluster, name: &str, limit_response: &str) -> Value {
+    let level = format!(
+        r#"{{"metadata":{{"name":"{name}"}},"spec":{{"type":"Limited","limited":{{"nominalConcurrencyShares":0,
+        "borrowingLimitPercent":0,"limitResponse":{limit_response}}}}}}}"#
+    );
+    let level = cluster.ok("POST", LEVELS, &level).await;
+    until_dangling(cluster, name, "False").await;
+    level
+}
+
+async fn until_dangling(cluster: &mut Cluster, name: &str, status: &str) -> Value {
+    let has_status = |schema: &Value| {
+        schema.items_at(&["status", "conditions"]).iter().any(|found| found.text_at(&["status"]) == status)
+    };
+    cluster.until(&format!("{SCHEMAS}/{name}"), has_status).await
+}
+
+async fn send_as(connection: &mut Connection, user: &str, method: &str, path: &str, body: &str) -> Reply {
+    let headers =
+        [("authorization", TOKEN), ("impersonate-user", user), ("content-type", "application/json")];
+    connection.send(request(method, path, &headers, body.to_owned())).await.unwrap()
+}
+
+/// Sends the head of a write of `ann`, and never its body.
+async fn post_without_body(server: &Apiserver) -> Tls {
+    let head = format!(
+        "POST {CONFIG_MAPS} HTTP/1.1\r\nHost: localhost\r\nAuthorization: {TOKEN}\r\nImpersonate-User: ann\r\n\
+         Content-Type: application/json\r\nContent-Length: 100\r\n\r\n"
+    );
+    let mut connection = server.tls("http/1.1").await;
+    connection.write_all(head.as_bytes()).await.unwrap();
+    connection.flush().await.unwrap();
+    connection
+}
+
+/// Waits until a page has a line that begins with `start`, whatever the width of its columns is.
+async fn until_line(cluster: &mut Cluster, path: &str, start: &str) -> String {
+    let begun = Instant::now();
+    loop {
+        let reply = cluster.send("GET", path, "").await;
+        let mut lines =
+            reply.text().lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "));
+        if let Some(line) = lines.find(|line| line.starts_with(start)) {
+            return line;
+        }
+        assert!(begun.elapsed() < TIMEOUT, "{path} has no line {start:?}:\n{}", reply.text());
+        sleep(Duration::from_millis(50)).await;
+    }
+}
+
+fn managers(object: &Value) -> Vec<&str> {
+    let mut names: Vec<&str> =
+        object.meta_list("managedFields").iter().map(|entry| entry.text_at(&["manager"])).collect();
+    names.sort_unstable();
+    names
+}
+
+/// The parts share a server, since its start costs more than they do.
+#[tokio::test]
+async fn flow_schemas_and_levels_take_effect() {
+    // A request then waits for a minute.
+    let flags = ["--embedded-storage=memory", "--request-timeout=10m", "--authorization-mode=AlwaysAllow"];
+    let mut cluster = Cluster::start_with(&flags).await;
+
+    check_classification(&mut cluster).await;
+    check_rejections(&mut cluster).await;
+    check_waits_hold_no_seat(&mut cluster).await;
+}
+
+async fn check_classification(cluster: &mut Cluster) {
+    let schema = create_schema(cluster, "ann").await;
+    let dangling = until_dangling(cluster, "ann", "True").await;
+    assert_eq!(
+        dangling.items_at(&["status", "conditions"])[0].text_at(&["message"]),
+        r#"This FlowSchema references the PriorityLevelConfiguration object named "ann" but there is no such object"#
+    );
+    let fallback = cluster.ok("GET", &format!("{SCHEMAS}/global-default"), "").await;
+    let reply = send_as(&mut cluster.client, "ann", "GET", "/version", "").await;
+    assert_eq!(reply.header(SCHEMA_UID), fallback.uid());
+
+    let level = create_level(cluster, "ann", r#"{"type":"Reject"}"#).await;
+    for path in ["/version", "/no/such/path", CONFIG_MAPS, &format!("{CONFIG_MAPS}?watch=1&timeoutSeconds=1")]
+    {
+        let reply = send_as(&mut cluster.client, "ann", "GET", path, "").await;
+        assert_eq!(
+            [reply.header(SCHEMA_UID), reply.header(LEVEL_UID)],
+            [schema.uid(), level.uid()],
+            "{path}"
+        );
+    }
+    let log = send_as(&mut cluster.client, "ann", "GET", "/api/v1/namespaces/default/pods/web/log", "").await;
+    assert!(!log.headers.contains_key(SCHEMA_UID));
+
+    let nominal = r#"apiserver_flowcontrol_nominal_limit_seats{priority_level="workload-low"} 245"#;
+    until_line(cluster, "/metrics", nominal).await;
+}
+
+async fn check_rejections(cluster: &mut Cluster) {
+    let schema = create_schema(cluster, "bob").await;
+    let one_place = r#"{"type":"Queue","queuing":{"queues":1,"handSize":1,"queueLengthLimit":1}}"#;
+    create_level(cluster, "bob", one_place).await;
+
+    let mut connection = cluster.server.connect(Protocol::H2).await;
+    let mut queued = JoinSet::new();
+    queued.spawn(async move { send_as(&mut connection, "bob", "GET", CONFIG_MAPS, "").await });
+    let line = until_line(
+        cluster,
+        &format!("{DUMPS}/dump_requests?includeRequestDetails=1"),
+        "bob, bob, 0, 0, bob, ",
+    )
+    .await;
+    let details =
+        format!("1, 0, 0s, 0001-01-01T00:00:00Z, bob, list, {CONFIG_MAPS}, default, , v1, configmaps,");
+    assert!(line.ends_with(&details), "{line}");
+    until_line(cluster, &format!("{DUMPS}/dump_queues"), "bob, 0, 1, 0, 0, 0.00000000ss, 1, 1, 0.00300000ss")
+        .await;
+
+    let reply = send_as(&mut cluster.client, "bob", "GET", CONFIG_MAPS, "").await;
+    assert_eq!((reply.status, reply.text(), reply.header("retry-after")), (429, TOO_MANY, "1"));
+    assert_eq!(reply.header(SCHEMA_UID), schema.uid());
+
+    queued.abort_all();
+    until_line(cluster, &format!("{DUMPS}/dump_priority_levels"), "bob, 0, true, false, 0, 0, 0, 2, 0, 1")
+        .await;
+    let series = r#"apiserver_flowcontrol_rejected_requests_total{flow_schema="bob",priority_level="bob""#;
+    until_line(cluster, "/metrics", &format!(r#"{series},reason="queue-full"}} 1"#)).await;
+    let series = r#"apiserver_request_total{code="429",component="apiserver",dry_run="",group="",resource="configmaps""#;
+    until_line(cluster, "/metrics", series).await;
+
+    cluster.ok("DELETE", &format!("{LEVELS}/bob"), "").await;
+    until_dangling(cluster, "bob", "True").await;
+    assert!(!cluster.send("GET", "/metrics", "").await.text().contains(r#"priority_level="bob""#));
+}
+
+/// The level of `ann` runs one request at a time.
+async fn check_waits_hold_no_seat(cluster: &mut Cluster) {
+    let labels = r#"{flow_schema="ann",priority_level="ann"}"#;
+    let requests = format!("apiserver_flowcontrol_current_executing_requests{labels}");
+    let no_seat = format!("apiserver_flowcontrol_current_executing_seats{labels} 0");
+
+    let _without_body = post_without_body(&cluster.server).await;
+    until_line(cluster, "/metrics", &format!("{requests} 1")).await;
+    until_line(cluster, "/metrics", &no_seat).await;
+    assert_eq!(send_as(&mut cluster.client, "ann", "GET", "/version", "").await.status, 200);
+
+    let directory = Directory::new();
+    let webhook = WebhookServer::start_with_tls(Planned::Never, directory.path()).await;
+    let configuration = format!(
+        r#"{{"metadata":{{"name":"slow"}},"webhooks":[{{"name":"slow.example.com","sideEffects":"None",
+        "admissionReviewVersions":["v1"],"timeoutSeconds":30,"clientConfig":{{"url":"https://{}/","caBundle":"{}"}},
+        "rules":[{{"operations":["CREATE"],"apiGroups":[""],"apiVersions":["v1"],"resources":["configmaps"]}}]}}]}}"#,
+        webhook.address(),
+        base64::encode(&std::fs::read(directory.path().join("ca.crt")).unwrap())
+    );
+    cluster
+        .ok("POST", "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations", &configuration)
+        .await;
+
+    let mut connection = cluster.server.connect(Protocol::H2).await;
+    let write = send_as(&mut connection, "ann", "POST", CONFIG_MAPS, r#"{"metadata":{"name":"slow"}}"#);
+    let read = async {
+        while webhook.received().is_empty() {
+            sleep(Duration::from_millis(20)).await;
+        }
+        send_as(&mut cluster.client, "ann", "GET", "/version", "").await
+    };
+    tokio::select! {
+        biased;
+        reply = read => assert_eq!(reply.status, 200),
+        reply = write => panic!("the write did not wait for its webhook: {}", reply.text()),
+    }
+}
+
+#[tokio::test]
+async fn restart_restores_the_default_objects_that_are_not_taken_over() {
+    let directory = Directory::new();
+    let (plan, _member) = member::one(&directory).await;
+    let storage = format!("--etcd-servers={}", plan.clients[0]);
+    let mut cluster = Cluster::start_with(&[&storage]).await;
+
+    let untouched = until_dangling(&mut cluster, "exempt", "False").await;
+    let upstream = ["consumer", "producer"].map(|role| format!("api-priority-and-fairness-config-{role}-v1"));
+    assert_eq!(managers(&untouched), upstream);
+
+    let annotated =
+        |value: &str| format!(r#""annotations":{{"apf.kubernetes.io/autoupdate-spec":"{value}"}}"#);
+    let patch =
+        |value| format!(r#"{{"metadata":{{{}}},"spec":{{"matchingPrecedence":77}}}}"#, annotated(value));
+    cluster.ok("PATCH", &format!("{SCHEMAS}/system-nodes"), &patch("true")).await;
+    cluster.ok("PATCH", &format!("{SCHEMAS}/kube-scheduler"), &patch("false")).await;
+    cluster.ok("DELETE", &format!("{SCHEMAS}/probes"), "").await;
+    let obsolete = format!(
+        r#"{{"metadata":{{"name":"obsolete",{}}},"spec":{{"priorityLevelConfiguration":{{"name":"system"}}}}}}"#,
+        annotated("true")
+    );
+    cluster.ok("POST", SCHEMAS, &obsolete).await;
+    cluster.server.kill();
+
+    // The objects are maintained also without priority and fairness.
+    let flags = [
+        storage.as_str(),
+        "--enable-priority-and-fairness=false",
+        "--max-mutating-requests-inflight=1",
+        "--authorization-mode=AlwaysAllow",
+    ];
+    let mut cluster = Cluster::start_with(&flags).await;
+    for (name, precedence) in [("system-nodes", 500), ("kube-scheduler", 77), ("probes", 2)] {
+        let schema = cluster.ok("GET", &format!("{SCHEMAS}/{name}"), "").await;
+        assert_eq!(schema["spec"]["matchingPrecedence"].as_int(), Some(precedence), "{name}");
+    }
+    assert_eq!(cluster.status("GET", &format!("{SCHEMAS}/obsolete"), "").await, 404);
+    assert_eq!(cluster.ok("GET", &format!("{SCHEMAS}/exempt"), "").await, untouched);
+
+    check_plain_limit(&mut cluster).await;
+}
+
+/// The server allows one write at a time.
+async fn check_plain_limit(cluster: &mut Cluster) {
+    let dump = cluster.send("GET", &format!("{DUMPS}/dump_queues"), "").await;
+    assert_eq!((dump.status, dump.headers.contains_key(SCHEMA_UID)), (404, false));
+
+    let mut one = BufReader::new(post_without_body(&cluster.server).await).lines();
+    let mut other = BufReader::new(post_without_body(&cluster.server).await).lines();
+    let status_line = tokio::select! {
+        line = one.next_line() => line,
+        line = other.next_line() => line,
+    };
+    assert_eq!(status_line.unwrap().unwrap(), "HTTP/1.1 429 Too Many Requests");
+
+    assert_eq!(send_as(&mut cluster.client, "ann", "GET", CONFIG_MAPS, "").await.status, 200);
+    cluster.ok("POST", CONFIG_MAPS, r#"{"metadata":{"name":"of-a-master"}}"#).await;
+}
+
+#[tokio::test]
+async fn server_without_storage_has_the_mandatory_levels() {
+    let port = pintle_storage::suite::free_ports(1).unwrap()[0];
+    let storage = format!("--etcd-servers=http://127.0.0.1:{port}");
+    let server = Apiserver::start(&[&storage, "--authorization-mode=AlwaysAllow"]);
+    let mut connection = server.connect(Protocol::H2).await;
+
+    for (path, status) in [("/livez/ping", 200), ("/readyz", 500)] {
+        let reply = send_as(&mut connection, "probe", "GET", path, "").await;
+        assert_eq!((reply.status, reply.headers.contains_key(SCHEMA_UID)), (status, true), "{path}");
+    }
+    let levels = server.get(&format!("{DUMPS}/dump_priority_levels")).await;
+    let names: Vec<&str> = levels.text().lines().filter_map(|line| line.split(',').next()).collect();
+    assert_eq!(names, ["PriorityLevelName", "catch-all", "exempt"]);
+}
