@@ -20,10 +20,6 @@ use std::sync::Arc;
 /// Keys that API servers keep for themselves: their addresses, and allocated node ports and ClusterIPs.
 const SERVER_PREFIXES: [&str; 3] = [MASTER_LEASES, PEER_LEASES, RANGES];
 
-const FLOW_CONTROL_GROUP: &str = "flowcontrol.apiserver.k8s.io";
-/// Annotation that is `true` in the flow control objects that API servers maintain.
-const AUTO_UPDATE: &str = "apf.kubernetes.io/autoupdate-spec";
-
 /// Revision of decoded objects, and generation of custom resources. Any positive one will do.
 const REVISION: u64 = 1;
 
@@ -53,8 +49,6 @@ pub enum ValueRemark {
     Undecodable(String),
     /// Its key belongs to no resource.
     NoResource,
-    /// It is a FlowSchema or PriorityLevelConfiguration of an administrator.
-    CustomFlowControl,
     /// It is a Node, whose kubelet has this version.
     KubeletVersion(String),
     /// It has this `apiVersion`, which is not the storage version.
@@ -122,11 +116,6 @@ impl ValueInspector {
         };
 
         let mut remarks = Vec::from_iter(remark_on_form(resource, &bytes));
-        if resource.group == FLOW_CONTROL_GROUP
-            && object.text_at(&["metadata", "annotations", AUTO_UPDATE]) != "true"
-        {
-            remarks.push(ValueRemark::CustomFlowControl);
-        }
         if resource.group.is_empty() && resource.names.plural == "nodes" {
             let version = object.text_at(&["status", "nodeInfo", "kubeletVersion"]);
             remarks.push(ValueRemark::KubeletVersion(version.to_owned()));

@@ -20,8 +20,6 @@ const DISTRIBUTIONS: [(&str, &str); 6] = [
 const OF_THE_TEST: [&str; 3] = ["--bind-address=127.0.0.1", "--secure-port=0", "--v=4"];
 /// Words with which the log reports a missing feature.
 const MISSING: [&str; 5] = ["no effect", "not implemented", "not supported", "ignor", "not served"];
-/// Flags of flow control, which is not implemented.
-const FLOW_CONTROL: [&str; 2] = ["--max-requests-inflight", "--max-mutating-requests-inflight"];
 const READY_TIMEOUT: Duration = Duration::from_secs(240);
 
 /// Starts a storage cluster that requires client certificates, and returns its URL.
@@ -88,8 +86,7 @@ async fn default_command_lines_start_without_a_missing_feature() {
 
         for warning in server.log().lines().filter(|line| line.contains("WARN")) {
             let is_missing = MISSING.iter().any(|words| warning.contains(words));
-            let is_flow_control = FLOW_CONTROL.iter().any(|flag| warning.contains(flag));
-            assert!(!is_missing || is_flow_control, "{name}: {warning}");
+            assert!(!is_missing, "{name}: {warning}");
         }
     }
 }

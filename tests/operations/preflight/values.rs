@@ -81,7 +81,6 @@ async fn etcd_and_its_snapshot_have_the_same_findings() {
         let warnings = [
             "keys outside of /registry/: 1",
             "/registry/podsecuritypolicy (1): no built-in resource or CRD",
-            "flowschemas.flowcontrol.apiserver.k8s.io (1): no effect",
             "nodes (1): the kubelet is 1.32",
             // A command line does not tell whether kube-apiserver is newer.
             "services (1): fields that",

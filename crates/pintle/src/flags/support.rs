@@ -72,6 +72,20 @@ const IMPLEMENTED: &[(&str, &str)] = &[
     ("delete-collection-workers", "Number of objects that a DELETE of a collection deletes at the same time"),
     ("allow-privileged", "Allow privileged containers"),
     (
+        "enable-priority-and-fairness",
+        "Share the server by FlowSchemas and priority levels; if false, the two in-flight limits are plain limits",
+    ),
+    (
+        "max-requests-inflight",
+        "Seats of all priority levels, added to --max-mutating-requests-inflight. Without priority and fairness: \
+         maximum number of read-only requests in flight; 0 for no limit",
+    ),
+    (
+        "max-mutating-requests-inflight",
+        "Seats of all priority levels, added to --max-requests-inflight. Without priority and fairness: maximum \
+         number of mutating requests in flight; 0 for no limit",
+    ),
+    (
         "runtime-config",
         "Built-in APIs to turn on or off, as KEY=true or KEY=false; a key is GROUP/VERSION, GROUP/VERSION/RESOURCE, \
          v1 for the core group, api/all, api/ga, api/beta or api/alpha",
@@ -428,7 +442,10 @@ const IMPLEMENTED: &[(&str, &str)] = &[
         "Size of the buffer for standard output with --log-text-split-stream; 0 for none",
     ),
     ("log-flush-frequency", "Interval at which the buffer for standard output is written"),
-    ("profiling", "Let administrators change the log verbosity while the server runs: PUT /debug/flags/v"),
+    (
+        "profiling",
+        "Serve profiles at /debug/pprof, and let administrators change the log verbosity with PUT /debug/flags/v",
+    ),
     ("vmodule", "Log verbosity of single modules of this program, such as `authentication=6,etcd*=4`"),
     (
         "tracing-config-file",
@@ -459,16 +476,6 @@ const PENDING: &[PendingFeature] = &[
         name: "emulation of older versions",
         flags: &["emulat*", "min-compatibility-version", "runtime-config-emulation-*"],
         instead: "the server has the APIs and feature gates of its own version",
-    },
-    PendingFeature {
-        name: "the limit of requests in flight",
-        flags: &["max-requests-inflight", "max-mutating-*"],
-        instead: "no request is rejected because of load",
-    },
-    PendingFeature {
-        name: "API priority and fairness",
-        flags: &["enable-priority-and-fairness"],
-        instead: "FlowSchemas are stored, but no request is queued",
     },
     PendingFeature {
         name: "rejection of requests during the start",
@@ -570,7 +577,7 @@ mod tests {
     #[test]
     fn flags_without_effect_are_warned_about() {
         let values = FlagValues::from_words(&[
-            "--max-requests-inflight=1",
+            "--max-connection-bytes-per-sec=1",
             "--secure-port=1",
             "--storage-initialization-timeout=5s",
         ])
@@ -578,8 +585,8 @@ mod tests {
         assert_eq!(
             warnings(&values),
             [
-                "--max-requests-inflight has no effect: the limit of requests in flight is not implemented yet; no \
-                 request is rejected because of load",
+                "--max-connection-bytes-per-sec has no effect: bandwidth limiting of connections is not implemented \
+                 yet; exec, attach, port-forward and proxy streams are not throttled",
                 "--storage-initialization-timeout has no effect: the server is not ready until its storage is \
                  initialized, however long that takes",
             ]

@@ -19,6 +19,7 @@ mod tls;
 mod tracing_config;
 mod types;
 
+mod concurrency;
 mod deletion;
 mod egress;
 mod metric_selection;

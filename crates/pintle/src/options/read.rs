@@ -1,6 +1,6 @@
 //! Conversion of all flags to `Options`. Groups of flags that need more than one line are in the files beside this one.
 
-use super::{OptionErrors, Options, PendingOptions};
+use super::{OptionErrors, Options};
 use super::{
     admission, audit, authentication, authorization, log, membership, network, storage, tls, tracing_config,
 };
@@ -63,22 +63,11 @@ pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionE
         log: log::read(flags, &mut errors),
         tracing: tracing_config::read(flags, &mut errors, &mut warnings),
         profiling: flags.bool("profiling"),
-        pending: pending(flags, &mut errors),
     };
     if let Some(tracing) = &mut options.tracing {
         tracing.instance_id = options.membership.server_id();
     }
     if errors.0.is_empty() { Ok((options, warnings)) } else { Err(errors) }
-}
-
-fn pending(flags: &FlagValues, errors: &mut OptionErrors) -> PendingOptions {
-    PendingOptions {
-        max_in_flight: (
-            errors.take(count(flags, "max-requests-inflight")),
-            errors.take(count(flags, "max-mutating-requests-inflight")),
-        ),
-        priority_and_fairness: flags.bool("enable-priority-and-fairness"),
-    }
 }
 
 pub(super) fn duration(flags: &FlagValues, flag: &str) -> Result<Duration, String> {
@@ -119,7 +108,7 @@ mod tests {
         assert_eq!(options.service_cidrs[0].to_string(), "10.0.0.0/24");
         assert_eq!(options.request_timeout, Duration::from_secs(60));
         assert_eq!(options.min_request_timeout, Duration::from_secs(1800));
-        assert_eq!(options.pending.max_in_flight, (400, 200));
+        assert_eq!(options.serving.concurrency, pintle_config::ConcurrencyConfig::default());
         assert_eq!(options.storage.prefix, "/registry/");
         assert!(!options.authentication.anonymous, "off with AlwaysAllow");
         assert_eq!(
@@ -173,9 +162,9 @@ mod tests {
                 "--runtime-config: apps/v1=off: expected true or false",
                 "--request-timeout can not be negative, but is -1s",
                 "--goaway-chance must be from 0 to 0.02, but is 0.5",
+                "--max-requests-inflight must be a number from 0 to 4294967295, but is -1",
                 "--watch-history-bytes can not be negative, but is -1",
                 "--logging-format must be text or json, but is \"xml\"",
-                "--max-requests-inflight must be a number from 0 to 4294967295, but is -1",
             ]
         );
     }

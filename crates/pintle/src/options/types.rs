@@ -98,19 +98,6 @@ pub(crate) struct Options {
     pub(crate) tracing: Option<SpanExportOptions>,
     /// Whether clients may change the verbosity of the log while the server runs.
     pub(crate) profiling: bool,
-    /// Options without effect yet.
-    #[cfg_attr(not(test), expect(dead_code, reason = "only tests look at it"))]
-    pub(crate) pending: PendingOptions,
-}
-
-/// Validated options of features that are not implemented yet.
-#[derive(Clone, Debug)]
-#[expect(dead_code, reason = "a field moves to `Options` when its feature comes")]
-pub(crate) struct PendingOptions {
-    /// Maximum requests in flight: read-only and mutating; 0 for no limit.
-    pub(crate) max_in_flight: (u32, u32),
-    /// Whether API priority and fairness is enabled.
-    pub(crate) priority_and_fairness: bool,
 }
 
 /// TLS options of the server.

@@ -4,7 +4,6 @@ use super::report::{Area, Finding, Report, Severity};
 use super::source::{Source, etcd_clusters};
 use super::{no_threads, progress, skew};
 use crate::failure::Failure;
-use crate::flags::support::{Support, support};
 use crate::options::StorageOptions;
 use pintle_apiserver::{ValueInspector, ValueRemark};
 use pintle_config::Config;
@@ -217,12 +216,6 @@ fn explain(remark: &ValueRemark, is_version_known: bool) -> Option<(Severity, St
             "no built-in resource or CRD has these keys; they are kept, but not served".to_owned(),
             "if kubectl does not list these objects today, they are leftovers that you can ignore or delete",
         ),
-        ValueRemark::CustomFlowControl if has_flow_control() => return None,
-        ValueRemark::CustomFlowControl => (
-            Severity::Warning,
-            "no effect, because API priority and fairness is not implemented yet".to_owned(),
-            "make sure that the cluster does not depend on these limits",
-        ),
         ValueRemark::OtherVersion(version) => (
             Severity::Note,
             format!("stored as {version}"),
@@ -250,8 +243,4 @@ fn explain(remark: &ValueRemark, is_version_known: bool) -> Option<(Severity, St
             "keep the other providers and keys until you have rewritten them (docs/encryption.md)",
         ),
     })
-}
-
-fn has_flow_control() -> bool {
-    matches!(support("enable-priority-and-fairness"), Support::Implemented(_))
 }
