@@ -1,0 +1,136 @@
+//! The budget, and the rule that decides which flow gets more of it.
+//!
+//! A flow may hold a multiple of what is still free (Choudhury and Hahne, "Dynamic queue length thresholds").
+//! So the heaviest flow is always rejected first, and no request has to look at the other flows.
+
+use super::connection::Connections;
+use crate::Flow;
+use parking_lot::Mutex;
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// A flow may hold this many times the free part of the budget: alone, eight ninths of it.
+const HELD_PER_FREE: usize = 8;
+/// A flow is light while it holds at most this fraction (1/n) of the free part of the margin.
+pub(super) const LIGHT_SHARE: usize = 4;
+
+/// Memory that the requests and connections of one server may take. It has no limit until a
+/// [`MemoryMonitor`](super::MemoryMonitor) sets one.
+#[derive(Debug)]
+pub struct MemoryBudget {
+    capacity: AtomicUsize,
+    /// Bytes beyond the capacity that light flows may use. New connections get as much.
+    margin: AtomicUsize,
+    /// Sum of all charges.
+    pub(super) used: AtomicUsize,
+    /// Sum of the charges that were admitted in the margin.
+    pub(super) used_of_margin: AtomicUsize,
+    /// Largest charge of a flow that was rejected although it held little, since the monitor last looked.
+    pub(super) shortfall: AtomicUsize,
+    /// Flow of the last rejection, until the monitor logs it.
+    pub(super) last_rejected: Mutex<Option<Arc<Flow>>>,
+    /// Flow of the connections on which no request has been admitted.
+    pub(super) new_connections: Arc<Flow>,
+    pub(super) connections: Mutex<Connections>,
+}
+
+/// Memory of one flow.
+#[derive(Debug, Default)]
+pub struct MemoryAccount {
+    pub(super) held: AtomicUsize,
+}
+
+/// The budget has no room for this flow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the memory budget is used up")]
+pub struct NoMemory;
+
+/// Where a charge fits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Room {
+    Capacity,
+    Margin,
+}
+
+/// What is in use besides a charge that is asked for, in bytes.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct OtherCharges {
+    pub(super) of_flow: usize,
+    pub(super) in_all: usize,
+    pub(super) in_margin: usize,
+}
+
+impl Default for MemoryBudget {
+    fn default() -> MemoryBudget {
+        MemoryBudget {
+            capacity: AtomicUsize::new(usize::MAX / 2),
+            margin: AtomicUsize::new(0),
+            used: AtomicUsize::new(0),
+            used_of_margin: AtomicUsize::new(0),
+            shortfall: AtomicUsize::new(0),
+            last_rejected: Mutex::new(None),
+            new_connections: Arc::new(Flow::new("", "", "new connections", false, 0)),
+            connections: Mutex::default(),
+        }
+    }
+}
+
+impl MemoryBudget {
+    /// Size of the budget, in bytes.
+    pub fn capacity(&self) -> usize {
+        self.capacity.load(Relaxed)
+    }
+
+    /// Bytes in use. They may exceed the capacity.
+    pub fn used(&self) -> usize {
+        self.used.load(Relaxed)
+    }
+
+    /// Whether more than three quarters of the budget are in use.
+    pub fn is_tight(&self) -> bool {
+        self.used() > self.capacity() / 4 * 3
+    }
+
+    pub(super) fn margin(&self) -> usize {
+        self.margin.load(Relaxed)
+    }
+
+    pub(super) fn resize(&self, capacity: usize, margin: usize) {
+        self.margin.store(margin, Relaxed);
+        self.capacity.store(capacity, Relaxed);
+    }
+
+    /// Finds room for a charge of `bytes`.
+    pub(super) fn room_for(&self, bytes: usize, others: OtherCharges) -> Result<Room, NoMemory> {
+        let free = self.capacity().checked_sub(others.in_all + bytes);
+        if free.is_some_and(|free| others.of_flow / HELD_PER_FREE <= free) {
+            return Ok(Room::Capacity);
+        }
+
+        let free_margin = self.margin().saturating_sub(others.in_margin);
+        if others.of_flow + bytes <= free_margin / LIGHT_SHARE {
+            return Ok(Room::Margin);
+        }
+
+        if others.of_flow <= self.capacity() / HELD_PER_FREE {
+            self.shortfall.fetch_max(bytes, Relaxed);
+        }
+        Err(NoMemory)
+    }
+
+    /// Counts a rejected request of `flow`.
+    pub(super) fn rejected(&self, flow: &Arc<Flow>) {
+        metrics::counter!(super::monitor::REJECTED_REQUESTS).increment(1);
+        if let Some(mut last) = self.last_rejected.try_lock() {
+            *last = Some(Arc::clone(flow));
+        }
+    }
+}
+
+impl MemoryAccount {
+    /// Bytes that the requests and connections of the flow hold.
+    pub fn held(&self) -> usize {
+        self.held.load(Relaxed)
+    }
+}

@@ -1,0 +1,215 @@
+//! Memory of one connection, and what tells whether closing it would interrupt any work.
+
+use super::budget::{MemoryBudget, NoMemory};
+use super::charge::{Charge, replace};
+use crate::Flow;
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
+use std::sync::{Arc, Weak};
+use tokio::sync::Notify;
+
+/// Bytes of a connection without requests: its task, and the buffers of TLS and HTTP.
+const CONNECTION_BYTES: usize = 64 * 1024;
+/// Bytes of buffers that [`CONNECTION_BYTES`] includes.
+const INCLUDED_BUFFERS: usize = 32 * 1024;
+
+/// Connections that can be closed, by number: the oldest first.
+#[derive(Debug, Default)]
+pub(super) struct Connections {
+    pub(super) open: BTreeMap<u64, Weak<ConnectionMemory>>,
+    next_number: u64,
+}
+
+/// Memory of one connection. It counts against the heaviest flow that has used the connection.
+#[derive(Debug)]
+pub struct ConnectionMemory {
+    pub(super) budget: Arc<MemoryBudget>,
+    charge: Mutex<Charge>,
+    /// Bytes of the connection and its requests.
+    pub(super) held: AtomicUsize,
+    pub(super) activity: Activity,
+    is_closed: AtomicBool,
+    closing: Notify,
+}
+
+/// Registration of a connection. Until it is dropped, the budget may ask to close the connection.
+#[derive(Debug)]
+pub struct OpenConnection {
+    memory: Arc<ConnectionMemory>,
+    number: u64,
+}
+
+impl MemoryBudget {
+    /// Charges a new connection.
+    ///
+    /// # Errors
+    /// If the budget is used up, and new connections have used up their margin.
+    pub fn connect(self: &Arc<Self>) -> Result<OpenConnection, NoMemory> {
+        if self.used() > self.capacity() && self.new_connections.memory.held() > self.margin() {
+            metrics::counter!(super::monitor::CLOSED_CONNECTIONS).increment(1);
+            return Err(NoMemory);
+        }
+
+        let mut charge = Charge::new(Arc::clone(&self.new_connections));
+        charge.set(self, CONNECTION_BYTES);
+        let memory = Arc::new(ConnectionMemory {
+            budget: Arc::clone(self),
+            charge: Mutex::new(charge),
+            held: AtomicUsize::new(CONNECTION_BYTES),
+            activity: Activity::default(),
+            is_closed: AtomicBool::new(false),
+            closing: Notify::new(),
+        });
+
+        let mut connections = self.connections.lock();
+        let number = connections.next_number;
+        connections.next_number += 1;
+        connections.open.insert(number, Arc::downgrade(&memory));
+        Ok(OpenConnection { memory, number })
+    }
+}
+
+impl OpenConnection {
+    /// Memory of the connection. It stays charged while a reference exists.
+    pub fn memory(&self) -> &Arc<ConnectionMemory> {
+        &self.memory
+    }
+}
+
+impl Drop for OpenConnection {
+    fn drop(&mut self) {
+        self.memory.budget.connections.lock().open.remove(&self.number);
+    }
+}
+
+impl ConnectionMemory {
+    /// Sets the size of the buffers that grow with what the client sends, such as incomplete headers.
+    ///
+    /// # Errors
+    /// If they have grown, and there is no room. The connection has to be closed.
+    pub fn set_buffers(&self, bytes: usize) -> Result<(), NoMemory> {
+        let bytes = CONNECTION_BYTES + bytes.saturating_sub(INCLUDED_BUFFERS);
+        let mut charge = self.charge.lock();
+        let before = charge.bytes();
+
+        if bytes > before {
+            let flow = Arc::clone(charge.flow());
+            charge.try_set(&self.budget, &flow, bytes).inspect_err(|_| self.close())?;
+        } else {
+            charge.set(&self.budget, bytes);
+        }
+        replace(&self.held, before, bytes);
+        Ok(())
+    }
+
+    /// Waits until the connection has to be closed to free its memory. Only one task may wait.
+    pub async fn closing(&self) {
+        while !self.is_closed() {
+            self.closing.notified().await;
+        }
+    }
+
+    pub(super) fn close(&self) {
+        if !self.is_closed.swap(true, Relaxed) {
+            metrics::counter!(super::monitor::CLOSED_CONNECTIONS).increment(1);
+            self.closing.notify_one();
+        }
+    }
+
+    pub(super) fn is_closed(&self) -> bool {
+        self.is_closed.load(Relaxed)
+    }
+
+    pub(super) fn held(&self) -> usize {
+        self.held.load(Relaxed)
+    }
+
+    pub(super) fn flow(&self) -> Arc<Flow> {
+        Arc::clone(self.charge.lock().flow())
+    }
+
+    /// Records that a request of `flow` was admitted. A new connection stays among the new ones, which are
+    /// closed first, unless that flow has room for it.
+    pub fn used_by(&self, flow: &Arc<Flow>) {
+        let mut charge = self.charge.lock();
+        if Arc::ptr_eq(charge.flow(), &self.budget.new_connections) {
+            let bytes = charge.bytes();
+            // The next request tries again.
+            let _no_room = charge.try_set(&self.budget, flow, bytes);
+        } else if flow.memory.held() > charge.flow().memory.held() {
+            charge.move_to(flow);
+        }
+    }
+}
+
+impl Drop for ConnectionMemory {
+    fn drop(&mut self) {
+        self.charge.get_mut().set(&self.budget, 0);
+    }
+}
+
+/// Progress of a connection from one inspection to the next. Requests and responses read no clock for it.
+#[derive(Debug, Default)]
+pub(super) struct Activity {
+    open_requests: AtomicUsize,
+    /// Whether no request was open at the last inspection, and none has begun since.
+    is_quiet: AtomicBool,
+    /// Whether it was quiet from the inspection before the last one to the last one.
+    was_quiet: AtomicBool,
+    /// Bytes of responses that wait for the client, in two generations.
+    unsent: [AtomicUsize; 2],
+    /// Generation that new data joins. It changes only when all data of the other one is sent.
+    generation: AtomicUsize,
+    /// Whether the last inspection found data of the older generation.
+    was_stalled: AtomicBool,
+}
+
+impl Activity {
+    pub(super) fn request_begins(&self) {
+        self.open_requests.fetch_add(1, Relaxed);
+        self.is_quiet.store(false, Relaxed);
+    }
+
+    pub(super) fn request_ends(&self) {
+        self.open_requests.fetch_sub(1, Relaxed);
+    }
+
+    /// Records data that waits for the client. Returns its generation, for [`sent`](Self::sent).
+    pub(super) fn queued(&self, bytes: usize) -> usize {
+        let generation = self.generation.load(Relaxed);
+        self.unsent[generation].fetch_add(bytes, Relaxed);
+        generation
+    }
+
+    pub(super) fn sent(&self, bytes: usize, generation: usize) {
+        self.unsent[generation].fetch_sub(bytes, Relaxed);
+    }
+
+    /// Compares with the previous inspection.
+    pub(super) fn inspect(&self) {
+        let was_quiet = self.is_quiet.swap(self.open_requests.load(Relaxed) == 0, Relaxed);
+        self.was_quiet.store(was_quiet, Relaxed);
+
+        let older = 1 - self.generation.load(Relaxed);
+        let is_stalled = self.unsent[older].load(Relaxed) > 0;
+        self.was_stalled.store(is_stalled, Relaxed);
+        if !is_stalled {
+            self.generation.store(older, Relaxed);
+        }
+    }
+
+    /// Whether there has been no request since the inspection before the last one.
+    pub(super) fn is_idle(&self) -> bool {
+        self.was_quiet.load(Relaxed) && self.is_quiet.load(Relaxed)
+    }
+
+    /// Bytes that have waited for the client since the inspection before the last one.
+    pub(super) fn stalled_bytes(&self) -> usize {
+        if !self.was_stalled.load(Relaxed) {
+            return 0;
+        }
+        self.unsent[1 - self.generation.load(Relaxed)].load(Relaxed)
+    }
+}

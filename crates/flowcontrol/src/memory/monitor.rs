@@ -1,0 +1,202 @@
+//! Keeps the size of the budget at what the memory limit leaves for requests, and reclaims memory.
+
+use super::budget::MemoryBudget;
+use super::system::System;
+use crate::Flow;
+use metrics::{counter, describe_counter, describe_gauge, gauge};
+use std::num::NonZero;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+const LIMIT: &str = "pintle_memory_limit_bytes";
+const BUDGET: &str = "pintle_memory_budget_bytes";
+const USED: &str = "pintle_memory_budget_used_bytes";
+pub(super) const REJECTED_REQUESTS: &str = "pintle_memory_rejected_requests_total";
+pub(super) const CLOSED_CONNECTIONS: &str = "pintle_memory_closed_connections_total";
+
+/// Interval at which the memory of the process is read.
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
+/// Interval at which the limit is read, and connections are inspected.
+const INSPECTION_INTERVAL: Duration = Duration::from_secs(1);
+/// Minimum interval between two log lines of one kind.
+const LOG_INTERVAL: Duration = Duration::from_secs(10);
+/// The margin is this fraction (1/n) of the limit. The budget is never smaller than the margin.
+const MARGIN_SHARE: usize = 16;
+/// Minimum margin, in bytes.
+const MARGIN_MIN: usize = 16 << 20;
+
+/// Task that follows the memory limit and the memory of the process.
+#[derive(Debug)]
+pub struct MemoryMonitor {
+    budget: Arc<MemoryBudget>,
+    system: System,
+    configured_limit: Option<NonZero<usize>>,
+    baseline: Baseline,
+    last_inspection: Instant,
+    rejection_log: LogLimit,
+    closing_log: LogLimit,
+}
+
+impl MemoryMonitor {
+    /// Gives `budget` its first size. `limit` replaces the limit of the cgroup or the machine, in bytes.
+    pub fn new(budget: Arc<MemoryBudget>, limit: Option<NonZero<usize>>) -> MemoryMonitor {
+        describe_metrics();
+        let mut monitor = MemoryMonitor {
+            budget,
+            system: System::find(Path::new("/")),
+            configured_limit: limit,
+            baseline: Baseline::default(),
+            last_inspection: Instant::now(),
+            rejection_log: LogLimit::default(),
+            closing_log: LogLimit::default(),
+        };
+
+        if monitor.limit().is_none() {
+            tracing::warn!("memory limit is unknown, so memory is not bounded; set --memory-limit-bytes");
+        }
+        monitor.sample();
+        monitor
+    }
+
+    /// Runs until it is dropped.
+    pub async fn run(mut self) {
+        loop {
+            sleep(SAMPLE_INTERVAL).await;
+            self.sample();
+        }
+    }
+
+    fn limit(&self) -> Option<usize> {
+        self.configured_limit.map(NonZero::get).or(self.system.limit)
+    }
+
+    fn sample(&mut self) {
+        let is_inspection_due = self.last_inspection.elapsed() >= INSPECTION_INTERVAL;
+        if is_inspection_due {
+            self.last_inspection = Instant::now();
+            self.system.refresh();
+            self.budget.inspect_connections();
+        }
+        let Some(limit) = self.limit() else { return };
+
+        let in_use = self.system.in_use();
+        let baseline = self.baseline.update(in_use, self.budget.used());
+        self.budget.resize(capacity(limit, baseline), margin(limit));
+        gauge!(LIMIT).set(limit as f64);
+        gauge!(BUDGET).set(self.budget.capacity() as f64);
+        gauge!(USED).set(self.budget.used() as f64);
+
+        let mut victim = self.budget.reclaim();
+        if is_inspection_due && in_use > limit / 8 * 7 {
+            victim = victim.or(self.budget.close_stalled());
+        }
+        self.log(victim.as_deref(), limit, in_use);
+    }
+
+    fn log(&mut self, victim: Option<&Flow>, limit: usize, in_use: usize) {
+        let rejected = self.budget.last_rejected.lock().take();
+        if let Some(flow) = rejected
+            && self.rejection_log.allows()
+        {
+            tracing::warn!(
+                flow_schema = flow.schema.as_str(),
+                flow = flow.distinguisher.as_str(),
+                flow_bytes = flow.memory.held(),
+                budget_bytes = self.budget.capacity(),
+                process_bytes = in_use,
+                limit_bytes = limit,
+                "memory budget is used up; rejecting requests of the heaviest flows"
+            );
+        }
+
+        if let Some(flow) = victim
+            && self.closing_log.allows()
+        {
+            tracing::warn!(
+                flow_schema = flow.schema.as_str(),
+                flow = flow.distinguisher.as_str(),
+                process_bytes = in_use,
+                limit_bytes = limit,
+                "connections closed to free memory"
+            );
+        }
+    }
+}
+
+/// Memory that the process needs besides the charges of the budget: caches, storage, and what the estimates
+/// miss.
+#[derive(Debug, Default)]
+struct Baseline {
+    bytes: usize,
+}
+
+impl Baseline {
+    /// It falls only when the process uses less than it. Charges may be for memory that is not allocated
+    /// yet, and must not hide the caches.
+    fn update(&mut self, in_use: usize, charged: usize) -> usize {
+        self.bytes = self.bytes.clamp(in_use.saturating_sub(charged), in_use);
+        self.bytes
+    }
+}
+
+/// Size of the budget. The last quarter of the limit is for the margins, and for the program's code.
+fn capacity(limit: usize, baseline: usize) -> usize {
+    (limit / 4 * 3).saturating_sub(baseline).max(margin(limit))
+}
+
+fn margin(limit: usize) -> usize {
+    (limit / MARGIN_SHARE).max(MARGIN_MIN)
+}
+
+/// Limits how often a line is logged.
+#[derive(Debug, Default)]
+struct LogLimit {
+    last: Option<Instant>,
+}
+
+impl LogLimit {
+    fn allows(&mut self) -> bool {
+        let is_due = self.last.is_none_or(|last| last.elapsed() >= LOG_INTERVAL);
+        if is_due {
+            self.last = Some(Instant::now());
+        }
+        is_due
+    }
+}
+
+fn describe_metrics() {
+    describe_gauge!(LIMIT, "Memory limit of the process, in bytes.");
+    describe_gauge!(BUDGET, "Memory that requests and connections may take, in bytes.");
+    describe_gauge!(USED, "Estimated memory of requests and connections, in bytes.");
+    describe_counter!(REJECTED_REQUESTS, "Requests that were rejected for lack of memory.");
+    describe_counter!(CLOSED_CONNECTIONS, "Connections that were closed for lack of memory.");
+
+    // A rate needs a value before the first event.
+    counter!(REJECTED_REQUESTS).increment(0);
+    counter!(CLOSED_CONNECTIONS).increment(0);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MIB: usize = 1 << 20;
+
+    #[test]
+    fn budget_is_what_the_baseline_leaves_but_never_less_than_the_margin() {
+        assert_eq!(capacity(1024 * MIB, 100 * MIB), 668 * MIB);
+        assert_eq!(capacity(1024 * MIB, 900 * MIB), 64 * MIB);
+        assert_eq!(capacity(1, 100 * MIB), MARGIN_MIN);
+    }
+
+    #[test]
+    fn baseline_follows_the_process_and_not_the_charges() {
+        let mut baseline = Baseline::default();
+        assert_eq!(baseline.update(300, 0), 300);
+        assert_eq!(baseline.update(310, 400), 300, "charges for bodies that have not arrived");
+        assert_eq!(baseline.update(800, 400), 400, "more than the estimates");
+        assert_eq!(baseline.update(250, 0), 250, "memory has returned");
+    }
+}

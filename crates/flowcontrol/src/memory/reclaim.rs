@@ -1,0 +1,119 @@
+//! Closes connections to free memory that rejections can't: a client may keep it for as long as it likes.
+//!
+//! The unit is the connection, because only closing it frees a response that HTTP/2 has queued, and the
+//! buffers of TLS and of the kernel.
+
+use super::budget::MemoryBudget;
+use super::connection::ConnectionMemory;
+use crate::Flow;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Weak};
+
+/// Connections are closed when less than this fraction (1/n) of the budget is free. One flow alone never
+/// gets that far.
+const FREE_MIN: usize = 16;
+/// Fraction (1/n) of the budget that is free afterwards.
+const FREE_GOAL: usize = 8;
+/// Connections whose sizes differ by less than this many bytes are closed in the order of their age.
+const SIZE_CLASS: usize = 256 * 1024;
+/// Unsent bytes from which any stalled connection is closed when the process is about to be killed.
+const STALLED_LARGE: usize = 64 * 1024;
+
+/// A flow with its connections, the oldest first.
+struct Holder {
+    flow: Arc<Flow>,
+    /// Bytes of the flow, without those of closed connections.
+    held: usize,
+    /// Each with the bytes that it holds.
+    connections: Vec<(Arc<ConnectionMemory>, usize)>,
+}
+
+impl MemoryBudget {
+    /// Notes the progress of each connection. One that makes none until the next call is idle or stalled.
+    pub(super) fn inspect_connections(&self) {
+        for connection in self.open_connections() {
+            connection.activity.inspect();
+        }
+    }
+
+    /// Closes connections of the heaviest flows if memory is short. Returns the heaviest flow that lost one.
+    pub(super) fn reclaim(&self) -> Option<Arc<Flow>> {
+        let capacity = self.capacity();
+        let margin = self.margin();
+        let shortfall = self.shortfall.swap(0, Relaxed);
+        let mut used = self.used();
+        if shortfall == 0 && used <= capacity - capacity / FREE_MIN {
+            return None;
+        }
+
+        let holders = self.holders(&mut used);
+        let goal = (capacity - capacity / FREE_GOAL).saturating_sub(shortfall);
+        let heavy = margin.min(holders.first()?.held / 2);
+        let mut victim = None;
+
+        for Holder { flow, mut held, mut connections } in holders {
+            let is_new = Arc::ptr_eq(&flow, &self.new_connections);
+            connections.sort_by_key(|(_, bytes)| Reverse(bytes / SIZE_CLASS));
+
+            for (connection, bytes) in connections {
+                if used <= goal || held < heavy {
+                    break;
+                }
+                let is_waiting = connection.activity.is_idle() || connection.activity.stalled_bytes() > 0;
+                let may_interrupt = held > margin / 2 && (is_new || used > capacity + margin);
+                if is_waiting || may_interrupt {
+                    connection.close();
+                    used = used.saturating_sub(bytes);
+                    held = held.saturating_sub(bytes);
+                    victim.get_or_insert_with(|| Arc::clone(&flow));
+                }
+            }
+        }
+        victim
+    }
+
+    /// Closes all connections on which much data is stalled, whatever their charge: data that was shared
+    /// when it was queued may be theirs alone by now. Returns the flow of one of them.
+    pub(super) fn close_stalled(&self) -> Option<Arc<Flow>> {
+        let mut victim = None;
+        for connection in self.open_connections() {
+            if !connection.is_closed() && connection.activity.stalled_bytes() >= STALLED_LARGE {
+                connection.close();
+                victim = Some(connection.flow());
+            }
+        }
+        victim
+    }
+
+    /// Flows with open connections, the heaviest first. Subtracts from `used` what closed connections are
+    /// about to release.
+    fn holders(&self, used: &mut usize) -> Vec<Holder> {
+        let mut by_flow = BTreeMap::new();
+        for connection in self.open_connections() {
+            let flow = connection.flow();
+            let holder = by_flow.entry(Arc::as_ptr(&flow)).or_insert_with(|| Holder {
+                held: flow.memory.held(),
+                flow,
+                connections: Vec::new(),
+            });
+
+            let bytes = connection.held();
+            if connection.is_closed() {
+                holder.held = holder.held.saturating_sub(bytes);
+                *used = used.saturating_sub(bytes);
+            } else {
+                holder.connections.push((connection, bytes));
+            }
+        }
+
+        let mut holders: Vec<Holder> = by_flow.into_values().collect();
+        holders.sort_by_key(|holder| Reverse(holder.held));
+        holders
+    }
+
+    fn open_connections(&self) -> Vec<Arc<ConnectionMemory>> {
+        self.connections.lock().open.values().filter_map(Weak::upgrade).collect()
+    }
+}

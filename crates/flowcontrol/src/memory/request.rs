@@ -1,0 +1,226 @@
+//! Memory of one request, from its headers until the last byte of its response has left the process.
+
+use super::budget::{LIGHT_SHARE, NoMemory};
+use super::charge::{Charge, replace};
+use super::connection::ConnectionMemory;
+use crate::{Flow, Rejection, RequestUsage};
+use bytes::Bytes;
+use parking_lot::Mutex;
+use std::sync::{Arc, OnceLock};
+
+/// Bytes of each open request, also of an idle watch: its task and its stream.
+const REQUEST_BYTES: usize = 3 * 1024;
+/// Bytes of a request while its handler runs.
+const HANDLER_BYTES: usize = 16 * 1024;
+/// Bytes that a piece of a response takes in the queue of its connection, besides its data.
+const PIECE_BYTES: usize = 512;
+/// Charges are multiples of this, so that small responses and events write no shared counter.
+const GRANULE: usize = 8 * 1024;
+/// A connection may always begin requests up to this many bytes with its own, such as a health check.
+const CONNECTION_ALLOWANCE: usize = 128 * 1024;
+
+/// What a request needs memory for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Part {
+    /// Its body, and what is made of it. Released when the handler returns.
+    Body,
+    /// Stored objects that it has read. Released when the handler returns.
+    Objects,
+    /// What produces its response, the pieces that wait for the client included.
+    Response,
+}
+
+/// Memory of one request. It is released when the last reference and the last piece of the response are
+/// dropped.
+#[derive(Debug)]
+pub struct RequestMemory {
+    connection: Arc<ConnectionMemory>,
+    usage: OnceLock<Arc<RequestUsage>>,
+    state: Mutex<State>,
+}
+
+#[derive(Debug)]
+struct State {
+    charge: Charge,
+    needs: Needs,
+}
+
+/// Estimates, in bytes.
+#[derive(Clone, Copy, Debug, Default)]
+struct Needs {
+    head: usize,
+    handler: usize,
+    body: usize,
+    objects: usize,
+    response: usize,
+    unsent: usize,
+}
+
+impl Needs {
+    fn part(&mut self, part: Part) -> &mut usize {
+        match part {
+            Part::Body => &mut self.body,
+            Part::Objects => &mut self.objects,
+            Part::Response => &mut self.response,
+        }
+    }
+
+    /// The charge in a budget of `capacity`. It is at most half of that, so that every request can be served
+    /// at some time.
+    fn charge(&self, capacity: usize) -> usize {
+        let work = self.head + self.handler + self.body + self.objects;
+        let all = REQUEST_BYTES + work + self.response.max(self.unsent);
+        all.next_multiple_of(GRANULE).min(capacity / 2)
+    }
+}
+
+impl ConnectionMemory {
+    /// Charges a request whose flow is not known yet to the flow of the connection. `head` is the memory of its
+    /// URL and headers, and `body` what the client may send before the body is read.
+    ///
+    /// # Errors
+    /// Only as a last resort, if the budget is exceeded: [`RequestMemory::admit`] normally rejects earlier.
+    pub fn begin_request(self: &Arc<Self>, head: usize, body: usize) -> Result<Arc<RequestMemory>, NoMemory> {
+        let budget = &self.budget;
+        let needs = Needs { head, handler: HANDLER_BYTES, body, ..Needs::default() };
+        let bytes = needs.charge(budget.capacity());
+        let flow = self.flow();
+
+        let is_exceeded = budget.used() + bytes > budget.capacity() + budget.margin() / 2;
+        if is_exceeded
+            && flow.memory.held() > budget.margin() / LIGHT_SHARE
+            && self.held() + bytes > CONNECTION_ALLOWANCE
+        {
+            budget.rejected(&flow);
+            return Err(NoMemory);
+        }
+
+        let mut charge = Charge::new(flow);
+        charge.set(budget, bytes);
+        replace(&self.held, 0, bytes);
+        self.activity.request_begins();
+        Ok(Arc::new(RequestMemory {
+            connection: Arc::clone(self),
+            usage: OnceLock::new(),
+            state: Mutex::new(State { charge, needs }),
+        }))
+    }
+}
+
+impl RequestMemory {
+    /// Records each later rejection in `usage`.
+    pub fn report_to(&self, usage: &Arc<RequestUsage>) {
+        self.usage.get_or_init(|| Arc::clone(usage));
+    }
+
+    /// Moves the request to `flow`, with `bytes` for the part that it is going to need most.
+    ///
+    /// # Errors
+    /// If the budget has no room for that flow. Nothing changes then.
+    pub fn admit(&self, flow: &Arc<Flow>, part: Part, bytes: usize) -> Result<(), NoMemory> {
+        self.try_change(&mut self.state.lock(), flow, part, bytes)?;
+        self.connection.used_by(flow);
+        Ok(())
+    }
+
+    /// Raises a part to at least `bytes`, if there is room.
+    ///
+    /// # Errors
+    /// If the budget has no room for the flow. Nothing changes then.
+    pub fn try_reserve(&self, part: Part, bytes: usize) -> Result<(), NoMemory> {
+        let mut state = self.state.lock();
+        if bytes <= *state.needs.part(part) {
+            return Ok(());
+        }
+        let flow = Arc::clone(state.charge.flow());
+        self.try_change(&mut state, &flow, part, bytes)
+    }
+
+    /// Bytes of a part.
+    pub fn reserved(&self, part: Part) -> usize {
+        *self.state.lock().needs.part(part)
+    }
+
+    /// Sets a part to `bytes`, whether there is room or not. For requests that can no longer be rejected.
+    pub fn set(&self, part: Part, bytes: usize) {
+        self.change(|needs| *needs.part(part) = bytes);
+    }
+
+    /// Releases what only the handler has needed.
+    pub fn handler_returned(&self) {
+        self.change(|needs| *needs = Needs { handler: 0, body: 0, objects: 0, ..*needs });
+    }
+
+    /// Returns the same piece of the response, which counts until it is dropped. Data that `is_shared`, such as
+    /// an event for many watchers, takes no memory of this request.
+    pub fn unsent(self: &Arc<Self>, data: Bytes, is_shared: bool) -> Bytes {
+        let charged = if is_shared { PIECE_BYTES } else { PIECE_BYTES + data.len() };
+        self.change(|needs| needs.unsent += charged);
+        let generation = self.connection.activity.queued(data.len());
+        Bytes::from_owner(UnsentPiece { data, request: Arc::clone(self), charged, generation })
+    }
+
+    fn change(&self, change: impl FnOnce(&mut Needs)) {
+        let budget = &self.connection.budget;
+        let mut state = self.state.lock();
+        change(&mut state.needs);
+
+        let bytes = state.needs.charge(budget.capacity());
+        replace(&self.connection.held, state.charge.bytes(), bytes);
+        state.charge.set(budget, bytes);
+    }
+
+    fn try_change(
+        &self,
+        state: &mut State,
+        flow: &Arc<Flow>,
+        part: Part,
+        bytes: usize,
+    ) -> Result<(), NoMemory> {
+        let budget = &self.connection.budget;
+        let mut needs = state.needs;
+        *needs.part(part) = bytes;
+        let before = state.charge.bytes();
+
+        if let Err(rejected) = state.charge.try_set(budget, flow, needs.charge(budget.capacity())) {
+            budget.rejected(flow);
+            if let Some(usage) = self.usage.get() {
+                usage.rejection.get_or_init(|| Rejection::Memory);
+            }
+            return Err(rejected);
+        }
+        state.needs = needs;
+        replace(&self.connection.held, before, state.charge.bytes());
+        Ok(())
+    }
+}
+
+impl Drop for RequestMemory {
+    fn drop(&mut self) {
+        let charge = &mut self.state.get_mut().charge;
+        replace(&self.connection.held, charge.bytes(), 0);
+        charge.set(&self.connection.budget, 0);
+        self.connection.activity.request_ends();
+    }
+}
+
+/// Piece of a response that waits for the client.
+struct UnsentPiece {
+    data: Bytes,
+    request: Arc<RequestMemory>,
+    charged: usize,
+    generation: usize,
+}
+
+impl AsRef<[u8]> for UnsentPiece {
+    fn as_ref(&self) -> &[u8] {
+        &self.data
+    }
+}
+
+impl Drop for UnsentPiece {
+    fn drop(&mut self) {
+        self.request.connection.activity.sent(self.data.len(), self.generation);
+        self.request.change(|needs| needs.unsent -= self.charged);
+    }
+}
