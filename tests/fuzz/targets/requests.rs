@@ -122,8 +122,12 @@ fn requests(
 }
 
 async fn with_rewriting(stream: DuplexStream, recorder: Recorder, h2: bool) {
-    let options =
-        ServeOptions { connections: Connections::default(), sources: Sources, phases: Default::default() };
+    let options = ServeOptions {
+        connections: Connections::default(),
+        sources: Sources,
+        phases: Default::default(),
+        memory: Arc::default(),
+    };
     serve_connection(&options, recorder, stream, h2, ([127, 0, 0, 1], 1).into(), Arc::default()).await;
 }
 

@@ -1,5 +1,6 @@
 //! One connection after its TLS handshake: HTTP/1.1 or HTTP/2, until either side ends it.
 
+use super::charged_body::charged;
 use super::connection_drain::ConnectionDrain;
 use super::in_flight::InFlightRequests;
 use super::request_body::discardable;
@@ -14,6 +15,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto::Builder;
 use pintle_config::{ClientCertificate, UnsentChanges};
+use pintle_flowcontrol::memory::{ConnectionMemory, NoMemory};
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -68,6 +70,11 @@ pub async fn serve_connection(
     address: SocketAddr,
     certificate: Arc<ClientCertificate>,
 ) {
+    let Ok(connection) = options.memory.connect() else {
+        return tracing::debug!(%address, "connection closed: the memory budget is used up");
+    };
+    let memory = Arc::clone(connection.memory());
+
     let draining = ConnectionDrain::new(&options.phases.drain);
     let client = ClientConnection {
         address,
@@ -79,9 +86,10 @@ pub async fn serve_connection(
     let requests = InFlightRequests::new();
     let stream = TimeoutStream::new(stream, h2, requests.clone());
     let (stream, batch) = batched(stream, Arc::clone(&client.unsent_changes));
-    let stream = tokio::io::join(TargetRewriter::new(stream.reader(), h2, requests.clone()), stream);
+    let reader = TargetRewriter::new(stream.reader(), h2, requests.clone(), Arc::clone(&memory));
+    let stream = tokio::io::join(reader, stream);
 
-    let ServeOptions { connections: settings, sources, phases } = options.clone();
+    let ServeOptions { connections: settings, sources, phases, .. } = options.clone();
     let by_chance = draining.clone();
     let open = requests.clone();
     let service = service_fn(move |request: http::Request<hyper::body::Incoming>| {
@@ -91,13 +99,18 @@ pub async fn serve_connection(
         if h2 {
             by_chance.dice(sources, settings.goaway_chance);
         }
-        serve_request(handler.clone(), request, client.clone(), open.clone(), &phases)
+        serve_request(handler.clone(), request, client.clone(), open.clone(), &memory, &phases)
     });
     let builder = if h2 { http2(settings.streams_max) } else { http1() };
     let served = builder.serve_connection_with_upgrades(TokioIo::new(stream), service).into_owned();
     // `Timeouts` closes idle HTTP/1.1 connections.
     let requests = if h2 { Some(&requests) } else { None };
-    if let Err(error) = draining.serve(served, batch, sources, &settings, requests).await {
+    let ended = tokio::select! {
+        biased;
+        () = connection.memory().closing() => Err(NoMemory.into()),
+        ended = draining.serve(served, batch, sources, &settings, requests) => ended,
+    };
+    if let Err(error) = ended {
         tracing::debug!(%address, %error, "connection ended");
     }
 }
@@ -109,6 +122,7 @@ fn serve_request<H: Handler>(
     mut request: http::Request<hyper::body::Incoming>,
     client: ClientConnection,
     requests: InFlightRequests,
+    connection: &Arc<ConnectionMemory>,
     phases: &ShutdownPhases,
 ) -> BoxFuture<'static, Result<Response, Infallible>> {
     let open = requests.begin(!request.body().is_end_stream(), Some(phases.requests.token()));
@@ -116,12 +130,19 @@ fn serve_request<H: Handler>(
         requests.set_body_length(length);
     }
     let version = request.version();
+    // Here and not in the future, so that a rejected request is dropped before the next one is read.
+    let Ok(memory) = connection.begin_request(request_target::head_memory(&request), window(request.body()))
+    else {
+        return Box::pin(std::future::ready(Ok(open.track_response(out_of_memory(version)))));
+    };
+
     let announced = phases.announced.clone();
     Box::pin(async move {
         let response = match request_target::restore(&mut request) {
             Ok(()) => {
-                let (request, unread) = discardable(request, requests);
+                let (request, unread) = discardable(request, requests, Arc::clone(&memory));
                 let mut response = handler.respond(request, client).await;
+                memory.handler_returned();
                 // Over HTTP/2, only the stream ends.
                 let is_http1 =
                     response.status() != StatusCode::SWITCHING_PROTOCOLS && version < Version::HTTP_2;
@@ -136,8 +157,26 @@ fn serve_request<H: Handler>(
                 format!("the URL and the headers must be no larger than {HEAD_MAX} bytes\n"),
             ),
         };
-        Ok(open.track_response(response))
+        Ok(open.track_response(response.map(|body| charged(body, memory))))
     })
+}
+
+/// Bytes of a body that the client may send before the handler reads any.
+fn window(body: &hyper::body::Incoming) -> usize {
+    if body.is_end_stream() {
+        return 0;
+    }
+    body.size_hint().exact().unwrap_or(u64::MAX).min(STREAM_WINDOW.into()) as usize
+}
+
+/// Response if there is not even memory to find out who has sent a request.
+fn out_of_memory(version: Version) -> Response {
+    let mut response = response::text(429, "Too many requests, please try again later.\n");
+    response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
+    if version < Version::HTTP_2 {
+        response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+    }
+    response
 }
 
 fn http1() -> Builder<TokioExecutor> {

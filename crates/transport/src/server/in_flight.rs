@@ -101,6 +101,11 @@ impl InFlightRequests {
         counts.open > 0 || counts.is_upgraded
     }
 
+    /// Returns whether the connection was upgraded to another protocol.
+    pub(super) fn is_upgraded(&self) -> bool {
+        self.0.lock().is_upgraded
+    }
+
     /// Returns whether the client may stop reading without a timeout.
     pub(super) fn may_pause(&self) -> bool {
         let counts = self.0.lock();

@@ -6,6 +6,7 @@
 //! ```
 //! This module does not depend on users or resources.
 
+mod charged_body;
 mod connection;
 mod connection_drain;
 mod in_flight;
@@ -17,6 +18,7 @@ mod request_target;
 pub(crate) mod response;
 mod server_tls;
 mod shutdown_phases;
+mod socket_memory;
 pub(crate) mod tcp_keepalive;
 mod timeouts;
 mod tls_records;

@@ -6,6 +6,7 @@ use http::header::EXPECT;
 use http_body::{Body, Frame, SizeHint};
 use http_body_util::BodyExt;
 use parking_lot::Mutex;
+use pintle_flowcontrol::memory::RequestMemory;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -23,6 +24,7 @@ pub struct Incoming {
     /// `None` after the last frame.
     body: Option<hyper::body::Incoming>,
     unread: Arc<Unread>,
+    memory: Option<Arc<RequestMemory>>,
 }
 
 /// Part of a request body that the handler did not read. A client that receives a response while it still sends may see
@@ -40,11 +42,13 @@ pub(super) struct Unread {
 pub(super) fn discardable(
     request: http::Request<hyper::body::Incoming>,
     requests: InFlightRequests,
+    memory: Arc<RequestMemory>,
 ) -> (http::Request<Incoming>, Arc<Unread>) {
     let waits = request.headers().contains_key(EXPECT);
     let unread = Arc::new(Unread { rest: Mutex::new(None), requests, waits });
     let whole = |body: hyper::body::Incoming| (!body.is_end_stream()).then_some(body);
-    let request = request.map(|body| Incoming { body: whole(body), unread: Arc::clone(&unread) });
+    let request =
+        request.map(|body| Incoming { body: whole(body), unread: Arc::clone(&unread), memory: Some(memory) });
     (request, unread)
 }
 
@@ -52,7 +56,12 @@ impl Incoming {
     /// Body without data, for a request that no connection has received.
     pub fn empty() -> Incoming {
         let unread = Unread { rest: Mutex::new(None), requests: InFlightRequests::new(), waits: false };
-        Incoming { body: None, unread: Arc::new(unread) }
+        Incoming { body: None, unread: Arc::new(unread), memory: None }
+    }
+
+    /// Memory of the request; `None` if no connection has received it.
+    pub fn memory(&self) -> Option<&Arc<RequestMemory>> {
+        self.memory.as_ref()
     }
 }
 

@@ -5,6 +5,9 @@
 use super::{HEAD_MAX, HEAD_SLACK, HEADER, URI_MAX, escaped};
 use crate::server::in_flight::InFlightRequests;
 
+/// Bytes of the buffers between an upgraded connection and its backend.
+const UPGRADED_BYTES: usize = 256 * 1024;
+
 /// Rewriter of the request lines of one connection.
 #[derive(Debug)]
 pub(super) struct RequestLines {
@@ -19,6 +22,11 @@ pub(super) struct RequestLines {
     tail: [u8; 3],
     /// Set after a request line that is too long. All later bytes are dropped.
     is_over: bool,
+    /// Bytes that have arrived between requests, and the number of requests before them.
+    head: usize,
+    requests_before_head: usize,
+    /// Largest `head` so far. hyper never shrinks its buffer.
+    largest_head: usize,
 }
 
 impl RequestLines {
@@ -30,7 +38,28 @@ impl RequestLines {
             after_head: None,
             tail: [0; 3],
             is_over: false,
+            head: 0,
+            requests_before_head: 0,
+            largest_head: 0,
         }
+    }
+
+    /// Records that `length` bytes have arrived.
+    pub(super) fn received(&mut self, length: usize) {
+        let begun = self.requests.begun();
+        if begun != self.requests_before_head {
+            self.requests_before_head = begun;
+            self.head = 0;
+        }
+        if !self.requests.any() {
+            self.head = (self.head + length).min(HEAD_MAX);
+            self.largest_head = self.largest_head.max(self.head);
+        }
+    }
+
+    /// Bytes of the buffers for request lines and headers, here and in hyper. They grow by doubling.
+    pub(super) fn buffered(&self) -> usize {
+        2 * self.largest_head + if self.requests.is_upgraded() { UPGRADED_BYTES } else { 0 }
     }
 
     /// Consumes `bytes` if they pass unchanged, because no request line is expected.

@@ -24,6 +24,8 @@ pub(super) struct HeaderBlocks {
     without_table: bool,
     /// Bytes that wait until hyper has read the blocks before them.
     postponed: Vec<u8>,
+    /// Number of fields so far. The reader resets it.
+    pub(super) fields_read: usize,
 }
 
 impl HeaderBlocks {
@@ -33,7 +35,13 @@ impl HeaderBlocks {
             table: Table::default(),
             without_table: false,
             postponed: Vec::new(),
+            fields_read: 0,
         }
+    }
+
+    /// Bytes of the buffers for an incomplete block, which grow by doubling, and for postponed bytes.
+    pub(super) fn buffered(&self) -> usize {
+        2 * self.frames.as_ref().map_or(0, |frames| frames.held().len()) + self.postponed.len()
     }
 
     /// Consumes `bytes` if all of them pass unchanged.
@@ -80,6 +88,7 @@ impl HeaderBlocks {
         let mut long_target = None;
         while !fields.is_empty() {
             let (field, sent) = Field::read(&mut fields)?;
+            self.fields_read += 1;
             let resolved = self.table.resolve(field)?;
             // hyper rejects a second path.
             let is_path = !has_path && resolved.is_some_and(|field| field.has_name(":path"));

@@ -8,12 +8,14 @@ mod http1;
 mod http2;
 
 use super::in_flight::InFlightRequests;
+use super::socket_memory::out_of_memory;
 use http::{HeaderName, HeaderValue};
 use pintle_config::Sources;
+use pintle_flowcontrol::memory::ConnectionMemory;
 use std::borrow::Cow;
 use std::io;
 use std::pin::Pin;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, ReadBuf};
 
@@ -23,6 +25,17 @@ pub(super) const HEAD_MAX: usize = 1024 * 1024;
 pub(super) const HEAD_SLACK: usize = 4096;
 /// Maximum length of a target in `http::Uri`, in bytes.
 const URI_MAX: usize = 65_534;
+/// Bytes of a decoded header besides its text.
+const HEADER_BYTES: usize = 96;
+/// Length of a target whose memory needs no estimate, in bytes.
+const SHORT_TARGET: usize = 512;
+/// Bytes of a parsed selector for each byte of a target, at most.
+const SELECTOR_FACTOR: usize = 32;
+/// Number of HTTP/2 header fields after which the reader waits until hyper has begun their requests. One byte can be
+/// a field, and only requests that have begun are charged.
+const FIELDS_AT_ONCE: usize = 4096;
+/// Buffers are charged in steps of this many bytes.
+const CHARGE_STEP: usize = 16 * 1024;
 
 /// Header that carries a long target. An empty value marks a request whose headers are too large. The name is random,
 /// so that a client can't use it to send a target past a proxy that checks only the request line.
@@ -53,6 +66,16 @@ pub(super) fn restore<B>(request: &mut http::Request<B>) -> Result<(), TooLarge>
         }
         None => Ok(()),
     }
+}
+
+/// Estimates the memory of the target and the headers of a request, and of what is parsed from them, in bytes.
+pub(super) fn head_memory<B>(request: &http::Request<B>) -> usize {
+    let target = match request.headers().get(&*HEADER) {
+        Some(long) => long.len(),
+        None => request.uri().query().map_or(0, str::len),
+    };
+    let selectors = SELECTOR_FACTOR * target.saturating_sub(SHORT_TARGET);
+    head_size(request) + HEADER_BYTES * request.headers().len() + selectors
 }
 
 fn head_size<B>(request: &http::Request<B>) -> usize {
@@ -88,7 +111,8 @@ fn escaped(target: &[u8]) -> Cow<'_, [u8]> {
     Cow::Owned(escaped)
 }
 
-/// Reader that rewrites request targets, so that `http::Uri` can hold them.
+/// Reader that rewrites request targets, so that `http::Uri` can hold them. It fails if the memory budget has no
+/// room for incomplete headers.
 #[derive(Debug)]
 pub(super) struct TargetRewriter<S> {
     stream: S,
@@ -96,6 +120,11 @@ pub(super) struct TargetRewriter<S> {
     /// Rewritten bytes; the first `taken` of them are read.
     ready: Vec<u8>,
     taken: usize,
+    requests: InFlightRequests,
+    /// While hyper begins the requests that it has read: the number of requests at the last poll.
+    paused_at: Option<usize>,
+    memory: Arc<ConnectionMemory>,
+    charged: usize,
 }
 
 #[derive(Debug)]
@@ -106,13 +135,59 @@ enum Rewriter {
 
 impl<S> TargetRewriter<S> {
     /// Wraps the stream of an HTTP/2 or HTTP/1.1 connection, before its first byte is read.
-    pub(super) fn new(stream: S, h2: bool, requests: InFlightRequests) -> TargetRewriter<S> {
+    pub(super) fn new(
+        stream: S,
+        h2: bool,
+        requests: InFlightRequests,
+        memory: Arc<ConnectionMemory>,
+    ) -> TargetRewriter<S> {
         let rewriter = if h2 {
             Rewriter::Http2(http2::HeaderBlocks::new())
         } else {
-            Rewriter::Http1(http1::RequestLines::new(requests))
+            Rewriter::Http1(http1::RequestLines::new(requests.clone()))
         };
-        TargetRewriter { stream, rewriter, ready: Vec::new(), taken: 0 }
+        TargetRewriter {
+            stream,
+            rewriter,
+            ready: Vec::new(),
+            taken: 0,
+            requests,
+            paused_at: None,
+            memory,
+            charged: 0,
+        }
+    }
+
+    /// Charges the buffers for headers to the connection.
+    fn charge(&mut self) -> io::Result<()> {
+        let buffered = match &self.rewriter {
+            Rewriter::Http1(lines) => lines.buffered(),
+            Rewriter::Http2(blocks) => blocks.buffered(),
+        };
+        let bytes = buffered - buffered % CHARGE_STEP;
+        if bytes != self.charged {
+            self.memory.set_buffers(bytes).map_err(out_of_memory)?;
+            self.charged = bytes;
+        }
+        Ok(())
+    }
+
+    /// Pending after [`FIELDS_AT_ONCE`] fields, for as long as requests begin: hyper begins one after each read that
+    /// is pending.
+    fn poll_pause(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        let Rewriter::Http2(blocks) = &mut self.rewriter else { return Poll::Ready(()) };
+        if blocks.fields_read < FIELDS_AT_ONCE {
+            return Poll::Ready(());
+        }
+
+        let begun = self.requests.begun();
+        if self.paused_at.replace(begun) != Some(begun) {
+            cx.waker().wake_by_ref();
+            return Poll::Pending;
+        }
+        self.paused_at = None;
+        blocks.fields_read = 0;
+        Poll::Ready(())
     }
 
     fn copy_ready(&mut self, buffer: &mut ReadBuf<'_>) {
@@ -135,21 +210,26 @@ impl<S: AsyncRead + Unpin> AsyncRead for TargetRewriter<S> {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let this = &mut *self;
-        if this.ready.is_empty()
-            && let Rewriter::Http2(blocks) = &mut this.rewriter
-        {
-            blocks.resume(&mut this.ready);
+        if this.ready.is_empty() {
+            ready!(this.poll_pause(cx));
+            if let Rewriter::Http2(blocks) = &mut this.rewriter {
+                blocks.resume(&mut this.ready);
+            }
         }
 
         let before = buffer.filled().len();
         while this.ready.is_empty() {
+            this.charge()?;
             ready!(Pin::new(&mut this.stream).poll_read(cx, buffer))?;
             let read = &buffer.filled()[before..];
             if read.is_empty() {
                 return Poll::Ready(Ok(()));
             }
             let passes = match &mut this.rewriter {
-                Rewriter::Http1(lines) => lines.pass(read),
+                Rewriter::Http1(lines) => {
+                    lines.received(read.len());
+                    lines.pass(read)
+                }
                 Rewriter::Http2(blocks) => blocks.pass(read),
             };
             if passes {
@@ -169,6 +249,10 @@ impl<S: AsyncRead + Unpin> AsyncRead for TargetRewriter<S> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use futures_util::FutureExt;
+    use pintle_flowcontrol::memory::MemoryBudget;
+    use pintle_http2::{CONTINUATION, END_HEADERS, HEADERS, PAYLOAD_MAX, PREFACE, frame};
+    use tokio::io::AsyncReadExt;
 
     #[test]
     fn only_characters_that_uri_rejects_are_escaped() {
@@ -182,6 +266,43 @@ mod tests {
             assert_eq!(escaped(target.as_bytes()), want.as_bytes());
             assert!(want.parse::<http::Uri>().is_ok());
         }
+    }
+
+    /// Reader of a connection on which the client has sent `bytes`.
+    fn reader<'a>(bytes: &'a [u8], h2: bool, budget: &Arc<MemoryBudget>) -> TargetRewriter<&'a [u8]> {
+        let memory = Arc::clone(budget.connect().unwrap().memory());
+        TargetRewriter::new(bytes, h2, InFlightRequests::new(), memory)
+    }
+
+    #[tokio::test]
+    async fn incomplete_headers_count_against_the_budget() {
+        let continued = frame(CONTINUATION, 0, 1, &[0; PAYLOAD_MAX]).repeat(64);
+        let http2 = [PREFACE, &frame(HEADERS, 0, 1, &[]), &continued].concat();
+        let http1 = [&b"GET / HTTP/1.1\r\nx: "[..], &vec![b'x'; HEAD_MAX]].concat();
+
+        for (sent, h2) in [(http2, true), (http1, false)] {
+            let budget = Arc::default();
+            let mut reader = reader(&sent, h2, &budget);
+            reader.read_to_end(&mut Vec::new()).await.unwrap();
+            assert!(budget.used() > HEAD_MAX, "{}", budget.used());
+
+            drop(reader);
+            assert_eq!(budget.used(), 0);
+        }
+    }
+
+    #[test]
+    fn reader_waits_after_many_fields_while_requests_begin() {
+        let sent = [PREFACE, &frame(HEADERS, END_HEADERS, 1, &[0x90; FIELDS_AT_ONCE])].concat();
+        let mut reader = reader(&sent, true, &Arc::default());
+        let requests = reader.requests.clone();
+        let mut is_pending = || reader.read(&mut [0; 2 * FIELDS_AT_ONCE]).now_or_never().is_none();
+
+        assert!(!is_pending());
+        assert!(is_pending());
+        drop(requests.begin(false, None));
+        assert!(is_pending());
+        assert!(!is_pending());
     }
 
     #[test]

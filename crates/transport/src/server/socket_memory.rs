@@ -1,0 +1,43 @@
+//! Memory of a connection that has not finished its TLS handshake, and the limit of its unsent data.
+
+use pintle_flowcontrol::memory::{MemoryBudget, NoMemory};
+use std::io;
+use std::sync::Arc;
+use tokio::net::TcpStream;
+
+/// Maximum unsent data in the kernel, in bytes. Otherwise it takes up to 4 MiB for a client that does not read,
+/// which cgroup v2 counts against the limit. Data that is sent and not acknowledged is not limited.
+#[cfg(target_os = "linux")]
+const UNSENT_MAX: u32 = 256 * 1024;
+
+/// Runs `handshake` while the connection counts against `budget`.
+///
+/// # Errors
+/// Those of the handshake; `OutOfMemory` if the budget has no room for the connection, or closes it.
+pub(super) async fn charged<T>(
+    budget: &Arc<MemoryBudget>,
+    handshake: impl Future<Output = io::Result<T>>,
+) -> io::Result<T> {
+    let connection = budget.connect().map_err(out_of_memory)?;
+    tokio::select! {
+        biased;
+        outcome = handshake => outcome,
+        () = connection.memory().closing() => Err(out_of_memory(NoMemory)),
+    }
+}
+
+pub(super) fn out_of_memory(error: NoMemory) -> io::Error {
+    io::Error::new(io::ErrorKind::OutOfMemory, error)
+}
+
+/// Limits the data that waits in the kernel for this client.
+#[cfg(target_os = "linux")]
+pub(super) fn limit_unsent(stream: &TcpStream) {
+    if let Err(error) = socket2::SockRef::from(stream).set_tcp_notsent_lowat(UNSENT_MAX) {
+        tracing::debug!(%error, "setting TCP_NOTSENT_LOWAT failed; a slow client takes more memory");
+    }
+}
+
+/// Only Linux has the option.
+#[cfg(not(target_os = "linux"))]
+pub(super) fn limit_unsent(_stream: &TcpStream) {}
