@@ -123,6 +123,7 @@ pub(crate) fn config(options: Options) -> Result<Config, Failure> {
         deletion: options.deletion,
         kubelets: options.kubelets,
         watch_history_bytes: options.watch_history_bytes,
+        memory_limit: std::num::NonZero::new(options.memory_limit_bytes),
         storage_prefix: options.storage.prefix,
         stored_as: options.storage.stored_as,
         storage_in_process: !matches!(options.storage.backend, StorageBackend::Etcd(_))

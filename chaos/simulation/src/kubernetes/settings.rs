@@ -108,6 +108,7 @@ fn defaults(directory: &Path) -> Config {
         deletion: Default::default(),
         kubelets: Default::default(),
         watch_history_bytes: 64 << 20,
+        memory_limit: None,
         storage_prefix: STORAGE_PREFIX.to_owned(),
         stored_as: StoredAs::Protobuf,
         expiry: Default::default(),

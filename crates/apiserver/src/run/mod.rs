@@ -16,7 +16,7 @@ pub use overrides::{OverriddenResource, SERVER_KEY_PREFIXES, SplitRbacError, ass
 
 use crate::background;
 use authorization::ConfiguredAuthorizers;
-use frontend::Frontend;
+use frontend::{BoundFrontend, Frontend};
 use futures_util::future::LocalBoxFuture;
 use pintle_admission::{Admission, AdmissionConfigError};
 use pintle_audit::{Audit, AuditError};
@@ -27,6 +27,7 @@ use pintle_auth::{
 use pintle_catalog::catalog;
 use pintle_config::{Config, ConfigReloads, ServerMetrics, ShutdownSignals, Sources, describe_metrics};
 use pintle_encryption::{ConfigError, Encryption};
+use pintle_flowcontrol::memory::MemoryMonitor;
 use pintle_handlers::loopback::Loopback;
 use pintle_handlers::{RequestHandler, Server, ServerParts};
 use pintle_meta::Str;
@@ -228,7 +229,13 @@ async fn start_and_serve(
         let reloading = background::authentication_config::run(file, authenticators.issuers, reloads);
         tasks.spawn(halt.clone().run_until_cancelled_owned(reloading));
     }
+    // A server on a simulated network must not depend on the memory of the real machine.
+    if matches!(frontend, BoundFrontend::Port { .. }) {
+        let monitor = MemoryMonitor::new(Arc::clone(&server.memory), server.config.memory_limit);
+        tasks.spawn(halt.clone().run_until_cancelled_owned(monitor.run()));
+    }
     let options = ServeOptions {
+        memory: Arc::clone(&server.memory),
         connections: server.config.connections,
         sources: server.sources,
         phases: phases.clone(),

@@ -32,6 +32,7 @@ pub use pintle_tls::NamedCertificate;
 pub use serving::ServingConfig;
 
 use std::net::{IpAddr, SocketAddr};
+use std::num::NonZero;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -91,6 +92,8 @@ pub struct Config {
     /// Size in bytes of the watch cache's history: replaced and deleted values, for watches that start at an old
     /// revision.
     pub watch_history_bytes: usize,
+    /// Memory limit of the process, in bytes; `None` for that of its cgroup, or else the machine's memory.
+    pub memory_limit: Option<NonZero<usize>>,
     /// Prefix of all keys in storage, with slashes at both ends: `/registry/`.
     pub storage_prefix: String,
     /// Encoding of stored objects. Existing objects are read in either encoding.

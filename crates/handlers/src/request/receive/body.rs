@@ -1,8 +1,10 @@
 //! Reads request bodies, bounded in size and time.
 
+use super::memory::{reserve_for_bytes, reserve_for_decoding};
 use bytes::{Bytes, BytesMut};
 use http_body::Body;
 use http_body_util::BodyExt;
+use pintle_flowcontrol::wait_for_client;
 use pintle_meta::Status;
 use pintle_transport::{DISCARDED_MAX, Incoming};
 use tokio::time::Instant;
@@ -13,16 +15,18 @@ pub(crate) const BODY_MAX: usize = 3 * 1024 * 1024;
 /// Reads the whole body.
 ///
 /// # Errors
-/// 413 for a body above [`BODY_MAX`], 504 at the deadline, 400 if the connection breaks.
+/// 413 for a body above [`BODY_MAX`], 504 at the deadline, 400 if the connection breaks, 429 if the memory
+/// budget has no room for it.
 pub(crate) async fn read_body(body: Incoming, deadline: Option<Instant>) -> Result<Bytes, Status> {
     if body.is_end_stream() {
         return Ok(Bytes::new());
     }
+    let collected = wait_for_client(collect(body));
     match deadline {
-        Some(deadline) => tokio::time::timeout_at(deadline, collect(body))
+        Some(deadline) => tokio::time::timeout_at(deadline, collected)
             .await
             .map_err(|_| Status::timeout("request did not complete within requested timeout", 0))?,
-        None => collect(body).await,
+        None => collected.await,
     }
 }
 
@@ -42,6 +46,9 @@ async fn collect(mut body: Incoming) -> Result<Bytes, Status> {
         if length > BODY_MAX {
             return Err(Status::body_too_large(BODY_MAX));
         }
+        if let Some(memory) = body.memory() {
+            reserve_for_bytes(memory, length)?;
+        }
 
         if first.is_empty() && all.is_empty() {
             first = data;
@@ -53,5 +60,10 @@ async fn collect(mut body: Incoming) -> Result<Bytes, Status> {
             all.extend_from_slice(&data);
         }
     }
-    Ok(if all.is_empty() { first } else { all.freeze() })
+
+    let whole = if all.is_empty() { first } else { all.freeze() };
+    if let Some(memory) = body.memory() {
+        reserve_for_decoding(memory, &whole)?;
+    }
+    Ok(whole)
 }

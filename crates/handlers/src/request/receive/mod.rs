@@ -3,9 +3,11 @@
 
 mod body;
 mod content_type;
+mod memory;
 
 pub(crate) use body::read_body;
 pub(crate) use content_type::content_type;
+pub(crate) use memory::{reserve_for_object, reserve_for_response, reserve_memory};
 
 use crate::request::respond;
 use crate::server::Server;
@@ -51,6 +53,9 @@ pub(crate) fn receive(
 
     // For later stages that get only the head.
     head.extensions.insert(query.clone());
+    if let Some(memory) = body.memory() {
+        head.extensions.insert(memory::MemoryOfRequest(Arc::downgrade(memory)));
+    }
     let deadline = deadline(server.config.request_timeout, &info, &query);
     let annotations =
         if server.audit.is_enabled() { AuditAnnotations::enabled() } else { Default::default() };

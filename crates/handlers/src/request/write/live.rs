@@ -56,7 +56,8 @@ pub(super) async fn get_cached(ctx: &WriteContext, name: &str) -> Result<Option<
     };
     let Some(entry) = found.entry else { return Ok(None) };
     let stored = entry.value().map_err(Status::internal)?.clone();
-    ctx.workload.expect(stored.len()).await;
+    super::workload::expect(stored.len()).await;
+    crate::request::receive::reserve_for_object(&ctx.head, &ctx.info, &stored)?;
 
     let revision = entry.mod_revision();
     let entry = ctx.server.conversions.entry(&ctx.endpoint.resource, ctx.endpoint.version(), entry).await?;
@@ -67,7 +68,7 @@ pub(super) async fn get_cached(ctx: &WriteContext, name: &str) -> Result<Option<
 /// The object of this name from storage.
 pub(super) async fn get_stored(ctx: &WriteContext, name: &str) -> Result<Option<LiveObject>, Status> {
     let Some(kv) = read(ctx, name).await? else { return Ok(None) };
-    ctx.workload.expect(kv.bytes().map_err(Status::internal)?.len()).await;
+    super::workload::expect(kv.bytes().map_err(Status::internal)?.len()).await;
     from_storage(ctx, &kv).await.map(Some)
 }
 
@@ -82,6 +83,7 @@ pub(super) async fn read(ctx: &WriteContext, name: &str) -> Result<Option<KeyVal
 /// Decodes a value of storage.
 pub(super) async fn from_storage(ctx: &WriteContext, kv: &KeyValue) -> Result<LiveObject, Status> {
     let stored = kv.bytes().map_err(Status::internal)?.clone();
+    crate::request::receive::reserve_for_object(&ctx.head, &ctx.info, &stored)?;
     let resource = &ctx.endpoint.resource;
     let readable = ctx.server.conversions.stored(resource, ctx.endpoint.version(), stored.clone()).await?;
     let object = read_object(ctx, &kv.key, &readable, kv.mod_revision)?;

@@ -1,0 +1,134 @@
+//! The memory budget of a running server. Its limit is far below what it uses, so the budget has its minimum size
+//! of 16 MiB, as beside a large cache.
+
+use bytes::Bytes;
+use http_body_util::BodyExt;
+use pintle_tests::{Apiserver, Directory, Protocol, Reply, TOKEN, Tls, request};
+use std::time::Duration;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::time::{sleep, timeout};
+
+const TOKENS: &str = "a-token-for-tests,admin,1,system:masters\nheavy,heavy,2\nlight,light,3\n";
+const HEAVY: &str = "Bearer heavy";
+const LIGHT: &str = "Bearer light";
+const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
+const TIMEOUT: Duration = Duration::from_secs(120);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+async fn start() -> Apiserver {
+    let directory = Directory::new();
+    let tokens = format!("--token-auth-file={}", directory.write("tokens.csv", TOKENS).display());
+    let server = Apiserver::start(&[
+        "--embedded-storage=memory",
+        "--authorization-mode=AlwaysAllow",
+        "--memory-limit-bytes=1",
+        &tokens,
+    ]);
+    server.until("/readyz", 200).await;
+
+    // Until the FlowSchemas are in effect, the administrator and the two users may share a flow.
+    let schema = server.until("/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas/global-default", 200).await;
+    let is_in_effect = async || {
+        let reply = send(&server, LIGHT, "GET", "/version", "").await;
+        let uid = reply.header("x-kubernetes-pf-flowschema-uid");
+        !uid.is_empty() && schema.text().contains(uid)
+    };
+    until(is_in_effect).await;
+    server
+}
+
+async fn until(mut condition: impl AsyncFnMut() -> bool) {
+    let polling = async {
+        while !condition().await {
+            sleep(POLL_INTERVAL).await;
+        }
+    };
+    timeout(TIMEOUT, polling).await.expect("the condition holds in time");
+}
+
+async fn send(server: &Apiserver, token: &str, method: &str, path: &str, body: impl Into<Bytes>) -> Reply {
+    let headers = [("authorization", token), ("content-type", "application/json")];
+    server.connect(Protocol::H2).await.send(request(method, path, &headers, body)).await.unwrap()
+}
+
+fn config_map(name: &str, length: usize) -> String {
+    format!(r#"{{"metadata":{{"name":"{name}"}},"data":{{"text":"{}"}}}}"#, "x".repeat(length))
+}
+
+async fn metric(server: &Apiserver, name: &str) -> f64 {
+    let metrics = server.get("/metrics").await;
+    let value = metrics.text().lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+    value.unwrap().parse().unwrap()
+}
+
+/// Announces a body of 1 MB for the heavy user, and sends none of it. Returns the connection, and the head of the
+/// first response: 100 if the server waits for the body.
+async fn announce_body(server: &Apiserver) -> (Tls, String) {
+    let mut connection = server.tls("http/1.1").await;
+    let head = format!(
+        "POST {CONFIG_MAPS} HTTP/1.1\r\nhost: localhost\r\nauthorization: {HEAVY}\r\n\
+         content-type: application/json\r\ncontent-length: 1000000\r\nexpect: 100-continue\r\n\r\n"
+    );
+    connection.write_all(head.as_bytes()).await.unwrap();
+
+    let mut response = String::new();
+    while !response.ends_with("\r\n\r\n") {
+        response.push(timeout(TIMEOUT, connection.read_u8()).await.unwrap().unwrap().into());
+    }
+    (connection, response)
+}
+
+#[tokio::test]
+async fn heaviest_flow_gets_429_while_others_go_on() {
+    let server = start().await;
+    let mut waiting = Vec::new();
+    let rejection = loop {
+        let (connection, response) = announce_body(&server).await;
+        if !response.starts_with("HTTP/1.1 100 ") {
+            break response;
+        }
+        waiting.push(connection);
+        assert!(waiting.len() < 16, "the bodies are larger than the budget");
+    };
+    assert!(waiting.len() >= 2, "rejected while there was room: {rejection}");
+    assert!(rejection.starts_with("HTTP/1.1 429 "), "{rejection}");
+    for header in ["retry-after: ", "x-kubernetes-pf-flowschema-uid: ", "x-kubernetes-pf-prioritylevel-uid: "]
+    {
+        assert!(rejection.contains(header), "{rejection}");
+    }
+
+    assert_eq!(send(&server, LIGHT, "POST", CONFIG_MAPS, config_map("light", 1000)).await.status, 201);
+    assert_eq!(send(&server, HEAVY, "GET", "/livez/ping", "").await.status, 200);
+    assert!(metric(&server, "pintle_memory_rejected_requests_total").await >= 1.0);
+    until(async || server.log().contains("memory budget is used up")).await;
+
+    drop(waiting);
+    until(async || metric(&server, "pintle_memory_budget_used_bytes").await < 1e6).await;
+    assert_eq!(send(&server, HEAVY, "POST", CONFIG_MAPS, config_map("heavy", 1_000_000)).await.status, 201);
+}
+
+#[tokio::test]
+async fn responses_that_are_never_read_are_ended_and_their_memory_returns() {
+    let server = start().await;
+    assert_eq!(send(&server, TOKEN, "POST", CONFIG_MAPS, config_map("large", 1_000_000)).await.status, 201);
+
+    // More than the window of the client's connection, and less than the budget.
+    let mut connection = server.connect(Protocol::H2).await;
+    let get = || request("GET", &format!("{CONFIG_MAPS}/large"), &[("authorization", HEAVY)], "");
+    let mut unread = Vec::new();
+    while unread.len() < 10
+        && let Ok(response) = connection.open(get()).await
+    {
+        assert_eq!(response.status(), 200);
+        unread.push(response);
+    }
+
+    until(async || metric(&server, "pintle_memory_closed_connections_total").await >= 1.0).await;
+    until(async || metric(&server, "pintle_memory_budget_used_bytes").await < 1e6).await;
+
+    let mut incomplete = 0;
+    for response in unread {
+        incomplete += usize::from(response.into_body().collect().await.is_err());
+    }
+    assert!(incomplete > 0);
+}
