@@ -22,11 +22,13 @@ pub fn cache_status(error: CacheError) -> Status {
 
 /// Status for a storage error.
 pub fn storage_status(error: &pintle_storage::Error) -> Status {
-    use pintle_storage::Error;
+    use pintle_storage::{Error, Reason};
     match error {
         Error::Compacted { .. } => Status::expired("The provided resource version is too old"),
         // kube-apiserver sends 500 without a reason.
         Error::TooLarge => Status::unclassified(error.to_string()),
+        // The request had no effect, so the client may send it again.
+        Error::NotApplied(Reason::TooManyRequests) => Status::too_many_requests(error.to_string(), 1),
         Error::NotApplied(_) | Error::Unknown(_) | Error::LeaderLost => {
             // The client gets the error. `background::storage_health` logs an outage once, not for each request.
             tracing::debug!(%error, "storage request failed");
@@ -50,5 +52,18 @@ pub fn stored_status(error: &StoredError) -> Status {
     match error {
         StoredError::UnknownVersion(_) => Status::unclassified(error.to_string()),
         other => Status::internal(other.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use pintle_storage::{Error, Reason};
+
+    #[test]
+    fn overload_of_storage_is_429_only_if_nothing_was_applied() {
+        let rejected = storage_status(&Error::NotApplied(Reason::TooManyRequests));
+        assert_eq!(rejected, Status::too_many_requests("etcdserver: too many requests", 1));
+        assert_eq!(storage_status(&Error::Unknown(Reason::TooManyRequests)).code, 500);
     }
 }

@@ -13,6 +13,7 @@
 //! Values are opaque bytes here: this crate knows nothing of objects, JSON or HTTP.
 
 pub mod backup;
+mod call_memory;
 mod counted_body;
 mod counters;
 pub mod crash_point;

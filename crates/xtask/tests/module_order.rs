@@ -26,7 +26,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     // Only for those that serve /metrics; all others record through the facade `metrics`.
     ("telemetry", &[]),
     ("storage", &["tls", "wire"]),
-    ("raftstore", &["http2", "storage", "tls", "wire"]),
+    ("raftstore", &["flowcontrol", "http2", "storage", "tls", "wire"]),
     ("watchcache", &["meta", "schema", "storage"]),
     ("config", &["catalog", "cel", "meta", "schema", "storage", "telemetry", "tls", "watchcache"]),
     ("transport", &["config", "flowcontrol", "http2", "meta", "schema", "tls"]),
@@ -308,7 +308,7 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
             &["records", "state_machine"],
             &["key_index", "log"],
             &["disk", "files"],
-            &["counted_body", "counters", "crash_point", "executor", "histograms"],
+            &["call_memory", "counted_body", "counters", "crash_point", "executor", "histograms"],
         ],
     },
     ModuleOrder {

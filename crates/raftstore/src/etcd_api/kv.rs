@@ -1,22 +1,33 @@
 //! The KV service.
 
 use super::Service;
+use crate::call_memory::CallMemory;
+use crate::node::NodeError;
+use pintle_flowcontrol::memory::Part;
 use pintle_wire::etcdserverpb::kv_server::Kv;
 use pintle_wire::etcdserverpb::{
     CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse,
     RangeRequest, RangeResponse, TxnRequest, TxnResponse,
 };
+use prost::Message;
 use tonic::{Request, Response, Status, async_trait};
 
 #[async_trait]
 impl Kv for Service {
     async fn range(&self, request: Request<RangeRequest>) -> Result<Response<RangeResponse>, Status> {
+        let memory = request.extensions().get::<CallMemory>().cloned();
         let request = if request.get_ref().serializable {
             self.admit_to_learner(request)?
         } else {
             self.admit(request)?
         };
-        Ok(Response::new(self.node.range(&request).await?))
+        let response = self.node.range(&request).await?;
+
+        // Only now is its size known. A read has no effect, so it can still be rejected.
+        if let Some(memory) = memory {
+            memory.reserve(Part::Response, response.encoded_len()).map_err(NodeError::from)?;
+        }
+        Ok(Response::new(response))
     }
 
     async fn put(&self, request: Request<PutRequest>) -> Result<Response<PutResponse>, Status> {

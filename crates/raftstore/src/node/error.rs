@@ -5,6 +5,7 @@ use crate::key_index::Damaged;
 use crate::raft::ConsensusError;
 use crate::state_machine::CommandError;
 use crate::store::ReadError;
+use pintle_flowcontrol::memory::NoMemory;
 use pintle_storage::{Error, Reason, Revision};
 
 /// Result of a request.
@@ -68,6 +69,12 @@ pub enum NodeError {
     /// Data on this member's disk is damaged. Restore the member from the others.
     #[error(transparent)]
     Damaged(#[from] Damaged),
+}
+
+impl From<NoMemory> for NodeError {
+    fn from(_: NoMemory) -> NodeError {
+        Error::NotApplied(Reason::TooManyRequests).into()
+    }
 }
 
 impl NodeError {

@@ -17,6 +17,9 @@ use pintle_wire::pintle::command::command::Command;
 use std::sync::Arc;
 use tracing::Instrument;
 
+/// Maximum number of large ranges that are read at once. The memory of a response is known only when it is complete.
+pub(super) const LARGE_READS_MAX: usize = 4;
+
 impl Node {
     /// Reads keys. The result includes all acknowledged writes, unless the request is serializable: then it is this
     /// member's applied state.
@@ -35,7 +38,7 @@ impl Node {
         let store = &self.inner.store;
         let read = if store.is_large(request) {
             let request = request.clone();
-            self.run_blocking(move |store| store.range(&request)).await?
+            self.read_large(move |store| store.range(&request)).await?
         } else {
             store.range(request)
         };
@@ -111,7 +114,7 @@ impl Node {
             || compared.any(|range| store.is_large(&range));
         let read = if is_large {
             let request = request.clone();
-            self.run_blocking(move |store| store.read_txn(&request)).await?
+            self.read_large(move |store| store.read_txn(&request)).await?
         } else {
             store.read_txn(request)
         };
@@ -140,6 +143,19 @@ impl Node {
         let waited = self.run_blocking(|store| store.wait_for_compaction_gc()).await;
         // The compaction is applied, so the error must not say that it had no effect.
         waited.map_err(|_| Error::Unknown(Reason::Stopped).into())
+    }
+
+    /// Runs a large read when fewer than [`LARGE_READS_MAX`] are running.
+    async fn read_large<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&Arc<Store>) -> T + Send + 'static,
+    ) -> Result<T> {
+        let permit = Arc::clone(&self.inner.large_reads).acquire_owned().await;
+        let permit = permit.map_err(|_| Error::NotApplied(Reason::Stopped))?;
+
+        // The permit stays with the result: the read goes on if its client gives up.
+        let (result, _permit) = self.run_blocking(move |store| (read(store), permit)).await?;
+        Ok(result)
     }
 
     /// Runs a read on a blocking thread, because it may take long.

@@ -106,6 +106,7 @@ struct Inner {
     bootstrap: Bootstrap,
     data_dir: Arc<dyn DataDir>,
     reads: LinearizableReads,
+    large_reads: Arc<tokio::sync::Semaphore>,
     lease_expiry: LeaseExpiry,
     ids: IdGenerator,
     /// Whether clients should use another member, because there was no leader for a long time or the node stops.

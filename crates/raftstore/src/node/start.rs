@@ -303,6 +303,7 @@ impl Node {
             bootstrap,
             data_dir,
             reads,
+            large_reads: Arc::new(tokio::sync::Semaphore::new(super::kv::LARGE_READS_MAX)),
             lease_expiry: LeaseExpiry::default(),
             ids,
             leader_lost: watch::Sender::new(false),

@@ -2,9 +2,13 @@
 
 use super::authority::AuthorityFilter;
 use super::listener::{Listener, Listening};
+use super::memory::Client;
 use super::rejection_log::Rejections;
+use crate::call_memory::ClientFlows;
 use futures_util::Stream;
+use futures_util::future::{BoxFuture, Fuse, FusedFuture, FutureExt};
 use futures_util::stream;
+use pintle_flowcontrol::memory::{MemoryBudget, NoMemory};
 use pintle_tls::ServerTls;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
@@ -34,11 +38,43 @@ pub(super) struct Connection {
     stream: Box<dyn Duplex>,
     /// Set while incoming data has to be filtered.
     authority_filter: Option<Box<AuthorityFilter>>,
+    /// `None` on a listener without a memory budget.
+    client: Option<Client>,
+    /// Completes when the budget closes the connection.
+    closing: Option<Fuse<BoxFuture<'static, ()>>>,
 }
 
 impl Connection {
-    fn new(stream: Box<dyn Duplex>) -> Connection {
-        Connection { stream, authority_filter: Some(Box::default()) }
+    fn new(
+        stream: Box<dyn Duplex>,
+        address: IpAddr,
+        budget: Option<&Arc<MemoryBudget>>,
+    ) -> Result<Connection, NoMemory> {
+        let mut connection =
+            Connection { stream, authority_filter: Some(Box::default()), client: None, closing: None };
+
+        if let Some(budget) = budget {
+            let open = budget.connect()?;
+            let flows = Arc::new(ClientFlows::new(address));
+            connection.client = Some(Client { connection: Arc::clone(open.memory()), flows });
+            connection.closing = Some(async move { open.memory().closing().await }.boxed().fuse());
+        }
+        Ok(connection)
+    }
+
+    /// Returns `outcome`, or an error if it is pending and the budget has closed the connection.
+    fn unless_closed<T>(
+        &mut self,
+        cx: &mut Context<'_>,
+        outcome: Poll<io::Result<T>>,
+    ) -> Poll<io::Result<T>> {
+        if outcome.is_pending()
+            && let Some(closing) = &mut self.closing
+            && (closing.is_terminated() || closing.poll_unpin(cx).is_ready())
+        {
+            return Poll::Ready(Err(io::Error::new(io::ErrorKind::OutOfMemory, NoMemory)));
+        }
+        outcome
     }
 }
 
@@ -51,13 +87,13 @@ pub(super) fn incoming(
     tls: Option<ServerTls>,
     stop: CancellationToken,
 ) -> io::Result<impl Stream<Item = io::Result<Connection>>> {
-    let Listener { socket, tls: uses_tls, url, .. } = listener;
+    let Listener { socket, tls: uses_tls, url, memory, .. } = listener;
     let socket = socket.listen()?;
     let (ready, connections) = mpsc::channel(WAITING_MAX);
     let tls = tls.filter(|_| uses_tls);
     let rejections = Arc::default();
     let accepting =
-        Accepting { socket, url: url.into(), tls, ready, handshakes: TaskTracker::new(), rejections };
+        Accepting { socket, url: url.into(), tls, ready, handshakes: TaskTracker::new(), rejections, memory };
     let tasks = TaskTracker::new();
     tasks.spawn(async move {
         tokio::select! {
@@ -77,6 +113,7 @@ struct Accepting {
     ready: mpsc::Sender<Connection>,
     handshakes: TaskTracker,
     rejections: Arc<Rejections>,
+    memory: Option<Arc<MemoryBudget>>,
 }
 
 impl Accepting {
@@ -109,19 +146,20 @@ impl Accepting {
 
     async fn handshake(&self, connection: Box<dyn Duplex>, client: IpAddr) {
         let Some(tls) = &self.tls else {
-            // An error means that the server has stopped.
-            let _ = self.ready.send(Connection::new(connection)).await;
-            return;
+            return pass_on(&self.ready, Connection::new(connection, client, self.memory.as_ref())).await;
         };
         while self.handshakes.len() >= HANDSHAKES_MAX {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
         let (config, ready) = (tls.current().await, self.ready.clone());
         let (rejections, url) = (Arc::clone(&self.rejections), Arc::clone(&self.url));
+        let memory = self.memory.clone();
         self.handshakes.spawn(async move {
             let handshake = TlsAcceptor::from(config).accept(connection);
             match tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await {
-                Ok(Ok(stream)) => drop(ready.send(Connection::new(Box::new(stream))).await),
+                Ok(Ok(stream)) => {
+                    pass_on(&ready, Connection::new(Box::new(stream), client, memory.as_ref())).await
+                }
                 Ok(Err(error)) => rejections.log(client, &url, &error),
                 Err(_) => tracing::debug!(%client, %url, "connection closed: TLS handshake timed out"),
             }
@@ -129,10 +167,21 @@ impl Accepting {
     }
 }
 
-impl Connected for Connection {
-    type ConnectInfo = ();
+/// Hands a connection to the server.
+async fn pass_on(ready: &mpsc::Sender<Connection>, connection: Result<Connection, NoMemory>) {
+    match connection {
+        // An error means that the server has stopped.
+        Ok(connection) => drop(ready.send(connection).await),
+        Err(error) => tracing::debug!(%error, "connection closed"),
+    }
+}
 
-    fn connect_info(&self) {}
+impl Connected for Connection {
+    type ConnectInfo = Option<Client>;
+
+    fn connect_info(&self) -> Option<Client> {
+        self.client.clone()
+    }
 }
 
 impl AsyncRead for Connection {
@@ -141,21 +190,23 @@ impl AsyncRead for Connection {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let Connection { stream, authority_filter } = &mut *self;
+        let Connection { stream, authority_filter, .. } = &mut *self;
         if let Some(filter) = authority_filter {
             let read = filter.poll_read(Pin::new(stream), cx, buffer);
             if filter.is_over() {
                 *authority_filter = None;
             }
-            return read;
+            return self.unless_closed(cx, read);
         }
-        Pin::new(stream).poll_read(cx, buffer)
+        let read = Pin::new(stream).poll_read(cx, buffer);
+        self.unless_closed(cx, read)
     }
 }
 
 impl AsyncWrite for Connection {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write(cx, bytes)
+        let written = Pin::new(&mut self.stream).poll_write(cx, bytes);
+        self.unless_closed(cx, written)
     }
 
     fn poll_write_vectored(
@@ -163,7 +214,8 @@ impl AsyncWrite for Connection {
         cx: &mut Context<'_>,
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write_vectored(cx, slices)
+        let written = Pin::new(&mut self.stream).poll_write_vectored(cx, slices);
+        self.unless_closed(cx, written)
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -171,7 +223,8 @@ impl AsyncWrite for Connection {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(cx)
+        let flushed = Pin::new(&mut self.stream).poll_flush(cx);
+        self.unless_closed(cx, flushed)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {

@@ -1,11 +1,13 @@
 //! Sockets for the URLs in etcd's `--listen-*-urls` flags.
 
 use super::request_filter::HostWhitelist;
+use pintle_flowcontrol::memory::MemoryBudget;
 use socket2::SockRef;
 use std::io;
 use std::net::SocketAddr;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use tokio::net::{TcpListener, TcpSocket, UnixListener, UnixStream};
 
 /// Maximum number of connections waiting to be accepted.
@@ -19,6 +21,7 @@ pub struct Listener {
     /// Whether connections use TLS.
     pub(super) tls: bool,
     pub(super) hosts: HostWhitelist,
+    pub(super) memory: Option<Arc<MemoryBudget>>,
     /// URL of the socket.
     pub url: String,
 }
@@ -60,7 +63,7 @@ impl Listener {
         let hosts = HostWhitelist::default();
         if let Some(path) = url.strip_prefix("unix://") {
             let socket = bind_unix(Path::new(path)).await.map_err(io)?;
-            return Ok(Listener { socket, tls: false, hosts, url: url.to_owned() });
+            return Ok(Listener { socket, tls: false, hosts, memory: None, url: url.to_owned() });
         }
         let invalid = |reason| ListenError::Url { url: url.to_owned(), reason };
         let (scheme, rest) = url.split_once("://").ok_or_else(|| invalid("it has no scheme"))?;
@@ -81,7 +84,13 @@ impl Listener {
         .map_err(|_| invalid("its host must be an IP address or localhost, and it must have a port"))?;
         let socket = bind_tcp(address).map_err(io)?;
         let address = socket.local_addr().map_err(io)?;
-        Ok(Listener { socket: Socket::Tcp(socket), tls, hosts, url: format!("{scheme}://{address}") })
+        Ok(Listener {
+            socket: Socket::Tcp(socket),
+            tls,
+            hosts,
+            memory: None,
+            url: format!("{scheme}://{address}"),
+        })
     }
 
     /// Restricts plain HTTP requests to these host names, unless connections use TLS. Otherwise a web page could read
@@ -89,6 +98,13 @@ impl Listener {
     #[must_use]
     pub fn with_host_whitelist(mut self, hosts: HostWhitelist) -> Listener {
         self.hosts = hosts;
+        self
+    }
+
+    /// Charges connections and calls to `budget`. Only for clients: a member never rejects its peers.
+    #[must_use]
+    pub fn with_memory_budget(mut self, budget: Arc<MemoryBudget>) -> Listener {
+        self.memory = Some(budget);
         self
     }
 

@@ -4,6 +4,7 @@ mod accept;
 mod authority;
 mod grpc_metrics;
 mod listener;
+mod memory;
 mod rejection_log;
 mod request_filter;
 mod request_span;

@@ -2,8 +2,9 @@
 //! user can reach. So gRPC requires the properties of a gRPC client, and plain pages an allowed host name.
 
 use super::grpc_metrics::GrpcMetrics;
+use super::memory;
 use super::request_span::request_span;
-use futures_util::future::{Either, Ready, ready};
+use futures_util::future::{BoxFuture, FutureExt, ready};
 use http::header::{CONTENT_TYPE, HOST, HeaderValue};
 use http::{Request, Response, StatusCode, Version};
 use std::collections::BTreeSet;
@@ -13,7 +14,6 @@ use tonic::body::Body;
 use tonic::codegen::Service;
 use tonic::service::Routes;
 use tracing::Instrument;
-use tracing::instrument::Instrumented;
 
 /// Content type of gRPC. It may be followed by `+` or `;` (gRPC over HTTP/2, "Requests").
 const GRPC: &[u8] = b"application/grpc";
@@ -83,23 +83,25 @@ impl RequestFilter {
 impl Service<Request<Body>> for RequestFilter {
     type Response = Response<Body>;
     type Error = <GrpcMetrics as Service<Request<Body>>>::Error;
-    type Future = Either<
-        Instrumented<<GrpcMetrics as Service<Request<Body>>>::Future>,
-        Ready<Result<Response<Body>, Self::Error>>,
-    >;
+    type Future = BoxFuture<'static, Result<Response<Body>, Self::Error>>;
 
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Self::Error>> {
         self.services.poll_ready(cx)
     }
 
-    fn call(&mut self, request: Request<Body>) -> Self::Future {
-        match self.reject(&request) {
-            None => {
-                let span = request_span(&request);
-                Either::Left(self.services.call(request).instrument(span))
-            }
-            Some(response) => Either::Right(ready(Ok(response))),
+    fn call(&mut self, mut request: Request<Body>) -> Self::Future {
+        if let Some(response) = self.reject(&request) {
+            return ready(Ok(response)).boxed();
         }
+        let memory = match memory::begin_call(&mut request) {
+            Ok(memory) => memory,
+            Err(status) => return ready(Ok(status.into_http())).boxed(),
+        };
+
+        let span = request_span(&request);
+        let response = self.services.call(request).instrument(span);
+        let Some(memory) = memory else { return response.boxed() };
+        async move { Ok(response.await?.map(|body| memory::charged(body, memory))) }.boxed()
     }
 }
 
