@@ -11,3 +11,5 @@ pub use run::{OverriddenResource, SERVER_KEY_PREFIXES, SplitRbacError, assign_pr
 pub use run::{ServeConnections, StartError, run, run_without_port};
 
 pub use inspect::{InspectedValue, ValueInspector, ValueRemark};
+
+pub use pintle_handlers::top;

@@ -18,6 +18,13 @@ pub mod allocator {
     pub use crate::request::write::allocator::{Owner, ip_address, is_managed, parent, repair_node_ports};
 }
 
+/// The documents of `/debug/top`, for `pintle top`.
+pub mod top {
+    pub use crate::request::route::top::{
+        ClientsReport, NamespaceUsage, ObjectUsage, Ranked, ResourceUsage, StorageReport,
+    };
+}
+
 /// Requests of the server itself, through the stages of those of clients.
 pub mod loopback {
     pub use crate::request::write::loopback::{

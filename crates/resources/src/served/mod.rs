@@ -16,7 +16,7 @@ use built_in::BuiltIn;
 use pintle_config::{FeatureGates, RuntimeConfig};
 use pintle_meta::{GroupVersionKind, Str};
 use pintle_schema::Resource;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::SystemTime;
 
@@ -101,6 +101,22 @@ impl ServedResources {
     /// Built-in resources that are served in any version.
     pub fn built_in(&self) -> &[Arc<Resource>] {
         &self.built_in.resources
+    }
+
+    /// Each stored resource once, in its preferred version, with its storage prefix.
+    pub fn stored(&self) -> Vec<(Str, ResourceEndpoint)> {
+        let mut prefixes = BTreeSet::new();
+        let mut stored = Vec::new();
+        for (resource, at) in
+            self.groups().flat_map(|group| &group.versions).flat_map(|version| &version.resources)
+        {
+            if let Some(storage) = &resource.storage
+                && prefixes.insert(&storage.prefix)
+            {
+                stored.push((storage.prefix.clone(), ResourceEndpoint::new(Arc::clone(resource), *at)));
+            }
+        }
+        stored
     }
 
     /// Group with this name.

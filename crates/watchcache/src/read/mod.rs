@@ -7,6 +7,7 @@
 //!   Exact(r) ----------------------------------\--------'--> not available: storage, at that revision
 //! ```
 
+mod contents;
 mod from_storage;
 mod get;
 mod list;

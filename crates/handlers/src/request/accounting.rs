@@ -1,0 +1,95 @@
+//! Charges each request to the account of its user, user agent, verb and resource, for `/debug/top`. No name
+//! of an object or namespace gets into an account.
+
+use crate::server::Server;
+use http::{HeaderMap, StatusCode};
+use http_body::Body as _;
+use pintle_flowcontrol::RequestUsage;
+use pintle_flowcontrol::accounts::{Key, Meter};
+use pintle_resources::{Received, RequestInfo};
+use pintle_transport::{Body, BodyObserver, Response, UpgradedConnection, observed};
+use std::borrow::Cow;
+use std::sync::Arc;
+
+/// Number of bytes of a header that are read. A key keeps fewer.
+const HEADER_MAX: usize = 256;
+
+/// Size of a body, in bytes, above which its request is counted while it is sent: its client may never read it.
+const SHORT_BODY_MAX: u64 = 16 << 10;
+
+/// Accounting of one request. Dropping it charges the request.
+#[derive(Debug)]
+pub(super) struct Accounting(Meter);
+
+impl Accounting {
+    pub(super) fn begin(server: &Server, received: &Received) -> Accounting {
+        let key = key(&received.head.headers, &received.info);
+        Accounting(server.accounts.meter(key, &received.usage))
+    }
+
+    pub(super) fn authenticated(&mut self, user: &str) {
+        self.0.authenticated(user);
+    }
+
+    /// Takes note of the response. The result has to observe its body.
+    pub(super) fn responding(mut self, response: &Response) -> Accounting {
+        if matches!(response.status(), StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) {
+            self.0.sent().mark_denial();
+        }
+
+        let is_upgrade = response.extensions().get::<UpgradedConnection>().is_some();
+        let is_short = response.body().size_hint().upper().is_some_and(|size| size <= SHORT_BODY_MAX);
+        if is_upgrade || !is_short {
+            self.0.start_stream();
+        }
+        self
+    }
+
+    /// Goes on until the end of a response that has no other observer.
+    pub(super) fn responded(self, response: Response) -> Response {
+        let accounting = self.responding(&response);
+        response.map(|body| observed(body, accounting))
+    }
+}
+
+impl BodyObserver for Accounting {
+    fn sending(&mut self, bytes: usize) {
+        self.0.sent().add_bytes(bytes);
+    }
+}
+
+/// Counts the bytes of data that is sent over an upgraded connection, and not as the body of the response.
+pub(super) fn counted(data: Body, usage: &Arc<RequestUsage>) -> Body {
+    observed(data, ByteCounter(Arc::clone(usage)))
+}
+
+struct ByteCounter(Arc<RequestUsage>);
+
+impl BodyObserver for ByteCounter {
+    fn sending(&mut self, bytes: usize) {
+        self.0.sent.add_bytes(bytes);
+    }
+}
+
+/// An impersonated user is a part of the user agent. As the user, it would let one client spread its cost over
+/// any number of accounts.
+fn key(headers: &HeaderMap, info: &RequestInfo) -> Key {
+    let agent = header(headers, "user-agent");
+    let impersonated = header(headers, "impersonate-user");
+    let agent: &[&str] =
+        if impersonated.is_empty() { &[&agent] } else { &["as ", &impersonated, ": ", &agent] };
+
+    if !info.is_resource {
+        let first_segment = info.path.split('/').nth(1).unwrap_or_default();
+        return Key::new(agent, &info.verb, &["/", first_segment]);
+    }
+
+    let dot = if info.group.is_empty() { "" } else { "." };
+    let slash = if info.subresource.is_empty() { "" } else { "/" };
+    Key::new(agent, &info.verb, &[&info.resource, dot, &info.group, slash, &info.subresource])
+}
+
+fn header<'a>(headers: &'a HeaderMap, name: &'static str) -> Cow<'a, str> {
+    let bytes = headers.get(name).map(|value| value.as_bytes()).unwrap_or_default();
+    String::from_utf8_lossy(&bytes[..bytes.len().min(HEADER_MAX)])
+}
