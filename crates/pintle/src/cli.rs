@@ -9,6 +9,7 @@ use crate::flags::{self, FlagTable, FlagValues};
 use crate::preflight::PreflightArgs;
 use crate::storage::StorageArgs;
 use crate::storage::config::{Configuration, without_effect};
+use crate::top::TopArgs;
 use crate::version;
 use clap::error::ErrorKind;
 use clap::{Args, Command, FromArgMatches};
@@ -33,6 +34,8 @@ pub(crate) enum CliCommand {
     Ctl(Box<CtlArgs>),
     /// `pintle encryption`.
     Encryption(EncryptionArgs),
+    /// `pintle top`.
+    Top(TopArgs),
     /// A command in a child process of `pintle dev`.
     Child(Box<CliCommand>),
 }
@@ -44,6 +47,7 @@ Examples:
   pintle apiserver --embedded-storage=/var/lib/pintle --client-ca-file=ca.crt --authorization-mode=RBAC
   pintle storage --data-dir /var/lib/pintle
   pintle ctl endpoint health
+  pintle top
 
 `pintle COMMAND --help` has more.";
 
@@ -114,6 +118,9 @@ fn parse_command(mut words: Vec<String>) -> Result<CliCommand, Failure> {
             Some(("encryption", matches)) => Ok(CliCommand::Encryption(
                 EncryptionArgs::from_arg_matches(matches).map_err(|error| usage(&error))?,
             )),
+            Some(("top", matches)) => {
+                Ok(CliCommand::Top(TopArgs::from_arg_matches(matches).map_err(|error| usage(&error))?))
+            }
             Some(("apiserver", matches)) => apiserver(FlagValues::read(&flags, matches)?),
             _ => Ok(CliCommand::Print(format!("pintle {}\n", version::own()))),
         },
@@ -164,6 +171,9 @@ fn command(flags: &FlagTable) -> Command {
     let encryption = EncryptionArgs::augment_args(Command::new("encryption"))
         .about("Count stored values by their encryption key, or rewrite them with the current one")
         .after_help(crate::encryption::EXAMPLES);
+    let top = TopArgs::augment_args(Command::new("top"))
+        .about("Show which clients load the API servers, and which objects fill their storage")
+        .after_help(crate::top::EXAMPLES);
     Command::new("pintle")
         .about("A Kubernetes API server")
         .version(version::own())
@@ -177,6 +187,7 @@ fn command(flags: &FlagTable) -> Command {
         .subcommand(storage)
         .subcommand(ctl)
         .subcommand(encryption)
+        .subcommand(top)
         .subcommand(Command::new("version").about("Print the version"))
 }
 

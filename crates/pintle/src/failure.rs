@@ -103,6 +103,9 @@ pub(crate) enum Failure {
     /// An error of `pintle encryption`.
     #[error(transparent)]
     Encryption(#[from] crate::encryption::EncryptionFailure),
+    /// An error of `pintle top`.
+    #[error(transparent)]
+    Top(#[from] crate::top::TopFailure),
     /// A failed system call.
     #[error("{what}: {source}")]
     System {

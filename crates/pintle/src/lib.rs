@@ -5,9 +5,11 @@
 //!     \-> apiserver <-- flags, options ----+--> server --> backend
 //!     \-> storage
 //!     \-> ctl, encryption, preflight        administration
+//!     \-> top, trace                        diagnosis
 //! ```
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
 
+mod api_client;
 mod apiserver;
 mod backend;
 mod child;
@@ -32,6 +34,8 @@ mod span_export;
 mod storage;
 mod systemd;
 mod telemetry;
+mod terminal;
+mod top;
 mod umask;
 mod version;
 
@@ -61,6 +65,7 @@ fn run(command: CliCommand) -> Result<(), Failure> {
         CliCommand::Storage(args) => return storage::run(&args),
         CliCommand::Ctl(args) => return ctl::run(&args),
         CliCommand::Encryption(args) => return encryption::run(&args),
+        CliCommand::Top(args) => return top::run(&args),
         CliCommand::Child(command) => {
             child::watch_parent();
             return run(*command);

@@ -1,46 +1,29 @@
 //! Requests the pages of `/debug/encryption`, with a progress bar.
 
 use super::{EncryptionArgs, EncryptionFailure};
-use bytes::Bytes;
+use crate::api_client::{ApiClient, ApiError};
 use http::{Method, Request, StatusCode};
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use pintle_encryption::{Inventory, InventoryPage, ScanAction};
-use pintle_meta::value::parse;
-use pintle_transport::{ApiEndpoint, FetchOptions, HttpClient, HttpOptions, KubeconfigChoice, Redirects};
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 const PATH: &str = "/debug/encryption";
-
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// Longer than the default timeout of the server, whose error says more.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Attempts for each page. They outlast the election of a storage leader.
 const ATTEMPTS: u32 = 5;
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-const FETCH: FetchOptions =
-    FetchOptions { redirects: Redirects::None, body_max: 4 << 20, compression: false };
-
 pub(super) struct Client {
-    endpoint: ApiEndpoint,
-    http: HttpClient,
+    api: ApiClient,
     /// That of the first page. Behind a load balancer, the others may come from other servers.
     config_hash: Option<String>,
 }
 
 impl Client {
     pub(super) fn new(args: &EncryptionArgs) -> Result<Client, EncryptionFailure> {
-        let choice = KubeconfigChoice { path: args.kubeconfig.clone(), context: args.context.clone() };
-        let mut endpoint = ApiEndpoint::load(&choice, CONNECT_TIMEOUT)?;
-        if let Some(url) = &args.server {
-            endpoint = endpoint.with_server(url)?;
-        }
-
-        let http = HttpClient::new(endpoint.dialer(), HttpOptions::default());
-        Ok(Client { endpoint, http, config_hash: None })
+        Ok(Client { api: ApiClient::new(&args.kubeconfig)?, config_hash: None })
     }
 
     /// Hash of the server's configuration file; empty if it has none.
@@ -89,41 +72,32 @@ impl Client {
         action: ScanAction,
         token: Option<&str>,
     ) -> Result<InventoryPage, EncryptionFailure> {
-        let url = self.endpoint.url();
-        let failed = |reason: String| EncryptionFailure::Request { url: url.to_owned(), reason };
+        let body = self.api.body(request(action, token)).await.map_err(|error| self.failure(error))?;
+        serde_json::from_slice(&body).map_err(|error| self.failure(self.api.failed(error)))
+    }
 
-        let mut request = request(action, token).map_err(|error| failed(error.to_string()))?;
-        self.endpoint.prepare(&mut request, &self.endpoint.credentials().await?)?;
-        let fetched = timeout(REQUEST_TIMEOUT, self.http.fetch(request, FETCH)).await;
-        let response = fetched.map_err(|_| failed("no response in time".to_owned()))?.map_err(failed)?;
-
-        let code = response.status();
-        let body = response.into_body().map_err(|error| failed(error.to_string()))?;
-        match code {
-            StatusCode::OK => serde_json::from_slice(&body).map_err(|error| failed(error.to_string())),
-            StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {
-                Err(EncryptionFailure::Denied(message(code, &body)))
+    fn failure(&self, error: ApiError) -> EncryptionFailure {
+        let url = self.api.url().to_owned();
+        match error {
+            ApiError::Endpoint(error) => error.into(),
+            ApiError::Status { code: StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN, message } => {
+                EncryptionFailure::Denied(message)
             }
-            StatusCode::NOT_FOUND => Err(EncryptionFailure::NotPintle(url.to_owned())),
-            _ => Err(failed(message(code, &body))),
+            ApiError::Status { code: StatusCode::NOT_FOUND, .. } => EncryptionFailure::NotPintle(url),
+            ApiError::Status { message: reason, .. } | ApiError::Request { reason, .. } => {
+                EncryptionFailure::Request { url, reason }
+            }
         }
     }
 }
 
-fn request(action: ScanAction, token: Option<&str>) -> Result<Request<Bytes>, http::Error> {
+fn request(action: ScanAction, token: Option<&str>) -> http::request::Builder {
     let method = if action == ScanAction::Rewrite { Method::POST } else { Method::GET };
     let path = match token {
         Some(token) => format!("{PATH}?continue={}", utf8_percent_encode(token, NON_ALPHANUMERIC)),
         None => PATH.to_owned(),
     };
-    Request::builder().method(method).uri(path).body(Bytes::new())
-}
-
-/// The message of a Status, or else the code.
-fn message(code: StatusCode, body: &[u8]) -> String {
-    let status = parse(body).ok();
-    let message = status.as_ref().and_then(|status| status["message"].as_str());
-    message.map_or_else(|| code.to_string(), str::to_owned)
+    Request::builder().method(method).uri(path)
 }
 
 fn progress_bar(action: ScanAction) -> ProgressBar {

@@ -3,12 +3,12 @@
 mod client;
 mod report;
 
+use crate::api_client::KubeconfigArgs;
 use crate::failure::Failure;
 use crate::runtime;
 use clap::{Args, Subcommand};
 use client::Client;
 use pintle_encryption::{ScanAction, ValueState};
-use std::path::PathBuf;
 use tokio::runtime::Builder;
 
 pub(crate) const EXAMPLES: &str = "\
@@ -24,15 +24,8 @@ The user needs the verbs get and post on the non-resource URL /debug/encryption.
 pub(crate) struct EncryptionArgs {
     #[command(subcommand)]
     command: EncryptionCommand,
-    /// Path of the kubeconfig file; $KUBECONFIG or ~/.kube/config if not set
-    #[arg(long, global = true, value_name = "FILE")]
-    kubeconfig: Option<PathBuf>,
-    /// Context of the kubeconfig to use
-    #[arg(long, global = true, value_name = "NAME")]
-    context: Option<String>,
-    /// URL of the API server to use in place of that of the context
-    #[arg(long, global = true, value_name = "URL")]
-    server: Option<String>,
+    #[command(flatten)]
+    kubeconfig: KubeconfigArgs,
 }
 
 #[derive(Clone, Copy, Debug, Subcommand)]

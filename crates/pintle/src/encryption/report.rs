@@ -1,5 +1,6 @@
 //! Output of `pintle encryption`.
 
+use crate::terminal::columns;
 use pintle_encryption::Inventory;
 
 pub(super) fn rewrite(inventory: &Inventory) -> String {
@@ -25,9 +26,8 @@ fn lines(texts: &[String]) -> String {
     texts.iter().flat_map(|text| [text.as_str(), "\n"]).collect()
 }
 
-/// Columns as kubectl prints them.
 fn table(inventory: &Inventory) -> String {
-    let mut rows = vec![["RESOURCE", "PROVIDER", "KEY", "STATE", "VALUES"].map(str::to_owned)];
+    let mut rows = vec![["RESOURCE", "PROVIDER", "KEY", "STATE", "VALUES"].map(str::to_owned).to_vec()];
     for count in &inventory.counts {
         let key = if count.key.name.is_empty() { "<none>" } else { &count.key.name };
         let values = count.values.to_string();
@@ -38,17 +38,10 @@ fn table(inventory: &Inventory) -> String {
             count.state.as_str(),
             values.as_str(),
         ];
-        rows.push(cells.map(str::to_owned));
+        rows.push(cells.map(str::to_owned).to_vec());
     }
 
-    let width = |column: usize| rows.iter().map(|row| row[column].len()).max().unwrap_or_default();
-    let widths: [usize; 5] = std::array::from_fn(width);
-    let line = |row: &[String; 5]| {
-        let cells: Vec<String> =
-            row.iter().zip(widths).map(|(cell, width)| format!("{cell:width$}")).collect();
-        cells.join("   ").trim_end().to_owned()
-    };
-    lines(&rows.iter().map(line).collect::<Vec<_>>())
+    lines(&columns(&rows))
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Findings of the checks, and their output. A finding names flags, files and keys, never the content of a
 //! file or a stored value.
 
+use crate::terminal::printable;
 use serde::Serialize;
 use std::fmt::Write;
 
@@ -159,19 +160,6 @@ impl Finding {
         lines.push(format!("  help: {}\n\n", printable(&self.help)));
         lines.join("\n")
     }
-}
-
-/// Escapes control characters. Users of the cluster choose names, which must not control the terminal.
-fn printable(text: &str) -> String {
-    let mut printable = String::with_capacity(text.len());
-    for character in text.chars() {
-        if character.is_control() {
-            printable.extend(character.escape_default());
-        } else {
-            printable.push(character);
-        }
-    }
-    printable
 }
 
 #[cfg(test)]

@@ -29,6 +29,7 @@ pub struct ApiEndpoint {
     context: Option<Arc<str>>,
     dialer: Dialer,
     has_proxy_url: bool,
+    insecure_skip_tls_verify: bool,
     credentials: Arc<Credentials>,
     /// Latest headers from a token file, and when it was read.
     of_token_file: Arc<Mutex<Option<(HeaderMap, Instant)>>>,
@@ -163,6 +164,7 @@ impl ApiEndpoint {
             context: None,
             dialer: config.dialer(connect_timeout)?,
             has_proxy_url: !cluster.entry.proxy_url.is_empty(),
+            insecure_skip_tls_verify: cluster.entry.insecure_skip_tls_verify,
             credentials: Arc::new(config.credentials),
             of_token_file: Arc::default(),
         })
@@ -183,6 +185,11 @@ impl ApiEndpoint {
     /// URL of the server, without a password.
     pub fn url(&self) -> &str {
         &self.url
+    }
+
+    /// Whether connections use TLS, and verify the certificate of the server.
+    pub fn verifies_server(&self) -> bool {
+        self.url.starts_with("https:") && !self.insecure_skip_tls_verify
     }
 
     /// Name of the context, if there is a kubeconfig.

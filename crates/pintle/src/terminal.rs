@@ -1,0 +1,70 @@
+//! Output of commands. Users of the cluster choose names, which must not control the terminal.
+
+use crate::failure::Failure;
+use console::{Alignment, measure_text_width, pad_str};
+use std::io::{ErrorKind, Write};
+
+/// Space between two columns.
+const GAP: &str = "   ";
+
+/// Escapes control characters, and those that change the direction of text or break lines.
+pub(crate) fn printable(text: &str) -> String {
+    let mut printable = String::with_capacity(text.len());
+    for character in text.chars() {
+        let is_layout = matches!(
+            character,
+            '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}'
+        );
+        if character.is_control() || is_layout {
+            printable.extend(character.escape_default());
+        } else {
+            printable.push(character);
+        }
+    }
+    printable
+}
+
+/// A line for each row, with columns as kubectl aligns them. The cells must be [`printable`].
+pub(crate) fn columns(rows: &[Vec<String>]) -> Vec<String> {
+    let mut widths = vec![0; rows.iter().map(Vec::len).max().unwrap_or_default()];
+    for row in rows {
+        for (width, cell) in widths.iter_mut().zip(row) {
+            *width = measure_text_width(cell).max(*width);
+        }
+    }
+
+    let line = |row: &Vec<String>| {
+        let padded =
+            row.iter().zip(&widths).map(|(cell, width)| pad_str(cell, *width, Alignment::Left, None));
+        padded.collect::<Vec<_>>().join(GAP).trim_end().to_owned()
+    };
+    rows.iter().map(line).collect()
+}
+
+/// Writes to standard output. It is no error if the reader, such as `head`, has had enough.
+pub(crate) fn print(text: &str) -> Result<(), Failure> {
+    let mut stdout = std::io::stdout().lock();
+    match stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush()) {
+        Err(source) if source.kind() != ErrorKind::BrokenPipe => {
+            Err(Failure::System { what: "can't write to standard output", source })
+        }
+        _ => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn escape_sequences_and_changes_of_direction_become_text() {
+        assert_eq!(printable("é\x1b[2J\n\u{9b}\u{202e}"), r"é\u{1b}[2J\n\u{9b}\u{202e}");
+    }
+
+    #[test]
+    fn wide_characters_take_two_columns() {
+        let rows = [["日本", "a"], ["x", "b"]].map(|row| row.map(str::to_owned).to_vec());
+
+        assert_eq!(columns(&rows), ["日本   a", "x      b"]);
+    }
+}
