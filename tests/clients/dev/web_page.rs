@@ -25,6 +25,8 @@ async fn only_the_files_of_a_development_server_are_public_and_its_token_only_li
         (&[][..], "/ui", 200),
         (&[], "/ui/state", 403),
         (&as_page, "/ui/state", 200),
+        (&[], "/debug/top", 403),
+        (&as_page, "/debug/top", 200),
         (&as_page, CONFIG_MAPS, 200),
         (&as_page, "/api/v1/nodes/a/proxy/", 403),
     ] {
@@ -74,6 +76,20 @@ async fn page_works_with_the_keyboard_and_shows_markup_as_text() {
     browser.press(ENTER).await;
     browser.until(&shows("stages", "mutating admission")).await;
     browser.screenshot("ui-requests.png").await;
+
+    let mut viewer = server.connect(Who::Nobody, Protocol::H1).await;
+    assert_eq!(viewer.get(CONFIG_MAPS, &[("user-agent", markup)]).await.status, 403);
+    browser.evaluate("location.hash = 'top'").await;
+    browser.until("!document.getElementById('top-view').hidden").await;
+    browser.evaluate("document.querySelector('#top-choice [value=\"300\"]').click()").await;
+    browser.until(&shows("top-accounts", &format!("system:anonymous\tlist\tconfigmaps\t{markup}"))).await;
+    browser.until("document.images.length == 0").await;
+    browser.evaluate("document.querySelector('#top-head th:nth-child(7) button').focus()").await;
+    browser.press(ENTER).await;
+    browser.until("document.querySelector('#top-accounts td:nth-child(7)').textContent != '0'").await;
+    browser.evaluate("document.querySelector('#top-choice [value=storage]').click()").await;
+    browser.until(&shows("top-resources", "configmaps")).await;
+    browser.until(&shows("top-namespaces", "kube-system")).await;
 
     browser.evaluate("location.hash = 'storage'").await;
     browser.until(&shows("members", "leader")).await;

@@ -1,5 +1,5 @@
 //! `/ui`: a web page that shows the server at work. It has no data itself. It gets objects from the API with the rights
-//! of its user, and everything else from `/ui/state`.
+//! of its user, and everything else from `/ui/state` and from paths below `/debug`, which need their own rights.
 
 use super::not_found;
 use crate::server::Server;
@@ -13,16 +13,23 @@ use pintle_resources::{ServedResources, UI_PATH};
 use pintle_schema::resource::Scope;
 use pintle_storage::MemberStatus;
 use pintle_transport::{Response, response};
-use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};
 
-const STYLE: &str = include_str!("page.css");
-const SCRIPT: &str = include_str!("page.js");
+const VIEWS: &str = concat!(include_str!("requests.html"), include_str!("top.html"));
+const STYLE: &str = concat!(include_str!("page.css"), include_str!("requests.css"), include_str!("top.css"));
+/// One module: what all views share, the views, and the loop that refreshes them.
+const SCRIPT: &str = concat!(
+    include_str!("page.js"),
+    include_str!("requests.js"),
+    include_str!("top.js"),
+    include_str!("start.js")
+);
 
 /// One response has the whole page. A browser loads it without credentials, so the server closes the HTTP/2
 /// connection after each request, and a request for a second file can be lost.
 static PAGE: LazyLock<String> = LazyLock::new(|| {
-    include_str!("page.html").replace("/* page.css */", STYLE).replace("/* page.js */", SCRIPT)
+    let page = include_str!("page.html").replace("<!-- views -->", VIEWS);
+    page.replace("/* page.css */", STYLE).replace("/* page.js */", SCRIPT)
 });
 
 /// Nothing is loaded from elsewhere, and no text of an object can run as a script.
@@ -63,17 +70,16 @@ async fn state(server: &Server) -> Result<Value, Status> {
 
 /// Each stored resource, in its preferred version.
 fn resources(server: &Server, served: &ServedResources) -> Value {
-    let mut known = BTreeSet::new();
-    let all = served.groups().flat_map(|group| &group.versions).flat_map(|version| &version.resources);
-    let described = all.filter_map(|(resource, at)| {
-        let storage = resource.storage.as_ref().filter(|storage| known.insert(storage.prefix.clone()))?;
-        let (view, version) = (server.cache.resource(&storage.prefix), &resource.versions[*at].name);
+    let described = served.stored().into_iter().map(|(prefix, endpoint)| {
+        let view = server.cache.resource(&prefix);
+        let resource = &endpoint.resource;
+        let version = &endpoint.version().name;
         let base = if resource.group.is_empty() {
             format!("/api/{version}")
         } else {
             format!("/apis/{}/{version}", resource.group)
         };
-        Some(Value::from([
+        Value::from([
             ("name", resource.group_resource().to_string().into()),
             ("base", base.into()),
             ("plural", resource.names.plural.clone().into()),
@@ -81,7 +87,7 @@ fn resources(server: &Server, served: &ServedResources) -> Value {
             ("objects", if view.is_cached() { number(view.stats().objects) } else { Value::Null }),
             ("watchers", number(view.watchers())),
             ("revision", number(view.last_change().get())),
-        ]))
+        ])
     });
     described.collect()
 }

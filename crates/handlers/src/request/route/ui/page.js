@@ -1,6 +1,5 @@
 // Text from the server only ever becomes text nodes.
 
-const VIEWS = ["objects", "requests", "storage"];
 const OBJECTS_MAX = 500;
 const EVENTS_MAX = 100;
 const POLL_MS = 1000;
@@ -10,6 +9,10 @@ const byId = (id) => document.getElementById(id);
 const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 const duration = (micros) => (micros < 1000 ? `${micros} µs` : `${(micros / 1000).toFixed(1)} ms`);
 const nameOf = ({ namespace, name }) => (namespace ? `${namespace}/${name}` : name);
+
+// The function that refreshes each view, by its name. It gets /ui/state, and whether the view is shown.
+const views = new Map();
+const addView = (name, refresh) => views.set(name, refresh);
 
 let resources = [];
 let watching = new AbortController();
@@ -131,27 +134,6 @@ function showResources() {
   matching.forEach(({ name, objects }, at) => (select.options[at].text = objects ? `${name} (${objects})` : name));
 }
 
-function showStages({ id, method, path, code, micros, stages }) {
-  byId("request").textContent = `${method} ${path}: ${code} after ${duration(micros)}. Audit ID ${id}.`;
-  const rest = { name: "all other work", runs: 1, micros: Math.max(0, stages.reduce((left, stage) => left - stage.micros, micros)) };
-  const describe = (stage) => {
-    const bar = Object.assign(element("progress"), { max: micros || 1, value: stage.micros });
-    return row([stage.runs > 1 ? `${stage.name} (${stage.runs} times)` : stage.name, duration(stage.micros), bar]);
-  };
-  byId("stages").replaceChildren(...[...stages, rest].map(describe));
-}
-
-// Adds the new requests at the top. Existing rows stay, so that the keyboard keeps its place.
-function showRequests(requests) {
-  const body = byId("requests");
-  const known = new Set([...body.children].map((shown) => shown.dataset.id));
-  for (const request of requests.filter(({ id }) => !known.has(id)).reverse()) {
-    body.prepend(row([request.method, chooser(request.path, () => showStages(request)), request.code, duration(request.micros)]));
-    body.firstChild.dataset.id = request.id;
-  }
-  while (body.children.length > requests.length && !body.lastChild.contains(document.activeElement)) body.lastChild.remove();
-}
-
 function showStorage(members) {
   const member = ({ address, id, role, revision, bytes, error }) =>
     row([address || "in this process", id, error ?? role, revision, error ? "" : `${(bytes / 1e6).toFixed(1)} MB`]);
@@ -160,40 +142,17 @@ function showStorage(members) {
   byId("watchers").replaceChildren(...watched.map(({ name, watchers, objects, revision }) => row([name, watchers, objects, revision])));
 }
 
-function showView() {
-  // A token in the address is moved out of it, and so out of the history.
-  const token = new URLSearchParams(location.hash.slice(1)).get("token");
-  if (token) {
-    sessionStorage.setItem("token", token);
-    history.replaceState(null, "", location.pathname);
-  }
-  const current = VIEWS.find((view) => location.hash === `#${view}`) ?? VIEWS[0];
-  for (const view of VIEWS) {
-    byId(`${view}-view`).hidden = view !== current;
-    document.querySelector(`nav a[href="#${view}"]`).ariaCurrent = view === current ? "page" : null;
-  }
-}
-
-async function refresh() {
-  const state = await (await get("/ui/state")).json();
+addView("objects", (state) => {
   const isFirst = resources.length === 0;
   resources = state.resources.sort((a, b) => a.name.localeCompare(b.name));
-  byId("server").textContent = state.server;
   showResources();
-  showStorage(state.members);
-  if (!byId("paused").checked) showRequests(state.requests);
   if (isFirst) {
     byId("resources").value = "namespaces";
     watchResource(resources.find(({ name }) => name === "namespaces"));
   }
-}
+});
+addView("storage", (state) => showStorage(state.members));
 
-function explain(error) {
-  if ([401, 403].includes(error.code)) return `${error.message}. Open the file that "pintle dev" prints, or use "kubectl proxy".`;
-  return `The server does not respond: ${error.message}. Retrying.`;
-}
-
-addEventListener("hashchange", showView);
 addEventListener("keydown", (event) => {
   if (event.key !== "/" || event.target === byId("filter") || byId("objects-view").hidden) return;
   event.preventDefault();
@@ -201,9 +160,3 @@ addEventListener("keydown", (event) => {
 });
 byId("filter").addEventListener("input", showResources);
 byId("resources").addEventListener("change", ({ target }) => watchResource(resources.find(({ name }) => name === target.value)));
-showView();
-for (;;) {
-  const problem = await refresh().then(() => "", explain);
-  Object.assign(byId("problem"), { textContent: problem, hidden: !problem });
-  await sleep(POLL_MS);
-}
