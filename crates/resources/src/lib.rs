@@ -23,6 +23,10 @@ pub use context::{
     RequestInfo, RequestTrace, Stages, UI_PATH, Warnings, check_object_name, handler_span, path_matches,
     remove_managed_fields,
 };
+pub use context::{
+    Change, FinishedTrace, ListedWatch, Note, ObjectRef, OpenWatches, Purpose, RecordedStep, Sensitivity,
+    Step, TRACE_PATH, Trace, Tracer, Traces, Verdict, WatchClient, is_polled_by_page,
+};
 pub use conversion::{ConversionTable, Conversions};
 pub use crds::{API_EXTENSIONS_GROUP, CRD_PLURAL, Crds, SyncedCrd, read_crd};
 pub use served::{Document, Documents, Encodings, Group, ResourceEndpoint, ServedResources, ServedVersion};

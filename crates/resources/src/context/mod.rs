@@ -12,6 +12,7 @@ mod request_info;
 mod request_trace;
 mod slow_requests;
 mod stages;
+mod trace;
 mod warnings;
 
 pub use audit_annotations::AuditAnnotations;
@@ -20,8 +21,12 @@ pub use measured_request::MeasuredRequest;
 pub use object_name::check_object_name;
 pub use query::Query;
 pub use received::Received;
-pub use recent_requests::{RecentRequests, UI_PATH};
+pub use recent_requests::{RecentRequests, TRACE_PATH, UI_PATH, is_polled_by_page};
 pub use request_info::{RequestInfo, path_matches};
 pub use request_trace::{RequestTrace, handler_span};
 pub use stages::Stages;
+pub use trace::{
+    Change, FinishedTrace, ListedWatch, Note, ObjectRef, OpenWatches, Purpose, RecordedStep, Sensitivity,
+    Step, Trace, Tracer, Traces, Verdict, WatchClient,
+};
 pub use warnings::Warnings;

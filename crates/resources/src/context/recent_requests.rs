@@ -9,11 +9,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Path of the page. Its own requests are not recorded.
+/// Path of the page.
 pub const UI_PATH: &str = "/ui";
+/// Path of the traces. The verb `get` on it is the right to read them.
+pub const TRACE_PATH: &str = "/debug/trace";
 const KEPT: usize = 100;
 /// Time after the last read for which requests are recorded. Browsers run the timers of hidden tabs once a minute.
 const RECORDED_FOR: Duration = Duration::from_secs(120);
+
+/// Whether the page itself sends requests to this path. They are not recorded.
+pub fn is_polled_by_page(path: &str) -> bool {
+    [UI_PATH, TRACE_PATH, "/debug/top"].iter().any(|polled| path.starts_with(polled))
+}
 
 /// The last requests.
 #[derive(Debug, Default)]
@@ -42,7 +49,7 @@ impl RecentRequests {
         took: Duration,
         stages: &Stages,
     ) {
-        if !self.is_recording.load(Ordering::Relaxed) || head.uri.path().starts_with(UI_PATH) {
+        if !self.is_recording.load(Ordering::Relaxed) || is_polled_by_page(head.uri.path()) {
             return;
         }
         let micros = |time: Duration| Value::from(i64::try_from(time.as_micros()).unwrap_or(i64::MAX));

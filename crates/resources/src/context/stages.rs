@@ -1,8 +1,12 @@
 //! Stages of a request: how long each took, for the log of slow requests, and a span for each if the request is sampled.
+//! If it is traced, also the steps within them.
 
+use super::{Trace, Tracer};
 use parking_lot::Mutex;
 use pintle_storage::trace::STAGE;
 use std::fmt;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 use tracing::{Instrument, Span};
@@ -10,7 +14,11 @@ use tracing::{Instrument, Span};
 /// Times of the stages of one request. A stage that runs again is added to its first run, so that the number of entries is
 /// bounded.
 #[derive(Debug, Default)]
-pub struct Stages(Mutex<Vec<StageTime>>);
+pub struct Stages {
+    times: Mutex<Vec<StageTime>>,
+    is_traced: AtomicBool,
+    trace: OnceLock<Box<Mutex<Trace>>>,
+}
 
 #[derive(Debug)]
 struct StageTime {
@@ -32,13 +40,34 @@ impl Stages {
         work.instrument(span).await
     }
 
+    /// Access to the trace of the request.
+    pub fn tracer(&self) -> Tracer<'_> {
+        if !self.is_traced.load(Ordering::Relaxed) {
+            return Tracer(None);
+        }
+        Tracer(self.trace.get().map(Box::as_ref))
+    }
+
+    /// Records the following steps.
+    pub fn start_trace(&self) {
+        self.trace.get_or_init(Box::default);
+        self.is_traced.store(true, Ordering::Relaxed);
+    }
+
+    /// Ends the trace, and returns it; `None` if the request is not traced.
+    pub fn take_trace(&self) -> Option<Trace> {
+        let trace = self.tracer().0?;
+        self.is_traced.store(false, Ordering::Relaxed);
+        Some(std::mem::take(&mut *trace.lock()))
+    }
+
     /// Name, number of runs and total time of each stage.
-    pub(super) fn times(&self) -> Vec<(&'static str, u32, Duration)> {
-        self.0.lock().iter().map(|stage| (stage.name, stage.runs, stage.total)).collect()
+    pub fn times(&self) -> Vec<(&'static str, u32, Duration)> {
+        self.times.lock().iter().map(|stage| (stage.name, stage.runs, stage.total)).collect()
     }
 
     fn add(&self, name: &'static str, time: Duration) {
-        let mut stages = self.0.lock();
+        let mut stages = self.times.lock();
         match stages.iter_mut().find(|stage| stage.name == name) {
             Some(stage) => {
                 stage.runs += 1;
@@ -64,7 +93,7 @@ impl Drop for Running<'_> {
 /// `authorization 0ms, storage 612ms (3 times)`, in the order in which the stages first ended.
 impl fmt::Display for Stages {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (at, stage) in self.0.lock().iter().enumerate() {
+        for (at, stage) in self.times.lock().iter().enumerate() {
             let separator = if at == 0 { "" } else { ", " };
             write!(f, "{separator}{} {}ms", stage.name, stage.total.as_millis())?;
             if stage.runs > 1 {

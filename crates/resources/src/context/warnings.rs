@@ -36,6 +36,11 @@ impl Warnings {
         }
     }
 
+    /// The warnings so far.
+    pub fn texts(&self) -> Vec<String> {
+        self.0.lock().texts.clone()
+    }
+
     /// Adds the warnings to the response headers.
     pub fn write(&self, headers: &mut HeaderMap) {
         let state = self.0.lock();
