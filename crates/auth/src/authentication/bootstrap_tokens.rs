@@ -53,6 +53,10 @@ impl BootstrapTokens {
 }
 
 impl TokenAuthenticator for BootstrapTokens {
+    fn name(&self) -> &'static str {
+        "bootstrap token"
+    }
+
     fn authenticate<'a>(
         &'a self,
         token: &'a str,

@@ -17,6 +17,7 @@ mod token;
 mod token_file;
 mod token_review;
 mod token_webhook;
+pub(crate) mod trace;
 mod websocket;
 
 pub use anonymous::Anonymous;
@@ -157,7 +158,7 @@ async fn identify(
     let authorities = tls.and_then(ServerTls::proxy_authorities);
     let named = authentication.front_proxy.user(certificate, authorities.as_ref(), now, headers);
     if let Some(user) = accept(named.map_err(Rejected::from)) {
-        return Ok(with_authenticated(user));
+        return Ok(trace::accepted(received, "front proxy", with_authenticated(user)));
     }
     let authorities = tls.and_then(ServerTls::authorities);
     if let Some(lifetime) = certificate.remaining_lifetime(now) {
@@ -165,7 +166,7 @@ async fn identify(
     }
     let user = certificate.user(authorities.as_ref(), now, gates);
     if let Some(user) = accept(user.map_err(Rejected::Certificate)) {
-        return Ok(with_authenticated(user));
+        return Ok(trace::accepted(received, "client certificate", with_authenticated(user)));
     }
     for token in [Ok(bearer::token(headers, warnings)), websocket::token(headers)] {
         let found = match token {
@@ -181,14 +182,24 @@ async fn identify(
                 for text in &found.warnings {
                     warnings.add(text.as_str());
                 }
-                return Ok(with_authenticated(found.user.clone()));
+                return Ok(trace::accepted(
+                    received,
+                    found.authenticator,
+                    with_authenticated(found.user.clone()),
+                ));
             }
             Err(reason) => rejected.push(reason),
         }
     }
     if rejected.is_empty() {
-        return authentication.anonymous.user(&received.info.path).ok_or(AuthenticationResult::Failure);
+        let Some(user) = authentication.anonymous.user(&received.info.path) else {
+            trace::failed(received, &[]);
+            return Err(AuthenticationResult::Failure);
+        };
+        return Ok(trace::accepted(received, "anonymous", user));
     }
+
+    trace::failed(received, &rejected);
     for reason in rejected {
         tracing::debug!(%reason, address = %received.client.address, "credential rejected; responding with 401");
     }

@@ -57,6 +57,10 @@ impl TokenFile {
 }
 
 impl TokenAuthenticator for TokenFile {
+    fn name(&self) -> &'static str {
+        "static token file"
+    }
+
     fn authenticate<'a>(
         &'a self,
         token: &'a str,

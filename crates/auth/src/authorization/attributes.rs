@@ -84,6 +84,12 @@ impl<'a> Attributes<'a> {
         [self.resource, slash, self.subresource].concat()
     }
 
+    /// Resource, group and subresource as kubectl names them: `deployments.apps/scale`.
+    pub(super) fn qualified_resource(&self) -> String {
+        let slash = if self.subresource.is_empty() { "" } else { "/" };
+        format!("{}{slash}{}", GroupResource::new(self.group, self.resource), self.subresource)
+    }
+
     /// 403 with kube-apiserver's message, and the reason of the authorizers, which may be empty.
     ///
     /// Upstream: responsewriters.ForbiddenStatusError

@@ -4,6 +4,7 @@ use super::{Attributes, PolicyRule};
 use futures_util::future::BoxFuture;
 use pintle_config::User;
 use pintle_meta::Status;
+use pintle_resources::Step;
 
 /// Decision of an authorizer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -99,6 +100,12 @@ pub trait Authorizer: std::fmt::Debug + Send + Sync {
     /// may change.
     fn catch_up<'a>(&'a self, _: &'a Attributes<'a>) -> BoxFuture<'a, bool> {
         Box::pin(std::future::ready(false))
+    }
+
+    /// Adds to a trace what the authorizer knows about the final `evaluation` of a request. Returns whether that replaces
+    /// its reason.
+    fn explain(&self, _: &Attributes<'_>, _evaluation: &Evaluation, _: &mut Step<'_>) -> bool {
+        false
     }
 }
 

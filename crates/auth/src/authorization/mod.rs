@@ -15,6 +15,7 @@ mod factory;
 pub(crate) mod impersonation;
 mod node;
 pub(crate) mod rbac;
+mod trace;
 mod webhook;
 
 pub use abac::{Abac, PolicyFileError};
@@ -31,7 +32,7 @@ use impersonation::Acting;
 use parking_lot::RwLock;
 use pintle_config::{ANONYMOUS, AuthorizationResult, MASTERS, User, record_authorization};
 use pintle_meta::Status;
-use pintle_resources::Received;
+use pintle_resources::{Received, Tracer};
 use std::sync::Arc;
 use tokio::time::Instant;
 
@@ -97,7 +98,18 @@ impl Authorization {
     /// # Errors
     /// 403 with kube-apiserver's message; 500 if an authorizer failed and none allows the action.
     pub async fn check(&self, attributes: &Attributes<'_>) -> Result<(), Status> {
-        match self.evaluate(attributes).await.loaded()? {
+        self.check_traced(attributes, Tracer::default()).await
+    }
+
+    /// Like [`check`](Self::check), as a step of a trace.
+    ///
+    /// # Errors
+    /// As for `check`.
+    pub async fn check_traced(&self, attributes: &Attributes<'_>, tracer: Tracer<'_>) -> Result<(), Status> {
+        let evaluation = self.evaluate(attributes).await;
+        self.trace(tracer, attributes, &evaluation);
+
+        match evaluation.loaded()? {
             Evaluation { decision: Decision::Allow, .. } => Ok(()),
             Evaluation { error: Some(error), .. } => Err(Status::internal(error)),
             Evaluation { reason, .. } => Err(attributes.forbidden(&reason)),
@@ -172,6 +184,7 @@ pub async fn authorize(authorization: &Authorization, request: Acting) -> Result
     let begun = Instant::now();
     let evaluation = authorization.evaluate(&attributes).await;
     record_authorization(result(&evaluation), begun.elapsed());
+    authorization.trace(received.stages.tracer(), &attributes, &evaluation);
     match evaluation {
         Evaluation { decision: Decision::Allow, reason, .. } => {
             received.annotations.add(DECISION, || "allow");

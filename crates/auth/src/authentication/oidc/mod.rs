@@ -93,6 +93,10 @@ fn create(
 
 /// Tokens of other issuers are of another kind. An invalid token of a known issuer is an error.
 impl TokenAuthenticator for JwtAuthenticators {
+    fn name(&self) -> &'static str {
+        "JWT (OIDC)"
+    }
+
     fn authenticate<'a>(
         &'a self,
         token: &'a str,

@@ -131,6 +131,10 @@ impl ServiceAccountTokens {
 }
 
 impl TokenAuthenticator for ServiceAccountTokens {
+    fn name(&self) -> &'static str {
+        "service account token"
+    }
+
     fn authenticate<'a>(
         &'a self,
         token: &'a str,

@@ -21,6 +21,10 @@ impl<A: TokenAuthenticator> AudienceAgnostic<A> {
 }
 
 impl<A: TokenAuthenticator> TokenAuthenticator for AudienceAgnostic<A> {
+    fn name(&self) -> &'static str {
+        self.authenticator.name()
+    }
+
     fn authenticate<'a>(
         &'a self,
         token: &'a str,

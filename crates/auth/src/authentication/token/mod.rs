@@ -44,6 +44,11 @@ pub trait TokenAuthenticator: Debug + Send + Sync {
         token: &'a str,
         audiences: &'a [String],
     ) -> BoxFuture<'a, Result<Option<TokenUser>, TokenError>>;
+
+    /// Kind of its tokens, for traces.
+    fn name(&self) -> &'static str {
+        "bearer token"
+    }
 }
 
 /// User of a token.
@@ -61,6 +66,8 @@ pub struct TokenUser {
     pub warnings: Vec<String>,
     /// Objects with which the token ends. They are checked again each time it is used.
     pub objects: Vec<ObjectInUse>,
+    /// [Name](TokenAuthenticator::name) of the authenticator that accepted the token.
+    pub authenticator: &'static str,
 }
 
 /// Invalid token. Logged, and reported by a TokenReview. Never contains the token.
@@ -129,7 +136,9 @@ async fn find(
     let mut errors = vec![TokenError::unknown().0];
     for authenticator in authenticators {
         match authenticator.authenticate(token, audiences).await {
-            Ok(Some(found)) => return Ok(Arc::new(found)),
+            Ok(Some(found)) => {
+                return Ok(Arc::new(TokenUser { authenticator: authenticator.name(), ..found }));
+            }
             Ok(None) => {}
             Err(error) => errors.push(error.0),
         }

@@ -81,6 +81,10 @@ impl TokenWebhook {
 }
 
 impl TokenAuthenticator for TokenWebhook {
+    fn name(&self) -> &'static str {
+        "token webhook"
+    }
+
     fn authenticate<'a>(
         &'a self,
         token: &'a str,

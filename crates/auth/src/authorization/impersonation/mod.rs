@@ -15,12 +15,13 @@ pub use mode::associated_node;
 
 use super::{Attributes, Authorization};
 use crate::authentication::Authenticated;
+use crate::authentication::trace::describe_user;
 use mode::{MODES, Mode};
 use parking_lot::Mutex;
 use pintle_config::{FeatureGates, Gate};
 use pintle_config::{MASTERS, User};
 use pintle_meta::Status;
-use pintle_resources::Received;
+use pintle_resources::{Received, Sensitivity, Verdict};
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
 
@@ -96,6 +97,7 @@ pub async fn impersonate(
             Ok(Some(user)) => {
                 last_modes.set(&client, mode);
                 drop(attributes);
+                trace(&received, &wanted, Ok(&user));
                 if let Some(audit) = &received.audit {
                     audit.record_impersonation(&user, mode.constraint());
                 }
@@ -105,7 +107,29 @@ pub async fn impersonate(
             Err(status) => drop(rejected.get_or_insert(status)),
         }
     }
-    Err(rejected.unwrap_or_else(|| Status::internal("all impersonation modes failed")))
+
+    let status = rejected.unwrap_or_else(|| Status::internal("all impersonation modes failed"));
+    trace(&received, &wanted, Err(&status));
+    Err(status)
+}
+
+/// Records the outcome in the trace of the request.
+fn trace(received: &Received, wanted: &User, outcome: Result<&User, &Status>) {
+    let tracer = received.stages.tracer();
+    let mut step = tracer.report("impersonation", format_args!("act as {}", wanted.name));
+    match outcome {
+        Ok(user) => {
+            tracer.acts_as(&user.name);
+            step.verdict(Verdict::Allowed);
+            describe_user(&mut step, user);
+        }
+        Err(status) => {
+            step.verdict(Verdict::Rejected);
+            // The message about an extra has its value, which may be a token.
+            let sensitivity = if wanted.extra.is_empty() { Sensitivity::None } else { Sensitivity::Values };
+            step.note(sensitivity, &status.message);
+        }
+    }
 }
 
 #[cfg(test)]

@@ -8,7 +8,8 @@ use foldhash::HashSet;
 use imbl::HashMap;
 use pintle_config::{User, service_account};
 use pintle_meta::field::{aggregate, go_quote};
-use pintle_meta::{Object, Str, Value};
+use pintle_meta::{GroupResource, Object, Str, Value};
+use pintle_resources::ObjectRef;
 use pintle_storage::Revision;
 use std::sync::Arc;
 
@@ -60,6 +61,16 @@ enum Subject {
 /// Bindings of a user, each with its role if that exists.
 #[derive(Debug)]
 pub struct Grants<'a>(Vec<(&'a Arc<Binding>, Option<&'a Arc<Role>>)>);
+
+/// Binding and rule that allow a request.
+#[derive(Debug)]
+pub(super) struct Grant<'a> {
+    pub(super) binding: ObjectRef,
+    /// Names of the binding, its role and its subject.
+    pub(super) description: String,
+    pub(super) role: ObjectRef,
+    pub(super) rule: &'a PolicyRule,
+}
 
 impl Binding {
     /// Reads a RoleBinding or ClusterRoleBinding.
@@ -217,6 +228,30 @@ impl Index {
         Evaluation::no_opinion(match &errors[..] {
             [] => String::new(),
             errors => format!("RBAC: {}", aggregate(errors)),
+        })
+    }
+
+    /// The binding by which [`authorize`](Self::authorize) allows a request, and its first rule that does.
+    pub(super) fn grant<'a>(&'a self, attributes: &Attributes<'a>) -> Option<Grant<'a>> {
+        let requested = Requested::new(attributes);
+        let (binding, role) = self
+            .bindings(attributes.user, attributes.namespace)
+            .find(|(_, role)| role.is_some_and(|role| role.allows(&requested)))?;
+
+        let resource = attributes.combined_resource();
+        let rule = role?.rules().iter().find(|rule| rule.allows(attributes, &resource))?;
+
+        let object = |plural: &str, namespace: &str, name: &Str| {
+            let cluster = if namespace.is_empty() { "cluster" } else { "" };
+            let resource = GroupResource::new(super::GROUP, format!("{cluster}{plural}"));
+            ObjectRef { resource, namespace: namespace.into(), name: name.clone() }
+        };
+        let role_namespace = if binding.role_kind == "Role" { binding.namespace.as_str() } else { "" };
+        Some(Grant {
+            binding: object("rolebindings", &binding.namespace, &binding.name),
+            description: binding.describe(attributes.user),
+            role: object("roles", role_namespace, &binding.role),
+            rule,
         })
     }
 

@@ -6,6 +6,7 @@
 //! Upstream: rbac.RBACAuthorizer
 
 mod coverage;
+mod explain;
 mod freshness;
 mod index;
 mod informer;
@@ -21,7 +22,7 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use pintle_config::User;
 use pintle_meta::Status;
-use pintle_resources::CachedResource;
+use pintle_resources::{CachedResource, Step};
 use pintle_schema::Resource;
 use pintle_storage::Revision;
 use pintle_watchcache::WatchCache;
@@ -143,6 +144,11 @@ impl Authorizer for Rbac {
                 Err(NotCurrent) => Evaluation::loading("roles and role bindings are not loaded yet"),
             }
         })
+    }
+
+    fn explain(&self, attributes: &Attributes<'_>, evaluation: &Evaluation, step: &mut Step<'_>) -> bool {
+        let index = self.0.index.borrow().clone();
+        index.is_some_and(|index| explain::explain(&index, attributes, evaluation, step))
     }
 
     fn catch_up<'a>(&'a self, _: &'a Attributes<'a>) -> BoxFuture<'a, bool> {
