@@ -46,7 +46,7 @@ use pintle_auth::Authorization;
 use pintle_config::AdmissionPhase::{Admit, Validate};
 use pintle_config::{AdmissionConfig, AdmissionDurations, AdmissionPhase, FeatureGates};
 use pintle_meta::{Status, Value};
-use pintle_resources::ClusterServices;
+use pintle_resources::{ClusterServices, Sensitivity};
 use pintle_schema::Resource;
 use pintle_storage::Revision;
 use pintle_watchcache::WatchCache;
@@ -54,6 +54,10 @@ use plugin_chains::PluginChains;
 use quota::Quotas;
 use std::sync::Arc;
 use tokio::time::Instant;
+
+/// Stages that the steps of a trace belong to.
+const MUTATING_STAGE: &str = "mutating admission";
+const VALIDATING_STAGE: &str = "validating admission";
 
 /// Admission control of a server.
 #[derive(Debug)]
@@ -112,6 +116,7 @@ impl Admission {
             let mut rounds = Reinvocation::new(&request.attributes, object);
             self.mutating.mutate(&candidates, request, object, &mut rounds).await?;
             if rounds.begin_second_round() {
+                request.trace.report(MUTATING_STAGE, "second round, after changes by policies or webhooks:");
                 self.plugins.mutate(request, object).await?;
                 self.mutating.mutate(&candidates, request, object, &mut rounds).await?;
                 rounds.restore_invalid_managed_fields(request, object);
@@ -149,7 +154,15 @@ impl Admission {
 
         let Some(quotas) = &self.quotas else { return Ok(None) };
         match quotas.charge_for(request, object).await? {
-            Some(charge) if request.attributes.is_dry_run => Box::pin(charge.reserve()).await.map(|_| None),
+            Some(charge) if request.attributes.is_dry_run => {
+                let mut step = request.trace.step(VALIDATING_STAGE, "ResourceQuota");
+                let outcome = Box::pin(charge.reserve()).await.map(|_| None);
+                if outcome.is_err() {
+                    request.may_quote("", "resourcequotas");
+                }
+                step.outcome(outcome.as_ref(), Sensitivity::Fields);
+                outcome
+            }
             charge => Ok(charge),
         }
     }

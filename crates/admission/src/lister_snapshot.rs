@@ -80,6 +80,10 @@ impl<'a> ListerSnapshot<'a> {
         if watched.is_empty() || rejection.retry == Retry::Never {
             if rejection.retry != Retry::AfterWaiting || self.waits == RETRIES_MAX {
                 publish(self.request, findings);
+                for kind in watched.iter().chain(self.refreshed.iter().map(|(kind, _)| kind)) {
+                    let (group, plural) = kind.names();
+                    self.request.may_quote(group, plural);
+                }
                 return Err(rejection.status);
             }
             self.waits += 1;

@@ -8,13 +8,14 @@ use tokio::time::Instant;
 /// Plugin in one phase, for one resource.
 #[derive(Debug)]
 pub(super) struct MeasuredPlugin<P: ?Sized> {
+    pub(super) name: &'static str,
     plugin: Arc<P>,
     durations: AdmissionDurations,
 }
 
 impl<P: ?Sized> MeasuredPlugin<P> {
     pub(super) fn new(name: &'static str, phase: AdmissionPhase, plugin: Arc<P>) -> MeasuredPlugin<P> {
-        MeasuredPlugin { plugin, durations: AdmissionDurations::of_plugin(name, phase) }
+        MeasuredPlugin { name, plugin, durations: AdmissionDurations::of_plugin(name, phase) }
     }
 
     /// Runs the plugin.

@@ -4,10 +4,14 @@ use super::configuration_file::{AdmissionConfigError, ConfigurationFile};
 use super::measured_plugin::MeasuredPlugin;
 use super::plugin_registry::Audience;
 use super::watched_resources::WatchedResources;
-use super::{AdmissionRequest, Attributes, Mutates, PLUGINS, PluginEntry, PluginPhases, Validates};
+use super::{
+    AdmissionRequest, Attributes, MUTATING_STAGE, Mutates, PLUGINS, PluginEntry, PluginPhases,
+    VALIDATING_STAGE, Validates,
+};
 use pintle_auth::Authorization;
 use pintle_config::AdmissionPhase::{Admit, Validate};
 use pintle_meta::{GroupResource, Status, Value};
+use pintle_resources::Sensitivity;
 use pintle_schema::Resource;
 use pintle_storage::Revision;
 use pintle_watchcache::WatchCache;
@@ -79,10 +83,19 @@ impl PluginChains {
             return Ok(());
         }
         let mut lister = self.watched.look(request, &self.authorization).await?;
+        let position = request.trace.position();
         loop {
+            request.trace.rewind(position);
             let mut changed = object.clone();
             let outcome = plugins.iter().try_for_each(|measured| {
-                measured.run(attributes, |plugin| plugin.mutate(attributes, &mut changed, &lister))
+                let mut step = request.trace.step(MUTATING_STAGE, measured.name);
+                step.before(&changed);
+
+                let outcome =
+                    measured.run(attributes, |plugin| plugin.mutate(attributes, &mut changed, &lister));
+                step.after(&changed);
+                step.outcome(outcome.as_ref().map_err(|rejection| &rejection.status), Sensitivity::Fields);
+                outcome
             });
             match outcome {
                 Ok(()) => {
@@ -106,9 +119,14 @@ impl PluginChains {
             return Ok(());
         }
         let mut lister = self.watched.look(request, &self.authorization).await?;
+        let position = request.trace.position();
         loop {
+            request.trace.rewind(position);
             let outcome = plugins.iter().try_for_each(|measured| {
-                measured.run(attributes, |plugin| plugin.validate(attributes, object, &lister))
+                let mut step = request.trace.step(VALIDATING_STAGE, measured.name);
+                let outcome = measured.run(attributes, |plugin| plugin.validate(attributes, object, &lister));
+                step.outcome(outcome.as_ref().map_err(|rejection| &rejection.status), Sensitivity::Fields);
+                outcome
             });
             match outcome {
                 Ok(()) => {

@@ -1,9 +1,10 @@
 //! A request in admission control, with all that policies and webhooks need besides its attributes.
 
 use super::Attributes;
-use pintle_meta::{Value, names};
+use pintle_meta::{GroupResource, Value, names};
 use pintle_resources::{
-    Aggregation, AuditAnnotations, Conversions, ResourceEndpoint, ServedResources, Warnings,
+    Aggregation, AuditAnnotations, Conversions, ObjectRef, ResourceEndpoint, ServedResources, Tracer,
+    Warnings,
 };
 use std::sync::Arc;
 use tokio::time::Instant;
@@ -22,6 +23,8 @@ pub struct AdmissionRequest<'a> {
     pub warnings: &'a Warnings,
     /// Annotations of the audit events.
     pub annotations: &'a AuditAnnotations,
+    /// Trace of the request.
+    pub trace: Tracer<'a>,
     /// Whether the audit level allows annotations with parts of the object.
     pub audits_objects: bool,
     /// Resources that are served.
@@ -46,6 +49,23 @@ impl OperationOptions for () {
 }
 
 impl AdmissionRequest<'_> {
+    /// Records in the trace that a message may quote objects of this resource: the namespace of the request, the objects
+    /// in it, or all of a cluster-scoped resource.
+    pub(super) fn may_quote(&self, group: &str, plural: &str) {
+        self.trace.quotes(|| {
+            let resource = GroupResource::new(group, plural);
+            let namespace = self.attributes.namespace;
+            if plural == "namespaces" {
+                return ObjectRef { resource, namespace: namespace.into(), name: namespace.into() };
+            }
+
+            let is_namespaced =
+                self.served.preferred(group, plural).is_some_and(|found| found.is_namespaced());
+            let namespace = if is_namespaced { namespace } else { "" };
+            ObjectRef { resource, namespace: namespace.into(), name: "".into() }
+        });
+    }
+
     /// Adds an audit annotation whose key comes from a webhook or policy, unless the key is invalid.
     pub(super) fn annotate(&self, key: &str, value: impl FnOnce() -> String) {
         if key.contains('/') && names::qualified_name(key).is_empty() {

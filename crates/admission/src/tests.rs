@@ -77,6 +77,7 @@ impl Cluster {
             deadline: None,
             warnings: &Default::default(),
             annotations: &Default::default(),
+            trace: Default::default(),
             audits_objects: false,
             served: Arc::new(ServedResources::new(
                 &Default::default(),

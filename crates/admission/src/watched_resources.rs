@@ -70,6 +70,14 @@ const RESOURCES: [(WatchedResource, &str, &str); 14] = [
     (WatchedResource::PodGroups, "scheduling.k8s.io", "podgroups"),
 ];
 
+impl WatchedResource {
+    /// Group and plural.
+    pub(super) fn names(self) -> (&'static str, &'static str) {
+        let (_, group, plural) = RESOURCES[self as usize];
+        (group, plural)
+    }
+}
+
 /// All watched resources.
 #[derive(Debug)]
 pub(super) struct WatchedResources {

@@ -15,11 +15,12 @@ use super::configurations::PolicyCandidate;
 use super::context::{AdmissionContext, VersionedAttributes};
 use super::expression::{Expression, Inputs};
 use super::matching::MatchResources;
+use crate::AdmissionRequest;
 use params::{ParamKind, ParamRef};
 use pintle_catalog::admission_expressions::{Compiler, Purpose};
 use pintle_config::ConditionMetrics;
 use pintle_meta::{Object, Status, Str, Value};
-use pintle_resources::ResourceEndpoint;
+use pintle_resources::{ResourceEndpoint, Step, Verdict};
 use std::sync::Arc;
 
 /// Cost from which an evaluation takes so long that other requests get the thread afterwards.
@@ -70,6 +71,10 @@ struct ConfigurationError<'a> {
 }
 
 impl Policy {
+    fn verdict_on_failure(&self) -> Verdict {
+        if self.ignores_failures { Verdict::FailedOpen } else { Verdict::Rejected }
+    }
+
     pub(super) fn new(policy: &Value) -> Policy {
         let spec = &policy["spec"];
         let param_kind = ParamKind::new(&spec["paramKind"]);
@@ -127,6 +132,13 @@ impl Binding {
 }
 
 impl Invocation<'_> {
+    /// Begins its step in the trace of a request.
+    fn step<'a>(&self, request: &AdmissionRequest<'a>, stage: &'static str) -> Step<'a> {
+        request
+            .trace
+            .step(stage, format_args!("policy {} with binding {}", self.policy.name, self.binding.name))
+    }
+
     /// # Errors
     /// If the namespace of the request can't be read.
     fn inputs<'a>(
@@ -148,6 +160,12 @@ impl Invocation<'_> {
 }
 
 impl ConfigurationError<'_> {
+    /// Records it as a step of a trace.
+    fn trace(&self, request: &AdmissionRequest<'_>, stage: &'static str) {
+        let mut step = request.trace.report(stage, format_args!("policy {}", self.policy.name));
+        step.fault(self.policy.verdict_on_failure(), &self.why);
+    }
+
     fn message(&self) -> String {
         let what = if self.binding.is_some() { "binding" } else { "policy" };
         format!("failed to configure {what}: {}", self.why)

@@ -4,6 +4,7 @@
 
 use super::patch::{PatchFailure, check_conversion, patched};
 use super::{Binding, Invocation, Policy, invocations, yield_after};
+use crate::MUTATING_STAGE;
 use crate::dynamic::Reinvocation;
 use crate::dynamic::configurations::PolicyCandidate;
 use crate::dynamic::context::AdmissionContext;
@@ -11,6 +12,7 @@ use crate::dynamic::expression::BUDGET;
 use pintle_config::mutating_policy_checked;
 use pintle_meta::status::Cause;
 use pintle_meta::{Object, Reason, Status, Str, Value};
+use pintle_resources::{Step, Verdict};
 use tokio::time::Instant;
 
 /// Errors of the policies that don't ignore their failures, each with its reason.
@@ -28,6 +30,7 @@ pub(in crate::dynamic) async fn mutate(
     let invocations = invocations(candidates, context).await;
     for error in invocations.iter().filter_map(|invocation| invocation.as_ref().err()) {
         errors.add(error.policy, error.binding, Reason::Forbidden, &error.message());
+        error.trace(context.request, MUTATING_STAGE);
     }
 
     rounds.begin(context.object());
@@ -38,7 +41,16 @@ pub(in crate::dynamic) async fn mutate(
             continue;
         }
         let before = context.object().clone();
-        let has_run = run(invocation, context, &mut errors).await?;
+        let mut step = invocation.step(context.request, MUTATING_STAGE);
+        step.before(&before);
+
+        let outcome = run(invocation, context, &mut errors, &mut step).await;
+        let has_run = outcome.inspect_err(|status| step.fault(Verdict::Rejected, &status.message))?;
+        if !has_run {
+            step.pass(Verdict::Skipped);
+        }
+        step.after(context.object());
+
         if before != *context.object() {
             rounds.changed();
         }
@@ -60,12 +72,14 @@ async fn run(
     invocation: &Invocation<'_>,
     context: &mut AdmissionContext<'_>,
     errors: &mut Errors,
+    step: &mut Step<'_>,
 ) -> Result<bool, Status> {
     let Invocation { policy, binding, .. } = *invocation;
     let versioned = match context.in_version(invocation.endpoint).await {
         Ok(versioned) => versioned,
         Err(status) => {
             errors.add(policy, None, Reason::Forbidden, &format!("failed to configure policy: {status}"));
+            step.fault(policy.verdict_on_failure(), &status.message);
             return Ok(false);
         }
     };
@@ -75,7 +89,7 @@ async fn run(
         Ok(true) => {}
         Ok(false) => return Ok(false),
         Err(why) => {
-            errors.add_of_expression(invocation, context, &why);
+            step.fault(errors.add_of_expression(invocation, context, &why), &why);
             return Ok(false);
         }
     }
@@ -101,7 +115,9 @@ async fn run(
         match outcome {
             Ok(object) if object == versioned.object => {}
             Ok(object) => context.replace(&versioned, object).await?,
-            Err(PatchFailure::Policy(why)) => errors.add_of_expression(invocation, context, &why),
+            Err(PatchFailure::Policy(why)) => {
+                step.fault(errors.add_of_expression(invocation, context, &why), &why)
+            }
             Err(PatchFailure::Object(why)) => return Err(Status::internal(why)),
         }
         yield_after(cost).await;
@@ -126,11 +142,19 @@ impl Errors {
         }
     }
 
-    fn add_of_expression(&mut self, invocation: &Invocation<'_>, context: &AdmissionContext<'_>, why: &str) {
+    fn add_of_expression(
+        &mut self,
+        invocation: &Invocation<'_>,
+        context: &AdmissionContext<'_>,
+        why: &str,
+    ) -> Verdict {
         let is_ignored = invocation.policy.ignores_failures && context.may_ignore_errors();
-        if !is_ignored {
-            self.deny(invocation.policy, Some(invocation.binding), Reason::Invalid, why);
+        if is_ignored {
+            return Verdict::FailedOpen;
         }
+
+        self.deny(invocation.policy, Some(invocation.binding), Reason::Invalid, why);
+        Verdict::Rejected
     }
 
     fn deny(&mut self, policy: &Policy, binding: Option<&Binding>, reason: Reason, why: &str) {

@@ -4,6 +4,7 @@
 //! Upstream: validating.dispatcher, validating.validator
 
 use super::{Binding, Invocation, Policy, invocations, yield_after};
+use crate::VALIDATING_STAGE;
 use crate::dynamic::configurations::PolicyCandidate;
 use crate::dynamic::context::AdmissionContext;
 use crate::dynamic::expression::{BUDGET, Evaluation, Expression, Inputs, OUT_OF_BUDGET, OutOfBudget};
@@ -13,6 +14,7 @@ use pintle_config::validating_policy_checked;
 use pintle_meta::status::Cause;
 use pintle_meta::value::to_json;
 use pintle_meta::{Reason, Status, Str, Value};
+use pintle_resources::{Step, Verdict as StepVerdict};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -101,6 +103,7 @@ pub(in crate::dynamic) async fn validate(
             Ok(invocation) => invocation,
             Err(error) => {
                 verdict.fail(error.policy, error.binding, &error.message());
+                error.trace(context.request, VALIDATING_STAGE);
                 continue;
             }
         };
@@ -108,25 +111,31 @@ pub(in crate::dynamic) async fn validate(
             Ok(versioned) => versioned,
             Err(status) => {
                 let error = invocation.error(format!("failed to convert object version: {status}"));
+                error.trace(context.request, VALIDATING_STAGE);
                 verdict.fail(error.policy, error.binding, &error.message());
                 continue;
             }
         };
 
         let policy = invocation.policy;
+        let mut step = invocation.step(context.request, VALIDATING_STAGE);
         let inputs = invocation.inputs(context, &versioned)?;
         let begun = Instant::now();
         let run = || evaluate(policy, inputs).unwrap_or_else(|OutOfBudget| Outcome::out_of_budget());
         let outcome = match inputs.meets(&policy.conditions, &policy.condition_metrics).await {
-            Ok(false) => continue,
+            Ok(false) => {
+                step.verdict(StepVerdict::Skipped);
+                continue;
+            }
             Ok(true) => context.with_decisions(run).await,
             Err(error) => Outcome::failed(error),
         };
 
         yield_after(outcome.cost).await;
         if !outcome.failures.is_empty() || !outcome.annotations.is_empty() {
-            verdict.add(invocation, outcome, context, begun.elapsed());
+            verdict.add(invocation, outcome, context, begun.elapsed(), &mut step);
         }
+        step.pass(StepVerdict::Allowed);
     }
     verdict.conclude(context)
 }
@@ -196,18 +205,30 @@ impl<'a> Verdict<'a> {
         outcome: Outcome,
         context: &AdmissionContext<'_>,
         duration: Duration,
+        step: &mut Step<'_>,
     ) {
         let Invocation { policy, binding, .. } = *invocation;
         let count = |action, message: &str| {
             validating_policy_checked(&policy.name, &binding.name, action, message, duration)
         };
 
+        let computes_messages = policy.validations.iter().any(|one| one.message_expression.is_some());
+        if computes_messages
+            && !outcome.failures.is_empty()
+            && !context.request.attributes.namespace.is_empty()
+        {
+            context.request.may_quote("", "namespaces");
+        }
+
         for failure in outcome.failures {
             let message = &failure.message;
             if failure.is_error && policy.ignores_failures && context.may_ignore_errors() {
                 count("allow", message);
+                step.fault(StepVerdict::FailedOpen, message);
                 continue;
             }
+
+            step.fault(StepVerdict::Warned, message);
             for action in binding.actions.texts_at(&[]) {
                 match action {
                     "Warn" => {
@@ -226,6 +247,7 @@ impl<'a> Verdict<'a> {
                     _ => {
                         self.deny(policy, Some(binding), failure.reason, message);
                         count("deny", message);
+                        step.verdict(StepVerdict::Rejected);
                     }
                 }
             }
@@ -243,6 +265,7 @@ impl<'a> Verdict<'a> {
                 Err(message) => {
                     self.fail(policy, Some(binding), &message);
                     count("deny", &message);
+                    step.fault(StepVerdict::Rejected, &message);
                 }
             }
         }

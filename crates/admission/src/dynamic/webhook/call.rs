@@ -6,6 +6,7 @@ use super::review::{self, Patch, Response};
 use crate::dynamic::context::{AdmissionContext, VersionedAttributes};
 use pintle_config::Sources;
 use pintle_meta::Status;
+use pintle_resources::{Step, Verdict};
 use pintle_transport::WebhookError;
 use tokio::time::Instant;
 
@@ -63,6 +64,7 @@ impl Webhook {
         context: &AdmissionContext<'_>,
         versioned: &VersionedAttributes,
         call: &str,
+        step: &mut Step<'_>,
     ) -> Result<Option<Patch>, Status> {
         let request = context.request;
         let name = &self.name;
@@ -91,6 +93,7 @@ impl Webhook {
             return Err(Status::internal(format!("failed calling webhook {name:?}: {}", failure.why)));
         }
 
+        step.fault(Verdict::FailedOpen, &failure.why);
         let phase = if self.is_mutating { "mutation" } else { "validating" };
         let key = format!("failed-open.{phase}.webhook.admission.k8s.io/{call}");
         request.annotations.add(&key, || name.as_str());

@@ -14,12 +14,14 @@ use super::configurations::WebhookCandidate;
 use super::context::{AdmissionContext, VersionedAttributes};
 use super::expression::{Expression, Inputs};
 use super::matching::MatchResources;
+use crate::{AdmissionRequest, MUTATING_STAGE, VALIDATING_STAGE};
 use clients::Server;
 use futures_util::future::join_all;
 use pintle_catalog::admission_expressions::Compiler;
 use pintle_config::{AdmissionPhase, ConditionMetrics, WebhookMetrics};
 use pintle_meta::value::to_json;
 use pintle_meta::{Object, Status, Str, Value};
+use pintle_resources::{Sensitivity, Step, Verdict};
 use review::Patch;
 use std::sync::Arc;
 use std::time::Duration;
@@ -103,6 +105,12 @@ impl Webhook {
         }
     }
 
+    /// Begins its step in the trace of a request.
+    fn step<'a>(&self, request: &AdmissionRequest<'a>) -> Step<'a> {
+        let stage = if self.is_mutating { MUTATING_STAGE } else { VALIDATING_STAGE };
+        request.trace.step(stage, format_args!("webhook {} of {}", self.name, self.configuration))
+    }
+
     /// Audit annotation about a call, as JSON.
     fn annotation<const N: usize>(&self, more: [(&str, Value); N]) -> String {
         let names =
@@ -128,7 +136,13 @@ pub(super) async fn mutate(
 
         let webhook = &candidate.webhook;
         let call = format!("round_{}_index_{}", rounds.webhooks.round(), candidate.position);
-        let patched = call_mutating(webhook, context, &versioned, &call).await;
+        let mut step = webhook.step(request);
+        step.before(context.object());
+
+        let patched = call_mutating(webhook, context, &versioned, &call, &mut step).await;
+        if let Err(status) = &patched {
+            step.fault(Verdict::Rejected, &status.message);
+        }
         // Before the defaults: a patch that removes one is a change.
         let is_changed = match &patched {
             Ok(Some(object)) => rounds.patch_truncates_time() || !versioned.is_same(object),
@@ -141,6 +155,8 @@ pub(super) async fn mutate(
             let object = versioned.defaulted(object);
             context.replace(&versioned, object).await.map_err(|status| Status::internal(status.message))?;
         }
+        step.after(context.object());
+
         if is_changed {
             rounds.webhooks.changed();
         }
@@ -158,9 +174,10 @@ async fn call_mutating(
     context: &AdmissionContext<'_>,
     versioned: &VersionedAttributes,
     call: &str,
+    step: &mut Step<'_>,
 ) -> Result<Option<Value>, Status> {
     let request = context.request;
-    let Some(patch) = webhook.call(context, versioned, call).await? else { return Ok(None) };
+    let Some(patch) = webhook.call(context, versioned, call, step).await? else { return Ok(None) };
     let object = apply(webhook, &patch, versioned)
         .inspect_err(|_| webhook.metrics.failed_internally(request.attributes.operation.name()))?;
 
@@ -185,12 +202,40 @@ pub(super) async fn validate(
         }
     }
 
-    let calls = matching.iter().map(|(webhook, versioned, call)| webhook.call(context, versioned, call));
-    join_all(calls).await.into_iter().try_for_each(|outcome| outcome.map(drop))
+    let calls =
+        matching.iter().map(|(webhook, versioned, call)| call_validating(webhook, context, versioned, call));
+    join_all(calls).await.into_iter().collect()
+}
+
+async fn call_validating(
+    webhook: &Webhook,
+    context: &AdmissionContext<'_>,
+    versioned: &VersionedAttributes,
+    call: &str,
+) -> Result<(), Status> {
+    let mut step = webhook.step(context.request);
+    let outcome = webhook.call(context, versioned, call, &mut step).await;
+    step.outcome(outcome.as_ref(), Sensitivity::Values);
+    outcome.map(drop)
+}
+
+/// Like [`select`], with a step in the trace for a webhook that is not called.
+async fn matched(
+    candidate: &WebhookCandidate,
+    context: &mut AdmissionContext<'_>,
+) -> Result<Option<Arc<VersionedAttributes>>, Status> {
+    let mut step = candidate.webhook.step(context.request);
+    let selected = select(candidate, context).await;
+    match &selected {
+        Ok(Some(_)) => step.discard(),
+        Ok(None) => step.verdict(Verdict::Skipped),
+        Err(status) => step.fault(Verdict::Rejected, &status.message),
+    }
+    selected
 }
 
 /// The objects that the webhook gets; `None` if its selectors or match conditions exclude the request.
-async fn matched(
+async fn select(
     candidate: &WebhookCandidate,
     context: &mut AdmissionContext<'_>,
 ) -> Result<Option<Arc<VersionedAttributes>>, Status> {

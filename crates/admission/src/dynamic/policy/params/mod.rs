@@ -7,8 +7,8 @@ mod extension;
 use crate::dynamic::context::AdmissionContext;
 use extension::ExtensionParams;
 use pintle_config::cache_status;
-use pintle_meta::{GroupVersion, GroupVersionKind, LabelSelector, Status, Str, Value};
-use pintle_resources::{EntryMemo, ExtensionClient, ResourceEndpoint, decode_entry};
+use pintle_meta::{GroupVersion, GroupVersionKind, LabelSelector, Object, Status, Str, Value};
+use pintle_resources::{EntryMemo, ExtensionClient, ObjectRef, ResourceEndpoint, decode_entry};
 use pintle_schema::resource::Storage;
 use pintle_watchcache::{Entry, Freshness, ListRequest};
 use std::sync::Arc;
@@ -110,6 +110,16 @@ impl ParamKind {
                 self.of_extension.collect(client, namespace.unwrap_or_default(), reference).await?
             }
         };
+
+        for object in &objects {
+            context.request.trace.quotes(|| {
+                let resource = match endpoint {
+                    ParamEndpoint::Local(endpoint) => endpoint.group_resource(),
+                    ParamEndpoint::Extension(client) => client.group_resource(),
+                };
+                ObjectRef { resource, namespace: object.namespace().into(), name: object.name().into() }
+            });
+        }
 
         if objects.is_empty() && reference.is_required {
             return Err("no params found for policy binding with `Deny` parameterNotFoundAction".to_owned());

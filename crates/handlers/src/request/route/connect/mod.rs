@@ -104,6 +104,7 @@ impl Connect {
             deadline: None,
             warnings,
             annotations,
+            trace: Default::default(),
             audits_objects: audit.is_some_and(AuditContext::records_objects),
             served: self.server.served(),
             conversions: &self.server.conversions,
