@@ -114,6 +114,12 @@ impl Audit {
         Some(Box::new(AuditRecord::new(backends, auditor.sources, detail, request, user)))
     }
 
+    /// Level that the policy gives a request; `None` if audit logging is disabled.
+    pub fn level(&self, request: &Received, user: Option<&User>) -> Option<&'static str> {
+        let detail = self.0.as_ref()?.policy.evaluate(user, &request.info);
+        Some(detail.map_or(Level::None, |detail| detail.level).as_str())
+    }
+
     /// Numbers of events.
     pub fn counts(&self) -> AuditCounts {
         self.0.as_ref().map(|auditor| auditor.backends.counts()).unwrap_or_default()

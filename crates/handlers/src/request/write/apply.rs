@@ -132,7 +132,7 @@ fn decode_merged(ctx: &WriteContext, merged: Value, config: &Value) -> Result<Va
         let kind = ctx.endpoint.document_kind();
         not_converted(ctx, config, &format!("unable to convert unstructured object to {kind}: {error}"))
     })?;
-    Ok(defaulted(&ctx.endpoint, decoded.value))
+    Ok(defaulted(ctx, decoded.value))
 }
 
 /// 500 for a merged document that can't be converted to an object.

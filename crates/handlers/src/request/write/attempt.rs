@@ -14,7 +14,7 @@ use super::live::{self, LiveObject, Refreshed};
 use super::mutating_admission::{self, Mutated};
 use super::options::WriteOptions;
 use super::validating_admission::{self, Admitted};
-use super::{WriteContext, escalation, field_manager, metadata, prepare, scale, validate};
+use super::{WriteContext, escalation, field_manager, metadata, prepare, scale, trace, validate};
 use pintle_auth::Attributes;
 use pintle_meta::{Object, ResourceVersion, Status, Value};
 use pintle_resources::check_object_name;
@@ -145,6 +145,7 @@ async fn mutate_existing(
     options: &WriteOptions,
 ) -> Result<Mutated, Status> {
     let document = field_manager::with_conversions(ctx, || info.updated(ctx, live, options)).await?;
+    trace::requested_update(ctx, live, &document);
     let mutated = mutating_admission::update(ctx, document, live, options.dry_run).await?;
     escalation::check(ctx, &mutated.document, Some(live)).await?;
 
@@ -213,13 +214,21 @@ async fn allocate_and_commit(
     options: CommitOptions,
 ) -> Result<CommitOutcome<Value>, Status> {
     let live = if let Base::Update(live) = base { Some(live) } else { None };
+    let mut step = ctx.tracer().step("allocation", "cluster IPs and node ports");
+    step.before(&mutated.document);
     let allocated = allocator::allocate(ctx, &mut mutated.document, live, options.dry_run);
-    let mut allocation = ctx.stages.run("allocation", allocated).await?;
+    let allocated = ctx.stages.run("allocation", allocated).await;
+    trace::if_notable(step, allocated.as_ref().map(|_| &mutated.document));
+    let mut allocation = allocated?;
 
     let outcome = match live {
         Some(live) => commit_update(ctx, mutated, live, &mut allocation, options).await,
         None => commit_create(ctx, mutated, base, &mut allocation, options).await,
     };
+
+    if let Ok(CommitOutcome::Done(object)) = &outcome {
+        trace::written(ctx, live.map(|live| &live.object), object, options.dry_run);
+    }
 
     // Before the response: the client may request a released address at once.
     allocation.settle().await;
@@ -233,8 +242,9 @@ async fn commit_create(
     allocation: &mut Allocation,
     options: CommitOptions,
 ) -> Result<CommitOutcome<Value>, Status> {
-    let prepared = prepare::create(ctx, mutated);
-    let valid = validate::create(ctx, prepared).await?;
+    let prepared = trace::preparation(ctx, mutated, |mutated| prepare::create(ctx, mutated));
+    let step = trace::begin_validation(ctx);
+    let valid = trace::end_validation(step, validate::create(ctx, prepared).await)?;
     if matches!(base, Base::CreateOnUpdate) {
         authorize_create(ctx).await?;
     }
@@ -259,8 +269,9 @@ async fn commit_update(
     allocation: &mut Allocation,
     options: CommitOptions,
 ) -> Result<CommitOutcome<Value>, Status> {
-    let prepared = prepare::update(ctx, mutated, live);
-    let valid = validate::update(ctx, prepared, live).await?;
+    let prepared = trace::preparation(ctx, mutated, |mutated| prepare::update(ctx, mutated, live));
+    let step = trace::begin_validation(ctx);
+    let valid = trace::end_validation(step, validate::update(ctx, prepared, live).await)?;
     let admitted = validating_admission::update(ctx, valid, live, options.dry_run).await?;
     if finishes_deletion(ctx, &admitted.object, live) {
         return finish_deletion(ctx, admitted, live, options).await;
@@ -304,5 +315,5 @@ async fn finish_deletion(
 /// Creating with an update or an apply needs permission to create, too.
 async fn authorize_create(ctx: &WriteContext) -> Result<(), Status> {
     let attributes = Attributes { verb: "create", ..Attributes::of_request(&ctx.user, &ctx.info) };
-    ctx.server.authorization.check(&attributes).await
+    ctx.server.authorization.check_traced(&attributes, ctx.tracer()).await
 }

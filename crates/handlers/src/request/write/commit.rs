@@ -9,8 +9,8 @@ mod separate_quotas;
 use super::WriteContext;
 use super::allocator::{self, Allocation, Outcome};
 use super::live::{self, LiveObject, Refreshed};
-use super::quota;
 use super::validating_admission::{AdmissionPermit, Admitted};
+use super::{quota, trace};
 use bytes::Bytes;
 use pintle_admission::{EncodedQuota, QuotaCharge, QuotaReservation};
 use pintle_config::{storage_status, stored_status};
@@ -144,14 +144,19 @@ async fn put(
     let charge = stored.charge.take();
     let mut put = Put { ctx, name, key: ctx.key(name), expected, stored: &mut stored, allocation, options };
     let outcome = match &charge {
-        None => put.store(None).await?,
-        Some(charge) if charge.quotas().cluster() == ctx.view().cluster() => {
-            put.store(Some(charge.reserve().await?)).await?
-        }
+        None => put.store(None).await,
+        Some(charge) if charge.quotas().cluster() == ctx.view().cluster() => match charge.reserve().await {
+            Ok(reservation) => put.store(Some(reservation)).await,
+            Err(status) => Err(status),
+        },
         // Boxed, so that other writes don't reserve memory for it.
-        Some(charge) => Box::pin(separate_quotas::store(&mut put, charge)).await?,
+        Some(charge) => Box::pin(separate_quotas::store(&mut put, charge)).await,
     };
-    let revision = match outcome {
+    if charge.is_some() {
+        trace::charged(ctx, outcome.as_ref().err());
+    }
+
+    let revision = match outcome? {
         CommitOutcome::Done(revision) => revision,
         CommitOutcome::Conflict(now) => return Ok(CommitOutcome::Conflict(now)),
         CommitOutcome::Unconfirmed(status) => return Ok(CommitOutcome::Unconfirmed(status)),
@@ -437,7 +442,12 @@ pub(super) async fn to_stored(
 ) -> Result<Stored, Status> {
     let storage = ctx.storage()?;
     let resource = &ctx.endpoint.resource;
-    let object = as_read_back(ctx, admitted.object)?;
+    let mut step = ctx.tracer().step("storage", "defaults and pruning after admission");
+    step.before(&admitted.object);
+    let object = as_read_back(ctx, admitted.object);
+    trace::if_notable(step, object.as_ref());
+
+    let object = object?;
     let (version, object) =
         ctx.server.conversions.to_storage(resource, ctx.endpoint.version(), object).await?;
     let object = form::to_stored(resource, storage, version, object);

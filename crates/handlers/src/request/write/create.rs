@@ -11,7 +11,7 @@ pub(super) async fn create(ctx: WriteContext, body: Incoming) -> Result<Response
     let format = decode::body_format(&ctx.head.headers)?;
     let body = ctx.read_body(body).await?;
     let options = WriteOptions::read(&ctx.query, OptionsKind::Create)?;
-    let mut object = decode::object(&ctx.endpoint, format, &body, options.field_validation, &ctx.warnings)?;
+    let mut object = decode::object(&ctx, format, &body, options.field_validation)?;
     ctx.record(|audit| audit.record_object(&object));
 
     object_meta::wipe_system(&mut object);

@@ -4,6 +4,7 @@ mod nested_schemas;
 
 pub(super) use nested_schemas::nested_schema_error;
 
+use super::WriteContext;
 use super::options::FieldValidation;
 use crate::request::receive::content_type;
 use http::HeaderMap;
@@ -53,24 +54,24 @@ impl Expected<'_> {
     }
 }
 
-/// Reads the body of a create or update of `endpoint`, with defaults set.
+/// Reads the body of a create or update, with defaults set.
 ///
 /// # Errors
 /// 400 with kube-apiserver's message.
 pub(super) fn object(
-    endpoint: &ResourceEndpoint,
+    ctx: &WriteContext,
     format: BodyFormat,
     body: &[u8],
     validation: FieldValidation,
-    warnings: &Warnings,
 ) -> Result<Value, Status> {
+    let endpoint = &ctx.endpoint;
     let expected =
         Expected { kind: endpoint.document_kind(), schema: endpoint.document_schema(), also: None };
-    let document = document(&expected, format, body, validation, warnings)?;
+    let document = document(&expected, format, body, validation, &ctx.warnings)?;
     if let Some(why) = conversion_error(endpoint, &document) {
         return Err(cannot_handle(endpoint.document_kind(), &expected, &why));
     }
-    Ok(defaulted(endpoint, document))
+    Ok(defaulted(ctx, document))
 }
 
 /// Why kube-apiserver can't convert a document of `endpoint` to its internal version; views have no
@@ -111,10 +112,14 @@ pub(super) fn other_version(endpoint: &ResourceEndpoint, patched: &Value) -> Opt
     Some(convert().map_err(|error: form::StoredError| error.to_string()))
 }
 
-/// Sets the defaults of a document of `endpoint`. Views have none.
-pub(super) fn defaulted(endpoint: &ResourceEndpoint, mut document: Value) -> Value {
+/// Sets the defaults of a document of the request. Views have none.
+pub(super) fn defaulted(ctx: &WriteContext, mut document: Value) -> Value {
+    let endpoint = &ctx.endpoint;
     if *endpoint.view() == View::Whole {
+        let mut step = ctx.tracer().step("decoding", "defaults");
+        step.before(&document);
         form::default(&endpoint.resource, endpoint.version(), &mut document);
+        step.after(&document);
     }
     document
 }

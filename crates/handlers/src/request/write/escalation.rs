@@ -11,7 +11,7 @@ use pintle_auth::{Attributes, Decision, PolicyRule, rbac};
 use pintle_config::MASTERS;
 use pintle_meta::field::{aggregate, go_quote};
 use pintle_meta::{GroupResource, Object, Status, Str, Value};
-use pintle_resources::check_object_name;
+use pintle_resources::{ObjectRef, Sensitivity, check_object_name};
 use pintle_schema::object_meta::changes_only_garbage_collection;
 use std::collections::BTreeSet;
 
@@ -30,6 +30,18 @@ pub(super) async fn check(
         return Ok(());
     }
 
+    let mut step = ctx.tracer().step("validation", "privilege escalation");
+    let outcome = check_rights(ctx, resource, object, live).await;
+    step.outcome(outcome.as_ref(), Sensitivity::Values);
+    outcome
+}
+
+async fn check_rights(
+    ctx: &WriteContext,
+    resource: GroupResource,
+    object: &Value,
+    live: Option<&LiveObject>,
+) -> Result<(), Status> {
     let is_role = matches!(resource.resource.as_str(), "roles" | "clusterroles");
     // A right that was just taken away must not be granted any more.
     let index = ctx.server.rbac.latest().await?;
@@ -99,7 +111,13 @@ async fn check_binding(
     let found = index.role(&ctx.namespace, role("kind"), role("name"));
     let found = found.ok_or_else(|| Status::not_found(resource, role("name")))?;
 
-    check_rules(ctx, index, found.rules()).map_err(|why| Status::forbidden(resource, object.name(), &why))
+    let Err(why) = check_rules(ctx, index, found.rules()) else { return Ok(()) };
+    ctx.tracer().quotes(|| ObjectRef {
+        resource: GroupResource::new(rbac::GROUP, roles),
+        namespace: if roles == "roles" { ctx.namespace.clone() } else { Str::new() },
+        name: role("name").into(),
+    });
+    Err(Status::forbidden(resource, object.name(), &why))
 }
 
 /// Whether the user is authorized for an action that replaces the comparison of rights.

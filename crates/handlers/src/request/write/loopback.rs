@@ -217,7 +217,6 @@ impl WriteContext {
             warnings: Arc::new(Warnings::default()),
             audit: None,
             annotations: Arc::default(),
-            workload: Arc::default(),
             stages: Arc::default(),
             conversions: Arc::default(),
             server: Arc::clone(server),

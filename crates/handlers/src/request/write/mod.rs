@@ -31,6 +31,7 @@ mod reviews;
 mod scale;
 #[cfg(test)]
 mod tests;
+mod trace;
 mod update;
 mod validate;
 mod validating_admission;
@@ -48,7 +49,8 @@ use pintle_auth::Authorized;
 use pintle_config::User;
 use pintle_meta::{GroupResource, Object, Status, Str, Value, names};
 use pintle_resources::{
-    AuditAnnotations, AuditContext, ConversionTable, Query, RequestInfo, ResourceEndpoint, Stages, Warnings,
+    AuditAnnotations, AuditContext, ConversionTable, Query, RequestInfo, ResourceEndpoint, Stages, Tracer,
+    Warnings,
 };
 use pintle_schema::resource::{NameRule, Storage, Verb};
 use pintle_schema::validation::object_meta::NameCheck;
@@ -57,7 +59,6 @@ use pintle_transport::{Incoming, Response};
 use pintle_watchcache::ResourceView;
 use std::sync::Arc;
 use tokio::time::Instant;
-use workload::Workload;
 
 /// Context of one write, for all stages.
 #[derive(Clone)]
@@ -82,8 +83,6 @@ struct WriteContext {
     annotations: Arc<AuditAnnotations>,
     /// `None` if the request is not audited.
     audit: Option<Arc<AuditContext>>,
-    /// Shared with the future that polls the write.
-    workload: Arc<Workload>,
     /// Times of the stages.
     stages: Arc<Stages>,
     /// What the conversion webhook has returned for the field manager.
@@ -112,15 +111,14 @@ pub(crate) async fn write(
     warnings: Arc<Warnings>,
 ) -> Result<Response, Status> {
     let (ctx, body) = begin(server, request, endpoint, warnings)?;
-    let workload = ctx.workload.clone();
 
     // Boxed, so that other requests don't reserve memory for these large futures.
     match verb {
-        Verb::Create => workload.run(Box::pin(create::create(ctx, body))).await,
-        Verb::Update => workload.run(Box::pin(update::update(ctx, body))).await,
-        Verb::Patch => workload.run(Box::pin(patch::patch(ctx, body))).await,
-        Verb::Delete => workload.run(Box::pin(delete::delete(ctx, body))).await,
-        _ => workload.run(Box::pin(delete::delete_collection(ctx, body))).await,
+        Verb::Create => Box::pin(create::create(ctx, body)).await,
+        Verb::Update => Box::pin(update::update(ctx, body)).await,
+        Verb::Patch => Box::pin(patch::patch(ctx, body)).await,
+        Verb::Delete => Box::pin(delete::delete(ctx, body)).await,
+        _ => Box::pin(delete::delete_collection(ctx, body)).await,
     }
 }
 
@@ -151,18 +149,23 @@ fn begin(
         warnings,
         audit: received.audit,
         annotations: received.annotations,
-        workload: Arc::default(),
         stages: received.stages,
         conversions: Arc::default(),
     };
+    trace::begin(&ctx);
     Ok((ctx, received.body))
 }
 
 impl WriteContext {
     async fn read_body(&self, body: Incoming) -> Result<Bytes, Status> {
         let body = self.stages.run("read body", receive::read_body(body, self.deadline)).await?;
-        self.workload.expect(body.len()).await;
+        workload::expect(body.len()).await;
         Ok(body)
+    }
+
+    /// Trace of the request.
+    fn tracer(&self) -> Tracer<'_> {
+        self.stages.tracer()
     }
 
     /// Records data for the audit events of the request.
@@ -266,6 +269,7 @@ impl WriteContext {
             deadline: self.deadline,
             warnings: &self.warnings,
             annotations: &self.annotations,
+            trace: self.tracer(),
             audits_objects: self.audit.as_deref().is_some_and(AuditContext::records_objects),
             served: self.server.served(),
             conversions: &self.server.conversions,

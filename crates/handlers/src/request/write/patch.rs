@@ -145,7 +145,7 @@ fn patched(
     if !schema.is_open() {
         value.set_group_version_kind(ctx.endpoint.document_kind());
     }
-    Ok(defaulted(&ctx.endpoint, value))
+    Ok(defaulted(ctx, value))
 }
 
 /// Decodes the result of a patch as a document of the endpoint.

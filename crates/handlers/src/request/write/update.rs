@@ -14,7 +14,7 @@ pub(super) async fn update(ctx: WriteContext, body: Incoming) -> Result<Response
     let body = ctx.read_body(body).await?;
     let options = WriteOptions::read(&ctx.query, OptionsKind::Update)?;
     let format = decode::body_format(&ctx.head.headers)?;
-    let mut object = decode::object(&ctx.endpoint, format, &body, options.field_validation, &ctx.warnings)?;
+    let mut object = decode::object(&ctx, format, &body, options.field_validation)?;
     ctx.record(|audit| audit.record_object(&object));
 
     metadata::set_namespace(&ctx, &mut object)?;

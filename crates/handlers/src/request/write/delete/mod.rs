@@ -14,6 +14,7 @@ use super::attempt::retry;
 use super::commit::{self, CommitOptions, CommitOutcome};
 use super::live::{self, LiveObject};
 use super::metadata::{self, Preconditions};
+use super::trace;
 use super::validating_admission::{self, AdmissionPermit};
 use crate::request::respond;
 use pintle_meta::status::Details;
@@ -113,7 +114,17 @@ impl Deletion<'_> {
     async fn run(&self) -> Result<Deleted, Status> {
         retry(self.ctx, self.name, self.options.dry_run, |live| async move {
             let live = live.ok_or_else(|| Status::not_found(&self.ctx.group_resource(), self.name))?;
-            self.attempt(&live).await
+            let outcome = self.attempt(&live).await?;
+
+            let is_dry_run = self.options.dry_run;
+            match &outcome {
+                CommitOutcome::Done(Deleted::Gone(_)) => trace::deleted(self.ctx, &live.object, is_dry_run),
+                CommitOutcome::Done(Deleted::Pending(marked)) => {
+                    trace::written(self.ctx, Some(&live.object), marked, is_dry_run);
+                }
+                CommitOutcome::Conflict(_) | CommitOutcome::Unconfirmed(_) => {}
+            }
+            Ok(outcome)
         })
         .await
     }

@@ -74,15 +74,14 @@ pub(crate) async fn review(
     warnings: Arc<Warnings>,
 ) -> Result<Response, Status> {
     let (ctx, body) = begin(server, request, endpoint, warnings)?;
-    let workload = Arc::clone(&ctx.workload);
-    workload.run(Box::pin(respond(ctx, review, body))).await
+    Box::pin(respond(ctx, review, body)).await
 }
 
 async fn respond(ctx: WriteContext, review: Review, body: Incoming) -> Result<Response, Status> {
     let format = decode::body_format(&ctx.head.headers)?;
     let body = ctx.read_body(body).await?;
     let options = WriteOptions::read(&ctx.query, OptionsKind::Create)?;
-    let mut document = decode::object(&ctx.endpoint, format, &body, options.field_validation, &ctx.warnings)?;
+    let mut document = decode::object(&ctx, format, &body, options.field_validation)?;
     ctx.record(|audit| audit.record_object(&document));
 
     object_meta::wipe_system(&mut document);

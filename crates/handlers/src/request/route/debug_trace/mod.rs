@@ -1,0 +1,145 @@
+//! `/debug/trace`: the traces of requests, for `pintle trace` and the Requests page.
+//!
+//! Without a query it lists the last ones, and makes the server sample further requests. `?id=` or `?auditID=` returns
+//! one with its steps, as far as the viewer may read the objects that they quote.
+
+mod diff;
+mod viewer;
+
+use super::only_get;
+use crate::server::Server;
+use pintle_auth::Authorized;
+use pintle_meta::value::to_json;
+use pintle_meta::{Map, Reason, Status, Value};
+use pintle_resources::{Change, FinishedTrace, RecordedStep, Sensitivity};
+use pintle_transport::{Response, response};
+use std::sync::Arc;
+use std::time::Duration;
+use viewer::Viewer;
+
+/// Order of the stages. Others, such as those of reads, come at the place of "".
+const ORDER: [&str; 17] = [
+    "authentication",
+    "impersonation",
+    "flow control",
+    "authorization",
+    "read body",
+    "decoding",
+    "mutating admission",
+    "allocation",
+    "preparation",
+    "validation",
+    "validating admission",
+    "storage",
+    "",
+    "managed fields",
+    "watches",
+    "audit",
+    "response",
+];
+/// Stages that most requests pass without work. They are shown only if they have a step.
+const OPTIONAL: [&str; 2] = ["impersonation", "allocation"];
+
+pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<Response, Status> {
+    only_get(&request.received.head)?;
+
+    let query = &request.received.query;
+    let id = query.integer("id").map_err(Status::bad_request)?;
+    let found = match (id, query.first("auditID")) {
+        (Some(id), _) => server.traces.find(|trace| u64::try_from(id) == Ok(trace.id)),
+        (None, Some(audit_id)) => server.traces.find(|trace| trace.audit_id == audit_id),
+        (None, None) => {
+            let traces: Value = server.traces.list().iter().map(|trace| Value::Map(summary(trace))).collect();
+            return Ok(json(&Value::from([("traces", traces)])));
+        }
+    };
+
+    let text = "this API server has no such trace; it keeps only the last ones of its own requests";
+    let finished = found.ok_or_else(|| Status::failure(404, Reason::NotFound, text))?;
+    let viewer = Viewer::new(&server.authorization, &request.user, &finished.trace).await;
+
+    let mut document = summary(&finished);
+    document.insert("truncated", finished.trace.is_truncated);
+    document.insert("stages", stages(&finished, &viewer));
+    Ok(json(&Value::Map(document)))
+}
+
+fn json(document: &Value) -> Response {
+    response::bytes(200, "application/json", to_json(document))
+}
+
+/// What every viewer sees of a request.
+fn summary(finished: &FinishedTrace) -> Map {
+    let mut summary = Map::new();
+    summary.insert("id", i64::try_from(finished.id).unwrap_or(i64::MAX));
+    summary.insert("auditID", finished.audit_id.as_str());
+    summary.insert("user", finished.trace.user.as_str());
+    summary.insert("method", finished.method.as_str());
+    summary.insert("path", finished.path.as_str());
+    summary.insert("code", i64::from(finished.code));
+    summary.insert("micros", micros(finished.time));
+    summary
+}
+
+fn stages(finished: &FinishedTrace, viewer: &Viewer<'_>) -> Value {
+    let timed = finished.stages.iter().map(|(name, ..)| *name).filter(|name| !OPTIONAL.contains(name));
+    let mut names: Vec<&str> = Vec::new();
+    for name in timed.chain(finished.trace.steps.iter().map(|step| step.stage)) {
+        if !names.contains(&name) {
+            names.push(name);
+        }
+    }
+
+    let rank = |name: &str| ORDER.iter().position(|known| *known == name);
+    names.sort_by_key(|name| rank(name).or_else(|| rank("")));
+    names.into_iter().map(|name| stage(finished, name, viewer)).collect()
+}
+
+fn stage(finished: &FinishedTrace, name: &str, viewer: &Viewer<'_>) -> Value {
+    let steps = || finished.trace.steps.iter().filter(|step| step.stage == name);
+    let timed = finished.stages.iter().find(|(timed, ..)| *timed == name);
+    let time_of_steps = || steps().filter_map(|step| step.time).reduce(Duration::saturating_add);
+
+    let mut stage = Map::new();
+    stage.insert("name", name);
+    if let Some(time) = timed.map(|(_, _, time)| *time).or_else(time_of_steps) {
+        stage.insert("micros", micros(time));
+    }
+    stage.insert("runs", timed.map_or(1, |(_, runs, _)| i64::from(*runs)));
+    stage.insert("steps", steps().map(|recorded| step(recorded, viewer)).collect::<Value>());
+    Value::Map(stage)
+}
+
+fn step(recorded: &RecordedStep, viewer: &Viewer<'_>) -> Value {
+    let mut step = Map::new();
+    step.insert("name", recorded.name.as_str());
+    if let Some(verdict) = recorded.verdict {
+        step.insert("verdict", verdict.as_str());
+    }
+    if let Some(time) = recorded.time {
+        step.insert("micros", micros(time));
+    }
+
+    let mut notes: Vec<String> = Vec::new();
+    for note in &recorded.notes {
+        notes.push(viewer.denial(&note.sensitivity).unwrap_or_else(|| note.text.clone()));
+    }
+
+    match (&recorded.change, viewer.denial(&Sensitivity::Values)) {
+        (None | Some(Change::Secret), _) => {}
+        (Some(_), Some(denial)) => notes.push(denial),
+        (Some(Change::TooLarge), None) => notes.push("(the change is too large to show)".to_owned()),
+        (Some(Change::Parts { before, after }), None) => {
+            step.insert("diff", diff::lines(before, after).into_iter().map(Value::from).collect::<Value>());
+        }
+    }
+
+    // The number of hidden notes would tell the number of fields or watches.
+    notes.dedup();
+    step.insert("notes", notes.into_iter().map(Value::from).collect::<Value>());
+    Value::Map(step)
+}
+
+fn micros(time: Duration) -> i64 {
+    i64::try_from(time.as_micros()).unwrap_or(i64::MAX)
+}

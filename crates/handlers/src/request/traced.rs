@@ -1,0 +1,208 @@
+//! Start and end of the trace of a request. A request is traced if its client asks for that and may read traces, or as
+//! a sample while somebody looks at the recent requests. Nothing here changes a response.
+
+use crate::server::Server;
+use pintle_auth::{Attributes, Authenticated, Decision};
+use pintle_config::User;
+use pintle_flowcontrol::{RequestUsage, Wait};
+use pintle_meta::Status;
+use pintle_resources::{
+    FinishedTrace, Purpose, Received, RequestInfo, Sensitivity, Stages, TRACE_PATH, Tracer, Verdict,
+    Warnings, is_polled_by_page,
+};
+use pintle_storage::trace::shorten;
+use pintle_transport::Response;
+use std::sync::Arc;
+use tokio::time::Instant;
+
+/// Header with which a client asks for a trace.
+const HEADER: http::HeaderName = http::HeaderName::from_static("pintle-trace");
+
+/// Trace of a running request, if it has one. It is stored on drop, so also if the client disconnects.
+pub(super) struct TracedRequest(Option<Box<Running>>);
+
+struct Running {
+    server: Arc<Server>,
+    stages: Arc<Stages>,
+    usage: Arc<RequestUsage>,
+    warnings: Arc<Warnings>,
+    audit_id: String,
+    method: String,
+    path: String,
+    has_subresource: bool,
+    started: Instant,
+    /// Audit level if authentication fails.
+    audit_level: Option<&'static str>,
+}
+
+impl TracedRequest {
+    /// Starts a trace if the request may need one. [`authenticated`] decides whether it goes on.
+    pub(super) fn begin(
+        server: &Arc<Server>,
+        received: &Received,
+        warnings: &Arc<Warnings>,
+    ) -> TracedRequest {
+        let may_be_sampled = server.traces.is_sampling() && !is_polled_by_page(&received.info.path);
+        if !may_be_sampled && !received.head.headers.contains_key(HEADER) {
+            return TracedRequest(None);
+        }
+
+        received.stages.start_trace();
+        TracedRequest(Some(Box::new(Running {
+            server: Arc::clone(server),
+            stages: Arc::clone(&received.stages),
+            usage: Arc::clone(&received.usage),
+            warnings: Arc::clone(warnings),
+            audit_id: shorten(&received.audit_id).to_owned(),
+            method: shorten(received.head.method.as_str()).to_owned(),
+            path: shorten(path_without_secrets(&received.info)).to_owned(),
+            has_subresource: !received.info.subresource.is_empty(),
+            started: received.measured.arrived,
+            audit_level: server.audit.level(received, None),
+        })))
+    }
+
+    /// Ends the trace with the head of the response.
+    pub(super) fn responded(&mut self, response: &Response) {
+        if let Some(running) = self.0.take() {
+            running.finish(Some(response));
+        }
+    }
+}
+
+impl Drop for TracedRequest {
+    fn drop(&mut self) {
+        if let Some(running) = self.0.take() {
+            running.finish(None);
+        }
+    }
+}
+
+/// Decides whether a trace goes on, now that the user is known.
+pub(super) async fn authenticated(server: &Server, request: &Authenticated) {
+    if request.received.stages.tracer().is_on() {
+        // Boxed, so that other requests don't reserve memory for it.
+        Box::pin(decide(server, request)).await;
+    }
+}
+
+async fn decide(server: &Server, request: &Authenticated) {
+    let Authenticated { received, user, .. } = request;
+    let is_requested = received.head.headers.contains_key(HEADER) && may_read_traces(server, user).await;
+    let purpose = if is_requested { Some(Purpose::Requested) } else { server.traces.sample(&user.name) };
+    if purpose.is_none() {
+        received.stages.take_trace();
+        return;
+    }
+
+    let tracer = received.stages.tracer();
+    tracer.edit(|trace| trace.purpose = purpose);
+    tracer.acts_as(&user.name);
+    report_audit_level(tracer, server.audit.level(received, Some(user)));
+}
+
+async fn may_read_traces(server: &Server, user: &User) -> bool {
+    let info = RequestInfo { verb: "get".into(), path: TRACE_PATH.to_owned(), ..RequestInfo::default() };
+    server.authorization.evaluate(&Attributes::of_request(user, &info)).await.decision == Decision::Allow
+}
+
+impl Running {
+    /// `response` is `None` if the client has disconnected.
+    fn finish(self, response: Option<&Response>) {
+        let time = self.started.elapsed();
+        let tracer = self.stages.tracer();
+
+        let mut has_no_user = false;
+        let mut has_object = false;
+        tracer.edit(|trace| {
+            has_no_user = trace.purpose.is_none();
+            has_object = trace.has_object();
+        });
+        if has_no_user {
+            let purpose = self.server.traces.sample("");
+            tracer.edit(|trace| trace.purpose = purpose);
+            report_audit_level(tracer, self.audit_level);
+        }
+
+        self.report_flow();
+        self.report_response(response, has_object);
+
+        let Some(trace) = self.stages.take_trace() else { return };
+        self.server.traces.add(FinishedTrace {
+            id: 0,
+            audit_id: self.audit_id,
+            method: self.method,
+            path: self.path,
+            code: response.map_or(0, |response| response.status().as_u16()),
+            time,
+            stages: self.stages.times(),
+            trace,
+        });
+    }
+
+    fn report_flow(&self) {
+        let Some(flow) = self.usage.flow.get() else { return };
+        let mut step =
+            self.stages.tracer().report("flow control", format_args!("FlowSchema {}", flow.schema));
+
+        step.note(Sensitivity::None, format_args!("priority level: {}", flow.level));
+        if !flow.distinguisher.is_empty() {
+            step.note(Sensitivity::None, format_args!("flow: {}", flow.distinguisher));
+        }
+
+        let queued = self.usage.waited(Wait::Queue);
+        if !queued.is_zero() {
+            step.note(Sensitivity::None, format_args!("time in queues: {queued:.1?}"));
+        }
+
+        step.verdict(Verdict::Allowed);
+        if let Some(rejection) = self.usage.rejection.get() {
+            step.verdict(Verdict::Rejected);
+            step.note(Sensitivity::None, format_args!("reason: {}", rejection.as_str()));
+        }
+    }
+
+    fn report_response(&self, response: Option<&Response>, has_object: bool) {
+        let tracer = self.stages.tracer();
+        let Some(response) = response else {
+            tracer.report("response", "none: the client has disconnected");
+            return;
+        };
+
+        let mut step = tracer.report("response", response.status());
+        let code = response.status().as_u16();
+        if let Some(status) = response.extensions().get::<Status>().filter(|_| code >= 400) {
+            // Other errors may quote the query, and so may the admission of exec. A 403 for impersonation may quote an
+            // extra, and has a step of its own, like one for authorization.
+            let quotes_nothing =
+                !has_object && !self.has_subresource && matches!(code, 404 | 410 | 429 | 504);
+            if quotes_nothing {
+                step.note(Sensitivity::None, &status.message);
+            } else if has_object || !matches!(code, 401 | 403) {
+                step.note(Sensitivity::Values, &status.message);
+            }
+        }
+
+        if step.takes_notes() {
+            for warning in self.warnings.texts() {
+                step.note(Sensitivity::Values, format_args!("warning: {warning}"));
+            }
+        }
+    }
+}
+
+fn report_audit_level(tracer: Tracer<'_>, level: Option<&str>) {
+    match level {
+        Some(level) => tracer.report("audit", format_args!("level {level}")),
+        None => tracer.report("audit", "disabled"),
+    };
+}
+
+/// Path without the part that a proxied server interprets.
+fn path_without_secrets(info: &RequestInfo) -> &str {
+    if info.verb == "proxy" || info.subresource == "proxy" {
+        let end = info.path.match_indices("/proxy/").next().map(|(at, found)| at + found.len());
+        return &info.path[..end.unwrap_or(info.path.len())];
+    }
+    &info.path
+}
