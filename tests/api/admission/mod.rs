@@ -14,6 +14,7 @@ mod policies;
 mod quota;
 mod requests;
 mod responses;
+mod trace;
 mod webhooks;
 
 use pintle_meta::value::parse;

@@ -7,7 +7,7 @@ mod data_dir;
 mod greeting;
 pub(crate) mod in_process;
 mod kubeconfig;
-mod load;
+pub(crate) mod load;
 mod users;
 mod web_page;
 

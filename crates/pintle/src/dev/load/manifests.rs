@@ -33,10 +33,10 @@ const DEPTH_MAX: usize = 16;
 
 /// Object of a manifest.
 #[derive(Debug)]
-pub(in crate::dev) struct Manifest {
+pub(crate) struct Manifest {
     /// File and line.
-    pub(super) place: String,
-    pub(super) object: Value,
+    pub(crate) place: String,
+    pub(crate) object: Value,
 }
 
 impl Manifest {
@@ -50,7 +50,19 @@ impl Manifest {
 ///
 /// # Errors
 /// The first problem, with its file and line.
-pub(in crate::dev) fn read(paths: &[PathBuf]) -> Result<Vec<Manifest>, String> {
+pub(crate) fn read(paths: &[PathBuf]) -> Result<Vec<Manifest>, String> {
+    let all = read_for_create(paths)?;
+    match all.iter().find(|manifest| manifest.object.name().is_empty()) {
+        Some(unnamed) => Err(format!("{}: the object has no metadata.name", unnamed.place)),
+        None => Ok(all),
+    }
+}
+
+/// Like [`read`], but an object may have `generateName` in place of a name.
+///
+/// # Errors
+/// As for [`read`].
+pub(crate) fn read_for_create(paths: &[PathBuf]) -> Result<Vec<Manifest>, String> {
     let mut all = Vec::new();
     for path in paths {
         let before = all.len();
@@ -120,7 +132,10 @@ fn documents(file: &str, bytes: &[u8], all: &mut Vec<Manifest>) -> Result<(), St
             let required = [
                 ("apiVersion", object.api_version()),
                 ("kind", object.kind()),
-                ("metadata.name", object.name()),
+                (
+                    "metadata.name",
+                    if object.name().is_empty() { object.generate_name() } else { object.name() },
+                ),
             ];
             if let Some((missing, _)) = required.into_iter().find(|(_, text)| text.is_empty()) {
                 return Err(format!("{place}: the object has no {missing}"));

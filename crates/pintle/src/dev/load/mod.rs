@@ -1,6 +1,6 @@
 //! `--load`: applies manifests to a server that has just started, as `kubectl apply --server-side` does.
 
-pub(super) mod manifests;
+pub(crate) mod manifests;
 
 use super::users::{TIMEOUT, client};
 use crate::failure::Failure;

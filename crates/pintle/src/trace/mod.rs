@@ -1,0 +1,171 @@
+//! `pintle trace`: sends a dry run or a read, and prints its way through the API server.
+
+mod discovery;
+mod report;
+mod requests;
+
+use crate::api_client::{ApiClient, ApiError, KubeconfigArgs};
+use crate::failure::Failure;
+use crate::{runtime, terminal};
+use bytes::Bytes;
+use clap::{Args, Subcommand, ValueEnum};
+use discovery::Discovery;
+use http::{HeaderValue, Request, StatusCode};
+use pintle_config::Sources;
+use pintle_meta::Value;
+use pintle_meta::value::{parse, to_pretty_json};
+use std::path::PathBuf;
+use tokio::runtime::Builder;
+
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  pintle trace -f deployment.yaml
+  pintle trace -f pod.yaml --create --as jane --as-group developers
+  pintle trace get pods -n shop --as system:serviceaccount:shop:frontend
+
+Nothing is stored. The exit status is 1 if a request is rejected.
+You need the verb get on the non-resource URL /debug/trace.";
+
+/// Arguments of `pintle trace`.
+#[derive(Debug, Args)]
+#[command(subcommand_negates_reqs = true, disable_help_subcommand = true)]
+pub(crate) struct TraceArgs {
+    #[command(subcommand)]
+    read: Option<ReadCommand>,
+    /// File or directory with the objects to write in a dry run; - is standard input
+    #[arg(short, long = "filename", value_name = "FILE", required = true)]
+    files: Vec<PathBuf>,
+    /// Create the objects, in place of a server-side apply
+    #[arg(long)]
+    create: bool,
+    /// Take fields from other field managers, in place of failing with a conflict
+    #[arg(long, conflicts_with = "create")]
+    force_conflicts: bool,
+    /// Name of the field manager
+    #[arg(long, value_name = "NAME", default_value = "kubectl")]
+    field_manager: String,
+    /// Namespace of the request; that of the object, or "default", if not set
+    #[arg(short, long, global = true, value_name = "NAME")]
+    namespace: Option<String>,
+    /// User or service account (system:serviceaccount:NAMESPACE:NAME) to impersonate
+    #[arg(long = "as", global = true, value_name = "USER")]
+    user: Option<String>,
+    /// Group to impersonate; can be repeated
+    #[arg(long = "as-group", global = true, value_name = "GROUP")]
+    groups: Vec<String>,
+    /// Output format
+    #[arg(short, long, global = true, value_enum, default_value_t = Output::Text)]
+    output: Output,
+    #[command(flatten)]
+    kubeconfig: KubeconfigArgs,
+}
+
+#[derive(Debug, Subcommand)]
+enum ReadCommand {
+    /// Trace a get, or a list if no name is given
+    Get(GetArgs),
+}
+
+#[derive(Debug, Args)]
+struct GetArgs {
+    /// Resource, such as pods, deploy or deployments.apps
+    resource: String,
+    /// Name of the object
+    name: Option<String>,
+    /// List the objects of all namespaces
+    #[arg(short = 'A', long, conflicts_with = "name")]
+    all_namespaces: bool,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum Output {
+    Text,
+    Json,
+}
+
+/// Error of the command, with what to do next.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum TraceFailure {
+    #[error(transparent)]
+    Endpoint(#[from] pintle_transport::EndpointError),
+    #[error(transparent)]
+    Api(#[from] ApiError),
+    #[error("{0}\nhelp: `pintle trace --help` lists the flags")]
+    Input(String),
+    #[error(
+        "the server has no {0}\nhelp: `kubectl api-resources` lists its resources; a dry run does not create a \
+         CustomResourceDefinition"
+    )]
+    UnknownResource(String),
+    #[error("{0}\nhelp: use the kubeconfig of a cluster administrator")]
+    Denied(ApiError),
+    #[error(
+        "{0} has no trace of the request\nhelp: name one Pintle API server of this release with --server, and no load \
+         balancer"
+    )]
+    NoTrace(String),
+    #[error("the response of {path} is invalid: {reason}")]
+    InvalidResponse { path: String, reason: String },
+    #[error("requests that were rejected: {rejected} of {all}")]
+    Rejected { rejected: usize, all: usize },
+}
+
+pub(crate) fn run(args: &TraceArgs) -> Result<(), Failure> {
+    runtime::block_on(&mut Builder::new_current_thread(), run_command(args))
+}
+
+async fn run_command(args: &TraceArgs) -> Result<(), Failure> {
+    let manifests = requests::read_files(args)?;
+    let client = ApiClient::new(&args.kubeconfig).map_err(TraceFailure::from)?;
+    let discovery = Discovery::read(&client).await?;
+
+    let requests = match &args.read {
+        Some(ReadCommand::Get(get)) => vec![requests::read(args, get, &discovery)?],
+        None => requests::writes(args, &manifests, &discovery)?,
+    };
+
+    let all = requests.len();
+    let mut rejected = 0;
+    for (at, request) in requests.into_iter().enumerate() {
+        let trace = send(&client, request).await?;
+        if report::is_rejected(&trace) {
+            rejected += 1;
+        }
+
+        let text = match args.output {
+            Output::Text if at == 0 => report::text(&trace),
+            Output::Text => format!("\n{}", report::text(&trace)),
+            Output::Json => format!("{}\n", String::from_utf8_lossy(&to_pretty_json(&trace)).trim_end()),
+        };
+        terminal::print(&text)?;
+    }
+
+    if rejected > 0 {
+        return Err(TraceFailure::Rejected { rejected, all }.into());
+    }
+    Ok(())
+}
+
+/// Sends a request, and returns its trace. Its response is not shown, because it may have the values of a Secret.
+async fn send(client: &ApiClient, mut request: Request<Bytes>) -> Result<Value, TraceFailure> {
+    let audit_id = Sources.uuid();
+    let headers = request.headers_mut();
+    headers.insert("pintle-trace", HeaderValue::from_static("true"));
+    headers.insert("audit-id", HeaderValue::from_str(&audit_id).expect("a UUID is a valid header value"));
+    client.send(request).await?;
+
+    let path = format!("/debug/trace?auditID={audit_id}");
+    match client.get(&path).await {
+        Ok(body) => document(&path, &body),
+        Err(error @ ApiError::Status { code: StatusCode::FORBIDDEN, .. }) => Err(TraceFailure::Denied(error)),
+        Err(ApiError::Status { code: StatusCode::NOT_FOUND, .. }) => {
+            Err(TraceFailure::NoTrace(client.url().to_owned()))
+        }
+        Err(error) => Err(error.into()),
+    }
+}
+
+fn document(path: &str, body: &[u8]) -> Result<Value, TraceFailure> {
+    parse(body)
+        .map_err(|error| TraceFailure::InvalidResponse { path: path.to_owned(), reason: error.to_string() })
+}

@@ -1,0 +1,83 @@
+//! A trace as text. Clients and webhooks have chosen parts of it, so all is escaped. Colors are for terminals only.
+
+use crate::terminal::printable;
+use console::{Style, style};
+use pintle_meta::Value;
+
+/// Column at which times and verdicts begin, unless a name is longer.
+const NAME_WIDTH: usize = 52;
+
+pub(super) fn is_rejected(trace: &Value) -> bool {
+    !trace["code"].as_int().is_some_and(|code| (200..300).contains(&code))
+}
+
+pub(super) fn text(trace: &Value) -> String {
+    let field = |name| printable(trace.text_at(&[name]));
+    let title = format!("{} {}", field("method"), field("path"));
+    let mut lines = vec![
+        style(title).bold().to_string(),
+        format!("as {}, in {}, audit ID {}", field("user"), time(trace), field("auditID")),
+        String::new(),
+    ];
+
+    for stage in trace.items_at(&["stages"]) {
+        let name = match stage["runs"].as_int() {
+            Some(runs) if runs > 1 => format!("{} ({runs} times)", stage.text_at(&["name"])),
+            _ => stage.text_at(&["name"]).to_owned(),
+        };
+        lines.push(style(row(&name, stage).trim_end()).bold().to_string());
+
+        for step in stage.items_at(&["steps"]) {
+            add_step(&mut lines, step);
+        }
+    }
+
+    if trace["truncated"].as_bool() == Some(true) {
+        lines.push("The trace is too large: some steps or details are left out.".to_owned());
+    }
+    lines.join("\n") + "\n"
+}
+
+fn add_step(lines: &mut Vec<String>, step: &Value) {
+    let row = row(&format!("  {}", step.text_at(&["name"])), step);
+    lines.push(match step.text_at(&["verdict"]) {
+        "" => row.trim_end().to_owned(),
+        verdict => format!("{row}  {}", verdict_style(verdict).apply_to(printable(verdict))),
+    });
+
+    for line in step.texts_at(&["notes"]).flat_map(str::lines) {
+        lines.push(format!("      {}", printable(line)));
+    }
+
+    for line in step.texts_at(&["diff"]) {
+        let color = match line.chars().next() {
+            Some('+') => Style::new().green(),
+            Some('-') => Style::new().red(),
+            _ => Style::new().dim(),
+        };
+        lines.push(format!("    {}", color.apply_to(printable(line))));
+    }
+}
+
+/// A name, and the time of a stage or step.
+fn row(name: &str, timed: &Value) -> String {
+    format!("{:<NAME_WIDTH$} {:>9}", printable(name), time(timed))
+}
+
+fn time(timed: &Value) -> String {
+    match timed["micros"].as_int() {
+        None => String::new(),
+        Some(micros) if micros < 1000 => format!("{micros} µs"),
+        Some(micros) => format!("{}.{} ms", micros / 1000, micros % 1000 / 100),
+    }
+}
+
+fn verdict_style(verdict: &str) -> Style {
+    match verdict {
+        "allowed" => Style::new().green(),
+        "changed" => Style::new().cyan(),
+        "warned" | "failed open" => Style::new().yellow(),
+        "rejected" | "interrupted" => Style::new().red().bold(),
+        _ => Style::new().dim(),
+    }
+}
