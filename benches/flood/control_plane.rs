@@ -1,0 +1,245 @@
+//! Processes of an API server and its storage, in a temporary directory. Both implementations get the same
+//! flags, and keep their defaults for flow control.
+
+use crate::args::{FloodArgs, Server};
+use crate::client::{Client, RequestOptions};
+use crate::failure::Failure;
+use pintle_storage::suite::free_ports;
+use pintle_transport::{ApiEndpoint, EndpointFlags};
+use rcgen::{CertificateParams, KeyPair, PKCS_RSA_SHA256};
+use std::fs::{self, File, Permissions};
+use std::io;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+use tempfile::TempDir;
+use tokio::time::{Instant, sleep};
+
+const START_TIMEOUT: Duration = Duration::from_secs(300);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// Number of lines that are shown of the log of a failed process.
+const LOG_LINES: usize = 10;
+
+// Paths are relative to the temporary directory.
+const APISERVER_FLAGS: &[&str] = &[
+    "--advertise-address=127.0.0.1",
+    "--authorization-mode=RBAC",
+    "--bind-address=127.0.0.1",
+    "--endpoint-reconciler-type=none",
+    "--service-account-issuer=https://kubernetes.default.svc.cluster.local",
+    "--service-account-key-file=server.key",
+    "--service-account-signing-key-file=server.key",
+    "--service-cluster-ip-range=10.96.0.0/16",
+    "--tls-cert-file=server.crt",
+    "--tls-private-key-file=server.key",
+    "--token-auth-file=tokens.csv",
+];
+
+/// Running control plane. Dropping it kills the processes, and then deletes their files.
+pub(crate) struct ControlPlane {
+    /// The API server is last.
+    processes: Vec<Process>,
+    directory: TempDir,
+    url: String,
+    pub(crate) admin_token: String,
+    pub(crate) certificate: Certificate,
+}
+
+/// Self-signed certificate for 127.0.0.1 with its key, as PEM. It has kubeadm's key type, RSA with 2048 bits.
+pub(crate) struct Certificate {
+    pub(crate) pem: String,
+    pub(crate) key_pem: String,
+}
+
+struct Process {
+    name: &'static str,
+    child: Child,
+    log: PathBuf,
+}
+
+impl ControlPlane {
+    /// Starts the processes, and waits until the API server is ready.
+    pub(crate) async fn start(server: Server, args: &FloodArgs) -> Result<ControlPlane, Failure> {
+        let port = free_ports(1)?[0];
+        let private = Permissions::from_mode(0o700);
+        let mut plane = ControlPlane {
+            processes: Vec::new(),
+            directory: tempfile::Builder::new().prefix("flood-bench-").permissions(private).tempdir()?,
+            url: format!("https://127.0.0.1:{port}"),
+            admin_token: format!("{:032x}", rand::random::<u128>()),
+            certificate: Certificate::generate().map_err(io::Error::other)?,
+        };
+        plane.write_files()?;
+
+        let storage_flag = match server {
+            Server::PintleEmbedded => "--embedded-storage=data".to_owned(),
+            Server::Pintle => {
+                let mut storage = Command::new(program(&args.pintle)?);
+                storage.args(["storage", "--disk-reserve-bytes=0"]);
+                plane.start_storage(storage)?
+            }
+            Server::KubeApiserver => plane.start_storage(Command::new(program(&args.etcd)?))?,
+        };
+
+        let mut apiserver = apiserver_command(server, args)?;
+        apiserver.arg(storage_flag).arg(format!("--secure-port={port}"));
+        plane.spawn("apiserver", apiserver)?;
+
+        plane.wait_until_ready().await?;
+        Ok(plane)
+    }
+
+    pub(crate) fn apiserver_pid(&self) -> u32 {
+        self.processes.last().expect("`start` has spawned the API server").child.id()
+    }
+
+    /// Kubeconfig of the administrator, for looking at the server during a flood.
+    pub(crate) fn kubeconfig(&self) -> PathBuf {
+        self.path("kubeconfig")
+    }
+
+    /// The API server with a bearer token, or for anonymous requests.
+    pub(crate) fn endpoint(&self, token: Option<&str>) -> Result<ApiEndpoint, Failure> {
+        let mut flags = EndpointFlags {
+            server: self.url.clone(),
+            // Verification would only take CPU time from the server.
+            insecure_skip_tls_verify: true,
+            ..EndpointFlags::default()
+        };
+
+        if let Some(token) = token {
+            fs::write(self.path("token"), token)?;
+            flags.token_file = Some(self.path("token"));
+        }
+        Ok(ApiEndpoint::of_flags(&flags, CONNECT_TIMEOUT)?)
+    }
+
+    /// Fails if a process has ended, such as for lack of memory.
+    pub(crate) fn check_running(&mut self) -> Result<(), Failure> {
+        for process in &mut self.processes {
+            if let Some(status) = process.child.try_wait()? {
+                let log = process.end_of_log()?;
+                return Err(Failure::Server(format!("{} has ended with {status}:\n{log}", process.name)));
+            }
+        }
+        Ok(())
+    }
+
+    fn write_files(&self) -> io::Result<()> {
+        let ControlPlane { url, admin_token, .. } = self;
+        let kubeconfig = format!(
+            "apiVersion: v1\n\
+             kind: Config\n\
+             current-context: admin\n\
+             contexts: [{{name: admin, context: {{cluster: flood, user: admin}}}}]\n\
+             clusters: [{{name: flood, cluster: {{server: '{url}', certificate-authority: server.crt}}}}]\n\
+             users: [{{name: admin, user: {{token: '{admin_token}'}}}}]\n"
+        );
+
+        fs::write(self.kubeconfig(), kubeconfig)?;
+        fs::write(self.path("tokens.csv"), format!("{admin_token},admin,1,system:masters\n"))?;
+        fs::write(self.path("server.crt"), &self.certificate.pem)?;
+        fs::write(self.path("server.key"), &self.certificate.key_pem)
+    }
+
+    /// Returns the flag with which the API server finds the storage.
+    fn start_storage(&mut self, mut command: Command) -> Result<String, Failure> {
+        let ports = free_ports(2)?;
+        let client_url = format!("http://127.0.0.1:{}", ports[0]);
+        let peer_url = format!("http://127.0.0.1:{}", ports[1]);
+
+        command.args([
+            "--name=storage".to_owned(),
+            "--data-dir=data".to_owned(),
+            format!("--listen-client-urls={client_url}"),
+            format!("--advertise-client-urls={client_url}"),
+            format!("--listen-peer-urls={peer_url}"),
+            format!("--initial-advertise-peer-urls={peer_url}"),
+            format!("--initial-cluster=storage={peer_url}"),
+        ]);
+        self.spawn("storage", command)?;
+
+        Ok(format!("--etcd-servers={client_url}"))
+    }
+
+    fn spawn(&mut self, name: &'static str, mut command: Command) -> Result<(), Failure> {
+        let log = self.path(&format!("{name}.log"));
+        command.current_dir(self.directory.path());
+        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(File::create(&log)?);
+
+        let child = command.spawn().map_err(|error| {
+            Failure::Server(format!(
+                "cannot start {}: {error}\nhelp: set its path with --pintle, --kube-apiserver or --etcd, or \
+                 choose other --servers",
+                command.get_program().display()
+            ))
+        })?;
+        self.processes.push(Process { name, child, log });
+        Ok(())
+    }
+
+    async fn wait_until_ready(&mut self) -> Result<(), Failure> {
+        let endpoint = self.endpoint(Some(&self.admin_token))?;
+        let readyz = RequestOptions { method: "GET", path: "/readyz", ..RequestOptions::default() };
+        let probe = async || Client::connect(&endpoint).await?.must(&readyz).await;
+
+        let deadline = Instant::now() + START_TIMEOUT;
+        while let Err(error) = probe().await {
+            self.check_running()?;
+            if Instant::now() > deadline {
+                return Err(error);
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.directory.path().join(name)
+    }
+}
+
+impl Certificate {
+    fn generate() -> Result<Certificate, rcgen::Error> {
+        let key = KeyPair::generate_for(&PKCS_RSA_SHA256)?;
+        let certificate = CertificateParams::new(["127.0.0.1".to_owned()])?.self_signed(&key)?;
+        Ok(Certificate { pem: certificate.pem(), key_pem: key.serialize_pem() })
+    }
+}
+
+impl Process {
+    fn end_of_log(&self) -> io::Result<String> {
+        let log = fs::read(&self.log)?;
+        let log = String::from_utf8_lossy(&log);
+        let lines: Vec<&str> = log.lines().collect();
+        Ok(lines[lines.len().saturating_sub(LOG_LINES)..].join("\n"))
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        // The process may have ended already.
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+fn apiserver_command(server: Server, args: &FloodArgs) -> io::Result<Command> {
+    // `env` executes the first word after it, with or without a wrapper.
+    let mut command = Command::new("env");
+    command.args(args.wrapper.as_deref().unwrap_or_default().split_whitespace());
+
+    if server == Server::KubeApiserver {
+        command.arg(program(&args.kube_apiserver)?).args(APISERVER_FLAGS);
+    } else {
+        command.arg(program(&args.pintle)?).arg("apiserver").args(APISERVER_FLAGS).args(&args.pintle_flags);
+    }
+    Ok(command)
+}
+
+/// Makes a relative path absolute, since processes start in another directory. A name is left for `$PATH`.
+fn program(path: &Path) -> io::Result<PathBuf> {
+    if path.components().count() == 1 { Ok(path.to_owned()) } else { std::path::absolute(path) }
+}

@@ -1,0 +1,98 @@
+//! Flood benchmark: one service account floods an API server, while another one, the victim, renews a Lease
+//! and gets a Pod. Both are in the same priority level.
+#![allow(clippy::print_stdout, clippy::print_stderr, reason = "commands print to the terminal")]
+
+mod args;
+#[path = "../load/client.rs"]
+mod client;
+mod control_plane;
+#[path = "../load/failure.rs"]
+#[allow(dead_code, reason = "this benchmark writes no reports")]
+mod failure;
+mod fixtures;
+mod flood;
+mod phase;
+#[path = "../load/progress.rs"]
+mod progress;
+mod table;
+mod tally;
+#[path = "../src/usage.rs"]
+#[allow(dead_code, reason = "disk usage is only measured by the storage benchmark")]
+mod usage;
+mod victim;
+mod webhook;
+
+use args::{FloodArgs, Server};
+use clap::Parser;
+use control_plane::ControlPlane;
+use failure::Failure;
+use fixtures::Fixtures;
+use rustix::process::{Resource, getrlimit, setrlimit};
+use std::process::ExitCode;
+use webhook::SlowWebhook;
+
+#[cfg(all(unix, not(debug_assertions)))]
+#[global_allocator]
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+
+#[tokio::main(flavor = "current_thread")]
+async fn main() -> ExitCode {
+    let args = FloodArgs::parse();
+
+    // Dropping the run stops the servers, and deletes their data.
+    let result = tokio::select! {
+        result = run(&args) => result,
+        _ = tokio::signal::ctrl_c() => Err(Failure::Wrong("interrupted".to_owned())),
+    };
+
+    match result {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            eprintln!("error: {error}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+async fn run(args: &FloodArgs) -> Result<(), Failure> {
+    raise_open_files_limit()?;
+
+    for server in &args.servers {
+        measure_server(*server, args).await?;
+    }
+    Ok(())
+}
+
+async fn measure_server(server: Server, args: &FloodArgs) -> Result<(), Failure> {
+    let mut plane = ControlPlane::start(server, args).await?;
+    let webhook = SlowWebhook::start(&plane.certificate).await?;
+    let fixtures = Fixtures::create(&plane, &webhook, args.pods.get()).await?;
+
+    println!(
+        "{server}: {} clients, {} Pods, {} s for each flood",
+        args.flood_clients(),
+        args.pods,
+        args.seconds
+    );
+    println!("KUBECONFIG={}", plane.kubeconfig().display());
+    println!("{}", table::header());
+
+    let floods = args.floods.iter().copied().map(Some);
+    for flood in std::iter::once(None).chain(floods) {
+        let result = phase::run(flood, &fixtures, plane.apiserver_pid(), args).await;
+
+        // The end of a server explains other errors.
+        plane.check_running()?;
+        println!("{}", table::row(&result?));
+    }
+
+    println!();
+    Ok(())
+}
+
+/// Each client of a flood may have a connection. The servers inherit the limit.
+fn raise_open_files_limit() -> std::io::Result<()> {
+    let mut limit = getrlimit(Resource::Nofile);
+    limit.current = limit.maximum;
+    Ok(setrlimit(Resource::Nofile, limit)?)
+}

@@ -1,0 +1,115 @@
+//! Clients that a flood must not hurt. Like a controller, each waits for a response before its next request.
+
+use crate::client::{Client, RequestOptions};
+use crate::failure::Failure;
+use crate::fixtures::{JSON, LEASE, VICTIM, get, parse, pod_path};
+use crate::phase::Running;
+use crate::tally::{Outcome, Tally};
+use http::StatusCode;
+use pintle_transport::ApiEndpoint;
+use std::time::Duration;
+use tokio::time::{Interval, MissedTickBehavior, interval, sleep};
+
+/// Interval of renewals, and that of gets.
+const REQUEST_INTERVAL: Duration = Duration::from_millis(10);
+const PROBE_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Renews the Lease with updates, as leader election does.
+pub(crate) async fn renew_lease(
+    endpoint: &ApiEndpoint,
+    mut client: Client,
+    tally: &Tally,
+    running: &Running,
+) -> Result<(), Failure> {
+    let mut resource_version = None;
+    let mut ticks = ticks(REQUEST_INTERVAL);
+
+    while running.next(&mut ticks).await {
+        let outcome = tally.record("Lease renewal", renew(&mut client, &mut resource_version)).await?;
+        reconnect_after_failure(outcome, endpoint, &mut client).await;
+    }
+    Ok(())
+}
+
+pub(crate) async fn get_pod(
+    endpoint: &ApiEndpoint,
+    mut client: Client,
+    tally: &Tally,
+    running: &Running,
+) -> Result<(), Failure> {
+    let path = pod_path(VICTIM, 0);
+
+    // Gets alternate with renewals.
+    sleep(REQUEST_INTERVAL / 2).await;
+    let mut ticks = ticks(REQUEST_INTERVAL);
+
+    while running.next(&mut ticks).await {
+        let request = async { Ok(client.request(&get(&path)).await?.status) };
+        let outcome = tally.record("get of a Pod", request).await?;
+        reconnect_after_failure(outcome, endpoint, &mut client).await;
+    }
+    Ok(())
+}
+
+/// Probes `/livez` as a kubelet does: without credentials, and on a new connection each time.
+pub(crate) async fn probe_livez(
+    endpoint: &ApiEndpoint,
+    tally: &Tally,
+    running: &Running,
+) -> Result<(), Failure> {
+    let mut ticks = ticks(PROBE_INTERVAL);
+
+    while running.next(&mut ticks).await {
+        let probe = async {
+            let mut client = Client::connect(endpoint).await?;
+            Ok(client.request(&get("/livez")).await?.status)
+        };
+        tally.record("/livez", probe).await?;
+    }
+    Ok(())
+}
+
+/// Replaces a connection that may be lost. If that fails, the next request fails too, and is counted.
+async fn reconnect_after_failure(outcome: Outcome, endpoint: &ApiEndpoint, client: &mut Client) {
+    if outcome == Outcome::Failed
+        && let Ok(connected) = Client::connect(endpoint).await
+    {
+        *client = connected;
+    }
+}
+
+/// Updates the Lease, after a get if its resourceVersion is unknown.
+async fn renew(client: &mut Client, known_version: &mut Option<String>) -> Result<StatusCode, Failure> {
+    let resource_version = match known_version.take() {
+        Some(version) => version,
+        None => {
+            let response = client.request(&get(LEASE)).await?;
+            if !response.status.is_success() {
+                return Ok(response.status);
+            }
+            resource_version_of(&response.body)?
+        }
+    };
+
+    // Servers don't store an update that changes nothing.
+    let lease = format!(
+        r#"{{"metadata":{{"name":"leader","resourceVersion":"{resource_version}"}},"spec":{{"holderIdentity":"after-{resource_version}"}}}}"#
+    );
+    let update = RequestOptions { method: "PUT", content_type: JSON, body: lease.into(), ..get(LEASE) };
+    let response = client.request(&update).await?;
+
+    if response.status.is_success() {
+        *known_version = Some(resource_version_of(&response.body)?);
+    }
+    Ok(response.status)
+}
+
+fn resource_version_of(object: &[u8]) -> Result<String, Failure> {
+    Ok(parse(object)?.text_at(&["metadata", "resourceVersion"]).to_owned())
+}
+
+fn ticks(period: Duration) -> Interval {
+    let mut ticks = interval(period);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+    ticks
+}
