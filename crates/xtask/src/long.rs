@@ -62,6 +62,7 @@ pub(crate) fn run(args: &Args) -> Outcome {
         Run::Benchmarks => stages.run("benchmarks", "see docs/performance.md", || {
             build()?;
             program::run(&mut cargo(&["api-bench"]))?;
+            program::run(&mut cargo(&["flood-bench", "--servers=pintle"]))?;
             program::run(&mut cargo(&["storage-bench"]))?;
             program::run(&mut cargo(&["bench", "--workspace", "--bench", "*"]))
         }),

@@ -79,6 +79,11 @@ fn verify(args: &Args, stages: &mut Stages) -> Outcome {
         program::run(
             command.args(["--rows", "get,create", "--seconds", "1", "--pintle"]).arg(program::server()?),
         )?;
+        let mut command = Command::new(program::built("flood-bench")?);
+        command.args(["--servers=pintle-embedded", "--clients=2", "--pods=3"]);
+        program::run(
+            command.args(["--seconds=0", "--settle-seconds=0", "--pintle"]).arg(program::server()?),
+        )?;
         let mut command = Command::new(program::built("storage-bench")?);
         program::run(command.args([
             "--rows",
