@@ -1,4 +1,4 @@
-# Recording and alerting rules for Prometheus. docs/monitoring.md says what to do about each alert.
+# Recording and alerting rules for Prometheus. The `runbook_url` of an alert says what to do about it.
 #
 # They expect the jobs of prometheus.yml: `apiserver`, `apiserver-health` and `etcd`. If Prometheus has the metrics of several
 # clusters, the label `cluster` must distinguish them.
@@ -49,6 +49,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: An API server does not respond.
+          runbook_url: docs/troubleshooting.md#an-api-server-is-down-or-unhealthy
           description: Prometheus gets no metrics from {{ $labels.instance }}.
 
       - alert: PintleNoApiserver
@@ -57,6 +58,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: No API server responds.
+          runbook_url: docs/troubleshooting.md#an-api-server-is-down-or-unhealthy
           description: >-
             Prometheus gets no metrics from any API server. If clients can't reach one either, nothing in
             the cluster can be changed.
@@ -67,6 +69,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A health check of an API server fails.
+          runbook_url: docs/troubleshooting.md#an-api-server-is-down-or-unhealthy
           description: >-
             The check `{{ $labels.name }}` of {{ $labels.instance }} fails. If it is `etcd`, the storage
             does not respond.
@@ -77,6 +80,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Requests to the API servers fail.
+          runbook_url: docs/troubleshooting.md#requests-fail-with-5xx
           description: "{{ $value | humanizePercentage }} of all requests end with a status of 500 or above."
 
       - alert: PintleApiserverSlow
@@ -85,6 +89,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Requests to the API servers are slow.
+          runbook_url: docs/troubleshooting.md#requests-are-slow
           description: 1% of {{ $labels.verb }} requests take longer than {{ $value | humanizeDuration }}.
 
       - alert: PintleApiserverOverloaded
@@ -95,9 +100,73 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: An API server rejects or aborts requests.
+          runbook_url: docs/troubleshooting.md#a-client-floods-the-server
           description: >-
             {{ $labels.instance }} rejects or aborts {{ $value | humanizePercentage }} of its requests,
             because there are too many or they take too long.
+
+      - alert: PintleRequestsRejected
+        expr: |
+          sum by (cluster, priority_level, flow_schema, reason) (
+            rate(apiserver_flowcontrol_rejected_requests_total{job="apiserver", reason!~"cancelled|memory"}[5m])
+          ) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Flow control rejects requests.
+          runbook_url: docs/troubleshooting.md#a-client-floods-the-server
+          description: >-
+            {{ $value | humanize }} requests per second of the FlowSchema {{ $labels.flow_schema }} get the
+            status 429, for the reason {{ $labels.reason }}.
+
+      - alert: PintleRequestsQueued
+        expr: |
+          histogram_quantile(0.99, sum by (cluster, priority_level, le) (
+            rate(apiserver_flowcontrol_request_wait_duration_seconds_bucket{job="apiserver"}[5m])
+          )) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Requests wait in the queues of flow control.
+          runbook_url: docs/troubleshooting.md#a-client-floods-the-server
+          description: >-
+            1% of the requests of the priority level {{ $labels.priority_level }} wait longer than
+            {{ $value | humanizeDuration }}.
+
+      - alert: PintleWebhookSlow
+        expr: |
+          histogram_quantile(0.99, sum by (cluster, name, le) (
+            rate(apiserver_admission_webhook_admission_duration_seconds_bucket{job="apiserver"}[5m])
+          )) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: An admission webhook is slow.
+          runbook_url: docs/troubleshooting.md#a-webhook-is-slow-or-down
+          description: >-
+            1% of the calls of {{ $labels.name }} take longer than {{ $value | humanizeDuration }}.
+
+      - alert: PintleApiserverMemoryBudgetExhausted
+        expr: |
+          rate(pintle_memory_rejected_requests_total{job="apiserver"}[5m])
+          + rate(pintle_memory_closed_connections_total{job="apiserver"}[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: An API server has no memory for some requests.
+          runbook_url: docs/troubleshooting.md#memory-is-short
+          description: >-
+            {{ $labels.instance }} rejects requests or closes connections to stay within its memory budget.
+
+      - alert: PintleApiserverMemoryNearLimit
+        expr: process_resident_memory_bytes{job="apiserver"} / pintle_memory_limit_bytes{job="apiserver"} > 0.9
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: An API server is close to its memory limit.
+          runbook_url: docs/troubleshooting.md#memory-is-short
+          description: >-
+            {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory limit.
 
       - alert: PintleWatchLatency
         expr: from:pintle_watch_latency_seconds:p99_5m > 1
@@ -105,6 +174,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Watch events are delayed.
+          runbook_url: docs/troubleshooting.md#watch-events-are-late
           description: 1% of changes reach watching clients later than {{ $value | humanizeDuration }}.
 
       - alert: PintleClientCertificateExpiring
@@ -116,7 +186,43 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A client certificate expires soon.
+          runbook_url: docs/troubleshooting.md#a-client-gets-401
           description: A client of {{ $labels.instance }} uses a certificate that expires within a day.
+
+      - alert: PintleEncryptedValuesUnreadable
+        expr: max by (cluster, resource) (pintle_encryption_stored_values{job="apiserver", state="unreadable"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Stored objects can't be decrypted.
+          runbook_url: docs/troubleshooting.md#encryption-fails
+          description: >-
+            Some {{ $labels.resource }} can't be decrypted. Requests for them fail, and so do lists that would
+            include them.
+
+      - alert: PintleEncryptionFails
+        expr: |
+          sum by (cluster, instance, resource) (rate(
+            apiserver_storage_transformation_operations_total{job="apiserver", transformation_type="to_storage", status!="OK"}[5m]
+          )) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Objects can't be encrypted.
+          runbook_url: docs/troubleshooting.md#encryption-fails
+          description: >-
+            Writes of {{ $labels.resource }} fail on {{ $labels.instance }}, because it can't encrypt them.
+
+      - alert: PintleEncryptionReloadFails
+        expr: rate(apiserver_encryption_config_controller_automatic_reloads_total{job="apiserver", status="failure"}[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: An API server rejects its encryption configuration.
+          runbook_url: docs/troubleshooting.md#encryption-fails
+          description: >-
+            {{ $labels.instance }} keeps its previous keys. After a restart it would use the rejected file, or
+            fail to start.
 
   - name: pintle-storage-alerts
     rules:
@@ -126,6 +232,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A storage member does not respond.
+          runbook_url: docs/troubleshooting.md#a-storage-member-is-down
           description: Prometheus gets no metrics from {{ $labels.instance }}.
 
       - alert: PintleStorageNoLeader
@@ -134,6 +241,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A storage member has no leader.
+          runbook_url: docs/troubleshooting.md#a-storage-member-is-down
           description: "{{ $labels.instance }} has no leader. Without one, nothing can be written."
 
       - alert: PintleStorageLeaderUnstable
@@ -141,6 +249,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The storage leader changes often.
+          runbook_url: docs/troubleshooting.md#the-storage-is-slow
           description: >-
             {{ $labels.instance }} has seen {{ $value | humanize }} changes of the leader within 15
             minutes.
@@ -150,6 +259,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A storage member has no space for more data.
+          runbook_url: docs/troubleshooting.md#the-storage-is-full
           description: >-
             {{ $labels.instance }} has reached its quota, or its disk is full. Writes fail when a
             majority has no space.
@@ -162,6 +272,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A storage member has little space left.
+          runbook_url: docs/troubleshooting.md#the-storage-is-full
           description: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of the space for its data."
 
       - alert: PintleStorageDiskStalled
@@ -170,6 +281,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The disk of a storage member hangs.
+          runbook_url: docs/troubleshooting.md#the-storage-is-slow
           description: "The disk of {{ $labels.instance }} does not complete a write."
 
       - alert: PintleStorageDiskSlow
@@ -178,6 +290,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The disk of a storage member is slow.
+          runbook_url: docs/troubleshooting.md#the-storage-is-slow
           description: >-
             1% of log syncs of {{ $labels.instance }} take longer than {{ $value | humanizeDuration }}.
 
@@ -187,6 +300,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The network between storage members is slow.
+          runbook_url: docs/troubleshooting.md#the-storage-is-slow
           description: >-
             1% of round trips from {{ $labels.instance }} to member {{ $labels.To }} take longer than
             {{ $value | humanizeDuration }}.
@@ -197,6 +311,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Writes to the storage fail.
+          runbook_url: docs/troubleshooting.md#the-storage-is-slow
           description: "{{ $labels.instance }} fails to commit {{ $value | humanize }} writes per second."
 
       - alert: PintleStorageCorrupt
@@ -204,6 +319,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The data of a storage member differs from the others.
+          runbook_url: docs/troubleshooting.md#stored-data-is-damaged
           description: The storage rejects writes until member {{ $labels.member }} is replaced.
 
       - alert: PintleStorageStateRebuilt
@@ -211,4 +327,27 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A storage member has repaired damaged data.
+          runbook_url: docs/troubleshooting.md#stored-data-is-damaged
           description: The state database of {{ $labels.instance }} was damaged. Its disk may fail.
+
+      - alert: PintleStorageMemoryBudgetExhausted
+        expr: |
+          rate(pintle_memory_rejected_requests_total{job="etcd"}[5m])
+          + rate(pintle_memory_closed_connections_total{job="etcd"}[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A storage member has no memory for some requests.
+          runbook_url: docs/troubleshooting.md#memory-is-short
+          description: >-
+            {{ $labels.instance }} rejects requests or closes connections to stay within its memory budget.
+
+      - alert: PintleStorageMemoryNearLimit
+        expr: process_resident_memory_bytes{job="etcd"} / pintle_memory_limit_bytes{job="etcd"} > 0.9
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A storage member is close to its memory limit.
+          runbook_url: docs/troubleshooting.md#memory-is-short
+          description: >-
+            {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory limit.

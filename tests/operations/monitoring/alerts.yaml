@@ -37,6 +37,26 @@ tests:
       - {series: 'etcd_server_proposals_failed_total{job="etcd", instance="m"}', values: 1x30}
       - {series: 'pintle_storage_corrupt{job="etcd", instance="m", member="1"}', values: 0x30}
       - {series: 'pintle_storage_disks_set_aside_total{job="etcd", instance="m"}', values: 0x30}
+      # A single burst is over, and clients may give up.
+      - {series: 'apiserver_flowcontrol_rejected_requests_total{job="apiserver", flow_schema="service-accounts", reason="queue-full"}', values: 0x20 500x10}
+      - {series: 'apiserver_flowcontrol_rejected_requests_total{job="apiserver", flow_schema="service-accounts", reason="cancelled"}', values: 0+60x30}
+      - {series: 'apiserver_flowcontrol_request_wait_duration_seconds_bucket{job="apiserver", priority_level="workload-low", le="0.1"}', values: 0+60x30}
+      - {series: 'apiserver_flowcontrol_request_wait_duration_seconds_bucket{job="apiserver", priority_level="workload-low", le="+Inf"}', values: 0+60x30}
+      - {series: 'apiserver_admission_webhook_admission_duration_seconds_bucket{job="apiserver", name="w", le="0.5"}', values: 0+60x30}
+      - {series: 'apiserver_admission_webhook_admission_duration_seconds_bucket{job="apiserver", name="w", le="+Inf"}', values: 0+60x30}
+      - {series: 'pintle_memory_rejected_requests_total{job="apiserver", instance="a"}', values: 0x20 500x10}
+      - {series: 'pintle_memory_closed_connections_total{job="apiserver", instance="a"}', values: 0x30}
+      - {series: 'pintle_memory_limit_bytes{job="apiserver", instance="a"}', values: 100x30}
+      - {series: 'process_resident_memory_bytes{job="apiserver", instance="a"}', values: 80x30}
+      # A key is being rotated: a decryption may try several providers.
+      - {series: 'pintle_encryption_stored_values{job="apiserver", instance="a", resource="secrets", state="stale"}', values: 5x30}
+      - {series: 'apiserver_storage_transformation_operations_total{job="apiserver", transformation_type="to_storage", status="OK"}', values: 0+60x30}
+      - {series: 'apiserver_storage_transformation_operations_total{job="apiserver", transformation_type="from_storage", status="unknown-non-grpc"}', values: 0+60x30}
+      - {series: 'apiserver_encryption_config_controller_automatic_reloads_total{job="apiserver", instance="a", status="failure"}', values: 3x30}
+      - {series: 'pintle_memory_rejected_requests_total{job="etcd", instance="m"}', values: 0x30}
+      - {series: 'pintle_memory_closed_connections_total{job="etcd", instance="m"}', values: 0x30}
+      - {series: 'pintle_memory_limit_bytes{job="etcd", instance="m"}', values: 100x30}
+      - {series: 'process_resident_memory_bytes{job="etcd", instance="m"}', values: 80x30}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 30m, exp_samples: []}
 
@@ -72,6 +92,24 @@ tests:
       - {series: 'etcd_server_proposals_failed_total{job="etcd", instance="m"}', values: 0+60x30}
       - {series: 'pintle_storage_corrupt{job="etcd", instance="m", member="1"}', values: 1x30}
       - {series: 'pintle_storage_disks_set_aside_total{job="etcd", instance="m"}', values: 0+1x30}
+      - {series: 'apiserver_flowcontrol_rejected_requests_total{job="apiserver", flow_schema="service-accounts", reason="queue-full"}', values: 0+60x30}
+      - {series: 'apiserver_flowcontrol_request_wait_duration_seconds_bucket{job="apiserver", priority_level="workload-low", le="1"}', values: 0x30}
+      - {series: 'apiserver_flowcontrol_request_wait_duration_seconds_bucket{job="apiserver", priority_level="workload-low", le="5"}', values: 0+60x30}
+      - {series: 'apiserver_flowcontrol_request_wait_duration_seconds_bucket{job="apiserver", priority_level="workload-low", le="+Inf"}', values: 0+60x30}
+      - {series: 'apiserver_admission_webhook_admission_duration_seconds_bucket{job="apiserver", name="w", le="1"}', values: 0x30}
+      - {series: 'apiserver_admission_webhook_admission_duration_seconds_bucket{job="apiserver", name="w", le="2.5"}', values: 0+60x30}
+      - {series: 'apiserver_admission_webhook_admission_duration_seconds_bucket{job="apiserver", name="w", le="+Inf"}', values: 0+60x30}
+      - {series: 'pintle_memory_rejected_requests_total{job="apiserver", instance="a"}', values: 0+60x30}
+      - {series: 'pintle_memory_closed_connections_total{job="apiserver", instance="a"}', values: 0x30}
+      - {series: 'pintle_memory_limit_bytes{job="apiserver", instance="a"}', values: 100x30}
+      - {series: 'process_resident_memory_bytes{job="apiserver", instance="a"}', values: 95x30}
+      - {series: 'pintle_encryption_stored_values{job="apiserver", instance="a", resource="secrets", state="unreadable"}', values: 1x30}
+      - {series: 'apiserver_storage_transformation_operations_total{job="apiserver", transformation_type="to_storage", status="Unavailable"}', values: 0+60x30}
+      - {series: 'apiserver_encryption_config_controller_automatic_reloads_total{job="apiserver", instance="a", status="failure"}', values: 0+15x30}
+      - {series: 'pintle_memory_rejected_requests_total{job="etcd", instance="m"}', values: 0x30}
+      - {series: 'pintle_memory_closed_connections_total{job="etcd", instance="m"}', values: 0+1x30}
+      - {series: 'pintle_memory_limit_bytes{job="etcd", instance="m"}', values: 100x30}
+      - {series: 'process_resident_memory_bytes{job="etcd", instance="m"}', values: 95x30}
     promql_expr_test:
       # Short faults are no reason to wake anybody, except these.
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
@@ -88,8 +126,16 @@ tests:
           - {labels: '{alertname="PintleApiserverErrors"}', value: 1}
           - {labels: '{alertname="PintleApiserverSlow"}', value: 1}
           - {labels: '{alertname="PintleApiserverOverloaded"}', value: 1}
+          - {labels: '{alertname="PintleRequestsRejected"}', value: 1}
+          - {labels: '{alertname="PintleRequestsQueued"}', value: 1}
+          - {labels: '{alertname="PintleWebhookSlow"}', value: 1}
+          - {labels: '{alertname="PintleApiserverMemoryBudgetExhausted"}', value: 1}
+          - {labels: '{alertname="PintleApiserverMemoryNearLimit"}', value: 1}
           - {labels: '{alertname="PintleWatchLatency"}', value: 1}
           - {labels: '{alertname="PintleClientCertificateExpiring"}', value: 1}
+          - {labels: '{alertname="PintleEncryptedValuesUnreadable"}', value: 1}
+          - {labels: '{alertname="PintleEncryptionFails"}', value: 1}
+          - {labels: '{alertname="PintleEncryptionReloadFails"}', value: 1}
           - {labels: '{alertname="PintleStorageMemberDown"}', value: 1}
           - {labels: '{alertname="PintleStorageNoLeader"}', value: 1}
           - {labels: '{alertname="PintleStorageLeaderUnstable"}', value: 1}
@@ -101,3 +147,5 @@ tests:
           - {labels: '{alertname="PintleStorageWritesFail"}', value: 1}
           - {labels: '{alertname="PintleStorageCorrupt"}', value: 1}
           - {labels: '{alertname="PintleStorageStateRebuilt"}', value: 1}
+          - {labels: '{alertname="PintleStorageMemoryBudgetExhausted"}', value: 1}
+          - {labels: '{alertname="PintleStorageMemoryNearLimit"}', value: 1}

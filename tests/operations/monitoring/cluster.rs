@@ -1,5 +1,6 @@
 //! Three storage members and two API servers, with clients that write and watch.
 
+use super::incidents;
 use pintle_tests::member::{Member, Plan};
 use pintle_tests::{Apiserver, Connection, Directory, Protocol, issue, issue_clients, request};
 use std::path::{Path, PathBuf};
@@ -36,21 +37,28 @@ impl Cluster {
         std::fs::rename(path.join("ca.crt"), path.join("clients.crt")).unwrap();
         issue(path, &["apiserver"]);
 
+        let encryption_config = incidents::write_encryption_config(&data);
+
         let plan = Plan::new(3, "monitoring");
         let members = (0..3).map(|index| plan.start(index, &data.path().join(Plan::name(index)))).collect();
         plan.healthy().await;
         let mut clients = JoinSet::new();
         let mut servers = Vec::new();
-        for _ in 0..2 {
+        for index in 0..2 {
             let server = Apiserver::start(&[
                 &format!("--etcd-servers={}", plan.clients.join(",")),
                 &format!("--client-ca-file={}", path.join("clients.crt").display()),
                 &format!("--tls-cert-file={}", path.join("apiserver.crt").display()),
                 &format!("--tls-private-key-file={}", path.join("apiserver.key").display()),
+                &format!("--encryption-provider-config={}", encryption_config.display()),
+                "--encryption-provider-config-automatic-reload",
             ]);
             servers.push(server.address().to_string());
             // Prometheus is forbidden to scrape until the default roles are stored.
-            let connection = connect_when_ready(&server, path).await;
+            let mut connection = connect_when_ready(&server, path).await;
+            if index == 0 {
+                incidents::cause_all(&mut connection, &encryption_config).await;
+            }
             clients.spawn(use_server(server, connection, path.to_owned()));
         }
         Cluster {

@@ -27,7 +27,20 @@ pub(crate) struct Expression {
     pub(crate) text: String,
 }
 
+/// Alerting rule.
+#[derive(Debug)]
+pub(crate) struct Alert {
+    pub(crate) name: String,
+    pub(crate) runbook_url: String,
+}
+
 impl Expression {
+    /// Names of the metrics that it selects by labels.
+    pub(crate) fn metrics(&self) -> Vec<&str> {
+        let selector = Regex::new(r"\w+\{").unwrap();
+        selector.find_iter(&self.text).map(|found| found.as_str().trim_end_matches('{')).collect()
+    }
+
     /// The expression with the results 0 and 1 instead of its last condition, which hides all series of a
     /// healthy cluster.
     pub(crate) fn without_condition(&self) -> String {
@@ -62,6 +75,18 @@ pub(crate) fn all() -> Vec<Expression> {
         Some(expression(variable.text_at(&["name"]), series.rsplit_once(',').unwrap().0))
     });
     rules.chain(panels).chain(variables).collect()
+}
+
+/// All alerts.
+pub(crate) fn alerts() -> Vec<Alert> {
+    let file = read(RULES);
+    let rules = list(&file, "groups").iter().flat_map(|group| list(group, "rules"));
+
+    let alerts = rules.filter(|rule| rule.get("alert").is_some()).map(|rule| Alert {
+        name: rule.text_at(&["alert"]).to_owned(),
+        runbook_url: rule.text_at(&["annotations", "runbook_url"]).to_owned(),
+    });
+    alerts.collect()
 }
 
 fn expression(name: &str, text: &str) -> Expression {

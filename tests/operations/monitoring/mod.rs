@@ -3,6 +3,7 @@
 
 mod cluster;
 mod expressions;
+mod incidents;
 mod prometheus;
 
 use cluster::Cluster;
@@ -10,9 +11,11 @@ use expressions::Expression;
 use prometheus::{Prometheus, promtool};
 
 /// Expressions without series in a healthy cluster: a part of each, and the reason.
-const EMPTY: [(&str, &str); 2] = [
+const EMPTY: [(&str, &str); 4] = [
     ("absent(up", "there are API servers"),
-    ("apiserver_request_terminations_total", "no request was given up"),
+    (r#"state="unreadable""#, "all values can be decrypted"),
+    (r#"status!="OK""#, "all values can be encrypted"),
+    (r#"status="failure""#, "the encryption configuration is valid"),
 ];
 
 fn is_empty_in_health(expression: &Expression) -> bool {
@@ -37,6 +40,9 @@ async fn rules_and_dashboard_find_their_metrics() {
     assert!(missing.is_empty(), "no series for {missing:#?}");
     for expression in expressions.iter().filter(|expression| is_empty_in_health(expression)) {
         assert_eq!(prometheus.query(&expression.text).await.unwrap(), [], "{expression:?}");
+        for metric in expression.metrics() {
+            assert!(prometheus.has_series(metric).await, "no metric {metric} for {expression:?}");
+        }
     }
     assert_eq!(prometheus.query(r#"ALERTS{alertstate="firing"}"#).await.unwrap(), []);
 }
@@ -49,4 +55,21 @@ async fn alerts_fire_when_their_fault_lasts() {
     let tests = concat!(env!("CARGO_MANIFEST_DIR"), "/operations/monitoring/alerts.yaml");
     let tested = promtool(&["test", "rules", tests]).await;
     assert_eq!(tested.code, Some(0), "{}{}", tested.stdout, tested.stderr);
+}
+
+#[test]
+fn each_alert_links_to_the_section_that_names_it() {
+    let page = include_str!("../../../docs/troubleshooting.md");
+    let section_at = |anchor: &str| {
+        let mut sections = page.split("\n## ").filter_map(|section| section.split_once('\n'));
+        sections.find(|(title, _)| title.to_lowercase().replace(' ', "-") == anchor).map(|(_, text)| text)
+    };
+
+    let alerts = expressions::alerts();
+    assert!(alerts.len() > 20, "{alerts:?}");
+    for alert in alerts {
+        let anchor = alert.runbook_url.strip_prefix("docs/troubleshooting.md#");
+        let section = anchor.and_then(section_at).unwrap_or_else(|| panic!("no section for {alert:?}"));
+        assert!(section.contains(&format!("`{}`", alert.name)), "the section does not name {alert:?}");
+    }
 }

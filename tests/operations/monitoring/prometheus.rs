@@ -102,7 +102,7 @@ fn configuration(cluster: &Cluster) -> String {
 /// Replaces the lists of targets with this port.
 fn replace(text: &str, port: &str, targets: &[impl AsRef<str>]) -> String {
     let targets: Vec<String> = targets.iter().map(|target| format!("{:?}", target.as_ref())).collect();
-    let pattern = Regex::new(&format!(r"targets: \[[^\]]*{port}[^\]]*\]")).unwrap();
+    let pattern = Regex::new(&format!(r#"targets: \[[^\]]*{port}"\]"#)).unwrap();
     assert!(pattern.is_match(text), "no target has the port {port}");
     pattern.replace_all(text, format!("targets: [{}]", targets.join(", "))).into_owned()
 }
