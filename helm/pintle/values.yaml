@@ -85,6 +85,7 @@ storage:
   extraEnv: []
   extraVolumes: []
   extraVolumeMounts: []
+  # Set limits.memory: the memory budget for requests follows it, and otherwise the memory of the node (docs/memory.md).
   resources:
     requests:
       cpu: 250m
@@ -169,6 +170,7 @@ apiserver:
   extraContainers: []
   # Whether API servers must run on different nodes: required or preferred.
   antiAffinity: preferred
+  # Set limits.memory: the memory budget for requests follows it, and otherwise the memory of the node (docs/memory.md).
   resources:
     requests:
       cpu: 250m
@@ -281,6 +283,8 @@ monitoring:
     enabled: false
     # Labels by which your Prometheus selects PrometheusRules.
     labels: {}
+    # URL at which you serve the directory `docs`. The `runbook_url` of each alert begins with it.
+    docsURL: docs
   # Label `job` of the metrics. Default: the names of the Services. The rules and dashboards of kube-prometheus and etcd expect
   # `apiserver` and `etcd`, but then can't tell these servers from those of the surrounding cluster.
   jobs:

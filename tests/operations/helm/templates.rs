@@ -122,7 +122,10 @@ async fn rules_select_the_jobs_of_the_release() {
     if !cli::is_here().await {
         return;
     }
-    let flags = ["--set=monitoring.rules.enabled=true", "--set=monitoring.jobs.storage=etcd-b"];
+    let flags = [
+        "--set=monitoring.rules.enabled=true,monitoring.rules.docsURL=https://example.com/pintle/",
+        "--set=monitoring.jobs.storage=etcd-b",
+    ];
     let objects = template(&flags).await;
     let spec = pintle_meta::value::to_json(find(&objects, "PrometheusRule", "pintle").get("spec").unwrap());
     let text = String::from_utf8(spec).unwrap();
@@ -130,6 +133,7 @@ async fn rules_select_the_jobs_of_the_release() {
         assert!(text.contains(&format!(r#"job=\"{job}\""#)), "{job}");
     }
     assert!(!text.contains(r#"job=\"apiserver"#) && !text.contains(r#"job=\"etcd\""#));
+    assert!(text.contains(r#""runbook_url":"https://example.com/pintle/troubleshooting.md#"#));
     if !program::exists("promtool") {
         return pintle_tests::skip("install promtool (Debian: prometheus)");
     }

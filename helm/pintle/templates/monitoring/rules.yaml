@@ -9,5 +9,6 @@ spec:
   {{- .Files.Get "files/rules.yaml"
     | replace "job=\"apiserver" (printf "job=\"%s" (include "pintle.job" (list . "apiserver")))
     | replace "job=\"etcd" (printf "job=\"%s" (include "pintle.job" (list . "storage")))
+    | replace "runbook_url: docs/" (printf "runbook_url: %s/" (.Values.monitoring.rules.docsURL | default "docs" | trimSuffix "/"))
     | nindent 2 }}
 {{- end }}
