@@ -55,7 +55,7 @@ impl ConfigReloads {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::metrics::descriptors::DESCRIPTORS;
+    use crate::metrics::descriptors::descriptors;
     use pintle_telemetry::Exporter;
 
     #[test]
@@ -81,7 +81,7 @@ mod tests {
         }
         let names = text.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next());
         for name in names {
-            assert!(DESCRIPTORS.iter().any(|descriptor| descriptor.name == name), "{name}");
+            assert!(descriptors().any(|descriptor| descriptor.name == name), "{name}");
         }
     }
 }

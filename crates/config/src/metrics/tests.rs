@@ -4,7 +4,7 @@
 #[allow(dead_code, reason = "only a scrape shows the labels")]
 mod published;
 
-use super::descriptors::{DESCRIPTORS, Descriptor, MetricType, Stability};
+use super::descriptors::{Descriptor, MetricType, Stability, descriptors};
 use published::{matches, not_served, own, published};
 use std::collections::BTreeSet;
 
@@ -16,13 +16,13 @@ const MISSING_IN_TABLE: [&str; 3] = [
 ];
 
 fn definition(name: &str) -> Option<&'static Descriptor> {
-    DESCRIPTORS.iter().find(|definition| definition.name == name)
+    descriptors().find(|definition| definition.name == name)
 }
 
 #[test]
 fn every_metric_is_served_or_listed() {
     let patterns = not_served();
-    for definition in DESCRIPTORS {
+    for definition in descriptors() {
         let listed = patterns.iter().find(|pattern| matches(pattern, definition.name));
         assert_eq!(listed, None, "{} is served", definition.name);
     }
@@ -49,7 +49,7 @@ fn every_metric_is_served_or_listed() {
         assert_eq!(buckets, row.buckets, "{}", row.name);
     }
     let is_published = |name: &str| published.iter().any(|row| row.name == name);
-    let unpublished = DESCRIPTORS.iter().map(|definition| definition.name).filter(|name| !is_published(name));
+    let unpublished = descriptors().map(|definition| definition.name).filter(|name| !is_published(name));
     let expected: BTreeSet<_> = own().into_iter().chain(MISSING_IN_TABLE).collect();
     assert_eq!(unpublished.collect::<BTreeSet<_>>(), expected);
     for pattern in patterns {

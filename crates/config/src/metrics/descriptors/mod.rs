@@ -1,0 +1,129 @@
+//! All metrics of the API server: name, type, stability in kube-apiserver, buckets and help text. Each topic
+//! has a file, sorted by name.
+
+mod access;
+mod admission;
+mod encryption;
+mod flow_control;
+mod outgoing;
+mod requests;
+mod server;
+mod storage;
+
+use metrics::{counter, describe_counter, describe_gauge, describe_histogram};
+
+/// Descriptor of a metric.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Descriptor {
+    /// Name.
+    pub name: &'static str,
+    /// Type.
+    pub metric_type: MetricType,
+    /// How stable kube-apiserver keeps name, labels and buckets; `None` for metrics that only this server has.
+    pub stability: Option<Stability>,
+    /// Help text.
+    pub help: &'static str,
+}
+
+/// Type of a metric.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum MetricType {
+    /// Number that only grows.
+    Counter,
+    /// Counter without labels, which is exported before it is first incremented.
+    CounterFromStart,
+    /// Current value.
+    Gauge,
+    /// Distribution, with the upper bounds of its buckets.
+    Histogram(&'static [f64]),
+}
+
+/// Stability level of a metric in kube-apiserver.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Stability {
+    /// Kept for at least 12 months after a deprecation.
+    Stable,
+    /// Kept for at least 4 months after a deprecation.
+    Beta,
+    /// May change at any time.
+    Alpha,
+}
+
+use MetricType::{Counter, CounterFromStart, Gauge, Histogram};
+use Stability::{Alpha, Beta, Stable};
+
+const TOPICS: &[&[Descriptor]] = &[
+    access::DESCRIPTORS,
+    admission::DESCRIPTORS,
+    encryption::DESCRIPTORS,
+    flow_control::DESCRIPTORS,
+    outgoing::DESCRIPTORS,
+    requests::DESCRIPTORS,
+    server::DESCRIPTORS,
+    storage::DESCRIPTORS,
+];
+
+/// All metrics.
+pub(crate) fn descriptors() -> impl Iterator<Item = &'static Descriptor> {
+    TOPICS.iter().copied().flatten()
+}
+
+const fn new(
+    name: &'static str,
+    metric_type: MetricType,
+    stability: Stability,
+    help: &'static str,
+) -> Descriptor {
+    Descriptor { name, metric_type, stability: Some(stability), help }
+}
+
+const fn ours(name: &'static str, metric_type: MetricType, help: &'static str) -> Descriptor {
+    Descriptor { name, metric_type, stability: None, help }
+}
+
+/// Name and bucket bounds of each histogram, for the exporter.
+pub fn histogram_buckets() -> Vec<(&'static str, &'static [f64])> {
+    let bounds = |descriptor: &Descriptor| match descriptor.metric_type {
+        Histogram(bounds) => Some((descriptor.name, bounds)),
+        _ => None,
+    };
+    descriptors().filter_map(bounds).collect()
+}
+
+/// Describes all metrics to the exporter. Help texts begin with the stability, as in kube-apiserver.
+pub fn describe_metrics() {
+    for Descriptor { name, metric_type, stability, help } in descriptors().copied() {
+        let help = match stability {
+            Some(Stable) => format!("[STABLE] {help}"),
+            Some(Beta) => format!("[BETA] {help}"),
+            Some(Alpha) => format!("[ALPHA] {help}"),
+            None => help.to_owned(),
+        };
+        match metric_type {
+            Counter => describe_counter!(name, help),
+            CounterFromStart => {
+                describe_counter!(name, help);
+                counter!(name).increment(0);
+            }
+            Gauge => describe_gauge!(name, help),
+            Histogram(_) => describe_histogram!(name, help),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn descriptors_are_sorted_unique_and_complete() {
+        assert!(TOPICS.iter().all(|topic| topic.is_sorted_by_key(|descriptor| descriptor.name)));
+        for descriptor in descriptors() {
+            assert_eq!(descriptors().filter(|other| other.name == descriptor.name).count(), 1);
+            if let Histogram(bounds) = descriptor.metric_type {
+                assert!(bounds.is_sorted_by(|a, b| a < b), "{}", descriptor.name);
+            }
+            assert!(descriptor.help.ends_with('.'), "{}", descriptor.name);
+        }
+    }
+}

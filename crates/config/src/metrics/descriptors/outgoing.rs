@@ -1,0 +1,66 @@
+//! Metrics of requests to other servers: extension API servers, webhooks and proxies.
+
+use super::MetricType::{Counter, Gauge, Histogram};
+use super::Stability::Alpha;
+use super::{Descriptor, new};
+
+const REST_CLIENT_SECONDS: &[f64] = &[0.005, 0.025, 0.1, 0.25, 0.5, 1.0, 2.0, 4.0, 8.0, 15.0, 30.0, 60.0];
+const EGRESS_SECONDS: &[f64] = &[0.005, 0.025, 0.1, 0.5, 2.5, 12.5];
+const CONVERSION_SECONDS: &[f64] =
+    &[0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 30.0, 45.0, 60.0];
+const CRD_CONVERSION_SECONDS: &[f64] = &[
+    0.001, 0.002, 0.004, 0.008, 0.016, 0.032, 0.064, 0.128, 0.256, 0.512, 1.024, 2.048, 4.096, 8.192, 16.384,
+];
+
+pub(super) const DESCRIPTORS: &[Descriptor] = &[
+    new("aggregator_unavailable_apiservice", Gauge, Alpha, "Whether an APIService is unavailable."),
+    new(
+        "aggregator_unavailable_apiservice_total",
+        Counter,
+        Alpha,
+        "Number of times that an APIService became unavailable, by reason.",
+    ),
+    new(
+        "apiserver_conversion_webhook_duration_seconds",
+        Histogram(CONVERSION_SECONDS),
+        Alpha,
+        "Duration of requests to conversion webhooks.",
+    ),
+    new(
+        "apiserver_conversion_webhook_request_total",
+        Counter,
+        Alpha,
+        "Number of requests to conversion webhooks, by their outcome.",
+    ),
+    new(
+        "apiserver_crd_conversion_webhook_duration_seconds",
+        Histogram(CRD_CONVERSION_SECONDS),
+        Alpha,
+        "Duration of conversions by a webhook, by definition and versions.",
+    ),
+    new(
+        "apiserver_egress_dialer_dial_duration_seconds",
+        Histogram(EGRESS_SECONDS),
+        Alpha,
+        "Time to open a connection through a proxy of the egress selector.",
+    ),
+    new(
+        "apiserver_egress_dialer_dial_failure_count",
+        Counter,
+        Alpha,
+        "Connections through a proxy of the egress selector that failed, by stage.",
+    ),
+    new(
+        "apiserver_egress_dialer_dial_start_total",
+        Counter,
+        Alpha,
+        "Attempts to connect through a proxy of the egress selector.",
+    ),
+    new(
+        "rest_client_request_duration_seconds",
+        Histogram(REST_CLIENT_SECONDS),
+        Alpha,
+        "Duration of requests to webhooks.",
+    ),
+    new("rest_client_requests_total", Counter, Alpha, "Requests to webhooks, by response code."),
+];

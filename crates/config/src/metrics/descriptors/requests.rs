@@ -1,0 +1,93 @@
+//! Metrics of requests and watches.
+
+use super::MetricType::{Counter, CounterFromStart, Gauge, Histogram};
+use super::Stability::{Alpha, Beta, Stable};
+use super::{Descriptor, new, ours};
+
+const REQUEST_SECONDS: &[f64] = &[
+    0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 1.25, 1.5, 2.0, 3.0, 4.0, 5.0, 6.0, 8.0, 10.0, 15.0,
+    20.0, 30.0, 45.0, 60.0,
+];
+const SLI_SECONDS: &[f64] = &[
+    0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 1.25, 1.5, 2.0, 3.0, 4.0, 5.0, 6.0, 8.0, 10.0, 15.0, 20.0, 30.0,
+    45.0, 60.0,
+];
+const WATCH_LIST_SECONDS: &[f64] =
+    &[0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 2.0, 4.0, 6.0, 8.0, 10.0, 15.0, 20.0, 30.0, 45.0, 60.0];
+const RESPONSE_BYTES: &[f64] = &[1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9];
+const WATCH_EVENT_BYTES: &[f64] = &[1024.0, 2048.0, 4096.0, 8192.0, 16384.0, 32768.0, 65536.0, 131_072.0];
+/// From a tenth of a millisecond: most changes reach a socket in less than one.
+const WATCH_LATENCY_SECONDS: &[f64] =
+    &[0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
+
+pub(super) const DESCRIPTORS: &[Descriptor] = &[
+    new(
+        "apiserver_current_inflight_requests",
+        Gauge,
+        Stable,
+        "Largest number of requests that were executed at a time in the last second, without long-running ones.",
+    ),
+    new("apiserver_longrunning_requests", Gauge, Stable, "Open long-running requests, such as watches."),
+    new(
+        "apiserver_request_duration_seconds",
+        Histogram(REQUEST_SECONDS),
+        Stable,
+        "Time from the arrival of a request to the end of its response.",
+    ),
+    new(
+        "apiserver_request_sli_duration_seconds",
+        Histogram(SLI_SECONDS),
+        Alpha,
+        "Duration of requests that are no dry runs, without the time in webhooks and queues.",
+    ),
+    new(
+        "apiserver_request_terminations_total",
+        Counter,
+        Alpha,
+        "Requests that the server gave up, such as those that reached their timeout.",
+    ),
+    new("apiserver_request_total", Counter, Stable, "Requests by verb, resource and response code."),
+    new(
+        "apiserver_requested_deprecated_apis",
+        Gauge,
+        Stable,
+        "Deprecated APIs that were requested since the start.",
+    ),
+    new(
+        "apiserver_response_sizes",
+        Histogram(RESPONSE_BYTES),
+        Stable,
+        "Size of the responses to GET and LIST, in bytes.",
+    ),
+    new(
+        "apiserver_terminated_watchers_total",
+        Counter,
+        Alpha,
+        "Watches that ended because their client was too slow.",
+    ),
+    new(
+        "apiserver_tls_handshake_errors_total",
+        CounterFromStart,
+        Alpha,
+        "Connections whose TLS handshake failed.",
+    ),
+    new(
+        "apiserver_watch_events_sizes",
+        Histogram(WATCH_EVENT_BYTES),
+        Alpha,
+        "Size of the events that were sent to watches, in bytes.",
+    ),
+    new("apiserver_watch_events_total", Counter, Alpha, "Events that were sent to watches."),
+    new(
+        "apiserver_watch_list_duration_seconds",
+        Histogram(WATCH_LIST_SECONDS),
+        Beta,
+        "Time from the arrival of a watch until all its initial events were sent.",
+    ),
+    ours(
+        "pintle_watch_latency_seconds",
+        Histogram(WATCH_LATENCY_SECONDS),
+        "Time until a change is written to the connection of a watch: since this server committed it \
+         (from=\"commit\"), or since the watch cache received it (from=\"cache\").",
+    ),
+];
