@@ -28,6 +28,8 @@ enum EndpointId {
     /// because the entry keeps the resource.
     Resource(usize, Option<usize>),
     Path(&'static str),
+    /// Name and API version of a status page.
+    StatusPage(&'static str, &'static str),
 }
 
 /// Label `verb`.
@@ -143,6 +145,21 @@ impl RequestMetrics {
         })
     }
 
+    /// Metrics of `/statusz` or `/flagz`, which kube-apiserver counts as resources. `version` is that of a structured
+    /// response in `config.k8s.io`, and empty for text.
+    pub fn status_page(
+        &self,
+        name: &'static str,
+        version: &'static str,
+        verb: VerbLabel,
+    ) -> Arc<EndpointMetrics> {
+        let labels = EndpointLabels { verb, scope: Scope::None, dry_run: DryRun::No };
+        let group = if version.is_empty() { "" } else { "config.k8s.io" };
+        self.get_or_create(EndpointId::StatusPage(name, version), labels, || {
+            EndpointMetrics::new(None, [group, version, name, ""], "apiserver", labels)
+        })
+    }
+
     fn get_or_create(
         &self,
         id: EndpointId,
@@ -190,14 +207,21 @@ impl EndpointMetrics {
         }
     }
 
-    /// Records a request whose response has been sent, or given up by the client.
+    /// Records a request whose response has been sent, or given up by the client. `waited` is the part of its
+    /// duration in webhooks and queues, which does not count for service levels.
     #[expect(clippy::cast_precision_loss, reason = "metrics are floating-point numbers")]
-    pub fn finished(&self, code: u16, client: Option<SystemClient>, duration: Duration, response_bytes: u64) {
+    pub fn finished(
+        &self,
+        code: u16,
+        client: Option<SystemClient>,
+        duration: Duration,
+        waited: Duration,
+        response_bytes: u64,
+    ) {
         self.total(code, client).increment(1);
-        let seconds = duration.as_secs_f64();
-        self.duration.record(seconds);
+        self.duration.record(duration);
         if let Some(sli_duration) = &self.sli_duration {
-            sli_duration.record(seconds);
+            sli_duration.record(duration.saturating_sub(waited));
         }
         if let Some(sizes) = &self.response_sizes {
             sizes.record(response_bytes as f64);
@@ -378,11 +402,17 @@ mod tests {
                 EndpointLabels { verb: VerbLabel::List, scope: Scope::Namespace, dry_run: DryRun::No };
             for code in [200, 200, 500] {
                 let pods = metrics.resource(&pods(), 0, None, labels);
-                pods.finished(code, None, Duration::from_millis(7), 100);
+                pods.finished(code, None, Duration::from_millis(7), Duration::ZERO, 100);
             }
             let scheduler = SystemClient::of_user_agent(b"kube-scheduler/v1.36.0 (linux/amd64)");
-            metrics.resource(&pods(), 0, None, labels).finished(200, scheduler, Duration::ZERO, 0);
-            metrics.path("/livez", VerbLabel::Get).finished(200, None, Duration::ZERO, 2);
+            metrics.resource(&pods(), 0, None, labels).finished(
+                200,
+                scheduler,
+                Duration::ZERO,
+                Duration::ZERO,
+                0,
+            );
+            metrics.path("/livez", VerbLabel::Get).finished(200, None, Duration::ZERO, Duration::ZERO, 2);
         });
         let text = exporter.render(|name| name == "apiserver_request_total");
         let lines: Vec<&str> = text.lines().skip(1).collect();
@@ -409,12 +439,30 @@ mod tests {
         metrics::with_local_recorder(&exporter, || {
             let labels = EndpointLabels { verb: VerbLabel::Post, scope: Scope::Object, dry_run: DryRun::All };
             let pods = RequestMetrics::default().resource(&pods(), 0, None, labels);
-            pods.finished(201, None, Duration::ZERO, 0);
+            pods.finished(201, None, Duration::ZERO, Duration::ZERO, 0);
         });
         assert!(
             exporter.render(|name| name.ends_with("request_duration_seconds")).contains(r#"dry_run="All""#)
         );
         assert_eq!(exporter.render(|name| name.contains("_sli_") || name.contains("sizes")), "");
+    }
+
+    #[test]
+    fn waits_count_for_the_duration_but_not_for_service_levels() {
+        let exporter = Exporter::new([]);
+        metrics::with_local_recorder(&exporter, || {
+            let endpoint = RequestMetrics::default().path("/livez", VerbLabel::Get);
+            endpoint.finished(200, None, Duration::from_secs(5), Duration::from_secs(3), 0);
+            endpoint.finished(200, None, Duration::from_secs(1), Duration::from_secs(2), 0);
+        });
+
+        let sum = |metric: &str| {
+            let text = exporter.render(|name| name == metric);
+            let line = text.lines().find(|line| line.contains("_sum{")).unwrap();
+            line.rsplit_once(' ').unwrap().1.to_owned()
+        };
+        assert_eq!(sum("apiserver_request_duration_seconds"), "6");
+        assert_eq!(sum("apiserver_request_sli_duration_seconds"), "2");
     }
 
     #[test]

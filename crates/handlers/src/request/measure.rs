@@ -2,10 +2,13 @@
 //!
 //! Upstream: metrics.InstrumentRouteFunc
 
+use super::accounting::Accounting;
+use super::request_log::RequestLine;
 use crate::server::Server;
 use http::header;
 use metrics::Gauge;
-use pintle_config::{EndpointMetrics, InFlightGuard, SystemClient};
+use pintle_config::{InFlightGuard, SystemClient};
+use pintle_flowcontrol::{RequestUsage, Wait};
 use pintle_resources::{MeasuredRequest, Received};
 use pintle_transport::{BodyObserver, Response, UpgradedConnection, observed};
 use std::sync::Arc;
@@ -14,9 +17,13 @@ use std::sync::Arc;
 #[derive(Debug)]
 pub(super) struct Measurement {
     request: Arc<MeasuredRequest>,
+    usage: Arc<RequestUsage>,
     client: Option<SystemClient>,
     /// `None` for long-running requests.
     in_flight: Option<InFlightGuard>,
+    /// `None` unless requests are logged.
+    log_line: Option<Box<RequestLine>>,
+    accounting: Option<Accounting>,
 }
 
 impl Measurement {
@@ -29,8 +36,11 @@ impl Measurement {
             is_short.then(|| server.metrics.in_flight.begin(received.info.is_read(), request.arrived));
         Measurement {
             request,
+            usage: Arc::clone(&received.usage),
             client: agent.and_then(|agent| SystemClient::of_user_agent(agent.as_bytes())),
             in_flight,
+            log_line: RequestLine::begin(received),
+            accounting: None,
         }
     }
 
@@ -41,20 +51,30 @@ impl Measurement {
         }
     }
 
+    /// Keeps the accounting of the request until the end of the response, so that the body needs only one observer.
+    pub(super) fn with_accounting(self, accounting: Accounting) -> Measurement {
+        Measurement { accounting: Some(accounting), ..self }
+    }
+
     /// Measures the response until its end.
-    pub(super) fn responded(self, mut response: Response) -> Response {
-        let Some(endpoint) = self.request.endpoint.get() else { return response };
-        let long_running = self.in_flight.is_none().then(|| endpoint.long_running());
+    pub(super) fn responded(mut self, mut response: Response) -> Response {
+        let code = response.status().as_u16();
+        if let Some(line) = &mut self.log_line {
+            line.code = Some(code);
+        }
+        let endpoint = self.request.endpoint.get();
+        if endpoint.is_none() && self.log_line.is_none() && self.accounting.is_none() {
+            return response;
+        }
+
+        let is_long_running = self.in_flight.is_none();
+        let long_running =
+            if is_long_running { endpoint.map(|endpoint| endpoint.long_running()) } else { None };
         if let Some(gauge) = &long_running {
             gauge.increment(1);
         }
-        let open = OpenResponse {
-            endpoint: Arc::clone(endpoint),
-            code: response.status().as_u16(),
-            sent: 0,
-            long_running,
-            request: self,
-        };
+
+        let open = OpenResponse { measurement: self, code, sent: 0, long_running };
         if let Some(connection) = response.extensions_mut().remove::<UpgradedConnection>() {
             connection.keep(Box::new(open));
             return response;
@@ -65,8 +85,7 @@ impl Measurement {
 
 /// Response that is being sent. Dropping it records the request.
 struct OpenResponse {
-    request: Measurement,
-    endpoint: Arc<EndpointMetrics>,
+    measurement: Measurement,
     code: u16,
     /// Bytes of the body.
     sent: u64,
@@ -75,10 +94,16 @@ struct OpenResponse {
 
 impl Drop for OpenResponse {
     fn drop(&mut self) {
-        let duration = self.request.request.arrived.elapsed();
-        self.endpoint.finished(self.code, self.request.client, duration, self.sent);
+        let Measurement { request, usage, client, log_line, .. } = &mut self.measurement;
+        if let Some(endpoint) = request.endpoint.get() {
+            let waited = usage.waited(Wait::Webhook) + usage.waited(Wait::Queue);
+            endpoint.finished(self.code, *client, request.arrived.elapsed(), waited, self.sent);
+        }
         if let Some(gauge) = &self.long_running {
             gauge.decrement(1);
+        }
+        if let Some(line) = log_line {
+            line.sent = Some(self.sent);
         }
     }
 }
@@ -86,5 +111,8 @@ impl Drop for OpenResponse {
 impl BodyObserver for OpenResponse {
     fn sending(&mut self, bytes: usize) {
         self.sent += bytes as u64;
+        if let Some(accounting) = &mut self.measurement.accounting {
+            accounting.sending(bytes);
+        }
     }
 }

@@ -84,7 +84,15 @@ impl RequestInfo {
     pub fn is_long_running(&self) -> bool {
         self.verb == "watch"
             || self.verb == "proxy"
+            || (!self.is_resource && self.path.starts_with("/debug/pprof/"))
             || ["attach", "exec", "proxy", "log", "portforward"].contains(&self.subresource.as_str())
+    }
+
+    /// Path without the part that a proxied server interprets, which may contain secrets.
+    pub fn path_for_logs(&self) -> &str {
+        let is_proxied = self.verb == "proxy" || self.subresource == "proxy";
+        let end = if is_proxied { self.path.find("/proxy") } else { None };
+        end.map_or(self.path.as_str(), |end| &self.path[..end + "/proxy".len()])
     }
 
     fn read_resource(&mut self, method: &Method, parts: &[&str]) -> Result<(), &'static str> {

@@ -4,7 +4,7 @@
 //!
 //! Upstream: filters.WithTracing
 
-use super::slow_requests;
+use super::slow_requests::SlowRequestLog;
 use super::{Received, RequestInfo, Stages};
 use pintle_config::{MASTERS, User};
 use pintle_storage::trace::{self, Caller, REQUEST, STAGE, Sampling, shorten};
@@ -27,6 +27,7 @@ pub struct RequestTrace {
     undecided: Option<Undecided>,
     started: Instant,
     is_long_running: bool,
+    slow_log: SlowRequestLog,
 }
 
 #[derive(Debug)]
@@ -50,11 +51,14 @@ impl RequestTrace {
             undecided,
             started: received.measured.arrived,
             is_long_running: received.deadline.is_none(),
+            slow_log: SlowRequestLog::new(received),
         }
     }
 
     /// Decides whether the request is sampled, now that its user is known.
     pub fn authenticated(&mut self, headers: &http::HeaderMap, user: &User) {
+        self.slow_log.authenticated(user);
+
         let Some(Undecided { sampling, request, authentication }) = self.undecided.take() else { return };
         let decides = user.is_in(MASTERS) || user.is_in(MONITORING);
         let caller = if decides { Caller::Trusted } else { Caller::Untrusted };
@@ -81,7 +85,7 @@ impl RequestTrace {
         }
         if !self.is_long_running {
             let took = self.started.elapsed();
-            slow_requests::log(head, audit_id, status, took, &self.stages);
+            self.slow_log.responded(status);
             recent.record(head, audit_id, status, took, &self.stages);
         }
     }
@@ -109,7 +113,7 @@ fn request_span(received: &Received) -> Span {
         otel.kind = "server",
         otel.status_code = Empty,
         http.request.method = head.method.as_str(),
-        http.target = shorten(path(info)),
+        http.target = shorten(info.path_for_logs()),
         http.response.status_code = Empty,
         network.protocol.version = ?head.version,
         user_agent.original = shorten(agent.unwrap_or_default()),
@@ -145,16 +149,9 @@ pub fn handler_span(received: &Received) -> Span {
         subresource = info.subresource.as_str(),
         namespace = shorten(&info.namespace),
         resource = info.resource.as_str(),
-        url = shorten(path(info)),
+        url = shorten(info.path_for_logs()),
         verb = info.verb.as_str(),
     )
-}
-
-/// Path without the part that a proxied server interprets, which may contain secrets.
-fn path(info: &RequestInfo) -> &str {
-    let is_proxied = info.verb == "proxy" || info.subresource == "proxy";
-    let end = if is_proxied { info.path.find("/proxy") } else { None };
-    end.map_or(info.path.as_str(), |end| &info.path[..end + "/proxy".len()])
 }
 
 /// ` /api/v1/namespaces/{:namespace}/pods/{:name}`; "" for paths that are no resources.
@@ -198,7 +195,7 @@ mod tests {
     #[test]
     fn paths_of_proxied_servers_are_left_out() {
         let proxied = info("/api/v1/namespaces/a/services/b/proxy/reset/secret");
-        assert_eq!(path(&proxied), "/api/v1/namespaces/a/services/b/proxy");
-        assert_eq!(path(&info("/api/v1/namespaces/proxy/pods")), "/api/v1/namespaces/proxy/pods");
+        assert_eq!(proxied.path_for_logs(), "/api/v1/namespaces/a/services/b/proxy");
+        assert_eq!(info("/api/v1/namespaces/proxy/pods").path_for_logs(), "/api/v1/namespaces/proxy/pods");
     }
 }

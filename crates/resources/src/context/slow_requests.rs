@@ -1,9 +1,15 @@
-//! Log of slow requests, with the times of their stages.
+//! Log of slow requests, with their clients and the times of their stages.
 
-use super::Stages;
+use super::{MeasuredRequest, Received, Stages};
 use http::StatusCode;
+use http::header::USER_AGENT;
 use parking_lot::Mutex;
+use pintle_config::User;
+use pintle_flowcontrol::{RequestUsage, Wait};
 use pintle_storage::trace::shorten;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -39,33 +45,92 @@ impl Limit {
     }
 }
 
-/// Logs a request whose response took `time`, if that is slow.
+/// Logs a request if it is slow: when its response begins, or when it is dropped because its client has given up.
 ///
 /// Upstream: trace.Trace.LogIfLong
-pub(super) fn log(
-    head: &http::request::Parts,
-    audit_id: &str,
-    status: StatusCode,
-    time: Duration,
-    stages: &Stages,
-) {
-    if time < SLOW {
-        return;
+#[derive(Debug)]
+pub(super) struct SlowRequestLog {
+    head: Arc<http::request::Parts>,
+    audit_id: String,
+    address: SocketAddr,
+    measured: Arc<MeasuredRequest>,
+    usage: Arc<RequestUsage>,
+    stages: Arc<Stages>,
+    /// Set for a request that is not long-running, until it has a response.
+    is_pending: AtomicBool,
+}
+
+impl SlowRequestLog {
+    pub(super) fn new(received: &Received) -> SlowRequestLog {
+        SlowRequestLog {
+            head: Arc::clone(&received.head),
+            audit_id: shorten(&received.audit_id).to_owned(),
+            address: received.client.address,
+            measured: Arc::clone(&received.measured),
+            usage: Arc::clone(&received.usage),
+            stages: Arc::clone(&received.stages),
+            is_pending: AtomicBool::new(received.deadline.is_some()),
+        }
     }
-    let now = Instant::now();
-    let taken = LIMIT.lock().get_or_insert(Limit { period: now, lines: 0, omitted: 0 }).take(now);
-    if let Some(omitted) = taken {
+
+    /// Records the user of the request.
+    pub(super) fn authenticated(&self, user: &User) {
+        self.measured.user.get_or_init(|| shorten(&user.name).to_owned());
+    }
+
+    pub(super) fn responded(&self, status: StatusCode) {
+        self.finish(Some(status));
+    }
+
+    fn finish(&self, status: Option<StatusCode>) {
+        if !self.is_pending.swap(false, Ordering::Relaxed) {
+            return;
+        }
+        let now = Instant::now();
+        let time = now.duration_since(self.measured.arrived);
+        if time < SLOW {
+            return;
+        }
+
+        let taken = LIMIT.lock().get_or_insert(Limit { period: now, lines: 0, omitted: 0 }).take(now);
+        if let Some(omitted) = taken {
+            self.log(status, time, omitted);
+        }
+    }
+
+    fn log(&self, status: Option<StatusCode>, time: Duration, omitted: u64) {
+        let agent = self.head.headers.get(USER_AGENT).map(|agent| String::from_utf8_lossy(agent.as_bytes()));
+        let slowest_stage = self.stages.times().into_iter().max_by_key(|(_, _, time)| *time);
+        let slowest_webhook = self.usage.slowest_webhook.name();
+
         tracing::info!(
-            audit_id = shorten(audit_id),
-            method = %head.method,
-            path = shorten(head.uri.path()),
-            status = status.as_u16(),
-            milliseconds = u64::try_from(time.as_millis()).unwrap_or(u64::MAX),
-            %stages,
+            audit_id = self.audit_id.as_str(),
+            method = %self.head.method,
+            path = shorten(self.head.uri.path()),
+            status = status.map(|status| status.as_u16()),
+            milliseconds = milliseconds(time),
+            user = self.measured.user.get().map(String::as_str),
+            user_agent = agent.as_deref().map(shorten),
+            address = %self.address,
+            slowest_stage = slowest_stage.map(|(name, _, _)| name),
+            slowest_webhook = slowest_webhook.as_deref(),
+            queue_milliseconds = milliseconds(self.usage.waited(Wait::Queue)),
+            webhook_milliseconds = milliseconds(self.usage.waited(Wait::Webhook)),
+            stages = %self.stages,
             omitted_slow_requests = omitted,
             "slow request"
         );
     }
+}
+
+impl Drop for SlowRequestLog {
+    fn drop(&mut self) {
+        self.finish(None);
+    }
+}
+
+fn milliseconds(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]
