@@ -12,6 +12,7 @@ mod audit;
 mod bad_input;
 mod controllers;
 mod custom_resources;
+mod debugging;
 mod deletes;
 mod feature_gates;
 mod headers;

@@ -74,8 +74,8 @@ gates! {
     CloudControllerManagerWebhook: Alpha, OFF, Elsewhere;
     ClusterTrustBundle: Beta, OFF, Switchable;
     ClusterTrustBundleProjection: Beta, OFF, Switchable, needs ClusterTrustBundle;
-    ComponentFlagz: Beta, ON, Missing;
-    ComponentStatusz: Beta, ON, Missing;
+    ComponentFlagz: Beta, ON, Switchable;
+    ComponentStatusz: Beta, ON, Switchable;
     ConcurrentWatchObjectDecode: Beta, OFF, Internal;
     ConsistentListFromCache: Stable, ON, Locked;
     ConstrainedImpersonation: Beta, ON, Switchable;

@@ -42,7 +42,7 @@ fn settings_without_effect_cause_a_warning_and_change_nothing() {
         ("Nonsense", true),
         ("SidecarContainers", false),
         ("CBORServingAndStorage", true),
-        ("ComponentFlagz", true),
+        ("StructuredAuthenticationConfigurationJWKSMetrics", true),
         ("OpenAPIEnums", false),
         ("APIServingWithRoutine", true),
     ] {

@@ -3,11 +3,16 @@
 use super::Config;
 use http::HeaderValue;
 use pintle_meta::regexp::Regexp;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Settings of the HTTPS port. The defaults are those of kube-apiserver.
+/// Settings of the HTTPS port. The defaults are those of kube-apiserver, except that `profiling` is off.
 #[derive(Clone, Debug, Default)]
 pub struct ServingConfig {
+    /// Whether `/debug/pprof` is served.
+    pub profiling: bool,
+    /// Values of all flags by name, for `/flagz`. They contain no secrets.
+    pub flags: BTreeMap<&'static str, String>,
     /// Host, with or without a port, at which clients outside of the cluster reach the server; `None` for the
     /// advertised address.
     pub external_hostname: Option<String>,

@@ -9,6 +9,7 @@ mod command;
 mod error;
 pub(crate) mod flag_type;
 mod flag_values;
+pub(crate) mod flagz;
 mod normalize;
 pub(crate) mod support;
 mod table;

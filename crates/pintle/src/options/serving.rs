@@ -2,7 +2,7 @@
 //! or skipping them allows less.
 
 use super::{OptionErrors, tls};
-use crate::flags::FlagValues;
+use crate::flags::{FlagValues, flagz};
 use http::HeaderValue;
 use pintle_config::ServingConfig;
 use pintle_meta::regexp::Regexp;
@@ -16,6 +16,8 @@ pub(super) fn read(
 ) -> ServingConfig {
     let hostname = flags.text("external-hostname");
     ServingConfig {
+        profiling: flags.bool("profiling"),
+        flags: flagz::values(flags),
         external_hostname: if hostname.is_empty() { None } else { Some(hostname.to_owned()) },
         advertise_port: errors.take(advertise_port(flags)),
         share_port: flags.bool("permit-port-sharing"),

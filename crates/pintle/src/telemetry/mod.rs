@@ -30,3 +30,10 @@ static TELEMETRY: LazyLock<Telemetry> = LazyLock::new(|| {
 pub(crate) fn exporter() -> Exporter {
     TELEMETRY.exporter.clone()
 }
+
+/// Starts to sample allocations for `/debug/pprof/heap`. Servers call this before they load their data.
+pub(crate) fn start_heap_sampling() {
+    if let Err(error) = pintle_profiling::start_heap_sampling() {
+        tracing::warn!(%error, "sampling of allocations failed to start; there will be no heap profiles");
+    }
+}

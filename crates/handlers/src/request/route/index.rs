@@ -27,6 +27,7 @@ pub(super) async fn respond(server: Arc<Server>, _: Authorized) -> Result<Respon
     paths.extend(super::health::paths(&server));
     paths.extend(["/metrics", super::metrics::SLIS_PATH].map(str::to_owned));
     paths.extend(super::issuer::paths(&server));
+    paths.extend(super::status_pages::paths(&server).map(str::to_owned));
     paths.sort();
     paths.dedup();
     let paths: Value = paths.into_iter().map(Value::from).collect();

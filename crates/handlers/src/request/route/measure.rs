@@ -41,6 +41,13 @@ pub(super) fn path(server: &Server, request: &Authorized, path: &'static str) {
     let _is_new = request.received.measured.endpoint.set(server.metrics.requests.path(path, verb));
 }
 
+/// Sets the endpoint of a request to `/statusz` or `/flagz`.
+pub(super) fn status_page(server: &Server, request: &Authorized, name: &'static str, version: &'static str) {
+    let verb = VerbLabel::of_method(&request.received.head.method);
+    let endpoint = server.metrics.requests.status_page(name, version, verb);
+    let _is_new = request.received.measured.endpoint.set(endpoint);
+}
+
 fn label(verb: Verb, is_apply: bool) -> VerbLabel {
     match verb {
         Verb::Get => VerbLabel::Get,

@@ -6,6 +6,7 @@ mod connect;
 mod custom;
 mod debug_encryption;
 mod debug_flags;
+mod debug_pprof;
 mod debug_webhooks;
 mod discovery;
 mod health;
@@ -15,6 +16,7 @@ mod measure;
 mod metrics;
 mod non_resource;
 mod openapi;
+mod status_pages;
 mod ui;
 mod version;
 

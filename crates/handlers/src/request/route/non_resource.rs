@@ -7,6 +7,7 @@ use super::{
     debug_encryption, debug_flags, debug_webhooks, discovery, health, index, issuer, metrics, not_found,
     openapi, ui, version,
 };
+use super::{debug_pprof, status_pages};
 use crate::request::respond;
 use crate::server::Server;
 use axum::Router;
@@ -41,6 +42,9 @@ static ROUTER: LazyLock<Router> = LazyLock::new(|| {
         .merge(subtree(OPENID_KEYS_PATH, handler(issuer::respond)))
         .route("/metrics", handler(metrics::respond))
         .route(metrics::SLIS_PATH, handler(metrics::respond))
+        .route(status_pages::STATUSZ.path, handler(status_pages::statusz))
+        .route(status_pages::FLAGZ.path, handler(status_pages::flagz))
+        .merge(subtree(pintle_profiling::PPROF_PATH, handler(debug_pprof::respond)))
         .merge(subtree("/debug/flags", handler(debug_flags::respond)))
         .route("/debug/admission/webhooks", handler(debug_webhooks::respond))
         .route("/debug/encryption", handler(debug_encryption::respond))

@@ -10,9 +10,9 @@ use pintle_transport::{Response, response};
 use std::sync::Arc;
 
 /// Minor version of the Kubernetes API that is served.
-const MINOR: &str = "36";
+pub(super) const MINOR: &str = "36";
 /// Clients expect a value; these are those of the Kubernetes release.
-const GO_VERSION: &str = "go1.26.0";
+pub(super) const GO_VERSION: &str = "go1.26.0";
 const COMPILER: &str = "gc";
 
 /// Labels of the metric `kubernetes_build_info`: the fields of `/version`. Alerts compare the minor version with that of
