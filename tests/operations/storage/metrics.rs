@@ -129,6 +129,8 @@ async fn cancelled_watches_are_not_failures() {
     }
     let open = scrape(url).await;
     assert_eq!(sum(&open, "grpc_server_started_total", &[WATCH]), 1000.0);
+    let streams = [r#"type="stream""#, r#"client_api_version="unknown""#];
+    assert_eq!(sum(&open, "etcd_server_client_requests_total", &streams), 1000.0);
     // Half of the streams are reset, and the others lose their connection.
     watches.truncate(500);
     drop(connection);

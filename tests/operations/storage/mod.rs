@@ -7,6 +7,7 @@ mod crash_points;
 mod health;
 mod metrics;
 mod migration;
+mod profiles;
 mod tls;
 mod upgrade;
 

@@ -157,6 +157,10 @@ pub(crate) struct StorageArgs {
     /// Maximum TLS version
     #[arg(long, value_name = "VERSION", default_value = "TLS1.3", value_parser = ["TLS1.2", "TLS1.3"])]
     pub(super) tls_max_version: String,
+    /// Serve CPU and heap profiles at /debug/pprof/ on the client URLs
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_value = "false",
+          default_missing_value = "true", action = ArgAction::Set, value_parser = switch)]
+    pub(super) enable_pprof: bool,
     /// Minimum log level; overrides -v
     #[arg(long, value_name = "LEVEL", value_parser = ["debug", "info", "warn", "error", "panic", "fatal"])]
     pub(super) log_level: Option<String>,

@@ -7,6 +7,7 @@ mod crash_at;
 pub(crate) mod etcd_data_dir;
 pub(crate) mod health;
 pub(crate) mod metrics;
+mod profiles;
 mod threads;
 mod tls;
 mod tracing_args;
@@ -48,6 +49,9 @@ pub(crate) fn run(args: &StorageArgs) -> Result<(), Failure> {
     let spans = args.tracing.options()?.as_ref().map(SpanExport::start).transpose()?;
     logging::start_at(args.log_format == "json", args.level(), spans.as_ref());
     args.log_lines.iter().for_each(config::LogLine::log);
+    if args.enable_pprof {
+        telemetry::start_heap_sampling();
+    }
     crash_at::arm()?;
     let served = threads::block_on(async {
         let shutdown = ShutdownListener::listen(std::time::Duration::ZERO)?;
@@ -126,6 +130,8 @@ impl Member {
             serving: JoinSet::new(),
         };
         let routes = etcd_api::routes(member.node.clone(), args.service_options());
+        let routes =
+            if args.enable_pprof { profiles::beside(routes, member.leaving.clone()) } else { routes };
         let routes = metrics::beside(routes, member.node.clone());
         for listener in clients {
             tracing::info!(url = listener.url, "serving clients");

@@ -115,7 +115,6 @@ const NO_EFFECT: &[(&str, FlagType, &[&str])] = &[
         &["warning-apply-duration", "warning-unary-request-duration"],
     ),
     ("the level of detail of metrics is fixed", FlagType::Text, &["metrics"]),
-    ("profiling is not supported", FlagType::Bool, &["enable-pprof"]),
     (
         "the log goes to standard error",
         FlagType::Text,
