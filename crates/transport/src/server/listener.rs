@@ -1,14 +1,17 @@
 //! HTTPS listener: accepts connections, performs the TLS handshake, serves them, and drains them on shutdown.
 
 use super::connection_drain::FIRST_REQUEST_MAX;
+use super::handshakes::Handshakes;
 use super::tls_records::RecordSizedStream;
 use super::{Handler, ShutdownPhases, plain_http, serve_connection, tcp_keepalive};
 use futures_util::FutureExt;
 use pintle_config::{ClientCertificate, Connections, Sources};
+use pintle_flowcontrol::cpu::CpuScheduler;
 use pintle_tls::ServerTls;
 use socket2::SockRef;
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
@@ -102,13 +105,19 @@ pub struct ServeOptions {
 }
 
 /// Serves connections until the port has to close, then waits until all have ended or have to be closed.
-pub async fn serve<H: Handler>(listener: Listener, tls: ServerTls, options: ServeOptions, handler: H) {
+/// Handshakes take turns with the requests of the handler's scheduler.
+pub async fn serve<H>(listener: Listener, tls: ServerTls, options: ServeOptions, handler: H)
+where
+    H: Handler + AsRef<CpuScheduler>,
+{
+    let handshakes = Arc::new(Handshakes::new(handler.as_ref().clone()));
     let (connections, phases) = (TaskTracker::new(), options.phases.clone());
     let closed = CancellationToken::new();
     let mut first_requests_due = Instant::now();
     let mut open = |(stream, address)| {
         first_requests_due = Instant::now() + FIRST_REQUEST_MAX;
-        let served = connect(options.clone(), handler.clone(), tls.clone(), stream, address);
+        let handshakes = Arc::clone(&handshakes);
+        let served = connect(options.clone(), handler.clone(), tls.clone(), handshakes, stream, address);
         connections.spawn(closed.clone().run_until_cancelled_owned(served));
     };
     loop {
@@ -149,6 +158,7 @@ async fn connect<H: Handler>(
     options: ServeOptions,
     handler: H,
     tls: ServerTls,
+    handshakes: Arc<Handshakes>,
     stream: TcpStream,
     address: SocketAddr,
 ) {
@@ -161,7 +171,8 @@ async fn connect<H: Handler>(
     let handshake = async {
         let own_address = stream.local_addr()?.ip().to_canonical();
         let Some(stream) = plain_http::reject(stream).await? else { return Ok(None) };
-        TlsAcceptor::from(tls.current_at(own_address).await).accept(stream).await.map(Some)
+        let acceptor = TlsAcceptor::from(tls.current_at(own_address).await);
+        handshakes.run(address.ip(), pin!(acceptor.accept(stream))).await.map(Some)
     };
     let stream = match tokio::time::timeout(HANDSHAKE_MAX, handshake).await {
         Ok(Ok(Some(stream))) => stream,

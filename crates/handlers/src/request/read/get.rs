@@ -6,6 +6,7 @@ use crate::request::respond::{Negotiated, ResponseEncoder};
 use crate::server::Server;
 use pintle_auth::Authorized;
 use pintle_config::cache_status;
+use pintle_flowcontrol::cpu::check_slice;
 use pintle_meta::{ResourceVersion, Status, Value};
 use pintle_resources::{Query, ResourceEndpoint, check_object_name, decode_entry};
 use pintle_storage::Revision;
@@ -89,6 +90,7 @@ pub(crate) async fn objects(
     let mut objects = Vec::new();
     while let Some(entry) = found.next().await.map_err(cache_status)? {
         objects.push(decode(endpoint, &entry)?);
+        check_slice();
     }
     Ok(objects)
 }

@@ -5,6 +5,7 @@
 //! error, as in kube-apiserver, instead of leaving it out.
 
 use super::list_options::ListOptions;
+use pintle_flowcontrol::cpu::check_slice;
 use pintle_meta::selector::{FieldSelector, LabelSelector};
 use pintle_meta::{Str, Value};
 use pintle_resources::ResourceEndpoint;
@@ -193,6 +194,8 @@ fn field_version(endpoint: &ResourceEndpoint) -> &Version {
 
 impl Filter for SelectionPredicate {
     fn matches(&self, entry: &Entry) -> bool {
+        // A selector may skip thousands of objects.
+        check_slice();
         self.matches_converted(entry, entry)
     }
 }

@@ -5,7 +5,7 @@ use super::list_options::{self, ListOptions};
 use super::selection_predicate::SelectionPredicate;
 use super::watch_events::WatchEvents;
 use super::watch_metrics::WatchMetrics;
-use crate::request::respond::{Format, Negotiated, ResponseEncoder};
+use crate::request::respond::{Format, Negotiated, ResponseEncoder, scheduled};
 use crate::server::Server;
 use bytes::Bytes;
 use http::request::Parts;
@@ -76,6 +76,8 @@ pub(super) async fn watch(
     };
 
     if websocket::is_wanted(&request.received.head.headers) {
+        // These events are not the body of the response.
+        let events = scheduled(&server.cpu, &request.received.usage, true, events);
         return over_websocket(&server, &request.received.head, format, events);
     }
     Ok(streamed(format.stream_type(), events))

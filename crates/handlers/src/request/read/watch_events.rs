@@ -10,6 +10,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use http_body::{Body, Frame};
 use pintle_config::OpenWatch;
+use pintle_flowcontrol::cpu::yield_while_busy;
 use pintle_meta::Status;
 use pintle_transport::BodyError;
 use pintle_watchcache::{Delivery, EndReason, WatchEvent, Watcher};
@@ -99,8 +100,7 @@ impl WatchEvents {
                 {
                     return Poll::Ready(Some(bytes));
                 }
-                cx.waker().wake_by_ref();
-                return Poll::Pending;
+                return yield_while_busy(cx);
             }
 
             if let Some(converting) = &mut self.converting {

@@ -14,8 +14,8 @@ use std::task::{Context, Poll, ready};
 
 /// Size above which responses are compressed, in bytes. Upstream: APIResponseCompression
 const LARGE: u64 = 128 * 1024;
-/// Bytes that are compressed before other tasks can run.
-const PIECE: usize = 64 * 1024;
+/// Bytes that are compressed before other tasks can run: a fraction of a CPU slice.
+const PIECE: usize = 32 * 1024;
 
 /// Compresses the response if it is known to be large and `request_headers` accept gzip.
 pub(crate) fn compressed(request_headers: &HeaderMap, mut response: Response) -> Response {

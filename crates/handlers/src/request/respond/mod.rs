@@ -6,6 +6,7 @@ mod encoder;
 mod gzip;
 mod negotiate;
 mod protobuf;
+mod scheduled;
 
 pub(crate) use accept::{Clause, accept_clauses};
 pub(crate) use document::{document, finish, internal_error, status, status_document, timed_out};
@@ -15,3 +16,4 @@ pub(crate) use negotiate::{
     As, DISCOVERY, Format, Negotiated, Route, negotiate, negotiate_kind, negotiate_plain, negotiate_stream,
 };
 pub(crate) use protobuf::enveloped;
+pub(crate) use scheduled::scheduled;

@@ -27,7 +27,7 @@ pub(super) async fn respond(server: Arc<Server>, request: Authorized) -> Result<
     let _one_at_a_time = server.metrics.scraping.lock().await;
     let exporter = server.metrics.exporter.clone();
     // It takes milliseconds, which other requests of this thread would wait.
-    let rendering = tokio::task::spawn_blocking(move || {
+    let rendering = pintle_flowcontrol::cpu::spawn_blocking(move || {
         exporter.render(|name| name.starts_with(HEALTH_CHECKS) == is_health)
     });
     Ok(match rendering.await {

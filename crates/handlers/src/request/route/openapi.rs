@@ -101,7 +101,7 @@ async fn made(
     make: impl FnOnce(&Documents) + Send + 'static,
 ) -> Result<(), Status> {
     let documents = Arc::clone(documents);
-    let done = tokio::task::spawn_blocking(move || make(&documents)).await;
+    let done = pintle_flowcontrol::cpu::spawn_blocking(move || make(&documents)).await;
     done.map_err(|error| {
         tracing::error!(%error, "OpenAPI document generation failed; responding with 500");
         Status::internal("OpenAPI document generation failed")

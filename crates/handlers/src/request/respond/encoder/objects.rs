@@ -3,10 +3,12 @@
 use super::ResponseEncoder;
 use crate::request::respond::As;
 use pintle_config::cache_status;
+use pintle_flowcontrol::cpu::check_slice;
 use pintle_meta::{Status, Value};
 use pintle_watchcache::{Entry, ListReader};
 use std::sync::Arc;
 use std::vec;
+use tokio::task::coop::consume_budget;
 
 /// Number of objects that a webhook gets at once.
 const BATCH_OBJECTS: usize = 500;
@@ -38,11 +40,17 @@ impl Objects {
     /// # Errors
     /// If it can't be read.
     pub(super) async fn next(&mut self) -> Result<Option<Object>, Status> {
-        Ok(match self {
-            Objects::Read(reader) => reader.next().await.map_err(cache_status)?.map(Object::Stored),
+        check_slice();
+        let next = match self {
+            // The reader yields by itself.
+            Objects::Read(reader) => {
+                return Ok(reader.next().await.map_err(cache_status)?.map(Object::Stored));
+            }
             Objects::Collected(entries) => entries.next().map(Object::Stored),
             Objects::Made(values) => values.next().map(Object::Made),
-        })
+        };
+        consume_budget().await;
+        Ok(next)
     }
 }
 

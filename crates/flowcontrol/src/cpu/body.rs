@@ -1,0 +1,120 @@
+//! Produces response bodies in turns.
+
+use super::queue::Lane;
+use super::scheduler::CpuScheduler;
+use super::turn::{Payer, Turns};
+use super::{SLICE, slice};
+use crate::{Flow, RequestUsage};
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Estimate of what the connection spends on a frame besides its bytes.
+const FRAME_COST: Duration = Duration::from_micros(1);
+/// Cost from which it is charged. Threads would slow each other down if they did that for each small frame.
+const CHARGE_MIN: Duration = Duration::from_micros(16);
+
+/// Estimate of what the connection spends on framing, TLS and the socket: a nanosecond for each byte. For
+/// objects whose encodings are cached, that is most of the cost of a list.
+fn sending_cost(bytes: u64) -> Duration {
+    FRAME_COST + Duration::from_nanos(bytes)
+}
+
+/// Runs the polls of one streamed body. A turn lasts for a slice, however many frames that makes.
+#[derive(Debug)]
+pub struct BodyCpu {
+    scheduler: CpuScheduler,
+    flow: Arc<Flow>,
+    usage: Arc<RequestUsage>,
+    is_long_running: bool,
+    turns: Turns,
+    phase: Phase,
+    uncharged: Duration,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Phase {
+    NeedsTurn,
+    InTurn {
+        end: Instant,
+    },
+    /// A long-running body has sent all that it has.
+    Idle,
+    /// It has something new. Until `end` it sends without a turn and without a charge to its flow: one change
+    /// wakes thousands of watches, and queuing them would cost nearly as much as their events.
+    Woken {
+        end: Instant,
+    },
+}
+
+impl CpuScheduler {
+    /// Starts a streamed body of a request of `flow`.
+    pub fn body(&self, flow: &Arc<Flow>, usage: &Arc<RequestUsage>, is_long_running: bool) -> BodyCpu {
+        BodyCpu {
+            scheduler: self.clone(),
+            flow: Arc::clone(flow),
+            usage: Arc::clone(usage),
+            is_long_running,
+            turns: Turns::default(),
+            phase: Phase::NeedsTurn,
+            uncharged: Duration::ZERO,
+        }
+    }
+
+    /// Charges `flow` for sending a body that is complete already.
+    pub fn charge_whole_body(&self, flow: &Flow, usage: &Arc<RequestUsage>, bytes: u64) {
+        let cost = sending_cost(bytes);
+        let Payer { account, shares, .. } = Payer::flow(flow, usage);
+        if cost >= CHARGE_MIN && self.charge(account, shares, cost, Instant::now()) {
+            account.record_cost(cost);
+        }
+    }
+}
+
+impl BodyCpu {
+    /// Calls `poll` for the next frame if the flow has its turn. `length` returns the bytes in a frame.
+    pub fn poll_frame<T>(
+        &mut self,
+        context: &mut Context<'_>,
+        poll: impl FnOnce(&mut Context<'_>) -> Poll<T>,
+        length: impl FnOnce(&T) -> usize,
+    ) -> Poll<T> {
+        let now = Instant::now();
+        let end = ready!(self.poll_slice(now, context));
+        let polled = slice::run(now, end, true, || poll(context));
+        self.usage.add_cpu_time(polled.cost);
+
+        if let Phase::InTurn { .. } = self.phase {
+            let bytes = if let Poll::Ready(frame) = &polled.result { length(frame) } else { 0 };
+            self.charge(polled.cost + sending_cost(bytes as u64), polled.ended);
+        }
+        if self.is_long_running && polled.result.is_pending() && !polled.has_more {
+            self.phase = Phase::Idle;
+        }
+        polled.result
+    }
+
+    /// Waits until the body may run. Returns the end of its slice.
+    fn poll_slice(&mut self, now: Instant, context: &mut Context<'_>) -> Poll<Instant> {
+        let end = now + SLICE;
+        self.phase = match self.phase {
+            Phase::InTurn { end } | Phase::Woken { end } if now < end => return Poll::Ready(end),
+            Phase::Idle => Phase::Woken { end },
+            _ => {
+                let payer = Payer::flow(&self.flow, &self.usage);
+                ready!(self.turns.poll_next(&self.scheduler, payer, Lane::Body, now, context));
+                Phase::InTurn { end }
+            }
+        };
+        Poll::Ready(end)
+    }
+
+    fn charge(&mut self, cost: Duration, now: Instant) {
+        self.uncharged += cost;
+        if self.uncharged >= CHARGE_MIN {
+            let Payer { account, shares, .. } = Payer::flow(&self.flow, &self.usage);
+            self.scheduler.charge(account, shares, std::mem::take(&mut self.uncharged), now);
+        }
+    }
+}

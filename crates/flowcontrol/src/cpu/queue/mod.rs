@@ -1,0 +1,193 @@
+//! The order of turns: start-time fair queuing between flows, and round robin between the lanes of a flow.
+//! A state machine without clocks, tasks or locks.
+
+#[cfg(test)]
+mod tests;
+
+use super::SLICE;
+use super::account::{CREDIT_MAX, CpuAccount, virtual_cost};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// Most turns in a batch. This limits the harm if they cost much more than the polls before them.
+const BATCH_MAX: usize = 16;
+
+/// Kind of work. The lanes of a flow take turns, so that its lists don't delay its own small requests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Lane {
+    /// Requests that have not used up a slice.
+    Short,
+    /// Requests that have.
+    Sliced,
+    /// Streamed response bodies.
+    Body,
+    /// Requests that have announced long polls.
+    Long,
+}
+
+impl Lane {
+    /// Whether a turn is expected to be a long poll, which needs a blocking thread.
+    pub(super) fn is_blocking(self, account: &CpuAccount) -> bool {
+        match self {
+            Lane::Short | Lane::Sliced => account.has_long_polls(),
+            Lane::Body => false,
+            Lane::Long => true,
+        }
+    }
+}
+
+/// Position among the waiters of a flow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Ticket {
+    pub(super) lane: Lane,
+    rank: u64,
+    number: u64,
+}
+
+/// Turns for one thread: together about one slice.
+#[derive(Debug)]
+pub(super) struct Batch<W> {
+    pub(super) waiters: Vec<W>,
+    /// Number of them that need a blocking thread.
+    pub(super) blocking: usize,
+}
+
+/// Waiters of type `W`, by flow.
+#[derive(Debug)]
+pub(super) struct FairQueue<W> {
+    flows: BTreeMap<u64, WaitingFlow<W>>,
+    /// Position and key of each flow.
+    order: BTreeSet<(u64, u64)>,
+    clock: u64,
+    last_number: u64,
+    len: usize,
+}
+
+#[derive(Debug)]
+struct WaitingFlow<W> {
+    account: CpuAccount,
+    shares: u32,
+    /// Virtual time when the flow was last sorted, with the expected cost of the turns that it got then.
+    position: u64,
+    last_lane: Lane,
+    waiters: BTreeMap<Ticket, W>,
+}
+
+impl<W> FairQueue<W> {
+    pub(super) fn new() -> FairQueue<W> {
+        // Not 0, so that new flows have their credit.
+        let clock = virtual_cost(CREDIT_MAX, 1);
+        FairQueue { flows: BTreeMap::new(), order: BTreeSet::new(), clock, last_number: 0, len: 0 }
+    }
+
+    /// Virtual time that the flows have reached which got turns.
+    pub(super) fn clock(&self) -> u64 {
+        self.clock
+    }
+
+    /// Number of waiters.
+    pub(super) fn len(&self) -> usize {
+        self.len
+    }
+
+    /// A new ticket. In a lane, the lowest `rank` goes first.
+    pub(super) fn ticket(&mut self, lane: Lane, rank: u64) -> Ticket {
+        self.last_number += 1;
+        Ticket { lane, rank, number: self.last_number }
+    }
+
+    /// Adds a waiter, or replaces the one with this ticket.
+    pub(super) fn insert(&mut self, account: &CpuAccount, shares: u32, ticket: Ticket, waiter: W) {
+        if account.queue_key() == 0 {
+            self.last_number += 1;
+            account.set_queue_key(self.last_number);
+        }
+
+        let key = account.queue_key();
+        let flow = self.flows.entry(key).or_insert_with(|| {
+            let position = account.virtual_time();
+            self.order.insert((position, key));
+            let account = account.clone();
+            WaitingFlow { account, shares, position, last_lane: Lane::Long, waiters: BTreeMap::new() }
+        });
+        flow.shares = shares;
+        if flow.waiters.insert(ticket, waiter).is_none() {
+            self.len += 1;
+        }
+    }
+
+    /// Whether the ticket still waits for its turn.
+    pub(super) fn contains(&self, account: &CpuAccount, ticket: Ticket) -> bool {
+        self.flows.get(&account.queue_key()).is_some_and(|flow| flow.waiters.contains_key(&ticket))
+    }
+
+    /// Removes a waiter; `None` if it has got its turn.
+    pub(super) fn remove(&mut self, account: &CpuAccount, ticket: Ticket) -> Option<W> {
+        self.take(account.queue_key(), ticket)
+    }
+
+    /// Removes the waiters whose turn it is. At most `blocking_max` of them need a blocking thread.
+    pub(super) fn next_batch(&mut self, blocking_max: usize) -> Batch<W> {
+        let mut batch = Batch { waiters: Vec::new(), blocking: 0 };
+        let mut cost = Duration::ZERO;
+        let mut skipped = Vec::new();
+
+        while cost < SLICE
+            && batch.waiters.len() < BATCH_MAX
+            && let Some((position, key)) = self.order.pop_first()
+        {
+            let flow = self.flows.get_mut(&key).expect("each flow of the order has waiters");
+            let used = flow.account.virtual_time();
+            if used > position {
+                // It was charged since it was sorted.
+                flow.position = used;
+                self.order.insert((used, key));
+                continue;
+            }
+            let Some(ticket) = flow.next_ticket(batch.blocking < blocking_max) else {
+                skipped.push((position, key));
+                continue;
+            };
+
+            cost += if ticket.lane == Lane::Short { flow.account.poll_cost() } else { SLICE };
+            batch.blocking += usize::from(ticket.lane.is_blocking(&flow.account));
+            flow.last_lane = ticket.lane;
+            flow.position = used.saturating_add(virtual_cost(cost, flow.shares));
+            self.order.insert((flow.position, key));
+            self.clock = self.clock.max(used);
+            batch.waiters.extend(self.take(key, ticket));
+        }
+
+        self.order.extend(skipped);
+        batch
+    }
+
+    fn take(&mut self, key: u64, ticket: Ticket) -> Option<W> {
+        let flow = self.flows.get_mut(&key)?;
+        let waiter = flow.waiters.remove(&ticket)?;
+        self.len -= 1;
+
+        if flow.waiters.is_empty() {
+            flow.account.set_queue_key(0);
+            self.order.remove(&(flow.position, key));
+            self.flows.remove(&key);
+        }
+        Some(waiter)
+    }
+}
+
+impl<W> WaitingFlow<W> {
+    /// First ticket of the next lane that can run.
+    fn next_ticket(&self, may_block: bool) -> Option<Ticket> {
+        let mut lanes = [Lane::Short, Lane::Sliced, Lane::Body, Lane::Long];
+        lanes.rotate_left(self.last_lane as usize + 1);
+
+        let mut runnable = lanes.into_iter().filter(|lane| may_block || !lane.is_blocking(&self.account));
+        runnable.find_map(|lane| self.first_of(lane))
+    }
+
+    fn first_of(&self, lane: Lane) -> Option<Ticket> {
+        let (first, _) = self.waiters.range(Ticket { lane, rank: 0, number: 0 }..).next()?;
+        if first.lane == lane { Some(*first) } else { None }
+    }
+}

@@ -1,0 +1,173 @@
+//! State that all turns share, and the tasks that hand them out.
+//!
+//! tokio runs its tasks in order, and looks at sockets and timers only when it has none left, or after 61. So
+//! waiting work must stay out of its queues: a dispatcher wakes one batch each time that its thread has
+//! nothing else to do. Connections, storage, the watch cache and light flows go before it.
+
+use super::account::CpuAccount;
+use super::load::Load;
+use super::nanos;
+use super::queue::FairQueue;
+use parking_lot::Mutex;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::task::Waker;
+use std::time::Duration;
+use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::task::yield_now;
+use tokio::time::Instant;
+
+/// Time for which the queue is never empty before the CPU counts as contended.
+const CONTENDED_AFTER: Duration = Duration::from_millis(10);
+/// Value of `waiting_since` while the queue is empty.
+const NEVER: u64 = u64::MAX;
+
+/// Shares the threads of a runtime between the flows of one server. Clones are the same scheduler.
+#[derive(Clone, Debug)]
+pub struct CpuScheduler(Arc<Shared>);
+
+#[derive(Debug)]
+struct Shared {
+    runtime: Handle,
+    threads: usize,
+    started: Instant,
+    load: Load,
+    /// Copy of the clock of the queue.
+    clock: AtomicU64,
+    /// Time at which the queue was last empty, in nanoseconds since `started`.
+    waiting_since: AtomicU64,
+    state: Mutex<State>,
+}
+
+#[derive(Debug)]
+pub(super) struct State {
+    pub(super) queue: FairQueue<Waker>,
+    /// Long polls that may still begin. One core is left for all other work.
+    pub(super) free_blocking: usize,
+    /// Long polls in the last batches, which may not have begun yet.
+    reserved_blocking: usize,
+    dispatchers: usize,
+}
+
+impl CpuScheduler {
+    /// A scheduler for the current runtime.
+    ///
+    /// # Panics
+    /// Outside of a runtime.
+    pub fn for_current_runtime() -> CpuScheduler {
+        let runtime = Handle::current();
+        let threads = runtime.metrics().num_workers();
+        let queue = FairQueue::new();
+        let clock = AtomicU64::new(queue.clock());
+        let state = State { queue, free_blocking: threads.max(2) - 1, reserved_blocking: 0, dispatchers: 0 };
+
+        CpuScheduler(Arc::new(Shared {
+            runtime,
+            threads,
+            started: Instant::now(),
+            load: Load::new(threads),
+            clock,
+            waiting_since: AtomicU64::new(NEVER),
+            state: Mutex::new(state),
+        }))
+    }
+
+    /// Whether requests have waited for turns for 10 ms without a break. Takes no lock.
+    pub fn is_contended(&self) -> bool {
+        let since = self.0.waiting_since.load(Relaxed);
+        since != NEVER && self.since_start(Instant::now()) >= since + nanos(CONTENDED_AFTER)
+    }
+
+    /// Whether work of this account can run without waiting. Takes no lock.
+    pub(super) fn may_run(&self, account: &CpuAccount, now: Instant) -> bool {
+        if self.is_busy(now) {
+            return account.is_light(self.0.clock.load(Relaxed));
+        }
+        account.forgive();
+        true
+    }
+
+    /// Records work that ends `now`. The account pays for it only if the server is busy. Returns whether it is.
+    pub(super) fn charge(&self, account: &CpuAccount, shares: u32, cost: Duration, now: Instant) -> bool {
+        self.0.load.add(cost, self.since_start(now));
+        let is_busy = self.is_busy(now);
+        if is_busy {
+            account.charge(cost, shares, self.0.clock.load(Relaxed));
+        }
+        is_busy
+    }
+
+    fn is_busy(&self, now: Instant) -> bool {
+        self.0.waiting_since.load(Relaxed) != NEVER || self.0.load.is_high(self.since_start(now))
+    }
+
+    /// Whether the runtime can move its other tasks away from a thread that blocks.
+    pub(super) fn supports_blocking(&self) -> bool {
+        self.0.runtime.runtime_flavor() == RuntimeFlavor::MultiThread
+    }
+
+    /// Nanoseconds from the start of the scheduler until `time`.
+    pub(super) fn since_start(&self, time: Instant) -> u64 {
+        nanos(time.saturating_duration_since(self.0.started))
+    }
+
+    /// Changes the state, and publishes what is read without the lock.
+    pub(super) fn update<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
+        let mut state = self.0.state.lock();
+        let was_empty = state.queue.len() == 0;
+        let result = change(&mut state);
+
+        self.0.clock.store(state.queue.clock(), Relaxed);
+        if state.queue.len() == 0 {
+            self.0.waiting_since.store(NEVER, Relaxed);
+        } else if was_empty {
+            self.0.waiting_since.store(self.since_start(Instant::now()), Relaxed);
+        }
+        result
+    }
+
+    /// Starts a dispatcher, unless each thread or each waiter has one. Call it when a waiter may have become
+    /// able to run.
+    pub(super) fn add_dispatcher(&self) {
+        let mut state = self.0.state.lock();
+        if state.dispatchers >= state.queue.len().min(self.0.threads) {
+            return;
+        }
+        state.dispatchers += 1;
+        drop(state);
+
+        // The task needs no owner: it ends when no waiter can run.
+        drop(self.0.runtime.spawn(self.clone().dispatch()));
+    }
+
+    async fn dispatch(self) {
+        let mut reserved = 0;
+        loop {
+            // tokio resumes a task that yields after it has polled the sockets, but before the tasks that
+            // these have woken. The second yield lets them run, with all tasks that they wake in turn.
+            yield_now().await;
+            yield_now().await;
+
+            let (batch, is_last) = self.update(|state| {
+                state.reserved_blocking -= reserved;
+                let blocking_max = state.free_blocking.saturating_sub(state.reserved_blocking);
+                let batch = state.queue.next_batch(blocking_max);
+                state.reserved_blocking += batch.blocking;
+
+                let is_last = batch.waiters.is_empty() || (state.queue.len() == 0 && batch.blocking == 0);
+                state.dispatchers -= usize::from(is_last);
+                (batch, is_last)
+            });
+
+            reserved = batch.blocking;
+            for waiter in batch.waiters {
+                waiter.wake();
+            }
+            if is_last {
+                return;
+            }
+            self.add_dispatcher();
+        }
+    }
+}

@@ -1,0 +1,151 @@
+//! The slice that runs on this thread, and the calls by which the work in it cooperates. Outside of a slice
+//! they have no effect on scheduling.
+
+use super::LONG_POLL;
+use super::stopwatch::Stopwatch;
+use std::cell::Cell;
+use std::future::poll_fn;
+use std::task::{Context, Poll, Waker};
+use std::time::Duration;
+use tokio::task::JoinError;
+use tokio::task::coop::{has_budget_remaining, poll_proceed};
+use tokio::time::Instant;
+
+thread_local! {
+    static CURRENT: Cell<Option<Slice>> = const { Cell::new(None) };
+}
+
+/// State of one poll.
+#[derive(Clone, Copy, Debug)]
+struct Slice {
+    end: Instant,
+    last_check: Instant,
+    /// Longest time between two checks.
+    longest_step: Duration,
+    has_more: bool,
+    expects_long_polls: bool,
+    blocking_time: Duration,
+}
+
+/// Result of one poll, and what it has used.
+#[derive(Debug)]
+pub(super) struct Polled<T> {
+    pub(super) result: Poll<T>,
+    pub(super) ended: Instant,
+    /// CPU time, with that of blocking work whose result the poll has taken.
+    pub(super) cost: Duration,
+    /// Whether the poll ran for long without a chance to end its slice.
+    pub(super) is_long: bool,
+    /// Whether the work has stopped for the sake of others, and not because it waits for something.
+    pub(super) has_more: bool,
+    pub(super) expects_long_polls: bool,
+}
+
+/// Restores the outer slice, also after a panic.
+struct Restore(Option<Slice>);
+
+impl Drop for Restore {
+    fn drop(&mut self) {
+        CURRENT.set(self.0);
+    }
+}
+
+/// Polls work from `now`, in a slice that lasts until `end`.
+pub(super) fn run<T>(
+    now: Instant,
+    end: Instant,
+    expects_long_polls: bool,
+    poll: impl FnOnce() -> Poll<T>,
+) -> Polled<T> {
+    let slice = Slice {
+        end,
+        last_check: now,
+        longest_step: Duration::ZERO,
+        has_more: false,
+        expects_long_polls,
+        blocking_time: Duration::ZERO,
+    };
+    let _restore = Restore(CURRENT.replace(Some(slice)));
+
+    let stopwatch = Stopwatch::start(now);
+    let result = poll();
+    let ended = Instant::now();
+    let cost = stopwatch.stop(ended);
+
+    let slice = CURRENT.get().expect("only the end of a slice removes it");
+    Polled {
+        result,
+        ended,
+        cost: cost + slice.blocking_time,
+        is_long: cost >= LONG_POLL && slice.longest_step.max(ended - slice.last_check) >= LONG_POLL,
+        has_more: slice.has_more || !has_budget_remaining(),
+        expects_long_polls: slice.expects_long_polls,
+    }
+}
+
+/// Changes the current slice; `None` if there is none.
+fn update<T>(change: impl FnOnce(&mut Slice) -> T) -> Option<T> {
+    let mut slice = CURRENT.get()?;
+    let result = change(&mut slice);
+    CURRENT.set(Some(slice));
+    Some(result)
+}
+
+/// Call this for each item of long work. If the slice is over, it uses up tokio's budget of the task, which
+/// then yields at its next `consume_budget`. So it also works in callbacks, which can't yield themselves.
+pub fn check_slice() {
+    let is_over = update(|slice| {
+        let now = Instant::now();
+        slice.longest_step = slice.longest_step.max(now - slice.last_check);
+        slice.last_check = now;
+        now >= slice.end
+    });
+    if is_over != Some(true) || !has_budget_remaining() {
+        return;
+    }
+
+    // The budget is a `u8`, or unlimited.
+    let mut context = Context::from_waker(Waker::noop());
+    for _ in 0..u8::MAX {
+        let Poll::Ready(unit) = poll_proceed(&mut context) else { return };
+        unit.made_progress();
+    }
+}
+
+/// Lets other tasks run, in a response body that has more to send. Return the result.
+pub fn yield_while_busy<T>(context: &mut Context<'_>) -> Poll<T> {
+    update(|slice| slice.has_more = true);
+    context.waker().wake_by_ref();
+    Poll::Pending
+}
+
+/// Announces that the rest of the request has long polls. Returns when it may block its thread.
+pub async fn expect_long_polls() {
+    poll_fn(|context| {
+        let was_expected = update(|slice| std::mem::replace(&mut slice.expects_long_polls, true));
+        if was_expected == Some(false) {
+            // This poll still blocks the other tasks of the thread; the next one does not.
+            return yield_while_busy(context);
+        }
+        Poll::Ready(())
+    })
+    .await;
+}
+
+/// Like tokio's `spawn_blocking`, and the request pays for the CPU time.
+///
+/// # Errors
+/// If the work panics, or the runtime shuts down.
+pub async fn spawn_blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, JoinError> {
+    let measured = tokio::task::spawn_blocking(|| {
+        let stopwatch = Stopwatch::start(Instant::now());
+        let result = work();
+        (result, stopwatch.stop(Instant::now()))
+    });
+    let (result, cost) = measured.await?;
+
+    update(|slice| slice.blocking_time += cost);
+    Ok(result)
+}

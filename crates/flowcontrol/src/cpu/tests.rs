@@ -1,0 +1,254 @@
+//! The scheduler on a runtime. With the paused clock nothing takes time, so tests make the charges.
+
+use super::stopwatch::thread_cpu_time;
+use super::*;
+use crate::{Flow, RequestUsage, Wait};
+use parking_lot::Mutex;
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::sync::mpsc::sync_channel;
+use std::task::{Context, Poll, Waker};
+use tokio::task::coop::consume_budget;
+use tokio::task::{JoinSet, yield_now};
+use tokio::time::{Instant, advance};
+
+const HANG_TIMEOUT: Duration = Duration::from_secs(120);
+
+fn flow(name: &str) -> Arc<Flow> {
+    Arc::new(Flow::new("schema", "level", name, false, 10))
+}
+
+fn usage_of(flow: &Arc<Flow>) -> Arc<RequestUsage> {
+    let usage = Arc::<RequestUsage>::default();
+    usage.flow.set(Arc::clone(flow)).unwrap();
+    usage
+}
+
+fn request<F: Future>(
+    cpu: &CpuScheduler,
+    usage: &Arc<RequestUsage>,
+    work: F,
+) -> impl Future<Output = F::Output> + use<F> {
+    let cpu = cpu.clone();
+    let usage = Arc::clone(usage);
+    async move { cpu.request(&usage, &CpuAccount::default()).run(pin!(work)).await }
+}
+
+/// A busy server, and the flow that has made it so.
+async fn flooded() -> (CpuScheduler, Arc<Flow>) {
+    let cpu = CpuScheduler::for_current_runtime();
+    advance(Duration::from_secs(1)).await;
+    let flood = flow("flood");
+    assert!(cpu.charge(&flood.cpu, flood.shares(), Duration::from_millis(50), Instant::now()));
+    (cpu, flood)
+}
+
+fn poll_once<F: Future>(work: Pin<&mut F>) -> Poll<F::Output> {
+    work.poll(&mut Context::from_waker(Waker::noop()))
+}
+
+fn waiters(cpu: &CpuScheduler) -> usize {
+    cpu.update(|state| state.queue.len())
+}
+
+fn spin(time: Duration) {
+    let end = thread_cpu_time() + time;
+    while thread_cpu_time() < end {}
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_heavy_flow_waits_and_only_while_the_server_is_busy() {
+    let (cpu, flood) = flooded().await;
+    let runs_at_once =
+        |flow: &Arc<Flow>| poll_once(pin!(request(&cpu, &usage_of(flow), async {}))).is_ready();
+    let other = flow("other");
+    assert!(!runs_at_once(&flood));
+    assert!(runs_at_once(&other));
+    assert_eq!(waiters(&cpu), 0, "a cancelled request leaves the queue");
+
+    advance(Duration::from_millis(10)).await;
+    assert!(runs_at_once(&flood));
+}
+
+#[tokio::test(start_paused = true)]
+async fn request_waits_when_it_gets_a_heavy_flow() {
+    let (cpu, flood) = flooded().await;
+    let usage = Arc::<RequestUsage>::default();
+    let mut request = pin!(request(&cpu, &usage, async {
+        usage.flow.set(flood).unwrap();
+        cpu.enter_flow(&usage).await;
+    }));
+    assert!(poll_once(request.as_mut()).is_pending());
+    assert!(poll_once(request.as_mut()).is_pending());
+    assert!(!cpu.is_contended());
+
+    // The clock moves before any other task runs.
+    let _ = poll_once(pin!(advance(Duration::from_millis(10))));
+    assert!(cpu.is_contended());
+
+    request.await;
+    assert!(!cpu.is_contended());
+    assert_eq!(usage.waited(Wait::Queue), Duration::from_millis(10));
+}
+
+#[tokio::test(start_paused = true)]
+async fn other_tasks_and_those_that_they_wake_go_before_a_flood() {
+    let (cpu, flood) = flooded().await;
+    let order = Arc::new(Mutex::new(Vec::new()));
+    let mut tasks = JoinSet::new();
+    for _ in 0..10 {
+        let order = Arc::clone(&order);
+        tasks.spawn(request(&cpu, &usage_of(&flood), async move { order.lock().push("flood") }));
+    }
+    let recorded = Arc::clone(&order);
+    tasks.spawn(async move {
+        for _ in 0..5 {
+            JoinSet::from_iter([async {}]).join_all().await;
+        }
+        recorded.lock().push("storage");
+    });
+
+    tasks.join_all().await;
+    assert_eq!(order.lock()[..2], ["storage", "flood"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn turn_that_is_never_taken_and_a_panic_delay_nobody() {
+    let cpu = CpuScheduler::for_current_runtime();
+    let usage = usage_of(&flow("writer"));
+    let mut stuck = Box::pin(request(&cpu, &usage, expect_long_polls()));
+    assert!(poll_once(stuck.as_mut()).is_pending());
+    assert!(poll_once(stuck.as_mut()).is_pending());
+
+    let mut tasks = JoinSet::new();
+    tasks.spawn(request(&cpu, &usage, async {
+        expect_long_polls().await;
+        panic!("on purpose");
+    }));
+    assert!(tasks.join_next().await.unwrap().unwrap_err().is_panic());
+
+    let last = request(&cpu, &usage, expect_long_polls());
+    tokio::time::timeout(HANG_TIMEOUT, last).await.unwrap();
+}
+
+/// Blocks this thread until another task has run.
+fn wait_for_other_task() {
+    let (sender, receiver) = sync_channel(1);
+    let mut others = JoinSet::new();
+    others.spawn(async move { sender.send(()) });
+    receiver.recv_timeout(HANG_TIMEOUT).unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn long_polls_run_one_at_a_time_and_block_no_other_task() {
+    let cpu = CpuScheduler::for_current_runtime();
+    let running = Arc::new(Mutex::new(()));
+    let mut tasks = JoinSet::new();
+    for user in ["a", "b", "c", "d"] {
+        let running = Arc::clone(&running);
+        tasks.spawn(request(&cpu, &usage_of(&flow(user)), async move {
+            expect_long_polls().await;
+            let _alone = running.try_lock().unwrap();
+            wait_for_other_task();
+        }));
+    }
+    tasks.join_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn flow_that_had_long_polls_blocks_no_other_task() {
+    let cpu = CpuScheduler::for_current_runtime();
+    let flood = flow("flood");
+    // While this waits, the server is busy and the flow is not light.
+    cpu.update(|state| {
+        let ticket = state.queue.ticket(queue::Lane::Short, u64::MAX);
+        state.queue.insert(&flood.cpu, 10, ticket, Waker::noop().clone());
+    });
+    for _ in 0..4 {
+        flood.cpu.record_poll(Duration::from_millis(2), true);
+    }
+
+    let work = request(&cpu, &usage_of(&flood), async { wait_for_other_task() });
+    JoinSet::from_iter([work]).join_all().await;
+}
+
+#[tokio::test]
+async fn poll_is_long_if_it_can_not_end_its_slice() {
+    let now = Instant::now();
+    let polled = slice::run(now, now + SLICE, false, || {
+        spin(2 * LONG_POLL);
+        Poll::Ready(())
+    });
+    assert!(polled.is_long);
+}
+
+#[tokio::test]
+async fn long_work_yields_at_the_first_check_after_its_slice() {
+    let cpu = CpuScheduler::for_current_runtime();
+    let items = Mutex::new(0);
+    let work = async {
+        loop {
+            spin(SLICE / 2);
+            *items.lock() += 1;
+            check_slice();
+            consume_budget().await;
+        }
+    };
+    let usage = usage_of(&flow("lister"));
+    let _: Poll<()> = poll_once(pin!(request(&cpu, &usage, work)));
+    assert!(*items.lock() <= 3, "{items:?}");
+}
+
+#[tokio::test]
+async fn request_pays_for_its_polls_and_blocking_work_but_not_for_sleep() {
+    let cpu = CpuScheduler::for_current_runtime();
+    let usage = usage_of(&flow("user"));
+    let work = async {
+        spin(Duration::from_millis(3));
+        std::thread::sleep(Duration::from_millis(200));
+        spawn_blocking(|| spin(Duration::from_millis(3))).await.unwrap();
+    };
+    request(&cpu, &usage, work).await;
+    assert!((5..200).contains(&usage.cpu_time().as_millis()), "{usage:?}");
+}
+
+/// Whether the body may be polled now. It then has nothing to send, or yields if it `is_behind`.
+fn gets_polled(body: &mut BodyCpu, is_behind: bool) -> bool {
+    let mut is_polled = false;
+    let poll = |context: &mut Context<'_>| -> Poll<()> {
+        is_polled = true;
+        if is_behind { yield_while_busy(context) } else { Poll::Pending }
+    };
+    let _ = body.poll_frame(&mut Context::from_waker(Waker::noop()), poll, |()| 0);
+    is_polled
+}
+
+#[tokio::test(start_paused = true)]
+async fn watch_needs_turns_only_at_first_and_when_it_is_behind() {
+    let (cpu, flood) = flooded().await;
+    let mut watch = cpu.body(&flood, &usage_of(&flood), true);
+    assert!(!gets_polled(&mut watch, false));
+    while !gets_polled(&mut watch, false) {
+        yield_now().await;
+    }
+
+    cpu.charge(&flood.cpu, flood.shares(), Duration::from_millis(50), Instant::now());
+    advance(SLICE).await;
+    assert!(gets_polled(&mut watch, true));
+    advance(SLICE).await;
+    assert!(!gets_polled(&mut watch, true));
+}
+
+#[tokio::test(start_paused = true)]
+async fn flow_pays_for_the_bytes_of_its_bodies() {
+    let (cpu, _flood) = flooded().await;
+    let streamed = flow("streamed");
+    let mut body = cpu.body(&streamed, &usage_of(&streamed), false);
+    poll_fn(|context| body.poll_frame(context, |_| Poll::Ready(()), |()| 2_000_000)).await;
+    assert!(!cpu.may_run(&streamed.cpu, Instant::now()));
+
+    let whole = flow("whole");
+    cpu.charge_whole_body(&whole, &usage_of(&whole), 2_000_000);
+    assert!(!cpu.may_run(&whole.cpu, Instant::now()));
+}

@@ -1,0 +1,59 @@
+//! Response bodies that are produced in the CPU turns of their flow.
+
+use bytes::Bytes;
+use http_body::{Body as _, Frame, SizeHint};
+use http_body_util::BodyExt;
+use pintle_flowcontrol::RequestUsage;
+use pintle_flowcontrol::cpu::{BodyCpu, CpuScheduler};
+use pintle_transport::{Body, BodyError};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+type NextFrame = Option<Result<Frame<Bytes>, BodyError>>;
+
+/// Makes the flow of the request pay for `body`. A streamed one also waits for turns.
+pub(crate) fn scheduled(
+    cpu: &CpuScheduler,
+    usage: &Arc<RequestUsage>,
+    is_long_running: bool,
+    body: Body,
+) -> Body {
+    // A request that ends before it has a flow gets only a Status.
+    let Some(flow) = usage.flow.get() else { return body };
+    if let Some(length) = body.size_hint().exact() {
+        cpu.charge_whole_body(flow, usage, length);
+        return body;
+    }
+    ScheduledBody { body, cpu: cpu.body(flow, usage, is_long_running) }.boxed_unsync()
+}
+
+struct ScheduledBody {
+    body: Body,
+    cpu: BodyCpu,
+}
+
+impl http_body::Body for ScheduledBody {
+    type Data = Bytes;
+    type Error = BodyError;
+
+    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<NextFrame> {
+        let ScheduledBody { body, cpu } = self.get_mut();
+        cpu.poll_frame(cx, |cx| Pin::new(body).poll_frame(cx), data_length)
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}
+
+fn data_length(frame: &NextFrame) -> usize {
+    match frame {
+        Some(Ok(frame)) => frame.data_ref().map_or(0, Bytes::len),
+        _ => 0,
+    }
+}
