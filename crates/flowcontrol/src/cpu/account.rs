@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 /// Most CPU time that a flow can save by being idle. It runs for this long before it has to wait.
-pub(super) const CREDIT_MAX: Duration = Duration::from_millis(1);
+pub(super) const CREDIT_MAX: Duration = Duration::from_millis(2);
 /// Most CPU time that a flow can be ahead of the others, which limits its wait after a very long poll.
 const DEBT_MAX: Duration = Duration::from_millis(100);
 /// More shares than these count as these.

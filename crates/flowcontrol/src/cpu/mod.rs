@@ -22,7 +22,7 @@ pub use account::CpuAccount;
 pub use body::BodyCpu;
 pub use request::RequestCpu;
 pub use scheduler::CpuScheduler;
-pub use slice::{check_slice, expect_long_polls, spawn_blocking, yield_while_busy};
+pub use slice::{check_slice, count_sent, expect_long_polls, spawn_blocking, yield_while_busy};
 
 use std::time::Duration;
 

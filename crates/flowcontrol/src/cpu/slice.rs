@@ -1,5 +1,5 @@
-//! The slice that runs on this thread, and the calls by which the work in it cooperates. Outside of a slice
-//! they have no effect on scheduling.
+//! The slice that runs on this thread, and the calls by which the work in it cooperates. They also work
+//! outside of the scheduler, as in the server's own controllers.
 
 use super::LONG_POLL;
 use super::stopwatch::Stopwatch;
@@ -10,6 +10,9 @@ use std::time::Duration;
 use tokio::task::JoinError;
 use tokio::task::coop::{has_budget_remaining, poll_proceed};
 use tokio::time::Instant;
+
+/// Sent bytes that count as one of the 128 units in tokio's budget of a poll.
+const BYTES_PER_UNIT: usize = 2048;
 
 thread_local! {
     static CURRENT: Cell<Option<Slice>> = const { Cell::new(None) };
@@ -100,13 +103,20 @@ pub fn check_slice() {
         slice.last_check = now;
         now >= slice.end
     });
-    if is_over != Some(true) || !has_budget_remaining() {
-        return;
+    if is_over == Some(true) {
+        spend_budget(u8::MAX);
     }
+}
 
-    // The budget is a `u8`, or unlimited.
+/// Call this for the bytes that a connection encrypts. Its task yields at the socket after 256 KiB; otherwise
+/// it would send the buffers of all its streams in one poll.
+pub fn count_sent(bytes: usize) {
+    spend_budget(u8::try_from(bytes / BYTES_PER_UNIT).unwrap_or(u8::MAX));
+}
+
+fn spend_budget(units: u8) {
     let mut context = Context::from_waker(Waker::noop());
-    for _ in 0..u8::MAX {
+    for _ in 0..units {
         let Poll::Ready(unit) = poll_proceed(&mut context) else { return };
         unit.made_progress();
     }

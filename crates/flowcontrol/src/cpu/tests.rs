@@ -201,6 +201,14 @@ async fn long_work_yields_at_the_first_check_after_its_slice() {
 }
 
 #[tokio::test]
+async fn connection_yields_after_256_kib() {
+    count_sent(250 * 1024);
+    assert!(poll_once(pin!(consume_budget())).is_ready());
+    count_sent(6 * 1024);
+    assert!(poll_once(pin!(consume_budget())).is_pending());
+}
+
+#[tokio::test]
 async fn request_pays_for_its_polls_and_blocking_work_but_not_for_sleep() {
     let cpu = CpuScheduler::for_current_runtime();
     let usage = usage_of(&flow("user"));
@@ -245,10 +253,10 @@ async fn flow_pays_for_the_bytes_of_its_bodies() {
     let (cpu, _flood) = flooded().await;
     let streamed = flow("streamed");
     let mut body = cpu.body(&streamed, &usage_of(&streamed), false);
-    poll_fn(|context| body.poll_frame(context, |_| Poll::Ready(()), |()| 2_000_000)).await;
+    poll_fn(|context| body.poll_frame(context, |_| Poll::Ready(()), |()| 5_000_000)).await;
     assert!(!cpu.may_run(&streamed.cpu, Instant::now()));
 
     let whole = flow("whole");
-    cpu.charge_whole_body(&whole, &usage_of(&whole), 2_000_000);
+    cpu.charge_whole_body(&whole, &usage_of(&whole), 5_000_000);
     assert!(!cpu.may_run(&whole.cpu, Instant::now()));
 }
