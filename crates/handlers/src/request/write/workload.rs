@@ -13,17 +13,3 @@ pub(super) async fn expect(bytes: usize) {
         cpu::expect_long_polls().await;
     }
 }
-
-/// Work of one write.
-#[derive(Debug, Default)]
-pub(super) struct Workload;
-
-impl Workload {
-    pub(super) async fn expect(&self, bytes: usize) {
-        expect(bytes).await;
-    }
-
-    pub(super) async fn run<T>(&self, work: impl Future<Output = T>) -> T {
-        work.await
-    }
-}
