@@ -66,6 +66,7 @@ fn received(target: &str) -> Received {
         client: ClientConnection {
             address: ([127, 0, 0, 1], 1).into(),
             certificate: Arc::default(),
+            cpu: Default::default(),
             draining: Default::default(),
             goaway: Default::default(),
             unsent_changes: Default::default(),

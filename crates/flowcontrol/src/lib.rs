@@ -6,6 +6,8 @@ mod current;
 mod flow;
 mod usage;
 
+pub mod accounts;
+
 pub mod cpu;
 
 pub mod memory;
@@ -13,5 +15,7 @@ pub mod memory;
 pub mod priority;
 
 pub use current::{WebhookWait, wait_for_client, wait_for_webhook};
+pub mod slowest_webhook;
+
 pub use flow::Flow;
 pub use usage::{Rejection, RequestUsage, Wait, Waiting};

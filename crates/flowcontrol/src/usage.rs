@@ -19,6 +19,10 @@ pub struct RequestUsage {
     /// Set if the request needs a seat.
     pub(crate) ticket: OnceLock<Arc<Ticket>>,
     pub(crate) webhook_calls: Mutex<Option<WebhookCalls>>,
+    /// What its response has sent.
+    pub sent: crate::accounts::Sent,
+    /// The admission webhook that took longest.
+    pub slowest_webhook: crate::slowest_webhook::SlowestWebhook,
     cpu_nanos: AtomicU64,
     waited_nanos: [AtomicU64; 3],
 }

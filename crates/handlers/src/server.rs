@@ -86,8 +86,18 @@ pub struct Server {
     pub started: Instant,
     /// The last requests, while somebody looks at them.
     pub recent_requests: RecentRequests,
+    /// Shares CPU time between flows.
+    pub cpu: pintle_flowcontrol::cpu::CpuScheduler,
+    /// Memory that requests and connections may take.
+    pub memory: Arc<pintle_flowcontrol::memory::MemoryBudget>,
+    /// Traces of requests.
+    pub traces: pintle_resources::Traces,
+    /// Clients and selectors of the open watches, for traces.
+    pub open_watches: pintle_resources::OpenWatches,
     /// Open watches.
     pub watches: WatchTermination,
+    /// What clients have cost in the last minutes.
+    pub accounts: pintle_flowcontrol::accounts::Accounts,
     /// Tasks that undo what a running server has published, such as its endpoint. They start when the
     /// shutdown is announced. Requests are served until they have ended.
     pub pre_shutdown_hooks: TaskTracker,
@@ -200,6 +210,7 @@ impl Server {
             conversions: Conversions::new(&parts.cache, &parts.services),
             config: parts.config,
             sources: Sources,
+            cpu: pintle_flowcontrol::cpu::CpuScheduler::for_current_runtime(),
             authentication: parts.authentication,
             authorization: parts.authorization,
             impersonation_modes: LastModes::default(),
@@ -222,8 +233,12 @@ impl Server {
             start_hooks: StartHooks::default(),
             started: Instant::now(),
             recent_requests: RecentRequests::default(),
+            traces: pintle_resources::Traces::default(),
+            open_watches: pintle_resources::OpenWatches::default(),
             pre_shutdown_hooks: TaskTracker::new(),
+            memory: Arc::default(),
             watches,
+            accounts: pintle_flowcontrol::accounts::Accounts::default(),
             metrics: parts.metrics,
             stopping: parts.stopping,
         }

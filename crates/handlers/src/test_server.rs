@@ -100,6 +100,7 @@ fn config() -> Config {
         egress: Default::default(),
         deletion: Default::default(),
         watch_history_bytes: 1 << 20,
+        memory_limit: None,
         storage_prefix: "/registry/".to_owned(),
         stored_as: StoredAs::Json,
         storage_in_process: true,

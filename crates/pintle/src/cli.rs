@@ -30,6 +30,8 @@ pub(crate) enum CliCommand {
     Preflight(PreflightArgs),
     /// `pintle storage`.
     Storage(Box<StorageArgs>),
+    /// `pintle trace`.
+    Trace(crate::trace::TraceArgs),
     /// `pintle ctl`.
     Ctl(Box<CtlArgs>),
     /// `pintle encryption`.
@@ -112,6 +114,9 @@ fn parse_command(mut words: Vec<String>) -> Result<CliCommand, Failure> {
                 args.log_lines = configuration.log_lines;
                 Ok(CliCommand::Storage(Box::new(args)))
             }
+            Some(("trace", matches)) => Ok(CliCommand::Trace(
+                crate::trace::TraceArgs::from_arg_matches(matches).map_err(|error| usage(&error))?,
+            )),
             Some(("ctl", matches)) => Ok(CliCommand::Ctl(Box::new(
                 CtlArgs::from_arg_matches(matches).map_err(|error| usage(&error))?,
             ))),
@@ -165,6 +170,9 @@ fn command(flags: &FlagTable) -> Command {
         .about("Run a member of a storage cluster that serves the etcd API; takes etcd's flags")
         .after_help(crate::storage::EXAMPLES)
         .after_long_help(format!("{}\n{}", without_effect(), crate::storage::EXAMPLES));
+    let trace = crate::trace::TraceArgs::augment_args(Command::new("trace"))
+        .about("Show what the API server does with a request, stage by stage; stores nothing")
+        .after_help(crate::trace::EXAMPLES);
     let ctl = CtlArgs::augment_args(Command::new("ctl"))
         .about("Administer a storage cluster, its keys and its files, with commands of etcdctl and etcdutl")
         .after_help(crate::ctl::EXAMPLES);
@@ -186,6 +194,7 @@ fn command(flags: &FlagTable) -> Command {
         .subcommand(preflight)
         .subcommand(storage)
         .subcommand(ctl)
+        .subcommand(trace)
         .subcommand(encryption)
         .subcommand(top)
         .subcommand(Command::new("version").about("Print the version"))

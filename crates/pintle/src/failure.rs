@@ -97,6 +97,9 @@ pub(crate) enum Failure {
     /// Invalid settings of the etcd client.
     #[error("{0}\nhelp: check --etcd-servers, --etcd-cafile, --etcd-certfile and --etcd-keyfile")]
     Etcd(ConfigError),
+    /// An error of `pintle trace`.
+    #[error(transparent)]
+    Trace(#[from] crate::trace::TraceFailure),
     /// A key or certificate that can't be generated.
     #[error("can't make certificates: {0}")]
     Certificates(#[from] rcgen::Error),

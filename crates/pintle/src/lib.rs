@@ -36,6 +36,7 @@ mod systemd;
 mod telemetry;
 mod terminal;
 mod top;
+mod trace;
 mod umask;
 mod version;
 
@@ -63,6 +64,7 @@ fn run(command: CliCommand) -> Result<(), Failure> {
         CliCommand::Apiserver(flags) => return apiserver::run(&flags),
         CliCommand::Preflight(args) => return preflight::run(&args),
         CliCommand::Storage(args) => return storage::run(&args),
+        CliCommand::Trace(args) => return trace::run(&args),
         CliCommand::Ctl(args) => return ctl::run(&args),
         CliCommand::Encryption(args) => return encryption::run(&args),
         CliCommand::Top(args) => return top::run(&args),

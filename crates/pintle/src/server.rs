@@ -44,6 +44,9 @@ pub(crate) async fn serve(
 ) -> Result<(), Failure> {
     // Before all else, so that all handles of metrics record.
     let exporter = telemetry::exporter();
+    if options.serving.profiling {
+        telemetry::start_heap_sampling();
+    }
     let address = options.bind_address;
     let storage = options.storage.clone();
     let config = config(options)?;

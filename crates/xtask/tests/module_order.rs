@@ -238,6 +238,10 @@ fn crates_have_the_expected_name_publish_and_lint_settings() {
         assert_eq!(manifest.at("package", "name").and_then(Value::as_str), Some(name.as_str()));
         let published = manifest.at("package", "publish");
         assert_eq!(published.and_then(Value::as_bool), Some(false), "crates/{directory}: publish");
+        // It needs `unsafe`: see docs/decisions/profiling.md.
+        if directory == "profiling" {
+            continue;
+        }
         let lints = manifest.at("lints", "workspace");
         assert_eq!(lints.and_then(Value::as_bool), Some(true), "crates/{directory}: lints");
     }
@@ -292,8 +296,12 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
         levels: &[
             &["route"],
             &["write"],
+            &["flow_control"],
             &["read", "receive"],
+            &["traced"],
             &["browser_headers", "measure", "respond", "retry_after"],
+            &["accounting"],
+            &["request_log"],
         ],
     },
     ModuleOrder {

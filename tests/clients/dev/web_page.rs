@@ -75,6 +75,16 @@ async fn page_works_with_the_keyboard_and_shows_markup_as_text() {
     browser.evaluate("[...document.querySelectorAll('#requests tr')].find((row) => row.innerText.startsWith('POST')).querySelector('button').focus()").await;
     browser.press(ENTER).await;
     browser.until(&shows("stages", "mutating admission")).await;
+
+    let mut admin = server.connect(Who::Admin, Protocol::H2).await;
+    assert_eq!(admin.get("/debug/trace", &[]).await.status, 200);
+    let pod = r#"{"metadata":{"name":"web"},"spec":{"containers":[{"name":"<img src=x>","image":"a"}]}}"#;
+    assert!(admin.post("/api/v1/namespaces/default/pods", pod).await.status >= 400);
+    let pod_row = "document.querySelector('#requests button[title$=pods]')";
+    browser.until(&format!("{pod_row} != null")).await;
+    browser.evaluate(&format!("{pod_row}.click()")).await;
+    browser.until(&shows("stages", "containers[0, name=<img src=x>]")).await;
+    browser.until("document.images.length == 0").await;
     browser.screenshot("ui-requests.png").await;
 
     let mut viewer = server.connect(Who::Nobody, Protocol::H1).await;

@@ -5,6 +5,7 @@ mod compaction;
 mod configuration;
 mod crash_points;
 mod health;
+mod memory;
 mod metrics;
 mod migration;
 mod profiles;

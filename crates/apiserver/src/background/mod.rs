@@ -3,6 +3,7 @@
 //! encryption at rest, labels of used legacy tokens, and controllers for clusters without a controller manager. All loops end on shutdown.
 //! They write objects only through the pipeline that requests use.
 
+mod accounts;
 mod admission_manifests;
 mod api_services;
 pub(crate) mod authentication_config;
@@ -46,6 +47,7 @@ pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &Cancellati
     spawn(compaction::run(shared()).boxed());
     spawn(storage_metrics::sizes(shared()).boxed());
     spawn(storage_metrics::counts(shared()).boxed());
+    spawn(accounts::run(shared()).boxed());
     spawn(crds::run(shared()).boxed());
     spawn(api_services::run(shared()).boxed());
     spawn(legacy_tokens::run(shared()).boxed());

@@ -4,6 +4,7 @@
 mod audit;
 mod authentication;
 mod authorization;
+mod concurrency;
 mod deletion;
 mod document;
 mod egress;
@@ -20,6 +21,7 @@ pub use authentication::{
     AuthenticationConfig, FrontProxyConfig, OidcConfig, ServiceAccountConfig, TokenWebhookConfig,
 };
 pub use authorization::{AuthorizationConfig, AuthorizationMode, AuthorizationWebhookConfig, FailurePolicy};
+pub use concurrency::ConcurrencyConfig;
 pub use deletion::DeletionConfig;
 pub use document::ConfigurationKind;
 pub use egress::{Egress, EgressSelector, Network, TcpProxy};

@@ -28,6 +28,8 @@ pub struct ServingConfig {
     pub strict_transport_security: Option<HeaderValue>,
     /// Origins of web pages that may read responses. The expressions are valid.
     pub cors_origins: Arc<[Regexp]>,
+    /// Limits of concurrent requests.
+    pub concurrency: super::ConcurrencyConfig,
 }
 
 impl Config {

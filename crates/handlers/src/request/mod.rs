@@ -11,14 +11,17 @@
 //! [`respond_to`] is around them: it opens the audit record once the user is known, and turns every outcome
 //! into a response.
 
+mod accounting;
 mod browser_headers;
 mod flow_control;
 mod measure;
 pub(crate) mod read;
 pub(crate) mod receive;
+mod request_log;
 pub(crate) mod respond;
 mod retry_after;
 pub(crate) mod route;
+mod traced;
 pub(crate) mod write;
 
 use crate::server::Server;
@@ -62,6 +65,12 @@ impl Handler for RequestHandler {
     }
 }
 
+impl AsRef<pintle_flowcontrol::cpu::CpuScheduler> for RequestHandler {
+    fn as_ref(&self) -> &pintle_flowcontrol::cpu::CpuScheduler {
+        &self.0.cpu
+    }
+}
+
 async fn respond_to(
     server: Arc<Server>,
     request: http::Request<Incoming>,
@@ -76,30 +85,38 @@ async fn respond_to(
         Err(Rejected::Invalid(invalid)) => return reject(&server, *invalid, &warnings).await,
     };
     if let Some(response) = retry_after::rejection(&server, &received) {
+        request_log::log_early_response(&received, response.status().as_u16());
         return respond::finish(response, &received.audit_id, &warnings);
     }
     if browser_headers::is_preflight(&server.config.serving, &received.head) {
+        request_log::log_early_response(&received, 204);
         return respond::finish(response::empty(204), &received.audit_id, &warnings);
     }
+    let mut accounting = accounting::Accounting::begin(&server, &received);
     let measurement = Measurement::begin(&server, &received);
     let usage = Arc::clone(&received.usage);
     let (head, audit_id, deadline) =
         (Arc::clone(&received.head), received.audit_id.clone(), received.deadline);
     let mut trace = RequestTrace::start(&received);
+    let mut traced = traced::TracedRequest::begin(&server, &received, &warnings);
     // The record is outside of the guarded work, so that it has an event for each outcome of that. If the client
     // disconnects, it is dropped with this future, and emits its last event.
     let mut record;
+    // Stages wait for their turns inside of the guards, so that the deadline also ends that wait.
+    let cpu = server.cpu.request(&received.usage, &received.client.cpu);
     // Authentication comes before all expensive work, so that unauthenticated requests stay cheap.
     let login = PendingLogin { audit: &server.audit, received: Some(received) };
     let identified = {
         // Futures of stages are large: they are pinned, because each function that takes one would copy it.
         let work = pin!(authenticate(&server, login.request(), &warnings));
+        let work = pin!(cpu.run(work));
         guard(deadline, trace.stages.run_in("authentication", Span::none(), work)).await
     };
     let mut received = login.finish();
     let outcome = match identified {
         Outcome::Completed(Ok(identified)) => {
             let mut authenticated = identified.with_request(received);
+            accounting.authenticated(&authenticated.user.name);
             trace.authenticated(&head.headers, &authenticated.user);
             record = server.audit.open(&mut authenticated.received, Some(&authenticated.user));
             if let Some(record) = &mut record
@@ -111,11 +128,14 @@ async fn respond_to(
             } else {
                 let processed = pin!(process(Arc::clone(&server), authenticated, Arc::clone(&warnings)));
                 let processed = pin!(usage.scope(processed));
+                let processed = pin!(cpu.run(processed));
                 guard(deadline, processed.instrument(trace.span())).await
             }
         }
         Outcome::Completed(Err(status)) => {
             let response = reject(&server, Unauthenticated { received, status }, &warnings).await;
+            let response = accounting.responded(response);
+            traced.responded(&response);
             trace.responded(&head, &audit_id, response.status(), &server.recent_requests);
             return response;
         }
@@ -132,6 +152,13 @@ async fn respond_to(
     let outcome = match outcome {
         // A stage has noticed the deadline before the timer has.
         Outcome::Completed(Err(status)) if status.code == 504 && is_late() => Outcome::TimedOut,
+        outcome => outcome,
+    };
+    // Before the audit record gets the status: a large response may still be rejected.
+    let outcome = match outcome {
+        Outcome::Completed(Ok(response)) => {
+            Outcome::Completed(receive::reserve_for_response(&head, response))
+        }
         outcome => outcome,
     };
 
@@ -151,6 +178,7 @@ async fn respond_to(
             respond::timed_out()
         }
     };
+    traced.responded(&response);
     trace.responded(&head, &audit_id, response.status(), &server.recent_requests);
     if deadline.is_none() {
         response.extensions_mut().insert(LongRunning);
@@ -161,8 +189,11 @@ async fn respond_to(
     if server.config.feature_gates.is_enabled(Gate::APIResponseCompression) {
         response = respond::compressed(&head.headers, response);
     }
+    // After compression, which is a part of the work.
+    response = response.map(|body| respond::scheduled(&server.cpu, cpu.usage(), deadline.is_none(), body));
     let response = respond::finish(response, &audit_id, &warnings);
     let response = flow_control::finish(&server, &head, &usage, response);
+    let measurement = measurement.with_accounting(accounting.responding(&response));
     measurement.responded(response)
 }
 
@@ -170,6 +201,7 @@ async fn respond_to(
 async fn reject(server: &Server, failed: Unauthenticated, warnings: &Warnings) -> Response {
     let Unauthenticated { mut received, status } = failed;
     let mut response = respond::status(&received.head, status);
+    request_log::log_early_response(&received, response.status().as_u16());
     if let Some(record) = server.audit.open(&mut received, None) {
         record.rejected(&mut response).await;
     }
@@ -229,6 +261,7 @@ async fn process(
     authenticated: Authenticated,
     warnings: Arc<Warnings>,
 ) -> Result<Response, Status> {
+    traced::authenticated(&server, &authenticated).await;
     // Authorization comes before routing, so that a forbidden request does not reveal what exists.
     let head = Arc::clone(&authenticated.received.head);
     let stages = Arc::clone(&authenticated.received.stages);
@@ -246,6 +279,7 @@ async fn process(
         return Ok(flow_control::too_many_requests());
     };
     let authorized = {
+        server.cpu.enter_flow(&acting.received.usage).await;
         let work = pin!(authorize(&server.authorization, acting));
         stages.run("authorization", work).await
     };

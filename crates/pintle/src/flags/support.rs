@@ -108,6 +108,11 @@ const IMPLEMENTED: &[(&str, &str)] = &[
          0 disables it",
     ),
     (
+        "memory-limit-bytes",
+        "Memory limit of the process, below which requests get their budget; 0 means the limit of its cgroup, or else \
+         the memory of the machine",
+    ),
+    (
         "http2-max-streams-per-connection",
         "Maximum number of concurrent streams per HTTP/2 connection; 0 means 1000",
     ),

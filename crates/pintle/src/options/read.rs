@@ -54,6 +54,7 @@ pub(crate) fn read(flags: &FlagValues) -> Result<(Options, Vec<String>), OptionE
         metrics: metric_selection::read(flags, &mut warnings),
         kubelets: network::kubelets(flags, &mut errors),
         watch_history_bytes: errors.take(watch_history(flags)),
+        memory_limit_bytes: errors.take(memory_limit(flags)),
         livez_grace_period: errors.take(duration(flags, "livez-grace-period")),
         shutdown_delay: errors.take(duration(flags, "shutdown-delay-duration")),
         shutdown_send_retry_after: flags.bool("shutdown-send-retry-after"),
@@ -81,6 +82,11 @@ pub(super) fn count(flags: &FlagValues, flag: &str) -> Result<u32, String> {
     let number = flags.int(flag);
     u32::try_from(number)
         .map_err(|_| format!("--{flag} must be a number from 0 to {}, but is {number}", u32::MAX))
+}
+
+fn memory_limit(flags: &FlagValues) -> Result<usize, String> {
+    let bytes = flags.int("memory-limit-bytes");
+    usize::try_from(bytes).map_err(|_| format!("--memory-limit-bytes can not be negative, but is {bytes}"))
 }
 
 fn watch_history(flags: &FlagValues) -> Result<usize, String> {

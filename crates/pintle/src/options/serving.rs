@@ -25,6 +25,7 @@ pub(super) fn read(
         key_exchanges: errors.take(tls::key_exchanges(&flags.ints("tls-curve-preferences"), warnings)),
         strict_transport_security: strict_transport_security(flags, warnings),
         cors_origins: cors_origins(flags, warnings),
+        concurrency: super::concurrency::read(flags, errors, warnings),
     }
 }
 

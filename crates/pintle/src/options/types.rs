@@ -80,6 +80,8 @@ pub(crate) struct Options {
     pub(crate) kubelets: KubeletClient,
     /// Memory for past events in the watch cache, in bytes.
     pub(crate) watch_history_bytes: usize,
+    /// Memory limit of the process, in bytes; 0 for that of its cgroup.
+    pub(crate) memory_limit_bytes: usize,
     /// Time after the start in which `/livez` does not fail because of start hooks.
     pub(crate) livez_grace_period: Duration,
     /// Time between a shutdown signal and the end of serving.

@@ -81,6 +81,10 @@ pub(crate) struct StorageArgs {
     /// Size of the disk cache, in bytes
     #[arg(long, value_name = "BYTES", default_value_t = 64 << 20)]
     pub(super) state_cache_bytes: u64,
+    /// Memory limit of the process, below which requests get their budget; 0 means the limit of its cgroup, or else the
+    /// memory of the machine
+    #[arg(long, value_name = "BYTES", default_value_t = 0)]
+    pub(super) memory_limit_bytes: usize,
     /// Minimum free disk space, in bytes; below it, writes that need space are rejected with a NOSPACE alarm
     #[arg(long, value_name = "BYTES", default_value_t = 192 << 20)]
     pub(super) disk_reserve_bytes: u64,

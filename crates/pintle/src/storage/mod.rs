@@ -133,8 +133,16 @@ impl Member {
         let routes =
             if args.enable_pprof { profiles::beside(routes, member.leaving.clone()) } else { routes };
         let routes = metrics::beside(routes, member.node.clone());
+        let budget = std::sync::Arc::<pintle_flowcontrol::memory::MemoryBudget>::default();
+        let limit = std::num::NonZero::new(args.memory_limit_bytes);
+        let monitor = pintle_flowcontrol::memory::MemoryMonitor::new(budget.clone(), limit);
+        member.serving.spawn(async move {
+            monitor.run().await;
+            Ok(())
+        });
         for listener in clients {
             tracing::info!(url = listener.url, "serving clients");
+            let listener = listener.with_memory_budget(budget.clone());
             let stop = member.leaving.clone();
             member.clients.spawn(serve_url(listener, client_tls.clone(), routes.clone(), stop));
         }

@@ -38,6 +38,7 @@ pub fn describe() {
         "etcd_network_client_grpc_received_bytes_total",
         "Bytes of gRPC messages received from clients."
     );
+    describe_counter!("etcd_server_client_requests_total", "gRPC calls of clients, by their API version.");
     describe_counter!("grpc_server_started_total", "gRPC calls of clients that were started.");
     describe_counter!("grpc_server_handled_total", "gRPC calls of clients that have ended, by status code.");
     describe_histogram!(GRPC_CALL, "Duration of gRPC calls of clients in seconds.");

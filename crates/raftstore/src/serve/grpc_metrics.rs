@@ -4,6 +4,7 @@
 //!
 //! Upstream: the interceptors of go-grpc-middleware's prometheus provider, which etcd installs.
 
+use super::client_requests::ClientRequests;
 use crate::counted_body::CountedBody;
 use crate::histograms::GRPC_CALL;
 use bytes::Bytes;
@@ -60,6 +61,7 @@ struct KnownMethods {
 
 struct MethodMetrics {
     started: Counter,
+    client_requests: ClientRequests,
     /// By the number of the status code.
     handled: Vec<Counter>,
     seconds: Histogram,
@@ -89,6 +91,7 @@ impl MethodMetrics {
         };
         MethodMetrics {
             started: counter!("grpc_server_started_total", &labels),
+            client_requests: ClientRequests::new(method),
             handled: CODES.into_iter().map(handled).collect(),
             seconds: histogram!(GRPC_CALL, &labels),
         }
@@ -134,6 +137,7 @@ struct Call {
 impl Call {
     fn begin(method: &Arc<MethodMetrics>, headers: &HeaderMap) -> Call {
         method.started.increment(1);
+        method.client_requests.count(headers);
         let timeout = headers.get("grpc-timeout").and_then(|value| timeout(value.to_str().ok()?));
         Call { method: Arc::clone(method), started: Instant::now(), timeout, status: None }
     }

@@ -2,6 +2,7 @@
 
 mod accept;
 mod authority;
+mod client_requests;
 mod grpc_metrics;
 mod listener;
 mod memory;

@@ -42,6 +42,8 @@ pub struct ClientConnection {
     pub address: SocketAddr,
     /// Certificate that the client sent in the handshake. It is verified by authentication, not here.
     pub certificate: Arc<ClientCertificate>,
+    /// Pays for requests until they have a flow.
+    pub cpu: pintle_flowcontrol::cpu::CpuAccount,
     /// Cancelled when watches and other long-running requests of this connection have to end, so that the client
     /// reconnects to another server.
     pub draining: CancellationToken,
@@ -79,6 +81,7 @@ pub async fn serve_connection(
     let client = ClientConnection {
         address,
         certificate,
+        cpu: Default::default(),
         draining: draining.streams(),
         goaway: draining.goaway(),
         unsent_changes: Arc::default(),

@@ -101,6 +101,8 @@ pub struct ServeOptions {
     pub sources: Sources,
     /// Shutdown signals.
     pub phases: ShutdownPhases,
+    /// Memory that connections and their requests may take.
+    pub memory: Arc<pintle_flowcontrol::memory::MemoryBudget>,
 }
 
 /// Serves connections until the port has to close, then waits until all have ended or have to be closed.
@@ -182,12 +184,14 @@ async fn connect<H: Handler>(
         tracing::debug!(%address, %error, "setting TCP_NODELAY failed; responses may be delayed");
     }
     tcp_keepalive::ask_after(KEEPALIVE_TIME, &stream);
+    super::socket_memory::limit_unsent(&stream);
     let handshake = async {
         let own_address = stream.local_addr()?.ip().to_canonical();
         let Some(stream) = plain_http::reject(stream).await? else { return Ok(None) };
         let acceptor = TlsAcceptor::from(tls.current_at(own_address).await);
         handshakes.run(address.ip(), pin!(acceptor.accept(stream))).await.map(Some)
     };
+    let handshake = super::socket_memory::charged(&options.memory, handshake);
     let stream = match tokio::time::timeout(HANDSHAKE_MAX, handshake).await {
         Ok(Ok(Some(stream))) => stream,
         Ok(Ok(None)) => return tracing::debug!(%address, "client sent an HTTP request to an HTTPS server"),

@@ -9,6 +9,7 @@
 mod charged_body;
 mod connection;
 mod connection_drain;
+mod handshakes;
 mod in_flight;
 mod listener;
 mod observed_body;

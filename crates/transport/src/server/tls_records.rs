@@ -41,6 +41,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> RecordSizedStream<S> {
         }
         let taken = take(self.stream.get_mut().1)?;
         self.buffered += taken;
+        pintle_flowcontrol::cpu::count_sent(taken);
         Poll::Ready(Ok(taken))
     }
 

@@ -123,6 +123,8 @@ impl Webhook {
         };
 
         let uid = Sources.uuid();
+        let usage = pintle_flowcontrol::RequestUsage::current();
+        let _call = usage.as_ref().map(|usage| usage.slowest_webhook.call(&self.name));
         let body = || review::request(version, &uid, context, versioned);
         let response = server.call(body, timeout).await?;
         if response.starts_with(PROTOBUF_PREFIX) {

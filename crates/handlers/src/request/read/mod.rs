@@ -9,6 +9,7 @@ mod get;
 mod list;
 mod list_options;
 mod list_query;
+mod open_watch;
 mod poll_on_wake;
 mod selection_predicate;
 mod watch;

@@ -64,6 +64,12 @@ impl SelectionPredicate {
         self.labels_match(converted) && self.fields_match(stored, converted)
     }
 
+    /// Whether the selectors match an object that need not be stored.
+    pub(super) fn matches_object(&self, object: &Value) -> bool {
+        self.labels.matches_object(object)
+            && self.fields.matches(|label| self.text_in(object, self.member(label)))
+    }
+
     /// The part of the selectors that the watch cache has an index for.
     pub(crate) fn scope(&self, namespace: &str) -> WatchScope {
         let name = self.fields.exact("metadata.name").map(Str::from);

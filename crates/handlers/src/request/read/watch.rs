@@ -47,6 +47,7 @@ pub(super) async fn watch(
     let selection = SelectionPredicate::new(&endpoint, &view, &options);
     let namespace = endpoint.namespace_of(info).unwrap_or_default();
     let start = start(&options)?;
+    let listed = super::open_watch::list(&server, request, prefix, namespace, &selection);
     let mut watch = WatchRequest::new(start).scope(selection.scope(namespace));
     let converting_selection = ConvertingSelection::new(&server, &endpoint, &selection);
     if converting_selection.is_none() && !selection.is_everything() {
@@ -67,6 +68,7 @@ pub(super) async fn watch(
             let open = server.watches.open();
             let metrics = WatchMetrics::new(&server, &request.received, view.cluster());
             WatchEvents::new(watcher, encoder, &options, timeout, draining, open, metrics)
+                .listed_as(listed)
                 .selected_by(converting_selection)
                 .boxed_unsync()
         }
@@ -78,6 +80,7 @@ pub(super) async fn watch(
     if websocket::is_wanted(&request.received.head.headers) {
         // These events are not the body of the response.
         let events = scheduled(&server.cpu, &request.received.usage, true, events);
+        let events = crate::request::accounting::counted(events, &request.received.usage);
         return over_websocket(&server, &request.received.head, format, events);
     }
     Ok(streamed(format.stream_type(), events))

@@ -28,6 +28,8 @@ pub(super) struct WatchEvents {
     watcher: Watcher,
     encoder: ResponseEncoder,
     metrics: WatchMetrics,
+    /// Its entry in the list of open watches.
+    _listed: Option<pintle_resources::ListedWatch>,
     /// Selectors that the watcher can't apply, because they need a conversion webhook.
     selection: Option<Arc<ConvertingSelection>>,
     /// Event whose object a webhook converts. It becomes `None` if it is not selected.
@@ -68,6 +70,7 @@ impl WatchEvents {
             watcher,
             encoder,
             metrics,
+            _listed: None,
             selection: None,
             converting: None,
             interrupts: OnWake::new(Interrupts {
@@ -82,6 +85,11 @@ impl WatchEvents {
             first: true,
             is_over: false,
         }
+    }
+
+    /// Keeps the entry in the list of open watches until this one ends.
+    pub(super) fn listed_as(self, listed: pintle_resources::ListedWatch) -> WatchEvents {
+        WatchEvents { _listed: Some(listed), ..self }
     }
 
     /// Sends only the events that `selection` selects.

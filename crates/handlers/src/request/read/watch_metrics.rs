@@ -19,6 +19,7 @@ pub(super) struct WatchMetrics {
     cluster: ClusterIndex,
     commits: Arc<CommitTimes>,
     unsent: Arc<UnsentChanges>,
+    accounted: Arc<pintle_flowcontrol::RequestUsage>,
 }
 
 impl WatchMetrics {
@@ -39,12 +40,14 @@ impl WatchMetrics {
             cluster,
             commits: Arc::clone(&server.metrics.commits),
             unsent: Arc::clone(&received.client.unsent_changes),
+            accounted: Arc::clone(&received.usage),
         }
     }
 
     /// Records an event of `size` bytes that is about to be sent.
     #[expect(clippy::cast_precision_loss, reason = "metrics are floating-point numbers")]
     pub(super) fn event(&self, event: &WatchEvent, size: usize) {
+        self.accounted.sent.add_event();
         if let Some(endpoint) = self.request.endpoint.get() {
             let (total, sizes) = endpoint.watch_events();
             total.increment(1);

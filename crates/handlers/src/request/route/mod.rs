@@ -6,7 +6,9 @@ mod connect;
 mod custom;
 mod debug_encryption;
 mod debug_flags;
+mod debug_flow_control;
 mod debug_pprof;
+mod debug_trace;
 mod debug_webhooks;
 mod discovery;
 mod health;
@@ -17,6 +19,7 @@ mod metrics;
 mod non_resource;
 mod openapi;
 mod status_pages;
+pub(crate) mod top;
 mod ui;
 mod version;
 

@@ -30,12 +30,14 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/').remove(b'.').remove(b'
 const ROUTED_MAX: usize = 256;
 
 static ROUTER: LazyLock<Router> = LazyLock::new(|| {
+    let flow_control = percent_encode(super::debug_flow_control::PATH.as_bytes(), ESCAPED).to_string();
     let mut router = Router::new()
         .route("/", handler(index::respond))
         .route("/index.html", handler(index::respond))
         .merge(subtree("/version", handler(version::respond)))
         .merge(subtree("/api", handler(discovery::respond)))
         .merge(subtree("/apis", handler(discovery::respond)))
+        .merge(subtree(&flow_control, handler(super::debug_flow_control::respond)))
         .route("/openapi/v2", handler(openapi::v2))
         .merge(subtree("/openapi/v3", handler(openapi::v3)))
         .merge(subtree(OPENID_CONFIGURATION_PATH, handler(issuer::respond)))
@@ -47,7 +49,9 @@ static ROUTER: LazyLock<Router> = LazyLock::new(|| {
         .merge(subtree(pintle_profiling::PPROF_PATH, handler(debug_pprof::respond)))
         .merge(subtree("/debug/flags", handler(debug_flags::respond)))
         .route("/debug/admission/webhooks", handler(debug_webhooks::respond))
+        .route("/debug/top", handler(super::top::respond))
         .route("/debug/encryption", handler(debug_encryption::respond))
+        .route(pintle_resources::TRACE_PATH, handler(super::debug_trace::respond))
         .route(UI_PATH, handler(ui::respond))
         .route(&format!("{UI_PATH}{{*file}}"), handler(ui::respond))
         .fallback(handler(async |_, _| Ok(not_found())));

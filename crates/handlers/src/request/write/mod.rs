@@ -21,6 +21,7 @@ mod escalation;
 mod field_manager;
 mod live;
 pub(crate) mod loopback;
+pub(crate) mod managed_loopback;
 mod metadata;
 mod mutating_admission;
 mod options;

@@ -100,6 +100,8 @@ impl http_body::Body for StreamedBody {
             match ready!(self.rest.poll_next_unpin(cx)) {
                 Some(Ok((piece, more))) => {
                     self.piece = piece;
+                    // The memory budget reads the size of the largest piece from the size hint.
+                    self.min_length = self.min_length.max(self.piece.len() as u64);
                     self.more = more;
                 }
                 Some(Err(status)) => {

@@ -82,6 +82,7 @@ mod tests {
         let client = ClientConnection {
             address: ([10, 0, 0, 7], 1).into(),
             certificate: Arc::default(),
+            cpu: Default::default(),
             draining: tokio_util::sync::CancellationToken::new(),
             goaway: tokio_util::sync::CancellationToken::new(),
             unsent_changes: Arc::default(),
