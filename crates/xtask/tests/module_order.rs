@@ -294,12 +294,12 @@ const MODULE_ORDERS: &[ModuleOrder] = &[
     ModuleOrder {
         directory: "handlers/src/request",
         levels: &[
-            &["route"],
+            &["open_request", "route"],
             &["write"],
             &["flow_control"],
             &["read", "receive"],
             &["traced"],
-            &["browser_headers", "measure", "respond", "retry_after"],
+            &["browser_headers", "guard", "login", "measure", "respond", "retry_after"],
             &["accounting"],
             &["request_log"],
         ],

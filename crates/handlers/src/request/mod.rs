@@ -1,5 +1,5 @@
-//! Request pipeline. [`process`] has the order of the stages: each consumes the output of the previous one, so none can
-//! be left out.
+//! Request pipeline. [`process`] has the order of the stages. All but flow control consume the output of the previous one,
+//! so none of them can be left out.
 //!
 //! ```text
 //! receive > authenticate > impersonate > flow control > authorize > route
@@ -14,7 +14,10 @@
 mod accounting;
 mod browser_headers;
 mod flow_control;
+mod guard;
+mod login;
 mod measure;
+mod open_request;
 pub(crate) mod read;
 pub(crate) mod receive;
 mod request_log;
@@ -26,20 +29,17 @@ pub(crate) mod write;
 
 use crate::server::Server;
 use browser_headers::BrowserHeaders;
-use futures_util::FutureExt;
-use measure::Measurement;
-use pintle_audit::Audit;
-use pintle_auth::{Authenticated, Identified, Unauthenticated, Unauthorized, authorize, impersonate};
-use pintle_config::{ANONYMOUS, Gate, UNAUTHENTICATED};
+use guard::{Outcome, guard};
+use login::{PendingLogin, authenticate};
+use open_request::OpenRequest;
+use pintle_auth::{Authenticated, Unauthenticated, Unauthorized, authorize, impersonate};
+use pintle_flowcontrol::cpu::CpuScheduler;
 use pintle_meta::Status;
-use pintle_resources::{Received, RequestTrace, Warnings, handler_span};
-use pintle_transport::{ClientConnection, Handler, Incoming, LongRunning, Response, response};
+use pintle_resources::{Received, Warnings, handler_span};
+use pintle_transport::{ClientConnection, Handler, Incoming, Response, response};
 use receive::Rejected;
-use std::any::Any;
-use std::panic::AssertUnwindSafe;
 use std::pin::pin;
 use std::sync::Arc;
-use tokio::time::Instant;
 use tracing::{Instrument, Span};
 
 /// Handles the requests of client connections.
@@ -65,8 +65,8 @@ impl Handler for RequestHandler {
     }
 }
 
-impl AsRef<pintle_flowcontrol::cpu::CpuScheduler> for RequestHandler {
-    fn as_ref(&self) -> &pintle_flowcontrol::cpu::CpuScheduler {
+impl AsRef<CpuScheduler> for RequestHandler {
+    fn as_ref(&self) -> &CpuScheduler {
         &self.0.cpu
     }
 }
@@ -84,117 +84,80 @@ async fn respond_to(
         }
         Err(Rejected::Invalid(invalid)) => return reject(&server, *invalid, &warnings).await,
     };
-    if let Some(response) = retry_after::rejection(&server, &received) {
+    if let Some(response) = early_response(&server, &received) {
         request_log::log_early_response(&received, response.status().as_u16());
         return respond::finish(response, &received.audit_id, &warnings);
     }
-    if browser_headers::is_preflight(&server.config.serving, &received.head) {
-        request_log::log_early_response(&received, 204);
-        return respond::finish(response::empty(204), &received.audit_id, &warnings);
-    }
-    let mut accounting = accounting::Accounting::begin(&server, &received);
-    let measurement = Measurement::begin(&server, &received);
-    let usage = Arc::clone(&received.usage);
-    let (head, audit_id, deadline) =
-        (Arc::clone(&received.head), received.audit_id.clone(), received.deadline);
-    let mut trace = RequestTrace::start(&received);
-    let mut traced = traced::TracedRequest::begin(&server, &received, &warnings);
-    // The record is outside of the guarded work, so that it has an event for each outcome of that. If the client
-    // disconnects, it is dropped with this future, and emits its last event.
-    let mut record;
+
+    let mut open = OpenRequest::begin(&server, &received, warnings);
     // Stages wait for their turns inside of the guards, so that the deadline also ends that wait.
     let cpu = server.cpu.request(&received.usage, &received.client.cpu);
+
     // Authentication comes before all expensive work, so that unauthenticated requests stay cheap.
-    let login = PendingLogin { audit: &server.audit, received: Some(received) };
+    let login = PendingLogin::new(&server.audit, received);
     let identified = {
         // Futures of stages are large: they are pinned, because each function that takes one would copy it.
-        let work = pin!(authenticate(&server, login.request(), &warnings));
+        let work = pin!(authenticate(&server, login.request(), &open.warnings));
         let work = pin!(cpu.run(work));
-        guard(deadline, trace.stages.run_in("authentication", Span::none(), work)).await
+        guard(open.deadline, open.trace.stages.run_in("authentication", Span::none(), work)).await
     };
     let mut received = login.finish();
+
+    // The audit record is outside of the guarded work, so that it has an event for each outcome of that.
     let outcome = match identified {
         Outcome::Completed(Ok(identified)) => {
             let mut authenticated = identified.with_request(received);
-            accounting.authenticated(&authenticated.user.name);
-            trace.authenticated(&head.headers, &authenticated.user);
-            record = server.audit.open(&mut authenticated.received, Some(&authenticated.user));
-            if let Some(record) = &mut record
-                && !record.request_received().await
-            {
-                tracing::error!(%audit_id, "audit event could not be stored; responding with 500");
-                metrics::counter!("apiserver_audit_requests_rejected_total").increment(1);
-                Outcome::Completed(Ok(respond::internal_error(&head.uri, "failed to store audit event")))
+            open.authenticated(&authenticated.user);
+            open.record = server.audit.open(&mut authenticated.received, Some(&authenticated.user));
+
+            if let Some(response) = audit_failure(&mut open).await {
+                Outcome::Completed(Ok(response))
             } else {
-                let processed = pin!(process(Arc::clone(&server), authenticated, Arc::clone(&warnings)));
-                let processed = pin!(usage.scope(processed));
-                let processed = pin!(cpu.run(processed));
-                guard(deadline, processed.instrument(trace.span())).await
+                let work = pin!(process(Arc::clone(&server), authenticated, Arc::clone(&open.warnings)));
+                let work = pin!(open.usage.scope(work));
+                let work = pin!(cpu.run(work));
+                guard(open.deadline, work.instrument(open.trace.span())).await
             }
         }
         Outcome::Completed(Err(status)) => {
-            let response = reject(&server, Unauthenticated { received, status }, &warnings).await;
-            let response = accounting.responded(response);
-            traced.responded(&response);
-            trace.responded(&head, &audit_id, response.status(), &server.recent_requests);
-            return response;
+            let response = reject(&server, Unauthenticated { received, status }, &open.warnings).await;
+            return open.unauthenticated(&server, response);
         }
         Outcome::Panicked(message) => {
-            record = server.audit.open(&mut received, None);
+            open.record = server.audit.open(&mut received, None);
             Outcome::Panicked(message)
         }
         Outcome::TimedOut => {
-            record = server.audit.open(&mut received, None);
+            open.record = server.audit.open(&mut received, None);
             Outcome::TimedOut
         }
     };
-    let is_late = || deadline.is_some_and(|deadline| Instant::now() >= deadline);
-    let outcome = match outcome {
-        // A stage has noticed the deadline before the timer has.
-        Outcome::Completed(Err(status)) if status.code == 504 && is_late() => Outcome::TimedOut,
-        outcome => outcome,
-    };
-    // Before the audit record gets the status: a large response may still be rejected.
-    let outcome = match outcome {
-        Outcome::Completed(Ok(response)) => {
-            Outcome::Completed(receive::reserve_for_response(&head, response))
-        }
-        outcome => outcome,
-    };
 
-    let mut response = match outcome {
-        Outcome::Completed(Ok(response)) => response,
-        Outcome::Completed(Err(status)) => respond::status(&head, status),
-        Outcome::Panicked(message) => {
-            tracing::error!(%audit_id, path = head.uri.path(), "request panicked; responding with 500");
-            if let Some(record) = record.take() {
-                record.panicked(&message).await;
-            }
-            let text = "This request caused apiserver to panic. Look in the logs for details.\n";
-            response::text(500, text)
-        }
-        Outcome::TimedOut => {
-            measurement.timed_out();
-            respond::timed_out()
-        }
-    };
-    traced.responded(&response);
-    trace.responded(&head, &audit_id, response.status(), &server.recent_requests);
-    if deadline.is_none() {
-        response.extensions_mut().insert(LongRunning);
+    let response = open.response_for(outcome).await;
+    let response = open.record_response(&server, response).await;
+    open.finish(&server, response)
+}
+
+/// Response that needs no user: a rejection while the server stops, or that to a CORS preflight request.
+fn early_response(server: &Server, received: &Received) -> Option<Response> {
+    if let Some(response) = retry_after::rejection(server, received) {
+        return Some(response);
     }
-    if let Some(record) = record {
-        response = record.responded(response).await;
+    if browser_headers::is_preflight(&server.config.serving, &received.head) {
+        return Some(response::empty(204));
     }
-    if server.config.feature_gates.is_enabled(Gate::APIResponseCompression) {
-        response = respond::compressed(&head.headers, response);
+    None
+}
+
+/// Emits the first audit event. Returns the response if the request must not go on without it.
+async fn audit_failure(open: &mut OpenRequest) -> Option<Response> {
+    if open.record.as_mut()?.request_received().await {
+        return None;
     }
-    // After compression, which is a part of the work.
-    response = response.map(|body| respond::scheduled(&server.cpu, cpu.usage(), deadline.is_none(), body));
-    let response = respond::finish(response, &audit_id, &warnings);
-    let response = flow_control::finish(&server, &head, &usage, response);
-    let measurement = measurement.with_accounting(accounting.responding(&response));
-    measurement.responded(response)
+
+    tracing::error!(audit_id = %open.audit_id, "audit event could not be stored; responding with 500");
+    metrics::counter!("apiserver_audit_requests_rejected_total").increment(1);
+    Some(respond::internal_error(&open.head.uri, "failed to store audit event"))
 }
 
 /// Responds to a request that failed before its user was known.
@@ -208,63 +171,15 @@ async fn reject(server: &Server, failed: Unauthenticated, warnings: &Warnings) -
     respond::finish(response, &received.audit_id, warnings)
 }
 
-/// Request during its authentication, when it has no audit record yet. If its client disconnects, it is
-/// dropped, and audited without a user.
-struct PendingLogin<'a> {
-    audit: &'a Audit,
-    /// `None` after [`finish`](Self::finish).
-    received: Option<Box<Received>>,
-}
-
-impl PendingLogin<'_> {
-    fn request(&self) -> &Received {
-        self.received.as_ref().expect("only `finish` takes the request")
-    }
-
-    fn finish(mut self) -> Box<Received> {
-        self.received.take().expect("only `finish` takes the request")
-    }
-}
-
-impl Drop for PendingLogin<'_> {
-    fn drop(&mut self) {
-        if let Some(received) = &mut self.received {
-            drop(self.audit.open(received, None));
-        }
-    }
-}
-
-async fn authenticate(
-    server: &Server,
-    received: &Received,
-    warnings: &Warnings,
-) -> Result<Identified, Status> {
-    let identified = pintle_auth::authenticate(
-        &server.authentication,
-        server.sources,
-        server.config.feature_gates,
-        received,
-        warnings,
-    )
-    .await;
-    // CVE-2023-44487: over HTTP/2, unauthenticated clients could cause much work at little cost. They get one request
-    // for each connection.
-    let is_mitigated = server.config.feature_gates.is_enabled(Gate::UnauthenticatedHTTP2DOSMitigation);
-    if is_mitigated && received.head.version == http::Version::HTTP_2 && is_unauthenticated(&identified) {
-        received.client.goaway.cancel();
-    }
-    identified
-}
-
 async fn process(
     server: Arc<Server>,
     authenticated: Authenticated,
     warnings: Arc<Warnings>,
 ) -> Result<Response, Status> {
     traced::authenticated(&server, &authenticated).await;
-    // Authorization comes before routing, so that a forbidden request does not reveal what exists.
     let head = Arc::clone(&authenticated.received.head);
     let stages = Arc::clone(&authenticated.received.stages);
+
     let acting = {
         let work = pin!(impersonate(
             &server.authorization,
@@ -274,15 +189,19 @@ async fn process(
         ));
         stages.run("impersonation", work).await?
     };
+
     // Before authorization, which may be expensive or call a webhook. The permit lasts until the response begins.
     let Ok(_permit) = flow_control::admit(&server, &acting.received, &acting.user).await else {
         return Ok(flow_control::too_many_requests());
     };
+    server.cpu.enter_flow(&acting.received.usage).await;
+
+    // Before routing, so that a forbidden request does not reveal what exists.
     let authorized = {
-        server.cpu.enter_flow(&acting.received.usage).await;
         let work = pin!(authorize(&server.authorization, acting));
         stages.run("authorization", work).await
     };
+
     match authorized {
         Ok(authorized) => {
             let span = handler_span(&authorized.received);
@@ -293,59 +212,5 @@ async fn process(
             tracing::warn!(%error, path = head.uri.path(), "authorization failed; responding with 500");
             Ok(respond::internal_error(&head.uri, &error))
         }
-    }
-}
-
-/// Whether the request is anonymous, or its authentication failed.
-fn is_unauthenticated(identified: &Result<Identified, Status>) -> bool {
-    let Ok(identified) = identified else { return true };
-    identified.user().name == ANONYMOUS || identified.user().is_in(UNAUTHENTICATED)
-}
-
-/// Outcome of the work on a request.
-#[derive(Debug, PartialEq)]
-enum Outcome<T> {
-    /// It returned this.
-    Completed(T),
-    /// It panicked with this message. Other requests are not affected.
-    Panicked(String),
-    /// It was dropped at the deadline.
-    TimedOut,
-}
-
-/// Runs the work on a request until `deadline`, and catches a panic.
-async fn guard<T>(deadline: Option<Instant>, work: impl Future<Output = T>) -> Outcome<T> {
-    let work = AssertUnwindSafe(work).catch_unwind();
-    let done = match deadline {
-        Some(deadline) => match tokio::time::timeout_at(deadline, work).await {
-            Ok(done) => done,
-            Err(_elapsed) => return Outcome::TimedOut,
-        },
-        None => work.await,
-    };
-    done.map_or_else(|panic| Outcome::Panicked(message(&*panic)), Outcome::Completed)
-}
-
-/// Message of a panic.
-fn message(panic: &(dyn Any + Send)) -> String {
-    let text =
-        panic.downcast_ref::<&str>().copied().or_else(|| panic.downcast_ref::<String>().map(String::as_str));
-    text.unwrap_or_default().to_owned()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use std::time::Duration;
-
-    #[tokio::test(start_paused = true)]
-    async fn guard_catches_panics_and_stops_at_the_deadline() {
-        let soon = Some(Instant::now() + Duration::from_secs(1));
-        assert_eq!(guard(soon, async { 7 }).await, Outcome::Completed(7));
-        assert_eq!(
-            guard(None, async { panic!("on purpose") }).await,
-            Outcome::<()>::Panicked("on purpose".to_owned())
-        );
-        assert_eq!(guard(soon, std::future::pending::<()>()).await, Outcome::TimedOut);
     }
 }
