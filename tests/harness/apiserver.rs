@@ -94,7 +94,7 @@ impl Apiserver {
 
     /// Opens a connection without a client certificate.
     pub async fn connect(&self, protocol: Protocol) -> Connection {
-        Connection::over(self.tls(protocol.name()).await, protocol).await.unwrap()
+        Connection::to(self.address, &self.certificate(), protocol).await.unwrap()
     }
 
     /// Opens a TLS connection that offers this ALPN protocol; the caller speaks the protocol.

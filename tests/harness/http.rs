@@ -10,15 +10,17 @@ use hyper::client::conn::{http1, http2};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use std::io;
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 /// Time limit for one response; a test that waits longer hangs.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(90);
+/// Time after which a server closes an idle connection.
+const IDLE_MAX: Duration = Duration::from_secs(90);
 
 /// HTTP version.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -40,6 +42,17 @@ pub struct Connection {
     sender: Sender,
     /// Task that drives the connection; aborted on drop.
     _driver: JoinSet<()>,
+    /// `None` if it can't be opened again.
+    target: Option<Target>,
+    last_request: Instant,
+}
+
+/// What [`Connection::to`] was called with.
+#[derive(Debug)]
+struct Target {
+    address: SocketAddr,
+    trusted: PathBuf,
+    protocol: Protocol,
 }
 
 #[derive(Debug)]
@@ -83,7 +96,10 @@ impl Connection {
     /// When the connection or the TLS handshake fails.
     pub async fn to(address: SocketAddr, trusted: &Path, protocol: Protocol) -> io::Result<Connection> {
         let tls = dial(address, trusted, None, &[protocol.name()]).await?;
-        Connection::over(tls, protocol).await.map_err(io::Error::other)
+        let connection = Connection::over(tls, protocol).await.map_err(io::Error::other)?;
+
+        let target = Target { address, trusted: trusted.to_owned(), protocol };
+        Ok(Connection { target: Some(target), ..connection })
     }
 
     /// Opens a connection to the `http://` URL of a member.
@@ -116,7 +132,7 @@ impl Connection {
                 Sender::H2(sender)
             }
         };
-        Ok(Connection { sender, _driver: driver })
+        Ok(Connection { sender, _driver: driver, target: None, last_request: Instant::now() })
     }
 
     /// Sends a request and reads the complete response.
@@ -137,9 +153,28 @@ impl Connection {
     /// # Errors
     /// When the server closes the connection before the response.
     pub async fn open(&mut self, request: Request<Full<Bytes>>) -> hyper::Result<Response<Incoming>> {
+        self.reopen_if_expired().await;
+        self.last_request = Instant::now();
+
         match &mut self.sender {
             Sender::H1(sender) => sender.send_request(request).await,
             Sender::H2(sender) => sender.send_request(request).await,
+        }
+    }
+
+    /// On a busy machine, a test may leave a connection idle until the server closes it. If the server closes it
+    /// earlier, requests fail.
+    async fn reopen_if_expired(&mut self) {
+        let is_closed = match &self.sender {
+            Sender::H1(sender) => sender.is_closed(),
+            Sender::H2(sender) => sender.is_closed(),
+        };
+        if is_closed
+            && self.last_request.elapsed() >= IDLE_MAX
+            && let Some(target) = &self.target
+            && let Ok(reopened) = Connection::to(target.address, &target.trusted, target.protocol).await
+        {
+            *self = reopened;
         }
     }
 
