@@ -108,7 +108,9 @@ impl MemoryBudget {
             return Ok(Room::Capacity);
         }
 
-        let free_margin = self.margin().saturating_sub(others.in_margin);
+        // A watch or a connection that was admitted in the margin may outlast the shortage by hours.
+        let excess = others.in_all.saturating_sub(self.capacity());
+        let free_margin = self.margin().saturating_sub(others.in_margin.min(excess));
         if others.of_flow + bytes <= free_margin / LIGHT_SHARE {
             return Ok(Room::Margin);
         }

@@ -2,6 +2,7 @@
 
 use super::budget::{MemoryBudget, NoMemory};
 use super::charge::{Charge, replace};
+use super::request::GRANULE;
 use crate::Flow;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -124,6 +125,12 @@ impl ConnectionMemory {
 
     pub(super) fn held(&self) -> usize {
         self.held.load(Relaxed)
+    }
+
+    /// Part of the charges that is no reservation: its memory was allocated when the connection and its
+    /// requests began.
+    pub(super) fn allocated(&self) -> usize {
+        CONNECTION_BYTES - INCLUDED_BUFFERS + GRANULE * self.activity.open_requests.load(Relaxed)
     }
 
     pub(super) fn flow(&self) -> Arc<Flow> {

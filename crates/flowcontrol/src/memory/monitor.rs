@@ -72,16 +72,23 @@ impl MemoryMonitor {
         self.configured_limit.map(NonZero::get).or(self.system.limit)
     }
 
+    fn in_use(&mut self) -> usize {
+        // A configured limit is for this process alone, and the sockets may be those of other programs.
+        let sockets = if self.configured_limit.is_some() { 0 } else { self.system.sockets };
+        self.system.resident() + sockets
+    }
+
     fn sample(&mut self) {
         let is_inspection_due = self.last_inspection.elapsed() >= INSPECTION_INTERVAL;
         if is_inspection_due {
             self.last_inspection = Instant::now();
             self.system.refresh();
             self.budget.inspect_connections();
+            self.baseline.allocated = self.budget.allocated();
         }
         let Some(limit) = self.limit() else { return };
 
-        let in_use = self.system.in_use();
+        let in_use = self.in_use();
         let baseline = self.baseline.update(in_use, self.budget.used());
         self.budget.resize(capacity(limit, baseline), margin(limit));
         gauge!(LIMIT).set(limit as f64);
@@ -130,13 +137,17 @@ impl MemoryMonitor {
 #[derive(Debug, Default)]
 struct Baseline {
     bytes: usize,
+    /// Bytes of the charges whose memory was certainly allocated at the last inspection.
+    allocated: usize,
 }
 
 impl Baseline {
-    /// It falls only when the process uses less than it. Charges may be for memory that is not allocated
-    /// yet, and must not hide the caches.
+    /// Reservations don't lower it: their memory may not be allocated yet, and they must not hide the caches.
+    /// Open connections and watches do, or they would count twice for ever after one peak.
     fn update(&mut self, in_use: usize, charged: usize) -> usize {
-        self.bytes = self.bytes.clamp(in_use.saturating_sub(charged), in_use);
+        let lowest = in_use.saturating_sub(charged);
+        let highest = in_use.saturating_sub(self.allocated.min(charged));
+        self.bytes = self.bytes.clamp(lowest, highest);
         self.bytes
     }
 }
@@ -198,5 +209,23 @@ mod tests {
         assert_eq!(baseline.update(310, 400), 300, "charges for bodies that have not arrived");
         assert_eq!(baseline.update(800, 400), 400, "more than the estimates");
         assert_eq!(baseline.update(250, 0), 250, "memory has returned");
+    }
+
+    #[test]
+    fn watches_do_not_count_twice_after_a_peak() {
+        let mut baseline = Baseline { bytes: 300, allocated: 200 };
+        assert_eq!(baseline.update(900, 200), 700);
+        assert_eq!(baseline.update(500, 200), 300);
+        assert_eq!(baseline.update(500, 0), 500, "they have ended since the inspection");
+    }
+
+    #[tokio::test]
+    async fn sockets_of_the_cgroup_do_not_count_against_a_configured_limit() {
+        for (limit, in_use) in [(None, 600), (NonZero::new(MIB), 0)] {
+            let mut monitor = MemoryMonitor::new(Arc::default(), limit);
+            monitor.system = System::find(Path::new("/no/such/root"));
+            monitor.system.sockets = 600;
+            assert_eq!(monitor.in_use(), in_use);
+        }
     }
 }

@@ -38,6 +38,11 @@ impl MemoryBudget {
         }
     }
 
+    /// Bytes of the charges whose memory is certainly allocated.
+    pub(super) fn allocated(&self) -> usize {
+        self.open_connections().iter().map(|connection| connection.allocated()).sum()
+    }
+
     /// Closes connections of the heaviest flows if memory is short. Returns the heaviest flow that lost one.
     pub(super) fn reclaim(&self) -> Option<Arc<Flow>> {
         let capacity = self.capacity();

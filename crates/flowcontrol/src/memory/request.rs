@@ -15,7 +15,7 @@ const HANDLER_BYTES: usize = 16 * 1024;
 /// Bytes that a piece of a response takes in the queue of its connection, besides its data.
 const PIECE_BYTES: usize = 512;
 /// Charges are multiples of this, so that small responses and events write no shared counter.
-const GRANULE: usize = 8 * 1024;
+pub(super) const GRANULE: usize = 8 * 1024;
 /// A connection may always begin requests up to this many bytes with its own, such as a health check.
 const CONNECTION_ALLOWANCE: usize = 128 * 1024;
 

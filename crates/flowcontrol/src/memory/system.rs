@@ -17,8 +17,8 @@ pub(super) struct System {
     cgroups: Vec<PathBuf>,
     /// Lowest limit of the cgroups and the machine, in bytes.
     pub(super) limit: Option<usize>,
-    /// Bytes in the buffers of sockets. Only cgroup v2 counts them against the limit.
-    sockets: usize,
+    /// Bytes in the buffers of all sockets of the cgroup. Only cgroup v2 counts them against the limit.
+    pub(super) sockets: usize,
     /// Bytes of the process when they could last be read.
     resident: usize,
 }
@@ -53,15 +53,15 @@ impl System {
         }
     }
 
-    /// Bytes in use that the kernel can't reclaim. Pages of files are left out.
-    pub(super) fn in_use(&mut self) -> usize {
+    /// Bytes of the process that the kernel can't reclaim. Pages of files are left out.
+    pub(super) fn resident(&mut self) -> usize {
         let status = read(&self.root.join("proc/self/status"));
         if !status.is_empty() {
             let sizes =
                 ["RssAnon:", "RssShmem:", "VmSwap:"].iter().filter_map(|name| kibibytes(&status, name));
             self.resident = sizes.sum();
         }
-        self.resident + self.sockets
+        self.resident
     }
 }
 
@@ -195,7 +195,9 @@ mod tests {
         let root = Root::new("use", "0::/\n", V2);
         root.write("proc/self/status", "VmRSS:\t 900 kB\nRssAnon:\t 100 kB\nRssFile:\t 800 kB\n");
         root.write("sys/fs/cgroup/memory.stat", "anon 1\nsock 600\n");
-        assert_eq!(System::find(&root.0).in_use(), 103_000);
+        let mut system = System::find(&root.0);
+        assert_eq!(system.resident(), 102_400);
+        assert_eq!(system.sockets, 600);
     }
 
     #[test]

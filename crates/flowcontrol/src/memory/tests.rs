@@ -85,6 +85,28 @@ fn light_flow_goes_on_however_far_others_exceed_the_budget() {
 }
 
 #[test]
+fn margin_is_free_again_when_its_charges_fit_into_the_budget() {
+    let budget = budget();
+    budget.resize(MARGIN, MARGIN);
+    let admit = |number: usize| Client::admitted(&budget, &flow(&number.to_string()), MIB).ok();
+    let _watches: Vec<_> = (0..).map_while(admit).collect();
+
+    budget.resize(budget.used(), MARGIN);
+    assert!(Client::admitted(&budget, &flow("light"), 8 * MIB).is_ok());
+}
+
+#[test]
+fn open_requests_are_allocated_and_their_reservations_are_not() {
+    let budget = budget();
+    let client = Client::admitted(&budget, &flow("writer"), 100 * MIB).unwrap();
+    let before = budget.allocated();
+    assert!(before < MIB);
+
+    let _watch = client.connection.memory().begin_request(0, 0).unwrap();
+    assert!(budget.allocated() > before);
+}
+
+#[test]
 fn request_that_is_larger_than_the_budget_is_served_alone() {
     let budget = budget();
     let flow = flow("large");
