@@ -1,7 +1,7 @@
 //! The memory budget of a running server. Its limit is far below what it uses, so the budget has its minimum size
-//! of 16 MiB, as beside a large cache.
+//! of 16 MiB, as beside a large cache. The server then also closes each connection that leaves a large response
+//! unread for a second, as a test on a starved machine may.
 
-use bytes::Bytes;
 use http_body_util::BodyExt;
 use pintle_tests::{Apiserver, Directory, Protocol, Reply, TOKEN, Tls, request};
 use std::time::Duration;
@@ -12,6 +12,10 @@ const TOKENS: &str = "a-token-for-tests,admin,1,system:masters\nheavy,heavy,2\nl
 const HEAVY: &str = "Bearer heavy";
 const LIGHT: &str = "Bearer light";
 const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
+/// Keeps the response to a large write small.
+const ONLY_METADATA: &str = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
+/// Number of responses of 1 MB that are more than the window of a client's connection, and less than the budget.
+const GETS: usize = 10;
 const TIMEOUT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -29,7 +33,7 @@ async fn start() -> Apiserver {
     // Until the FlowSchemas are in effect, the administrator and the two users may share a flow.
     let schema = server.until("/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas/global-default", 200).await;
     let is_in_effect = async || {
-        let reply = send(&server, LIGHT, "GET", "/version", "").await;
+        let reply = get(&server, LIGHT, "/version").await;
         let uid = reply.header("x-kubernetes-pf-flowschema-uid");
         !uid.is_empty() && schema.text().contains(uid)
     };
@@ -46,19 +50,37 @@ async fn until(mut condition: impl AsyncFnMut() -> bool) {
     timeout(TIMEOUT, polling).await.expect("the condition holds in time");
 }
 
-async fn send(server: &Apiserver, token: &str, method: &str, path: &str, body: impl Into<Bytes>) -> Reply {
-    let headers = [("authorization", token), ("content-type", "application/json")];
-    server.connect(Protocol::H2).await.send(request(method, path, &headers, body)).await.unwrap()
+async fn get(server: &Apiserver, token: &str, path: &str) -> Reply {
+    server.connect(Protocol::H2).await.get(path, &[("authorization", token)]).await
+}
+
+/// Creates a ConfigMap, and returns the status code.
+async fn create(server: &Apiserver, token: &str, body: String) -> u16 {
+    let format = if body.starts_with('{') { "application/json" } else { "application/yaml" };
+    let headers = [("authorization", token), ("content-type", format), ("accept", ONLY_METADATA)];
+    let post = request("POST", CONFIG_MAPS, &headers, body);
+    server.connect(Protocol::H2).await.send(post).await.unwrap().status
 }
 
 fn config_map(name: &str, length: usize) -> String {
     format!(r#"{{"metadata":{{"name":"{name}"}},"data":{{"text":"{}"}}}}"#, "x".repeat(length))
 }
 
-async fn metric(server: &Apiserver, name: &str) -> f64 {
-    let metrics = server.get("/metrics").await;
-    let value = metrics.text().lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-    value.unwrap().parse().unwrap()
+/// Small YAML document with aliases that make a ConfigMap of 1 MB.
+fn config_map_with_aliases() -> String {
+    let aliases: Vec<_> = (0..99).map(|number| format!("  copy{number}: *text")).collect();
+    format!("metadata:\n  name: aliases\ndata:\n  text: &text {}\n{}", "x".repeat(10_000), aliases.join("\n"))
+}
+
+/// Waits until the value of a metric fulfils `condition`.
+async fn until_metric(server: &Apiserver, name: &str, condition: fn(f64) -> bool) {
+    let is_fulfilled = async || {
+        let get = request("GET", "/metrics", &[("authorization", TOKEN)], "");
+        let Ok(metrics) = server.connect(Protocol::H2).await.send(get).await else { return false };
+        let value = metrics.text().lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+        value.is_some_and(|value| condition(value.parse().unwrap()))
+    };
+    until(is_fulfilled).await;
 }
 
 /// Announces a body of 1 MB for the heavy user, and sends none of it. Returns the connection, and the head of the
@@ -97,36 +119,44 @@ async fn heaviest_flow_gets_429_while_others_go_on() {
         assert!(rejection.contains(header), "{rejection}");
     }
 
-    assert_eq!(send(&server, LIGHT, "POST", CONFIG_MAPS, config_map("light", 1000)).await.status, 201);
-    assert_eq!(send(&server, HEAVY, "GET", "/livez/ping", "").await.status, 200);
-    assert!(metric(&server, "pintle_memory_rejected_requests_total").await >= 1.0);
+    // On a starved machine, the waiting writes may have timed out.
+    let is_rejected = async || {
+        waiting.push(announce_body(&server).await.0);
+        create(&server, HEAVY, config_map_with_aliases()).await == 429
+    };
+    until(is_rejected).await;
+
+    assert_eq!(create(&server, LIGHT, config_map("light", 1000)).await, 201);
+    assert_eq!(get(&server, HEAVY, "/livez/ping").await.status, 200);
+    until_metric(&server, "pintle_memory_rejected_requests_total", |count| count >= 1.0).await;
     until(async || server.log().contains("memory budget is used up")).await;
 
     drop(waiting);
-    until(async || metric(&server, "pintle_memory_budget_used_bytes").await < 1e6).await;
-    assert_eq!(send(&server, HEAVY, "POST", CONFIG_MAPS, config_map("heavy", 1_000_000)).await.status, 201);
+    until_metric(&server, "pintle_memory_budget_used_bytes", |bytes| bytes < 1e6).await;
+    assert_eq!(create(&server, HEAVY, config_map("heavy", 1_000_000)).await, 201);
 }
 
 #[tokio::test]
 async fn responses_that_are_never_read_are_ended_and_their_memory_returns() {
     let server = start().await;
-    assert_eq!(send(&server, TOKEN, "POST", CONFIG_MAPS, config_map("large", 1_000_000)).await.status, 201);
+    assert_eq!(create(&server, TOKEN, config_map("large", 1_000_000)).await, 201);
 
-    // More than the window of the client's connection, and less than the budget.
     let mut connection = server.connect(Protocol::H2).await;
     let get = || request("GET", &format!("{CONFIG_MAPS}/large"), &[("authorization", HEAVY)], "");
     let mut unread = Vec::new();
-    while unread.len() < 10
+    while unread.len() < GETS
         && let Ok(response) = connection.open(get()).await
     {
         assert_eq!(response.status(), 200);
         unread.push(response);
     }
 
-    until(async || metric(&server, "pintle_memory_closed_connections_total").await >= 1.0).await;
-    until(async || metric(&server, "pintle_memory_budget_used_bytes").await < 1e6).await;
+    until(async || server.log().contains("connections closed to free memory")).await;
+    until_metric(&server, "pintle_memory_closed_connections_total", |count| count >= 1.0).await;
+    until_metric(&server, "pintle_memory_budget_used_bytes", |bytes| bytes < 1e6).await;
 
-    let mut incomplete = 0;
+    // The connection may have been closed before all responses began.
+    let mut incomplete = GETS - unread.len();
     for response in unread {
         incomplete += usize::from(response.into_body().collect().await.is_err());
     }

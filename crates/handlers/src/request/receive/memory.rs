@@ -8,7 +8,7 @@ use http::{Method, header};
 use http_body::{Body as _, Frame, SizeHint};
 use http_body_util::BodyExt;
 use pintle_flowcontrol::memory::{NoMemory, Part, RequestMemory};
-use pintle_meta::Status;
+use pintle_meta::{Status, Value};
 use pintle_resources::{Received, RequestInfo};
 use pintle_transport::{Body, BodyError, ProxiedResponse, Response};
 use std::pin::Pin;
@@ -92,6 +92,17 @@ pub(crate) fn reserve_for_object(head: &Parts, info: &RequestInfo, stored: &[u8]
     Ok(())
 }
 
+/// Reserves memory for the document that a write is about to admit. YAML aliases, copies in a JSON patch and the
+/// defaults of a CRD can make it a hundred times as large as the body.
+///
+/// # Errors
+/// 429 if there is no room for it.
+pub(crate) fn reserve_for_document(head: &Parts, document: &Value) -> Result<(), Status> {
+    let Some(memory) = memory_of(head) else { return Ok(()) };
+    let bytes = document_size(document).saturating_sub(memory.reserved(Part::Objects));
+    memory.try_reserve(Part::Body, bytes).map_err(too_many_requests)
+}
+
 /// Reserves the memory that a response keeps while its client reads it. It is not compressed yet.
 ///
 /// # Errors
@@ -145,6 +156,19 @@ fn decoded_size(encoded: &[u8]) -> usize {
         encoded.iter().filter(|byte| matches!(byte, ..b' ' | b',' | b':' | b'[' | b'{')).count()
     };
     COPIES * encoded.len() + VALUE_BYTES * values
+}
+
+/// Like [`decoded_size`], for an object that is decoded.
+fn document_size(value: &Value) -> usize {
+    let contents = match value {
+        Value::String(text) | Value::Number(text) => COPIES * text.len(),
+        Value::List(items) => items.iter().map(document_size).sum(),
+        Value::Map(members) => {
+            members.iter().map(|(name, member)| COPIES * name.len() + document_size(member)).sum()
+        }
+        Value::Null | Value::Bool(_) | Value::Int(_) | Value::Float(_) => 0,
+    };
+    VALUE_BYTES + contents
 }
 
 /// A piece grows by doubling, and the previous one may still wait for the client.

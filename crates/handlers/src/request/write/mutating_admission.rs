@@ -3,6 +3,7 @@
 
 use super::live::LiveObject;
 use super::{WriteContext, metadata, scale};
+use crate::request::receive::reserve_for_document;
 use pintle_admission::Operation;
 use pintle_meta::{Object, Status, Value};
 
@@ -16,11 +17,13 @@ pub(super) struct Mutated {
 /// Mutates a new object, whose name may not be generated yet.
 ///
 /// # Errors
-/// 403 if no objects of the resource can be created, and those of the plugins.
+/// 403 if no objects of the resource can be created, 429 if the memory budget has no room, and those of the plugins.
 pub(super) async fn create(ctx: &WriteContext, document: Value, is_dry_run: bool) -> Result<Mutated, Status> {
     if let Some(why) = ctx.endpoint.resource.validation.create_forbidden() {
         return Err(Status::forbidden(&ctx.group_resource(), document.name(), why));
     }
+    reserve_for_document(&ctx.head, &document)?;
+
     if ctx.server.admission.provisions_namespaces() && !ctx.namespace.is_empty() && !is_dry_run {
         Box::pin(provision_namespace(ctx, &document)).await?;
     }
@@ -47,13 +50,15 @@ async fn provision_namespace(ctx: &WriteContext, document: &Value) -> Result<(),
 /// Mutates an update of `live`.
 ///
 /// # Errors
-/// Those of the plugins.
+/// 429 if the memory budget has no room, and those of the plugins.
 pub(super) async fn update(
     ctx: &WriteContext,
     document: Value,
     live: &LiveObject,
     is_dry_run: bool,
 ) -> Result<Mutated, Status> {
+    reserve_for_document(&ctx.head, &document)?;
+
     let old = scale::live_document(ctx, live);
     mutate(ctx, Operation::Update { old: &old }, document, is_dry_run).await
 }
