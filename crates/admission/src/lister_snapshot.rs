@@ -80,10 +80,7 @@ impl<'a> ListerSnapshot<'a> {
         if watched.is_empty() || rejection.retry == Retry::Never {
             if rejection.retry != Retry::AfterWaiting || self.waits == RETRIES_MAX {
                 publish(self.request, findings);
-                for kind in watched.iter().chain(self.refreshed.iter().map(|(kind, _)| kind)) {
-                    let (group, plural) = kind.names();
-                    self.request.may_quote(group, plural);
-                }
+                self.trace_sources(&watched);
                 return Err(rejection.status);
             }
             self.waits += 1;
@@ -100,7 +97,19 @@ impl<'a> ListerSnapshot<'a> {
 
     /// Publishes the findings of plugins that have accepted the request.
     pub(super) fn accepted(self) {
+        // The warnings of PodSecurity about a namespace name its pods.
+        if self.findings.borrow().iter().any(|finding| matches!(finding, Finding::Warning(_))) {
+            self.trace_sources(&self.from_cache.borrow());
+        }
         publish(self.request, self.findings.into_inner());
+    }
+
+    /// Records in the trace that messages may quote all that the plugins have read.
+    fn trace_sources(&self, from_cache: &[WatchedResource]) {
+        for kind in from_cache.iter().chain(self.refreshed.iter().map(|(kind, _)| kind)) {
+            let (group, plural) = kind.names();
+            self.request.may_quote(group, plural);
+        }
     }
 
     fn refreshed(&self, kind: WatchedResource) -> Option<&Snapshot> {
