@@ -64,6 +64,10 @@ fn commands(attributes: &Attributes<'_>) -> Option<[String; 2]> {
     if user.name == ANONYMOUS || ![verb, namespace, &user.name, &target].into_iter().all(is_plain) {
         return None;
     }
+    // The name of the role begins with the verb, and must not look like a flag.
+    if !verb.starts_with(|c: char| c.is_ascii_alphabetic()) {
+        return None;
+    }
 
     let subject = match service_account::split_user_name(&user.name) {
         Some((namespace, name)) => format!("--serviceaccount={namespace}:{name}"),
@@ -111,6 +115,9 @@ mod tests {
 
         for name in ["$(id)", "a b", ANONYMOUS] {
             assert_eq!(commands(&Attributes { user: &user(name), ..scale.clone() }), None);
+        }
+        for verb in ["", "--insecure"] {
+            assert_eq!(commands(&Attributes { verb, ..scale.clone() }), None);
         }
         for resource in ["*", "pods,secrets"] {
             assert_eq!(commands(&Attributes { resource, ..scale.clone() }), None);
