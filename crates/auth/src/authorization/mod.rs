@@ -80,6 +80,17 @@ impl Authorization {
         if second.decision == Decision::NoOpinion { first } else { second }
     }
 
+    /// Whether an action is allowed by what the authorizers know now. Unlike [`evaluate`](Self::evaluate), a denial
+    /// causes no read of storage, so a right that was just granted may be missed.
+    pub async fn allows_now(&self, attributes: &Attributes<'_>) -> bool {
+        if attributes.user.is_in(MASTERS) {
+            return true;
+        }
+
+        let authorizers = Arc::clone(&self.0.read());
+        ask(&authorizers, attributes, |_| true).await.decision == Decision::Allow
+    }
+
     /// Rules of all authorizers that apply to a user in a namespace.
     pub async fn rules(&self, user: &User, namespace: &str) -> UserRules {
         let mut all = UserRules::default();

@@ -51,6 +51,17 @@ async fn first_opinion_decides() {
 }
 
 #[tokio::test]
+async fn check_of_what_is_known_now_does_not_catch_up() {
+    let planned = Planned(Mutex::new(vec![Evaluation::no_opinion(""), Evaluation::allow("now")]));
+    let authorization = Authorization::new(vec![Arc::new(planned)]);
+    let alice = user("alice", "dev");
+    let attributes = Attributes::of_resource(&alice, "get", "", "pods");
+
+    assert!(!authorization.allows_now(&attributes).await);
+    assert!(authorization.allows_now(&attributes).await);
+}
+
+#[tokio::test]
 async fn requests_are_rejected_by_current_state_only() {
     let (unsure, allow) = (Evaluation::no_opinion(""), Evaluation::allow("now"));
     let planned: [&[Evaluation]; 2] = [&[unsure.clone(), allow.clone()], once(&unsure)];

@@ -2,7 +2,7 @@
 //! a sample while somebody looks at the recent requests. Nothing here changes a response.
 
 use crate::server::Server;
-use pintle_auth::{Attributes, Authenticated, Decision};
+use pintle_auth::{Attributes, Authenticated};
 use pintle_config::User;
 use pintle_flowcontrol::{RequestUsage, Wait};
 use pintle_meta::Status;
@@ -55,7 +55,7 @@ impl TracedRequest {
             warnings: Arc::clone(warnings),
             audit_id: shorten(&received.audit_id).to_owned(),
             method: shorten(received.head.method.as_str()).to_owned(),
-            path: shorten(path_without_secrets(&received.info)).to_owned(),
+            path: shorten(received.info.path_for_logs()).to_owned(),
             has_subresource: !received.info.subresource.is_empty(),
             started: received.measured.arrived,
             audit_level: server.audit.level(received, None),
@@ -101,9 +101,10 @@ async fn decide(server: &Server, request: &Authenticated) {
     report_audit_level(tracer, server.audit.level(received, Some(user)));
 }
 
+/// This comes before flow control, so a client without the right must cause no read of storage.
 async fn may_read_traces(server: &Server, user: &User) -> bool {
     let info = RequestInfo { verb: "get".into(), path: TRACE_PATH.to_owned(), ..RequestInfo::default() };
-    server.authorization.evaluate(&Attributes::of_request(user, &info)).await.decision == Decision::Allow
+    server.authorization.allows_now(&Attributes::of_request(user, &info)).await
 }
 
 impl Running {
@@ -115,6 +116,7 @@ impl Running {
         let mut has_no_user = false;
         let mut has_object = false;
         tracer.edit(|trace| {
+            trace.has_ended = true;
             has_no_user = trace.purpose.is_none();
             has_object = trace.has_object();
         });
@@ -142,10 +144,15 @@ impl Running {
 
     fn report_flow(&self) {
         let Some(flow) = self.usage.flow.get() else { return };
-        let mut step =
-            self.stages.tracer().report("flow control", format_args!("FlowSchema {}", flow.schema));
+        let tracer = self.stages.tracer();
+        let mut step = if self.server.flow_control.has_levels() {
+            let mut step = tracer.report("flow control", format_args!("FlowSchema {}", flow.schema));
+            step.note(Sensitivity::None, format_args!("priority level: {}", flow.level));
+            step
+        } else {
+            tracer.report("flow control", "limits of requests in flight")
+        };
 
-        step.note(Sensitivity::None, format_args!("priority level: {}", flow.level));
         if !flow.distinguisher.is_empty() {
             step.note(Sensitivity::None, format_args!("flow: {}", flow.distinguisher));
         }
@@ -196,13 +203,4 @@ fn report_audit_level(tracer: Tracer<'_>, level: Option<&str>) {
         Some(level) => tracer.report("audit", format_args!("level {level}")),
         None => tracer.report("audit", "disabled"),
     };
-}
-
-/// Path without the part that a proxied server interprets.
-fn path_without_secrets(info: &RequestInfo) -> &str {
-    if info.verb == "proxy" || info.subresource == "proxy" {
-        let end = info.path.match_indices("/proxy/").next().map(|(at, found)| at + found.len());
-        return &info.path[..end.unwrap_or(info.path.len())];
-    }
-    &info.path
 }

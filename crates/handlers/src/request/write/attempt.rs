@@ -226,8 +226,15 @@ async fn allocate_and_commit(
         None => commit_create(ctx, mutated, base, &mut allocation, options).await,
     };
 
-    if let Ok(CommitOutcome::Done(object)) = &outcome {
-        trace::written(ctx, live.map(|live| &live.object), object, options.dry_run);
+    if let Ok(CommitOutcome::Done(object)) = &outcome
+        && ctx.tracer().is_on()
+    {
+        match live {
+            Some(live) if finishes_deletion(ctx, object, live) => {
+                trace::deleted(ctx, &live.object, options.dry_run);
+            }
+            _ => trace::written(ctx, live.map(|live| &live.object), object, options.dry_run),
+        }
     }
 
     // Before the response: the client may request a released address at once.

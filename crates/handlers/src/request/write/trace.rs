@@ -22,7 +22,7 @@ pub(super) fn begin(ctx: &WriteContext) {
 
 /// Records what the client changes in the live object.
 pub(super) fn requested_update(ctx: &WriteContext, live: &LiveObject, document: &Value) {
-    if !ctx.tracer().is_on() {
+    if !ctx.tracer().takes_steps() {
         return;
     }
 
@@ -84,7 +84,8 @@ pub(super) fn charged(ctx: &WriteContext, error: Option<&Status>) {
         name: Str::new(),
     });
     if error.code == 403 {
-        step.fault(Verdict::Rejected, &error.message);
+        step.verdict(Verdict::Rejected);
+        step.note(Sensitivity::Fields, &error.message);
     } else {
         step.discard();
     }
@@ -92,7 +93,7 @@ pub(super) fn charged(ctx: &WriteContext, error: Option<&Status>) {
 
 /// Records the effects of a create or an update.
 pub(super) fn written(ctx: &WriteContext, before: Option<&Value>, after: &Value, is_dry_run: bool) {
-    if !ctx.tracer().is_on() {
+    if !ctx.tracer().takes_steps() {
         return;
     }
     if before == Some(after) {
@@ -106,7 +107,7 @@ pub(super) fn written(ctx: &WriteContext, before: Option<&Value>, after: &Value,
 
 /// Records the effects of a delete.
 pub(super) fn deleted(ctx: &WriteContext, object: &Value, is_dry_run: bool) {
-    if ctx.tracer().is_on() {
+    if ctx.tracer().takes_steps() {
         storage_key(ctx, if is_dry_run { "delete, skipped by the dry run" } else { "delete" }, object);
         watches(ctx, object, object, is_dry_run);
     }

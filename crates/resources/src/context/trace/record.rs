@@ -22,6 +22,8 @@ pub struct Trace {
     pub sources: Vec<ObjectRef>,
     /// Whether something is left out because of the limits.
     pub is_truncated: bool,
+    /// Whether the request has ended. The few steps that report its outcome are recorded beyond the limits.
+    pub has_ended: bool,
     pub(super) secrecy: Secrecy,
     size: usize,
 }
@@ -162,14 +164,19 @@ impl Trace {
         }
     }
 
+    /// Whether further steps are left out.
+    pub(super) fn is_full(&self) -> bool {
+        !self.has_ended && self.steps.len() >= STEPS_MAX
+    }
+
     pub(super) fn add_step(&mut self, mut step: RecordedStep) {
-        if self.steps.len() == STEPS_MAX {
+        if self.is_full() {
             self.is_truncated = true;
             return;
         }
 
         self.remove_secrets(&mut step);
-        if self.size + step.size() > SIZE_MAX {
+        if !self.has_ended && self.size + step.size() > SIZE_MAX {
             step.notes = Vec::new();
             step.change = None;
             self.is_truncated = true;

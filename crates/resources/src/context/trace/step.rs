@@ -37,6 +37,16 @@ impl<'a> Tracer<'a> {
         self.0.is_some()
     }
 
+    /// Whether a further step would be recorded. If there is no room for it, the trace is marked as truncated.
+    pub fn takes_steps(self) -> bool {
+        let Some(trace) = self.0 else { return false };
+
+        let mut trace = trace.lock();
+        let is_full = trace.is_full();
+        trace.is_truncated |= is_full;
+        !is_full
+    }
+
     /// Begins a step that takes time, and has a verdict.
     pub fn step(self, stage: &'static str, name: impl Display) -> Step<'a> {
         let mut step = self.report(stage, name);
@@ -49,7 +59,7 @@ impl<'a> Tracer<'a> {
 
     /// Begins a step that only reports a fact.
     pub fn report(self, stage: &'static str, name: impl Display) -> Step<'a> {
-        let Some(trace) = self.0 else { return Step(None) };
+        let Some(trace) = self.0.filter(|_| self.takes_steps()) else { return Step(None) };
 
         let name = bounded(&name, NAME_MAX);
         let recorded =

@@ -14,7 +14,8 @@ const SAMPLED_FOR: Duration = Duration::from_secs(120);
 /// Samples in each second: of one user, so that a flood leaves room for its victims, and of all.
 pub(super) const USER_RATE_MAX: usize = 50;
 const RATE_MAX: usize = 250;
-/// Sampled requests that may run at once.
+/// Sampled requests that may run at once. Of the second half, a user gets one in each second, so that a flood of slow
+/// requests leaves room for its victims.
 const RUNNING_MAX: usize = 128;
 /// Size of each of the two buffers, in bytes.
 pub(super) const BUFFER_MAX: usize = 8 * 1024 * 1024;
@@ -104,7 +105,9 @@ impl Traces {
         state.sampling.take_if(|sampling| sampling.listed.elapsed() > SAMPLED_FOR);
         self.is_sampling.store(state.sampling.is_some(), Ordering::Relaxed);
 
-        if !state.sampling.as_mut()?.count(user) {
+        let has_room = self.running.available_permits() > RUNNING_MAX / 2;
+        let user_rate_max = if has_room { USER_RATE_MAX } else { 1 };
+        if !state.sampling.as_mut()?.count(user, user_rate_max) {
             return None;
         }
         Arc::clone(&self.running).try_acquire_owned().ok().map(Purpose::Sampled)
@@ -151,7 +154,7 @@ impl Traces {
 
 impl Sampling {
     /// Counts a sample. Returns whether the rates allow it.
-    fn count(&mut self, user: &str) -> bool {
+    fn count(&mut self, user: &str, user_rate_max: usize) -> bool {
         if self.second.elapsed() >= Duration::from_secs(1) {
             self.second = Instant::now();
             self.counts.clear();
@@ -159,7 +162,7 @@ impl Sampling {
 
         let user = pintle_storage::trace::shorten(user);
         let of_user = self.counts.get(user).copied().unwrap_or_default();
-        if of_user >= USER_RATE_MAX || self.counts.values().sum::<usize>() >= RATE_MAX {
+        if of_user >= user_rate_max || self.counts.values().sum::<usize>() >= RATE_MAX {
             return false;
         }
 

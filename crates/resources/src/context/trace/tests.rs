@@ -129,6 +129,23 @@ fn trace_is_bounded() {
 }
 
 #[test]
+fn full_trace_has_the_outcome_of_its_request() {
+    let long = "x".repeat(4000);
+    let trace = traced("", "pods", "", |tracer| {
+        for _ in 0..300 {
+            tracer.step("validating admission", "webhook").fault(Verdict::Warned, &long);
+        }
+        assert!(!tracer.takes_steps());
+
+        tracer.edit(|trace| trace.has_ended = true);
+        tracer.report("response", "409 Conflict").note(Sensitivity::Values, "the object has been modified");
+    });
+
+    assert!(trace.is_truncated);
+    assert!(texts(&trace).ends_with("the object has been modified"));
+}
+
+#[test]
 fn dropped_step_is_interrupted_and_repeated_steps_are_forgotten() {
     let trace = traced("", "pods", "", |tracer| {
         drop(tracer.step("mutating admission", "slow"));
@@ -158,6 +175,19 @@ async fn requests_are_sampled_by_user_and_only_while_somebody_looks() {
     advance(Duration::from_secs(121)).await;
     assert!(traces.sample("flood").is_none() && !traces.is_sampling());
     assert!(traces.find(|_| true).is_none());
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_requests_of_one_user_leave_room_for_others() {
+    let traces = Traces::default();
+    traces.list();
+
+    let mut running = Vec::new();
+    for _ in 0..30 {
+        running.extend((0..100).filter_map(|_| traces.sample("flood")));
+        assert!(traces.sample("victim").is_some(), "{} are running", running.len());
+        advance(Duration::from_secs(1)).await;
+    }
 }
 
 #[tokio::test(start_paused = true)]

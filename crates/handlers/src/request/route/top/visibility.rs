@@ -3,7 +3,7 @@
 use super::scan::{Ranking, Scan};
 use super::{NamespaceUsage, ObjectUsage, Ranked, StorageReport};
 use crate::server::Server;
-use pintle_auth::{Attributes, Decision};
+use pintle_auth::Attributes;
 use pintle_config::User;
 
 pub(super) async fn report(server: &Server, viewer: &User, scan: Scan) -> StorageReport {
@@ -52,7 +52,7 @@ async fn objects(server: &Server, viewer: &User, ranking: Ranking) -> Ranked<Obj
     visible
 }
 
-/// If an authorizer fails, the object stays hidden.
+/// If an authorizer fails, the object stays hidden. A report has hundreds of checks, so none reads storage.
 async fn is_allowed(server: &Server, attributes: &Attributes<'_>) -> bool {
-    server.authorization.evaluate(attributes).await.decision == Decision::Allow
+    server.authorization.allows_now(attributes).await
 }
