@@ -1,5 +1,6 @@
 //! Requests of the commands `encryption`, `top` and `trace` to an API server.
 
+use crate::terminal::printable;
 use bytes::Bytes;
 use clap::Args;
 use http::header::USER_AGENT;
@@ -50,12 +51,12 @@ pub(crate) enum ApiError {
 }
 
 impl ApiError {
-    /// The message of a Status, or else the code.
+    /// The message of a Status, fit for a terminal, or else the code.
     pub(crate) fn of_response(response: &Response<Bytes>) -> ApiError {
         let code = response.status();
         let status = parse(response.body()).ok();
         let message = status.as_ref().and_then(|status| status["message"].as_str());
-        ApiError::Status { code, message: message.map_or_else(|| code.to_string(), str::to_owned) }
+        ApiError::Status { code, message: message.map_or_else(|| code.to_string(), printable) }
     }
 }
 
@@ -101,6 +102,11 @@ impl ApiClient {
     /// URL of the server.
     pub(crate) fn url(&self) -> &str {
         self.endpoint.url()
+    }
+
+    /// Namespace of the context; `default` if it has none.
+    pub(crate) fn namespace(&self) -> &str {
+        self.endpoint.namespace().unwrap_or("default")
     }
 
     /// Gets the credentials before the first request needs them.

@@ -16,7 +16,7 @@ pub(crate) use args::{EXAMPLES, TopArgs};
 use crate::api_client::{ApiClient, ApiError};
 use crate::failure::Failure;
 use crate::runtime;
-use crate::terminal::{self, printable};
+use crate::terminal::{self, printable, printable_json};
 use args::{Choice, Output};
 use cluster::{Cluster, Reading};
 use http::StatusCode;
@@ -110,5 +110,5 @@ fn print_json(reading: &Reading, choice: &Choice) -> Result<(), Failure> {
         rows: Rows::new(&reading.data, choice),
     };
     let text = serde_json::to_string_pretty(&document).map_err(TopFailure::from)?;
-    terminal::print(&format!("{text}\n"))
+    terminal::print(&format!("{}\n", printable_json(&text)))
 }

@@ -13,7 +13,7 @@ use discovery::Discovery;
 use http::{HeaderValue, Request, StatusCode};
 use pintle_config::Sources;
 use pintle_meta::Value;
-use pintle_meta::value::{parse, to_pretty_json};
+use pintle_meta::value::parse;
 use std::path::PathBuf;
 use tokio::runtime::Builder;
 
@@ -44,7 +44,7 @@ pub(crate) struct TraceArgs {
     /// Name of the field manager
     #[arg(long, value_name = "NAME", default_value = "kubectl")]
     field_manager: String,
-    /// Namespace of the request; that of the object, or "default", if not set
+    /// Namespace of the request; that of the object, or of the context, if not set
     #[arg(short, long, global = true, value_name = "NAME")]
     namespace: Option<String>,
     /// User or service account (system:serviceaccount:NAMESPACE:NAME) to impersonate
@@ -120,8 +120,8 @@ async fn run_command(args: &TraceArgs) -> Result<(), Failure> {
     let discovery = Discovery::read(&client).await?;
 
     let requests = match &args.read {
-        Some(ReadCommand::Get(get)) => vec![requests::read(args, get, &discovery)?],
-        None => requests::writes(args, &manifests, &discovery)?,
+        Some(ReadCommand::Get(get)) => vec![requests::read(args, get, &discovery, client.namespace())?],
+        None => requests::writes(args, &manifests, &discovery, client.namespace())?,
     };
 
     let all = requests.len();
@@ -135,7 +135,7 @@ async fn run_command(args: &TraceArgs) -> Result<(), Failure> {
         let text = match args.output {
             Output::Text if at == 0 => report::text(&trace),
             Output::Text => format!("\n{}", report::text(&trace)),
-            Output::Json => format!("{}\n", String::from_utf8_lossy(&to_pretty_json(&trace)).trim_end()),
+            Output::Json => report::json(&trace),
         };
         terminal::print(&text)?;
     }

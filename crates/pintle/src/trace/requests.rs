@@ -13,7 +13,6 @@ use pintle_meta::{Object, names};
 use std::path::{Path, PathBuf};
 
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.');
-const DEFAULT_NAMESPACE: &str = "default";
 
 /// Checks the flags, and reads the objects of `-f`.
 pub(super) fn read_files(args: &TraceArgs) -> Result<Vec<Manifest>, TraceFailure> {
@@ -36,19 +35,21 @@ pub(super) fn writes(
     args: &TraceArgs,
     manifests: &[Manifest],
     discovery: &Discovery,
+    default_namespace: &str,
 ) -> Result<Vec<Request<Bytes>>, TraceFailure> {
-    manifests.iter().map(|manifest| write(args, manifest, discovery)).collect()
+    manifests.iter().map(|manifest| write(args, manifest, discovery, default_namespace)).collect()
 }
 
 fn write(
     args: &TraceArgs,
     manifest: &Manifest,
     discovery: &Discovery,
+    default_namespace: &str,
 ) -> Result<Request<Bytes>, TraceFailure> {
     let Manifest { place, object } = manifest;
     let resource = discovery.of_object(object)?;
     let namespace = match (object.namespace(), args.namespace.as_deref()) {
-        ("", flag) => flag.unwrap_or(DEFAULT_NAMESPACE),
+        ("", flag) => flag.unwrap_or(default_namespace),
         (own, Some(flag)) if own != flag => {
             return Err(TraceFailure::Input(format!(
                 "{place}: the namespace is {own:?}, but --namespace is {flag:?}"
@@ -73,9 +74,10 @@ pub(super) fn read(
     args: &TraceArgs,
     get: &GetArgs,
     discovery: &Discovery,
+    default_namespace: &str,
 ) -> Result<Request<Bytes>, TraceFailure> {
     let resource = discovery.named(&get.resource)?;
-    let namespace = args.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE);
+    let namespace = args.namespace.as_deref().unwrap_or(default_namespace);
     let collection = collection(resource, if get.all_namespaces { None } else { Some(namespace) })?;
 
     let url = match &get.name {

@@ -27,6 +27,7 @@ pub struct ApiEndpoint {
     /// Without a slash at the end.
     url: Arc<str>,
     context: Option<Arc<str>>,
+    namespace: Option<Arc<str>>,
     dialer: Dialer,
     has_proxy_url: bool,
     insecure_skip_tls_verify: bool,
@@ -96,7 +97,8 @@ impl ApiEndpoint {
         let selection = choice.select()?;
         let endpoint = ApiEndpoint::new(selection.cluster, selection.user, connect_timeout)?;
 
-        Ok(ApiEndpoint { context: Some(selection.context.into()), ..endpoint })
+        let namespace = if selection.namespace.is_empty() { None } else { Some(selection.namespace.into()) };
+        Ok(ApiEndpoint { context: Some(selection.context.into()), namespace, ..endpoint })
     }
 
     /// Like [`load`](Self::load), from flags.
@@ -162,6 +164,7 @@ impl ApiEndpoint {
         Ok(ApiEndpoint {
             url: without_last_slash(&config.server),
             context: None,
+            namespace: None,
             dialer: config.dialer(connect_timeout)?,
             has_proxy_url: !cluster.entry.proxy_url.is_empty(),
             insecure_skip_tls_verify: cluster.entry.insecure_skip_tls_verify,
@@ -195,6 +198,11 @@ impl ApiEndpoint {
     /// Name of the context, if there is a kubeconfig.
     pub fn context(&self) -> Option<&str> {
         self.context.as_deref()
+    }
+
+    /// Namespace of the context, if it has one.
+    pub fn namespace(&self) -> Option<&str> {
+        self.namespace.as_deref()
     }
 
     /// Opens connections, with the client certificate of the latest [`credentials`](Self::credentials).

@@ -50,6 +50,7 @@ pub(super) struct Cluster {
 pub(super) struct Context {
     pub(super) cluster: String,
     pub(super) user: String,
+    pub(super) namespace: String,
 }
 
 #[derive(Default)]
@@ -145,8 +146,9 @@ fn cluster(fields: &mut Fields<'_>) -> Result<Cluster, String> {
 }
 
 fn context(fields: &mut Fields<'_>) -> Result<Context, String> {
-    fields.known.push("namespace");
-    Ok(Context { cluster: fields.text("cluster")?, user: fields.text("user")? })
+    // Files of earlier releases may have any value here.
+    let namespace = fields.text("namespace").unwrap_or_default();
+    Ok(Context { cluster: fields.text("cluster")?, user: fields.text("user")?, namespace })
 }
 
 fn user(fields: &mut Fields<'_>) -> Result<User, String> {

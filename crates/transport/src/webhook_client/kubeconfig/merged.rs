@@ -24,6 +24,8 @@ pub(super) struct Located<T> {
 /// The chosen context.
 pub(super) struct Selection {
     pub(super) context: String,
+    /// "" if the context has none.
+    pub(super) namespace: String,
     pub(super) cluster: Located<Cluster>,
     pub(super) user: Located<User>,
 }
@@ -91,7 +93,7 @@ impl Files {
         };
         user.entry.name = context.user;
 
-        Ok(Selection { context: name, cluster, user })
+        Ok(Selection { context: name, namespace: context.namespace, cluster, user })
     }
 
     /// Removes an entry from the first file that has it.
