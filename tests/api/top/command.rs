@@ -110,6 +110,14 @@ async fn command_adds_up_the_servers_that_it_can_verify() {
         assert_eq!(denied_of_alice(&document), Some(2));
     }
 
+    let mut client = first.server.connect(Protocol::H1).await;
+    client.get("/version", &[ALICE, ("user-agent", "\u{9b}2J")]).await;
+    first
+        .until(CLIENTS, |report| count(report, ["alice", "\u{9b}2J", "get", "/version"], "requests") == 1)
+        .await;
+    let printed = settled(&config, "--output=json").await;
+    assert!(printed.stdout.contains(r#""\u009b2J""#), "{printed:?}");
+
     second.server.kill();
     let table = settled(&config, "").await;
     assert!(table.stderr.contains(&second_is_missing), "{table:?}");

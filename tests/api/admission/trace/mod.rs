@@ -1,5 +1,7 @@
 //! `pintle trace` and `/debug/trace`: what a trace has, and who sees what of it. One server serves all cases.
 
+mod outcomes;
+
 use super::{ADMISSION, Backend, CONFIG_MAPS, configure, patch, respond, rules, start};
 use pintle_meta::Value;
 use pintle_meta::value::parse;
@@ -37,7 +39,10 @@ impl Fixture {
         });
         let kubeconfig = json!({
             "current-context": "a",
-            "contexts": [{"name": "a", "context": {"cluster": "a", "user": "a"}}],
+            "contexts": [
+                {"name": "a", "context": {"cluster": "a", "user": "a"}},
+                {"name": "shop", "context": {"cluster": "a", "user": "a", "namespace": "shop"}},
+            ],
             "clusters": [{"name": "a", "cluster": server}],
             "users": [{"name": "a", "user": {"token": TOKEN.trim_start_matches("Bearer ")}}],
         });
@@ -54,11 +59,23 @@ impl Fixture {
 
     /// Sends a request that asks for a trace, which gets this audit ID.
     async fn send_traced(&mut self, audit_id: &str, user: &str, path: &str, body: &Json) -> Reply {
+        self.request_traced(audit_id, user, "POST", path, body).await
+    }
+
+    /// Like `send_traced`, with any method.
+    async fn request_traced(
+        &mut self,
+        audit_id: &str,
+        user: &str,
+        method: &str,
+        path: &str,
+        body: &Json,
+    ) -> Reply {
         let mut headers = vec![("authorization", TOKEN), ("pintle-trace", "true"), ("audit-id", audit_id)];
         if !user.is_empty() {
             headers.push(("impersonate-user", user));
         }
-        self.cluster.client.send(request("POST", path, &headers, body.to_string())).await.unwrap()
+        self.cluster.client.send(request(method, path, &headers, body.to_string())).await.unwrap()
     }
 
     async fn get_as(&mut self, user: &str, path: &str) -> Reply {
@@ -144,6 +161,7 @@ async fn traces_explain_requests_and_leak_nothing() {
     bad_input_sends_nothing(&fixture).await;
     viewer_sees_only_what_they_may_read(&mut fixture).await;
     nobody_sees_secret_values(&mut fixture).await;
+    outcomes::check(&mut fixture).await;
     requests_of_others_are_sampled_while_somebody_looks(&mut fixture).await;
 }
 
@@ -189,6 +207,7 @@ async fn dry_run_shows_each_stage(fixture: &mut Fixture) {
         ],
     );
     assert_eq!(fixture.cluster.names("/api/v1/pods").await, [""; 0]);
+    fixture.cluster.ok("DELETE", &format!("{ADMISSION}/validatingwebhookconfigurations/broken"), "").await;
 }
 
 async fn apply_shows_field_managers_and_watches(fixture: &mut Fixture) {
@@ -324,6 +343,16 @@ async fn nobody_sees_secret_values(fixture: &mut Fixture) {
         fixture.send_traced("parameter", "", "/api/v1/namespaces/default/endpoints", &endpoints).await;
     assert!(PASSWORD.iter().any(|value| quoted.text().contains(value)), "{}", quoted.text());
 
+    // A policy copies the value to a field that Secrets don't have.
+    let expression = "[JSONPatch{op: 'add', path: '/backup', value: object.data.password}]";
+    let mutation = json!({"patchType": "JSONPatch", "jsonPatch": {"expression": expression}});
+    let constraints = json!({"resourceRules": rules("secrets")});
+    let spec =
+        json!({"matchConstraints": constraints, "reinvocationPolicy": "Never", "mutations": [mutation]});
+    fixture.policy("mutating", "backup", spec, json!({"matchResources": resources})).await;
+    fixture.send_traced("backup", "", SECRETS, &secret("copied")).await;
+    assert_in_order(&fixture.trace_of("backup").await, &["policy backup with binding backup"]);
+
     let reviews = "/apis/authentication.k8s.io/v1/tokenreviews";
     fixture.send_traced("review", "", reviews, &json!({"spec": {"token": PASSWORD[0]}})).await;
 
@@ -331,7 +360,7 @@ async fn nobody_sees_secret_values(fixture: &mut Fixture) {
     let headers = [("authorization", TOKEN), ("pintle-trace", "true"), ("audit-id", "query")];
     assert_eq!(fixture.cluster.client.get(&query, &headers).await.status, 400);
 
-    for audit_id in ["secret", "denied-secret", "parameter", "review", "query"] {
+    for audit_id in ["secret", "denied-secret", "parameter", "backup", "review", "query"] {
         assert_lacks(&fixture.trace_of(audit_id).await, &[PASSWORD[0], PASSWORD[1], "a-token-for-tests"]);
     }
 }

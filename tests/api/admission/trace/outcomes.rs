@@ -1,0 +1,136 @@
+//! Traces of deletes, of warnings about other objects, and of rejections by quotas and flow control.
+
+use super::{CONFIG_MAPS, Fixture, assert_in_order, assert_lacks};
+use crate::admission::pod;
+use pintle_meta::Value;
+use serde_json::json;
+
+const SHOP: &str = "/api/v1/namespaces/shop";
+const FLOW_CONTROL: &str = "/apis/flowcontrol.apiserver.k8s.io/v1";
+
+pub(super) async fn check(fixture: &mut Fixture) {
+    fixture.cluster.ok("POST", "/api/v1/namespaces", r#"{"metadata":{"name":"shop"}}"#).await;
+
+    deletes_show_what_is_stored(fixture).await;
+    long_trace_ends_with_the_response(fixture).await;
+    warning_names_pods_only_to_their_readers(fixture).await;
+    quota_is_named_only_to_its_readers(fixture).await;
+    rejection_by_flow_control_has_its_reason(fixture).await;
+}
+
+async fn deletes_show_what_is_stored(fixture: &mut Fixture) {
+    let path = format!("{CONFIG_MAPS}/kept");
+    let kept = json!({"metadata": {"name": "kept", "finalizers": ["example.com/keep"]}});
+    fixture.cluster.ok("POST", CONFIG_MAPS, &kept.to_string()).await;
+    assert_eq!(fixture.request_traced("mark", "", "DELETE", &path, &json!({})).await.status, 200);
+    assert_in_order(&fixture.trace_of("mark").await, &[r#""name":"write""#, "configmaps/default/kept"]);
+
+    let mut marked: serde_json::Value =
+        serde_json::from_slice(&fixture.cluster.send("GET", &path, "").await.body).unwrap();
+    marked["metadata"]["finalizers"] = json!([]);
+    assert_eq!(fixture.request_traced("finish", "", "PUT", &path, &marked).await.status, 200);
+    assert_in_order(&fixture.trace_of("finish").await, &[r#""name":"delete""#, "configmaps/default/kept"]);
+
+    let path = format!("{CONFIG_MAPS}/menu");
+    fixture.request_traced("dry", "", "DELETE", &path, &json!({"dryRun": ["All"]})).await;
+    assert_in_order(&fixture.trace_of("dry").await, &["delete, skipped by the dry run", "200 OK"]);
+    fixture.cluster.ok("GET", &path, "").await;
+}
+
+async fn long_trace_ends_with_the_response(fixture: &mut Fixture) {
+    let path = format!("{SHOP}/configmaps");
+    for _ in 0..101 {
+        fixture.cluster.ok("POST", &path, r#"{"metadata":{"generateName":"item-"}}"#).await;
+    }
+
+    assert_eq!(fixture.request_traced("collection", "", "DELETE", &path, &json!({})).await.status, 200);
+    assert_in_order(&fixture.trace_of("collection").await, &["FlowSchema exempt", "200 OK"]);
+}
+
+async fn warning_names_pods_only_to_their_readers(fixture: &mut Fixture) {
+    let traces = json!({"nonResourceURLs": ["/debug/trace"], "verbs": ["get"]});
+    let readable = json!({"apiGroups": [""], "resources": ["namespaces", "configmaps"], "verbs": ["get"]});
+    fixture.grant("clerk", json!([traces, readable])).await;
+
+    let pods = format!("{SHOP}/pods");
+    fixture.cluster.ok("POST", &pods, &pod("payroll")).await;
+    // A consistent list, so that the plugin finds the pod in the watch cache.
+    assert_eq!(fixture.cluster.names(&pods).await, ["payroll"]);
+
+    let labels = json!({"pod-security.kubernetes.io/enforce": "restricted"});
+    let namespace = json!({"metadata": {"name": "shop", "labels": labels}});
+    fixture.request_traced("enforce", "", "PUT", &format!("{SHOP}?dryRun=All"), &namespace).await;
+    assert_in_order(&fixture.trace_of("enforce").await, &["warning: payroll"]);
+
+    let seen = fixture.get_as("clerk", "/debug/trace?auditID=enforce").await;
+    assert_lacks(seen.text(), &["payroll"]);
+    assert_in_order(seen.text(), &["you may not read pods"]);
+}
+
+async fn quota_is_named_only_to_its_readers(fixture: &mut Fixture) {
+    let hard = json!({"configmaps": "0"});
+    let quotas = format!("{SHOP}/resourcequotas");
+    let quota = json!({"metadata": {"name": "budget"}, "spec": {"hard": hard}});
+    fixture.cluster.ok("POST", &quotas, &quota.to_string()).await;
+    let status = json!({"status": {"hard": hard, "used": hard}});
+    fixture.cluster.ok("PATCH", &format!("{quotas}/budget/status"), &status.to_string()).await;
+    assert_eq!(fixture.cluster.names(&quotas).await, ["budget"]);
+
+    let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "more"}});
+    let ended = fixture.trace("--context shop -f -", &object.to_string()).await;
+    assert_in_order(&ended.stdout, &[SHOP, "ResourceQuota", "rejected", "exceeded quota: budget", "403"]);
+
+    assert_eq!(fixture.send_traced("quota", "", &format!("{SHOP}/configmaps"), &object).await.status, 403);
+    assert_in_order(
+        &fixture.trace_of("quota").await,
+        &["ResourceQuota", "rejected", "exceeded quota: budget"],
+    );
+    let seen = fixture.get_as("clerk", "/debug/trace?auditID=quota").await;
+    assert_lacks(seen.text(), &["budget"]);
+    assert_in_order(seen.text(), &["you may not read resourcequotas"]);
+}
+
+async fn rejection_by_flow_control_has_its_reason(fixture: &mut Fixture) {
+    let limited = json!({
+        "nominalConcurrencyShares": 0,
+        "borrowingLimitPercent": 0,
+        "limitResponse": {"type": "Queue", "queuing": {"queues": 1, "handSize": 1, "queueLengthLimit": 1}},
+    });
+    let level = json!({"metadata": {"name": "closed"}, "spec": {"type": "Limited", "limited": limited}});
+    fixture
+        .cluster
+        .ok("POST", &format!("{FLOW_CONTROL}/prioritylevelconfigurations"), &level.to_string())
+        .await;
+
+    let rule = json!({
+        "subjects": [{"kind": "User", "user": {"name": "flood"}}],
+        "nonResourceRules": [{"verbs": ["*"], "nonResourceURLs": ["*"]}],
+    });
+    let spec = json!({"priorityLevelConfiguration": {"name": "closed"}, "rules": [rule]});
+    let schemas = format!("{FLOW_CONTROL}/flowschemas");
+    fixture
+        .cluster
+        .ok("POST", &schemas, &json!({"metadata": {"name": "flood"}, "spec": spec}).to_string())
+        .await;
+    let is_in_effect = |schema: &Value| {
+        schema.items_at(&["status", "conditions"]).iter().any(|found| found.text_at(&["status"]) == "False")
+    };
+    fixture.cluster.until(&format!("{schemas}/flood"), is_in_effect).await;
+
+    // It waits for a quarter of its time limit. On a starved server, the whole limit may pass first.
+    let path = "/version?timeout=2s";
+    let mut status = 504;
+    while status == 504 {
+        status = fixture.request_traced("flood", "flood", "GET", path, &json!({})).await.status;
+    }
+    assert_in_order(
+        &fixture.trace_of("flood").await,
+        &[
+            "FlowSchema flood",
+            "rejected",
+            "priority level: closed",
+            "reason: time-out",
+            "429 Too Many Requests",
+        ],
+    );
+}
