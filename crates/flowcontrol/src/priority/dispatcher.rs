@@ -40,6 +40,8 @@ pub(super) struct LevelState {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Supply {
     has_room: bool,
+    /// Seats in use from which the server has no room.
+    room_max: u32,
     /// Seats that their levels lend, and that no other has borrowed.
     lendable: u32,
 }
@@ -140,8 +142,10 @@ impl Dispatcher {
             borrowed += u64::from(seats.saturating_sub(limits.nominal));
         }
 
+        let room_max = self.seats.max(STORAGE_BACKLOG);
         Supply {
-            has_room: !self.is_busy && in_use < u64::from(self.seats.max(STORAGE_BACKLOG)),
+            has_room: !self.is_busy && in_use < u64::from(room_max),
+            room_max,
             lendable: u32::try_from(lent.saturating_sub(borrowed)).unwrap_or(u32::MAX),
         }
     }
@@ -179,6 +183,9 @@ impl LevelState {
         let is_light = ticket.flow.seats.seats.load(SeqCst) < LIGHT_FLOW_SEATS;
         let limit = if self.level.is_exempt || (supply.has_room && !self.limits.has_borrowing_limit) {
             u32::MAX
+        } else if is_light && !self.limits.has_borrowing_limit {
+            // A flood may hold all the seats that it got while the server had room.
+            self.limits.upper.saturating_add(supply.room_max)
         } else if supply.has_room || is_light {
             self.limits.upper
         } else if supply.lendable > 0 {

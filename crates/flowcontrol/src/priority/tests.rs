@@ -219,6 +219,17 @@ async fn light_flow_passes_the_queued_flood_of_its_level() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn light_flows_pass_a_flood_that_began_while_the_server_had_room() {
+    let server = Server::with(&[level("shared", 10)]);
+    let mut flood = server.send_many("shared", "ann", 1005);
+    assert_eq!(running(&mut flood), 1000);
+
+    // They have the nominal seats, and as many more as the server has.
+    let mut light: Vec<Sent> = (0..30).map(|user| server.send("shared", &user.to_string())).collect();
+    assert_eq!(running(&mut light), 20);
+}
+
+#[tokio::test(start_paused = true)]
 async fn requests_without_a_seat_are_rejected_with_their_reason() {
     let server = Server::with(&[strict("queuing", 1), LevelSpec { queuing: None, ..strict("rejecting", 0) }]);
     let rejections: Vec<_> =
