@@ -56,16 +56,24 @@ pub(super) async fn admit(server: &Server, received: &Received, user: &User) -> 
     classified.admit(wait_deadline(server, received), is_busy).await
 }
 
-/// A request waits for a quarter of its time limit.
-///
-/// Upstream: filters.getRequestWaitContext
+/// End of the wait for a seat.
 fn wait_deadline(server: &Server, received: &Received) -> Instant {
-    // Not the request's deadline: that of a write has a shorter limit, which kube-apiserver applies later.
-    let limit = match received.query.first("timeout").and_then(positive_duration) {
+    let time_limit = match received.query.first("timeout").and_then(positive_duration) {
         Some(requested) if received.deadline.is_some() => requested.min(server.config.request_timeout),
         _ => server.config.request_timeout,
     };
-    received.measured.arrived + WAIT_MAX.min(limit / 4)
+
+    let arrived = received.measured.arrived;
+    arrived + wait_limit(time_limit, received.deadline.map(|deadline| deadline - arrived))
+}
+
+/// A request waits for a quarter of its time limit. A write has an earlier deadline, which in kube-apiserver begins
+/// only after the wait. Its wait ends long before that: clients repeat a request after 429, but not after 504.
+///
+/// Upstream: filters.getRequestWaitContext
+fn wait_limit(time_limit: Duration, until_deadline: Option<Duration>) -> Duration {
+    let limit = WAIT_MAX.min(time_limit / 4);
+    until_deadline.map_or(limit, |until_deadline| limit.min(until_deadline / 2))
 }
 
 fn positive_duration(text: &str) -> Option<Duration> {
@@ -117,4 +125,23 @@ impl BodyObserver for Streaming {}
 pub(super) fn request_info(head: &Parts) -> Option<RequestInfo> {
     let path = head.extensions.get::<LongTarget>().map_or(head.uri.path(), |target| target.parts().0);
     RequestInfo::of(&head.method, path, head.extensions.get::<Query>()?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn wait_for_a_seat_ends_before_the_deadline() {
+        for (time_limit, until_deadline, expected) in [
+            (60, None, 15),
+            (60, Some(60), 15),
+            (60, Some(34), 15),
+            (600, Some(600), 60),
+            (600, Some(34), 17),
+        ] {
+            let limit = wait_limit(Duration::from_secs(time_limit), until_deadline.map(Duration::from_secs));
+            assert_eq!(limit, Duration::from_secs(expected), "{time_limit} {until_deadline:?}");
+        }
+    }
 }
