@@ -190,8 +190,7 @@ fn aligned(rows: &[Row]) -> String {
 
 /// Clients choose their names and paths, and must not add rows or control the terminal.
 fn printable(cell: &str) -> String {
-    let shown: String = cell.chars().take(CELL_MAX).collect();
-    shown.escape_debug().to_string()
+    cell.escape_debug().take(CELL_MAX).collect()
 }
 
 #[cfg(test)]
@@ -202,5 +201,6 @@ mod tests {
     fn columns_are_aligned_and_text_of_clients_is_escaped() {
         let rows = [header("Name Index Path"), header("global-default 7 /a\nb\u{1b}")];
         assert_eq!(aligned(&rows), "Name,           Index,  Path\nglobal-default, 7,      /a\\nb\\u{1b}\n");
+        assert_eq!(printable(&"\u{10ffff}".repeat(CELL_MAX)).len(), CELL_MAX);
     }
 }
