@@ -5,7 +5,7 @@
 
 mod api_services;
 
-use super::flow_control::{self, ensurer};
+use super::flow_control::{self, ConfigController, ensurer};
 use super::rbac_policy::{PREDECESSORS, Predecessor, Reconciliation, reconcile, successor};
 use super::{authentication_trust, repair, service_ranges, settings};
 use futures_util::{StreamExt, stream};
@@ -81,16 +81,23 @@ const OTHER_HOOKS: [StartHook; 4] = [
 
 /// Adds the start hooks at once. The returned task creates all bootstrap objects, with retries while storage fails. Then
 /// it recreates deleted objects of the resources in `RECREATED`.
-pub(super) fn run(server: Arc<Server>) -> impl Future<Output = ()> {
+pub(super) fn run(
+    server: Arc<Server>,
+    flow_controller: Option<Arc<ConfigController>>,
+) -> impl Future<Output = ()> {
     let wanted = all(&server);
     let hooks = wanted.iter().flat_map(BootstrapObject::start_hooks).chain(&OTHER_HOOKS);
     hooks.for_each(|hook| server.start_hooks.add(*hook));
-    make_all(server, wanted)
+    make_all(server, wanted, flow_controller)
 }
 
-async fn make_all(server: Arc<Server>, wanted: Vec<BootstrapObject>) {
+async fn make_all(
+    server: Arc<Server>,
+    wanted: Vec<BootstrapObject>,
+    flow_controller: Option<Arc<ConfigController>>,
+) {
     let queue = WorkQueue::new("bootstrap_objects");
-    loopback::without_webhooks(start(&server, &wanted, &queue)).await;
+    loopback::without_webhooks(start(&server, &wanted, &queue, flow_controller.as_deref())).await;
     tracing::debug!("all bootstrap objects exist");
     tokio::join!(recreate(&server, &wanted, &queue), authentication_trust::run(&server));
 }
@@ -118,7 +125,12 @@ async fn remove_obsolete_flow_control(server: &Arc<Server>, wanted: &[BootstrapO
 }
 
 /// Creates all bootstrap objects, and passes their start hooks.
-async fn start(server: &Arc<Server>, wanted: &[BootstrapObject], queue: &WorkQueue) {
+async fn start(
+    server: &Arc<Server>,
+    wanted: &[BootstrapObject],
+    queue: &WorkQueue,
+    flow_controller: Option<&ConfigController>,
+) {
     server.cache.wait_ready().await;
     server.start_hooks.pass(StartHook::Informers);
     server.start_hooks.pass(StartHook::StorageReadiness);
@@ -147,7 +159,9 @@ async fn start(server: &Arc<Server>, wanted: &[BootstrapObject], queue: &WorkQue
         }
     }
     remove_obsolete_flow_control(server, wanted).await;
-    flow_control::write_first_status(server).await;
+    if let Some(controller) = flow_controller {
+        controller.sync_at_start().await;
+    }
     authentication_trust::update(server).await;
     service_ranges::extend(server).await;
     // Before the first allocation: Services of older versions may have ClusterIPs that are not allocated yet.

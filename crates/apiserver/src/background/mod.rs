@@ -40,7 +40,8 @@ pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &Cancellati
     };
     let shared = || Arc::clone(server);
 
-    spawn(bootstrap::run(shared()).boxed());
+    let flow_controller = flow_control::ConfigController::new(server);
+    spawn(bootstrap::run(shared(), flow_controller.clone()).boxed());
     spawn(server.rbac.clone().run_informers().boxed());
     spawn(storage_health::run(shared()).boxed());
     spawn(repair::run(shared()).boxed());
@@ -56,8 +57,8 @@ pub(crate) fn start(server: &Arc<Server>, tasks: &TaskTracker, stop: &Cancellati
     if let Some(reloading) = admission_manifests::start(shared()) {
         spawn(reloading.boxed());
     }
-    if server.flow_control.has_levels() {
-        spawn(flow_control::run(shared()).boxed());
+    if let Some(controller) = flow_controller {
+        spawn(controller.run().boxed());
     }
     if server.config.encryption.file.is_some() {
         spawn(encryption::start(shared()).boxed());

@@ -113,10 +113,16 @@ pub(in crate::background) async fn bootstraps(memory: &Arc<Memory>, writes: u64)
         }
     };
     let finished = tokio::select! {
-        () = run(Arc::clone(&server)) => unreachable!("it never returns"),
+        () = run(Arc::clone(&server), ConfigController::new(&server)) => unreachable!("it never returns"),
         () = finished => true,
         () = storage.killed.notified() => false,
     };
+    if finished {
+        let has_default_levels =
+            server.flow_control.levels().iter().any(|level| level.name == "workload-low");
+        assert!(has_default_levels, "the server is ready before its priority levels are in effect");
+    }
+
     halt.cancel();
     tasks.close();
     tasks.wait().await;

@@ -29,13 +29,16 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// Shortest interval between two syncs, however often the objects change.
 const SYNC_INTERVAL_MIN: Duration = Duration::from_millis(20);
 
-/// The two resources in the watch cache.
-struct Resources {
+/// Controller of a server that has priority and fairness.
+pub(super) struct ConfigController {
+    server: Arc<Server>,
     levels: CachedResource,
     schemas: CachedResource,
+    series: Series,
+    status: StatusWriter,
 }
 
-/// Their objects at one time.
+/// Levels and FlowSchemas at one time.
 struct Objects {
     levels: Vec<Arc<Value>>,
     schemas: Vec<Arc<Value>>,
@@ -48,85 +51,92 @@ enum Progress {
     Postponed,
 }
 
-/// Runs until the future is dropped.
-pub(super) async fn run(server: Arc<Server>) {
-    let series = Series::observe(&server);
-    server.cache.wait_ready().await;
-
-    let resources = Resources::new(&server);
-    let changed = Notify::new();
-    tokio::join!(
-        Informer::run(resources.levels.view(), |_| changed.notify_one()),
-        Informer::run(resources.schemas.view(), |_| changed.notify_one()),
-        sync_after_changes(&server, &resources, &series, &changed),
-    );
-}
-
-/// Writes the status of all FlowSchemas once, so that a server that is ready has no such writes left. After a
-/// failure, [`run`] writes it later.
-pub(super) async fn write_first_status(server: &Arc<Server>) {
-    if !server.flow_control.has_levels() || !server.served().is_served(GROUP, SCHEMAS) {
-        return;
-    }
-
-    let written = match Resources::new(server).list(Freshness::Latest).await {
-        Ok(objects) => StatusWriter::default().write(server, &objects).await,
-        Err(status) => Err(status),
-    };
-    if let Err(status) = written {
-        tracing::warn!(%status, "FlowSchema status update failed; retrying after the start");
-    }
-}
-
-async fn sync_after_changes(server: &Arc<Server>, resources: &Resources, series: &Series, changed: &Notify) {
-    let mut outage = Outage::default();
-    let mut writer = StatusWriter::default();
-    loop {
-        let outcome = sync(server, resources, series, &mut writer).await;
-        if let Some(OutageChange::Began(status)) = outage.record(&outcome) {
-            tracing::warn!(%status, "flow control sync failed; retrying");
+impl ConfigController {
+    /// Returns `None` if priority and fairness is off.
+    pub(super) fn new(server: &Arc<Server>) -> Option<Arc<ConfigController>> {
+        if !server.flow_control.has_levels() {
+            return None;
         }
 
-        if matches!(outcome, Ok(Progress::Done)) {
-            changed.notified().await;
-        } else {
-            let _is_changed = timeout(RETRY_INTERVAL, changed.notified()).await;
-        }
-        sleep(SYNC_INTERVAL_MIN).await;
-    }
-}
-
-/// The status comes second: clients take it as the sign that a FlowSchema is in effect.
-async fn sync(
-    server: &Arc<Server>,
-    resources: &Resources,
-    series: &Series,
-    writer: &mut StatusWriter,
-) -> Result<Progress, Status> {
-    let objects = resources.list(Freshness::Any).await?;
-    let levels = objects.levels.iter().map(|level| specs::level(level)).collect();
-    let schemas = objects.schemas.iter().map(|schema| specs::schema(schema)).collect();
-    server.flow_control.configure(levels, schemas);
-    series.keep_only(&objects);
-
-    if !server.is_bootstrapped() {
-        return Ok(Progress::Postponed);
-    }
-    writer.write(server, &objects).await
-}
-
-impl Resources {
-    fn new(server: &Server) -> Resources {
-        Resources {
+        Some(Arc::new(ConfigController {
+            server: Arc::clone(server),
             levels: CachedResource::new(&server.cache, GROUP, LEVELS),
             schemas: CachedResource::new(&server.cache, GROUP, SCHEMAS),
+            series: Series::observe(server),
+            status: StatusWriter::default(),
+        }))
+    }
+
+    /// Runs until the future is dropped.
+    pub(super) async fn run(self: Arc<Self>) {
+        self.server.cache.wait_ready().await;
+
+        let changed = Notify::new();
+        tokio::join!(
+            Informer::run(self.levels.view(), |_| changed.notify_one()),
+            Informer::run(self.schemas.view(), |_| changed.notify_one()),
+            self.sync_after_changes(&changed),
+        );
+    }
+
+    /// Syncs once, so that a server that is ready has its FlowSchemas in effect, and no status left to write.
+    /// [`run`](Self::run) syncs again after the start.
+    pub(super) async fn sync_at_start(&self) {
+        if !self.server.served().is_served(GROUP, SCHEMAS) {
+            return;
+        }
+
+        let written = match self.configure(Freshness::Latest).await {
+            Ok(objects) => self.status.write(&self.server, &objects).await,
+            Err(status) => Err(status),
+        };
+        if let Err(status) = written {
+            tracing::warn!(%status, "flow control sync failed; retrying after the start");
         }
     }
 
-    async fn list(&self, freshness: Freshness) -> Result<Objects, Status> {
+    async fn sync_after_changes(&self, changed: &Notify) {
+        let mut outage = Outage::default();
+        loop {
+            let outcome = self.sync().await;
+            if let Some(OutageChange::Began(status)) = outage.record(&outcome) {
+                tracing::warn!(%status, "flow control sync failed; retrying");
+            }
+
+            if matches!(outcome, Ok(Progress::Done)) {
+                changed.notified().await;
+            } else {
+                let _is_changed = timeout(RETRY_INTERVAL, changed.notified()).await;
+            }
+            sleep(SYNC_INTERVAL_MIN).await;
+        }
+    }
+
+    /// The status comes second: clients take it as the sign that a FlowSchema is in effect.
+    async fn sync(&self) -> Result<Progress, Status> {
+        // Read first, so that one whole sync follows that of the start, which may have older objects.
+        let is_bootstrapped = self.server.is_bootstrapped();
+        let objects = self.configure(Freshness::Any).await?;
+
+        if !is_bootstrapped {
+            return Ok(Progress::Postponed);
+        }
+        self.status.write(&self.server, &objects).await
+    }
+
+    /// Puts the objects into effect, and returns them.
+    async fn configure(&self, freshness: Freshness) -> Result<Objects, Status> {
         let schemas = list(&self.schemas, freshness).await?;
         let levels = list(&self.levels, freshness).await?;
-        Ok(Objects { levels, schemas })
+        let objects = Objects { levels, schemas };
+
+        // Before a request can create the series of a new object, which a scrape would remove.
+        self.series.keep_only(&objects);
+
+        let levels = objects.levels.iter().map(|level| specs::level(level)).collect();
+        let schemas = objects.schemas.iter().map(|schema| specs::schema(schema)).collect();
+        self.server.flow_control.configure(levels, schemas);
+        Ok(objects)
     }
 }
 

@@ -4,8 +4,10 @@
 
 use super::{GROUP, Objects, Progress, SCHEMAS, specs};
 use futures_util::{StreamExt, stream};
+use parking_lot::Mutex;
 use pintle_handlers::{ManagedLoopback, Server};
 use pintle_meta::{Object, Status, Value};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -20,12 +22,8 @@ const PARALLEL_UPDATES: usize = 16;
 
 #[derive(Default)]
 pub(super) struct StatusWriter {
-    recent: Vec<Update>,
-}
-
-struct Update {
-    name: String,
-    time: Instant,
+    /// Times of the updates in the last [`WINDOW`], by FlowSchema.
+    recent: Mutex<BTreeMap<String, Vec<Instant>>>,
 }
 
 impl StatusWriter {
@@ -33,25 +31,23 @@ impl StatusWriter {
     ///
     /// # Errors
     /// One of the failed updates.
-    pub(super) async fn write(
-        &mut self,
-        server: &Arc<Server>,
-        objects: &Objects,
-    ) -> Result<Progress, Status> {
+    pub(super) async fn write(&self, server: &Arc<Server>, objects: &Objects) -> Result<Progress, Status> {
         let endpoint = server.served().preferred(GROUP, SCHEMAS);
         let Some(endpoint) = endpoint.and_then(|endpoint| endpoint.with_subresource("status")) else {
             return Ok(Progress::Done);
         };
         let client = ManagedLoopback { server, endpoint: &endpoint, manager: MANAGER };
         let now = server.sources.timestamp();
+        let levels: BTreeSet<&str> = objects.levels.iter().map(|level| level.name()).collect();
+        self.forget_old_updates();
 
         let mut outcome = Ok(Progress::Done);
         let mut updates = Vec::new();
         for schema in &objects.schemas {
-            let has_level = objects.levels.iter().any(|level| level.name() == specs::level_name(schema));
+            let has_level = levels.contains(specs::level_name(schema));
             let Some(configuration) = correction(schema, has_level, &now) else { continue };
             if self.may_update(schema.name()) {
-                updates.push(apply(client, configuration));
+                updates.push(self.update(client, configuration));
             } else {
                 outcome = Ok(Progress::Postponed);
             }
@@ -59,27 +55,40 @@ impl StatusWriter {
 
         let mut updates = stream::iter(updates).buffered(PARALLEL_UPDATES);
         while let Some(updated) = updates.next().await {
-            match updated {
-                Ok(name) => self.recent.push(Update { name, time: Instant::now() }),
-                // The FlowSchema has changed since it was read, so another sync follows.
-                Err(status) if matches!(status.code, 404 | 409) => {}
-                Err(status) => outcome = Err(status),
+            if let Err(status) = updated {
+                outcome = Err(status);
             }
         }
         outcome
     }
 
-    fn may_update(&mut self, name: &str) -> bool {
-        self.recent.retain(|update| update.time.elapsed() < WINDOW);
-        self.recent.iter().filter(|update| update.name == name).count() < UPDATES_MAX
+    async fn update(&self, client: ManagedLoopback<'_>, configuration: Value) -> Result<(), Status> {
+        let name = configuration.name().to_owned();
+        match client.apply(configuration).await {
+            // The FlowSchema has changed since it was read, so another sync follows.
+            Err(status) if matches!(status.code, 404 | 409) => Ok(()),
+            // A failure counts, too: a webhook that denies the update would be called at each retry.
+            updated => {
+                self.count_update(name);
+                updated
+            }
+        }
     }
-}
 
-/// Returns the name of the FlowSchema.
-async fn apply(client: ManagedLoopback<'_>, configuration: Value) -> Result<String, Status> {
-    let name = configuration.name().to_owned();
-    client.apply(configuration).await?;
-    Ok(name)
+    fn count_update(&self, name: String) {
+        self.recent.lock().entry(name).or_default().push(Instant::now());
+    }
+
+    fn may_update(&self, name: &str) -> bool {
+        self.recent.lock().get(name).map_or(0, Vec::len) < UPDATES_MAX
+    }
+
+    fn forget_old_updates(&self) {
+        self.recent.lock().retain(|_, times| {
+            times.retain(|time| time.elapsed() < WINDOW);
+            !times.is_empty()
+        });
+    }
 }
 
 /// Configuration that corrects the condition; `None` if it is right.
@@ -123,15 +132,17 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn one_flow_schema_gets_six_updates_a_minute() {
-        let mut writer = StatusWriter::default();
+        let writer = StatusWriter::default();
         for _ in 0..6 {
             assert!(writer.may_update("disputed"));
-            writer.recent.push(Update { name: "disputed".to_owned(), time: Instant::now() });
+            writer.count_update("disputed".to_owned());
         }
+        writer.forget_old_updates();
         assert!(!writer.may_update("disputed"));
         assert!(writer.may_update("other"));
 
         tokio::time::advance(WINDOW).await;
+        writer.forget_old_updates();
         assert!(writer.may_update("disputed"));
     }
 }
