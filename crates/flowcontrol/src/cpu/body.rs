@@ -14,6 +14,9 @@ use tokio::time::Instant;
 const FRAME_COST: Duration = Duration::from_micros(1);
 /// Cost from which it is charged. Threads would slow each other down if they did that for each small frame.
 const CHARGE_MIN: Duration = Duration::from_micros(16);
+/// Items that a selector has skipped in one poll, from which a watch is behind. The watch cache yields after 32
+/// changes, and that looks like a wait for the next one.
+const SKIPPED_MAX: u32 = 16;
 
 /// Estimate of what the connection spends on framing, TLS and the socket: a nanosecond for each byte. For
 /// objects whose encodings are cached, that is most of the cost of a list.
@@ -89,7 +92,8 @@ impl BodyCpu {
             let bytes = if let Poll::Ready(frame) = &polled.result { length(frame) } else { 0 };
             self.charge(polled.cost + sending_cost(bytes as u64), polled.ended);
         }
-        if self.is_long_running && polled.result.is_pending() && !polled.has_more {
+        let is_behind = polled.has_more || polled.items >= SKIPPED_MAX;
+        if self.is_long_running && polled.result.is_pending() && !is_behind {
             self.phase = Phase::Idle;
         }
         polled.result

@@ -88,7 +88,9 @@ impl CpuScheduler {
             if let Some(usage) = usage {
                 usage.add_cpu_time(polled.cost);
             }
-            if self.charge(account, shares, polled.cost + POLL_OVERHEAD, polled.ended) {
+            let is_busy = self.charge(account, shares, polled.cost + POLL_OVERHEAD, polled.ended);
+            // A large write says nothing about the other requests of its flow, such as Lease renewals.
+            if is_busy && lane != Lane::Long {
                 account.record_poll(polled.cost, polled.is_long);
             }
 

@@ -7,8 +7,9 @@
 use super::account::CpuAccount;
 use super::load::Load;
 use super::nanos;
-use super::queue::FairQueue;
+use super::queue::{Batch, FairQueue, PoolThreads};
 use parking_lot::Mutex;
+use std::array;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
@@ -43,11 +44,23 @@ struct Shared {
 #[derive(Debug)]
 pub(super) struct State {
     pub(super) queue: FairQueue<Waker>,
-    /// Long polls that may still begin. One core is left for all other work.
-    pub(super) free_blocking: usize,
+    /// Long polls that may still begin. Each pool leaves one core for other work.
+    pub(super) free_blocking: PoolThreads,
     /// Long polls in the last batches, which may not have begun yet.
-    reserved_blocking: usize,
+    reserved_blocking: PoolThreads,
     dispatchers: usize,
+}
+
+impl State {
+    /// Next batch of a dispatcher. Its blocking threads are reserved in place of those of the `previous` one.
+    fn next_batch(&mut self, previous: PoolThreads) -> Batch<Waker> {
+        let reserved: PoolThreads = array::from_fn(|pool| self.reserved_blocking[pool] - previous[pool]);
+        let available = array::from_fn(|pool| self.free_blocking[pool].saturating_sub(reserved[pool]));
+
+        let batch = self.queue.next_batch(available);
+        self.reserved_blocking = array::from_fn(|pool| reserved[pool] + batch.blocking[pool]);
+        batch
+    }
 }
 
 impl CpuScheduler {
@@ -60,7 +73,8 @@ impl CpuScheduler {
         let threads = runtime.metrics().num_workers();
         let queue = FairQueue::new();
         let clock = AtomicU64::new(queue.clock());
-        let state = State { queue, free_blocking: threads.max(2) - 1, reserved_blocking: 0, dispatchers: 0 };
+        let free_blocking = [threads.max(2) - 1; 2];
+        let state = State { queue, free_blocking, reserved_blocking: [0; 2], dispatchers: 0 };
 
         CpuScheduler(Arc::new(Shared {
             runtime,
@@ -142,7 +156,7 @@ impl CpuScheduler {
     }
 
     async fn dispatch(self) {
-        let mut reserved = 0;
+        let mut reserved = [0; 2];
         loop {
             // tokio resumes a task that yields after it has polled the sockets, but before the tasks that
             // these have woken. The second yield lets them run, with all tasks that they wake in turn.
@@ -150,12 +164,9 @@ impl CpuScheduler {
             yield_now().await;
 
             let (batch, is_last) = self.update(|state| {
-                state.reserved_blocking -= reserved;
-                let blocking_max = state.free_blocking.saturating_sub(state.reserved_blocking);
-                let batch = state.queue.next_batch(blocking_max);
-                state.reserved_blocking += batch.blocking;
-
-                let is_last = batch.waiters.is_empty() || (state.queue.len() == 0 && batch.blocking == 0);
+                let batch = state.next_batch(reserved);
+                let is_last =
+                    batch.waiters.is_empty() || (state.queue.len() == 0 && batch.blocking == [0; 2]);
                 state.dispatchers -= usize::from(is_last);
                 (batch, is_last)
             });

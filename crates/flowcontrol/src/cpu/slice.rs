@@ -25,6 +25,7 @@ struct Slice {
     last_check: Instant,
     /// Longest time between two checks.
     longest_step: Duration,
+    items: u32,
     has_more: bool,
     expects_long_polls: bool,
     blocking_time: Duration,
@@ -39,6 +40,8 @@ pub(super) struct Polled<T> {
     pub(super) cost: Duration,
     /// Whether the poll ran for long without a chance to end its slice.
     pub(super) is_long: bool,
+    /// Number of calls of [`check_slice`].
+    pub(super) items: u32,
     /// Whether the work has stopped for the sake of others, and not because it waits for something.
     pub(super) has_more: bool,
     pub(super) expects_long_polls: bool,
@@ -64,6 +67,7 @@ pub(super) fn run<T>(
         end,
         last_check: now,
         longest_step: Duration::ZERO,
+        items: 0,
         has_more: false,
         expects_long_polls,
         blocking_time: Duration::ZERO,
@@ -81,6 +85,7 @@ pub(super) fn run<T>(
         ended,
         cost: cost + slice.blocking_time,
         is_long: cost >= LONG_POLL && slice.longest_step.max(ended - slice.last_check) >= LONG_POLL,
+        items: slice.items,
         has_more: slice.has_more || !has_budget_remaining(),
         expects_long_polls: slice.expects_long_polls,
     }
@@ -101,6 +106,7 @@ pub fn check_slice() {
         let now = Instant::now();
         slice.longest_step = slice.longest_step.max(now - slice.last_check);
         slice.last_check = now;
+        slice.items = slice.items.saturating_add(1);
         now >= slice.end
     });
     if is_over == Some(true) {

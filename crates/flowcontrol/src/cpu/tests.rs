@@ -156,21 +156,62 @@ async fn long_polls_run_one_at_a_time_and_block_no_other_task() {
     tasks.join_all().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn flow_that_had_long_polls_blocks_no_other_task() {
-    let cpu = CpuScheduler::for_current_runtime();
-    let flood = flow("flood");
-    // While this waits, the server is busy and the flow is not light.
+/// Adds a waiter that goes last. While it waits, the server is busy and the flow is not light.
+fn add_waiter(cpu: &CpuScheduler, flow: &Flow) {
     cpu.update(|state| {
         let ticket = state.queue.ticket(queue::Lane::Short, u64::MAX);
-        state.queue.insert(&flood.cpu, 10, ticket, Waker::noop().clone());
+        state.queue.insert(&flow.cpu, 10, ticket, Waker::noop().clone());
     });
+}
+
+/// A flow whose next request runs as blocking work.
+fn flow_with_long_polls(cpu: &CpuScheduler) -> Arc<Flow> {
+    let flood = flow("flood");
+    add_waiter(cpu, &flood);
     for _ in 0..4 {
         flood.cpu.record_poll(Duration::from_millis(2), true);
     }
+    flood
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn flow_that_had_long_polls_blocks_no_other_task() {
+    let cpu = CpuScheduler::for_current_runtime();
+    let flood = flow_with_long_polls(&cpu);
 
     let work = request(&cpu, &usage_of(&flood), async { wait_for_other_task() });
     JoinSet::from_iter([work]).join_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn flow_that_had_long_polls_does_not_wait_for_a_large_write() {
+    let cpu = CpuScheduler::for_current_runtime();
+    let scheduler = cpu.clone();
+    let write = request(&cpu, &usage_of(&flow("writer")), async move {
+        expect_long_polls().await;
+
+        let (sender, receiver) = sync_channel(1);
+        let usage = usage_of(&flow_with_long_polls(&scheduler));
+        let mut others = JoinSet::new();
+        others.spawn(request(&scheduler, &usage, async move { sender.send(()) }));
+        receiver.recv_timeout(HANG_TIMEOUT).unwrap();
+    });
+    JoinSet::from_iter([write]).join_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn large_writes_do_not_make_other_requests_of_their_flow_blocking_work() {
+    let cpu = CpuScheduler::for_current_runtime();
+    let writer = flow("writer");
+    let work = async {
+        expect_long_polls().await;
+        for _ in 0..3 {
+            spin(2 * LONG_POLL);
+            yield_now().await;
+        }
+    };
+    request(&cpu, &usage_of(&writer), work).await;
+    assert!(!writer.cpu.has_long_polls());
 }
 
 #[tokio::test]
@@ -246,6 +287,26 @@ async fn watch_needs_turns_only_at_first_and_when_it_is_behind() {
     assert!(gets_polled(&mut watch, true));
     advance(SLICE).await;
     assert!(!gets_polled(&mut watch, true));
+}
+
+#[tokio::test(start_paused = true)]
+async fn watch_is_behind_if_its_selector_skips_many_changes() {
+    for (skipped, needs_turn) in [(2, false), (32, true)] {
+        let cpu = CpuScheduler::for_current_runtime();
+        let flood = flow("flood");
+        let mut watch = cpu.body(&flood, &usage_of(&flood), true);
+        let scan = |_: &mut Context<'_>| -> Poll<()> {
+            for _ in 0..skipped {
+                check_slice();
+            }
+            Poll::Pending
+        };
+        let _ = watch.poll_frame(&mut Context::from_waker(Waker::noop()), scan, |()| 0);
+
+        advance(SLICE).await;
+        add_waiter(&cpu, &flood);
+        assert_eq!(gets_polled(&mut watch, false), !needs_turn);
+    }
 }
 
 #[tokio::test(start_paused = true)]

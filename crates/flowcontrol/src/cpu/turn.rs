@@ -1,7 +1,7 @@
 //! Waiting for a turn.
 
 use super::account::CpuAccount;
-use super::queue::{Lane, Ticket};
+use super::queue::{Lane, Pool, Ticket};
 use super::scheduler::CpuScheduler;
 use crate::{Flow, RequestUsage, Wait};
 use std::sync::Arc;
@@ -103,15 +103,17 @@ struct Waiter {
 
 impl Waiter {
     fn poll_turn(&mut self, shares: u32, context: &mut Context<'_>) -> Poll<Turn> {
-        let is_blocking = self.ticket.lane.is_blocking(&self.account) && self.scheduler.supports_blocking();
+        let pool = self.ticket.lane.pool(&self.account).filter(|_| self.scheduler.supports_blocking());
         self.has_left = self.scheduler.update(|state| {
             // A blocking thread is only taken now, because a waiter that was woken may never be polled.
-            let lacks_thread = is_blocking && state.free_blocking == 0;
+            let lacks_thread = pool.is_some_and(|pool| state.free_blocking[pool as usize] == 0);
             if lacks_thread || state.queue.contains(&self.account, self.ticket) {
                 state.queue.insert(&self.account, shares, self.ticket, context.waker().clone());
                 return false;
             }
-            state.free_blocking -= usize::from(is_blocking);
+            if let Some(pool) = pool {
+                state.free_blocking[pool as usize] -= 1;
+            }
             true
         });
 
@@ -119,10 +121,10 @@ impl Waiter {
             self.scheduler.add_dispatcher();
             return Poll::Pending;
         }
-        if is_blocking {
-            return Poll::Ready(Turn::Blocking(BlockingPermit(self.scheduler.clone())));
-        }
-        Poll::Ready(Turn::Inline)
+        Poll::Ready(match pool {
+            Some(pool) => Turn::Blocking(BlockingPermit { scheduler: self.scheduler.clone(), pool }),
+            None => Turn::Inline,
+        })
     }
 }
 
@@ -157,11 +159,14 @@ impl Turn {
 
 /// One of the long polls that may run at a time.
 #[derive(Debug)]
-pub(super) struct BlockingPermit(CpuScheduler);
+pub(super) struct BlockingPermit {
+    scheduler: CpuScheduler,
+    pool: Pool,
+}
 
 impl Drop for BlockingPermit {
     fn drop(&mut self) {
-        self.0.update(|state| state.free_blocking += 1);
-        self.0.add_dispatcher();
+        self.scheduler.update(|state| state.free_blocking[self.pool as usize] += 1);
+        self.scheduler.add_dispatcher();
     }
 }

@@ -25,13 +25,26 @@ pub(super) enum Lane {
     Long,
 }
 
+/// Pool of blocking threads. There are two, so that only large writes wait for large writes, whose polls may
+/// take seconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Pool {
+    /// For requests that have announced long polls.
+    Announced,
+    /// For the other work of accounts that have had long polls.
+    Expected,
+}
+
+/// Number of threads of each [`Pool`].
+pub(super) type PoolThreads = [usize; 2];
+
 impl Lane {
-    /// Whether a turn is expected to be a long poll, which needs a blocking thread.
-    pub(super) fn is_blocking(self, account: &CpuAccount) -> bool {
+    /// Pool that a turn needs a thread of; `None` if it is not expected to be a long poll.
+    pub(super) fn pool(self, account: &CpuAccount) -> Option<Pool> {
         match self {
-            Lane::Short | Lane::Sliced => account.has_long_polls(),
-            Lane::Body => false,
-            Lane::Long => true,
+            Lane::Short | Lane::Sliced => account.has_long_polls().then_some(Pool::Expected),
+            Lane::Body => None,
+            Lane::Long => Some(Pool::Announced),
         }
     }
 }
@@ -48,8 +61,8 @@ pub(super) struct Ticket {
 #[derive(Debug)]
 pub(super) struct Batch<W> {
     pub(super) waiters: Vec<W>,
-    /// Number of them that need a blocking thread.
-    pub(super) blocking: usize,
+    /// Blocking threads that they need.
+    pub(super) blocking: PoolThreads,
 }
 
 /// Waiters of type `W`, by flow.
@@ -61,6 +74,8 @@ pub(super) struct FairQueue<W> {
     clock: u64,
     last_number: u64,
     len: usize,
+    /// Whether the last waiter has found the queue empty.
+    is_last_alone: bool,
 }
 
 #[derive(Debug)]
@@ -77,7 +92,14 @@ impl<W> FairQueue<W> {
     pub(super) fn new() -> FairQueue<W> {
         // Not 0, so that new flows have their credit.
         let clock = virtual_cost(CREDIT_MAX, 1);
-        FairQueue { flows: BTreeMap::new(), order: BTreeSet::new(), clock, last_number: 0, len: 0 }
+        FairQueue {
+            flows: BTreeMap::new(),
+            order: BTreeSet::new(),
+            clock,
+            last_number: 0,
+            len: 0,
+            is_last_alone: false,
+        }
     }
 
     /// Virtual time that the flows have reached which got turns.
@@ -112,6 +134,7 @@ impl<W> FairQueue<W> {
         });
         flow.shares = shares;
         if flow.waiters.insert(ticket, waiter).is_none() {
+            self.is_last_alone = self.len == 0;
             self.len += 1;
         }
     }
@@ -126,9 +149,9 @@ impl<W> FairQueue<W> {
         self.take(account.queue_key(), ticket)
     }
 
-    /// Removes the waiters whose turn it is. At most `blocking_max` of them need a blocking thread.
-    pub(super) fn next_batch(&mut self, blocking_max: usize) -> Batch<W> {
-        let mut batch = Batch { waiters: Vec::new(), blocking: 0 };
+    /// Removes the waiters whose turn it is. They need at most `blocking_max` blocking threads.
+    pub(super) fn next_batch(&mut self, blocking_max: PoolThreads) -> Batch<W> {
+        let mut batch = Batch { waiters: Vec::new(), blocking: [0; 2] };
         let mut cost = Duration::ZERO;
         let mut skipped = Vec::new();
 
@@ -144,17 +167,25 @@ impl<W> FairQueue<W> {
                 self.order.insert((used, key));
                 continue;
             }
-            let Some(ticket) = flow.next_ticket(batch.blocking < blocking_max) else {
+            let has_thread = |pool: Pool| batch.blocking[pool as usize] < blocking_max[pool as usize];
+            let Some(ticket) = flow.next_ticket(has_thread) else {
                 skipped.push((position, key));
                 continue;
             };
 
             cost += if ticket.lane == Lane::Short { flow.account.poll_cost() } else { SLICE };
-            batch.blocking += usize::from(ticket.lane.is_blocking(&flow.account));
             flow.last_lane = ticket.lane;
             flow.position = used.saturating_add(virtual_cost(cost, flow.shares));
             self.order.insert((flow.position, key));
             self.clock = self.clock.max(used);
+
+            if let Some(pool) = ticket.lane.pool(&flow.account) {
+                batch.blocking[pool as usize] += 1;
+            } else if self.is_last_alone && ticket.lane == Lane::Short {
+                // It has competed with nobody, so its flow gets new credit. Otherwise a single client that
+                // sends one request after another would pay for the queue with each of them.
+                self.clock = self.clock.max(used.saturating_add(virtual_cost(CREDIT_MAX, flow.shares)));
+            }
             batch.waiters.extend(self.take(key, ticket));
         }
 
@@ -178,11 +209,11 @@ impl<W> FairQueue<W> {
 
 impl<W> WaitingFlow<W> {
     /// First ticket of the next lane that can run.
-    fn next_ticket(&self, may_block: bool) -> Option<Ticket> {
+    fn next_ticket(&self, has_thread: impl Fn(Pool) -> bool) -> Option<Ticket> {
         let mut lanes = [Lane::Short, Lane::Sliced, Lane::Body, Lane::Long];
         lanes.rotate_left(self.last_lane as usize + 1);
 
-        let mut runnable = lanes.into_iter().filter(|lane| may_block || !lane.is_blocking(&self.account));
+        let mut runnable = lanes.into_iter().filter(|lane| lane.pool(&self.account).is_none_or(&has_thread));
         runnable.find_map(|lane| self.first_of(lane))
     }
 

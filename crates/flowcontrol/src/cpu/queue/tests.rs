@@ -50,7 +50,7 @@ impl Model {
     }
 
     fn run_batch(&mut self) -> Vec<usize> {
-        let batch = self.queue.next_batch(1);
+        let batch = self.queue.next_batch([1, 1]);
         assert!(!batch.waiters.is_empty());
         for &index in &batch.waiters {
             let Flood { cost, shares, .. } = self.floods[index];
@@ -93,7 +93,7 @@ enum Step {
     Insert { flow: usize, lane: Lane, rank: u64 },
     Cancel(usize),
     Charge { flow: usize, micros: u64, shares: u32 },
-    Dispatch { blocking_max: usize },
+    Dispatch { blocking_max: PoolThreads },
 }
 
 fn step() -> impl Strategy<Value = Step> {
@@ -103,7 +103,7 @@ fn step() -> impl Strategy<Value = Step> {
         1 => (0..100_usize).prop_map(Step::Cancel),
         2 => (0..4_usize, 0..5000_u64, any::<u32>())
             .prop_map(|(flow, micros, shares)| Step::Charge { flow, micros, shares }),
-        1 => (0..3_usize).prop_map(|blocking_max| Step::Dispatch { blocking_max }),
+        1 => [0..3_usize, 0..3].prop_map(|blocking_max| Step::Dispatch { blocking_max }),
     ]
 }
 
@@ -158,11 +158,11 @@ proptest! {
                 }
                 Step::Dispatch { blocking_max } => {
                     let can_run = waiting.iter().any(|(ticket, flow): (&Ticket, &usize)| {
-                        blocking_max > 0 || !ticket.lane.is_blocking(&accounts[*flow])
+                        ticket.lane.pool(&accounts[*flow]).is_none_or(|pool| blocking_max[pool as usize] > 0)
                     });
                     let batch = queue.next_batch(blocking_max);
                     prop_assert_eq!(batch.waiters.is_empty(), !can_run);
-                    prop_assert!(batch.blocking <= blocking_max);
+                    prop_assert!(batch.blocking.iter().zip(&blocking_max).all(|(used, max)| used <= max));
                     for ticket in batch.waiters {
                         let flow = waiting.remove(&ticket).unwrap();
                         prop_assert!(!queue.contains(&accounts[flow], ticket));
@@ -174,7 +174,7 @@ proptest! {
         }
 
         while !waiting.is_empty() {
-            let batch = queue.next_batch(1);
+            let batch = queue.next_batch([1, 1]);
             prop_assert!(!batch.waiters.is_empty());
             for ticket in batch.waiters {
                 prop_assert!(waiting.remove(&ticket).is_some());
@@ -200,8 +200,30 @@ fn lanes_of_a_flow_take_turns_and_each_has_the_lowest_rank_first() {
     let waiters = [(Body, 1), (Body, 2), (Body, 3), (Long, 4), (Short, 6), (Short, 5)];
     let mut queue = queue_of(&CpuAccount::default(), &waiters);
 
-    let order: Vec<_> = (0..waiters.len()).flat_map(|_| queue.next_batch(1).waiters).collect();
+    let order: Vec<_> = (0..waiters.len()).flat_map(|_| queue.next_batch([1, 1]).waiters).collect();
     assert_eq!(order, [(Short, 5), (Body, 1), (Long, 4), (Short, 6), (Body, 2), (Body, 3)]);
+}
+
+#[test]
+fn only_a_short_request_that_has_waited_alone_gets_new_credit() {
+    let is_light_afterwards = |waiters: &[(Lane, u64)], poll: Duration| {
+        let account = CpuAccount::default();
+        let mut queue = queue_of(&account, waiters);
+        for _ in 0..10 {
+            account.charge(CREDIT_MAX, 10, queue.clock());
+            account.record_poll(poll, poll > SLICE);
+        }
+
+        while !queue.next_batch([1, 1]).waiters.is_empty() {}
+        account.charge(CREDIT_MAX, 10, queue.clock());
+        account.is_light(queue.clock())
+    };
+
+    assert!(is_light_afterwards(&[(Lane::Short, 0)], SLICE));
+    assert!(!is_light_afterwards(&[(Lane::Short, 0); 2], SLICE));
+    assert!(!is_light_afterwards(&[(Lane::Sliced, 0)], SLICE));
+    // Its next long poll would run on a thread of the runtime.
+    assert!(!is_light_afterwards(&[(Lane::Short, 0)], SLICE * 10));
 }
 
 #[test]
@@ -210,6 +232,6 @@ fn batch_has_about_one_slice_of_work() {
         let account = CpuAccount::default();
         account.record_cost(cost);
         let mut queue = queue_of(&account, &[(Lane::Short, 0); 100]);
-        assert_eq!(queue.next_batch(1).waiters.len(), turns);
+        assert_eq!(queue.next_batch([1, 1]).waiters.len(), turns);
     }
 }
