@@ -133,6 +133,21 @@ groups:
             1% of the requests of the priority level {{ $labels.priority_level }} wait longer than
             {{ $value | humanizeDuration }}.
 
+      # The wait for a processor is neither in the SLI nor in the metrics of flow control.
+      - alert: PintleRequestsDelayed
+        expr: |
+          histogram_quantile(0.99, sum by (cluster, instance, le) (
+            rate(apiserver_request_duration_seconds_bucket{job="apiserver", verb!~"LIST|WATCH|CONNECT"}[5m])
+          )) > 5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Clients wait long for an API server.
+          runbook_url: docs/troubleshooting.md#a-client-floods-the-server
+          description: >-
+            1% of the requests to {{ $labels.instance }} take longer than {{ $value | humanizeDuration }}, with their
+            time in queues and webhooks.
+
       - alert: PintleWebhookSlow
         expr: |
           histogram_quantile(0.99, sum by (cluster, name, le) (

@@ -18,6 +18,9 @@ tests:
       - {series: 'apiserver_request_sli_duration_seconds_bucket{job="apiserver", verb="LIST", le="+Inf"}', values: 0+60x30}
       - {series: 'apiserver_request_sli_duration_seconds_bucket{job="apiserver", verb="WATCH", le="60"}', values: 0x30}
       - {series: 'apiserver_request_sli_duration_seconds_bucket{job="apiserver", verb="WATCH", le="+Inf"}', values: 0+60x30}
+      - {series: 'apiserver_request_duration_seconds_bucket{job="apiserver", instance="a", verb="LIST", le="5"}', values: 0x30}
+      - {series: 'apiserver_request_duration_seconds_bucket{job="apiserver", instance="a", verb="LIST", le="10"}', values: 0+60x30}
+      - {series: 'apiserver_request_duration_seconds_bucket{job="apiserver", instance="a", verb="LIST", le="+Inf"}', values: 0+60x30}
       - {series: 'apiserver_request_terminations_total{job="apiserver", instance="a", code="504"}', values: 0+1x30}
       - {series: 'pintle_watch_latency_seconds_bucket{job="apiserver", from="commit", le="0.1"}', values: 0+60x30}
       - {series: 'pintle_watch_latency_seconds_bucket{job="apiserver", from="commit", le="+Inf"}', values: 0+60x30}
@@ -70,6 +73,9 @@ tests:
       - {series: 'apiserver_request_sli_duration_seconds_bucket{job="apiserver", verb="GET", le="1"}', values: 0x30}
       - {series: 'apiserver_request_sli_duration_seconds_bucket{job="apiserver", verb="GET", le="2"}', values: 0+60x30}
       - {series: 'apiserver_request_sli_duration_seconds_bucket{job="apiserver", verb="GET", le="+Inf"}', values: 0+60x30}
+      - {series: 'apiserver_request_duration_seconds_bucket{job="apiserver", instance="a", verb="PUT", le="5"}', values: 0x30}
+      - {series: 'apiserver_request_duration_seconds_bucket{job="apiserver", instance="a", verb="PUT", le="10"}', values: 0+60x30}
+      - {series: 'apiserver_request_duration_seconds_bucket{job="apiserver", instance="a", verb="PUT", le="+Inf"}', values: 0+60x30}
       - {series: 'apiserver_request_terminations_total{job="apiserver", instance="a", code="504"}', values: 0+60x30}
       - {series: 'pintle_watch_latency_seconds_bucket{job="apiserver", from="commit", le="1"}', values: 0x30}
       - {series: 'pintle_watch_latency_seconds_bucket{job="apiserver", from="commit", le="5"}', values: 0+60x30}
@@ -128,6 +134,7 @@ tests:
           - {labels: '{alertname="PintleApiserverOverloaded"}', value: 1}
           - {labels: '{alertname="PintleRequestsRejected"}', value: 1}
           - {labels: '{alertname="PintleRequestsQueued"}', value: 1}
+          - {labels: '{alertname="PintleRequestsDelayed"}', value: 1}
           - {labels: '{alertname="PintleWebhookSlow"}', value: 1}
           - {labels: '{alertname="PintleApiserverMemoryBudgetExhausted"}', value: 1}
           - {labels: '{alertname="PintleApiserverMemoryNearLimit"}', value: 1}
