@@ -100,7 +100,6 @@ impl SlowRequestLog {
 
     fn log(&self, status: Option<StatusCode>, time: Duration, omitted: u64) {
         let agent = self.head.headers.get(USER_AGENT).map(|agent| String::from_utf8_lossy(agent.as_bytes()));
-        let slowest_stage = self.stages.times().into_iter().max_by_key(|(_, _, time)| *time);
         let slowest_webhook = self.usage.slowest_webhook.name();
 
         tracing::info!(
@@ -112,7 +111,7 @@ impl SlowRequestLog {
             user = self.measured.user.get().map(String::as_str),
             user_agent = agent.as_deref().map(shorten),
             address = %self.address,
-            slowest_stage = slowest_stage.map(|(name, _, _)| name),
+            slowest_stage = slowest_stage(&self.stages, time),
             slowest_webhook = slowest_webhook.as_deref(),
             queue_milliseconds = milliseconds(self.usage.waited(Wait::Queue)),
             webhook_milliseconds = milliseconds(self.usage.waited(Wait::Webhook)),
@@ -126,6 +125,18 @@ impl SlowRequestLog {
 impl Drop for SlowRequestLog {
     fn drop(&mut self) {
         self.finish(None);
+    }
+}
+
+/// Name of the stage that took longest, or `other` if more of the request's time was outside of all stages.
+fn slowest_stage(stages: &Stages, request_time: Duration) -> &'static str {
+    let times = stages.times();
+    let in_stages: Duration = times.iter().map(|(_, _, time)| *time).sum();
+    let outside = request_time.saturating_sub(in_stages);
+
+    match times.into_iter().max_by_key(|(_, _, time)| *time) {
+        Some((name, _, time)) if time >= outside => name,
+        _ => "other",
     }
 }
 
@@ -145,5 +156,15 @@ mod tests {
         assert_eq!((limit.take(now), limit.take(now)), (None, None));
         assert_eq!(limit.take(now + PERIOD), Some(2));
         assert_eq!(limit.take(now + PERIOD), Some(0));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn no_stage_is_blamed_for_time_outside_of_stages() {
+        let stages = Stages::default();
+        stages.run("authentication", tokio::time::advance(Duration::from_millis(1))).await;
+        stages.run("storage", tokio::time::advance(Duration::from_millis(400))).await;
+
+        assert_eq!(slowest_stage(&stages, Duration::from_millis(600)), "storage");
+        assert_eq!(slowest_stage(&stages, Duration::from_millis(2400)), "other");
     }
 }
