@@ -4,8 +4,8 @@
 //! ignored, so one that is still pending does not end the process.
 
 use crate::profile::{Profile, ProfileType, Sample, ValueType};
-use crate::{ProfileError, temp_file};
-use pprof::ProfilerGuard;
+use crate::{ProfileError, temp_file, unsampled};
+use pprof::{ProfilerGuard, ProfilerGuardBuilder};
 use std::io;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::time::Duration;
@@ -47,7 +47,8 @@ fn sample(duration: Duration, cancelled: &Receiver<()>) -> Result<Profile, Profi
     prepare_sampler()?;
 
     let mut profile = Profile::new(&CPU, PERIOD_NANOS);
-    let sampler = ProfilerGuard::new(FREQUENCY)?;
+    let sampler =
+        ProfilerGuardBuilder::default().frequency(FREQUENCY).blocklist(unsampled::libraries()).build()?;
     if cancelled.recv_timeout(duration) != Err(RecvTimeoutError::Timeout) {
         return Ok(profile);
     }

@@ -15,6 +15,7 @@ mod pages;
 mod profile;
 mod symbols;
 mod temp_file;
+mod unsampled;
 
 pub use error::ProfileError;
 pub use heap::start_heap_sampling;

@@ -49,7 +49,8 @@ impl Files for SystemFiles {
         // size.
         match rustix::fs::fallocate(&file, FallocateFlags::empty(), 0, size) {
             Ok(()) => {}
-            Err(rustix::io::Errno::OPNOTSUPP) => file.set_len(size)?,
+            // tmpfs gives up at a signal, and a CPU profile would interrupt each retry, too.
+            Err(rustix::io::Errno::OPNOTSUPP | rustix::io::Errno::INTR) => file.set_len(size)?,
             Err(error) => {
                 // The file has allocated the remaining space.
                 fs::remove_file(path)?;
