@@ -29,11 +29,6 @@ impl RequestCpu<'_> {
     pub async fn run<F: Future>(&self, work: Pin<&mut F>) -> F::Output {
         self.scheduler.run_in_turns(&self.connection, Some(&self.usage), work).await
     }
-
-    /// Usage of the request.
-    pub fn usage(&self) -> &Arc<RequestUsage> {
-        &self.usage
-    }
 }
 
 impl CpuScheduler {
